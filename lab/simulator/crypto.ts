@@ -32,15 +32,15 @@ class Mixer {
     for (let i = 0; i < whole; i += 4) {
       const word = bytes[i]! | (bytes[i + 1]! << 8) | (bytes[i + 2]! << 16) | (bytes[i + 3]! << 24);
       const mixed = Math.imul(word, 0xcc9e2d51);
-      a = Math.imul(a ^ mixed ^ (mixed >>> 15), 0x1b873593) + b;
+      a = (Math.imul(a ^ mixed ^ (mixed >>> 15), 0x1b873593) + b) | 0;
       b = Math.imul((b << 13) | (b >>> 19), 5) ^ a ^ c;
-      c = Math.imul(c ^ mixed, 0x85ebca6b) + d;
+      c = (Math.imul(c ^ mixed, 0x85ebca6b) + d) | 0;
       d = ((d << 17) | (d >>> 15)) ^ c ^ a;
     }
     for (let i = whole; i < bytes.length; i++) {
-      a = Math.imul(a ^ bytes[i]! ^ 0x100, 0x1b873593) + d;
+      a = (Math.imul(a ^ bytes[i]! ^ 0x100, 0x1b873593) + d) | 0;
       d = ((d << 7) | (d >>> 25)) ^ a ^ b;
-      b = Math.imul(b ^ a, 0xc2b2ae35) + c;
+      b = (Math.imul(b ^ a, 0xc2b2ae35) + c) | 0;
     }
     this.#length += bytes.length;
     this.#a = a;
@@ -63,7 +63,7 @@ class Mixer {
       d = Math.imul(d ^ (d >>> 15) ^ c, 0x165667b1);
     }
     for (let i = 0; i < size; i += 4) {
-      a = Math.imul(a ^ (a >>> 16) ^ d, 0x85ebca6b) + i;
+      a = (Math.imul(a ^ (a >>> 16) ^ d, 0x85ebca6b) + i) | 0;
       const z = a ^ (a >>> 13) ^ b;
       out[i] = z;
       out[i + 1] = z >>> 8;

@@ -137,16 +137,14 @@ export class Simulation implements HostObserver {
 
   readonly #stop = (): boolean => this.#violations.length >= VIOLATIONS_MAX;
 
-  /** Members that have to work in the liveness phase. */
+  /** Whether a member has to work in the liveness phase. */
+  readonly #isCore = ({ member }: Host): boolean =>
+    this.#cluster.newest.placeOf(member) >= 0 &&
+    !this.#options.leftDead.includes(member) &&
+    !this.#options.faulty.some((f) => f.member === member && f.kind !== "rot");
+
   #core(): Host[] {
-    const { faulty, leftDead } = this.#options;
-    const { hosts, newest } = this.#cluster;
-    return hosts.filter(
-      ({ member }) =>
-        newest.placeOf(member) >= 0 &&
-        !leftDead.includes(member) &&
-        !faulty.some((f) => f.member === member && f.kind !== "rot"),
-    );
+    return this.#cluster.hosts.filter(this.#isCore);
   }
 
   #heal(): void {
@@ -157,8 +155,8 @@ export class Simulation implements HostObserver {
     for (const client of clients) client.probe();
     const startMs = scheduler.nowMs;
     // Members that are changed just now are others a moment later.
-    const waits = () => clients.filter(({ host }) => this.#core().includes(host));
-    const served = () => clients.every((client) => client.served || !this.#core().includes(client.host));
+    const waits = () => clients.filter(({ host }) => this.#isCore(host));
+    const served = () => clients.every((client) => client.served || !this.#isCore(client.host));
     scheduler.run(startMs + this.#options.livenessMs, () => this.#stop() || served());
     this.#healedMs = scheduler.nowMs - startMs;
     // Who asked for another leader while the links were down may be heard only now.

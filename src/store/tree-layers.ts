@@ -8,6 +8,8 @@ import { type Child, encodeNode, NODE_CHILDREN, nodeOf, TOP_LEVEL, type Top } fr
 /** Leaves and nodes by level, then by number; undefined where there is nothing any more. */
 export type Layer = readonly Map<number, Child | undefined>[];
 
+const PLACES = Array.from({ length: NODE_CHILDREN }, (_, place) => place);
+
 export function newLayer(leaves: Map<number, Child | undefined> = new Map()): Layer {
   const layer = [leaves];
   for (let level = 1; level <= TOP_LEVEL; level++) layer.push(new Map());
@@ -17,11 +19,23 @@ export function newLayer(leaves: Map<number, Child | undefined> = new Map()): La
 /** The children of a node, as seen through the layers, the newest last. */
 export function childrenOf(layers: readonly Layer[], level: number, number: number): Child[] {
   const children: Child[] = [];
-  for (let child = number * NODE_CHILDREN; child < (number + 1) * NODE_CHILDREN; child++) {
+  for (const child of possibleChildren(layers, level, number)) {
     const found = findIn(layers, level - 1, child);
     if (found !== undefined) children.push(found);
   }
   return children;
+}
+
+/** Ascending. High levels have a handful of nodes, which are quicker to go through than all numbers that might be there. */
+function possibleChildren(layers: readonly Layer[], level: number, number: number): number[] {
+  const first = number * NODE_CHILDREN;
+  const below = layers.map((layer) => layer[level - 1]!);
+  if (below.some(({ size }) => size > NODE_CHILDREN)) return PLACES.map((place) => first + place);
+  const named = new Set<number>();
+  for (const nodes of below) {
+    for (const child of nodes.keys()) if (child >= first && child < first + NODE_CHILDREN) named.add(child);
+  }
+  return [...named].sort((a, b) => a - b);
 }
 
 export function findIn(layers: readonly Layer[], level: number, number: number): Child | undefined {
