@@ -1,6 +1,8 @@
-/** What one member asks of another's state, in bytes. */
+/** What one member asks of another's state, in bytes, and the replies. */
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
-import type { TransferRequest } from "../store/state-transfer.ts";
+import { STATE_PART_SIZE_BYTES } from "../base/limits.ts";
+import type { StateInstaller, TransferRequest } from "../store/state-transfer.ts";
+import type { Store } from "../store/store.ts";
 
 const KINDS = ["manifest", "node", "chunkPart"] as const;
 
@@ -33,5 +35,32 @@ export function decodeRequest(bytes: Uint8Array): TransferRequest | undefined {
   } catch (error) {
     if (error instanceof DecodeError) return undefined;
     throw error;
+  }
+}
+
+/** That part of the checkpoint which the store keeps; undefined where it has no such part. */
+export function replyTo(store: Store, request: TransferRequest): Uint8Array | undefined {
+  switch (request.type) {
+    case "manifest":
+      return store.manifest();
+    case "node":
+      return store.node(request.level, request.number);
+    case "chunkPart":
+      return store.chunkPart(request.chunk, request.offsetBytes, STATE_PART_SIZE_BYTES);
+  }
+}
+
+/** Throws TransferError for a reply that does not fit the certified root. */
+export function takeReply(installer: StateInstaller, request: TransferRequest, reply: Uint8Array): void {
+  switch (request.type) {
+    case "manifest":
+      installer.addManifest(reply);
+      break;
+    case "node":
+      installer.addNode(request.level, request.number, reply);
+      break;
+    case "chunkPart":
+      installer.addChunkPart(request.chunk, request.offsetBytes, reply);
+      break;
   }
 }

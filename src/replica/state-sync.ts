@@ -5,7 +5,6 @@
  * asked for.
  */
 import { Reader } from "../base/codec.ts";
-import { STATE_PART_SIZE_BYTES } from "../base/limits.ts";
 import { askDecisions, decidedByOthers, offerCheckpoint } from "../consensus/catch-up.ts";
 import type { Core } from "../consensus/core.ts";
 import { expectState, replayFuture } from "../consensus/incoming.ts";
@@ -17,7 +16,7 @@ import { StateInstaller, TransferError, type TransferRequest } from "../store/st
 import type { Store } from "../store/store.ts";
 import { CheckpointOffers, type Choice, isSame, type Offer } from "./checkpoint-offers.ts";
 import { encodeCertified } from "./checkpoints.ts";
-import { decodeRequest, encodeRequest, keyOf } from "./state-requests.ts";
+import { decodeRequest, encodeRequest, keyOf, replyTo, takeReply } from "./state-requests.ts";
 import { noteSupplier, type Transfer } from "./transfer.ts";
 
 /** Requests under way at once. */
@@ -205,7 +204,7 @@ export class StateSync {
     const workBefore = store.servingWork;
     // An empty reply says: not this checkpoint (any more); ask another member or for a newer one.
     const reply =
-      own === undefined || own.cid !== message.cid || isReplaced ? undefined : this.#read(request);
+      own === undefined || own.cid !== message.cid || isReplaced ? undefined : replyTo(store, request);
     core.send(
       from,
       { type: "stateReply", cid: message.cid, request: message.request, reply: reply ?? new Uint8Array(0) },
@@ -219,18 +218,6 @@ export class StateSync {
     if (this.#shown.get(from) === cid && !core.mayAnswer("checkpoint", from)) return;
     this.#shown.set(from, cid);
     offerCheckpoint(core, from);
-  }
-
-  #read(request: TransferRequest): Uint8Array | undefined {
-    const { store } = this.#host;
-    switch (request.type) {
-      case "manifest":
-        return store.manifest();
-      case "node":
-        return store.node(request.level, request.number);
-      case "chunkPart":
-        return store.chunkPart(request.chunk, request.offsetBytes, STATE_PART_SIZE_BYTES);
-    }
   }
 
   // ---- fetching
@@ -248,7 +235,7 @@ export class StateSync {
     } else {
       try {
         noteSupplier(transfer, request, from);
-        this.#take(transfer.installer, request, message.reply);
+        takeReply(transfer.installer, request, message.reply);
         const boughtMs = PART_BUYS_MS + transferMs(message.reply.length);
         transfer.progressAtMs = Math.min(core.monotonicMs, transfer.progressAtMs + boughtMs);
       } catch (error) {
@@ -262,20 +249,6 @@ export class StateSync {
       }
     }
     this.#advance();
-  }
-
-  #take(installer: StateInstaller, request: TransferRequest, reply: Uint8Array): void {
-    switch (request.type) {
-      case "manifest":
-        installer.addManifest(reply);
-        break;
-      case "node":
-        installer.addNode(request.level, request.number, reply);
-        break;
-      case "chunkPart":
-        installer.addChunkPart(request.chunk, request.offsetBytes, reply);
-        break;
-    }
   }
 
   #advance(): void {

@@ -13,6 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, describe, it } from "node:test";
+import { setTimeout as wait } from "node:timers/promises";
 import {
   type Log,
   LogForeignError,
@@ -65,10 +66,6 @@ function expectRecords(opened: OpenedLog, from: number, to: number, sizeBytes?: 
   );
   for (const item of found) assert.deepEqual(item.record, record(item.sequence, sizeBytes));
   assert.equal(opened.recovery.nextSequence, to + 1);
-}
-
-function wait(delayMs: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, delayMs));
 }
 
 describe("log", () => {

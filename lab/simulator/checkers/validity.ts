@@ -11,7 +11,8 @@ import { refusalOf } from "./refusals.ts";
 
 /** First characters of every value that a Byzantine member puts by itself. */
 export function byzantineMark(member: number): string {
-  return `z${member}.`;
+  // Twice, so that no single changed bit makes it that of another member.
+  return `z${member}z${member}.`;
 }
 
 /** The part of a value that names the operation: up to the "|" that its padding follows. */
