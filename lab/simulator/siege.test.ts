@@ -34,6 +34,13 @@ test("a leader that keeps a decision to itself is replaced, and the others go on
   assert.ok((verdict.counts.acted.privateCertificate ?? 0) > 0);
 });
 
+test("a member keeps its pace though the leader and the next one in turn both leave it out", () => {
+  const options = siegeOptions("leftOut", 7, 1797991918000);
+  const toMs = 7_000;
+  const pace = { ...options.pace!, toMs };
+  assert.deepEqual(new Simulation({ ...options, pace, safetyMs: toMs }).run().violations, []);
+});
+
 test("twins: every number is another scenario, and their messages reach only who is with them", () => {
   const scenarios = new Set<string>();
   for (let number = 0; number < 2_000; number++) scenarios.add(JSON.stringify(twinOptions(number).twins));
