@@ -7,6 +7,7 @@ import { decidedByAll, noteOutcome } from "./fast-path.ts";
 import { replayFuture } from "./incoming.ts";
 import type { Instance, KeptValue } from "./instance.ts";
 import { noteDecision } from "./leader-watch.ts";
+import { noteLateProposal } from "./left-out.ts";
 import type { AcceptSignature, DecisionCertificate } from "./messages.ts";
 import { bodyToLog, signDecided } from "./votes.ts";
 
@@ -115,18 +116,37 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   if (entry.certificate !== undefined) core.loggedCertificate = entry.cid;
   core.previousSequence = promised ?? sequence;
   keepOtherVotes(core, digestKey);
+  noteNeverCame(core, entry.bundles);
   install(core, entry);
   core.effects.push({
     type: "trace",
     event: { kind: "decided", cid: entry.cid, regency: entry.regency, digest: entry.digest, fast },
   });
   noteDecision(core, entry, { seenAtMs: proposalSeenAtMs, bodiesHereAtMs });
-  core.lateProposals.noteDecision(core.leader, core.watch.agreementMs);
-  for (const { origin } of entry.bundles) {
-    core.lateBodies.patience.noteDecision(origin, core.watch.agreementMs);
-  }
+  // What was only learned from others makes up for nothing.
+  if (promised !== undefined) noteGiven(core, entry.bundles);
   measureProgress(core);
   replayFuture(core);
+}
+
+/**
+ * Counts the wait for what came only with the decision. Where the first that are asked for it keep silent, that is so in every
+ * instance, and this member would never lose its patience with them.
+ */
+function noteNeverCame(core: Core, bundles: readonly Bundle[]): void {
+  const { instance, monotonicMs: now } = core;
+  const ballot = instance.find(core.regency);
+  if (ballot === undefined || instance.missingSinceMs === 0) return;
+  if (ballot.proposal === undefined) noteLateProposal(core, ballot);
+  for (const { origin, digest } of bundles) {
+    if (!core.wanted.has(toByteString(digest))) continue;
+    core.lateBodies.patience.noteWait(origin, now - instance.missingSinceMs);
+  }
+}
+
+function noteGiven({ lateProposals, lateBodies, leader, watch }: Core, bundles: readonly Bundle[]): void {
+  lateProposals.noteDecision(leader, watch.agreementMs);
+  for (const { origin } of bundles) lateBodies.patience.noteDecision(origin, watch.agreementMs);
 }
 
 /**

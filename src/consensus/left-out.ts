@@ -81,20 +81,9 @@ export function followVoters(core: Core): void {
   if (!core.lateProposals.isUsedUp(core.leader) || (kept === undefined && instance.fetchedAtMs !== 0)) return;
   const voters = ballot.writes.for(digestKey).map(({ member }) => member);
   // Bodies are large: one member is asked for them, at first.
-  if (kept === undefined) askForVouched(core);
-  else askForParts(core, voters[instance.cid % voters.length]!, digestKey);
+  const asked = kept === undefined ? voters : [voters[instance.cid % voters.length]!];
+  for (const member of asked) askForParts(core, member, digestKey);
   instance.fetchedAtMs = core.monotonicMs;
-}
-
-/** Asks all that vote for a value which is not here, where they are more than f: it is small, and one of them answers. */
-export function askForVouched(core: Core): void {
-  const { instance, regency, membership } = core;
-  const writes = instance.find(regency)?.writes;
-  const vouched = writes?.winner(membership.f + 1);
-  if (writes === undefined || vouched === undefined || instance.values.has(vouched.digestKey)) return;
-  for (const { member } of writes.for(vouched.digestKey)) {
-    if (member !== core.self) askForParts(core, member, vouched.digestKey);
-  }
 }
 
 /** The value of the current ballot is here, by the leader's PROPOSE or by asking: notes for how long others had it before. */

@@ -5,7 +5,7 @@ import { MAX_BODIES_SIZE_BYTES } from "../base/limits.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { onUnsigned } from "./incoming.ts";
-import { askForParts, askForVouched, noteLeftOut } from "./left-out.ts";
+import { askForParts, noteLeftOut } from "./left-out.ts";
 import type { Message } from "./messages.ts";
 import { lateMs } from "./outbox.ts";
 
@@ -26,9 +26,6 @@ export function askForInstance(core: Core): void {
   // The leader first, then everyone in turn: up to f of them may not answer.
   const target = memberInTurn(core, core.leader + turn);
   for (const digestKey of wantedValues(core)) askForParts(core, target, digestKey);
-  // The first f in turn may all be silent, and before the next one's the instance is learned as a decision: each time.
-  askForVouched(core);
-  if (turn > 0) askVoters(core);
 }
 
 /**
