@@ -8,10 +8,13 @@ import type { Block } from "./ordered-map.ts";
 
 const KEYS_MAX = 256;
 const SPARE_MIN = 8;
-/** Room for more text than this is not made before it is needed. */
-const SPARE_TEXT_MAX_BYTES = 1 << 12;
-/** A block with more text than this takes no further key: to move long keys takes time. */
-const TEXT_SIZE_MAX_BYTES = 1 << 16;
+/**
+ * Longer keys stay the strings that they are. A packed one is spelled out whenever a range passes it, which counts as the same
+ * work whatever its length (work-budget.ts); and who keeps it, as a lease does, has a copy that the quota does not count.
+ */
+const PACKED_SIZE_MAX_BYTES = 128;
+/** So much room for text may be unused beside half of what is used. */
+const SPARE_TEXT_BYTES = 2 * SPARE_MIN * PACKED_SIZE_MAX_BYTES;
 
 /** Bytes of an entry beside the text of its key: three numbers, a lease, and six short numbers. */
 const ENTRY_SIZE_BYTES = 56;
@@ -58,6 +61,8 @@ export class KeyBlock implements Block<KeyEntry> {
   #usedBytes = 0;
   /** Older versions of each key; undefined while no key has any. */
   #histories: Versions[] | undefined;
+  /** Keys that are too long to have text, each at its place; undefined until there is one. */
+  #unpacked: (string | undefined)[] | undefined;
 
   constructor(areDeleted: boolean) {
     this.#areDeleted = areDeleted;
@@ -68,7 +73,7 @@ export class KeyBlock implements Block<KeyEntry> {
   }
 
   get isFull(): boolean {
-    return this.#size >= KEYS_MAX || (this.#usedBytes >= TEXT_SIZE_MAX_BYTES && this.#size > 0);
+    return this.#size >= KEYS_MAX;
   }
 
   /** Memory of its arrays. */
@@ -87,6 +92,8 @@ export class KeyBlock implements Block<KeyEntry> {
   }
 
   keyAt(at: number): string {
+    const unpacked = this.#unpacked?.[at];
+    if (unpacked !== undefined) return unpacked;
     const start = this.#short[at * Short.count + Short.start]!;
     return toByteString(this.#text, start, start + this.#short[at * Short.count + Short.length]!);
   }
@@ -95,7 +102,7 @@ export class KeyBlock implements Block<KeyEntry> {
     const long = at * Long.count;
     const short = at * Short.count;
     return {
-      key,
+      key: this.#unpacked?.[at] ?? key,
       createRevision: this.#long[long + Long.createRevision]!,
       modRevision: this.#long[long + Long.modRevision]!,
       sub: this.#short[short + Short.sub]!,
@@ -122,6 +129,8 @@ export class KeyBlock implements Block<KeyEntry> {
   }
 
   #isAt(key: string, at: number): boolean {
+    const unpacked = this.#unpacked?.[at];
+    if (unpacked !== undefined) return unpacked === key;
     if (this.#short[at * Short.count + Short.length] !== key.length) return false;
     const start = this.#short[at * Short.count + Short.start]!;
     for (let i = 0; i < key.length; i++) if (this.#text[start + i] !== key.charCodeAt(i)) return false;
@@ -151,9 +160,11 @@ export class KeyBlock implements Block<KeyEntry> {
 
   /**
    * How many bytes the key and the one there have in common, which are so many at least; the complement of that where the one
-   * there is below.
+   * there is below. Of an unpacked one no more are counted.
    */
   #compare(at: number, key: string, shared: number): number {
+    const unpacked = this.#unpacked?.[at];
+    if (unpacked !== undefined) return unpacked < key ? ~shared : shared;
     const text = this.#text;
     const start = this.#short[at * Short.count + Short.start]!;
     const length = this.#short[at * Short.count + Short.length]!;
@@ -168,18 +179,22 @@ export class KeyBlock implements Block<KeyEntry> {
     if ((this.#size + 1) * Short.count > this.#short.length) {
       this.#setCapacity(this.#size + this.#spareCount);
     }
-    if (this.#textEnd + key.length > this.#text.length) this.#makeRoom(key.length);
+    const isPacked = key.length <= PACKED_SIZE_MAX_BYTES;
+    if (!isPacked) this.#unpacked ??= new Array<string | undefined>(this.#size).fill(undefined);
+    this.#unpacked?.splice(at, 0, isPacked ? undefined : key);
+    const length = isPacked ? key.length : 0;
+    if (this.#textEnd + length > this.#text.length) this.#makeRoom(length);
     if (at < this.#size) {
       this.#long.copyWithin((at + 1) * Long.count, at * Long.count, this.#size * Long.count);
       this.#hashes.copyWithin(at + 1, at, this.#size);
       this.#histories?.splice(at, 0, undefined);
     }
     const start = this.#textEnd;
-    for (let i = 0; i < key.length; i++) this.#text[start + i] = key.charCodeAt(i);
-    this.#textEnd += key.length;
-    this.#usedBytes += key.length;
+    for (let i = 0; i < length; i++) this.#text[start + i] = key.charCodeAt(i);
+    this.#textEnd += length;
+    this.#usedBytes += length;
     this.#short[at * Short.count + Short.start] = start;
-    this.#short[at * Short.count + Short.length] = key.length;
+    this.#short[at * Short.count + Short.length] = length;
     this.#size++;
     this.#hashes[at] = hashOf(key);
     this.replace(at, entry);
@@ -212,12 +227,13 @@ export class KeyBlock implements Block<KeyEntry> {
     this.#long.copyWithin(at * Long.count, (at + 1) * Long.count, this.#size * Long.count);
     this.#hashes.copyWithin(at, at + 1, this.#size);
     this.#histories?.splice(at, 1);
+    this.#unpacked?.splice(at, 1);
     this.#size--;
     // What is left does not hold the memory of what is gone.
     if (this.#size >= SPARE_MIN && this.#size * 2 * Short.count <= this.#short.length) {
       this.#setCapacity(this.#size + this.#spareCount);
     }
-    if (this.#text.length > 2 * (this.#usedBytes + SPARE_TEXT_MAX_BYTES)) this.#makeRoom(0);
+    if (this.#text.length > 1.5 * this.#usedBytes + SPARE_TEXT_BYTES) this.#makeRoom(0);
   }
 
   split(): KeyBlock {
@@ -230,6 +246,7 @@ export class KeyBlock implements Block<KeyEntry> {
     right.#text = this.#text;
     right.#textEnd = this.#textEnd;
     right.#histories = this.#histories?.splice(half);
+    right.#unpacked = this.#unpacked?.splice(half);
     this.#size = half;
     this.#setCapacity(half + this.#spareCount);
     for (const block of [this, right]) {
@@ -264,8 +281,7 @@ export class KeyBlock implements Block<KeyEntry> {
 
   /** Makes room for so much more text, and for as many keys like those that are there as may come. */
   #makeRoom(moreBytes: number): void {
-    const wantedBytes = Math.ceil((this.#usedBytes / Math.max(1, this.#size)) * this.#spareCount);
-    const spareBytes = Math.min(wantedBytes, SPARE_TEXT_MAX_BYTES);
+    const spareBytes = Math.ceil((this.#usedBytes / Math.max(1, this.#size)) * this.#spareCount);
     const text = new Uint8Array(this.#usedBytes + moreBytes + spareBytes);
     if (this.#usedBytes === this.#textEnd) text.set(this.#text.subarray(0, this.#textEnd));
     else this.#pack(text);

@@ -148,7 +148,8 @@ export class Keyspace implements PreviousSource {
       this.sizes.supersede(before, modRevision, this.origin.author);
       this.#renew(before, fields, sizeBytes, this.origin.author);
     }
-    if (lease !== 0n) this.leases.attach(lease, key);
+    // The string that the index holds: an equal one would take the memory of a long key once more.
+    if (lease !== 0n) this.leases.attach(lease, before?.tombstone === false ? before.key : key);
     this.sizes.addLive({ key, sizeBytes, author: this.origin.author });
   }
 

@@ -120,22 +120,24 @@ test("keys that come in order are packed densely, ascending and descending, at t
   }
 });
 
-test("a long key leaves no memory with its short neighbours", () => {
-  const long = `b${"x".repeat(2 ** 20)}`;
-  const block = new KeyBlock(false);
-  block.insert(0, "a", entryOf("a", 0));
-  block.insert(1, long, entryOf(long, 1));
-  const right = block.split();
-  assert.ok(right.heldBytes < 1.1 * long.length, `${right.heldBytes} bytes`);
-  right.insert(1, "c", entryOf("c", 2));
-  right.remove(0);
-  assert.ok(right.heldBytes < 2 ** 15, `${right.heldBytes} bytes are left of a long key`);
-});
-
 test("a few keys that are left of many do not hold the memory of all", () => {
   const block = new KeyBlock(false);
-  for (let i = 0; !block.isFull; i++) block.insert(i, nameOf(i), entryOf(nameOf(i), i));
+  const keyOf = (i: number) => nameOf(i).padEnd(100);
+  for (let i = 0; !block.isFull; i++) block.insert(i, keyOf(i), entryOf(keyOf(i), i));
   const fullBytes = block.heldBytes;
   while (block.size > 10) block.remove(block.size >> 1);
   assert.ok(block.heldBytes * 8 < fullBytes, `${block.heldBytes} of ${fullBytes} bytes`);
+});
+
+test("keys that are left of many blocks do not keep a block each", () => {
+  const numbers = Array.from({ length: 40 * 256 }, (_, i) => i);
+  for (const order of [numbers, numbers.toReversed()]) {
+    const map = new OrderedMap<KeyEntry>(() => new KeyBlock(false));
+    for (const i of numbers) map.set(nameOf(i), entryOf(nameOf(i), i));
+    for (const i of order) if (i % 256 !== 100) map.delete(nameOf(i));
+    assert.equal(map.blockCount, 1);
+    for (const i of numbers) {
+      assert.deepEqual(map.get(nameOf(i)), i % 256 === 100 ? entryOf(nameOf(i), i) : undefined);
+    }
+  }
 });

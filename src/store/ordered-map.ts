@@ -23,6 +23,9 @@ export interface Block<V> {
   split(): Block<V>;
 }
 
+/** Neighbours with no more keys than this become one block: each takes a kilobyte and more, however few it has. */
+const JOINED_SIZE_MAX = 128;
+
 /** See the head of the file. A key is in it once. */
 export class OrderedMap<V, B extends Block<V> = Block<V>> {
   readonly #newBlock: () => B;
@@ -131,13 +134,30 @@ export class OrderedMap<V, B extends Block<V> = Block<V>> {
     if (at < 0) return false;
     block.remove(at);
     this.#size--;
-    if (block.size === 0) {
-      this.#blocks.splice(index, 1);
-      this.#firsts.splice(index, 1);
-    } else if (at === 0) {
-      this.#firsts[index] = block.keyAt(0);
+    if (block.size === 0) this.#drop(index);
+    else {
+      if (at === 0) this.#firsts[index] = block.keyAt(0);
+      this.#joinNext(index);
+      if (index > 0) this.#joinNext(index - 1);
     }
     return true;
+  }
+
+  /** Gives a block the keys of the next one, if both have few. */
+  #joinNext(index: number): void {
+    const block = this.#blocks[index]!;
+    const next = this.#blocks[index + 1];
+    if (next === undefined || block.size + next.size > JOINED_SIZE_MAX) return;
+    for (let at = 0; at < next.size; at++) {
+      const key = next.keyAt(at);
+      block.insert(block.size, key, next.valueAt(at, key));
+    }
+    this.#drop(index + 1);
+  }
+
+  #drop(index: number): void {
+    this.#blocks.splice(index, 1);
+    this.#firsts.splice(index, 1);
   }
 
   clear(): void {
