@@ -14,6 +14,7 @@ import {
   keyOfEntry,
   passes,
   scanEnd,
+  sizeBytesOf,
 } from "./range.ts";
 import { type KeyValue, type RangeRequest, type RangeResult, StoreError, StoreErrorCode } from "./types.ts";
 
@@ -28,7 +29,7 @@ export interface PartLimits {
 const PART_LIMITS: PartLimits = { keysVisited: 4096, keysRead: 256, sizeBytes: 256 * 1024 };
 /** Keys merged in one part: their values may be large, and equal nearly to the end. */
 const KEYS_MERGED = 64;
-/** What the object of a key costs in memory beside its value. */
+/** What the object of a key costs in memory beside its bytes. */
 const KEY_VALUE_SIZE_BYTES = 200;
 
 export interface RangePart {
@@ -99,7 +100,7 @@ function* sorted(walk: Walk, limit: number, fetchMax: number, compare: CompareKe
     found += run.length;
     // What comes behind the limit in a part does so in the whole.
     if (run.length > limit) run.length = limit;
-    for (const { value } of run) heldSizeBytes += KEY_VALUE_SIZE_BYTES + value.length;
+    for (const kv of run) heldSizeBytes += KEY_VALUE_SIZE_BYTES + sizeBytesOf(kv);
     if (run.length > 0) runs.push(run);
     if (walk.done || found >= fetchMax) break;
     yield { kvs: [], heldSizeBytes };
@@ -176,9 +177,8 @@ class Walk {
       const kv = this.#keyValue(entry);
       if (kv === undefined) return true;
       this.existing++;
-      if (!passes(this.#request, kv)) return true;
-      kvs.push(kv);
-      readBytes += kv.value.length;
+      if (passes(this.#request, kv)) kvs.push(kv);
+      readBytes += sizeBytesOf(kv);
       return kvs.length < most && readBytes < sizeBytes;
     });
     return kvs;

@@ -23,6 +23,11 @@ export function scanEnd(rangeEnd: string): string | undefined {
   return rangeEnd === "\0" ? undefined : rangeEnd;
 }
 
+/** What counts of a pair where sizes are bounded: a key can be as long as a value. */
+export function sizeBytesOf({ key, value }: KeyValue): number {
+  return key.length + value.length;
+}
+
 /** Entries of keys that exist now in the range, in order. */
 export function liveEntries(space: Keyspace, key: string, rangeEnd: string): KeyEntry[] {
   if (rangeEnd === "") {
@@ -85,7 +90,7 @@ function readCurrent(
     if (entry === undefined) return { revision, kvs: [], more: false, count: 0 };
     if (countOnly) return { revision, kvs: [], more: false, count: 1 };
     const kv = withValue ? space.keyValue(entry) : keyOfEntry(entry);
-    answer?.take(1, kv.value.length);
+    answer?.take(1, sizeBytesOf(kv));
     return finish(request, [kv], 1, revision);
   }
   const end = scanEnd(rangeEnd);
@@ -97,7 +102,7 @@ function readCurrent(
   space.index.scan(key, end, (entry) => {
     const kv = withValue ? space.keyValue(entry) : keyOfEntry(entry);
     kvs.push(kv);
-    return answer?.take(1, kv.value.length) !== false && kvs.length < limit;
+    return answer?.take(1, sizeBytesOf(kv)) !== false && kvs.length < limit;
   });
   return finish(request, kvs, count, revision);
 }
@@ -121,7 +126,7 @@ function readHistoric(
     } else if (existedAt(entry, request.revision)) {
       count++;
     }
-    return answer?.take(1, kv?.value.length ?? 0) !== false;
+    return answer?.take(1, kv === undefined ? 0 : sizeBytesOf(kv)) !== false;
   };
   if (rangeEnd === "") {
     const entry = space.index.get(key);

@@ -69,8 +69,9 @@ test("what one operation and one batch may touch is bounded, and refused without
 
 test("existing values that requests name without sending them are bounded by their size", () => {
   const store = newStore();
-  const value = new Uint8Array(2 ** 20);
-  const count = OPERATION_READ_MAX_BYTES / value.length;
+  // With its key each is a mebibyte at most.
+  const value = new Uint8Array(2 ** 20 - 3);
+  const count = OPERATION_READ_MAX_BYTES / 2 ** 20;
   const keys = Array.from({ length: count }, (_, i) => `k${i}`);
   run(store, 1, ...keys.map((key) => op.put(key, value)));
   const txn = (one: (key: string) => RequestOp) => op.txn({ success: keys.map(one) });

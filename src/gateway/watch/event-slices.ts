@@ -1,5 +1,6 @@
 /** Reads events for watchers: whole revisions, about so much at a time as goes out at once. */
 import { assert } from "../../base/assert.ts";
+import { sizeBytesOf } from "../../store/range.ts";
 import type { Store } from "../../store/store.ts";
 import { StoreError, type WatchEvent } from "../../store/types.ts";
 import { SharedEvent } from "./shared-event.ts";
@@ -43,7 +44,7 @@ export class EventSlices {
 
   #slice(events: readonly WatchEvent[], to: number): Slice {
     let sizeBytes = 0;
-    for (const { kv } of events) sizeBytes += kv.value.length;
+    for (const { kv } of events) sizeBytes += sizeBytesOf(kv);
     const full = events.length >= this.#countMax;
     if (sizeBytes > SLICE_SIZE_BYTES) {
       const fitting = Math.floor((events.length * SLICE_SIZE_BYTES) / sizeBytes);

@@ -1,0 +1,75 @@
+/** A key may be as long as a request. What it costs must be counted, or be paid once. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { NodeHasher } from "../node/crypto.ts";
+import { MemoryEngine } from "../storage/memory-engine.ts";
+import { Store } from "./store.ts";
+import { compareOf, op, rangeOf } from "./test-kit.ts";
+import { type Operation, type RangeRequest, SortOrder } from "./types.ts";
+
+const KEY_SIZE_BYTES = 300_000;
+const COUNT = 10;
+
+/** Each time another string, as of a request. */
+function longKeys(): string[] {
+  return Array.from({ length: COUNT }, (_, i) => Buffer.alloc(KEY_SIZE_BYTES, `k${i}`).toString("latin1"));
+}
+
+function run(store: Store, operation: Operation): string {
+  store.beginBatch(1);
+  const result = store.execute(operation);
+  store.endBatch();
+  return result.type === "error" ? result.error : result.type;
+}
+
+function filledStore(): Store {
+  const store = new Store({ engine: new MemoryEngine(), hasher: new NodeHasher(), recentSizeBytes: 0 });
+  for (const key of longKeys()) run(store, op.put(key, ""));
+  return store;
+}
+
+test("to pass long keys, which counts as little work, does not spell them out", (context) => {
+  const store = filledStore();
+  const { mock } = context.mock.method(String, "fromCharCode");
+  assert.equal(run(store, op.txn({ compare: [compareOf("k", { rangeEnd: "l", number: 1 })] })), "txn");
+  const spelledBytes = mock.calls.reduce((sum, call) => sum + call.arguments.length, 0);
+  assert.ok(spelledBytes < KEY_SIZE_BYTES, `${spelledBytes} bytes`);
+});
+
+test("a long key that gets a lease is in memory once, as the quota counts it", () => {
+  setFlagsFromString("--expose-gc");
+  const collect = runInNewContext("gc") as () => void;
+  const heapBytes = (): number => {
+    collect();
+    return process.memoryUsage().heapUsed;
+  };
+  const store = filledStore();
+  run(store, op.grant(1n, 60));
+  const attachAll = () => longKeys().map((key) => run(store, op.put(key, "", { lease: 1n })));
+  const beforeBytes = heapBytes();
+  attachAll();
+  const moreBytes = heapBytes() - beforeBytes;
+  assert.equal(store.leaseTimeToLive(1n)?.keys.length, COUNT);
+  assert.ok(moreBytes < (COUNT * KEY_SIZE_BYTES) / 2, `${moreBytes} bytes more`);
+});
+
+test("keys count for the size of a transaction's answer", () => {
+  const store = filledStore();
+  for (const options of [{}, { keysOnly: true }, { revision: store.revision }]) {
+    const ranges = (count: number) =>
+      op.txn({ success: [op.put("a", ""), ...Array(count).fill(op.range("k", "l", options))] });
+    assert.equal(run(store, ranges(23)), "answerTooLarge");
+    assert.equal(run(store, ranges(22)), "txn");
+  }
+});
+
+test("keys count for the size of a range's parts, also those that a filter leaves out, and for what a sorted one holds", () => {
+  const store = filledStore();
+  const partsOf = (options: Partial<RangeRequest>) => [...store.rangeInParts(rangeOf("k", "l", options))];
+  for (const options of [{}, { keysOnly: true }, { maxModRevision: 1 }]) {
+    assert.equal(partsOf(options).length, COUNT);
+  }
+  assert.ok(partsOf({ sortOrder: SortOrder.descend }).at(-1)!.heldSizeBytes >= COUNT * KEY_SIZE_BYTES);
+});
