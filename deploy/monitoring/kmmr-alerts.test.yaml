@@ -22,7 +22,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: kmmr, member: m7 }
             exp_annotations:
-              summary: m7 signed two things that contradict each other, and is shut out
+              summary: m7 signed what no correct master signs, and is shut out
               description: "kmmr evidence list says what it did. Take its machine for an intruder's, and replace it: kmmr member replace."
       # The one that was caught is counted once.
       - { eval_time: 4m, alertname: KmmrNoFaultTolerated, exp_alerts: [] }

@@ -6,7 +6,7 @@ groups:
         expr: max by (job, member) (kmmr_convicted) == 1
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.member }} signed two things that contradict each other, and is shut out"
+          summary: "{{ $labels.member }} signed what no correct master signs, and is shut out"
           description: "kmmr evidence list says what it did. Take its machine for an intruder's, and replace it: kmmr member replace."
 
       - alert: KmmrNoWrites

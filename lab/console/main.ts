@@ -135,7 +135,7 @@ describe("the page in a browser", () => {
     await button("m3", "Ways to lie").click();
     await page.locator("#m3-lie").getByRole("button", { name: "two-stories" }).click();
     await headline(page, "m3 was caught lying.");
-    await page.getByText("Show both statements that it signed").first().click();
+    await page.getByText("Show what it signed").first().click();
     const marked = await page.locator(".statement mark").allTextContents();
     assert.ok(marked.length >= 2 && marked[0] !== marked[1], String(marked));
     await judge("caught");

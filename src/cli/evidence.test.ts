@@ -43,7 +43,7 @@ test("kmmr evidence verify tells a proof from a slander, without any master", ()
     assert.equal(proven.stdout, "proven: b voted for two values in instance 7, regency 1\n");
     assert.equal(proven.status, 0);
     const slander = verify(evidence("a"));
-    assert.match(slander.stdout, /^no proof: a signature is not its/);
+    assert.match(slander.stdout, /^no proof: it has not signed what/);
     assert.equal(slander.status, 1);
     assert.equal(verify("00").status, 1);
 

@@ -2,10 +2,10 @@ import { Command, InvalidArgumentError } from "commander";
 import { z } from "zod";
 import { equalBytes, toHex } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
-import { decodeEvidence, isSigned, readEvidence, viewOf } from "../consensus/evidence.ts";
+import { decodeEvidence, isProven, readEvidence, statementsOf, viewOf } from "../consensus/evidence.ts";
 import type { Membership } from "../consensus/membership.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
-import { NodeVerifier } from "../node/crypto.ts";
+import { NodeHasher, NodeVerifier } from "../node/crypto.ts";
 import { type Genesis, GenesisError, parseGenesis } from "../node/genesis.ts";
 import { proveViews } from "../node/view-chain.ts";
 import { callAny } from "./call-any.ts";
@@ -67,9 +67,10 @@ async function show(master: string, options: EvidenceOptions): Promise<void> {
     return;
   }
   for (const { at, what, by, evidence } of caught) {
-    const { first, second } = decodeEvidence(Buffer.from(evidence, "hex"));
-    console.log(`${at}  ${master} ${what}; found by ${by}. It signed both of these:`);
-    for (const { statement, signature } of [first, second]) {
+    const statements = statementsOf(decodeEvidence(Buffer.from(evidence, "hex")));
+    const which = statements.length === 1 ? "this" : "both of these";
+    console.log(`${at}  ${master} ${what}; found by ${by}. It signed ${which}:`);
+    for (const { statement, signature } of statements) {
       console.log(`  statement ${toHex(statement)}\n  signature ${toHex(signature)}`);
     }
   }
@@ -98,7 +99,7 @@ function verify(
     "kmmr evidence list --output json",
   );
   const known = membershipsOf(first, views);
-  const verifier = new NodeVerifier();
+  const crypto = { verifier: new NodeVerifier(), hasher: new NodeHasher() };
   const results = caught.map(({ evidence: hex }) => {
     try {
       const evidence = decodeEvidence(Buffer.from(hex, "hex"));
@@ -106,7 +107,7 @@ function verify(
       const membership = known.find(({ digest }) => equalBytes(digest, viewOf(evidence))) ?? known[0]!;
       const { member, what } = readEvidence(evidence, membership);
       const master = membership.members[member]!.name;
-      return { master, what, proven: isSigned(evidence, membership, verifier) };
+      return { master, what, proven: isProven(evidence, membership, crypto) };
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       return { master: null, what: error.message, proven: false };
@@ -118,7 +119,7 @@ function verify(
       console.log(
         proven
           ? `proven: ${master} ${what}`
-          : `no proof: ${master === null ? what : "a signature is not its"}`,
+          : `no proof: ${master === null ? what : "it has not signed what it is accused of"}`,
       );
     }
     if (results.length === 0) console.log("the file accuses nobody");

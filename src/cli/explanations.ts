@@ -24,7 +24,7 @@ export const ALERTS: readonly Explanation[] = [
   {
     name: "KmmrMasterCaught",
     means:
-      "a master signed two things that contradict each other: it was taken over, or two of it run. It is shut out",
+      "a master signed what no correct master signs: it was taken over, or two of it run. It is shut out",
     action:
       "get up. kmmr evidence list; take its machine off the network, and replace it: kmmr member replace",
   },

@@ -4,6 +4,7 @@
  * What arrived was only recorded (incoming.ts); `advance` then does whatever the state allows, so that the order of
  * arrival does not matter.
  */
+import { falseProposal } from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import { completeValue, considerDecision } from "./decision.ts";
 import { isFast, logWrite, mayOfferFast, waitsForAll } from "./fast-path.ts";
@@ -102,7 +103,10 @@ function considerWrite(core: Core): void {
     const fault = faultOf(core, proposal);
     const doubt = fault ?? doubtAbout(core, proposal);
     proposal.verdict = fault !== undefined ? "invalid" : doubt !== undefined ? "doubtful" : "valid";
-    if (fault !== undefined) core.accuse(`invalid PROPOSE: ${fault}`);
+    if (fault !== undefined) {
+      core.accuse(`invalid PROPOSE: ${fault}`);
+      falseProposal(core, proposal);
+    }
     if (doubt === undefined) noteTime(core, proposal);
   }
   // The leader could else pick who may vote, and where it keeps its own vote back the others would wait for that.

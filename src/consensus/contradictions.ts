@@ -1,12 +1,14 @@
 /**
  * Second votes, bundles and SYNCs under a name that has one: where they are noticed, both signed statements go into the
- * fault, for a correct member signs one alone (pen.ts).
+ * fault, for a correct member signs one alone (pen.ts). And statements that convict without a second one (flaws.ts).
  */
 import { equalBytes } from "../base/bytes.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
-import { hides } from "./evidence.ts";
+import { hides, withExhibit } from "./evidence.ts";
 import type { SignedStatement } from "./fault.ts";
+import { flawOfValue } from "./flaws.ts";
+import type { Proposal } from "./instance.ts";
 import {
   type AcceptSignature,
   type Collect,
@@ -18,6 +20,7 @@ import {
   type WriteSignature,
 } from "./messages.ts";
 import { bundleStatement, stopDataStatement, syncStatement, writeStatement } from "./statements.ts";
+import { valueDigest } from "./value.ts";
 
 /** A vote with the value that it is for. */
 export interface VoteFor<T> {
@@ -131,6 +134,32 @@ export function compareWithVotes(core: Core, collect: Collect, report: StopDataB
     const what = `STOPDATA for regency ${report.regency} that hides a vote`;
     core.contradiction(what, signedReport(core, collect), hidden);
   }
+}
+
+/** A report whose signature was checked has a part that no correct member makes. */
+export function falseReport(core: Core, collect: Collect, part: number): void {
+  caughtAt(core, "STOPDATA that no correct member sends", signedReport(core, collect), Uint8Array.of(part));
+}
+
+/** Convicts the leader of the invalid PROPOSE of the ballot in progress, where that shows without knowing what was decided. */
+export function falseProposal(core: Core, { encoded, signature }: Proposal): void {
+  const { leader: member, regency, instance, membership, hasher } = core;
+  const flaw = flawOfValue(encoded, instance.cid);
+  if (flaw === undefined || signature === undefined) return;
+  const statement = writeStatement(
+    membership.digest,
+    regency,
+    instance.cid,
+    valueDigest(hasher, encoded),
+  ).slice();
+  if (!core.checker.signedBy(member, statement, signature))
+    core.suspect(member, "bad signature on a PROPOSE");
+  else caughtAt(core, `PROPOSE of ${flaw}`, { member, statement, signature }, encoded);
+}
+
+function caughtAt(core: Core, what: string, signed: SignedStatement, exhibit: Uint8Array): void {
+  core.report("unsound", signed.member, what, [signed]);
+  core.application.caught(withExhibit(signed, exhibit));
 }
 
 /** What the leader signs of a SYNC. */

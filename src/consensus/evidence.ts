@@ -1,14 +1,18 @@
 /**
  * What convicts a member: two statements that it signed under one name, and no correct member signs more than one there
- * (pen.ts); or a report for a leader change, and a vote that it hides. Anybody who has the genesis can check it, without having been there.
+ * (pen.ts); or a report for a leader change, and a vote that it hides; or one statement that is wrong in itself (flaws.ts).
+ * Anybody who has the genesis can check it, without having been there.
  */
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
-import { SIGNATURE_SIZE_BYTES, type Verifier } from "../base/crypto.ts";
+import { type Hasher, SIGNATURE_SIZE_BYTES, type Verifier } from "../base/crypto.ts";
 import { MAX_CLAIMS } from "../base/limits.ts";
+import { CertificateChecker } from "./certificates.ts";
 import type { SignedStatement } from "./fault.ts";
+import { flawOfValue, isFalsePart, nameOfPart } from "./flaws.ts";
 import type { Membership } from "./membership.ts";
 import { decodeStopDataBody, type StopDataBody } from "./messages.ts";
+import { valueDigest } from "./value.ts";
 
 /** Most are short. A report for a leader change has what its signer vouched for since the last certificate. */
 const STATEMENT_SIZE_MAX_BYTES: number = 128 << 10;
@@ -19,13 +23,43 @@ const KIND_SIZE_MAX_BYTES = 32;
  * Kinds of statements of which a member signs one under each name. Roots of checkpoints are none: a member whose disk has
  * damaged its state signs what came of it, and the right root once it has put that right.
  */
-export const OFFENCES = ["write", "accept", "decided", "sync", "bundle", "stopData", "hidden"] as const;
-export type Offence = (typeof OFFENCES)[number];
+type Twice = "write" | "accept" | "decided" | "sync" | "bundle" | "stopData";
+export type Offence = Twice | "hidden" | "falseValue" | "falseReport";
 
 export interface Evidence {
   readonly member: number;
   readonly first: Omit<SignedStatement, "member">;
+  /** What contradicts the first; or an exhibit, which nobody has signed. */
   readonly second: Omit<SignedStatement, "member">;
+}
+
+/** An exhibit begins with this, as a statement does with its kind. */
+const EXHIBIT = new Writer().byteString("kmmr/exhibit/1").finish();
+
+/**
+ * Evidence of one statement. It has the form of any other, so that versions that do not know it read it, and refuse it.
+ *
+ * @param exhibit the value of a WRITE; or one byte, the false part of a report
+ */
+export function withExhibit({ member, ...first }: SignedStatement, exhibit: Uint8Array): Evidence {
+  const statement = new Writer().raw(EXHIBIT).raw(exhibit).finish();
+  return { member, first, second: { statement, signature: new Uint8Array(SIGNATURE_SIZE_BYTES) } };
+}
+
+/** Undefined where the evidence is of two statements. */
+export function exhibitOf({ second: { statement } }: Evidence): Uint8Array | undefined {
+  const isExhibit = equalBytes(statement.subarray(0, EXHIBIT.length), EXHIBIT);
+  return isExhibit ? statement.subarray(EXHIBIT.length) : undefined;
+}
+
+/** What the member is said to have signed: one statement or two. */
+export function statementsOf(evidence: Evidence): readonly Evidence["first"][] {
+  return exhibitOf(evidence) === undefined ? [evidence.first, evidence.second] : [evidence.first];
+}
+
+/** Whether others would read it: a liar may sign more bytes than a record has room for. */
+export function fitsRecord({ first, second }: Evidence): boolean {
+  return Math.max(first.statement.length, second.statement.length) <= STATEMENT_SIZE_MAX_BYTES;
 }
 
 /** A statement taken apart: under this name its signer stands for this value. */
@@ -34,6 +68,8 @@ interface Claim {
   /** For people, and the same for all statements that must not differ. */
   readonly name: string;
   readonly value: Uint8Array;
+  /** Where it is a plain WRITE, as that in a PROPOSE is. */
+  readonly ballot?: { readonly cid: number; readonly place: string };
   /** Where it is a vote that has to be reported in a leader change. */
   readonly vote?: ReportedVote;
   /** Where it is such a report. */
@@ -90,8 +126,8 @@ function readName(kind: string, r: Reader): Omit<Claim, "value"> {
   switch (kind) {
     // A PROPOSE is the leader's WRITE.
     case "kmmr/write/1": {
-      const { place } = readBallot(r);
-      return { offence: "write", name: `voted for two values in ${place}` };
+      const ballot = readBallot(r);
+      return { offence: "write", name: `voted for two values in ${ballot.place}`, ballot };
     }
     case "kmmr/logged/1": {
       const { place, ...ballot } = readBallot(r);
@@ -135,10 +171,14 @@ export interface Conviction {
   readonly what: string;
 }
 
-/** What the evidence says, its signatures unchecked. Throws DecodeError where it contradicts nothing. */
-export function readEvidence({ member, first, second }: Evidence, membership: Membership): Conviction {
+/** What the evidence says; `isProven` tells whether that is so. Throws DecodeError where it contradicts nothing. */
+export function readEvidence(evidence: Evidence, membership: Membership): Conviction {
+  const { member, first, second } = evidence;
   if (member >= membership.n) throw new DecodeError("there is no such member");
-  const [one, other] = [readClaim(first.statement, membership), readClaim(second.statement, membership)];
+  const one = readClaim(first.statement, membership);
+  const exhibit = exhibitOf(evidence);
+  if (exhibit !== undefined) return { member, ...readFlaw(one, exhibit) };
+  const other = readClaim(second.statement, membership);
   if (one.report !== undefined && other.vote !== undefined) {
     if (!hides(one.report, other.vote)) throw new DecodeError("the report tells of the vote, or need not");
     const { type, cid, regency } = other.vote;
@@ -151,16 +191,34 @@ export function readEvidence({ member, first, second }: Evidence, membership: Me
   return { member, offence: one.offence, what: one.name };
 }
 
-/** Whether the member has signed both statements. */
-export function isSigned(
-  { member, first, second }: Evidence,
+function readFlaw({ report, ballot }: Claim, exhibit: Uint8Array): Omit<Conviction, "member"> {
+  if (report !== undefined && exhibit.length === 1) {
+    return {
+      offence: "falseReport",
+      what: `reported ${nameOfPart(exhibit[0]!)} for regency ${report.regency}`,
+    };
+  }
+  const flaw = ballot && flawOfValue(exhibit, ballot.cid);
+  if (ballot === undefined || flaw === undefined)
+    throw new DecodeError("a correct member may have signed that");
+  return { offence: "falseValue", what: `signed ${flaw} in ${ballot.place}` };
+}
+
+/** Whether evidence that `readEvidence` takes is true: the member has signed it, and an exhibit shows what it is said to. */
+export function isProven(
+  evidence: Evidence,
   membership: Membership,
-  verifier: Verifier,
+  { verifier, hasher }: { readonly verifier: Verifier; readonly hasher: Hasher },
 ): boolean {
-  const { publicKey } = membership.members[member]!;
-  return [first, second].every(({ statement, signature }) =>
-    verifier.verify(publicKey, statement, signature),
-  );
+  const checker = new CertificateChecker(membership, verifier);
+  for (const { statement, signature } of statementsOf(evidence)) {
+    if (!checker.signedBy(evidence.member, statement, signature)) return false;
+  }
+  const exhibit = exhibitOf(evidence);
+  if (exhibit === undefined) return true;
+  const { report, value } = readClaim(evidence.first.statement, membership);
+  if (report !== undefined) return isFalsePart(report, exhibit[0]!, checker);
+  return equalBytes(valueDigest(hasher, exhibit), value);
 }
 
 /** Canonical bytes: whoever noticed it, the same two statements give the same evidence. */

@@ -261,7 +261,7 @@ test("STOPDATA with a list of logged WRITEs that no correct member makes is refu
     const follower = new Solo({ self: 3 });
     const all = [0, 1, 2].map((member) => [member, forge.stopData(member, 2, lie)] as const);
     follower.receive(1, forge.sync(forge.authority(2, [0, 1, 2]), all));
-    assert.deepEqual(follower.accusations, ["unsound SYNC"]);
+    assert.deepEqual(follower.accusations, ["the leader was caught lying"]);
   }
   const sound = leaderOfRegencyTwo();
   sound.receive(3, forge.stopData(3, 2, { decided, logged: [write(5), write(7)] }));

@@ -41,7 +41,7 @@ export function onInstanceMessage(core: Core, from: number, message: InstanceMes
   else if (message.type === "write" && message.logged !== undefined)
     reportExecution(core, from, message.logged);
   if (cid < core.instance.cid) {
-    if (message.type === "write") lateWrite(core, from, message);
+    if (message.type === "write" || message.type === "accept") compareLate(core, from, message, isShown);
     if (message.type === "accept" || message.type === "decided") lateAccept(core, from, message);
     if (message.type === "propose") voteForDecided(core, from, message);
     return;
@@ -103,9 +103,8 @@ function record(core: Core, from: number, message: InstanceMessage, isShown: boo
     case "accept": {
       const accept = acceptOf(from, message);
       if (core.peers[from]!.suspect && !core.checker.accept(message, accept)) return;
-      const before = ballot.accepts.add(message.digest, accept);
-      if (before !== undefined) twoAccepts(core, message, before, { digest: message.digest, vote: accept });
-      else if (!isShown) showOther(core, from, message, ballot);
+      if (recordAccept(core, message, accept, ballot.accepts) && !isShown)
+        showOther(core, from, message, ballot);
       break;
     }
   }
@@ -125,12 +124,33 @@ function recordWrite(
   return before === undefined;
 }
 
-/** A WRITE for a decided instance counts for nothing, and is looked at for what it may contradict. */
-function lateWrite(core: Core, from: number, message: Extract<Message, { type: "write" }>): void {
-  const writes = core.archive.writes(message.cid, message.regency);
-  if (writes === undefined) return;
-  const { digest, signature, logged } = message;
-  recordWrite(core, message, digest, toByteString(digest), { member: from, signature, logged }, writes);
+/** A vote for a decided instance is looked at for what it may contradict: one that is shown nearly always comes so late. */
+function compareLate(
+  core: Core,
+  from: number,
+  message: Extract<Message, { type: "write" | "accept" }>,
+  isShown: boolean,
+): void {
+  const ballot = core.archive.ballot(message.cid, message.regency);
+  if (ballot === undefined) return;
+  const { digest, signature } = message;
+  if (message.type === "write") {
+    const write = { member: from, signature, logged: message.logged };
+    if (!recordWrite(core, message, digest, toByteString(digest), write, ballot.writes)) return;
+  } else if (!recordAccept(core, message, acceptOf(from, message), ballot.accepts)) return;
+  if (!isShown) showOther(core, from, message, ballot);
+}
+
+/** Returns false where its sender gave one for another value before. */
+function recordAccept(
+  core: Core,
+  message: Extract<Message, { type: "accept" }>,
+  accept: AcceptSignature,
+  accepts: VoteSet<AcceptSignature>,
+): boolean {
+  const before = accepts.add(message.digest, accept);
+  if (before !== undefined) twoAccepts(core, message, before, { digest: message.digest, vote: accept });
+  return before === undefined;
 }
 
 function recordProposal(

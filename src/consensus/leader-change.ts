@@ -6,8 +6,15 @@ import { toByteString } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { SYNC_AMONG_VOTES_SIZE_BYTES } from "../base/limits.ts";
 import type { CheckedCollect } from "./change.ts";
-import { compareReports, compareSync, compareWithVotes, syncStatementOf } from "./contradictions.ts";
+import {
+  compareReports,
+  compareSync,
+  compareWithVotes,
+  falseReport,
+  syncStatementOf,
+} from "./contradictions.ts";
 import type { Core } from "./core.ts";
+import { falsePartOf, nameOfPart } from "./flaws.ts";
 import {
   type AuthorityCertificate,
   type Collect,
@@ -102,7 +109,17 @@ export function setRegency(core: Core, authority: AuthorityCertificate): void {
 function reportStopData(core: Core): void {
   // A member on probation may have forgotten an ACCEPT: its report would hide it, and convict it.
   if (core.probation !== undefined) return;
-  const body = encodeStopDataBody(composeStopData(core));
+  const report = composeStopData(core);
+  // Only damaged memory, or more than f that sign wrongly, bring that about. Nobody would take it, and it would convict.
+  const part = falsePartOf(report, core.checker);
+  if (part !== undefined) {
+    core.effects.push({
+      type: "trace",
+      event: { kind: "refused", what: `a STOPDATA with ${nameOfPart(part)}` },
+    });
+    return;
+  }
+  const body = encodeStopDataBody(report);
   const { regency } = core;
   const signature = core.pen.stopData(regency, body);
   if (signature === undefined) return;
@@ -153,11 +170,12 @@ export function onStopData(core: Core, from: number, message: Extract<Message, {
     compareReports(core, regency, before.collect, collect);
     return;
   }
-  const report = checkCollect(core, collect);
-  if (report === undefined) {
-    core.report("unsound", from, "STOPDATA that no correct member sends");
+  if (!isSigned(core, collect)) {
+    core.report("falseSignature", from, "STOPDATA with a bad signature");
     return;
   }
+  const report = checkCollect(core, collect);
+  if (report === undefined) return;
   core.change.collects.set(from, { collect, report });
   compareWithVotes(core, collect, report);
   // Also where it comes too late for the SYNC: perhaps nobody else that is correct can prove this decision.
@@ -165,10 +183,12 @@ export function onStopData(core: Core, from: number, message: Extract<Message, {
   trySync(core);
 }
 
-/** The report inside a collect, or undefined when a correct member cannot have made it. */
+function isSigned({ checker, membership }: Core, { member, body, signature }: Collect): boolean {
+  return checker.signedBy(member, stopDataStatement(membership.digest, body), signature);
+}
+
+/** The report inside a signed collect, or undefined when a correct member cannot have made it. */
 function checkCollect(core: Core, collect: Collect): StopDataBody | undefined {
-  const statement = stopDataStatement(core.membership.digest, collect.body);
-  if (!core.checker.signedBy(collect.member, statement, collect.signature)) return undefined;
   let body: StopDataBody;
   try {
     body = decodeStopDataBody(collect.body);
@@ -177,19 +197,10 @@ function checkCollect(core: Core, collect: Collect): StopDataBody | undefined {
   }
   // Bound to this regency: a report of another one says nothing about this one (W2).
   if (body.regency !== core.regency) return undefined;
-  if (body.decided !== undefined && !core.checker.decision(body.decided)) return undefined;
-  let below = body.decided?.cid ?? 0;
-  for (const claim of body.claims) {
-    if (claim.cid <= below || claim.regency >= core.regency) return undefined;
-    if (!core.checker.claim(claim)) return undefined;
-    below = claim.cid;
-  }
-  below = body.decided?.cid ?? 0;
-  for (const { cid, regency } of body.logged) {
-    if (cid <= below || regency < 1 || regency >= core.regency) return undefined;
-    below = cid;
-  }
-  return body;
+  const part = falsePartOf(body, core.checker);
+  if (part === undefined) return body;
+  falseReport(core, collect, part);
+  return undefined;
 }
 
 /** The leader: as soon as the reports at hand settle every open instance, tells everyone. */
@@ -317,7 +328,9 @@ export function onSync(core: Core, from: number, sync: SyncBody): void {
   }
   if (regency > core.regency) installRegency(core, sync.authority);
   const members = new Set(sync.collects.map((collect) => collect.member));
-  const reports = sync.collects.map((collect) => checkCollect(core, collect));
+  const reports = sync.collects.map((collect) =>
+    isSigned(core, collect) ? checkCollect(core, collect) : undefined,
+  );
   const sound = members.size === sync.collects.length && members.size >= core.membership.quorum;
   if (!sound || reports.includes(undefined)) {
     core.report("unsound", leader, "SYNC that no correct leader sends");

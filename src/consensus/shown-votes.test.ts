@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { otherProposal } from "../lies/lie.ts";
 import { put, TestCluster, type TestOptions, testHasher, testSigner } from "../replica/testing/cluster.ts";
+import { Forge } from "../replica/testing/forge.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
 import { writeStatement } from "./statements.ts";
 
@@ -69,6 +70,21 @@ test("a member that votes for one value here and for another one there is convic
   assert.ok(took <= 30, `convicted after ${took} ms`);
   assert.equal(cluster.nodes[0]!.replica.regency, 1);
 });
+
+for (const type of ["write", "accept"] as const) {
+  test(`one ${type} for another value, told to one member after all have decided, convicts`, () => {
+    const cluster = new TestCluster();
+    cluster.run(200);
+    cluster.alter = (from, to, bytes) =>
+      from === 3 && to === 1 && decodeMessage(bytes).type === type ? [] : undefined;
+    cluster.submit(1, put("key", "1"));
+    cluster.run(20);
+    cluster.alter = () => undefined;
+    const { lastDecided } = cluster.nodes[1]!.replica;
+    cluster.send(3, 1, new Forge(cluster.membership)[type](3, 1, lastDecided, new Uint8Array(32)));
+    assert.ok(until(cluster, 3, isConvicted(cluster, 3)) <= 10);
+  });
+}
 
 test("who shows a vote that nobody gave is found out, and frames nobody", () => {
   const cluster = new TestCluster();

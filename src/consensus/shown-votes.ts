@@ -12,7 +12,12 @@ import { decodeMessage, encodeMessage, type Message, type ShownVote } from "./me
 type Vote = Extract<Message, { type: "write" | "accept" }>;
 
 /** Shows the others a vote that is not for what the leader has proposed to this member, if it is none. */
-export function showOther(core: Core, member: number, vote: Vote, { regency, writes }: Ballot): void {
+export function showOther(
+  core: Core,
+  member: number,
+  vote: Vote,
+  { regency, writes }: Pick<Ballot, "regency" | "writes">,
+): void {
   const leader = core.membership.leaderOf(regency);
   const proposed = writes.votes[leader];
   if (proposed === undefined || equalBytes(proposed.digest, vote.digest)) return;

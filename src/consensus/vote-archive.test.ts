@@ -40,7 +40,7 @@ test("votes of older instances come back as they were given, also those that dif
   archive.keep(instance);
   for (let cid = 10; cid < 20; cid++) archive.keep(new Instance(cid, 7));
 
-  const kept = archive.writes(9, 1)!.votes.filter((vote) => vote !== undefined);
+  const kept = archive.ballot(9, 1)!.writes.votes.filter((vote) => vote !== undefined);
   assert.deepEqual(
     kept.map(({ digest, vote }) => ({ digest, vote })),
     votes,

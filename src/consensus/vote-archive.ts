@@ -54,9 +54,9 @@ export class VoteArchive {
     return kept instanceof Uint8Array ? unpack(kept) : (kept ?? []);
   }
 
-  /** The WRITEs of a ballot, as received. Undefined when it is too old, or had none. */
-  writes(cid: number, regency: number): VoteSet<WriteSignature> | undefined {
-    return this.#of(cid).find((ballot) => ballot.regency === regency)?.writes;
+  /** The votes of a ballot, as received. Undefined when it is too old, or had none. */
+  ballot(cid: number, regency: number): Kept | undefined {
+    return this.#of(cid).find((ballot) => ballot.regency === regency);
   }
 
   /** The member's newest ACCEPT and logged WRITE, in the instance in progress or before it. */

@@ -98,7 +98,8 @@ export interface Proof {
   readonly at: string;
   readonly by: string;
   readonly evidence: string;
-  readonly statements: readonly [SignedText, SignedText];
+  /** Two that contradict each other, or one that is wrong in itself. */
+  readonly statements: readonly SignedText[];
 }
 
 export interface KeyVersion {

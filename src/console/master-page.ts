@@ -1,7 +1,7 @@
 /** The page of one master: how it sees itself and the others, live; the history of a key; the proofs against liars. */
 import type { ServerResponse } from "node:http";
 import { toByteString, toHex } from "../base/bytes.ts";
-import { encodeEvidence } from "../consensus/evidence.ts";
+import { encodeEvidence, statementsOf } from "../consensus/evidence.ts";
 import { quorumSize } from "../consensus/membership.ts";
 import type { Backend } from "../gateway/backend.ts";
 import type { TraceEvent } from "../replica/contract.ts";
@@ -252,7 +252,7 @@ export class MasterPage {
         at: new Date(atMs).toISOString(),
         by: this.#nameOf(by),
         evidence: toHex(encodeEvidence(evidence)),
-        statements: [signed(evidence.first), signed(evidence.second)],
+        statements: statementsOf(evidence).map(signed),
       };
     });
   }

@@ -31,6 +31,7 @@ function backendWith(options: Partial<ReplicaBackendOptions> = {}) {
   const membership = testMembership(4);
   const verifier = new NodeVerifier();
   const cluster = new ClusterState({
+    hasher: new NodeHasher(),
     membership,
     views: new Views({ genesis: membership, store, hasher: testHasher, verifier }),
     store,

@@ -3,9 +3,9 @@
  * the rules by which all execute. One small row of the replicated state.
  */
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
-import type { Verifier } from "../base/crypto.ts";
+import type { Hasher, Verifier } from "../base/crypto.ts";
 import type { Bundle } from "../consensus/bundle.ts";
-import type { Evidence } from "../consensus/evidence.ts";
+import { type Evidence, exhibitOf } from "../consensus/evidence.ts";
 import { type Membership, partyOf } from "../consensus/membership.ts";
 import { LEASE_GRACE_MS } from "../store/lease-terms.ts";
 import type { Store } from "../store/store.ts";
@@ -39,11 +39,13 @@ import { type Witness, Witnesses } from "./witnesses.ts";
  * The newest rules of execution that this program knows. Whoever changes what an operation does, or which are refused,
  * adds one, and leaves what was before in place for `ClusterState.rules` below it: masters are upgraded one by one.
  */
-export const EXECUTION_RULES = 4;
+export const EXECUTION_RULES = 5;
 /** The first rules with users and roles. */
 export const AUTH_RULES = 2;
 /** The first rules by which a lease ends a moment after its time. */
 export const LEASE_GRACE_RULES = 4;
+/** The first rules by which one statement convicts that is wrong in itself. */
+export const FLAW_RULES = 5;
 
 /** Least agreed time between two checkpoints out of turn. */
 const CHECKPOINT_ASKED_MS = 10_000;
@@ -73,6 +75,7 @@ export interface ClusterStateOptions {
   readonly views: Views;
   readonly store: Store;
   readonly verifier: Verifier;
+  readonly hasher: Hasher;
   readonly beginning: Beginning;
   /** The newest rules that this member knows. */
   readonly rules: number;
@@ -225,8 +228,14 @@ export class ClusterState {
     this.#checkRules();
   }
 
+  /** Whether the rules in force know proofs of this kind. */
+  admits(evidence: Evidence): boolean {
+    return this.#rules >= FLAW_RULES || exhibitOf(evidence) === undefined;
+  }
+
   /** Executes a member's proof against another one: its record, or why there is none. */
   convict(evidence: Evidence, by: number): ConvictionRecord | ClusterRefusal {
+    if (!this.admits(evidence)) return "malformed";
     const record = this.convictions.take(evidence, by);
     // Nobody waits for the word of one that is shut out.
     if (typeof record !== "string") this.#raiseRules();

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { equalBytes } from "../base/bytes.ts";
 import { Writer } from "../base/codec.ts";
-import { decodeEvidence, encodeEvidence, isSigned, readEvidence } from "../consensus/evidence.ts";
+import { decodeEvidence, encodeEvidence, isProven, readEvidence } from "../consensus/evidence.ts";
 import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import { checkpointStatement, writeStatement } from "../consensus/statements.ts";
 import { encodeClusterOperation } from "./cluster-operation.ts";
-import { put, TestCluster, testSigner, testVerifier } from "./testing/cluster.ts";
+import { put, TestCluster, testHasher, testSigner, testVerifier } from "./testing/cluster.ts";
 import { Forge } from "./testing/forge.ts";
 
 /** Member 3 gives members 0 and 1 votes for another value than member 2, signed. */
@@ -44,7 +44,7 @@ test("a member that votes for two values is convicted, on all members and over r
   assert.match(what, /^voted for two values in instance \d+, regency 1$/);
   const again = decodeEvidence(encodeEvidence(evidence));
   assert.deepEqual(readEvidence(again, cluster.membership), { member: 3, offence: "write", what });
-  assert.ok(isSigned(again, cluster.membership, testVerifier));
+  assert.ok(isProven(again, cluster.membership, { verifier: testVerifier, hasher: testHasher }));
 
   cluster.kill(0);
   cluster.start(0);

@@ -4,11 +4,11 @@
  */
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
-import type { Verifier } from "../base/crypto.ts";
+import type { Hasher, Verifier } from "../base/crypto.ts";
 import {
   type Conviction,
   type Evidence,
-  isSigned,
+  isProven,
   readEvidence,
   readEvidenceBytes,
   viewOf,
@@ -31,6 +31,7 @@ export interface ConvictionsOptions {
   readonly membership: Membership;
   readonly store: Store;
   readonly verifier: Verifier;
+  readonly hasher: Hasher;
   readonly views: Views;
 }
 
@@ -92,8 +93,8 @@ export class Convictions {
     return membership;
   }
 
-  isSigned(evidence: Evidence): boolean {
-    return isSigned(evidence, this.#viewOf(evidence), this.#options.verifier);
+  isProven(evidence: Evidence): boolean {
+    return isProven(evidence, this.#viewOf(evidence), this.#options);
   }
 
   /** Executes a member's proof: its record, or why there is none. */
@@ -107,7 +108,7 @@ export class Convictions {
       throw error;
     }
     if (this.has(conviction)) return "known";
-    if (!this.isSigned(evidence)) return "badSignature";
+    if (!this.isProven(evidence)) return "badSignature";
     const record = { ...conviction, evidence, atMs: store.timeMs, by: membership.numberOf(by) };
     const w = new Writer(512).u53(record.atMs).u32(record.by);
     writeEvidence(evidence, w);

@@ -4,7 +4,13 @@
  */
 import { DecodeError } from "../base/codec.ts";
 import { CAUGHT, type Core } from "../consensus/core.ts";
-import { type Conviction, decodeEvidence, type Evidence, encodeEvidence } from "../consensus/evidence.ts";
+import {
+  type Conviction,
+  decodeEvidence,
+  type Evidence,
+  encodeEvidence,
+  fitsRecord,
+} from "../consensus/evidence.ts";
 import { encodeMessage } from "../consensus/messages.ts";
 import { laneFor } from "../consensus/outbox.ts";
 import type { ClusterOperation } from "./cluster-operation.ts";
@@ -59,7 +65,7 @@ export class Proofs {
   convict(evidence: Evidence): void {
     const { core, cluster } = this.#host;
     const conviction = cluster.convictions.read(evidence);
-    if (this.#isKnown(conviction)) return;
+    if (this.#isKnown(conviction) || !fitsRecord(evidence)) return;
     this.#keep(conviction, evidence, 0);
     const bytes = encodeMessage({ type: "proof", evidence: encodeEvidence(evidence) });
     for (let to = 0; to < core.membership.n; to++) {
@@ -95,9 +101,8 @@ export class Proofs {
     }
     const isOwn = conviction.member === core.membership.numberOf(core.self);
     if (isOwn ? this.#shownBy.has(from) : this.#isKnown(conviction)) return;
-    core.budget.charge(from, 2);
-    if (!convictions.isSigned(evidence))
-      core.report("untrue", from, "shows a proof that its member did not sign");
+    core.budget.charge(from, 1 + core.membership.n);
+    if (!convictions.isProven(evidence)) core.report("untrue", from, "shows a proof that is none");
     else if (isOwn) {
       this.#shownBy.add(from);
       this.#shown = conviction;
@@ -118,10 +123,13 @@ export class Proofs {
   order(): void {
     const { cluster, core } = this.#host;
     for (const [name, proof] of this.#proofs) {
-      if (cluster.convictions.has(proof.conviction)) {
-        this.#proofs.delete(name);
-        continue;
-      }
+      if (!cluster.convictions.has(proof.conviction)) continue;
+      this.#proofs.delete(name);
+      // Those that were decided together with it were refused.
+      for (const other of this.#proofs.values()) other.orderedAtMs = 0;
+    }
+    for (const proof of this.#proofs.values()) {
+      if (!cluster.admits(proof.evidence)) continue;
       if (proof.orderedAtMs > 0 && core.monotonicMs - proof.orderedAtMs < ORDER_INTERVAL_MS) continue;
       proof.orderedAtMs = core.monotonicMs;
       this.#host.order({ type: "convict", evidence: proof.evidence });

@@ -151,6 +151,7 @@ export class Replica {
       store,
       verifier,
       beginning: config.beginning,
+      hasher: config.hasher,
       rules: config.rules ?? EXECUTION_RULES,
     });
     this.#own = new OwnOperations({ core, cluster: this.cluster, bundling: this.#bundling, outputs });

@@ -124,7 +124,15 @@ function forgedState({ cid, digest }: DecisionCertificate, mind: ByzantineMind):
   const beginning = { operators: soleOperator(new Uint8Array(32)), settings: {} };
   const verifier = { verify: () => false };
   const views = new Views({ genesis: membership, store, hasher: mind.hasher, verifier });
-  const cluster = new ClusterState({ membership, views, store, verifier, beginning, rules: 1 });
+  const cluster = new ClusterState({
+    hasher: mind.hasher,
+    membership,
+    views,
+    store,
+    verifier,
+    beginning,
+    rules: 1,
+  });
   // The replica's own part of a state: its position, how far it has counted to the next checkpoint, the settings.
   store.captureCheckpoint(cid, new Writer(256).bytes(position).u53(0).u53(0).bytes(cluster.encoded).finish());
   while (store.work(256));

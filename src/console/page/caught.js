@@ -1,5 +1,5 @@
 /** @import { Conviction, Proof, SignedText } from "../contract.ts" */
-/** Masters that were caught, with the two statements that convict each. */
+/** Masters that were caught, with the statements that convict each. */
 import { byId, element, fill } from "./dom.js";
 import { askJson } from "./live.js";
 import { moment } from "./words.js";
@@ -49,12 +49,16 @@ function statementOf(signed, other, title) {
  * @param {number} index
  */
 function itemOf({ master, what, by, atMs }, index) {
-  const details = element("details", {}, element("summary", {}, "Show both statements that it signed"));
+  const details = element("details", {}, element("summary", {}, "Show what it signed"));
   details.addEventListener("toggle", async () => {
     if (!details.open || details.children.length > 1) return;
     const proof = (await askProofs()).caught[index];
-    if (proof === undefined) return;
-    const [first, second] = proof.statements;
+    const [first, second] = proof?.statements ?? [];
+    if (first === undefined) return;
+    if (second === undefined) {
+      details.append(statementOf(first, first, "It signed this, which no correct master does"));
+      return;
+    }
     details.append(
       element(
         "p",
