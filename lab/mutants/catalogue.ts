@@ -491,6 +491,66 @@ return readRange(this.#space, request);`,
     focus: { behaviours: NONE, ambushes: [], crashes: true },
   },
   {
+    name: "proofNotOrdered",
+    rule: "whoever holds a proof has it ordered",
+    patches: [
+      {
+        file: "src/replica/proofs.ts",
+        find: 'this.#host.order({ type: "convict", evidence: proof.evidence });',
+        replace: "",
+      },
+    ],
+    focus: { behaviours: ["doubleVote"], ambushes: [] },
+  },
+  {
+    name: "flawNotProof",
+    rule: "one statement that is wrong in itself convicts",
+    patches: [
+      {
+        file: "src/consensus/contradictions.ts",
+        find: "core.application.caught(withExhibit(signed, exhibit));",
+        replace: "",
+      },
+    ],
+    focus: { behaviours: ["weakClaim", "wrongContent"], ambushes: [] },
+  },
+  {
+    name: "exhibitBelieved",
+    rule: "the value that is held against a vote is the one that was voted for",
+    patches: [
+      {
+        file: "src/consensus/evidence.ts",
+        find: "return equalBytes(valueDigest(hasher, exhibit), value);",
+        replace: "return true;",
+      },
+    ],
+    focus: { behaviours: ["slander"], ambushes: [] },
+  },
+  {
+    name: "falsePartBelieved",
+    rule: "the part of a report that is said to be false is checked",
+    patches: [
+      {
+        file: "src/consensus/evidence.ts",
+        find: "return isFalsePart(report, exhibit[0]!, checker);",
+        replace: "return true;",
+      },
+    ],
+    focus: { behaviours: ["slander"], ambushes: [] },
+  },
+  {
+    name: "laterViewsHide",
+    rule: "a report names its member's ACCEPTs, in later views as in the first",
+    patches: [
+      {
+        file: "src/consensus/stop-data.ts",
+        find: "claims: claims.slice(-MAX_CLAIMS),",
+        replace: "claims: core.membership.viewId > 1 ? [] : claims.slice(-MAX_CLAIMS),",
+      },
+    ],
+    focus: { behaviours: NONE, ambushes: [], views: true, crashes: true },
+  },
+  {
     name: "shutOutExecuted",
     rule: "what a convicted member still gets ordered changes nothing",
     patches: [

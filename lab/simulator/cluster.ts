@@ -17,13 +17,13 @@ import { MemoryEngine } from "../../src/storage/memory-engine.ts";
 import { Broadcaster } from "./broadcaster.ts";
 import { ByzantineMind } from "./byzantine/behaviour.ts";
 import { ByzantineReplica } from "./byzantine/byzantine-replica.ts";
-import { Judge } from "./checkers/judge.ts";
+import { type Guilty, Judge } from "./checkers/judge.ts";
 import { byzantineMark } from "./checkers/validity.ts";
 import { Client } from "./client.ts";
 import { SimulatedClock } from "./clock.ts";
 import { makeSigners, SimulatedHasher, type SimulatedSigner, SimulatedVerifier } from "./crypto.ts";
 import { type DiskOptions, SimulatedLog } from "./disk.ts";
-import type { ClientRecord, Report } from "./history.ts";
+import type { ClientRecord } from "./history.ts";
 import { Host, type HostObserver, type SimulatedReplica } from "./host.ts";
 import { CALM_NETWORK, Network } from "./network.ts";
 import { firstOperators, identityOf, OPERATOR_KEYS, Operator } from "./operator.ts";
@@ -155,9 +155,15 @@ export class Cluster {
     }
   }
 
-  /** A judge over what is sent here; see its constructor. */
-  makeJudge(excused: ReadonlySet<MemberIndex>, report: Report): Judge {
-    return new Judge(this.membership, this.#hasher, this.#verifier, excused, report);
+  /** The members of a view in which somebody is now. */
+  viewOf(viewId: number): Membership | undefined {
+    const views = [this.membership, ...[...this.#successions.values()].map(({ membership }) => membership)];
+    return views.find((view) => view.viewId === viewId);
+  }
+
+  /** A judge over what is sent in a view; see its constructor. */
+  makeJudge(view: Membership, guilty: Guilty): Judge {
+    return new Judge(view, this.#hasher, this.#verifier, guilty);
   }
 
   /** Members vote for rules, where the seed has some. */

@@ -191,6 +191,9 @@ interface Totals {
   answered: number;
   virtualMs: number;
   transfers: number;
+  /** Byzantine members that signed what could convict them, whether it reached anybody or not; and those that it did convict. */
+  liars: number;
+  convicted: number;
   /** How often each behaviour of Byzantine members did something, in all seeds together. */
   readonly acted: Record<string, number>;
 }
@@ -205,6 +208,8 @@ async function runSeeds(args: Arguments): Promise<number> {
     answered: 0,
     virtualMs: 0,
     transfers: 0,
+    liars: 0,
+    convicted: 0,
     acted: {},
   };
   const perMinute = () => Math.round((totals.seeds / (performance.now() - startedMs)) * 60_000);
@@ -217,6 +222,10 @@ async function runSeeds(args: Arguments): Promise<number> {
     totals.answered += result.counts?.answered ?? 0;
     totals.virtualMs += result.counts?.virtualMs ?? 0;
     totals.transfers += result.counts?.transfers ?? 0;
+    for (const { isolatedAfterMs } of result.counts?.liars ?? []) {
+      totals.liars++;
+      if (isolatedAfterMs !== undefined) totals.convicted++;
+    }
     for (const [name, times] of Object.entries(result.counts?.acted ?? {})) {
       totals.acted[name] = (totals.acted[name] ?? 0) + times;
     }
@@ -245,6 +254,7 @@ async function runSeeds(args: Arguments): Promise<number> {
     print(
       `${totals.seeds} seeds (${totals.byzantineSeeds} with f Byzantine members), ${totals.failed} failed; ` +
         `${totals.decided} instances decided, ${totals.answered} requests answered, ${totals.transfers} states transferred, ` +
+        `${totals.convicted} of ${totals.liars} that signed a lie convicted, ` +
         `${Math.round(totals.virtualMs / 60_000)} virtual minutes in ${summary.elapsedSeconds} s, ` +
         `${summary.seedsPerMinute} seeds a minute`,
     );

@@ -9,12 +9,12 @@ import { AgreementChecker } from "./checkers/agreement.ts";
 import { BlameChecker, mayBeBlamed } from "./checkers/blame.ts";
 import { BoundsChecker } from "./checkers/bounds.ts";
 import { ChangeHistory } from "./checkers/changes.ts";
+import { Court } from "./checkers/court.ts";
 import { DecidedLog } from "./checkers/decided-log.ts";
 import { checkDurability } from "./checkers/durability.ts";
 import { EvidenceChecker } from "./checkers/evidence.ts";
 import { checkExactlyOnce, LEASED_PREFIX } from "./checkers/exactly-once.ts";
 import { ExecutionChecker } from "./checkers/execution.ts";
-import type { Judge } from "./checkers/judge.ts";
 import { LeaseNotes } from "./checkers/lease-notes.ts";
 import { checkLeases } from "./checkers/leases.ts";
 import { checkLinearizability } from "./checkers/linearizability.ts";
@@ -62,17 +62,15 @@ export class Simulation implements HostObserver {
   readonly #execution = new ExecutionChecker(this.#report);
   readonly #changes = new ChangeHistory(this.#report);
   readonly #promises: PromiseChecker;
-  readonly #judge: Judge;
+  readonly #court: Court;
   readonly #blame: BlameChecker;
-  /** Members that may sign what convicts them. */
-  readonly #liars: ReadonlySet<MemberIndex>;
   readonly #evidence: EvidenceChecker;
   readonly #shutOut = new ShutOutChecker(this.#report);
   readonly #log: DecidedLog;
   readonly #leases = new LeaseNotes();
   /** Last revision whose events were read from each member. */
   readonly #readUpTo: number[];
-  /** What is read off the wire is that of the first view. */
+  /** All but the court read the wire of the first view only. */
   #isFirstView = true;
   #regency = 1;
   #leader = 0;
@@ -96,9 +94,8 @@ export class Simulation implements HostObserver {
     this.#readUpTo = new Array<number>(this.#cluster.hosts.length).fill(1);
     this.#blame = new BlameChecker(new Set(liars), this.#report);
     const forgetful = options.faulty.filter(({ kind }) => kind !== "clock").map(({ member }) => member);
-    this.#liars = new Set(liars.filter((member) => forgetful.includes(member)));
     this.#promises = new PromiseChecker(new Set(forgetful), this.#report);
-    this.#judge = this.#cluster.makeJudge(new Set(forgetful), this.#report);
+    this.#court = new Court(this.#cluster, options.faulty, this.#report);
     const { scheduler, clocks, network, membership, byzantine, doubts } = this.#cluster;
     const hosts = this.#cluster.hosts.slice(0, options.n);
     doubts.report = this.#report;
@@ -170,6 +167,7 @@ export class Simulation implements HostObserver {
       return core.every(({ lastExecuted }) => lastExecuted >= highest);
     };
     scheduler.run(scheduler.nowMs + CONVERGENCE_MS, () => this.#stop() || (together() && this.#isQuiet()));
+    this.#court.close(this.#core());
     checkLiveness(
       {
         boundMs: this.#options.livenessMs,
@@ -192,9 +190,9 @@ export class Simulation implements HostObserver {
     if (keepsLeaders(this.#options)) checkCalm(healedRegency, this.#regency, this.#report);
   }
 
-  /** No client of a core member waits any more. */
+  /** No client of a core member waits any more, and no proof. */
   #isQuiet(): boolean {
-    return this.#core().every((host) => host.waiting === 0);
+    return this.#core().every((host) => host.waiting === 0 && !this.#court.waitsFor(host.member));
   }
 
   #judgePace(): void {
@@ -259,6 +257,7 @@ export class Simulation implements HostObserver {
         healedMs: Math.round(this.#healedMs),
         faults: Object.fromEntries(this.#faults.counts),
         caught: Object.fromEntries(this.#blame.caught),
+        liars: this.#court.liars,
         acted: Object.fromEntries(this.#cluster.acted),
       },
     };
@@ -276,6 +275,7 @@ export class Simulation implements HostObserver {
     this.#cluster.answered[member]!.length = 0;
     this.#execution.restarted(member);
     this.#shutOut.restarted(member);
+    this.#court.restarted(member);
     this.#leases.restarted(member);
     this.#readUpTo[member] = 1;
     this.line(member, () => `START ${incarnation}`);
@@ -307,6 +307,7 @@ export class Simulation implements HostObserver {
     this.line(member, () => describeTrace(event));
     this.#cluster.doubts.traced(member, event);
     if (!this.#isTrusted(member)) return;
+    this.#court.traced(member, event);
     switch (event.kind) {
       case "decided":
         this.#agreement.decided(member, event.cid, event.regency, event.digest);
@@ -356,12 +357,6 @@ export class Simulation implements HostObserver {
         break;
       case "convicted":
         this.#shutOut.convicted(member, event.member);
-        // Also one that has lost what its disk had confirmed keeps quiet until that cannot show.
-        if (!this.#liars.has(event.member)) this.#judge.convicted(event.member, event.what);
-        break;
-      case "refused":
-      case "forgotten":
-        this.#judge.traced(member, event);
         break;
       default:
     }
@@ -378,10 +373,10 @@ export class Simulation implements HostObserver {
   }
 
   sent(member: MemberIndex, to: MemberIndex, bytes: Uint8Array): void {
+    this.#court.sent(member, bytes);
     if (!this.#isFirstView) return;
     this.#shutOut.sent(member, to, bytes);
     this.#promises.sent(member, bytes);
-    this.#judge.sent(member, bytes);
     this.#evidence.sent(member, bytes);
     this.#log.sent(bytes);
   }

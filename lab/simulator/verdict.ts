@@ -1,3 +1,4 @@
+import type { Liar } from "./checkers/court.ts";
 import type { Pace } from "./checkers/pace.ts";
 import type { Violation } from "./history.ts";
 
@@ -32,6 +33,8 @@ export interface RunCounts {
   /** Faults by kind, and what Byzantine members were caught at. */
   readonly faults: Readonly<Record<string, number>>;
   readonly caught: Readonly<Record<string, number>>;
+  /** Byzantine members that have signed what could convict them. */
+  readonly liars: readonly Liar[];
   /** How often each behaviour of a Byzantine member did something. */
   readonly acted: Readonly<Record<string, number>>;
 }

@@ -36,6 +36,7 @@ import {
   wrongTimestamp,
 } from "./proposing.ts";
 import { hiddenBundles, oversizedBundle, oversizedValue } from "./sizes.ts";
+import { slander } from "./slander.ts";
 import { falseChunks, falseDecisionClaim, forgedCheckpoint, shortCertificate } from "./state-lies.ts";
 import {
   badSignature,
@@ -78,6 +79,7 @@ const MAKERS = {
   corruptBodies,
   forgeBundles,
   wrongAnswers,
+  slander,
   replayOld,
   relay,
   laggard,

@@ -1,11 +1,15 @@
 /** Each way in which a member convicts itself, and what looks like one and is none. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Membership } from "../../../src/consensus/membership.ts";
 import { encodeMessage, type Message } from "../../../src/consensus/messages.ts";
+import { wrap } from "../../../src/replica/envelope.ts";
 import { testHasher, testMembership, testVerifier } from "../../../src/replica/testing/cluster.ts";
 import { Forge } from "../../../src/replica/testing/forge.ts";
 import type { Violation } from "../history.ts";
-import { Judge } from "./judge.ts";
+import { Scheduler } from "../scheduler.ts";
+import { Court } from "./court.ts";
+import { type Guilty, Judge } from "./judge.ts";
 
 const membership = testMembership(4);
 const forge = new Forge(membership);
@@ -19,8 +23,15 @@ function judged(
 ): string {
   const found: Violation[] = [];
   const report = (violation: Violation) => found.push(violation);
-  const judge = new Judge(membership, testHasher, testVerifier, new Set(excused), report);
-  for (const [from, message] of sent) judge.sent(from, encodeMessage(message));
+  const world = {
+    scheduler: new Scheduler(),
+    viewOf: () => membership,
+    makeJudge: (view: Membership, guilty: Guilty) => new Judge(view, testHasher, testVerifier, guilty),
+  };
+  const faulty = excused.map((member) => ({ member, kind: "byzantine", behaviours: [], zeal: 1 }) as const);
+  const court = new Court(world, faulty, report);
+  // As in any view but the first.
+  for (const [from, message] of sent) court.sent(from, wrap(2, encodeMessage(message)));
   return found.map(({ message }) => message).join();
 }
 
@@ -79,6 +90,16 @@ test("signatures count inside what a liar passes on; its inventions do not", () 
   const [own] = invented.writes;
   const claims = [{ ...invented, writes: [{ ...own!, member: 2 }] }];
   assert.equal(judged([vote, [3, forge.stopData(3, 2, { claims })]], [3]), "");
+});
+
+test("two decisions, and what is wrong in itself", () => {
+  assert.match(
+    judged([first, second].map(({ digest }) => [1, forge.decided(1, 1, digest)])),
+    /second DECIDED/,
+  );
+  assert.match(judged([[0, forge.propose(1, first, { cid: 2 })]]), /proposes a value of another instance/);
+  const claims = [forge.claim([1], 1, 1, first.digest)];
+  assert.match(judged([[1, forge.stopData(1, 2, { claims })]]), /reports a false claim/);
 });
 
 test("who is excused is not judged", () => {

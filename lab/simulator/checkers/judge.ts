@@ -3,12 +3,14 @@
  * nothing of who decided what, or in which order things were said, for whoever is shown two signatures does not either.
  *
  * Signatures count wherever they stand: in the member's own message, or inside a certificate, claim or report that
- * anybody passes on.
+ * anybody passes on. By the same law it tells when a liar has first signed what could convict it.
  */
 import { toByteString } from "../../../src/base/bytes.ts";
 import { DecodeError } from "../../../src/base/codec.ts";
 import type { Hasher, Verifier } from "../../../src/base/crypto.ts";
 import { decodeBundle } from "../../../src/consensus/bundle.ts";
+import { CertificateChecker } from "../../../src/consensus/certificates.ts";
+import { falsePartOf, flawOfValue, nameOfPart } from "../../../src/consensus/flaws.ts";
 import type { Membership } from "../../../src/consensus/membership.ts";
 import {
   type DecisionCertificate,
@@ -22,13 +24,13 @@ import {
   acceptStatement,
   bundleStatement,
   checkpointStatement,
+  decidedStatement,
   stopDataStatement,
   syncStatement,
   writeStatement,
 } from "../../../src/consensus/statements.ts";
 import { valueDigest } from "../../../src/consensus/value.ts";
-import type { MemberIndex, TraceEvent } from "../../../src/replica/contract.ts";
-import type { Report } from "../history.ts";
+import type { MemberIndex } from "../../../src/replica/contract.ts";
 
 interface Vote {
   readonly cid: number;
@@ -47,61 +49,42 @@ interface Dossier {
 /** Signatures that were looked at and need not be again. */
 const SEEN_MAX = 50_000;
 
+/** Told of a member that has signed what no correct one does; `isProof`: members convict for that, too. */
+export type Guilty = (member: MemberIndex, what: string, isProof: boolean) => void;
+
+/** Of one view; members are named by their places in it. */
 export class Judge {
   readonly #membership: Membership;
   readonly #hasher: Hasher;
   readonly #verifier: Verifier;
-  readonly #report: Report;
+  readonly #guilty: Guilty;
+  readonly #checker: CertificateChecker;
   readonly #dossiers: ReadonlyMap<MemberIndex, Dossier>;
   readonly #seen = new Set<string>();
-  readonly #convicted = new Set<string>();
-  #last: Uint8Array | undefined;
+  readonly #convicted = new Set<MemberIndex>();
 
-  /** @param excused members that are Byzantine, or lose what their disks had confirmed */
-  constructor(
-    membership: Membership,
-    hasher: Hasher,
-    verifier: Verifier,
-    excused: ReadonlySet<MemberIndex>,
-    report: Report,
-  ) {
+  constructor(membership: Membership, hasher: Hasher, verifier: Verifier, guilty: Guilty) {
     this.#membership = membership;
     this.#hasher = hasher;
     this.#verifier = verifier;
-    this.#report = report;
-    const innocent = membership.members.map((_, member) => member).filter((member) => !excused.has(member));
+    this.#guilty = guilty;
+    this.#checker = new CertificateChecker(membership, verifier);
     this.#dossiers = new Map(
-      innocent.map((member) => [member, { signed: new Map(), accepts: [], logged: [], reports: [] }]),
+      membership.members.map((_, member) => [
+        member,
+        { signed: new Map(), accepts: [], logged: [], reports: [] },
+      ]),
     );
   }
 
   /** Anybody sends this. */
   sent(from: MemberIndex, bytes: Uint8Array): void {
-    // A broadcast is sent to each member in turn.
-    if (this.#last === bytes) return;
-    this.#last = bytes;
     try {
       this.#read(from, decodeMessage(bytes));
     } catch (error) {
       // Only Byzantine members send what is no message.
       if (!(error instanceof DecodeError)) throw error;
     }
-  }
-
-  /** A member was about to contradict itself, or takes its log for an older copy. */
-  traced(member: MemberIndex, event: Extract<TraceEvent, { kind: "refused" | "forgotten" }>): void {
-    const { kind, what } = event;
-    if (!this.#dossiers.has(member)) return;
-    const message = {
-      refused: `was about to sign ${what}`,
-      forgotten: `takes its log for an old one, for a ${what}`,
-    }[kind];
-    this.#report({ checker: "judge", message: `member ${member} ${message}` });
-  }
-
-  /** The members have agreed that this one lied, which it did not. */
-  convicted(member: MemberIndex, what: string): void {
-    this.#report({ checker: "judge", message: `member ${member} was convicted, and is no liar: it ${what}` });
   }
 
   #read(from: MemberIndex, message: Message): void {
@@ -115,6 +98,8 @@ export class Judge {
         const digest = valueDigest(this.#hasher, message.value);
         if (this.#has(from, signature, () => writeStatement(view, regency, cid, digest))) {
           this.#once(from, `WRITE in ballot (${cid}, ${regency})`, digest);
+          const flaw = flawOfValue(message.value, cid);
+          if (flaw !== undefined) this.#convict(from, `proposes ${flaw}`);
         }
         return;
       }
@@ -123,6 +108,9 @@ export class Judge {
         return;
       case "accept":
         this.#accept(from, message);
+        return;
+      case "decided":
+        this.#decided(from, message);
         return;
       case "stopData":
         this.#stopData(from, message.body, message.signature);
@@ -153,9 +141,9 @@ export class Judge {
     }
   }
 
-  /** Whether this is a correct member's signature that was not looked at before. */
+  /** Whether this is the signature of a member that is innocent so far, and was not looked at before. */
   #has(member: MemberIndex, signature: Uint8Array, statement: () => Uint8Array): boolean {
-    if (!this.#dossiers.has(member)) return false;
+    if (!this.#dossiers.has(member) || this.#convicted.has(member)) return false;
     const key = toByteString(signature, 0, 16);
     if (this.#seen.has(key)) return false;
     if (!this.#verifier.verify(this.#membership.members[member]!.publicKey, statement(), signature))
@@ -166,12 +154,12 @@ export class Judge {
   }
 
   /** Under this name the member may sign one thing only. */
-  #once(member: MemberIndex, name: string, digest: Uint8Array): void {
+  #once(member: MemberIndex, name: string, digest: Uint8Array, isProof = true): void {
     const { signed } = this.#dossiers.get(member)!;
     const digestKey = toByteString(digest);
     const before = signed.get(name);
     if (before === undefined) signed.set(name, digestKey);
-    else if (before !== digestKey) this.#convict(member, `signs a second ${name}`);
+    else if (before !== digestKey) this.#convict(member, `signs a second ${name}`, isProof);
   }
 
   #bundle(encoded: Uint8Array): void {
@@ -199,6 +187,13 @@ export class Judge {
     this.#vote(member, "accepts", { cid, regency });
   }
 
+  #decided(member: MemberIndex, decided: Omit<Extract<Message, { type: "decided" }>, "type">): void {
+    const { cid, digest, signature, executedCid, executionHash } = decided;
+    const statement = () =>
+      decidedStatement(this.#membership.digest, cid, digest, executedCid, executionHash);
+    if (this.#has(member, signature, statement)) this.#once(member, `DECIDED for instance ${cid}`, digest);
+  }
+
   #checkpoint(
     member: MemberIndex,
     {
@@ -208,13 +203,13 @@ export class Judge {
     }: { readonly cid: number; readonly root: Uint8Array; readonly signature: Uint8Array },
   ): void {
     if (!this.#has(member, signature, () => checkpointStatement(this.#membership.digest, cid, root))) return;
-    this.#once(member, `root for the checkpoint at instance ${cid}`, root);
+    this.#once(member, `root for the checkpoint at instance ${cid}`, root, false);
   }
 
   #certificate({ cid, regency, digest, accepts }: DecisionCertificate): void {
-    // A DECIDED names no ballot, and so contradicts nothing.
     for (const { member, late, ...accept } of accepts) {
-      if (!late) this.#accept(member, { cid, regency, digest, ...accept });
+      if (late) this.#decided(member, { cid, digest, ...accept });
+      else this.#accept(member, { cid, regency, digest, ...accept });
     }
   }
 
@@ -226,6 +221,8 @@ export class Judge {
     }
     if (!this.#has(member, signature, () => stopDataStatement(this.#membership.digest, bytes))) return;
     this.#once(member, `STOPDATA of regency ${body.regency}`, this.#hasher.hash(bytes));
+    const part = falsePartOf(body, this.#checker);
+    if (part !== undefined) this.#convict(member, `reports ${nameOfPart(part)}`);
     const { reports, accepts, logged } = this.#dossiers.get(member)!;
     reports.push(body);
     for (const vote of accepts) this.#compare(member, "accepts", vote, body);
@@ -252,13 +249,9 @@ export class Judge {
   }
 
   /** Once for each member: the first thing tells the story. */
-  #convict(member: MemberIndex, what: string): void {
-    const key = `${member}`;
-    if (this.#convicted.has(key)) return;
-    this.#convicted.add(key);
-    this.#report({
-      checker: "judge",
-      message: `the correct member ${member} would be convicted: it ${what}`,
-    });
+  #convict(member: MemberIndex, what: string, isProof = true): void {
+    if (this.#convicted.has(member)) return;
+    if (isProof) this.#convicted.add(member);
+    this.#guilty(member, what, isProof);
   }
 }

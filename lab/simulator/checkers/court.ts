@@ -1,0 +1,146 @@
+/**
+ * Who is convicted, in all views: no correct member, neither by the members nor by a judge who reads all that was sent (judge.ts);
+ * and everybody against whom a correct member holds a proof. It also takes the time from a lie to the isolation of the liar.
+ */
+import { DecodeError } from "../../../src/base/codec.ts";
+import type { Membership } from "../../../src/consensus/membership.ts";
+import { FLAW_RULES } from "../../../src/replica/cluster-state.ts";
+import type { MemberIndex, TraceEvent } from "../../../src/replica/contract.ts";
+import { unwrap } from "../../../src/replica/envelope.ts";
+import type { Cluster } from "../cluster.ts";
+import type { Report } from "../history.ts";
+import type { FaultyMember } from "../options.ts";
+import { mayBeBlamed } from "./blame.ts";
+import type { Judge } from "./judge.ts";
+
+/** A Byzantine member that has sent what convicts it, if it all comes together. */
+export interface Liar {
+  /** Its first such lie. */
+  readonly what: string;
+  /** From then until the last member that executed its conviction had done so; undefined where none did. */
+  readonly isolatedAfterMs: number | undefined;
+}
+
+type World = Pick<Cluster, "viewOf" | "makeJudge" | "scheduler">;
+
+export class Court {
+  readonly #world: World;
+  readonly #report: Report;
+  /** A wrong clock excuses no signature. */
+  readonly #excused: ReadonlyMap<MemberIndex, FaultyMember>;
+  readonly #views = new Map<number, { readonly view: Membership; readonly judge: Judge }>();
+  readonly #lies = new Map<MemberIndex, { readonly what: string; readonly atMs: number }>();
+  /** Against whom each member has found a proof in its present life, and of what. */
+  readonly #found = new Map<MemberIndex, Map<MemberIndex, string>>();
+  /** When each member first executed the conviction of another, by the convicted one. */
+  readonly #convictedAtMs = new Map<MemberIndex, Map<MemberIndex, number>>();
+  #rules = 1;
+  #last: Uint8Array | undefined;
+
+  constructor(world: World, faulty: readonly FaultyMember[], report: Report) {
+    this.#world = world;
+    this.#report = report;
+    this.#excused = new Map(faulty.filter(({ kind }) => kind !== "clock").map((one) => [one.member, one]));
+  }
+
+  get liars(): Liar[] {
+    return [...this.#lies].map(([member, { what, atMs }]) => {
+      const times = this.#convictedAtMs.get(member);
+      return { what, isolatedAfterMs: times && Math.max(...times.values()) - atMs };
+    });
+  }
+
+  /** Anybody sends this. */
+  sent(from: MemberIndex, bytes: Uint8Array): void {
+    // A broadcast is sent to each member in turn.
+    if (this.#last === bytes) return;
+    this.#last = bytes;
+    try {
+      const envelope = unwrap(bytes);
+      if (envelope.type !== "ofView") return;
+      const known = this.#views.get(envelope.viewId) ?? this.#open(envelope.viewId);
+      known?.judge.sent(known.view.placeOf(from), envelope.bytes);
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+    }
+  }
+
+  #open(viewId: number) {
+    const view = this.#world.viewOf(viewId);
+    if (view === undefined) return undefined;
+    const judge = this.#world.makeJudge(view, (place, ...found) =>
+      this.#guilty(view.numberOf(place), ...found),
+    );
+    this.#views.set(viewId, { view, judge });
+    return { view, judge };
+  }
+
+  #guilty(member: MemberIndex, what: string, isProof: boolean): void {
+    const faulty = this.#excused.get(member);
+    if (faulty === undefined) this.#wrong(`the correct member ${member} would be convicted: it ${what}`);
+    else if (isProof && faulty.kind === "byzantine" && !this.#lies.has(member)) {
+      this.#lies.set(member, { what, atMs: this.#world.scheduler.nowMs });
+    }
+  }
+
+  /** What a member that is believed says of itself. */
+  traced(by: MemberIndex, event: TraceEvent): void {
+    switch (event.kind) {
+      case "settings":
+        this.#rules = Math.max(this.#rules, event.rules);
+        break;
+      case "misbehaviour":
+        if (event.proof.length < (this.#rules >= FLAW_RULES ? 1 : 2)) break;
+        this.#found.set(by, (this.#found.get(by) ?? new Map()).set(event.member, event.what));
+        break;
+      case "convicted":
+        this.#convicted(by, event.member, event.what);
+        break;
+      case "refused":
+        if (!this.#excused.has(by)) this.#wrong(`member ${by} was about to sign ${event.what}`);
+        break;
+      case "forgotten":
+        if (!this.#excused.has(by))
+          this.#wrong(`member ${by} takes its log for an old one, for a ${event.what}`);
+        break;
+      default:
+    }
+  }
+
+  #convicted(by: MemberIndex, member: MemberIndex, what: string): void {
+    const times = this.#convictedAtMs.get(member) ?? new Map<MemberIndex, number>();
+    if (!times.has(by)) this.#convictedAtMs.set(member, times.set(by, this.#world.scheduler.nowMs));
+    const faulty = this.#excused.get(member);
+    // Also one that has lost what its disk had confirmed keeps quiet until that cannot show.
+    if (faulty === undefined || !mayBeBlamed(faulty))
+      this.#wrong(`member ${member} was convicted, and is no liar: it ${what}`);
+  }
+
+  #wrong(message: string): void {
+    this.#report({ checker: "judge", message });
+  }
+
+  /** Proofs are in memory until they are ordered. */
+  restarted(member: MemberIndex): void {
+    this.#found.delete(member);
+  }
+
+  #unpunished(by: MemberIndex): [MemberIndex, string][] {
+    return [...(this.#found.get(by) ?? [])].filter(([member]) => !this.#convictedAtMs.has(member));
+  }
+
+  /** Whether this member holds a proof against one that is not convicted yet. */
+  waitsFor(by: MemberIndex): boolean {
+    return this.#unpunished(by).length > 0;
+  }
+
+  /** These members have had the time to order all that they have found. */
+  close(members: readonly { readonly member: MemberIndex }[]): void {
+    for (const { member: by } of members) {
+      for (const [member, what] of this.#unpunished(by)) {
+        const message = `member ${by} has a proof against ${member}, which is not convicted: ${what}`;
+        this.#report({ checker: "court", message });
+      }
+    }
+  }
+}
