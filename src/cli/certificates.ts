@@ -1,13 +1,22 @@
 /** `kmmr certificates`: when those of clients' connections end, and new ones in their place. */
 import { join } from "node:path";
-import { Command } from "commander";
-import { certificatesIn, renewCertificates } from "../node/certificate-files.ts";
+import { Command, Option } from "commander";
+import { newAuthorityKey, tokenAuthorityKey } from "../node/authority.ts";
+import {
+  certificatesIn,
+  renewCertificates,
+  replaceAuthorities,
+  retireAuthorities,
+  TooEarlyError,
+} from "../node/certificate-files.ts";
 import { KeyError } from "../node/crypto.ts";
 import { AUTHORITY_FOLDER } from "../node/deployment.ts";
 import { fileProblem } from "../node/folder.ts";
 import { HOST_FOLDER } from "../node/services.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
+import { newPassphrase, readPassphrase } from "./passphrase.ts";
+import { readAs } from "./read-as.ts";
 import { formatTable } from "./table.ts";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
@@ -26,12 +35,13 @@ async function inFolder<T>(act: () => T | Promise<T>): Promise<T> {
   try {
     return await act();
   } catch (error) {
+    if (error instanceof TooEarlyError) throw new CommandError(error.message, ExitCode.usage);
     if (error instanceof KeyError) {
-      throw new CommandError(`--cluster: ${error.message}; put back the file as it was`, ExitCode.usage);
+      throw new CommandError(`--cluster: ${error.message}; correct that, and do it again`, ExitCode.usage);
     }
     if (!(error instanceof Error) || !("path" in error)) throw error;
     throw new CommandError(
-      `--cluster: ${String(error.path)}: ${fileProblem(error)}; the folder of kmmr init is wanted, with "ca" in it`,
+      `--cluster: ${String(error.path)}: ${fileProblem(error)}; the folder of kmmr init is wanted, with "ca" in it. If that is lost: kmmr certificates replace`,
       ExitCode.usage,
     );
   }
@@ -58,7 +68,9 @@ async function show(options: ShowOptions): Promise<void> {
 
 async function renew(options: CertificateOptions): Promise<void> {
   const { cluster } = options;
-  const { renewed, missing } = await inFolder(() => renewCertificates(cluster));
+  let passphrase: string | undefined;
+  const askOnce = () => (passphrase ??= readPassphrase(join(cluster, AUTHORITY_FOLDER)));
+  const { renewed, missing } = await inFolder(() => renewCertificates(cluster, askOnce));
   if (missing.length > 0) process.exitCode = ExitCode.failure;
   if (options.output === "json") {
     console.log(JSON.stringify({ masters: renewed, missing }));
@@ -76,6 +88,36 @@ them within half a minute, a kube-apiserver with its next connection. Where kube
   console.log(`NOT renewed, for their old certificates are not here: ${missing.join(", ")}. Fetch them, without keys, and do it again:
 ${missing.map((name) => `  mkdir -p ${join(cluster, name)} && scp 'HOST:${HOST_FOLDER}/*.crt' ${join(cluster, name)}/`).join("\n")}
 Of a master that is gone for good remove ${join(cluster, AUTHORITY_FOLDER, "clients-of-NAME.*")} instead.`);
+}
+
+interface ReplaceOptions extends CertificateOptions {
+  readonly passphrase?: boolean;
+  readonly publicKey?: string;
+  readonly signWith?: string;
+}
+
+async function replace({ cluster, passphrase, publicKey, signWith, output }: ReplaceOptions): Promise<void> {
+  if ((publicKey === undefined) !== (signWith === undefined)) {
+    throw new CommandError("--public-key and --sign-with go together", ExitCode.usage);
+  }
+  const folder = join(cluster, AUTHORITY_FOLDER);
+  const kept =
+    signWith === undefined
+      ? newAuthorityKey(passphrase ? newPassphrase(folder) : undefined)
+      : readAs("--public-key: ", publicKey!, (pem) => tokenAuthorityKey(pem, signWith));
+  await inFolder(() => replaceAuthorities(cluster, kept));
+  const text = `New authorities are in ${folder}. The old ones are still trusted. So that nobody is shut out:
+  1. Copy *.crt of each master's folder to its host. Restart the kube-apiservers, one by one: they read ca.crt only when they start.
+  2. kmmr certificates renew, and copy as it says.
+  3. kmmr certificates retire, and copy as it says.`;
+  console.log(output === "json" ? JSON.stringify({ authorities: folder }) : text);
+}
+
+async function retire({ cluster, output }: CertificateOptions): Promise<void> {
+  await inFolder(() => retireAuthorities(cluster));
+  const text = `The files in ${cluster} trust the old authorities no more. Copy *.crt of each master's folder to its host.
+Where a key was stolen, restart masters and kube-apiservers then, one by one: connections that are open stay so.`;
+  console.log(output === "json" ? JSON.stringify({ retired: true }) : text);
 }
 
 /** The `certificates` command. */
@@ -105,5 +147,21 @@ export function certificatesCommand(): Command {
       ["0  all are new", "1  some are not: the text says whose", "2  wrong use"],
     ),
   );
+  const replaceCommand = withFolder(new Command("replace"))
+    .description("make new authorities: the old keys are lost, stolen, or not kept safely enough")
+    .addOption(new Option("--passphrase", "put the new keys under a passphrase").conflicts("signWith"))
+    .option("--public-key <file>", "of a key on the curve P-256 that stays in a hardware token, in PEM")
+    .option(
+      "--sign-with <command>",
+      "what signs with it: it gets a SHA-256 on its standard input, and gives back 64 bytes",
+    )
+    .action(replace);
+  const retireCommand = withFolder(new Command("retire"))
+    .description("end the trust in authorities that were replaced, once all have renewed certificates")
+    .action(retire);
+  command.addCommand(
+    withExamples(replaceCommand, ["kmmr certificates replace", "kmmr certificates replace --passphrase"]),
+  );
+  command.addCommand(withExamples(retireCommand, ["kmmr certificates retire"]));
   return command;
 }

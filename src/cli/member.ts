@@ -2,11 +2,12 @@
  * `kmmr member`: who the masters are, and changing that while all goes on. Run where the folder of `kmmr init` is, which has the
  * operator's key.
  */
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import { faultsTolerated, MembershipError, partyOf } from "../consensus/membership.ts";
 import { isLoopback, parseEndpoint } from "../node/address.ts";
+import { readAuthority } from "../node/authority.ts";
 import { CARD_ENDING, type Card, parseCard } from "../node/cards.ts";
 import { formatChange } from "../node/change-file.ts";
 import { NodeHasher } from "../node/crypto.ts";
@@ -26,6 +27,7 @@ import { CommandError, ExitCode } from "./exit-code.ts";
 import { type NamedHost, parseMaster } from "./init.ts";
 import type { OperatorKey } from "./operator-key.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
+import { readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
 import {
   metricsPortOf,
@@ -177,8 +179,7 @@ async function bringIn(
     ...staying,
     { ...memberOf(master, keys, clientTls), ...place },
   ]);
-  const readAuthority = (file: string) => readFileSync(join(cluster, AUTHORITY_FOLDER, file), "utf8");
-  const authority = { key: readAuthority("ca.key"), cert: readAuthority("ca.crt") };
+  const authority = readAuthority(join(cluster, AUTHORITY_FOLDER), "ca", readPassphrase);
   const view = formatChange(signed, readChange(signed.change, current).says, current.changes);
   const services = servicesOf(options, { quotaBytes: genesis.quotaBytes, masters: staying.length + 1 });
   await writeMaster(cluster, { master, keys, genesis, authority, clientTls, isLater: true, view, services });

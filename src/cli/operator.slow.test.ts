@@ -165,4 +165,22 @@ describe("the operator of a running cluster", async () => {
     learner.close();
     assert.match((await promote()).output, /"m6" is no learner: there is none/);
   });
+
+  test("has lost the only key, and the owners of a quorum of masters name a new one", async () => {
+    rmSync(newKey);
+    const on = (name: string, ...args: string[]) => kmmr([...args, "--cluster", name], cluster);
+    await kmmr(["operator", "new", "found.key"], cluster);
+    const asked = await on("m1", "operator", "rescue", "found.key", ...at);
+    const [, file = ""] =
+      /owners of 4 masters have to sign (\S+)\.\n/.exec(asked.output) ?? assert.fail(asked.output);
+    const sign = (name: string) => on(name, "party", "sign", file, "--operator-key", `${name}/identity.key`);
+    const submit = () => on("m1", "party", "submit", file, ...at);
+    assert.match((await sign("m2")).output, /none of a master with a vote/);
+    for (const name of ["m1", "m3", "m5"]) assert.match((await sign(name)).output, /^RESCUE/);
+    assert.match((await submit()).output, /3 masters have signed this, and it takes 4/);
+    await sign("m6");
+    assert.match((await submit()).output, /^done: operators from now on/);
+    const removed = await on("m1", "member", "remove", "m4", "--operator-key", "found.key", ...at);
+    assert.equal(removed.code, 0, removed.output);
+  });
 });

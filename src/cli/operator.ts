@@ -7,8 +7,9 @@ import { Command, InvalidArgumentError } from "commander";
 import { equalBytes, fromByteString, fromHex, toHex } from "../base/bytes.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { CARD_ENDING, parseCard } from "../node/cards.ts";
+import { HOST_FOLDER } from "../node/services.ts";
 import { signatoriesFor } from "../node/view-chain.ts";
-import { indexOfKey, OPERATORS_MAX, type Operators } from "../replica/signed-change.ts";
+import { indexOfKey, OPERATORS_MAX, type Operators, soleOperator } from "../replica/signed-change.ts";
 import { encodeViewChange } from "../replica/view-change.ts";
 import { callAny } from "./call-any.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
@@ -25,6 +26,7 @@ import {
   signedBy,
   submitChange,
   withOperatorOptions,
+  writeChange,
 } from "./signing.ts";
 import { type TargetOptions, withTargetOptions } from "./target.ts";
 
@@ -131,6 +133,37 @@ async function change(
   else console.log(`${keys.join("\n")}\n${needed} of ${keys.length} have to sign a change from now on`);
 }
 
+/** Writes the change that makes this key the only operator, for the owners of the masters to sign. */
+async function rescue(keyFile: string, options: ChangeOptions): Promise<void> {
+  const signer = readOperatorKey("", keyFile);
+  const current = await currentView(options, genesisIn(options.cluster));
+  const { clusterId, digest: previous, viewId, quorum } = current.membership;
+  const next = { operators: soleOperator(signer.publicKey), members: current.members, isRescue: true };
+  const bytes = encodeViewChange({ clusterId, viewId: viewId + 1, previous, ...next });
+  const file = writeChange(signedBy(signer, signatoriesFor(current, bytes), { change: bytes }), current);
+  if (options.output === "json") {
+    console.log(JSON.stringify({ file, needed: quorum }));
+    return;
+  }
+  console.log(`Nothing is changed yet: the owners of ${quorum} masters have to sign ${file}.
+  1. Tell them the new key by another way, such as a call:
+     ${toHex(signer.publicKey)}
+  2. Each looks at the file on the master's host, signs it and sends it back:
+     kmmr party show ${file} --cluster ${HOST_FOLDER}
+     kmmr party sign ${file} --cluster ${HOST_FOLDER} --operator-key ${HOST_FOLDER}/identity.key
+  3. Have it done, with all the files that came back:
+     kmmr party submit ${file} ...`);
+}
+
+function rescueCommand(): Command {
+  const command = new Command("rescue")
+    .description("where too few operators' keys are left: the owners of a quorum of masters name a new one")
+    .argument("<file>", "the key of the only operator from then on (kmmr operator new)")
+    .option("--cluster <folder>", "with the genesis; that of a master will do", "cluster");
+  withTargetOptions(command).addOption(outputOption()).action(rescue);
+  return withExamples(command, [`kmmr operator rescue new.key --cluster ${HOST_FOLDER}`]);
+}
+
 const EXIT_CODES = [
   "0  done, or written for the other operators to sign",
   "1  refused, nothing is changed",
@@ -193,6 +226,7 @@ export function operatorCommand(): Command {
     removeCommand,
     replaceCommand,
     thresholdCommand,
+    rescueCommand(),
   ]) {
     command.addCommand(child);
   }

@@ -14,6 +14,7 @@ import { joined } from "../replica/signed-change.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { deploymentOf, type MasterOptions, type NamedHost, parseMaster, withMasterOptions } from "./init.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
+import { readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
 import { shellWord } from "./shell-word.ts";
 import {
@@ -45,7 +46,9 @@ async function makeMaster(host: NamedHost, options: NewOptions): Promise<void> {
   }
   const genesis = options.join === undefined ? undefined : readAs("--join ", options.join, parseGenesis);
   const { masters, ...deployment } = deploymentOf([host], options);
-  const fingerprint = memberFingerprint(await writePartyMaster(out, masters[0]!, deployment, genesis));
+  const fingerprint = memberFingerprint(
+    await writePartyMaster(out, masters[0]!, deployment, genesis, readPassphrase),
+  );
   if (options.output === "json") {
     console.log(JSON.stringify({ name, folder, card, fingerprint }));
     return;
@@ -73,13 +76,15 @@ function readFiled(file: string, { cluster }: SignOptions): FiledChange {
 
 function show(file: string, options: SignOptions): void {
   const { signed, current } = readFiled(file, options);
-  const { kind, says, text } = readChange(signed.change, current);
+  const { kind, says, text, isRescue } = readChange(signed.change, current);
   const [now, next] = tallyOf(signatoriesFor(current, signed.change), signed);
   if (options.output === "json") {
     console.log(JSON.stringify({ kind, says, ...now, next }));
     return;
   }
-  process.stdout.write(`${text}signed by ${now.signatures} operators; it takes ${now.needed}\n`);
+  process.stdout.write(
+    `${text}signed by ${now.signatures} ${isRescue ? "masters" : "operators"}; it takes ${now.needed}\n`,
+  );
   if (next !== undefined) {
     console.log(`signed by ${next.signatures} of the operators to come; it takes ${next.needed}`);
   }
@@ -105,7 +110,7 @@ async function submit(files: readonly string[], options: SignOptions & TargetOpt
     }
     return joined(sum, other);
   }, first);
-  const { kind, about, says } = readChange(joint.change, current);
+  const { kind, about, says, isRescue } = readChange(joint.change, current);
   writeFileSync(files[0]!, formatChange(joint, says, current.changes));
   const signatories = signatoriesFor(current, joint.change);
   if (needsOthers(signatories, joint)) {
@@ -113,7 +118,7 @@ async function submit(files: readonly string[], options: SignOptions & TargetOpt
     const ofNext =
       next === undefined ? "" : `; of those to come ${next.signatures} have, and it takes ${next.needed}`;
     throw new CommandError(
-      `${now.signatures} operators have signed this, and it takes ${now.needed}${ofNext}`,
+      `${now.signatures} ${isRescue ? "masters" : "operators"} have signed this, and it takes ${now.needed}${ofNext}`,
     );
   }
   await submitChange(options, joint);

@@ -34,9 +34,9 @@ import { readAs } from "./read-as.ts";
 import { formatTable } from "./table.ts";
 import type { TargetOptions } from "./target.ts";
 
-/** The genesis in a folder that `kmmr init` has made. */
+/** The genesis in a folder that `kmmr init` has made, or in that of a master. */
 export function genesisIn(cluster: string): Genesis {
-  const folders = existsSync(cluster) ? readdirSync(cluster).sort() : [];
+  const folders = existsSync(cluster) ? [".", ...readdirSync(cluster).sort()] : [];
   const file = folders.map((name) => join(cluster, name, GENESIS_FILE)).find((name) => existsSync(name));
   if (file !== undefined) return readAs("--cluster: ", file, parseGenesis);
   throw new CommandError(`--cluster: ${cluster}: no folder that kmmr init has made`, ExitCode.usage);
@@ -111,7 +111,9 @@ export function signedBy(
   const place = indexOfKey(signatories.publicKeys, signer.publicKey);
   if (place >= 0) return withSignature(signatories, signed, place, signer.sign(change));
   throw new CommandError(
-    "this key is none of the cluster's operators: kmmr operator list shows theirs",
+    readChange(change).isRescue === true
+      ? "this key is none of a master with a vote: name its identity.key with --operator-key"
+      : "this key is none of the cluster's operators: kmmr operator list shows theirs",
     ExitCode.usage,
   );
 }
@@ -132,6 +134,8 @@ export interface ReadChange {
   readonly version: number;
   readonly says: string;
   readonly text: string;
+  /** Whether the keys of masters sign it, and not those of the operators in force. */
+  readonly isRescue?: boolean;
 }
 
 /** What a change is made on: members, operators, and the views that led there. */
@@ -194,14 +198,16 @@ function sameKeys(some: Operators, others: Operators): boolean {
 }
 
 function readView(bytes: Uint8Array, before: Basis | undefined): ReadChange {
-  const { viewId: version, members, operators } = decodeViewChange(bytes);
+  const { viewId: version, members, operators, isRescue = false } = decodeViewChange(bytes);
   const nameOf = ({ name, isLearner }: MemberCard) => (isLearner === true ? `${name} (learner)` : name);
   const rowOf = (member: MemberCard) => [nameOf(member), member.peerHost, memberFingerprint(member)];
   const rows = members.map(rowOf);
   const haveMembersChanged = before === undefined || String(rows) !== String(before.members.map(rowOf));
   const haveOperatorsChanged = before === undefined || !sameKeys(operators, before.operators);
   const says: string[] = [];
-  let text = "";
+  let text = isRescue
+    ? "RESCUE: the operators in force are not asked. Sign only if you know that their keys are lost\n"
+    : "";
   if (haveMembersChanged || !haveOperatorsChanged) {
     says.push(`members from now on: ${members.map(nameOf).join(", ")}`);
     text += `members from now on:\n${formatTable(["NAME", "HOST", "FINGERPRINT"], rows)}`;
@@ -213,7 +219,7 @@ function readView(bytes: Uint8Array, before: Basis | undefined): ReadChange {
     text += `operators from now on, of whom ${needed} sign:\n${keys.map((key) => `${key}\n`).join("")}`;
   }
   const about = haveMembersChanged ? "members" : "operators";
-  return { kind: "members", about, version, says: says.join("; "), text };
+  return { kind: "members", about, version, says: says.join("; "), text, isRescue };
 }
 
 /** Has a change ordered that enough operators have signed. */

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { toHex } from "../base/bytes.ts";
 import { partyOf, quorumSize } from "../consensus/membership.ts";
+import { type AskPassphrase, type Authority, readAuthority } from "./authority.ts";
 import { NodeHasher, NodeSigner } from "./crypto.ts";
 import {
   AUTHORITY_FOLDER,
@@ -31,7 +32,6 @@ import {
   publicKeySchema,
   toMembership,
 } from "./genesis.ts";
-import type { KeyAndCertificate } from "./pki.ts";
 import { isProtected, publicHalfOf } from "./protected-key.ts";
 import { isTokenKey, TokenSigner } from "./token-key.ts";
 
@@ -123,16 +123,18 @@ function publicKeyIn(text: string): Uint8Array {
 }
 
 /** A party's own key and authority: those in the folder, or new ones. */
-async function operatorOf(folder: string): Promise<{ publicKey: Uint8Array; authority: KeyAndCertificate }> {
+async function operatorOf(
+  folder: string,
+  ask: AskPassphrase | undefined,
+): Promise<{ publicKey: Uint8Array; authority: Authority }> {
   const keyFile = join(folder, OPERATOR_FOLDER, OPERATOR_KEY_FILE);
   if (!existsSync(keyFile)) {
     const { createIdentityKey } = await import("./pki.ts");
     const operator = createIdentityKey();
     return { publicKey: operator.publicKey, authority: await writeOperator(folder, operator) };
   }
-  const read = (name: string) => readFileSync(join(folder, AUTHORITY_FOLDER, name), "utf8");
   const publicKey = publicKeyIn(readFileSync(keyFile, "utf8"));
-  return { publicKey, authority: { key: read("ca.key"), cert: read("ca.crt") } };
+  return { publicKey, authority: readAuthority(join(folder, AUTHORITY_FOLDER), "ca", ask) };
 }
 
 /**
@@ -144,8 +146,9 @@ export async function writePartyMaster(
   master: PlannedMaster,
   deployment: Omit<Deployment, "masters">,
   genesis?: Genesis,
+  ask?: AskPassphrase,
 ): Promise<Card> {
-  const { publicKey: operatorPublicKey, authority } = await operatorOf(folder);
+  const { publicKey: operatorPublicKey, authority } = await operatorOf(folder, ask);
   const keys = await createMasterKeys(master.name);
   const card = { ...memberOf(master, keys, deployment.clientTls), operatorPublicKey };
   const isLater = genesis !== undefined;

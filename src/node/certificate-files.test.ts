@@ -1,10 +1,20 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { certificatesIn, renewCertificates } from "./certificate-files.ts";
+import { connect, createServer } from "node:tls";
+import { newAuthorityKey, readAuthority, tokenAuthorityKey } from "./authority.ts";
+import {
+  certificatesIn,
+  renewCertificates,
+  replaceAuthorities,
+  retireAuthorities,
+} from "./certificate-files.ts";
 import { type PlannedMaster, writeDeployment } from "./deployment.ts";
 import { createAuthority, issueServerCertificate } from "./pki.ts";
 
@@ -75,4 +85,79 @@ test("a damaged file is named, and nothing is replaced then", async (context) =>
     writeFileSync(path, text);
   }
   assert.equal(readFileSync(join(folder, "ca", "ca.crt"), "utf8"), first);
+});
+
+/** What a master and a client have of the files at this moment. */
+function endsOf(folder: string, client = "a/apiserver-client") {
+  const read = (path: string) => readFileSync(join(folder, path));
+  return {
+    server: { cert: read("a/server.crt"), key: read("a/server.key"), ca: read("a/clients.crt") },
+    client: { cert: read(`${client}.crt`), key: read(`${client}.key`), ca: read("a/ca.crt") },
+  };
+}
+
+type Ends = ReturnType<typeof endsOf>;
+
+async function connects({ client }: Ends, { server }: Ends): Promise<boolean> {
+  const door = createServer({ ...server, requestCert: true }, (socket) =>
+    socket.on("error", () => {}).end("yes"),
+  );
+  await once(door.listen(0, "127.0.0.1"), "listening");
+  const socket = connect({ ...client, host: "127.0.0.1", port: (door.address() as AddressInfo).port });
+  const answer = await socket.toArray().catch(() => []);
+  door.close();
+  return answer.length > 0;
+}
+
+test("lost authorities are replaced in steps that shut nobody out, and the last one shuts out the old", async (context) => {
+  const folder = await freshFolder(context);
+  const ofEtcd = (await createAuthority("etcd-ca")).cert;
+  appendFileSync(join(folder, "a/clients.crt"), ofEtcd);
+  const thieves = [endsOf(folder), endsOf(folder, "admin/client")];
+  for (const lost of ["ca", "admin"]) rmSync(join(folder, lost), { recursive: true });
+  const step = async (act: () => unknown) => {
+    const before = endsOf(folder);
+    await act();
+    assert.ok((await connects(before, endsOf(folder))) && (await connects(endsOf(folder), before)));
+  };
+  await step(() => replaceAuthorities(folder, newAuthorityKey()));
+  assert.throws(() => retireAuthorities(folder), /renew comes first/);
+  await step(() => renewCertificates(folder));
+  await step(() => retireAuthorities(folder));
+  const now = endsOf(folder, "admin/client");
+  assert.ok(await connects(now, now));
+  for (const thief of thieves) {
+    assert.ok(!(await connects({ ...thief, client: { ...thief.client, ca: now.client.ca } }, now)));
+  }
+  assert.ok(now.server.ca.includes(ofEtcd), "the clients of an etcd whose place was taken stay");
+});
+
+test("authorities in a token share its key, and still no master takes the clients of another", async (context) => {
+  const folder = await freshFolder(context);
+  const { key } = newAuthorityKey();
+  writeFileSync(join(folder, "token"), key);
+  // As a token, it signs a hash, which Node cannot, and gives r and s as they are.
+  const signWith = `openssl pkeyutl -sign -inkey '${folder}/token' | openssl asn1parse -inform DER |
+    sed -n 's/.*INTEGER *://p' | xargs printf %64s | tr ' ' 0 | basenc --base16 -d`;
+  if (spawnSync("sh", ["-c", "openssl version && basenc --version"]).status !== 0)
+    return context.skip("needs openssl and basenc");
+  await assert.rejects(
+    replaceAuthorities(folder, tokenAuthorityKey(newAuthorityKey().key, signWith)),
+    /another key/,
+  );
+  await replaceAuthorities(folder, tokenAuthorityKey(key, signWith));
+  await renewCertificates(folder);
+  retireAuthorities(folder);
+  assert.doesNotMatch(readFileSync(join(folder, "ca/clients-of-a.key"), "utf8"), /PRIVATE/);
+  assert.ok(await connects(endsOf(folder), endsOf(folder)));
+  assert.ok(!(await connects(endsOf(folder, "b/apiserver-client"), endsOf(folder))));
+});
+
+test("an authority under a passphrase is of no use without it, nor are those that come later", async (context) => {
+  const folder = await freshFolder(context);
+  const { key, cert } = await createAuthority("own", newAuthorityKey("secret"));
+  writeFileSync(join(folder, "own.key"), key);
+  writeFileSync(join(folder, "own.crt"), cert);
+  assert.throws(() => readAuthority(folder, "own", () => "guess"), /own.key: the passphrase is wrong/);
+  assert.match(readAuthority(folder, "own", () => "secret").another().key, /^-----BEGIN ENCRYPTED/);
 });

@@ -9,6 +9,7 @@ import { OPERATORS } from "../gateway/client-name.ts";
 import { soleOperator } from "../replica/signed-change.ts";
 import { certificateFingerprint } from "../transport/identity.ts";
 import { formatAddress, formatEndpoint, isLoopback } from "./address.ts";
+import type { Authority } from "./authority.ts";
 import type { ConfigFile } from "./config.ts";
 import { NodeHasher } from "./crypto.ts";
 import { writeFirstStartMark } from "./first-start.ts";
@@ -27,6 +28,11 @@ export const ADMIN_FOLDER = "admin";
 export const AUTHORITY_FOLDER = "ca";
 export const OPERATOR_FOLDER = "operator";
 export const OPERATOR_KEY_FILE = "operator.key";
+
+/** Names in certificates: of the operator's authority, of that for a master's own clients, and of the operator as a client. */
+export const OPERATORS_AUTHORITY = "kmmr operator";
+export const clientsAuthorityOf = (master: string): string => `kmmr clients of ${master}`;
+export const ADMIN_SUBJECT = { commonName: "admin", organization: OPERATORS } as const;
 
 /** A master as it shall be. */
 export interface PlannedMaster {
@@ -146,15 +152,14 @@ export async function writeDeployment(folder: string, deployment: Deployment): P
 }
 
 /** Writes what an operator has beside the folders of masters: an authority for clients, a key for changes, a certificate. */
-export async function writeOperator(folder: string, operator: IdentityKey): Promise<KeyAndCertificate> {
+export async function writeOperator(folder: string, operator: IdentityKey): Promise<Authority> {
   const pki = await loadPki();
-  const authority = await pki.createAuthority("kmmr operator");
+  const authority = await pki.createAuthority(OPERATORS_AUTHORITY);
   putPair(pki, newFolder(folder, AUTHORITY_FOLDER), "ca", authority);
   pki.writePrivateFile(join(newFolder(folder, OPERATOR_FOLDER), OPERATOR_KEY_FILE), operator.key);
   const admin = newFolder(folder, ADMIN_FOLDER);
   put(admin, "ca.crt", authority.cert);
-  const subject = { commonName: "admin", organization: OPERATORS };
-  putPair(pki, admin, "client", await pki.issueClientCertificate(authority, subject));
+  putPair(pki, admin, "client", await pki.issueClientCertificate(authority, ADMIN_SUBJECT));
   return authority;
 }
 
@@ -199,7 +204,7 @@ export interface MasterFiles extends Omit<Deployment, "masters"> {
   readonly keys: MasterKeys;
   /** Left out while other parties make theirs. */
   readonly genesis?: Genesis | undefined;
-  readonly authority: KeyAndCertificate;
+  readonly authority: Authority;
   /** Whether it is none of the first ones. */
   readonly isLater?: boolean;
   /** Text of the view in which it begins then; left out while operators sign it. */
@@ -226,7 +231,7 @@ export async function writeMaster(folder: string, files: MasterFiles): Promise<v
   putPair(pki, into, "server", server);
   const client = { commonName: `kube-apiserver-${master.name}` };
   // An authority for each master's own clients: the certificate of one opens no other master.
-  const own = await pki.createAuthority(`kmmr clients of ${master.name}`);
+  const own = await pki.createAuthority(clientsAuthorityOf(master.name), authority.another());
   putPair(pki, join(folder, AUTHORITY_FOLDER), `clients-of-${master.name}`, own);
   putPair(pki, into, "apiserver-client", await pki.issueClientCertificate(own, client));
   put(into, "clients.crt", own.cert + authority.cert);

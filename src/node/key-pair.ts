@@ -46,8 +46,12 @@ export function authorityProblem(text: string | Buffer): string | undefined {
   return bad < 0 ? undefined : `certificate ${bad + 1} of ${certificates.length} is damaged`;
 }
 
+/** The certificates in a text, which are readable. */
+export function certificatesOf(text: string | Buffer): X509Certificate[] {
+  return (String(text).match(CERTIFICATE) ?? []).map((one) => new X509Certificate(one));
+}
+
 /** When the first of these certificates ends, in ms since 1970; infinity where there is none. They are readable. */
 export function endOfCertificates(text: string | Buffer): number {
-  const certificates = String(text).match(CERTIFICATE) ?? [];
-  return Math.min(...certificates.map((one) => Date.parse(new X509Certificate(one).validTo)));
+  return Math.min(...certificatesOf(text).map(({ validTo }) => Date.parse(validTo)));
 }

@@ -9,6 +9,7 @@ import { generateKeyPairSync, randomBytes, webcrypto } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
+import { type Authority, type AuthorityKey, newAuthorityKey } from "./authority.ts";
 import { rawPublicKey } from "./crypto.ts";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
@@ -41,36 +42,54 @@ export function createIdentityKey(): IdentityKey {
   };
 }
 
-/** Makes a private certificate authority. */
-export async function createAuthority(commonName: string): Promise<KeyAndCertificate> {
-  return certifyAuthority(nameOf({ commonName }), await newKeys());
+/** Makes a private certificate authority, with a new key or with the one that is given. */
+export function createAuthority(
+  commonName: string,
+  key: AuthorityKey = newAuthorityKey(),
+): Promise<Authority> {
+  return certifyAuthority(nameOf({ commonName }), key);
 }
 
 /** Makes a new certificate for the key of an authority. What that has issued under the old one is as valid under this one. */
-export async function renewAuthority({ key, cert }: KeyAndCertificate): Promise<KeyAndCertificate> {
-  const old = new x509.X509Certificate(cert);
-  const [privateKey, publicKey] = await Promise.all([importPrivateKey(key), old.publicKey.export()]);
-  return certifyAuthority(old.subjectName, { privateKey, publicKey });
+export function renewAuthority(authority: Authority): Promise<Authority> {
+  return certifyAuthority(new x509.X509Certificate(authority.cert).subjectName, authority);
 }
 
-async function certifyAuthority(name: x509.Name, keys: webcrypto.CryptoKeyPair): Promise<KeyAndCertificate> {
-  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
-    ...validity(),
-    name: name.toString(),
-    keys,
-    signingAlgorithm: KEY_ALGORITHM,
+async function certifyAuthority(name: x509.Name, key: AuthorityKey): Promise<Authority> {
+  const publicKey = new x509.PublicKey(key.publicKey.export({ type: "spki", format: "pem" }).toString());
+  const certificate = await certify(key, {
+    subject: name,
+    issuer: name,
+    publicKey,
     extensions: [
       new x509.BasicConstraintsExtension(true, 0, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
-      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
+      await x509.SubjectKeyIdentifierExtension.create(publicKey),
     ],
   });
-  return pem(keys.privateKey, certificate);
+  return { ...key, cert: `${certificate.toString("pem")}\n` };
+}
+
+/** The library signs by WebCrypto, which knows no token: it is given one whose `sign` is that of the key. */
+async function certify(
+  key: AuthorityKey,
+  content: Pick<x509.X509CertificateCreateWithKeyParams, "subject" | "issuer" | "publicKey" | "extensions">,
+): Promise<x509.X509Certificate> {
+  const subtle = {
+    exportKey: webcrypto.subtle.exportKey.bind(webcrypto.subtle),
+    sign: async (_how: unknown, _key: unknown, bytes: ArrayBuffer) => key.sign(new Uint8Array(bytes)),
+  };
+  // Only asked for its kind.
+  const signingKey = key.publicKey.toCryptoKey(KEY_ALGORITHM, true, ["verify"]);
+  return x509.X509CertificateGenerator.create(
+    { ...validity(), ...content, signingKey, signingAlgorithm: KEY_ALGORITHM },
+    { subtle } as unknown as webcrypto.Crypto,
+  );
 }
 
 /** Makes a server's certificate for the given host names and addresses, and for the local ones. */
 export function issueServerCertificate(
-  authority: KeyAndCertificate,
+  authority: Authority,
   subject: { readonly commonName: string; readonly hosts: readonly string[] },
 ): Promise<KeyAndCertificate> {
   const hosts = [...new Set([...LOCAL_HOSTS, ...subject.hosts])];
@@ -85,7 +104,7 @@ export function issueServerCertificate(
 
 /** Makes a client's certificate; `organization` is the group in the eyes of Kubernetes. */
 export function issueClientCertificate(
-  authority: KeyAndCertificate,
+  authority: Authority,
   subject: { readonly commonName: string; readonly organization?: string },
 ): Promise<KeyAndCertificate> {
   return issue(authority, nameOf(subject), [
@@ -94,7 +113,7 @@ export function issueClientCertificate(
 }
 
 /** Makes a certificate for a new key, with the name, the hosts and the use of an old one of this authority. */
-export function renewCertificate(authority: KeyAndCertificate, cert: string): Promise<KeyAndCertificate> {
+export function renewCertificate(authority: Authority, cert: string): Promise<KeyAndCertificate> {
   const old = new x509.X509Certificate(cert);
   const kept = [x509.ExtendedKeyUsageExtension, x509.SubjectAlternativeNameExtension];
   return issue(
@@ -123,20 +142,16 @@ export function writePrivateFile(path: string, text: string): void {
 }
 
 async function issue(
-  authority: KeyAndCertificate,
+  authority: Authority,
   subject: x509.Name,
   extensions: readonly x509.Extension[],
 ): Promise<KeyAndCertificate> {
   const issuer = new x509.X509Certificate(authority.cert);
-  const signingKey = await importPrivateKey(authority.key);
   const keys = await newKeys();
-  const certificate = await x509.X509CertificateGenerator.create({
-    ...validity(),
+  const certificate = await certify(authority, {
     subject: subject.toString(),
     issuer: issuer.subjectName,
     publicKey: keys.publicKey,
-    signingKey,
-    signingAlgorithm: KEY_ALGORITHM,
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
@@ -169,11 +184,6 @@ function validity(): { serialNumber: string; notBefore: Date; notAfter: Date } {
 
 function newKeys(): Promise<webcrypto.CryptoKeyPair> {
   return webcrypto.subtle.generateKey(KEY_ALGORITHM, true, ["sign", "verify"]);
-}
-
-async function importPrivateKey(text: string): Promise<webcrypto.CryptoKey> {
-  const der = x509.PemConverter.decodeFirst(text);
-  return webcrypto.subtle.importKey("pkcs8", der, KEY_ALGORITHM, true, ["sign"]);
 }
 
 async function pem(

@@ -35,7 +35,7 @@ const objectId = (name: keyof typeof OBJECT_IDS) => element(0x06, Buffer.from(OB
 const integer = (value: number) =>
   element(0x02, Buffer.from(value < 0x80 ? [value] : [value >> 8, value & 0xff]));
 
-/** The key in PEM, readable with this passphrase only. Its public half stands before it, as text that PEM allows there. */
+/** The key in PEM, readable with this passphrase only. The public half of an operator's stands before it, as text that PEM allows there. */
 export function protectKey(key: KeyObject, passphrase: string): string {
   const salt = randomBytes(SALT_SIZE_BYTES);
   const iv = randomBytes(16);
@@ -53,7 +53,8 @@ export function protectKey(key: KeyObject, passphrase: string): string {
   const lines = sequence(algorithm, octets(encrypted))
     .toString("base64")
     .match(/.{1,64}/g)!;
-  return `Public key: ${toHex(rawPublicKey(key))}\n-----BEGIN ${LABEL}-----\n${lines.join("\n")}\n-----END ${LABEL}-----\n`;
+  const half = key.asymmetricKeyType === "ed25519" ? `Public key: ${toHex(rawPublicKey(key))}\n` : "";
+  return `${half}-----BEGIN ${LABEL}-----\n${lines.join("\n")}\n-----END ${LABEL}-----\n`;
 }
 
 /** Whether it takes a passphrase to read it. */

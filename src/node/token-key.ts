@@ -23,6 +23,22 @@ export function formatTokenKey(publicKey: Uint8Array, signWith: string): string 
   return `${JSON.stringify({ publicKey: toHex(publicKey), signWith }, undefined, 2)}\n`;
 }
 
+/** The 64 bytes that a command of the shell answers to these. @throws KeyError */
+export function signByCommand(command: string, statement: Uint8Array): Uint8Array {
+  const { status, signal, stdout } = spawnSync("sh", ["-c", command], {
+    input: statement,
+    stdio: ["pipe", "pipe", "inherit"],
+  });
+  if (status !== 0) {
+    throw new KeyError(`the command that signs ended with ${signal ?? `exit code ${status}`}: ${command}`);
+  }
+  const signature = new Uint8Array(stdout);
+  if (signature.length !== SIGNATURE_SIZE_BYTES) {
+    throw new KeyError(`the command that signs gave ${signature.length} bytes, not ${SIGNATURE_SIZE_BYTES}`);
+  }
+  return signature;
+}
+
 export class TokenSigner implements Signer {
   readonly publicKey: Uint8Array;
   readonly #command: string;
@@ -36,21 +52,7 @@ export class TokenSigner implements Signer {
 
   /** The command may ask for a PIN at the terminal. @throws KeyError */
   sign(statement: Uint8Array): Uint8Array {
-    const { status, signal, stdout } = spawnSync("sh", ["-c", this.#command], {
-      input: statement,
-      stdio: ["pipe", "pipe", "inherit"],
-    });
-    if (status !== 0) {
-      throw new KeyError(
-        `the command that signs ended with ${signal ?? `exit code ${status}`}: ${this.#command}`,
-      );
-    }
-    const signature = new Uint8Array(stdout);
-    if (signature.length !== SIGNATURE_SIZE_BYTES) {
-      throw new KeyError(
-        `the command that signs gave ${signature.length} bytes, not ${SIGNATURE_SIZE_BYTES}`,
-      );
-    }
+    const signature = signByCommand(this.#command, statement);
     if (new NodeVerifier().verify(this.publicKey, statement, signature)) return signature;
     throw new KeyError("the command that signs has signed with another key than the one in the file");
   }

@@ -11,7 +11,12 @@ import {
   type SignedChange,
   signatoriesOf,
 } from "../replica/signed-change.ts";
-import { decodeViewChange, type MemberCard, membershipOf } from "../replica/view-change.ts";
+import {
+  decodeViewChange,
+  type MemberCard,
+  membershipOf,
+  signatoriesOfView,
+} from "../replica/view-change.ts";
 import { NodeHasher, NodeVerifier } from "./crypto.ts";
 import { type Genesis, GenesisError, toMembership } from "./genesis.ts";
 
@@ -49,9 +54,9 @@ function firstView(genesis: Genesis): KnownView {
 }
 
 /** Who signs this, as the operators of that view. */
-export function signatoriesFor({ operators }: Pick<KnownView, "operators">, change: Uint8Array): Signatories {
+export function signatoriesFor({ membership, operators }: KnownView, change: Uint8Array): Signatories {
   try {
-    return signatoriesOf(operators, decodeViewChange(change).operators);
+    return signatoriesOfView(decodeViewChange(change), membership, operators);
   } catch (error) {
     if (error instanceof DecodeError) return signatoriesOf(operators);
     throw error;

@@ -3,8 +3,8 @@ import { equalBytes, toByteString } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { type Membership, MembershipError } from "../consensus/membership.ts";
 import type { MemberIndex, ReplicaConfig } from "./contract.ts";
-import { isApproved, type Operators, type SignedChange, signatoriesOf } from "./signed-change.ts";
-import { decodeViewChange, type MemberCard, membershipOf } from "./view-change.ts";
+import { isApproved, type Operators, type SignedChange } from "./signed-change.ts";
+import { decodeViewChange, type MemberCard, membershipOf, signatoriesOfView } from "./view-change.ts";
 
 interface Announced {
   readonly signed: SignedChange;
@@ -90,7 +90,7 @@ export class Announcements {
         change.viewId === viewId + 1 &&
         equalBytes(change.previous, digest) &&
         (this.#approved.has(key) ||
-          isApproved(signatoriesOf(view.operators, change.operators), signed, verifier));
+          isApproved(signatoriesOfView(change, view.membership, view.operators), signed, verifier));
       if (!follows) throw new DecodeError(`view ${change.viewId} does not follow from view ${viewId}`);
       this.#approved.add(key);
       view = { membership, operators: change.operators };

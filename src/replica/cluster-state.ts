@@ -39,13 +39,15 @@ import { type Witness, Witnesses } from "./witnesses.ts";
  * The newest rules of execution that this program knows. Whoever changes what an operation does, or which are refused,
  * adds one, and leaves what was before in place for `ClusterState.rules` below it: masters are upgraded one by one.
  */
-export const EXECUTION_RULES = 5;
+export const EXECUTION_RULES = 6;
 /** The first rules with users and roles. */
 export const AUTH_RULES = 2;
 /** The first rules by which a lease ends a moment after its time. */
 export const LEASE_GRACE_RULES = 4;
 /** The first rules by which one statement convicts that is wrong in itself. */
 export const FLAW_RULES = 5;
+/** The first rules by which the owners of a quorum of masters replace operators whose keys are lost. */
+export const RESCUE_RULES = 6;
 
 /** Least agreed time between two checkpoints out of turn. */
 const CHECKPOINT_ASKED_MS = 10_000;
@@ -92,6 +94,8 @@ export class ClusterState {
   #version = 0;
   #operators: Operators;
   #rules = 1;
+  /** Those that the instance before left: whether an instance ends the view is known before it is executed (`endsView`). */
+  #rulesBefore = 1;
   /** Agreed time when a member's wish for a checkpoint was last granted. */
   #checkpointAskedAtMs = 0;
   /** The newest rules that each member knows. */
@@ -208,8 +212,13 @@ export class ClusterState {
     if (this.#rules <= rules) return;
     throw new RulesError(
       `the masters execute by rules ${this.#rules}, and this version of kmmr knows those up to ${rules}: ` +
-        "start the version again that ran here before, or a newer one",
+        "start the version again that ran here before, or a newer one, without executionRulesMax in its config",
     );
+  }
+
+  /** An instance is about to be executed. */
+  beginBatch(): void {
+    this.#rulesBefore = this.#rules;
   }
 
   /** A member says which rules it knows. Those that all know are in force from the next operation on: then true. */
@@ -253,7 +262,7 @@ export class ClusterState {
 
   /** Ends the view behind instance `cid` if the operator has signed it; else says why not, and changes nothing. */
   changeMembers(signed: SignedChange, cid: number): ClusterRefusal | undefined {
-    const view = this.readMembers(signed);
+    const view = this.readMembers(signed, this.#rulesBefore);
     if (typeof view === "string") return view;
     this.#options.views.add(view, cid);
     this.#nextView = this.#options.views.current;
@@ -283,8 +292,8 @@ export class ClusterState {
   }
 
   /** The next view, if it could be made now. */
-  readMembers(signed: SignedChange): View | ClusterRefusal {
-    return this.#options.views.read(signed, this.#operators);
+  readMembers(signed: SignedChange, rules: number = this.#rules): View | ClusterRefusal {
+    return this.#options.views.read(signed, this.#operators, rules >= RESCUE_RULES);
   }
 
   /** Changes settings if the operator has signed it; else says why not, and changes nothing. */

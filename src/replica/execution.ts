@@ -166,6 +166,7 @@ export class Execution {
     // Leases expire by the batch's time, the same everywhere; never by a clock of this machine.
     store.beginBatch(value.timestampMs);
     this.#host.broadcasts.beginBatch();
+    cluster.beginBatch();
     this.#checked.clear();
     // As the instance before left it, so that all judge alike, wherever in this one somebody is convicted.
     const { shutOut } = cluster.convictions;

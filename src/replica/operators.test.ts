@@ -1,12 +1,14 @@
 /** The operators' keys are those that the view in force names, for all that they sign, and for who learns of it late. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { RESCUE_RULES } from "./cluster-state.ts";
 import { unwrap, wrapAnnouncement } from "./envelope.ts";
 import { encodeExecutionChoice } from "./execution-choice.ts";
 import { encodeSettingsChange } from "./settings.ts";
 import { type Operators, type SignedChange, soleOperator } from "./signed-change.ts";
 import { OPERATOR, OPERATOR_KEY, put, TestCluster } from "./testing/cluster.ts";
 import { operatorsOf, signWith, viewChange } from "./testing/operator.ts";
+import { decodeViewChange, encodeViewChange } from "./view-change.ts";
 
 const FIRST = soleOperator(OPERATOR_KEY);
 const NEXT = operatorsOf(2, [201, 202, 203]);
@@ -115,4 +117,44 @@ test("who has stolen a key that was taken away leads nobody into a view of its o
     const { succession } = cluster.nodes[member]!;
     assert.deepEqual([succession.membership.viewId, succession.announcedMembers], [2, []]);
   }
+});
+
+/** Puts NEXT in force, signed with keys of masters and of those that come. */
+function rescue(cluster: TestCluster, keys: readonly number[], isRescue = true): SignedChange {
+  const change = decodeViewChange(viewChange(cluster.membership, [0, 1, 2, 3], NEXT));
+  return signWith(keys, encodeViewChange({ ...change, isRescue }), operatorsOf(3, [0, 1, 2, 3]), NEXT);
+}
+
+test("the owners of a quorum of masters replace lost operators, no fewer can, and who was away follows", () => {
+  const cluster = new TestCluster(4, { certifyInstances: 4, checkpointInstances: 8 });
+  cluster.run(50);
+  const submit = (signed: SignedChange) => order(cluster, 0, "changeMembers", signed);
+  const enough = [1, 2, 3, 201, 202];
+  assert.equal(submit(rescue(cluster, enough)), "malformed", "as earlier versions say");
+  cluster.upgrade(RESCUE_RULES);
+  assert.equal(submit(rescue(cluster, [1, 2, 201, 202, 203])), "badSignature");
+  assert.equal(submit(rescue(cluster, [0, 1, 2, 3, 201])), "badSignature");
+  assert.equal(submit(rescue(cluster, enough, false)), "badSignature");
+  cluster.kill(2);
+  cluster.run(3_000);
+  assert.equal(submit(rescue(cluster, enough)), undefined);
+  assert.equal(submit(rescue(cluster, enough)), "otherVersion");
+  assert.equal(order(cluster, 0, "changeSettings", settings([OPERATOR], FIRST, 1)), "badSignature");
+  assert.equal(hand(cluster, 0, [201, 202], NEXT, NEXT), undefined);
+  cluster.run(70_000);
+  cluster.start(2, "lost");
+  cluster.run(5_000);
+  assert.deepEqual(cluster.nodes[2]!.replica.cluster.operators, NEXT);
+});
+
+test("the instance that brings the rules for a rescue makes none: nobody foresaw that it ends the view", () => {
+  const cluster = new TestCluster(4);
+  cluster.run(50);
+  cluster.kill(0);
+  cluster.rules[0] = RESCUE_RULES;
+  cluster.start(0);
+  const state = cluster.nodes[0]!.replica.cluster;
+  state.beginBatch();
+  for (const member of [0, 1, 2, 3]) state.knowRules(member, RESCUE_RULES);
+  assert.equal(state.changeMembers(rescue(cluster, [1, 2, 3, 201, 202]), 9), "malformed");
 });

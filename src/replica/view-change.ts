@@ -6,7 +6,13 @@ import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { DIGEST_SIZE_BYTES, type Hasher } from "../base/crypto.ts";
 import { MAX_MEMBERS } from "../base/limits.ts";
 import { type Member, Membership } from "../consensus/membership.ts";
-import { type Operators, readOperators, writeOperators } from "./signed-change.ts";
+import {
+  type Operators,
+  readOperators,
+  type Signatories,
+  signatoriesOf,
+  writeOperators,
+} from "./signed-change.ts";
 
 /** A member with where it is. */
 export interface MemberCard extends Member {
@@ -30,9 +36,13 @@ export interface ViewChange {
   /** Who signs changes from then on. */
   readonly operators: Operators;
   readonly members: readonly MemberCard[];
+  /** Whether the keys of the operators are lost, so that the masters' own keys sign in their place. */
+  readonly isRescue?: boolean;
 }
 
 const DOMAIN = "kmmr/view/1";
+/** No running master signs what begins like this: only its owner does, with its key. */
+const RESCUE_DOMAIN = "kmmr/rescue/1";
 const PUBLIC_KEY_SIZE_BYTES = 32;
 const TEXT_SIZE_MAX_BYTES = 256;
 const CLIENT_URLS_MAX = 16;
@@ -46,8 +56,10 @@ export function encodeViewChange({
   previous,
   operators,
   members,
+  isRescue = false,
 }: ViewChange): Uint8Array {
-  const writer = new Writer(1024).byteString(DOMAIN).i64(clusterId).u53(viewId).raw(previous);
+  const writer = new Writer(1024).byteString(isRescue ? RESCUE_DOMAIN : DOMAIN);
+  writer.i64(clusterId).u53(viewId).raw(previous);
   writeOperators(operators, writer);
   return writer
     .list(members, (member, w) => {
@@ -65,7 +77,8 @@ export function encodeViewChange({
 /** Throws DecodeError; whether a cluster can run with these members is not looked at. */
 export function decodeViewChange(bytes: Uint8Array): ViewChange {
   const r = new Reader(bytes);
-  if (r.byteString(DOMAIN.length) !== DOMAIN) throw new DecodeError("no change of members");
+  const domain = r.byteString(RESCUE_DOMAIN.length);
+  if (domain !== DOMAIN && domain !== RESCUE_DOMAIN) throw new DecodeError("no change of members");
   const text = () => r.byteString(TEXT_SIZE_MAX_BYTES);
   const change = {
     clusterId: r.i64(),
@@ -86,7 +99,16 @@ export function decodeViewChange(bytes: Uint8Array): ViewChange {
     })),
   };
   r.end();
-  return change;
+  return domain === RESCUE_DOMAIN ? { ...change, isRescue: true } : change;
+}
+
+/**
+ * Who signs a change of the view with these members and operators. A rescue takes a quorum of members: who has so many of their
+ * keys can decide anything anyway.
+ */
+export function signatoriesOfView(change: ViewChange, current: Membership, inForce: Operators): Signatories {
+  const owners = { needed: current.quorum, publicKeys: current.members.map(({ publicKey }) => publicKey) };
+  return signatoriesOf(change.isRescue === true ? owners : inForce, change.operators);
 }
 
 /**

@@ -9,18 +9,12 @@ import { type Member, type Membership, MembershipError, partyOf } from "../conse
 import type { Master } from "../store/permits.ts";
 import type { Store } from "../store/store.ts";
 import type { ClusterRefusal } from "./cluster-operation.ts";
-import {
-  isApproved,
-  type Operators,
-  readSigned,
-  type SignedChange,
-  signatoriesOf,
-  writeSigned,
-} from "./signed-change.ts";
+import { isApproved, type Operators, readSigned, type SignedChange, writeSigned } from "./signed-change.ts";
 import {
   decodeViewChange,
   type MemberCard,
   membershipOf,
+  signatoriesOfView,
   VIEW_CHANGE_SIZE_MAX_BYTES,
   type ViewChange,
 } from "./view-change.ts";
@@ -117,14 +111,16 @@ export class Views {
   /**
    * The next view that this makes, or why it makes none.
    * @param inForce whose word it is until then
+   * @param knowsRescue whether all members know that kind of change: to earlier versions it is malformed
    */
-  read(signed: SignedChange, inForce: Operators): View | ClusterRefusal {
+  read(signed: SignedChange, inForce: Operators, knowsRescue: boolean): View | ClusterRefusal {
     const { hasher, verifier } = this.#options;
     const { membership: current } = this.current;
     let change: ViewChange;
     let membership: Membership;
     try {
       change = decodeViewChange(signed.change);
+      if (change.isRescue === true && !knowsRescue) return "malformed";
       if (change.clusterId !== current.clusterId) return "otherCluster";
       const follows = change.viewId === current.viewId + 1 && equalBytes(change.previous, current.digest);
       if (!follows) return "otherVersion";
@@ -138,7 +134,7 @@ export class Views {
     // Those have the state, and the others get it from them: without a quorum of them nothing would go on until then.
     if (staying.length < membership.quorum) return "tooManyNew";
     const { members, operators } = change;
-    if (!isApproved(signatoriesOf(inForce, operators), signed, verifier)) return "badSignature";
+    if (!isApproved(signatoriesOfView(change, current, inForce), signed, verifier)) return "badSignature";
     return { membership, startCid: 0, signed, members, operators };
   }
 
