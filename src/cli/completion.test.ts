@@ -17,7 +17,8 @@ test("bash completes commands, those below them, options and their values", asyn
   assert.equal(complete("kmmr", "backup", "ver"), "verify");
   assert.equal(complete("kmmr", "backup", "verify", "--id"), "--identity");
   assert.equal(complete("kmmr", "status", "--output", ""), "table json");
-  assert.equal(complete("kmmr", "status", "--endpoints", "x", "--wa"), "");
+  assert.equal(complete("kmmr", "status", "--endpoints", "x", "--wa"), "--watch");
+  assert.equal(complete("kmmr", "status", "--endpoints", "x", "--id"), "");
 });
 
 test("the manual page has every command with its examples", async () => {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LOST_DATA } from "../node/state-findings.ts";
-import { diagnose, wrapped } from "./doctor.ts";
+import { diagnose } from "./doctor.ts";
+import { wrapped } from "./screen.ts";
 import { summarize } from "./status.ts";
 
 const members = [1, 2, 3, 4].map((i) => ({

@@ -1,16 +1,12 @@
 /** `kmmr doctor`: how the cluster is in plain words, what to do, and what alerts and lines of the log mean. */
-import { setTimeout as delay } from "node:timers/promises";
 import { Command } from "commander";
 import { LOST_DATA } from "../node/state-findings.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { explain } from "./explanations.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
+import { type ScreenOptions, show, watchOption, wrapped } from "./screen.ts";
 import { askStatus, type ClusterStatus, type StatusRow } from "./status.ts";
 import { type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
-
-const WIDTH = 80;
-const WATCH_INTERVAL_MS = 2_000;
-const CLEAR_SCREEN = "\x1b[H\x1b[J";
 
 /** What is wrong with one master, and what to do. */
 interface Complaint {
@@ -90,20 +86,6 @@ export function diagnose(status: ClusterStatus): {
   return { verdict: `The cluster works, and somebody has to look after it.${unseen}`, complaints };
 }
 
-/** In lines of 80 columns, those behind the first one indented. */
-export function wrapped(text: string, indent = 0): string {
-  const lines: string[] = [];
-  let line = "";
-  for (const word of text.split(/\s+/)) {
-    const width = lines.length === 0 ? WIDTH : WIDTH - indent;
-    if (line !== "" && line.length + 1 + word.length > width) {
-      lines.push(line);
-      line = word;
-    } else line = line === "" ? word : `${line} ${word}`;
-  }
-  return `${[...lines, line].join(`\n${" ".repeat(indent)}`)}\n`;
-}
-
 function textOf(status: ClusterStatus): string {
   const { verdict, complaints } = diagnose(status);
   const parts = complaints.map(
@@ -111,11 +93,6 @@ function textOf(status: ClusterStatus): string {
       `\n${wrapped(`${master}: ${what}`, 2)}${wrapped(`  -> ${action}`.trim(), 3)}`,
   );
   return `${wrapped(verdict)}${parts.join("")}`;
-}
-
-interface DoctorOptions extends TargetOptions {
-  readonly watch?: boolean;
-  readonly output: OutputFormat;
 }
 
 function explainText(text: string, output: OutputFormat): void {
@@ -133,22 +110,18 @@ function explainText(text: string, output: OutputFormat): void {
     );
 }
 
-async function doctor(text: string | undefined, options: DoctorOptions): Promise<void> {
-  const { output, watch = false } = options;
+async function doctor(text: string | undefined, options: TargetOptions & ScreenOptions): Promise<void> {
+  const { output } = options;
   if (text !== undefined) {
     explainText(text, output);
     return;
   }
   const target = targetOf(options);
-  for (;;) {
+  await show(options, async () => {
     const status = await askStatus(target);
     process.exitCode = status.exitCode;
-    const isScreen = watch && output === "table" && process.stdout.isTTY;
-    if (output === "json") console.log(JSON.stringify(diagnose(status)));
-    else process.stdout.write(`${isScreen ? CLEAR_SCREEN : ""}${textOf(status)}`);
-    if (!watch) return;
-    await delay(WATCH_INTERVAL_MS);
-  }
+    return output === "json" ? `${JSON.stringify(diagnose(status))}\n` : textOf(status);
+  });
 }
 
 /** The `doctor` command. */
@@ -158,10 +131,7 @@ export function doctorCommand(): Command {
       "say in plain words how the cluster is and what to do, or what an alert or a line of the log means",
     )
     .argument("[text]", "name of an alert, or a line of a master's log");
-  withTargetOptions(command)
-    .option("-w, --watch", "look again every two seconds, until you end it")
-    .addOption(outputOption())
-    .action(doctor);
+  withTargetOptions(command).addOption(watchOption()).addOption(outputOption()).action(doctor);
   return withExamples(
     command,
     [

@@ -54,7 +54,8 @@ test("all healthy: one leader, exit code 0", () => {
     ],
   );
   assert.equal(summary.exitCode, ExitCode.ok);
-  assert.match(statusText(summary), /m2 .* yes +1 +2 +100 +41 +0 +20\.0 KiB {2}healthy\n/);
+  assert.doesNotMatch(statusText(summary), /.{81}/);
+  assert.match(statusText(summary, true), /m2 .* yes +1 +2 +100 +41 +0 +20\.0 KiB {2}healthy\n/);
   assert.match(statusText(summary), /4 of 4 masters healthy\n$/);
 });
 
@@ -94,7 +95,10 @@ test("who runs which version is said while they differ", () => {
     running(["0.2.0", "0.1.0", "0.2.0", "0.2.0"]),
     /4 of 4 masters healthy\nm1, m3, m4 run kmmr 0\.2\.0; m2 runs kmmr 0\.1\.0\n$/,
   );
-  assert.match(running(["0.2.0", "0.2.0", "0.2.0", "0.2.0"]), /4 of 4 masters healthy\n$/);
+  assert.match(
+    running(["0.2.0", "0.2.0", "0.2.0", "0.2.0"]),
+    /\nm4 +0\.2\.0 .*\n\n4 of 4 masters healthy\n$/,
+  );
 });
 
 test("members that were not asked count as missing", () => {

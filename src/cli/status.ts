@@ -14,12 +14,13 @@ import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { LOST_DATA } from "../node/state-findings.ts";
 import { readTerm } from "../replica/term.ts";
 import { ExitCode } from "./exit-code.ts";
-import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
+import { outputOption, withExamples } from "./output-option.ts";
+import { type ScreenOptions, show, watchOption, wrapped } from "./screen.ts";
 import { formatSize, formatTable } from "./table.ts";
 import { type Target, type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
-interface StatusOptions extends TargetOptions {
-  readonly output: OutputFormat;
+interface StatusOptions extends TargetOptions, ScreenOptions {
+  readonly wide?: boolean;
 }
 
 interface Answer {
@@ -218,33 +219,27 @@ function lossOf(count: number, n: number): string {
   );
 }
 
+/** Of the wide table only. */
+const DETAILS: readonly string[] = ["ENDPOINT", "VIEW", "REGENCY", "INSTANCE"];
+const NUMBERS: readonly string[] = ["VIEW", "REGENCY", "INSTANCE", "REVISION", "LAG", "DB SIZE"];
+const COLUMNS: Readonly<Record<string, (row: StatusRow) => string | number | null>> = {
+  NAME: (row) => (row.name === "?" ? row.endpoint : row.name),
+  ENDPOINT: (row) => row.endpoint,
+  VERSION: (row) => row.version,
+  LEADER: (row) => (row.leader ? "yes" : ""),
+  VIEW: (row) => row.view,
+  REGENCY: (row) => row.regency,
+  INSTANCE: (row) => row.lastInstance,
+  REVISION: (row) => row.revision,
+  LAG: (row) => row.lag,
+  "DB SIZE": (row) => (row.dbSizeBytes === null ? null : formatSize(row.dbSizeBytes)),
+  HEALTH: (row) => row.problem ?? (row.learner ? "learner" : "healthy"),
+};
+
 /** The table for people, with one line under it that says how things are. */
-export function statusText(status: ClusterStatus): string {
-  const header = [
-    "NAME",
-    "ENDPOINT",
-    "LEADER",
-    "VIEW",
-    "REGENCY",
-    "INSTANCE",
-    "REVISION",
-    "LAG",
-    "DB SIZE",
-    "HEALTH",
-  ];
-  const number = (value: number | null) => (value === null ? "-" : String(value));
-  const rows = status.rows.map((row) => [
-    row.name,
-    row.endpoint,
-    row.leader ? "yes" : "",
-    number(row.view),
-    number(row.regency),
-    number(row.lastInstance),
-    number(row.revision),
-    number(row.lag),
-    row.dbSizeBytes === null ? "-" : formatSize(row.dbSizeBytes),
-    row.problem ?? (row.learner ? "learner" : "healthy"),
-  ]);
+export function statusText(status: ClusterStatus, isWide = false): string {
+  const header = Object.keys(COLUMNS).filter((title) => isWide || !DETAILS.includes(title));
+  const rows = status.rows.map((row) => header.map((title) => String(COLUMNS[title]!(row) ?? "-")));
   const { healthyCount, localOnly, quorum, tolerated, exitCode, advice } = status;
   const elsewhere =
     localOnly === 0 ? "" : `; the other ${localOnly} answer on their own hosts only: ask there for more`;
@@ -264,8 +259,7 @@ export function statusText(status: ClusterStatus): string {
     caught.length === 0 || tolerated === null || tolerated < 0
       ? ""
       : `${caught.join(", ")} ${caught.length === 1 ? "is" : "are"} shut out; until replaced (kmmr member replace), ${tolerated === 0 ? "no other master" : `only ${tolerated} more`} may fail\n`;
-  const numbers = ["VIEW", "REGENCY", "INSTANCE", "REVISION", "LAG", "DB SIZE"];
-  return `${formatTable(header, rows, numbers)}\n${verdict}\n${shutOut}${versionsText(status.rows)}`;
+  return `${formatTable(header, rows, NUMBERS)}\n${verdict}\n${shutOut}${versionsText(status.rows)}`;
 }
 
 /** A line while masters run different versions, as in an upgrade: "m1, m2 run kmmr 0.2.0; m3, m4 run kmmr 0.1.0". */
@@ -288,26 +282,37 @@ export async function askStatus(target: Target): Promise<ClusterStatus> {
 }
 
 async function showStatus(options: StatusOptions): Promise<void> {
-  const status = await askStatus(targetOf(options));
-  if (options.output === "json") {
-    const { rows, healthyCount, quorum, tolerated } = status;
-    console.log(JSON.stringify({ healthy: healthyCount, quorum, tolerated, members: rows }));
-  } else {
-    process.stdout.write(statusText(status));
-  }
-  process.exitCode = status.exitCode;
+  const { output, wide = false } = options;
+  const target = targetOf(options);
+  await show(options, async () => {
+    const status = await askStatus(target);
+    const { rows, healthyCount, quorum, tolerated, exitCode } = status;
+    process.exitCode = exitCode;
+    if (output === "json")
+      return `${JSON.stringify({ healthy: healthyCount, quorum, tolerated, members: rows })}\n`;
+    const text = statusText(status, wide);
+    // Programs get whole lines.
+    return wide || !process.stdout.isTTY
+      ? text
+      : text.replace(/(.*)\n/g, (_, line: string) => wrapped(line, 2));
+  });
 }
 
 /** The `status` command. */
 export function statusCommand(): Command {
   const command = new Command("status").description(
-    "show every master: leader, view, regency, last instance, revision, lag, size, health",
+    "show every master: version, leader, revision, lag, size, health",
   );
-  withTargetOptions(command).addOption(outputOption()).action(showStatus);
+  withTargetOptions(command)
+    .option("--wide", "also its endpoint, view, regency and last instance")
+    .addOption(watchOption())
+    .addOption(outputOption())
+    .action(showStatus);
   return withExamples(
     command,
     [
       "kmmr status",
+      "kmmr status --watch",
       "kmmr status --endpoints https://10.0.0.1:2379 --cacert ca.crt --cert client.crt --key client.key",
       "kmmr status --output json | jq '.members[] | select(.healthy | not)'",
     ],
