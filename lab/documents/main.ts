@@ -27,14 +27,14 @@ const SKIPPED: readonly (readonly [RegExp, string])[] = [
   [/^kmmr \w+$/, "names a command"],
   [/^kmmr party (show|sign)/, "needs a change that others have signed, and has a test of its own"],
   [
-    /^(kmmr operator (passphrase|token)|pkcs11-tool) /,
+    /^(kmmr operator (passphrase|token)|kmmr certificates replace --public-key|pkcs11-tool) /,
     "needs a terminal or a token, and has a test of its own",
   ],
   [/demo --etcd/, "needs an etcd, and has a test of its own"],
 ];
 /** What must end well, however long it takes: the next ones need it. */
 const AWAITED =
-  /^(npm (ci|install|run (package|image|format|build))|kmmr (init|party new)|git|bin\/kmmr\.js|openssl|kube(adm|ctl))\b/;
+  /^(npm (ci|install|run (package|image|format|build))|kmmr (init|party new|certificates)|git|bin\/kmmr\.js|openssl|kube(adm|ctl))\b/;
 /** What people try again while the server that they have just started is not ready. */
 const TRIED_AGAIN = /^kubectl (create|get)/;
 /** What others have done by then. */
@@ -63,6 +63,7 @@ const MAY_FAIL: readonly (readonly [RegExp, RegExp])[] = [
   // Then nobody has saved one.
   [/^kmmr demo .*--restore/, /no such file/],
   [/^npm run experiments/, /no experiments here/],
+  [/^npm run operations/, /no hosts here/],
   [/^npm run monitoring/, /promtool/],
   [/^npm run console:browser/, /no chromium on the PATH/],
 ];

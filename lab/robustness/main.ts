@@ -3,9 +3,6 @@
  * killed, paused, and lie; then all that it saw is checked for one order that fits (porcupine, as in etcd's own robustness
  * tests). Exits with 1 when something does not fit, 2 for bad arguments.
  */
-import { execFileSync } from "node:child_process";
-import { mkdirSync } from "node:fs";
-import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { Command, Option } from "commander";
 import { z } from "zod";
@@ -13,6 +10,7 @@ import { faultsTolerated } from "../../src/consensus/membership.ts";
 import type { Cluster } from "../clusters/cluster.ts";
 import { keepFolder, spawnBound, temporaryFolder } from "../clusters/processes.ts";
 import { startCluster } from "../clusters/start.ts";
+import { buildClient } from "./build.ts";
 import { Nemesis, TROUBLES, type Trouble } from "./nemesis.ts";
 
 interface Options {
@@ -36,22 +34,6 @@ const reportSchema = z.object({
   violations: z.array(z.string()),
 });
 type Report = z.infer<typeof reportSchema>;
-
-const root = join(import.meta.dirname, "..", "..");
-
-/** Builds the client; a second or two where nothing has changed. */
-function buildClient(): string {
-  const folder = join(root, ".cache", "robustness");
-  mkdirSync(folder, { recursive: true });
-  const program = join(folder, "robustness");
-  const env = { ...process.env, CGO_ENABLED: "0", GOWORK: "off", GOTOOLCHAIN: "local" };
-  execFileSync("go", ["build", "-trimpath", "-o", program, "."], {
-    cwd: import.meta.dirname,
-    env,
-    stdio: "inherit",
-  });
-  return program;
-}
 
 async function work(
   program: string,
@@ -80,7 +62,7 @@ async function run(options: Options): Promise<number> {
   const log = (line: string): void => {
     if (!isJson) process.stdout.write(`${line}\n`);
   };
-  const program = buildClient();
+  const program = buildClient("robustness");
   const folder = temporaryFolder();
   const { members } = options;
   const cluster = await startCluster(options.store, { members, clientTls: options.store === "kmmr", folder });

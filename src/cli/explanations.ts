@@ -78,7 +78,7 @@ export const ALERTS: readonly Explanation[] = [
     name: "KmmrLeadersChange",
     means: "masters ask for another leader again and again, and writes wait each time",
     action:
-      "look for a busy processor, a slow network or disk; the logs say who asks (stop) and who leads (regency)",
+      "look for a busy processor, a slow network or disk; the logs say who wants another leader, and why",
   },
 ];
 

@@ -12,5 +12,10 @@ const cache = existsSync(join(root, "src"))
   : join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "kmmr", "compile");
 enableCompileCache(cache);
 
+// Before the program is loaded, or a master would do that twice while its kube-apiserver waits.
+if (process.argv[2] === "node" && !process.argv.includes("--supervised")) {
+  (await import("../node/v8-flags.ts")).startAgainWithFlags();
+}
+
 const { run } = await import("./program.ts");
 await run(process.argv);

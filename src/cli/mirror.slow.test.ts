@@ -1,5 +1,6 @@
 /** A real etcd beside each master, where there is one: it has what the masters have, and nobody changes it for long. */
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -148,5 +149,64 @@ test("an etcd beside a master has the same revisions, leases and compactions, an
     for (const client of clients) client.close();
     child.stdin!.end();
     if (child.exitCode === null) await once(child, "exit");
+  }
+});
+
+test("after kmmr leave an etcd goes on at the master's address, with its revisions and the real time of leases", {
+  skip,
+}, async (context) => {
+  const { child, line } = await startDemo("--ephemeral", "--no-load", "--set", `storage.etcd=${etcd}`);
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-leave-"));
+  const client = new EtcdClient(line.endpoints[0]!, tlsOf(line), 20_000);
+  context.after(async () => {
+    client.close();
+    child.stdin!.end();
+    if (child.exitCode === null) await once(child, "exit");
+    rmSync(folder, { recursive: true });
+  });
+  const own = join(line.masters[0]!.dataDir, "..");
+  const demo = ["--data-dir", join(own, "..")];
+  const leave = () =>
+    kmmr(
+      "leave",
+      join(folder, "etcd"),
+      "--config",
+      join(own, "kmmr.yaml"),
+      ...demo,
+      "--timeout",
+      "20000",
+      "--output",
+      "json",
+    );
+  const { ID = 0n } = await client.call(rpcs.leaseGrant, { TTL: 600 });
+  let isOver = false;
+  const early = leave().finally(() => {
+    isOver = true;
+  });
+  const write = async () => {
+    while (!isOver) await client.call(rpcs.put, { key: "leased", value: "1", lease: ID });
+  };
+  await Promise.all([write(), write()]);
+  assert.match((await early).stderr, /written meanwhile, and would be lost/);
+  assert.deepEqual(readdirSync(folder), []);
+
+  const before = await client.call(rpcs.range, EVERY_KEY);
+  const left = await leave();
+  assert.equal(left.code, 0, left.stderr);
+  await kmmr("demo", "kill", "m1", ...demo);
+  const successor = spawn("sh", ["-c", (JSON.parse(left.stdout) as { start: string }).start], {
+    stdio: "ignore",
+  });
+  const ended = once(successor, "exit");
+  try {
+    while (successor.exitCode === null && !(await client.healthy())) await delay(50);
+    assert.deepEqual((await client.call(rpcs.range, EVERY_KEY)).kvs, before.kvs);
+    assert.equal((await client.call(rpcs.leaseTimeToLive, { ID })).grantedTTL, 600);
+    const { header } = await client.call(rpcs.put, { key: "next", value: "1" });
+    assert.equal(header?.revision, before.header!.revision! + 1);
+    assert.notEqual(header?.cluster_id, before.header!.cluster_id, "it is etcd that answers");
+  } finally {
+    successor.kill("SIGKILL");
+    await ended;
   }
 });

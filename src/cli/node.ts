@@ -9,7 +9,7 @@ import { ConfigError, configKeys, loadConfig } from "../node/config.ts";
 import { endAtOnce } from "../node/end-at-once.ts";
 import { createLogger, type LogFields, type Logger } from "../node/logger.ts";
 import type { Member } from "../node/member.ts";
-import { setV8Flags, startAgainWithFlags } from "../node/v8-flags.ts";
+import { setV8Flags } from "../node/v8-flags.ts";
 import { LogDamagedError } from "../storage/log-errors.ts";
 import type { MasterReport } from "./demo-process.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
@@ -101,7 +101,6 @@ async function checkConfig(options: NodeOptions): Promise<void> {
 
 async function runNode(options: NodeOptions): Promise<void> {
   if (options.check === true) return checkConfig(options);
-  if (options.supervised !== true) startAgainWithFlags();
   setV8Flags();
   const config = await starting(async () => loadConfig(options.config));
   const logger = createLogger(config.log.level);

@@ -16,12 +16,13 @@ import { executionCommand } from "./execution.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { initCommand } from "./init.ts";
 import { getCommand, putCommand } from "./kv.ts";
+import { leaveCommand } from "./leave.ts";
 import { logCommand } from "./log.ts";
 import { memberCommand } from "./member.ts";
 import { migrateCommand } from "./migrate.ts";
 import { nodeCommand } from "./node.ts";
 import { operatorCommand } from "./operator.ts";
-import { outputOption, withExamples } from "./output-option.ts";
+import { withExamples } from "./output-option.ts";
 import { onWrapperEnded } from "./parent-watch.ts";
 import { partyCommand } from "./party.ts";
 import { recoverCommand } from "./recover.ts";
@@ -29,17 +30,7 @@ import { restoreCommand } from "./restore.ts";
 import { rulesCommand } from "./rules.ts";
 import { settingsCommand } from "./settings.ts";
 import { statusCommand } from "./status.ts";
-
-function versionCommand(): Command {
-  const command = new Command("version")
-    .description("print the version")
-    .addOption(outputOption())
-    .action((options: { readonly output: string }) => {
-      const version = packageVersion();
-      console.log(options.output === "json" ? JSON.stringify({ version, node: process.version }) : version);
-    });
-  return withExamples(command, ["kmmr version", "kmmr version --output json"]);
-}
+import { versionCommand } from "./version.ts";
 
 /** The program with its commands. A master runs without the demo's, and so without the lies that come with them. */
 export async function createProgram(isNode = false): Promise<Command> {
@@ -52,6 +43,7 @@ export async function createProgram(isNode = false): Promise<Command> {
   program.addCommand(backupCommand());
   program.addCommand(restoreCommand());
   program.addCommand(migrateCommand());
+  program.addCommand(leaveCommand());
   program.addCommand(recoverCommand());
   program.addCommand(nodeCommand());
   program.addCommand(certificatesCommand());

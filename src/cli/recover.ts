@@ -30,7 +30,8 @@ import {
 } from "./signing.ts";
 import { type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
-const SNAPSHOT_TIMEOUT_MS = 60_000;
+/** A master goes through all that it has before it sends the first byte. */
+export const SNAPSHOT_TIMEOUT_MS = 60_000;
 
 interface RecoverOptions extends TargetOptions, OperatorOptions {
   readonly output: OutputFormat;
@@ -97,7 +98,8 @@ async function agrees(one: Survivor, other: Survivor): Promise<boolean | undefin
   }
 }
 
-async function saveSnapshot({ client }: Survivor, file: string): Promise<void> {
+/** Writes what one master has into a new file, in etcd's format. Throws CallError. */
+export async function saveSnapshot(client: EtcdClient, file: string): Promise<void> {
   const descriptor = openSync(file, "wx", 0o600);
   const bar = progressBar(1);
   let savedBytes = 0;
@@ -139,7 +141,7 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
       join(folder, RECOVERY_FILES.state),
     ];
     writeFileSync(genesisFile, formatGenesis(genesisAfter(current, best.quotaBytes)));
-    await saveSnapshot(best, stateFile);
+    await saveSnapshot(best.client, stateFile);
     const change = encodeRecovery({
       clusterId: genesis.clusterId,
       revision: best.revision,

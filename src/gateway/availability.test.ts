@@ -1,6 +1,7 @@
 /** What a master answers that cannot take part, and what it says while nothing happens. */
 import assert from "node:assert/strict";
 import test from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { KV, startGateway } from "./testing/fixture.ts";
 
 async function statusOf(port: number, path: string): Promise<number> {
@@ -30,4 +31,16 @@ test("what is left of a lease grows less while nobody writes", async (context) =
   await client.unary("/etcdserverpb.Lease/LeaseGrant", { TTL: 60, ID: 7 });
   const { TTL } = await client.unary("/etcdserverpb.Lease/LeaseTimeToLive", { ID: 7 });
   assert.equal(Number(TTL), 50);
+});
+
+test("a write that comes while a master starts waits and is done, and probes are answered meanwhile", async (context) => {
+  const { port, backend, client, gateway } = await startGateway(context);
+  backend.reason = "stopped";
+  gateway.hold(true);
+  const put = client.unary(`${KV}/Put`, { key: "a", value: "1" });
+  assert.equal(await statusOf(port, "/livez"), 200);
+  assert.equal(await Promise.race([put, sleep(200, "waits")]), "waits");
+  backend.reason = undefined;
+  gateway.hold(false);
+  await put;
 });

@@ -152,6 +152,11 @@ export class Gateway {
     return listening;
   }
 
+  /** Keeps new gRPC connections waiting, or lets them in. */
+  hold(isHeld: boolean): void {
+    this.#listener.hold(isHeld);
+  }
+
   /** New certificates for the handshakes to come. */
   renewTls(settings: GatewayTls): void {
     this.#listener.renewTls(settings);

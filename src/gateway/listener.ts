@@ -85,6 +85,8 @@ export class Listener {
   readonly #sockets = new Set<net.Socket>();
   readonly #connections = new Set<Http2Connection>();
   readonly #seats = new WeakMap<net.Socket, CallSeat>();
+  /** HTTP/2 connections that have not been greeted yet; undefined while none is kept waiting. */
+  #held: Set<net.Socket> | undefined;
   connectionsTotal = 0;
   handshakesFailed = 0;
 
@@ -110,6 +112,13 @@ export class Listener {
     return { port: (this.#server.address() as net.AddressInfo).port };
   }
 
+  /** While it is set, new HTTP/2 connections wait for the first word. Probes over HTTP/1.1 are answered. */
+  hold(isHeld: boolean): void {
+    const held = this.#held ?? new Set();
+    this.#held = isHeld ? held : undefined;
+    if (!isHeld) for (const socket of held) this.#serveHttp2(socket);
+  }
+
   /** New certificates for the handshakes to come; open connections stay. */
   renewTls(settings: GatewayTls): void {
     this.#secure?.setSecureContext(secureOptions(settings));
@@ -118,6 +127,8 @@ export class Listener {
   /** Stops listening, tells clients to go away and closes what is still open after the grace time. */
   async close(graceMs: number): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
+    // Who is in its handshake now would miss the word to go away, and lose its requests at the end.
+    this.hold(true);
     for (const connection of this.#connections) connection.goAway();
     this.#http1.closeIdleConnections();
     const timer = setTimeout(() => {
@@ -266,6 +277,11 @@ export class Listener {
   }
 
   #serveHttp2(socket: net.Socket): void {
+    if (socket.destroyed) return;
+    if (this.#held !== undefined) {
+      this.#held.add(socket.once("close", () => this.#held?.delete(socket)));
+      return;
+    }
     const { limits } = this.#options;
     const memory = this.#connectMemory(socket);
     const connection = new Http2Connection(

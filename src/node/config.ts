@@ -138,6 +138,8 @@ const configSchema = z.strictObject({
   peer: peerSchema,
   /** `fenced`: linearizable reads ask a quorum; `ordered`: they go through agreement like writes. */
   readMode: z.enum(["fenced", "ordered"]).default("fenced"),
+  /** While one master has it, newer rules of execution are not put in force: the way back from an upgrade stays open. */
+  executionRulesMax: z.int().min(1).optional(),
   limits: limitsSchema.prefault({}),
   log: logSchema.prefault({}),
   metrics: metricsSchema.prefault({}),

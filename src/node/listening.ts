@@ -43,3 +43,25 @@ export async function openDoor(
     }
   }
 }
+
+/** Less than `kmmr status` waits: a master without the others has to say so. */
+const HOLD_ALONE_MS = 2_500;
+/** Less than gRPC waits for a connection. */
+const HOLD_MAX_MS = 10_000;
+
+/**
+ * Keeps clients waiting while a master that has just started catches up. etcd's client sends writes to every master that has greeted
+ * it, and repeats none that was refused. Until then it uses the others, or waits.
+ */
+export async function holdUntilServing(
+  door: { hold(isHeld: boolean): void },
+  report: () => { readonly serving: boolean; readonly leader: string | null },
+): Promise<void> {
+  door.hold(true);
+  for (let waitedMs = 0; ; waitedMs += RETRY_MS) {
+    const { serving, leader } = report();
+    if (serving || waitedMs >= (leader === null ? HOLD_ALONE_MS : HOLD_MAX_MS)) break;
+    await sleep(RETRY_MS, undefined, { ref: false });
+  }
+  door.hold(false);
+}

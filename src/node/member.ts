@@ -7,6 +7,7 @@ import { ensureToken } from "../console/token.ts";
 import { Gateway } from "../gateway/gateway.ts";
 import { DEFAULT_LIMITS } from "../gateway/limits.ts";
 import type { SmallListener } from "../gateway/small-listener.ts";
+import { EXECUTION_RULES } from "../replica/cluster-state.ts";
 import type { TraceEvent } from "../replica/contract.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Succession } from "../replica/succession.ts";
@@ -19,16 +20,16 @@ import { ReplicaBackend, viewOf } from "./backend.ts";
 import { ClientTlsWatch, readClientTls } from "./client-tls.ts";
 import type { Config } from "./config.ts";
 import { NodeHasher, NodeVerifier } from "./crypto.ts";
+import { claimDataFormat } from "./data-format.ts";
 import { doorSignatures } from "./door-signatures.ts";
 import { DurableLog } from "./durable-log.ts";
 import { useFirstStartMark } from "./first-start.ts";
 import { beginningOf } from "./genesis.ts";
 import { handOver } from "./hand-over.ts";
-import { heapLimitNeededMib } from "./heap-limit.ts";
 import { HostLoop } from "./host-loop.ts";
 import { nextIncarnation, outlived } from "./incarnation.ts";
 import { registerLinkMetrics } from "./link-metrics.ts";
-import { listening, openDoor } from "./listening.ts";
+import { holdUntilServing, listening, openDoor } from "./listening.ts";
 import type { Logger } from "./logger.ts";
 import { checkFiles, type MemberFiles, makeDataDir } from "./member-files.ts";
 import { type OpenedState, openState } from "./member-state.ts";
@@ -39,6 +40,7 @@ import { clientConnectionsMax } from "./open-files.ts";
 import { PeerLinks } from "./peer-links.ts";
 import type { ProcessLock } from "./process-lock.ts";
 import { Roster } from "./roster.ts";
+import { warnOfSettings } from "./settings-warnings.ts";
 import { StateFindings } from "./state-findings.ts";
 import { TraceLog } from "./trace-log.ts";
 
@@ -95,6 +97,7 @@ export class Member {
     const files = checkFiles(config);
     makeDataDir(config);
     const lock = await lockMaster(config, logger);
+    claimDataFormat(config.dataDir);
     let member: Member | undefined;
     // What fails before there is a member makes its first write fail.
     const fatal = (error: unknown) => (member === undefined ? undefined : member.#fatal(error));
@@ -126,6 +129,7 @@ export class Member {
         recovery,
         incarnation,
         beginning: beginningOf(genesis),
+        rules: Math.min(config.executionRulesMax ?? EXECUTION_RULES, EXECUTION_RULES),
         inspectionRateMib: config.limits.checkMibPerSecond,
       });
     });
@@ -290,28 +294,13 @@ export class Member {
 
   #tick(monotonicMs: number): void {
     this.#backend.tick(monotonicMs);
+    this.#traceLog.serving(this.#replica.serving, this.#replica.store.revision);
     const { outlivedBy } = this.#replica;
     if (outlivedBy !== undefined) this.#fatal(outlived(this.#config.dataDir, outlivedBy));
   }
 
-  /** Says what an operator would otherwise learn too late. */
   #checkSettings(): void {
-    const { quotaBytes } = this.#replica.cluster.settings;
-    const written = beginningOf(this.#files.genesis).settings.quotaBytes;
-    if (this.#replica.cluster.version === 0 && written !== quotaBytes) {
-      this.#logger.warn("the quota in the genesis changes nothing any more: use kmmr settings set", {
-        genesisFile: this.#config.genesisFile,
-        quotaBytes: written,
-        inForceBytes: quotaBytes,
-      });
-    }
-    const heapMib = heapLimitNeededMib(quotaBytes);
-    if (heapMib !== undefined) {
-      this.#logger.warn("the heap is too small for the quota: this master may end before the store is full", {
-        quotaBytes,
-        startWith: `NODE_OPTIONS=--max-old-space-size=${heapMib}`,
-      });
-    }
+    warnOfSettings(this.#replica.cluster, this.#files.genesis, this.#config, this.#logger);
   }
 
   #trace(event: TraceEvent): void {
@@ -351,6 +340,7 @@ export class Member {
     }
     const page = this.#config.console.listen;
     if (page !== undefined) await listening("console.listen", page, this.#page!.listen(parseEndpoint(page)!));
+    void holdUntilServing(this.#gateway, () => this.report());
     const opened = openDoor(this.#gateway, restoredRootOf(this.#replica.store) !== undefined, this.#logger);
     await listening("client.listen", this.#config.client.listen, opened);
     this.#logger.info("listening", { ...this.addresses(), ...(page && { page }) });

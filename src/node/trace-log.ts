@@ -27,6 +27,14 @@ export const LEVELS: Readonly<Record<TraceEvent["kind"], "debug" | "info" | "war
   convicted: "error",
 };
 
+/** Where the name of a trace would tell an operator nothing. */
+const WORDS: Readonly<Partial<Record<TraceEvent["kind"], string>>> = {
+  stop: "wants another leader",
+  regency: "follows a leader",
+  transfer: "takes the state from the others",
+  view: "members or operators have changed",
+};
+
 /** Lines of this kind in one second beyond which they are only counted: a peer must not fill our disk. */
 const LINES_PER_SECOND = 20;
 
@@ -41,11 +49,22 @@ export class TraceLog {
   readonly #nameOf: (member: number) => string;
   #second = 0;
   #linesInSecond = 0;
+  #serves = false;
+  #hasServed = false;
 
   constructor(logger: Logger, isDebug: boolean, nameOf: (member: number) => string) {
     this.#logger = logger.component("replica");
     this.#isDebug = isDebug;
     this.#nameOf = nameOf;
+  }
+
+  /** Told at each tick whether the replica serves; says when that changes. */
+  serving(serves: boolean, revision: number): void {
+    if (serves === this.#serves) return;
+    const again = serves ? "caught up" : "serves nobody for now";
+    this.#logger.info(this.#hasServed ? again : "ready to serve", { revision });
+    this.#serves = serves;
+    this.#hasServed = true;
   }
 
   write(event: TraceEvent): void {
@@ -66,6 +85,6 @@ export class TraceLog {
       else if (name === "proof") fields[name] = (value as readonly SignedStatement[]).map(proofInHex);
       else fields[name] = isMember ? this.#nameOf(Number(value)) : value;
     }
-    this.#logger[level](kind, fields);
+    this.#logger[level](WORDS[kind] ?? kind, fields);
   }
 }

@@ -1,0 +1,79 @@
+/** Versions of kmmr, installed as the README says. Needs the npm registry. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, existsSync, mkdtempSync, readdirSync, statSync } from "node:fs";
+import { join, relative, resolve } from "node:path";
+import { createInterface } from "node:readline";
+import { spawnBound } from "../clusters/processes.ts";
+import { timed } from "./figures.ts";
+
+const root = join(import.meta.dirname, "..", "..");
+const NOT_SOURCE = /^(\.git|\.cache|node_modules|dist|.*\.(tgz|tar))$/;
+
+function run(cwd: string, program: string, ...parameters: readonly string[]): void {
+  execFileSync(program, parameters, { cwd, stdio: "pipe" });
+}
+
+/** The last release before this commit; undefined where there is none, or no history. */
+export function newestTag(): string | undefined {
+  const { status, stdout } = spawnSync("git", ["describe", "--tags", "--abbrev=0", "HEAD^"], {
+    cwd: root,
+    encoding: "utf8",
+  });
+  return status === 0 ? stdout.trim() : undefined;
+}
+
+/** A new folder with the sources of a git ref, or with those that lie here. */
+function sourcesOf(folder: string, ref?: string): string {
+  const into = mkdtempSync(join(folder, "sources-"));
+  if (ref === undefined) {
+    cpSync(root, into, { recursive: true, filter: (path) => !NOT_SOURCE.test(relative(root, path)) });
+  } else {
+    run(root, "git", "archive", `--output=${into}.tar`, ref);
+    run(into, "tar", "-xf", `${into}.tar`);
+  }
+  return into;
+}
+
+function pack(sources: string): string {
+  run(sources, "npm", "ci");
+  run(sources, "npm", "run", "package");
+  return join(sources, readdirSync(sources).find((name) => name.endsWith(".tgz"))!);
+}
+
+/**
+ * Gives the path of the command.
+ * @param version a git ref, a packed file, or the folder of one that is ready to run; left out, the sources that lie here
+ */
+export function install(folder: string, version?: string): string {
+  const isPath = version !== undefined && existsSync(version);
+  if (isPath && statSync(version).isDirectory()) return resolve(version, "bin", "kmmr.js");
+  const prefix = mkdtempSync(join(folder, "prefix-"));
+  run(
+    folder,
+    "npm",
+    "install",
+    "-g",
+    "--prefix",
+    prefix,
+    isPath ? resolve(version) : pack(sourcesOf(folder, version)),
+  );
+  return join(prefix, "bin", "kmmr");
+}
+
+/** Measures the first two commands of the README, and a put. */
+export async function firstPut(folder: string): Promise<void> {
+  const cwd = sourcesOf(folder);
+  const data = ["--data-dir", join(folder, "demo")];
+  const act = async () => {
+    run(cwd, "npm", "ci");
+    const child = spawnBound("npm", ["start", "--", ...data], { cwd, stdio: ["ignore", "pipe", "inherit"] });
+    for await (const line of createInterface(child.stdout!)) if (line.includes("Ctrl-C ends all")) break;
+    child.stdout!.resume();
+    run(cwd, "bin/kmmr.js", "put", "first", "1", ...data, "--timeout", "60000");
+    return child;
+  };
+  const demo = await timed("npm ci and npm start, to the first put", act, 30);
+  demo.kill();
+  await once(demo, "close");
+}

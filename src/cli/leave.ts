@@ -1,0 +1,138 @@
+/**
+ * `kmmr leave`: makes the data of an etcd that goes on where the masters are. It is made of a snapshot also where an etcd runs beside the
+ * master: etcd cannot change the time of a lease, and to grant it anew would delete its keys.
+ */
+import { execFile } from "node:child_process";
+import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { promisify } from "node:util";
+import { Command } from "commander";
+import type { EtcdClient } from "../client/etcd-client.ts";
+import { rpcs } from "../gateway/messages/etcd-api.ts";
+import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
+import { type Config, ConfigError, loadConfig } from "../node/config.ts";
+import { callAny } from "./call-any.ts";
+import { etcdBinaries } from "./etcd-binaries.ts";
+import { CommandError, ExitCode } from "./exit-code.ts";
+import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
+import { SNAPSHOT_TIMEOUT_MS, saveSnapshot } from "./recover.ts";
+import { shellWord } from "./shell-word.ts";
+import { type TargetOptions, withTargetOptions } from "./target.ts";
+
+/** Nobody can speak as a member there but who may enter the folder: etcd hands everything to those. */
+const PEER_SOCKET = "unix://peer.sock";
+
+interface LeaveOptions extends TargetOptions {
+  readonly config: string;
+  readonly output: OutputFormat;
+}
+
+/** Where the masters are: linearizable, so that no acknowledged write is behind it. */
+async function revisionOf(client: EtcdClient): Promise<number> {
+  return (await client.call(rpcs.range, { key: "\0", count_only: true })).header?.revision ?? 0;
+}
+
+/** Makes `data` in the folder; gives its revision. */
+async function makeData(client: EtcdClient, etcd: string, folder: string): Promise<number> {
+  const revision = await revisionOf(client);
+  const file = join(folder, "snapshot.db");
+  try {
+    await saveSnapshot(client, file);
+    const etcdutl = join(dirname(etcd), "etcdutl");
+    await promisify(execFile)(etcdutl, ["snapshot", "restore", file, "--data-dir", join(folder, "data")]);
+  } finally {
+    rmSync(file, { force: true });
+  }
+  if ((await revisionOf(client)) === revision) return revision;
+  throw new CommandError(
+    "something was written meanwhile, and would be lost: stop all kube-apiservers, wait 15 s for their leases, and do it again",
+  );
+}
+
+/** What has an etcd take the same clients at the same address. */
+function doorFlags({
+  listen,
+  certFile,
+  keyFile,
+  caFile,
+  requireClientCert = true,
+}: Config["client"]): string[] {
+  return [
+    `--listen-client-urls=${listen}`,
+    `--advertise-client-urls=${listen}`,
+    ...(certFile === undefined ? [] : [`--cert-file=${certFile}`, `--key-file=${keyFile}`]),
+    ...(caFile !== undefined && requireClientCert
+      ? [`--trusted-ca-file=${caFile}`, "--client-cert-auth"]
+      : []),
+  ];
+}
+
+function readConfig(file: string): Config {
+  try {
+    return loadConfig(resolve(file));
+  } catch (error) {
+    throw error instanceof ConfigError ? new CommandError(error.message, ExitCode.usage) : error;
+  }
+}
+
+async function leave(target: string, options: LeaveOptions): Promise<void> {
+  const config = readConfig(options.config);
+  const folder = resolve(target);
+  const etcd = config.storage.etcd ?? etcdBinaries().etcd;
+  if (etcd === undefined || !existsSync(join(dirname(etcd), "etcdutl"))) {
+    throw new CommandError(
+      "put etcd on the PATH, with etcdutl beside it, or name it in ETCD_BIN",
+      ExitCode.usage,
+    );
+  }
+  if (existsSync(folder))
+    throw new CommandError(`${folder} is there already: name a new folder`, ExitCode.usage);
+  const patient = { ...options, timeout: Math.max(options.timeout, SNAPSHOT_TIMEOUT_MS) };
+  const { settings = [] } = await callAny(options, "read", (client) => client.call(kmmrRpcs.settings, {}));
+  const setting = (wanted: string) => settings.find(({ name }) => name === wanted)?.value ?? 0;
+  const revision = await callAny(patient, "read", async (client) => {
+    const building = mkdtempSync(`${folder}-new-`);
+    try {
+      const made = await makeData(client, etcd, building);
+      renameSync(building, folder);
+      return made;
+    } finally {
+      rmSync(building, { recursive: true, force: true });
+    }
+  });
+  const flags = [
+    "--data-dir=data",
+    `--listen-peer-urls=${PEER_SOCKET}`,
+    // etcd counts its file, whose pages may be half empty.
+    `--quota-backend-bytes=${2 * setting("quotaBytes")}`,
+    `--max-txn-ops=${setting("maxTxnOps")}`,
+    ...doorFlags(config.client),
+  ];
+  const start = `cd ${shellWord(folder)} && exec ${[etcd, ...flags].map(shellWord).join(" \\\n       ")}`;
+  if (options.output === "json") console.log(JSON.stringify({ folder, revision, start }));
+  else {
+    console.log(`${folder} has all up to revision ${revision}, with leases and users. The masters are as they were.
+  1. Stop all masters, and keep them from starting again.
+  2. Start etcd in the place of ${config.name}:
+     (${start})
+  3. Start the kube-apiserver of this host, as it is.`);
+  }
+}
+
+/** The `leave` command. */
+export function leaveCommand(): Command {
+  const command = new Command("leave")
+    .description(
+      "go back to etcd: make the data of one that takes the place of this master, while nobody writes",
+    )
+    .argument("<folder>", "a new folder for that etcd")
+    .requiredOption("-c, --config <file>", "config file of the master on this host");
+  withTargetOptions(command).addOption(outputOption()).action(leave);
+  return withExamples(
+    command,
+    [
+      "kmmr leave /var/lib/etcd-again --config /etc/kmmr/kmmr.yaml --endpoints https://127.0.0.1:2379 --cacert ...",
+    ],
+    ["0  made", "1  not made: the text says why", "2  wrong use"],
+  );
+}

@@ -1,0 +1,31 @@
+/** Where the settings of the cluster do not fit this master. */
+import type { ClusterState } from "../replica/cluster-state.ts";
+import type { Config } from "./config.ts";
+import { beginningOf, type Genesis } from "./genesis.ts";
+import { heapLimitNeededMib } from "./heap-limit.ts";
+import type { Logger } from "./logger.ts";
+
+/** Says what an operator would otherwise learn too late. */
+export function warnOfSettings(
+  cluster: ClusterState,
+  genesis: Genesis,
+  config: Config,
+  logger: Logger,
+): void {
+  const { quotaBytes } = cluster.settings;
+  const written = beginningOf(genesis).settings.quotaBytes;
+  if (cluster.version === 0 && written !== quotaBytes) {
+    logger.warn("the quota in the genesis changes nothing any more: use kmmr settings set", {
+      genesisFile: config.genesisFile,
+      quotaBytes: written,
+      inForceBytes: quotaBytes,
+    });
+  }
+  const heapMib = heapLimitNeededMib(quotaBytes);
+  if (heapMib !== undefined) {
+    logger.warn("the heap is too small for the quota: this master may end before the store is full", {
+      quotaBytes,
+      startWith: `NODE_OPTIONS=--max-old-space-size=${heapMib}`,
+    });
+  }
+}
