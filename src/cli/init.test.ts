@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CommanderError } from "commander";
+import { parse, parseAllDocuments } from "yaml";
 import { loadConfig } from "../node/config.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { initCommand } from "./init.ts";
@@ -59,7 +60,7 @@ test("clusters that cannot work are refused with one clear line", async (context
   );
   assert.match(
     (await refusal(...four, "--out", out, "--write", "pod,upstart")) ?? "taken",
-    /^"upstart" is none of systemd, pod$/,
+    /^"upstart" is none of systemd, pod, kubeadm, helm, kustomize$/,
   );
   const file = join(folder, "file");
   writeFileSync(file, "");
@@ -98,4 +99,33 @@ test("hosts with IPv6 addresses listen on IPv6, and the steps can be pasted", as
   );
   assert(text.includes(`scp -p '${out}/c'/* 10.0.0.3:/etc/kmmr/\n`));
   assert(text.includes("  kmmr status --endpoints https://127.0.0.1:2379 "));
+});
+
+test("what is written for kubeadm, Helm and kustomize is of this cluster", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-init-test-"));
+  context.after(() => rmSync(folder, { recursive: true }));
+  context.mock.method(console, "log", () => {});
+  const masters = ["a", "b", "c", "d", "e"];
+  const all = [
+    `--masters=${masters}`,
+    "--write=kubeadm,helm,kustomize",
+    `--out=${folder}/hub`,
+    "--output=json",
+  ];
+  assert.match((await refusal(...all)) ?? "taken", /in a hub cluster/);
+  const own = ["--client-tls=off", "--image=own:1", "--quota-mib=1024"];
+  assert.equal(await refusal(...all, ...own, "--client-listen=0.0.0.0", "--metrics-port=2381"), undefined);
+  const read = (path: string) => readFileSync(join(folder, "hub", "deploy", path), "utf8");
+  assert.deepEqual(parse(read("kubeadm.yaml")).etcd.external, { endpoints: ["http://127.0.0.1:2379"] });
+  assert.partialDeepStrictEqual(parse(read("helm/values.yaml")), {
+    masters,
+    image: "own:1",
+    memory: "3636Mi",
+  });
+  const manifests = read("kustomize/masters.yaml");
+  assert.deepEqual(
+    parseAllDocuments(manifests).map((one) => `${one.get("kind")} ${one.getIn(["metadata", "name"])}`),
+    ["PodDisruptionBudget kmmr", ...masters.flatMap((name) => [`Service ${name}`, `StatefulSet ${name}`])],
+  );
+  assert.match(manifests, /image: own:1.*memory: 3636Mi/s);
 });

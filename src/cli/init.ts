@@ -16,10 +16,11 @@ import {
 } from "../node/deployment.ts";
 import { FolderError, folderProblem, makeFolder } from "../node/folder.ts";
 import { type Genesis, GenesisError } from "../node/genesis.ts";
-import { HOST_FOLDER } from "../node/services.ts";
+import { HOST_FOLDER, type ServiceKind } from "../node/services.ts";
 import { OPERATORS_MAX } from "../replica/signed-change.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { initFromCards } from "./init-cards.ts";
+import { FORMS, FORMS_FOLDER, type Form, formText, isForm, writeForm } from "./init-forms.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { ownCommand } from "./own-command.ts";
 import {
@@ -49,7 +50,8 @@ export interface MasterOptions extends ServiceOptions {
   readonly clientTls: "on" | "off";
 }
 
-interface InitOptions extends MasterOptions {
+interface InitOptions extends Omit<MasterOptions, "write"> {
+  readonly write?: readonly (ServiceKind | Form)[];
   readonly masters?: readonly NamedHost[];
   readonly cards?: readonly string[];
   readonly signatures?: number;
@@ -59,7 +61,7 @@ interface InitOptions extends MasterOptions {
 }
 
 /** Folders beside those of the masters. */
-const RESERVED_NAMES: readonly string[] = [ADMIN_FOLDER, "ca", "operator"];
+const RESERVED_NAMES: readonly string[] = [ADMIN_FOLDER, "ca", "operator", FORMS_FOLDER];
 
 /** Whether this is an address of one host, or a name that can be looked up; not what only looks like one. */
 function isHost(text: string): boolean {
@@ -192,10 +194,16 @@ function buildingFolder(out: string): string {
 }
 
 /** Writes the cluster under another name first: what stands under the asked one is whole. */
-async function writeWhole(out: string, deployment: Deployment): Promise<Genesis> {
+async function writeWhole(
+  out: string,
+  deployment: Deployment,
+  forms: readonly Form[],
+  image: string,
+): Promise<Genesis> {
   const building = buildingFolder(out);
   try {
     const genesis = await writeDeployment(building, deployment);
+    for (const form of forms) writeForm(building, form, deployment, image);
     renameSync(building, out);
     return genesis;
   } catch (error) {
@@ -268,10 +276,13 @@ async function init(options: InitOptions): Promise<void> {
     const problem = hosts === undefined ? "name the hosts with --masters, or" : "--signatures needs";
     throw new CommandError(`${problem} the cards of several parties with --cards`, ExitCode.usage);
   }
-  const deployment = deploymentOf(hosts, options);
-  const genesis = await writeWhole(out, deployment);
+  const { write = [], ...rest } = options;
+  const forms = write.filter(isForm);
+  const services = write.filter((kind): kind is ServiceKind => !isForm(kind));
+  const deployment = deploymentOf(hosts, services.length === 0 ? rest : { ...rest, write: services });
+  const genesis = await writeWhole(out, deployment, forms, options.image);
   if (options.output === "table") {
-    process.stdout.write(nextSteps(out, deployment));
+    process.stdout.write(nextSteps(out, deployment) + forms.map((form) => formText(out, form)).join(""));
     return;
   }
   const masters = deployment.masters.map((master) => ({
@@ -285,8 +296,8 @@ async function init(options: InitOptions): Promise<void> {
 }
 
 /** Options that say how masters shall be. */
-export function withMasterOptions(command: Command): Command {
-  return withServiceOptions(command)
+export function withMasterOptions(command: Command, forms: readonly Form[] = []): Command {
+  return withServiceOptions(command, forms)
     .option("--data-dir <folder>", "where each master keeps its data, on its host", "/var/lib/kmmr")
     .option("--client-port <port>", "port for etcd clients", integerOption(1, 65_535), 2379)
     .option("--peer-port <port>", "port for the other masters", integerOption(1, 65_535), 2380)
@@ -350,7 +361,7 @@ export function initCommand(): Command {
       "with --cards: how many operators have to sign a change (default: 3 of 4, 5 of 7, as masters agree)",
       integerOption(1, OPERATORS_MAX),
     );
-  withMasterOptions(command)
+  withMasterOptions(command, FORMS)
     .option(
       "--quota-mib <mib>",
       "size of the data above which only deletes are taken (default: 2048)",

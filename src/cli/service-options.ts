@@ -23,20 +23,21 @@ export interface ServiceOptions {
   readonly metricsPort?: number;
 }
 
-function parseKinds(text: string): ServiceKind[] {
+function parseKinds(text: string, kinds: readonly string[]): string[] {
   return text.split(",").map((word) => {
-    const kind = SERVICE_KINDS.find((known) => known === word.trim());
+    const kind = kinds.find((known) => known === word.trim());
     if (kind !== undefined) return kind;
-    throw new InvalidArgumentError(`"${word}" is none of ${SERVICE_KINDS.join(", ")}`);
+    throw new InvalidArgumentError(`"${word}" is none of ${kinds.join(", ")}`);
   });
 }
 
-export function withServiceOptions(command: Command): Command {
+/** @param more what `--write` takes beside the services of one master */
+export function withServiceOptions(command: Command, more: readonly string[] = []): Command {
   return command
     .option(
       "--write <kinds>",
-      "write what starts a master beside its config, with commas between: systemd (a unit), pod (a static pod)",
-      parseKinds,
+      ["what else to write, with commas between: systemd (a unit), pod (a static pod)", ...more].join(", "),
+      (text) => parseKinds(text, [...SERVICE_KINDS, ...more]),
     )
     .option(
       "--image <name>",

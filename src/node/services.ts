@@ -36,7 +36,7 @@ const BESIDE_QUOTA_MIB = 1024 + 1536;
 const FURTHER_MASTER_MIB = 52;
 
 /** More than a master ever takes, without what the system keeps of its files; and enough for the heap that its quota needs. */
-function memoryMaxMib({ quotaBytes = INITIAL_SETTINGS.quotaBytes, masters }: Services): number {
+export function memoryMaxMib({ quotaBytes = INITIAL_SETTINGS.quotaBytes, masters }: Services): number {
   const taken =
     Math.ceil(quotaBytes / MIB) + BESIDE_QUOTA_MIB + FURTHER_MASTER_MIB * Math.max(0, masters - 4);
   return Math.max(taken, Math.ceil(heapLimitNeededMib(quotaBytes, 0)! / CONTAINER_HEAP_SHARE));
