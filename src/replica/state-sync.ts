@@ -170,6 +170,8 @@ export class StateSync {
     expectState(core, certificate.cid);
     // Whoever shows a checkpoint has it: ask there first.
     this.#turn = (from + core.membership.n - 1) % core.membership.n;
+    const silent = this.#transfer?.silent ?? new Set<number>();
+    const unlinked = core.peers.flatMap(({ linked }, peer) => (linked || peer === core.self ? [] : [peer]));
     this.#transfer = {
       from,
       certificate,
@@ -177,9 +179,8 @@ export class StateSync {
       isShared,
       installer: new StateInstaller(this.#host.store, certificate.root, this.#transfer?.installer),
       asked: new Map(),
-      useless: new Set(
-        core.peers.flatMap(({ linked }, peer) => (linked || peer === core.self ? [] : [peer])),
-      ),
+      useless: new Set([...unlinked, ...silent]),
+      silent,
       suppliers: new Map(),
       progressAtMs: core.monotonicMs,
       triedAtMs: 0,
@@ -281,6 +282,7 @@ export class StateSync {
       if (core.monotonicMs - atMs < ANSWER_TIMEOUT_MS) continue;
       asked.delete(key);
       transfer.useless.add(member);
+      transfer.silent.add(member);
     }
     // Nobody has it any more: another one is shown soon, and until then each round of questions is for nothing.
     if (transfer.useless.size >= core.membership.n - 1) {

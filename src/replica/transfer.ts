@@ -19,6 +19,11 @@ export interface Transfer {
   readonly asked: Map<string, Asked>;
   /** Members that said that they do not have this checkpoint (any more), or lied about it. */
   readonly useless: Set<number>;
+  /**
+   * Members that left a request without an answer, also for the checkpoints whose place this one took. Where checkpoints come
+   * faster than an answer is waited for, one silent member would else keep every transfer from its end.
+   */
+  readonly silent: Set<number>;
   /** Who sent the parts of a chunk that are here; -1 for several members, none of which is to blame then. */
   readonly suppliers: Map<number, number>;
   progressAtMs: number;
