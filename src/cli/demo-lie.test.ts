@@ -67,7 +67,9 @@ test("a leader that proposes two values is replaced, named by all, and convicted
       assert.ok(performance.now() < deadlineMs, `${liar} is not caught: ${JSON.stringify(now)}`);
       await delay(100);
     }
-    assert.notEqual((await kmmr("status", ...target)).code, 0);
+    const status = await kmmr("status", ...target);
+    assert.notEqual(status.code, 0);
+    assert.match(status.stdout, /caught: it .*; found by m\d/);
 
     const proofs = join(folder, "proofs.json");
     writeFileSync(proofs, (await kmmr("evidence", "list", "--output=json", ...target)).stdout);

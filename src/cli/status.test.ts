@@ -176,3 +176,17 @@ test("a master that was caught is shown, by the word of more than may lie", () =
     /3 of 4 masters healthy, the quorum of 3 holds\nm3 is shut out; until replaced \(kmmr member replace\), no other master may fail\n$/,
   );
 });
+
+test("what more than may lie complain of is said, and makes nobody unhealthy", () => {
+  const answers = [1, 2, 3, 4].map((number) => ({
+    ...answer(number),
+    complaints: new Map([[number === 3 ? "m1" : "m3", "causes too much work"]]),
+  }));
+  const status = summarize(answers);
+  assert.deepEqual(
+    status.rows.map(({ suspected }) => suspected),
+    [null, null, "causes too much work", null],
+  );
+  assert.match(statusText(status), /^others complained of m3 in the last minute: causes too much work$/m);
+  assert.equal(status.exitCode, ExitCode.ok);
+});

@@ -31,6 +31,8 @@ interface Answer {
   readonly version?: string;
   /** What it knows against masters, by their names. */
   readonly caught?: ReadonlyMap<string, string>;
+  /** The same of what it cannot prove. */
+  readonly complaints?: ReadonlyMap<string, string>;
   readonly healthy: boolean;
   /** Whether it answers reads, and so has heard of a quorum, healthy or not. */
   readonly serves?: boolean;
@@ -57,6 +59,8 @@ export interface StatusRow {
   readonly problem: string | null;
   /** Whether the masters have a proof that it lied. */
   readonly caught: boolean;
+  /** What more masters than may lie have held against it in the last minute, without a proof; null for nothing. */
+  readonly suspected: string | null;
   /** Whether it follows without a vote. */
   readonly learner: boolean;
   /** Which kmmr it runs; null where it did not say. */
@@ -84,12 +88,15 @@ async function ask(endpoint: string, tls: TlsMaterial, timeoutMs: number): Promi
     const [healthy, serves] = await Promise.all([client.healthy(), client.serves()]);
     // A master without a quorum cannot say for sure who the members are: the table does without, then.
     const members = await client.members().catch(() => undefined);
-    const { convictions = [] } = await client.call(kmmrRpcs.convictions, {});
+    const { convictions = [], complaints: said = [] } = await client.call(kmmrRpcs.convictions, {});
     const { version } = await client.call(kmmrRpcs.software, {}).catch(() => ({ version: undefined }));
     const present = convictions.filter(({ isMember }) => isMember === true);
-    const caught = new Map(present.map(({ member = "", what = "" }) => [member, what]));
+    const caught = new Map(
+      present.map(({ member = "", what = "", by = "" }) => [member, `${what}; found by ${by}`]),
+    );
+    const complaints = new Map(said.map(({ member = "", what = "" }) => [member, what]));
     const known = { ...(version && { version }), ...(members && { members }) };
-    return { endpoint, status, healthy, serves, caught, ...known };
+    return { endpoint, status, healthy, serves, caught, complaints, ...known };
   } catch (error) {
     const problem = error instanceof Error ? error.message : String(error);
     return { endpoint, healthy: false, problem, tlsProblem: error instanceof CallError && error.tls };
@@ -129,9 +136,13 @@ function isOnOwnHost(members: readonly ListedMember[], { id, clientUrls }: Liste
   return members.some((other) => other.id !== id && other.clientUrls[0] === clientUrls[0]);
 }
 
-/** Masters that were caught, by the word of more than may lie, where so many answer: one alone could slander the others. */
-function caughtBy(answers: readonly Answer[], n: number): ReadonlyMap<string, string> {
-  const lists = answers.flatMap(({ caught }) => (caught === undefined ? [] : [caught]));
+/** What is said against masters, by the word of more than may lie, where so many answer: one alone could slander the others. */
+function heldAgainst(
+  answers: readonly Answer[],
+  kind: "caught" | "complaints",
+  n: number,
+): ReadonlyMap<string, string> {
+  const lists = answers.flatMap((answer) => answer[kind] ?? []);
   const needed = Math.min(lists.length, Math.max(0, n - quorumSize(n)) + 1);
   const all = new Map(lists.flatMap((list) => [...list]));
   return new Map([...all].filter(([name]) => lists.filter((list) => list.has(name)).length >= needed));
@@ -142,7 +153,8 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
   const members = answers.find((answer) => answer.members !== undefined)?.members ?? [];
   const newest = Math.max(0, ...answers.map((answer) => answer.status?.lastDecided ?? 0));
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const caught = caughtBy(answers, voters.length);
+  const caught = heldAgainst(answers, "caught", voters.length);
+  const complaints = heldAgainst(answers, "complaints", voters.length);
   const rows = answers.map((answer): StatusRow => {
     const status = answer.status;
     const member = members.find((candidate) =>
@@ -166,6 +178,7 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
       healthy: problem === null,
       problem,
       caught: lie !== undefined,
+      suspected: lie === undefined ? (complaints.get(member?.name ?? "") ?? null) : null,
       learner: status?.isLearner ?? member?.isLearner ?? false,
       version: answer.version ?? null,
     };
@@ -259,7 +272,11 @@ export function statusText(status: ClusterStatus, isWide = false): string {
     caught.length === 0 || tolerated === null || tolerated < 0
       ? ""
       : `${caught.join(", ")} ${caught.length === 1 ? "is" : "are"} shut out; until replaced (kmmr member replace), ${tolerated === 0 ? "no other master" : `only ${tolerated} more`} may fail\n`;
-  return `${formatTable(header, rows, NUMBERS)}\n${verdict}\n${shutOut}${versionsText(status.rows)}`;
+  // Of one that is not healthy the table says enough.
+  const doubts = status.rows
+    .filter(({ healthy, suspected }) => healthy && suspected !== null)
+    .map(({ name, suspected }) => `others complained of ${name} in the last minute: ${suspected}\n`);
+  return `${formatTable(header, rows, NUMBERS)}\n${doubts.join("")}${verdict}\n${shutOut}${versionsText(status.rows)}`;
 }
 
 /** A line while masters run different versions, as in an upgrade: "m1, m2 run kmmr 0.2.0; m3, m4 run kmmr 0.1.0". */

@@ -17,7 +17,7 @@ import { Disk } from "./disk.ts";
 import type { EffectSink } from "./effects.ts";
 import type { Evidence } from "./evidence.ts";
 import { FastPolicy } from "./fast-policy.ts";
-import type { FaultKind, SignedStatement } from "./fault.ts";
+import type { Duty, FaultKind, SignedStatement } from "./fault.ts";
 import { type Ballot, Instance, type KeptValue } from "./instance.ts";
 import { LateBodies } from "./late-bodies.ts";
 import { LeaderWatch } from "./leader-watch.ts";
@@ -415,6 +415,12 @@ export class Core {
     this.effects.push({ type: "trace", event: { kind: "misbehaviour", member, what, proof, fault: kind } });
   }
 
+  /** For people and metrics alone: it proves nothing. */
+  complain(member: number, duty: Duty, what: string): void {
+    if (member === this.self || this.peers[member]!.isShutOut) return;
+    this.effects.push({ type: "trace", event: { kind: "complaint", member, duty, what } });
+  }
+
   /** One member sent both of these statements, and a correct one signs no two of the kind under one name. */
   contradiction(what: string, first: SignedStatement, second: SignedStatement): void {
     const { member } = first;
@@ -715,6 +721,8 @@ export class Core {
   /** Starts the next instance. */
   nextInstance(): void {
     this.archive.keep(this.instance);
+    for (const member of this.archive.takeAbsent())
+      this.complain(member, "voting", "its votes are missing, or late");
     this.instance = new Instance(this.lastDecided + 1, this.membership.n);
     this.wanted.clear();
     this.ownVotes = {};

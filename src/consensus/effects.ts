@@ -1,4 +1,4 @@
-import type { Fault } from "./fault.ts";
+import type { Duty, Fault } from "./fault.ts";
 
 /** Votes travel on a connection of their own, so that bodies and state never delay them. */
 export type Lane = "vote" | "bulk";
@@ -38,5 +38,7 @@ export type ConsensusTrace =
   | { readonly kind: "stop"; readonly regency: number; readonly reason: string }
   /** A statement that this member did not sign, for it would contradict another: an error of this program. */
   | { readonly kind: "refused"; readonly what: string }
+  /** A member has not done its part, as far as this one sees. */
+  | { readonly kind: "complaint"; readonly member: number; readonly duty: Duty; readonly what: string }
   /** A member did what no correct one does. */
   | ({ readonly kind: "misbehaviour" } & Fault);

@@ -17,18 +17,24 @@ export function proofInHex({ statement, signature }: SignedStatement): string {
   return `${toHex(statement.subarray(0, SHOWN_SIZE_BYTES))}${rest} signed ${toHex(signature)}`;
 }
 
-export type FaultKind =
-  /** Bytes that are no message, or none of the kind that they say. */
-  | "malformed"
-  | "falseSignature"
-  /** Two signed statements that contradict each other; both are in the proof. */
-  | "contradiction"
-  /** Signed, and nothing that a correct member signs, or that one in its place does. */
-  | "unsound"
-  /** Untrue, and not signed. */
-  | "untrue"
-  /** More work than a member may cause. */
-  | "overspent";
+export const FAULT_KINDS = [
+  // Bytes that are no message, or none of the kind that they say.
+  "malformed",
+  "falseSignature",
+  // Two signed statements that contradict each other; both are in the proof.
+  "contradiction",
+  // Signed, and nothing that a correct member signs, or that one in its place does.
+  "unsound",
+  // Untrue, and not signed.
+  "untrue",
+  // More work than a member may cause.
+  "overspent",
+] as const;
+export type FaultKind = (typeof FAULT_KINDS)[number];
+
+/** What a member may fail in without a lie: it is dead, slow or cut off, or whoever complains is. */
+export const DUTIES = ["leading", "voting"] as const;
+export type Duty = (typeof DUTIES)[number];
 
 export interface Fault {
   readonly fault: FaultKind;

@@ -22,12 +22,16 @@ const STUCK_MS = 250;
 const HEARD_OFTEN_MS = 5_000;
 const HEARD_OFTEN_TIMES = 4;
 const HEARD_SELDOM_MS = 300_000;
+/** The one reason of a follower that is not the leader's doing. */
+const OWN_VOTE_MISSING = "the vote that this member may not give after its restart is missing";
 
 /** Acts on an accusation made during the step: asks for the next regency, once. */
 export function settleAccusation(core: Core): void {
   const reason = core.change.accusation;
   if (reason === "") return;
   core.change.accusation = "";
+  const isFirst = core.change.stopTarget <= core.regency;
+  if (isFirst && !core.isLeader && reason !== OWN_VOTE_MISSING) core.complain(core.leader, "leading", reason);
   stop(core, reason);
 }
 
@@ -137,7 +141,7 @@ export function askForUnburned(core: Core): void {
   if (instance.writtenIn === regency) return;
   if (instance.find(regency)?.writes.winner(core.quorum) !== undefined) return;
   if (!isOverdue(core, 2 * core.options.fastWaitMs)) return;
-  core.accuse("the vote that this member may not give after its restart is missing");
+  core.accuse(OWN_VOTE_MISSING);
 }
 
 /**

@@ -57,6 +57,8 @@ function describeTrace(event: TraceEvent): string {
       return `refuses to sign ${event.what}`;
     case "convicted":
       return `${event.member} ${event.what}, as ${event.by} shows`;
+    case "complaint":
+      return `holds against ${event.member}: ${event.what}`;
     case "misbehaviour":
       return `complains of ${event.member}: ${event.what}`;
   }

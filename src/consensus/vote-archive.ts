@@ -26,6 +26,8 @@ const INSTANCES = 256;
  * so many small objects that live for seconds cost the collector a third of its time.
  */
 const UNPACKED = 4;
+/** A member is absent each time that so many ballots in a row were packed without a WRITE of it. */
+const ABSENT_BALLOTS = 64;
 
 type Kept = Pick<Ballot, "regency" | "writes" | "logged" | "accepts">;
 
@@ -35,18 +37,37 @@ const packed = new Slab();
 export class VoteArchive {
   /** By instance, oldest first. */
   readonly #ballots = new Map<number, readonly Kept[] | Uint8Array>();
+  /** By member: such ballots since its last WRITE. */
+  readonly #missed: number[] = [];
+  readonly #absent: number[] = [];
 
   keep(instance: Instance): void {
     const { cid } = instance;
     this.#ballots.set(cid, instance.ballots());
     const before = this.#ballots.get(cid - UNPACKED);
-    if (before !== undefined && !(before instanceof Uint8Array))
+    if (before !== undefined && !(before instanceof Uint8Array)) {
       this.#ballots.set(cid - UNPACKED, pack(before));
+      // Not ballots that a few have made up.
+      for (const { writes } of before) if (writes.winner(writes.votes.length / 2)) this.#countMissed(writes);
+    }
     if (this.#ballots.size <= INSTANCES) return;
     for (const oldest of this.#ballots.keys()) {
       this.#ballots.delete(oldest);
       return;
     }
+  }
+
+  #countMissed({ votes }: Kept["writes"]): void {
+    for (let member = 0; member < votes.length; member++) {
+      const missed = votes[member] === undefined ? (this.#missed[member] ?? 0) + 1 : 0;
+      this.#missed[member] = missed % ABSENT_BALLOTS;
+      if (missed === ABSENT_BALLOTS) this.#absent.push(member);
+    }
+  }
+
+  /** Members that were found absent since this was asked last. */
+  takeAbsent(): readonly number[] {
+    return this.#absent.length === 0 ? this.#absent : this.#absent.splice(0);
   }
 
   #of(cid: number): readonly Kept[] {

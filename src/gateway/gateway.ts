@@ -21,7 +21,7 @@ import { AuthService } from "./services/auth-service.ts";
 import { checkMethods } from "./services/check-service.ts";
 import { ClusterService } from "./services/cluster-service.ts";
 import { ServiceContext } from "./services/context.ts";
-import { convictionMethods } from "./services/convictions-service.ts";
+import { type Complaint, convictionMethods } from "./services/convictions-service.ts";
 import { electionMethods } from "./services/election-service.ts";
 import { HealthService } from "./services/health-service.ts";
 import { KvService } from "./services/kv-service.ts";
@@ -43,6 +43,8 @@ export interface GatewayLogger {
 
 export interface GatewayOptions {
   readonly backend: Backend;
+  /** Those of the last minute. */
+  readonly complaints?: () => readonly Complaint[];
   readonly listen: { readonly host: string; readonly port: number };
   /** Without it the port speaks plain HTTP. */
   readonly tls?: GatewayTls | undefined;
@@ -90,7 +92,7 @@ export class Gateway {
       ...new MaintenanceService(context).methods,
       ...new AuthService(context).methods,
       ...new SettingsService(context).methods,
-      ...convictionMethods(context),
+      ...convictionMethods(context, options.complaints),
       ...softwareMethods(context),
       ...partyMethods(context),
       ...checkMethods(context),

@@ -52,3 +52,22 @@ for (const name of LIE_NAMES) {
     }
   });
 }
+
+for (const [name, liar, duty] of [
+  ["silence", 2, "voting"],
+  ["no-proposals", 0, "leading"],
+  ["censorship", 0, "leading"],
+] as const) {
+  test(`${name} cannot be proven: more than f complain of that master, and of no other`, () => {
+    const cluster = told(name, liar);
+    for (let round = 0; round < 80; round++) {
+      for (const member of [1, 3]) cluster.submit(member, put("key", `${round}`));
+      cluster.run(30);
+    }
+    const complaints = cluster.traces.flatMap(({ member: by, event }) =>
+      by !== liar && event.kind === "complaint" ? [{ by, ...event }] : [],
+    );
+    assert.deepEqual(new Set(complaints.map(({ member }) => member)), new Set([liar]));
+    assert.ok(new Set(complaints.filter((one) => one.duty === duty).map(({ by }) => by)).size > 1);
+  });
+}

@@ -187,6 +187,7 @@ export class Member {
     const listen = parseEndpoint(config.client.listen)!;
     const gatewayLog = logger.component("gateway");
     this.#gateway = new Gateway({
+      complaints: () => this.#metrics.complaints.recent(),
       backend: this.#backend,
       listen,
       tls: readClientTls(config.client),

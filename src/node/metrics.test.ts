@@ -17,7 +17,7 @@ const LANE: LaneStats = {
   connects: 0,
 };
 
-test("every series is there before anything has happened, and shows what the links count", async () => {
+test("every series is there before anything has happened, and shows what the links count", async (context) => {
   const names = ["m1", "m2"];
   const zero = () => 0;
   const metrics = new Metrics({
@@ -46,7 +46,8 @@ test("every series is there before anything has happened, and shows what the lin
   const lines = new Set((await metrics.text()).split("\n"));
   for (const line of [
     "kmmr_stops_total 0",
-    'kmmr_misbehaviour_total{member="m2"} 0',
+    'kmmr_misbehaviour_total{member="m2",fault="untrue"} 0',
+    'kmmr_complaints_total{member="m2",duty="voting"} 0',
     'kmmr_transfers_total{phase="failed"} 0',
     "kmmr_peer_connections_refused_total 0",
     'kmmr_convicted{member="m2"} 0',
@@ -72,7 +73,13 @@ test("every series is there before anything has happened, and shows what the lin
       },
     ],
   };
+  metrics.trace({ kind: "complaint", member: 1, duty: "leading", what: "the leader is silent" });
   const text = await metrics.text();
+  assert.match(text, /^kmmr_complaints_total\{member="m2",duty="leading"\} 1$/m);
+  assert.equal(metrics.complaints.recent()[0]?.what, "the leader is silent");
+  const laterMs = performance.now() + 61_000;
+  context.mock.method(performance, "now", () => laterMs);
+  assert.deepEqual(metrics.complaints.recent(), []);
   assert.match(text, /^kmmr_peer_unknown_keys_total 5$/m);
   assert.match(text, /^kmmr_link_throttled_total\{member="m2",lane="bulk"\} 1$/m);
   assert.match(text, /^etcd_network_peer_sent_bytes_total\{To="m2"\} 42$/m);

@@ -4,9 +4,11 @@
  */
 import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import { DurationHistogram } from "../base/duration-histogram.ts";
+import { DUTIES, FAULT_KINDS } from "../consensus/fault.ts";
 import { faultsTolerated } from "../consensus/membership.ts";
 import { registerComputed } from "../gateway/metrics.ts";
 import type { TraceEvent } from "../replica/contract.ts";
+import { Complaints } from "./complaints.ts";
 
 /** What is asked of the process when Prometheus scrapes: nothing of it is kept up to date in between. */
 export interface MetricsSource {
@@ -47,6 +49,7 @@ const EVENT_LOOP_SAMPLE_INTERVAL_MS = 100;
 /** All figures of one process. */
 export class Metrics {
   readonly registry = new Registry();
+  readonly complaints = new Complaints();
   readonly #leaderChanges = this.#counter("etcd_server_leader_changes_seen_total", "Leader changes seen.");
   readonly #failed = this.#counter("etcd_server_proposals_failed_total", "Requests that got no agreement.");
   readonly #stops = this.#counter(
@@ -57,6 +60,11 @@ export class Metrics {
     "kmmr_misbehaviour_total",
     "What another master did that no correct one does, by kind.",
     ["member", "fault"],
+  );
+  readonly #complained = this.#counter(
+    "kmmr_complaints_total",
+    "Times that another master led badly, or gave no vote in 64 ballots in a row.",
+    ["member", "duty"],
   );
   readonly #transfers = this.#counter("kmmr_transfers_total", "State transfers, by phase.", ["phase"]);
   readonly #slowTurns = this.#counter(
@@ -184,7 +192,8 @@ export class Metrics {
 
   #beginSeries(): void {
     for (const { name } of this.#source.members()) {
-      this.#misbehaviour.inc({ member: name }, 0);
+      for (const fault of FAULT_KINDS) this.#misbehaviour.inc({ member: name, fault }, 0);
+      for (const duty of DUTIES) this.#complained.inc({ member: name, duty }, 0);
       this.#roundTripTo(name);
     }
   }
@@ -200,6 +209,7 @@ export class Metrics {
 
   /** Counts what happened inside the replica. */
   trace(event: TraceEvent): void {
+    this.complaints.trace(event);
     switch (event.kind) {
       case "decided":
         if (event.fast) this.#fast += 1;
@@ -213,6 +223,9 @@ export class Metrics {
         break;
       case "stop":
         this.#stops.inc();
+        break;
+      case "complaint":
+        this.#complained.inc({ member: this.#source.nameOf(event.member), duty: event.duty });
         break;
       case "misbehaviour":
         this.#misbehaviour.inc({

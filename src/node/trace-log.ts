@@ -18,6 +18,7 @@ export const LEVELS: Readonly<Record<TraceEvent["kind"], "debug" | "info" | "war
   mended: "warn",
   inspected: "debug",
   heard: "debug",
+  complaint: "debug",
   refused: "error",
   forgotten: "error",
   settings: "info",

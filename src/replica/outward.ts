@@ -20,7 +20,7 @@ export function outward(output: ReplicaOutput, membership: Membership): ReplicaO
 }
 
 function outwardEvent(event: TraceEvent, membership: Membership): TraceEvent {
-  if (event.kind === "misbehaviour" || event.kind === "heard")
+  if (event.kind === "misbehaviour" || event.kind === "complaint" || event.kind === "heard")
     return { ...event, member: membership.numberOf(event.member) };
   if (event.kind === "regency") return { ...event, leader: membership.numberOf(event.leader) };
   return event;

@@ -33,6 +33,8 @@ const settingsResponse = messageType("SettingsResponse", {
   neededOperators: [6, "int64"],
 });
 
+const complaint = messageType("Complaint", { member: [1, "string"], what: [2, "string"] });
+
 const conviction = messageType("Conviction", {
   member: [1, "string"],
   /** What it did, as the end of a sentence that begins with its name. */
@@ -174,6 +176,8 @@ export const kmmrRpcs = {
     response: messageType("ConvictionsResponse", {
       header: [1, () => responseHeader],
       convictions: [2, () => conviction, "repeated"],
+      /** Of the last minute, and the word of this master alone. */
+      complaints: [3, () => complaint, "repeated"],
     }),
   },
   settings: {

@@ -6,7 +6,16 @@ import type { Method } from "../../grpc/server/method.ts";
 import { kmmrRpcs } from "../messages/kmmr-api.ts";
 import { type ServiceContext, unary } from "./context.ts";
 
-export function convictionMethods(context: ServiceContext): readonly Method[] {
+/** What this master holds against another one, by its number, without a proof. */
+export interface Complaint {
+  readonly member: number;
+  readonly what: string;
+}
+
+export function convictionMethods(
+  context: ServiceContext,
+  recent: () => readonly Complaint[] = () => [],
+): readonly Method[] {
   const { path, request, response } = kmmrRpcs.convictions;
   return [
     unary(path, (message, call) => {
@@ -20,7 +29,10 @@ export function convictionMethods(context: ServiceContext): readonly Method[] {
         const isMember = numbers.has(member);
         return { member: nameOf(member), what, atMs, by: nameOf(by), evidence: proof, isMember };
       });
-      call.reply(encodeFrame(response, { header: context.responseHeader(context.revision), convictions }));
+      const complaints = recent().map(({ member, what }) => ({ member: nameOf(member), what }));
+      call.reply(
+        encodeFrame(response, { header: context.responseHeader(context.revision), convictions, complaints }),
+      );
     }),
   ];
 }
