@@ -52,6 +52,8 @@ export interface ClusterOptions {
   readonly folder: string;
   /** One for each member; left out, all are on this machine's loopback interface. */
   readonly hosts?: readonly Host[];
+  /** Only KmMR without hosts: the folder of another checkout, whose program runs instead of this one's. */
+  readonly checkout?: string;
   /** Only KmMR on hosts: what Node is given before the master's program. */
   readonly nodeFlags?: readonly string[];
   /** Only etcd: whether it waits for its disk (true). A comparison of answers need not. */

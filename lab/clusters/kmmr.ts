@@ -17,7 +17,8 @@ const demoSchema = z.object({
   cacert: z.string().nullable(),
   cert: z.string().nullable(),
   key: z.string().nullable(),
-  page: z.string(),
+  /** Early versions have none. */
+  page: z.string().default(""),
   masters: z.array(
     z.object({
       name: z.string(),
@@ -41,7 +42,7 @@ export async function startKmmr(options: ClusterOptions): Promise<Cluster & { re
   // An ephemeral demo lies in the folder for temporary files: this one puts it on the disk that is measured.
   const environment = { ...process.env, TMPDIR: options.folder };
   const parameters = [
-    commandPath,
+    options.checkout === undefined ? commandPath : join(options.checkout, "src", "cli", "main.ts"),
     "demo",
     `--masters=${options.members}`,
     "--ephemeral",
