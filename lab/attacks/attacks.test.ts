@@ -24,7 +24,10 @@ const BORNE: Sighting = {
   largestSizeBytes: 2 ** 30,
   ended: [],
   lost: [],
-  caught: [],
+  failed: 0,
+  wrongAnswer: undefined,
+  framed: [],
+  caught: [{ name: "m2", what: "two votes", afterMs: 30 }],
 };
 
 test("a transaction of any size is one that etcd reads, with at most 120 operations at each place", () => {
@@ -58,6 +61,13 @@ test("harm is what is more than the attacker may do, and more than the machine d
   assert.match(harmOf(client, { ...BORNE, largestSizeBytes: 4 * 2 ** 30 }).join(), /held 4096 MiB/);
   assert.match(harmOf(client, { ...BORNE, ended: ["m1"] }).join(), /m1 ended/);
   assert.match(harmOf(client, { ...BORNE, lost: ["m3"] }).join(), /no write at m3 afterwards/);
+  assert.match(harmOf(client, { ...BORNE, failed: 2 }).join(), /2 calls failed/);
+  const provable = ATTACKS.find(({ isProvable }) => isProvable)!;
+  assert.deepEqual(harmOf(provable, { ...BORNE, caught: [] }), ["the liar was not caught"]);
+  for (const unsafe of [{ wrongAnswer: "a stale read" }, { framed: ["m1"] }]) {
+    assert.equal(harmOf(liar, { ...BORNE, ...unsafe }).length, 1);
+    assert.equal(isOutage({ ...BORNE, ...unsafe }), true);
+  }
 });
 
 test("an outage is what no busy machine does by itself", () => {
@@ -69,6 +79,7 @@ test("an outage is what no busy machine does by itself", () => {
     calmGapMs: 200,
   };
   const slow: Sighting = {
+    ...BORNE,
     ...seen,
     gapMs: 4_000,
     grownSizeBytes: 0,
@@ -87,7 +98,9 @@ test("names are names of one attack, and known ones exist", () => {
   const names = ATTACKS.map(({ name }) => name);
   assert.equal(new Set(names).size, names.length);
   for (const known of Object.keys(KNOWN)) assert.ok(names.includes(known), known);
-  const schemes = ATTACKS.filter(({ by, isFlood }) => by === "master" && !isFlood).map(({ name }) => name);
+  const schemes = ATTACKS.filter(({ by, isFlood }) => by === "master" && !isFlood)
+    .map(({ name }) => name)
+    .filter((name) => !name.startsWith("lie-"));
   for (const scheme of schemes) assert.ok((SCHEME_NAMES as readonly string[]).includes(scheme), scheme);
 });
 

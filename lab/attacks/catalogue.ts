@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
+import { LIE_NAMES } from "../../src/lies/lies.ts";
 import type { Arena, Attack } from "./attack.ts";
 import { CLIENT_ATTACKS, type ClientAttack, type Door } from "./client-attacks.ts";
-import { lyingMaster, peerFlood } from "./taken-over.ts";
+import { demoLie, lyingMaster, peerFlood } from "./taken-over.ts";
 
 /** A client's attack, in a thread of its own. */
 function byClient({ name, what, prepare }: ClientAttack): Attack {
@@ -32,6 +33,7 @@ function byClient({ name, what, prepare }: ClientAttack): Attack {
 export const ATTACKS: readonly Attack[] = [
   lyingMaster("privateCertificate", "a leader alone can prove a decision"),
   lyingMaster("censor", "a leader hears of others' requests late"),
+  demoLie("two-proposals"),
   peerFlood("heartbeats", "the smallest messages, as many as fit"),
   ...CLIENT_ATTACKS.map(byClient),
   lyingMaster("lostValue", "a leader claims what nobody has any more"),
@@ -40,6 +42,10 @@ export const ATTACKS: readonly Attack[] = [
   lyingMaster("bundlesToLeader", "bundles that the leader alone has"),
   lyingMaster("leftOut", "a leader leaves one master out"),
   lyingMaster("silentAfterRestart", "no votes while another master restarts"),
+  lyingMaster("oneShort", "votes for the leader alone, so that others are one short"),
+  lyingMaster("lateToOne", "a leader is late to one master, for which all have to wait"),
+  lyingMaster("twoValues", "a leader proposes two values, and votes late"),
+  ...LIE_NAMES.filter((name) => name !== "two-proposals").map(demoLie),
   peerFlood("reconnects", "small messages, by connections of a moment"),
   peerFlood("garbage", "bytes that are no message"),
   peerFlood("fences", "questions how far reads may go"),

@@ -9,7 +9,7 @@ import { temporaryFolder } from "../clusters/processes.ts";
 import type { Attack } from "./attack.ts";
 import { ATTACKS } from "./catalogue.ts";
 import { KNOWN } from "./known.ts";
-import { harmOf, isOutage, measure, type Sighting } from "./measure.ts";
+import { harmOf, isOutage, isUnsafe, measure, type Sighting } from "./measure.ts";
 import { type Tried, writePage } from "./page.ts";
 
 const USAGE = `usage: npm run attacks -- [options] [ATTACK...]
@@ -102,7 +102,7 @@ async function tryAttack(
     const attempt = (name: string) => measure(attack, kind, join(folder, attack.name, name), args.attackMs);
     let seen = await attempt("first");
     // What a busy machine did once it does not do twice; an attack does.
-    if (harmOf(attack, seen).length > 0) seen = await attempt("second");
+    if (harmOf(attack, seen).length > 0 && !isUnsafe(seen)) seen = await attempt("second");
     const harm = harmOf(attack, seen);
     tried.push({ attack, kind, seen, harm });
     const known = KNOWN[attack.name];

@@ -5,12 +5,21 @@ import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { CallError, EtcdClient } from "../../src/client/etcd-client.ts";
 import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
 import type { Cluster } from "../clusters/cluster.ts";
+import { leaderOf } from "../clusters/leader.ts";
 import { startCluster } from "../clusters/start.ts";
 import type { Arena, Attack } from "./attack.ts";
+import { wrongAnswerIn } from "./history.ts";
+import { Restarts } from "./restarts.ts";
 import { heldSizeBytes, Witness } from "./witness.ts";
 
 const MEMBERS = { kmmr: 4, etcd: 3 };
+/** Of each client. Masters that are not compiled yet are half as fast, and any attack would look harmless beside that. */
+const WARM_UP_WRITES = 1_500;
+const WARM_UP_MAX_MS = 12_000;
 const STRIDE_MS = 1_000;
+/** A leader that says nothing for so long has been replaced. */
+const DEPOSING_MS = 1_200;
+const DEPOSINGS_MAX = 12;
 const CALM_MS = 3_000;
 /** A leader that lies has to be found out and replaced; the rate is measured after that. */
 const SETTLING_MS = 3_000;
@@ -44,8 +53,14 @@ export interface Sighting {
   readonly ended: readonly string[];
   /** Other masters whose clients had no answer any more once the attack was over. */
   readonly lost: readonly string[];
+  /** Calls at other masters that ended in an error. */
+  readonly failed: number;
+  /** What makes the answers of all honest clients together not linearizable. */
+  readonly wrongAnswer: string | undefined;
+  /** Honest masters that were convicted. */
+  readonly framed: readonly string[];
   /** What the masters have a proof of since the attack began, and how soon they had it. */
-  readonly caught: readonly { readonly what: string; readonly afterMs: number }[];
+  readonly caught: readonly { readonly name: string; readonly what: string; readonly afterMs: number }[];
 }
 
 /** @throws ClusterStartError, or what went wrong in making ready */
@@ -61,12 +76,19 @@ export async function measure(
     // The next to lead where the first one does: schemes of leaders need that.
     const target = cluster.members[1]!;
     let going = true;
-    const arena: Arena = { cluster, target, folder, going: () => going };
+    const restarts = new Restarts();
+    const arena: Arena = { cluster, target, folder, restarts, going: () => going };
     await attack.prepare?.(arena);
     const isLiar = attack.by === "master";
     const honest = cluster.members.filter((member) => !isLiar || member !== target);
-    const witnesses = honest.map(({ name, clientUrl }) => new Witness(name, clientUrl, cluster.tls));
+    const witnesses = honest.map(
+      ({ name, clientUrl }) => new Witness(name, clientUrl, cluster.tls, restarts),
+    );
+    const warmByMs = performance.now() + WARM_UP_MAX_MS;
+    if (kind === "kmmr")
+      await Promise.all(witnesses.map((witness) => witness.warmUp(WARM_UP_WRITES, warmByMs)));
     for (const witness of witnesses) witness.start();
+    if (attack.leads) await makeLead(arena);
     await sleep(STRIDE_MS);
     const calmFromMs = performance.now();
     await sleep(CALM_MS);
@@ -79,6 +101,7 @@ export async function measure(
     const ended = new Set<string>();
     const sampler = setInterval(() => {
       for (const [name, pid] of pids) {
+        if (restarts.names.has(name)) continue;
         const size = heldSizeBytes(pid);
         if (size === undefined) ended.add(name);
         else {
@@ -89,13 +112,16 @@ export async function measure(
     }, SAMPLE_MS);
     const attacking = attack.run(arena);
     await sleep(attackMs);
-    const toMs = performance.now();
+    // As much again as masters were down.
+    await sleep(Math.max(0, fromMs + attackMs - restarts.nowMs));
+    const toMs = restarts.nowMs;
     going = false;
     clearInterval(sampler);
     await attacking;
-    const others = witnesses.filter(({ member }) => member !== target.name);
+    const elsewhere = witnesses.filter(({ member }) => member !== target.name);
+    const others = elsewhere.filter(({ member }) => !restarts.names.has(member));
     const deadlineMs = performance.now() + RECOVERY_MAX_MS;
-    const answered = await Promise.all(others.map((witness) => witness.answersBy(deadlineMs)));
+    const answered = await Promise.all(elsewhere.map((witness) => witness.answersBy(deadlineMs)));
     await Promise.all(witnesses.map((witness) => witness.stop()));
     const caught = kind === "kmmr" ? await caughtSince(cluster, others[0]!.member, sinceMs) : [];
     const own = witnesses.filter(({ member }) => member === target.name);
@@ -113,7 +139,10 @@ export async function measure(
       grownSizeBytes,
       largestSizeBytes,
       ended: [...ended],
-      lost: others.filter((_, index) => !answered[index]).map(({ member }) => member),
+      lost: elsewhere.filter((_, index) => !answered[index]).map(({ member }) => member),
+      failed: others.reduce((total, witness) => total + witness.failures(fromMs, toMs), 0),
+      wrongAnswer: wrongAnswerIn(witnesses.flatMap(({ calls }) => calls)),
+      framed: caught.map(({ name }) => name).filter((name) => pids.has(name)),
       caught,
     };
   } finally {
@@ -121,12 +150,31 @@ export async function measure(
   }
 }
 
+/** Holds one leader after the other still until it is the target's turn. A restart would leave a master cold. */
+async function makeLead({ cluster, target }: Arena): Promise<void> {
+  for (let tries = 0; tries < DEPOSINGS_MAX; tries++) {
+    const leader = await leaderOf(cluster);
+    if (leader === target) return;
+    if (leader !== undefined) {
+      process.kill(leader.pid!, "SIGSTOP");
+      await sleep(DEPOSING_MS);
+      process.kill(leader.pid!, "SIGCONT");
+    }
+    await sleep(STRIDE_MS);
+  }
+  throw new Error(`${target.name} does not come to lead`);
+}
+
 async function caughtSince(cluster: Cluster, name: string, sinceMs: number): Promise<Sighting["caught"]> {
   const { clientUrl } = cluster.members.find((member) => member.name === name)!;
   const client = new EtcdClient(clientUrl, readTlsFiles(cluster.tls ?? {}), CAUGHT_TIMEOUT_MS);
   try {
     const { convictions = [] } = await client.call(kmmrRpcs.convictions, {});
-    return convictions.map(({ what = "", atMs = 0 }) => ({ what, afterMs: atMs - sinceMs }));
+    return convictions.map(({ member: name = "", what = "", atMs = 0 }) => ({
+      name,
+      what,
+      afterMs: atMs - sinceMs,
+    }));
   } catch (error) {
     // Then its clients have no answer either, and that is said.
     if (error instanceof CallError) return [];
@@ -148,16 +196,22 @@ function limitsOf({ by, isFlood }: Attack): Limits {
   return { gapMs: 3_000, secondGapMs: 500, ownGapMs: 0, rateShare: isFlood ? 0.5 : 0.8 };
 }
 
-/** Whether it stopped the service: of that no busy machine can be the cause, whereas it can be of all other harm. */
-export function isOutage({ ended, lost, gapMs, calmGapMs }: Sighting): boolean {
-  return ended.length > 0 || lost.length > 0 || gapMs > OUTAGE_MS + 2 * calmGapMs;
+/** Whether it broke what holds however slow all is: to have seen that once is enough. */
+export function isUnsafe({ wrongAnswer, framed }: Sighting): boolean {
+  return wrongAnswer !== undefined || framed.length > 0;
+}
+
+/** Whether it stopped the service or made it wrong: of that no busy machine can be the cause, whereas it can be of all other harm. */
+export function isOutage(seen: Sighting): boolean {
+  const { ended, lost, gapMs, calmGapMs } = seen;
+  return isUnsafe(seen) || ended.length > 0 || lost.length > 0 || gapMs > OUTAGE_MS + 2 * calmGapMs;
 }
 
 /** What of it is more than an attack may do; empty when it is borne. */
 export function harmOf(attack: Attack, sighting: Sighting): readonly string[] {
   const limits = limitsOf(attack);
   const { gapMs, secondGapMs, ownGapMs, calmGapMs, calmPerSecond, attackedPerSecond, ended, lost } = sighting;
-  const { largestSizeBytes } = sighting;
+  const { largestSizeBytes, failed, wrongAnswer, framed, caught } = sighting;
   // A busy machine makes clients wait, too: that is nobody's attack.
   const slackMs = 2 * calmGapMs;
   const harm: string[] = [];
@@ -173,5 +227,9 @@ export function harmOf(attack: Attack, sighting: Sighting): readonly string[] {
     harm.push(`a master held ${Math.round(largestSizeBytes / 2 ** 20)} MiB`);
   if (ended.length > 0) harm.push(`${ended.join(", ")} ended`);
   if (lost.length > 0) harm.push(`no write at ${lost.join(", ")} afterwards`);
+  if (failed > 0) harm.push(`${failed} calls failed elsewhere`);
+  if (wrongAnswer !== undefined) harm.push(wrongAnswer);
+  if (framed.length > 0) harm.push(`${framed.join(", ")} convicted, though honest`);
+  if (attack.isProvable && caught.length === 0) harm.push("the liar was not caught");
   return harm;
 }

@@ -26,9 +26,10 @@ function rowOf(tried: Tried): string {
   const { seen, harm } = tried;
   const share = `${Math.round((100 * seen.attackedPerSecond) / seen.calmPerSecond)} %`;
   const [first] = seen.caught;
-  const caught = first === undefined ? "" : `${first.what}, after ${seconds(Math.max(0, first.afterMs))}`;
+  const caught =
+    first === undefined ? "" : `${first.name}: ${first.what}, after ${seconds(Math.max(0, first.afterMs))}`;
   const today = new Date().toISOString().slice(0, 10);
-  const cells = [seconds(seen.gapMs), share, caught, harm.join("; "), today];
+  const cells = [seen.failed, seconds(seen.gapMs), share, caught, harm.join("; "), today];
   return `${beginningOf(tried)} ${cells.join(" | ")} |`;
 }
 
@@ -52,8 +53,8 @@ export function withResults(page: string, tried: readonly Tried[]): string {
     `${processors} processors (${processorModel}) for all masters, clients and the attacker, by \`npm run attacks -- --write\`.`,
     "Waits and rates are those of honest clients at other masters than the attacked one.",
     "",
-    "| attack | on | longest wait | writes, against calm | what the master was caught for | more harm than it may | tried |",
-    "|---|---|---|---|---|---|---|",
+    "| attack | on | failed | longest wait | writes, against calm | who was caught | more harm than it may | tried |",
+    "|---|---|---|---|---|---|---|---|",
     ...rows,
   ];
   return `${kept}${HEADING}\n${lines.join("\n")}\n`;

@@ -5,10 +5,13 @@ import { dirname, join } from "node:path";
 import type { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { readTlsFiles } from "../../src/cli/tls-files.ts";
-import { EtcdClient } from "../../src/client/etcd-client.ts";
+import { askDemo } from "../../src/cli/demo-control.ts";
+import { readRunning } from "../../src/cli/demo-state.ts";
+import { LIES, type LieName, PROVABLE } from "../../src/lies/lies.ts";
 import { CONFIG_FILE } from "../../src/node/deployment.ts";
+import { memberEnvironment, memberNodeFlags } from "../../src/node/v8-flags.ts";
 import { spawnBound, stopChild } from "../clusters/processes.ts";
+import { untilServing } from "../clusters/serving.ts";
 import { SCHEMES, type SchemeName } from "../simulator/schemes/catalogue.ts";
 import type { Arena, Attack } from "./attack.ts";
 import { type RestartRequest, SCHEME_VARIABLE } from "./liar.ts";
@@ -23,68 +26,83 @@ function configFileOf({ target }: Arena): string {
   return join(dirname(target.dataDir), CONFIG_FILE);
 }
 
-async function untilHealthy({ cluster }: Arena, names: readonly string[]): Promise<void> {
-  const deadlineMs = performance.now() + SERVING_PATIENCE_MS;
-  for (const { name, clientUrl } of cluster.members) {
-    if (!names.includes(name)) continue;
-    for (;;) {
-      const client = new EtcdClient(clientUrl, readTlsFiles(cluster.tls ?? {}), 2_000);
-      const healthy = await client.healthy();
-      client.close();
-      if (healthy) break;
-      if (performance.now() > deadlineMs) throw new Error(`${name} does not serve again`);
-      await sleep(200);
-    }
-  }
+/** One that has ended by itself has not attacked, and whatever was measured says nothing. */
+async function stopAttacker(attacker: ChildProcess): Promise<void> {
+  const end = attacker.exitCode ?? attacker.signalCode;
+  if (end !== null) throw new Error(`the attacker's process ended before its time (${end})`);
+  await stopChild(attacker, 0);
 }
 
 /** A real master that follows one of the simulator's schemes. */
 export function lyingMaster(name: SchemeName, what: string): Attack {
   let liar: ChildProcess | undefined;
+  let restarts = Promise.resolve();
   return {
     name,
     by: "master",
     what,
     onEtcd: false,
     isFlood: false,
+    leads: SCHEMES[name].role === "leader",
     async prepare(arena) {
       const { cluster, target, folder } = arena;
-      const names = cluster.members.map((member) => member.name);
       cluster.kill(target.name);
       const log = openSync(join(folder, `${target.name}-liar.log`), "a");
-      const parameters = ["--import", LIAR, COMMAND, "node", "--config", configFileOf(arena)];
+      // With what it would else start once more for, and lose the pipe of its requests.
+      const parameters = [
+        ...memberNodeFlags(),
+        "--import",
+        LIAR,
+        COMMAND,
+        "node",
+        "--config",
+        configFileOf(arena),
+      ];
       liar = spawnBound(process.execPath, parameters, {
         stdio: ["ignore", log, log, "pipe"],
-        env: { ...process.env, [SCHEME_VARIABLE]: name },
+        env: { ...memberEnvironment(), [SCHEME_VARIABLE]: name },
       });
       (liar.stdio[3] as Readable).on("data", (bytes: Buffer) => {
-        for (const line of bytes.toString().trim().split("\n")) void restart(arena, JSON.parse(line));
+        for (const line of bytes.toString().trim().split("\n")) {
+          restarts = restarts.then(() => restart(arena, JSON.parse(line)));
+        }
       });
-      await untilHealthy(arena, names);
-      if (SCHEMES[name].role === "follower") return;
-      // It is the next one to lead.
-      const [first] = cluster.members;
-      cluster.kill(first!.name);
-      await sleep(2_000);
-      await cluster.restart(first!.name);
-      await untilHealthy(arena, names);
+      target.pid = liar.pid;
+      await untilServing(target.clientUrl, cluster.tls, SERVING_PATIENCE_MS, () => false);
     },
     async run({ target, going }) {
       liar?.kill("SIGUSR2");
       while (going()) await sleep(50);
       // The cluster's owner does not know this process.
       target.pid = undefined;
-      if (liar !== undefined) await stopChild(liar, 0);
+      await stopAttacker(liar!);
+      await restarts;
+    },
+  };
+}
+
+/** A lie of `kmmr demo lie`, told by the leader, which goes on with it once it is none any more. */
+export function demoLie(how: LieName): Attack {
+  return {
+    name: `lie-${how}`,
+    by: "master",
+    what: `a leader ${LIES[how].about}`,
+    onEtcd: false,
+    isFlood: how === "flood",
+    leads: true,
+    isProvable: PROVABLE.includes(how),
+    async run({ target }) {
+      // Not by the command, whose start would count as time that the liar went unnoticed.
+      const { controlSocket } = readRunning(join(target.dataDir, "..", ".."))!;
+      const { ok, text } = await askDemo(controlSocket, { command: "lie", master: target.name, how });
+      if (!ok) throw new Error(text);
     },
   };
 }
 
 /** The index of a member is its place in the genesis, and in the demo. */
-async function restart({ cluster }: Arena, { member, downMs }: RestartRequest): Promise<void> {
-  const { name } = cluster.members[member]!;
-  cluster.kill(name);
-  await sleep(downMs);
-  await cluster.restart(name);
+async function restart({ cluster, restarts, going }: Arena, { member, downMs }: RestartRequest) {
+  if (going()) await restarts.restart(cluster, cluster.members[member]!, downMs);
 }
 
 /** A master's keys in the hands of a process that sends others as much as it can. */
@@ -103,7 +121,7 @@ export function peerFlood(mode: string, what: string): Attack {
         stdio: ["ignore", log, log],
       });
       while (going()) await sleep(50);
-      await stopChild(flooder, 0);
+      await stopAttacker(flooder);
     },
   };
 }

@@ -1,39 +1,50 @@
-/** An honest client beside an attack: writes one small key after another and notes when it was answered. */
+/** An honest client beside an attack: writes one key with the others, reads it now and then, and notes all that it is told. */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readTlsFiles, type TlsFiles } from "../../src/cli/tls-files.ts";
 import { CallError, EtcdClient } from "../../src/client/etcd-client.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
+import type { Call } from "./history.ts";
+import type { Restarts } from "./restarts.ts";
 
 /** A pause after each answer: the client is to notice an attack, not to be one. */
 const PAUSE_MS = 10;
 const CALL_TIMEOUT_MS = 60_000;
-const VALUE = "v".repeat(64);
+const KEY = "witness";
+const VALUE_SIZE_BYTES = 64;
+const WRITES_PER_READ = 4;
 
 export class Witness {
   /** The master whose door it uses. */
   readonly member: string;
-  readonly #url: string;
-  readonly #tls: TlsFiles;
-  /** When each write was answered, of performance.now(). */
+  readonly calls: Call[] = [];
+  readonly #restarts: Restarts;
+  readonly #client: EtcdClient;
+  /** When each write was answered, and when each call failed, by the clock of the restarts. */
   readonly #answeredAtMs: number[] = [];
+  readonly #failedAtMs: number[] = [];
   #running = true;
   #ended: Promise<void> = Promise.resolve();
-  /** The last reason why a write failed. */
-  lastFailure = "";
 
-  constructor(member: string, url: string, tls: TlsFiles | undefined) {
+  constructor(member: string, url: string, tls: TlsFiles | undefined, restarts: Restarts) {
+    this.#restarts = restarts;
     this.member = member;
-    this.#url = url;
-    this.#tls = tls ?? {};
+    this.#client = new EtcdClient(url, readTlsFiles(tls ?? {}), CALL_TIMEOUT_MS);
+  }
+
+  /** So many writes without a pause, or as many as come before that time: masters are compiled while they work. */
+  async warmUp(count: number, deadlineMs: number): Promise<void> {
+    for (let i = 0; i < count && performance.now() < deadlineMs; i++) await this.#turn();
   }
 
   start(): void {
-    this.#ended = this.#write();
+    this.#ended = this.#work();
   }
 
   async stop(): Promise<void> {
     this.#running = false;
+    // Ends a call that may never be answered.
+    this.#client.close();
     await this.#ended;
   }
 
@@ -47,28 +58,49 @@ export class Witness {
     return true;
   }
 
-  async #write(): Promise<void> {
-    const open = () => new EtcdClient(this.#url, readTlsFiles(this.#tls), CALL_TIMEOUT_MS);
-    const put = { key: `witness/${this.member}`, value: VALUE };
-    let client = open();
+  async #work(): Promise<void> {
     while (this.#running) {
-      try {
-        await Promise.race([client.call(rpcs.put, put), this.#stopped()]);
-        if (this.#running) this.#answeredAtMs.push(performance.now());
-      } catch (error) {
-        if (!(error instanceof CallError)) throw error;
-        this.lastFailure = error.message;
-        client.close();
-        client = open();
-      }
+      await this.#turn();
       await sleep(PAUSE_MS);
     }
-    client.close();
+    this.#client.close();
   }
 
-  /** Ends a write that may never be answered. */
-  async #stopped(): Promise<void> {
-    while (this.#running) await sleep(50);
+  async #turn(): Promise<void> {
+    try {
+      await this.#write();
+      if (this.#answeredAtMs.length % WRITES_PER_READ === 0) await this.#read();
+    } catch (error) {
+      if (!(error instanceof CallError)) throw error;
+      this.#note(this.#failedAtMs);
+    }
+  }
+
+  async #write(): Promise<void> {
+    const at = this.calls.length;
+    const value = `${this.member} ${at}`.padEnd(VALUE_SIZE_BYTES);
+    const asked = { kind: "write", fromMs: performance.now(), value } as const;
+    this.calls.push({ ...asked, toMs: Number.POSITIVE_INFINITY, revision: 0 });
+    const { header } = await this.#client.call(rpcs.put, { key: KEY, value });
+    const toMs = performance.now();
+    this.calls[at] = { ...asked, toMs, revision: header?.revision ?? 0 };
+    this.#note(this.#answeredAtMs);
+  }
+
+  async #read(): Promise<void> {
+    const fromMs = performance.now();
+    const { kvs = [] } = await this.#client.call(rpcs.range, { key: KEY });
+    const { value = "", mod_revision: revision = 0 } = kvs[0] ?? {};
+    this.calls.push({ kind: "read", fromMs, toMs: performance.now(), value, revision });
+  }
+
+  #note(timesMs: number[]): void {
+    if (!this.#restarts.isOneDown) timesMs.push(this.#restarts.nowMs);
+  }
+
+  /** Calls that ended in an error between two times. */
+  failures(fromMs: number, toMs: number): number {
+    return this.#failedAtMs.filter((atMs) => atMs >= fromMs && atMs < toMs).length;
   }
 
   /** Writes a second that were answered between two times. */

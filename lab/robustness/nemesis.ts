@@ -1,11 +1,9 @@
 /** What disturbs the members while clients work: never more of them at a time than the cluster bears. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
-import { readTlsFiles } from "../../src/cli/tls-files.ts";
-import { EtcdClient } from "../../src/client/etcd-client.ts";
-import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import type { Cluster, ClusterMember } from "../clusters/cluster.ts";
 import { runKmmr } from "../clusters/command.ts";
+import { leaderOf } from "../clusters/leader.ts";
 import { untilServing } from "../clusters/serving.ts";
 
 /** "lead": whoever leads is paused, so that another one does. "restart": told to end and started again, as for an upgrade. */
@@ -65,16 +63,8 @@ export class Nemesis {
 
   /** None while nobody leads, or the liar does. */
   async #leader(): Promise<readonly ClusterMember[]> {
-    const { members, tls } = this.#options.cluster;
-    for (const member of members.filter(({ pid }) => pid !== undefined)) {
-      const client = new EtcdClient(member.clientUrl, readTlsFiles(tls ?? {}), 1_000);
-      const { header, leader } = await client
-        .call(rpcs.status, {})
-        .catch(() => ({ header: undefined, leader: 0n }));
-      client.close();
-      if (header !== undefined && header.member_id === leader) return member === this.liar ? [] : [member];
-    }
-    return [];
+    const leader = await leaderOf(this.#options.cluster);
+    return leader === undefined || leader === this.liar ? [] : [leader];
   }
 
   async #disturb(kind: Exclude<Trouble, "lie">, member: ClusterMember): Promise<void> {

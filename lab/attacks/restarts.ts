@@ -1,0 +1,50 @@
+/**
+ * Honest masters that an attack has restarted. While one is down and another one lies, more fail than may, and nothing is
+ * promised: that time is not counted. All that comes once its process answers is.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { readTlsFiles } from "../../src/cli/tls-files.ts";
+import { EtcdClient } from "../../src/client/etcd-client.ts";
+import type { Cluster, ClusterMember } from "../clusters/cluster.ts";
+
+const CALL_TIMEOUT_MS = 1_000;
+const ASK_AGAIN_MS = 20;
+
+export class Restarts {
+  /** Their own clients wait, whatever anybody else does. */
+  readonly names = new Set<string>();
+  #downMs = 0;
+  #downSinceMs: number | undefined;
+
+  get isOneDown(): boolean {
+    return this.#downSinceMs !== undefined;
+  }
+
+  /** A steady clock that stands still while one is down. */
+  get nowMs(): number {
+    return (this.#downSinceMs ?? performance.now()) - this.#downMs;
+  }
+
+  /** One at a time. Throws ClusterStartError. */
+  async restart(cluster: Cluster, { name, clientUrl }: ClusterMember, afterMs: number): Promise<void> {
+    this.names.add(name);
+    this.#downSinceMs = performance.now();
+    cluster.kill(name);
+    await sleep(afterMs);
+    const started = cluster.restart(name);
+    const client = new EtcdClient(clientUrl, readTlsFiles(cluster.tls ?? {}), CALL_TIMEOUT_MS);
+    const isUp = () =>
+      Promise.race([
+        started.then(() => true),
+        client.status().then(
+          () => true,
+          () => sleep(ASK_AGAIN_MS, false),
+        ),
+      ]);
+    while (!(await isUp()));
+    client.close();
+    this.#downMs += performance.now() - this.#downSinceMs;
+    this.#downSinceMs = undefined;
+    await started;
+  }
+}
