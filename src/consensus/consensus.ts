@@ -109,6 +109,12 @@ export class Consensus {
     return accepted !== undefined && !accepted.durable && accepted.signed === undefined;
   }
 
+  /** Whether this member takes part in the instance in progress, and the vote that decides it has not left yet. */
+  get isVoteNear(): boolean {
+    const { instance, regency } = this.core;
+    return instance.writtenIn === regency && !instance.hasPromised;
+  }
+
   durable(sequence: number): void {
     this.core.disk.durable(sequence);
   }

@@ -76,3 +76,24 @@ test("transactions whose answers are much to read are executed a few at a time",
   bundling.close();
   assert.ok(sent < 20, `${sent} are on their way`);
 });
+
+test("under load operations leave with the next vote; the first one, and full bundles, wait for none", () => {
+  const sent: number[] = [];
+  const bundling = new Bundling({
+    send: (operations) => sent.push(operations.length),
+    failed: () => assert.fail(),
+    nowMs: () => 0,
+    recordsToRead: () => 0,
+    historySizeBytes: () => 0,
+  });
+  for (let id = 1; id <= 4; id++) {
+    bundling.submit(id, put("key", "x"));
+    bundling.close(true);
+  }
+  assert.deepEqual(sent, [1]);
+  bundling.release();
+  assert.deepEqual(sent, [1, 3]);
+  bundling.submit(5, put("large", "x".repeat(1 << 20)));
+  bundling.close(true);
+  assert.deepEqual(sent, [1, 3, 1]);
+});

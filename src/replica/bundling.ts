@@ -59,6 +59,7 @@ export class Bundling {
   /** Own bundles that are not executed, by seq. */
   readonly #sent = new Map<number, SentBundle>();
   #sentLoad = 0;
+  #waitsForVote = false;
 
   constructor(host: BundlingHost) {
     this.#host = host;
@@ -86,11 +87,18 @@ export class Bundling {
     else this.#waiting.add(client, { id, bytes, load: bytes.length + RECORD_LOAD_BYTES * recordsToRead });
   }
 
-  /** Sends what waits, as far as there is room on the way. */
-  close(): void {
+  /**
+   * Sends what waits, as far as there is room on the way.
+   *
+   * @param isVoteNear whether this member is about to vote, before which no further value can be proposed: under load a bundle that
+   * is not full leaves with that vote, in the same write to each socket
+   */
+  close(isVoteNear = false): void {
     const waiting = this.#waiting;
     while (waiting.count > 0 && this.#sentLoad < IN_FLIGHT_LOAD_BYTES) {
       const full = waiting.count >= MAX_OPERATIONS_PER_BUNDLE || waiting.load >= BUNDLE_SIZE_BYTES;
+      this.#waitsForVote = isVoteNear && !full && this.#sent.size > 0;
+      if (this.#waitsForVote) return;
       // Few bundles in flight: what comes meanwhile shares the next one and its signature.
       if (this.#sent.size >= (full ? 4 : 1) * BUNDLES_IN_FLIGHT) return;
       const taken = waiting.take(MAX_OPERATIONS_PER_BUNDLE, BUNDLE_SIZE_BYTES);
@@ -99,6 +107,11 @@ export class Bundling {
       this.#sent.set(seq, { operations: taken, load, atMs: this.#host.nowMs() });
       this.#sentLoad += load;
     }
+  }
+
+  /** Sends what has waited for a vote: that leaves now, or takes too long. */
+  release(): void {
+    if (this.#waitsForVote) this.close();
   }
 
   /** An own bundle is being executed; undefined where nobody waits for it any more. */

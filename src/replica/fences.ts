@@ -92,9 +92,14 @@ export class Fences {
     this.#next.push(id);
   }
 
-  /** Starts a round when reads wait and none is under way. */
+  /** Whether reads wait and no round is under way. */
+  get mayBegin(): boolean {
+    return this.#round === undefined && this.#next.length > 0;
+  }
+
+  /** Starts a round, if it may. */
   begin(nowMs: number): void {
-    if (this.#round !== undefined || this.#next.length === 0) return;
+    if (!this.mayBegin) return;
     const { n, self } = this.#host;
     this.#nonce += 1;
     const answers = new Map(self < n ? [[self, this.#host.accepted()]] : []);
@@ -125,7 +130,6 @@ export class Fences {
       this.#waiting.push({ ...round, cid, sinceMs: nowMs });
       this.#waitingCount += round.ids.length;
     }
-    this.begin(nowMs);
   }
 
   /** With more answers than a quorum the highest ones are not needed: one faulty member's delays nobody. */

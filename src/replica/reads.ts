@@ -43,6 +43,8 @@ export class Reads {
   #isCaughtUp = false;
   /** Whether the own read is under way. */
   #isAsking = false;
+  /** By member, the nonce of the fence that is answered at the end of this turn. */
+  readonly #unanswered = new Map<number, number>();
 
   constructor(host: ReadsHost) {
     this.#host = host;
@@ -91,8 +93,12 @@ export class Reads {
     else this.#fences.add(id);
   }
 
-  /** Starts a round for all reads that wait. */
+  /** At the end of a turn: answers the fences of others, and starts a round for all reads that wait. */
   begin(): void {
+    if (this.#unanswered.size > 0) {
+      for (const [member, nonce] of this.#unanswered) this.#reply(member, nonce);
+      this.#unanswered.clear();
+    }
     this.#fences.begin(this.#host.core.monotonicMs);
   }
 
@@ -117,15 +123,28 @@ export class Reads {
     return Math.max(instance.hasPromised ? instance.cid : lastDecided, knownAtStart);
   }
 
-  /** Answers another member's fence. */
+  /**
+   * Answers another member's fence. While clients read here, too, the answer leaves with the next own question: a write to a
+   * socket takes longer than all else about a fence.
+   */
   onFence(from: number, nonce: number): void {
+    if (this.#fences.size === 0 || this.#unanswered.has(from)) {
+      this.#reply(from, nonce);
+      return;
+    }
+    this.#unanswered.set(from, nonce);
+    this.#host.outputs.workLater();
+  }
+
+  #reply(to: number, nonce: number): void {
     const { core } = this.#host;
     const regency = Math.max(core.regency, core.change.stopTarget);
-    core.send(from, { type: "fenceReply", nonce, accepted: this.#accepted(), regency });
+    core.send(to, { type: "fenceReply", nonce, accepted: this.#accepted(), regency });
   }
 
   onReply(from: number, { nonce, accepted }: Extract<Message, { type: "fenceReply" }>): void {
     this.#fences.onReply(from, nonce, accepted, this.#host.core.monotonicMs);
+    if (this.#fences.mayBegin) this.#host.outputs.workLater();
   }
 
   /** An instance is executed; `durationMs` is the time since its proposal was seen, where it was. */

@@ -428,6 +428,8 @@ export class Replica {
         this.#onMessage(input.from, input.bytes);
         break;
       case "durable":
+        // Ahead of the vote that waits for this: with that the leader may decide, and propose what it has.
+        this.#bundling.release();
         this.#consensus.durable(input.sequence);
         break;
       case "submit":
@@ -468,6 +470,7 @@ export class Replica {
   }
 
   #tick(): void {
+    this.#bundling.release();
     this.#consensus.tick();
     this.#probe.tick();
     this.#broadcasts.tick();
@@ -482,7 +485,7 @@ export class Replica {
 
   #work(): void {
     this.#consensus.workAhead();
-    this.#bundling.close();
+    this.#bundling.close(this.#consensus.isVoteNear);
     this.#reads.begin();
     // Decisions made here lead to proposals first: the others work on them while this member executes.
     this.#consensus.settle();
