@@ -619,6 +619,75 @@ return readRange(this.#space, request);`,
     focus: { behaviours: NONE, ambushes: [], crashes: true, rules: true },
   },
   {
+    name: "authorFromOperation",
+    rule: "the author is who signed the bundle, whomever an operation names",
+    patches: [
+      {
+        file: "src/store/store.ts",
+        find: "permits.beginOperation();",
+        replace: `permits.beginOperation();
+          for (const [id, { name }] of permits.parties.masters) {
+            if (operation.type === "put" && operation.put.key.endsWith("/" + name)) this.setAuthor(id);
+          }`,
+      },
+    ],
+    focus: { behaviours: NONE, ambushes: [], rules: true },
+  },
+  {
+    name: "nestedUnchecked",
+    rule: "rules hold in nested transactions, too",
+    patches: [
+      {
+        file: "src/store/txn.ts",
+        find: "else error = checkChosen(space, chosen.nested[nestedIndex++]!, deleted);",
+        replace: "",
+      },
+    ],
+    focus: { behaviours: NONE, ambushes: [], rules: true },
+  },
+  {
+    name: "holdByLocalClock",
+    rule: "a hold ends by agreed time",
+    patches: [
+      {
+        file: "src/replica/execution.ts",
+        find: "store.beginBatch(value.timestampMs);",
+        replace: "store.beginBatch(value.timestampMs); store.permits.machineMs = core.machineMs;",
+      },
+      { file: "src/store/permits.ts", find: "return origin.timeMs >=", replace: "return this.machineMs >=" },
+    ],
+    focus: { behaviours: NONE, ambushes: [], rules: true },
+  },
+  {
+    name: "rulesLostInTransfer",
+    rule: "who gets a state from others gets its rules",
+    patches: [
+      {
+        file: "src/store/store.ts",
+        find: "reload: () => this.#load(),",
+        replace: "reload: () => { this.permits.isTransferred = true; return this.#load(); },",
+      },
+      {
+        file: "src/store/permits.ts",
+        find: "this.#space.live(RULES_KEY);",
+        replace: "this.isTransferred ? undefined : this.#space.live(RULES_KEY);",
+      },
+    ],
+    focus: { behaviours: NONE, ambushes: [], transfer: true, rules: true },
+  },
+  {
+    name: "leaseOwnerNotUnderRoot",
+    rule: "a lease's owner is part of the state that a quorum signs",
+    patches: [
+      {
+        file: "src/store/lease-book.ts",
+        find: "scratch.i64(id).u32(owner)",
+        replace: "scratch.i64(id).u32(0)",
+      },
+    ],
+    focus: { behaviours: NONE, ambushes: [], leases: true, transfer: true, rules: true },
+  },
+  {
     name: "votesForOthers",
     rule: "a party votes for itself alone",
     patches: [

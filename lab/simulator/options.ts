@@ -48,6 +48,8 @@ export interface WorkloadOptions {
   readonly patienceMs: number;
   readonly weights: Readonly<Record<RequestKind, number>>;
   readonly leaseTtlSecondsMax: number;
+  /** Whether every second transaction has its put in a nested one. */
+  readonly nests?: true;
 }
 
 /** Mean times between two faults of a kind, over the cluster; 0 switches the kind off. */

@@ -45,7 +45,7 @@ export function withRules(options: SimulationOptions): SimulationOptions {
     disk: { ...disk, flushMeanMs: Math.min(disk.flushMeanMs, 500) },
     safetyMs: Math.max(options.safetyMs, 3 * HOLD_MS),
     // No request goes to all where parties have rules.
-    workload: { ...workload, broadcasters: 0, weights: { ...workload.weights, compact: 0 } },
+    workload: { ...workload, broadcasters: 0, nests: true, weights: { ...workload.weights, compact: 0 } },
     rules: true,
   };
 }

@@ -213,23 +213,21 @@ export class Simulation implements HostObserver {
     const asked = changes.filter(({ events }) => !events[0]!.kv.key.startsWith(OWN_PREFIX));
     checkValidity(asked, records, byzantine, this.#report);
     checkExactlyOnce(asked, records, this.#report);
-    if (this.#options.rules) judgeRules(this.#cluster, changes, this.#report);
+    const run = {
+      lastCid: this.#execution.highest,
+      changes: this.#changes,
+      batch: (cid: number) => this.#log.batch(cid, this.#shutOut.before(cid)),
+      revisionsOf: (cid: number) => this.#execution.revisionsOf(cid),
+    };
+    if (this.#options.rules) judgeRules(this.#cluster, run, this.#report);
     checkLinearizability(records, model, this.#report);
     const slackMs = this.#options.consensus.clockBoundMs + this.#options.clock.skewMaxMs + 1;
     checkLeases(changes, records, { slackMs }, this.#report);
     checkRefusals(records, this.#options.rules === true, this.#report);
     this.#shutOut.judge(changes, (cid) => this.#execution.revisionsOf(cid)?.[1]);
     for (const { member, lastExecuted, store } of this.#core()) this.#leases.see(member, lastExecuted, store);
-    checkAgreedLeases(
-      {
-        batch: (cid) => this.#log.batch(cid, this.#shutOut.before(cid)),
-        lastCid: this.#execution.highest,
-        records,
-        notes: this.#leases,
-        deletedIn: (cid) => this.#changes.deletedIn(this.#execution.revisionsOf(cid), LEASED_PREFIX),
-      },
-      this.#report,
-    );
+    const deletedIn = (cid: number) => this.#changes.deletedIn(run.revisionsOf(cid), LEASED_PREFIX);
+    checkAgreedLeases({ ...run, records, notes: this.#leases, deletedIn }, this.#report);
     const states = this.#core().flatMap(({ member, store }) =>
       store === undefined ? [] : [{ member, revision: store.revision, kvs: wholeState(store) }],
     );

@@ -129,9 +129,11 @@ export class Workload {
     };
     const put = { type: "put", put: this.#putRequest(key, 0n) } as const;
     const range = { type: "range", range: plainRange(key, "") } as const;
+    const nested = { type: "txn", txn: { compare: [], success: [put], failure: [] } } as const;
+    const success = [this.#options.nests && this.#counter % 2 === 0 ? nested : put];
     return {
       type: "write",
-      operation: { type: "txn", txn: { compare: [compare], success: [put], failure: [range] } },
+      operation: { type: "txn", txn: { compare: [compare], success, failure: [range] } },
     };
   }
 

@@ -22,6 +22,11 @@ export interface DecidedBatch {
   readonly operations: readonly Operation[];
 }
 
+/** The same, with the member in whose bundle each operation stood. */
+export interface AuthoredBatch extends DecidedBatch {
+  readonly origins: readonly MemberIndex[];
+}
+
 export class DecidedLog {
   readonly #membershipDigest: Uint8Array;
   readonly #hasher = new SimulatedHasher();
@@ -62,20 +67,23 @@ export class DecidedLog {
   }
 
   /** Undefined when it is not known to the last operation. */
-  batch(cid: number, shutOut: ReadonlySet<MemberIndex>): DecidedBatch | undefined {
+  batch(cid: number, shutOut: ReadonlySet<MemberIndex>): AuthoredBatch | undefined {
     const value = this.#values.get(this.#decided.get(cid) ?? "");
     if (value === undefined) return undefined;
     const operations: Operation[] = [];
+    const origins: MemberIndex[] = [];
     for (const { digest } of value.bundles) {
       const bundle = this.#bundles.get(toByteString(digest));
       if (bundle === undefined) return undefined;
       if (shutOut.has(bundle.origin)) continue;
       for (const bytes of bundle.operations) {
         const operation = decoded(bytes);
-        if (operation !== undefined) operations.push(operation);
+        if (operation === undefined) continue;
+        operations.push(operation);
+        origins.push(bundle.origin);
       }
     }
-    return { cid, timestampMs: value.timestampMs, operations };
+    return { cid, timestampMs: value.timestampMs, operations, origins };
   }
 }
 

@@ -8,6 +8,7 @@ import type { StoredRecord } from "../../../src/store/record.ts";
 import type { ClientRecord, Report } from "../history.ts";
 import type { Host } from "../host.ts";
 import { expectedRule, HOLD_MS, RULES_TEXT } from "../parties.ts";
+import { type AuthoredRun, checkAuthors } from "./authors.ts";
 import type { Change } from "./changes.ts";
 import { describeRecord } from "./linearizability.ts";
 import { refusalOf } from "./refusals.ts";
@@ -28,14 +29,15 @@ export interface JudgedCluster {
   readonly records: readonly ClientRecord[];
 }
 
-export function judgeRules(cluster: JudgedCluster, changes: readonly Change[], report: Report): void {
+export function judgeRules(cluster: JudgedCluster, run: AuthoredRun, report: Report): void {
   const { membership, hosts, records } = cluster;
   // The names are the same on all members, but one that is behind does not have all.
   const known = hosts.flatMap(({ store }) => store?.permits ?? []);
   const masterOf = (author: number) => {
     return known.map((permits) => permits.masterOf(author)?.name).find((name) => name !== undefined);
   };
-  checkRules(changes, masterOf, membership.quorum, report);
+  checkAuthors(run, masterOf, report);
+  checkRules(run.changes.all(), masterOf, membership.quorum, report);
   checkDenials(records, report);
 }
 

@@ -26,9 +26,18 @@ export function mutates(result: TxnResult): boolean {
   );
 }
 
-/** What is wrong with the answer, or undefined. Knows transactions without nested ones. */
+/** What is wrong with the answer, or undefined. */
 export function checkTxn(txn: TxnRequest, result: TxnResult, model: StoreModel): string | undefined {
   const before = mutates(result) ? result.revision - 1 : result.revision;
+  return checkBranch(txn, result, model, before);
+}
+
+function checkBranch(
+  txn: TxnRequest,
+  result: TxnResult,
+  model: StoreModel,
+  before: number,
+): string | undefined {
   const succeeded = txn.compare.every((compare) => holds(compare, model, before));
   if (succeeded !== result.succeeded) {
     return `answered ${result.succeeded ? "success" : "failure"} at revision ${result.revision}, the model says otherwise`;
@@ -50,6 +59,10 @@ function checkResponse(
   revision: number,
 ): string | undefined {
   if (request.type !== response.type) return `answered as ${response.type}`;
+  if (request.type === "txn" && response.type === "txn") {
+    // A nested answer names no revision.
+    return checkBranch(request.txn, { ...response.txn, revision }, model, before);
+  }
   if (request.type === "put") {
     const now = model.at(request.put.key, revision);
     if (now === undefined || now.modRevision !== revision) return `revision ${revision} is not this put`;

@@ -4,7 +4,7 @@
  * mark (see `byzantineMark`), and nobody else's.
  */
 import { toByteString } from "../../../src/base/bytes.ts";
-import type { WatchEvent } from "../../../src/store/types.ts";
+import type { Operation, PutRequest, RequestOp, WatchEvent } from "../../../src/store/types.ts";
 import type { ClientRecord, Report } from "../history.ts";
 import type { Change } from "./changes.ts";
 import { refusalOf } from "./refusals.ts";
@@ -25,13 +25,13 @@ export function valueTag(value: Uint8Array): string {
 /** The tags of all values that an operation may put, with their keys. */
 export function putsOf(record: ClientRecord): { readonly tag: string; readonly key: string }[] {
   const { request } = record;
-  if (request.type !== "write") return [];
-  const { operation } = request;
-  if (operation.type === "put") return [{ tag: valueTag(operation.put.value), key: operation.put.key }];
-  if (operation.type !== "txn") return [];
-  return [...operation.txn.success, ...operation.txn.failure].flatMap((op) =>
-    op.type === "put" ? [{ tag: valueTag(op.put.value), key: op.put.key }] : [],
-  );
+  const puts = request.type === "write" ? putsIn(request.operation) : [];
+  return puts.map(({ key, value }) => ({ tag: valueTag(value), key }));
+}
+
+function putsIn(operation: Operation | RequestOp): PutRequest[] {
+  if (operation.type === "put") return [operation.put];
+  return operation.type === "txn" ? [...operation.txn.success, ...operation.txn.failure].flatMap(putsIn) : [];
 }
 
 export function checkValidity(
