@@ -39,12 +39,13 @@ async function ask(options: TargetOptions) {
     const { quorum = 0, parties = [] } = await client.call(kmmrRpcs.parties, {});
     const text = await readKey(client, RULES_KEY);
     const votes = [];
-    for (const { name = "", masters = 0, usedBytes = 0, shareBytes = 0 } of parties) {
+    for (const { name = "", masters = 0, usedBytes = 0, shareBytes = 0, denied = 0 } of parties) {
       votes.push({
         party: name,
         masters,
         usedBytes,
         shareBytes,
+        denied,
         vote: await readKey(client, `${RULES_KEY}/${name}`),
       });
     }
@@ -66,13 +67,14 @@ async function show(options: RulesOptions): Promise<void> {
   process.stdout.write(
     isInForce ? `${toText(text).trimEnd()}\n\n` : "no rules are in force: all may change all\n\n",
   );
-  const rows = parties.map(({ party, masters, vote, usedBytes, shareBytes }) => [
+  const rows = parties.map(({ party, masters, vote, usedBytes, shareBytes, denied }) => [
     party,
     String(masters),
     vote,
     `${formatSize(usedBytes)} of ${formatSize(shareBytes)}`,
+    String(denied),
   ]);
-  process.stdout.write(formatTable(["PARTY", "VOTES", "HAS VOTED", "USES"], rows));
+  process.stdout.write(formatTable(["PARTY", "VOTES", "HAS VOTED", "USES", "DENIED"], rows));
   console.log(`${quorum} votes for the same text put it in force`);
 }
 
@@ -135,7 +137,9 @@ async function vote(file: string, options: RulesOptions): Promise<void> {
 
 /** The `rules` command. */
 export function rulesCommand(): Command {
-  const showCommand = new Command("show").description("the rules in force, and how each party has voted");
+  const showCommand = new Command("show").description(
+    "the rules in force, how each party has voted, and how often it was denied",
+  );
   withTargetOptions(showCommand).addOption(outputOption()).action(show);
   const checkCommand = new Command("check")
     .description("read a file of rules, and say whether a party may change a key")

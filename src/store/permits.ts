@@ -62,6 +62,8 @@ export class Permits {
   readonly #claimed = new Map<Rule, number>();
   /** How many keys there are under each of those, by who created them. */
   readonly #owned = new Map<Rule, Map<number, number>>();
+  /** Operations of each party that were denied since this master started. No part of the state. */
+  readonly #denied = new Map<string, number>();
 
   constructor(space: Keyspace, authors: Authors) {
     this.#space = space;
@@ -231,6 +233,17 @@ export class Permits {
       usedBytes += sizes.bytesOf(author) + leases.countOf(author) * LEASE_COST_BYTES;
     }
     return { usedBytes, part: voters.filter((voter) => voter === party).length / voters.length };
+  }
+
+  /** The operation that is executed was denied. */
+  noteDenied(): void {
+    const party = this.#party;
+    if (party !== undefined) this.#denied.set(party, this.deniedOf(party) + 1);
+  }
+
+  /** How many operations of the party this master has denied since it started. */
+  deniedOf(party: string): number {
+    return this.#denied.get(party) ?? 0;
   }
 
   // ---- votes

@@ -285,6 +285,7 @@ export class Store {
     const { revision } = this;
     const refused = this.auth.isEnabled ? this.#checkAuth(operation) : undefined;
     const result = refused === undefined ? this.#run(operation, wantResult) : refusal(refused);
+    if (result.type === "error" && result.error === StoreErrorCode.permissionDenied) permits.noteDenied();
     // Not by the result: the master that answers may refuse an answer to what all have done.
     if (permits.hasVotes && this.revision !== revision) this.#putAgreed();
     this.#authors.spend(origin.author, work.takeUnpaidMs(), this.timeMs);

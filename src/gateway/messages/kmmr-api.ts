@@ -75,6 +75,8 @@ const party = messageType("Party", {
   /** What its keys, leases and changes take, and how much of the quota it may use while rules are in force. */
   usedBytes: [3, "int64"],
   shareBytes: [4, "int64"],
+  /** How many of its operations the master that answers has denied since it started. */
+  denied: [5, "int64"],
 });
 
 const change = messageType("Change", {

@@ -23,7 +23,8 @@ export function partyMethods(context: ServiceContext): readonly Method[] {
         const parties = [...new Set(voters)].map((name) => {
           const { usedBytes, part } = permits.shareOf(name);
           const shareBytes = Math.floor(part * backend.store.quotaBytes);
-          return { name, masters: voters.filter((voter) => voter === name).length, usedBytes, shareBytes };
+          const votes = voters.filter((voter) => voter === name).length;
+          return { name, masters: votes, usedBytes, shareBytes, denied: permits.deniedOf(name) };
         });
         const own = masters.get(backend.memberId)?.party ?? "";
         const header = context.responseHeader(context.revision);
