@@ -1,11 +1,12 @@
 /**
  * Builds the unmodified Kubernetes programs that run on a store in the tests, from their Go modules
  * (lab/kubernetes/go.mod), into `.cache/kubernetes/`. Needs Go 1.26 or later; takes 6 minutes on 2 cores the first
- * time. Run: `node scripts/build-kubernetes.ts [--parallel N]`.
+ * time. Run: `node scripts/build-kubernetes.ts [--parallel N]`. KUBERNETES_BIN_DIR names a folder with programs that
+ * are taken instead, of whatever version.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -30,8 +31,28 @@ export class KubernetesBuildError extends Error {
   override name = "KubernetesBuildError";
 }
 
-/** The Kubernetes version that lab/kubernetes/go.mod names, such as "v1.36.3". */
+/** The folder that the user names, with all programs in it; undefined where none is named. */
+function namedFolder(): string | undefined {
+  const folder = process.env.KUBERNETES_BIN_DIR;
+  if (!folder) return undefined;
+  const missing = programs.filter((program) => !existsSync(join(folder, program)));
+  if (missing.length === 0) return resolve(folder);
+  throw new KubernetesBuildError(
+    `KUBERNETES_BIN_DIR=${folder} lacks ${missing.join(", ")}; correct or unset it`,
+  );
+}
+
+/** The version of the programs, such as "v1.36.3": what those in the named folder say, else what lab/kubernetes/go.mod names. */
 export function kubernetesVersion(): string {
+  const folder = namedFolder();
+  if (folder !== undefined) {
+    const { stdout } = spawnSync(join(folder, "kube-apiserver"), ["--version"], { encoding: "utf8" });
+    const version = /v\d+\.\d+\.\d+/.exec(stdout ?? "")?.[0];
+    if (version !== undefined) return version;
+    throw new KubernetesBuildError(
+      `kube-apiserver in ${folder} does not run; correct or unset KUBERNETES_BIN_DIR`,
+    );
+  }
   const match = /^\s*(?:require\s+)?k8s\.io\/kubernetes (v\S+)/m.exec(
     readFileSync(join(moduleDir, "go.mod"), "utf8"),
   );
@@ -52,9 +73,15 @@ function linkerFlags(version: string): string {
   return ["-s", "-w", ...settings].join(" ");
 }
 
-function buildProgram(program: KubernetesProgram, version: string, parallel: number): void {
-  const target = join(kubernetesFolder, program);
-  console.error(`building ${program} ${version}: several minutes the first time`);
+/** Builds a main package that the module in a folder depends on, whole or not at all. Throws KubernetesBuildError. */
+export function buildGoProgram(
+  folder: string,
+  program: string,
+  target: string,
+  flags = "-s -w",
+  parallel = 2,
+): void {
+  console.error(`building ${program}: several minutes the first time`);
   const result = spawnSync(
     "go",
     [
@@ -64,13 +91,13 @@ function buildProgram(program: KubernetesProgram, version: string, parallel: num
       "-p",
       String(parallel),
       "-ldflags",
-      linkerFlags(version),
+      flags,
       "-o",
       `${target}.part`,
-      `k8s.io/kubernetes/cmd/${program}`,
+      program,
     ],
     {
-      cwd: moduleDir,
+      cwd: folder,
       stdio: ["ignore", "inherit", "inherit"],
       env: { ...process.env, CGO_ENABLED: "0", GOWORK: "off", GOTOOLCHAIN: "local" },
     },
@@ -86,23 +113,29 @@ function buildProgram(program: KubernetesProgram, version: string, parallel: num
   renameSync(`${target}.part`, target);
 }
 
-/**
- * The programs, built where they are missing or of another version than lab/kubernetes/go.mod names.
- * `parallel` is the number of compiler processes at once.
- * @throws KubernetesBuildError
- */
-export function kubernetesBinaries(parallel = 2): KubernetesBinaries {
+/** Builds what is missing or of another version than lab/kubernetes/go.mod names; gives the folder. */
+function builtFolder(parallel: number): string {
   const version = kubernetesVersion();
   const stamp = join(kubernetesFolder, "version");
   mkdirSync(kubernetesFolder, { recursive: true });
   const stale = !existsSync(stamp) || readFileSync(stamp, "utf8").trim() !== version;
   for (const program of programs) {
     if (stale || !existsSync(join(kubernetesFolder, program))) {
-      buildProgram(program, version, parallel);
+      const target = join(kubernetesFolder, program);
+      buildGoProgram(moduleDir, `k8s.io/kubernetes/cmd/${program}`, target, linkerFlags(version), parallel);
     }
   }
   writeFileSync(stamp, `${version}\n`);
-  const path = (program: KubernetesProgram): string => join(kubernetesFolder, program);
+  return kubernetesFolder;
+}
+
+/**
+ * The programs, built if need be. `parallel` is the number of compiler processes at once.
+ * @throws KubernetesBuildError
+ */
+export function kubernetesBinaries(parallel = 2): KubernetesBinaries {
+  const folder = namedFolder() ?? builtFolder(parallel);
+  const path = (program: KubernetesProgram): string => join(folder, program);
   return {
     "kube-apiserver": path("kube-apiserver"),
     "kube-controller-manager": path("kube-controller-manager"),
