@@ -27,6 +27,7 @@ export interface Place {
   readonly scratch: string;
 }
 
+const cache = join(import.meta.dirname, "..", "..", ".cache", "clients");
 const OUTPUT_SIZE_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface Ran {
@@ -59,7 +60,7 @@ export async function runStep(program: string, parameters: readonly string[], cw
 }
 
 /** The folder of an installed client; made whole or not at all. */
-export async function installed(client: OtherClient, cache: string): Promise<string> {
+export async function installed(client: OtherClient): Promise<string> {
   const folder = join(cache, client.name);
   if (existsSync(folder)) return folder;
   const building = `${folder}.unfinished`;

@@ -16,7 +16,6 @@ import { patroni } from "./patroni.ts";
 import { pythonEtcd3 } from "./python-etcd3.ts";
 
 const CLIENTS: readonly OtherClient[] = [nodeEtcd3, pythonEtcd3, patroni, coreDns, jetcd];
-const cache = join(import.meta.dirname, "..", "..", ".cache", "clients");
 
 async function complaintsOn(
   kind: ClusterKind,
@@ -25,7 +24,7 @@ async function complaintsOn(
 ): Promise<readonly string[]> {
   const scratch = join(folder, `${kind}-${client.name.replaceAll(" ", "-")}`);
   mkdirSync(scratch);
-  const place = { folder: await installed(client, cache), scratch };
+  const place = { folder: await installed(client), scratch };
   const cluster = await startCluster(kind, {
     members: 4,
     clientTls: client.clientTls,

@@ -14,7 +14,7 @@ import { createPython, pythonOf, pythonProblem } from "./python.ts";
 const PACKAGES = ["patroni[etcd3]==4.1.5", "psycopg2-binary==2.9.11"];
 const DEBIAN_FOLDER = "/usr/lib/postgresql";
 /** Seconds without a word of the leader before another one may lead: the least that Patroni takes. */
-const TTL_SECONDS = 20;
+export const TTL_SECONDS = 20;
 const PATIENCE_MS = 90_000;
 /** PostgreSQL does not run as root. */
 const NOBODY = 65_534;
@@ -35,7 +35,8 @@ export const patroni: OtherClient = {
   },
   install: (folder) => createPython(folder, PACKAGES),
   complaints: async (place) => {
-    const databases = await start(place);
+    const hosts = place.cluster.members.map(({ clientUrl }) => new URL(clientUrl).host);
+    const databases = await startDatabases(place, () => ({ hosts }));
     try {
       return await tryFailover(place, databases);
     } finally {
@@ -45,14 +46,19 @@ export const patroni: OtherClient = {
   known: [],
 };
 
-interface Database {
+/** A Patroni with its PostgreSQL. */
+export interface Database {
   readonly name: string;
   readonly api: string;
   readonly child: ReturnType<typeof spawnLogged>;
   readonly log: string;
 }
 
-async function start({ folder, cluster, scratch }: Place): Promise<Database[]> {
+/** Starts pg1 and pg2; `storeOf` gives the section `etcd3` of the configuration of each. */
+export async function startDatabases(
+  { folder, scratch }: Place,
+  storeOf: (index: number) => object,
+): Promise<Database[]> {
   const ports = await freePorts(4);
   chownSync(scratch, NOBODY, NOBODY);
   return ["pg1", "pg2"].map((name, i) => {
@@ -62,7 +68,7 @@ async function start({ folder, cluster, scratch }: Place): Promise<Database[]> {
       scope: "kmmr",
       name,
       restapi: { listen: address, connect_address: address },
-      etcd3: { hosts: cluster.members.map(({ clientUrl }) => new URL(clientUrl).host) },
+      etcd3: storeOf(i),
       bootstrap: {
         dcs: { ttl: TTL_SECONDS, loop_wait: 2, retry_timeout: 5 },
         initdb: [{ encoding: "UTF8" }],
@@ -91,7 +97,7 @@ async function start({ folder, cluster, scratch }: Place): Promise<Database[]> {
 }
 
 /** Whether Patroni says this of a database: its API answers such questions with the status. */
-async function is(role: "leader" | "replica", { api }: Database): Promise<boolean> {
+export async function is(role: "leader" | "replica", { api }: Database): Promise<boolean> {
   try {
     return (await fetch(`${api}/${role}`, { signal: AbortSignal.timeout(2_000) })).ok;
   } catch {
@@ -99,7 +105,8 @@ async function is(role: "leader" | "replica", { api }: Database): Promise<boolea
   }
 }
 
-async function findLeader(databases: readonly Database[]): Promise<Database | undefined> {
+/** Waits until one of them leads; undefined when none does in time. */
+export async function findLeader(databases: readonly Database[]): Promise<Database | undefined> {
   const deadlineMs = performance.now() + PATIENCE_MS;
   while (performance.now() < deadlineMs) {
     for (const database of databases) if (await is("leader", database)) return database;

@@ -58,6 +58,8 @@ export interface ClusterOptions {
   readonly nodeFlags?: readonly string[];
   /** Only etcd: whether it waits for its disk (true). A comparison of answers need not. */
   readonly sync?: boolean;
+  /** Only etcd: how much it stores (8 GiB). */
+  readonly quotaBytes?: number;
   /** Only etcd: how often watches without events are told the revision (5,000). */
   readonly progressNotifyMs?: number;
 }

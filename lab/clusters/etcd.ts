@@ -133,7 +133,7 @@ function startMember(
   program: string,
   member: Member,
   cluster: string,
-  { clientTls, sync = true, progressNotifyMs = 5_000 }: ClusterOptions,
+  { clientTls, sync = true, progressNotifyMs = 5_000, quotaBytes = QUOTA_BYTES }: ClusterOptions,
 ): ChildProcess {
   const { server, client } = member;
   const parameters = [
@@ -153,7 +153,7 @@ function startMember(
     `--peer-trusted-ca-file=${server.cacert}`,
     "--peer-client-cert-auth=true",
     `--watch-progress-notify-interval=${progressNotifyMs}ms`,
-    `--quota-backend-bytes=${QUOTA_BYTES}`,
+    `--quota-backend-bytes=${quotaBytes}`,
     "--log-level=error",
     ...(sync ? [] : ["--unsafe-no-fsync"]),
     ...(clientTls

@@ -23,6 +23,10 @@ export interface ApiServer {
   /** Published in the `kubernetes` EndpointSlice; loopback addresses are not allowed there and nobody connects. */
   readonly advertisedAddress: string;
   readonly kubeconfig: string;
+  /** What stands in that file: where it serves, the file that its certificate is checked with, an administrator's token. */
+  readonly url: string;
+  readonly authority: string;
+  readonly token: string;
   readonly process: ChildProcess;
 }
 
@@ -65,15 +69,15 @@ export class ControlPlane {
     return preflightFindings(programs, this.#store, this.directory);
   }
 
-  /** Starts one kube-apiserver for each endpoint of the store. */
-  async startApiServers(): Promise<void> {
+  /** Starts one kube-apiserver for each endpoint of the store, with these options beside the usual ones. */
+  async startApiServers(own: readonly string[] = []): Promise<void> {
     const ports = await freePorts(this.#store.members.length);
     for (const [index, { clientUrl }] of this.#store.members.entries()) {
-      this.apiServers.push(this.#startApiServer(index, clientUrl, ports[index]!));
+      this.apiServers.push(this.#startApiServer(index, clientUrl, ports[index]!, own));
     }
   }
 
-  #startApiServer(index: number, endpoint: string, port: number): ApiServer {
+  #startApiServer(index: number, endpoint: string, port: number, own: readonly string[]): ApiServer {
     const name = `master-${index + 1}`;
     const advertisedAddress = `${ADVERTISED_BLOCK}${index + 11}`;
     const certificates = this.#path(`${name}-certificates`);
@@ -96,11 +100,13 @@ export class ControlPlane {
       `--service-account-key-file=${this.#path("service-account.pub")}`,
       `--service-account-signing-key-file=${this.#path("service-account.key")}`,
       "--v=1",
+      ...own,
     ]);
     const kubeconfig = this.#path(`${name}.kubeconfig`);
     const authority = join(certificates, "apiserver.crt");
-    this.#write(`${name}.kubeconfig`, kubeconfigText(`https://127.0.0.1:${port}`, authority, this.#token));
-    return { name, advertisedAddress, kubeconfig, process };
+    const url = `https://127.0.0.1:${port}`;
+    this.#write(`${name}.kubeconfig`, kubeconfigText(url, authority, this.#token));
+    return { name, advertisedAddress, kubeconfig, url, authority, token: this.#token, process };
   }
 
   /** Starts the controllers on the first master's apiserver and the scheduler on the second's. */

@@ -330,8 +330,8 @@ async function everythingGoes(scenario: Scenario): Promise<void> {
 }
 
 /** Starts the apiservers, and waits until all are ready. */
-export async function startReady(plane: ControlPlane): Promise<void> {
-  await plane.startApiServers();
+export async function startReady(plane: ControlPlane, options: readonly string[] = []): Promise<void> {
+  await plane.startApiServers(options);
   for (const server of plane.apiServers) {
     await eventually(`${server.name} is ready`, 180, () =>
       plane.kubectl(server, ["get", "--raw", "/readyz"]),

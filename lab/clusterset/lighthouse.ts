@@ -1,0 +1,148 @@
+/**
+ * Submariner's Lighthouse with the hub as its broker: an agent in west's own cluster exports a service, and one in east's imports it.
+ * Harm is judged by what arrives in east's cluster, from which its DNS would answer.
+ */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
+import { type Api, type Hub, NAMESPACE, startOwnCluster } from "./apis.ts";
+import { goProgram, moduleFile } from "./programs.ts";
+import { type Attack, type Site, type Sites, see, until } from "./sites.ts";
+
+const SLICES = `/registry/endpointslices/${NAMESPACE}/`;
+const SHOP_ADDRESS = "10.96.0.80";
+const NORTH_ADDRESS = "198.51.100.66";
+const PORTS = [{ port: 443 }];
+
+const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
+/**
+ * The agent ends when it is given its own option --kubeconfig, so it finds its cluster as a pod does: by files at a fixed place,
+ * in a mount namespace of its own.
+ */
+const AS_IN_A_POD = [
+  "--map-root-user",
+  "--mount",
+  "sh",
+  "-ec",
+  `mount -n -t tmpfs none /var/run; mkdir -p ${ACCOUNT}; cd ${ACCOUNT}; echo $TOKEN >token; cp "$AUTHORITY" ca.crt; exec "$0"`,
+];
+
+/** Why the agent cannot run on this machine, if it cannot. */
+export function lighthouseProblem(): string | undefined {
+  const { status } = spawnSync("unshare", ["--map-root-user", "--mount", "true"]);
+  return status === 0 ? undefined : "needs Linux, and root or user namespaces";
+}
+
+/** The folder with the kinds of the Multi-Cluster Services API. */
+export const serviceKinds = (): string => moduleFile("sigs.k8s.io/mcs-api", "config/crd");
+
+async function startAgent(sites: Sites, hub: Hub, site: Site): Promise<Api> {
+  const agent = goProgram("github.com/submariner-io/lighthouse/pkg/agent");
+  const own = await startOwnCluster(sites, site);
+  await own.define(serviceKinds());
+  await own.kubectl("create", "namespace", "submariner");
+  const { server, authority } = hub[site];
+  const { hostname, port } = new URL(own.server.url);
+  sites.start(`${site}-lighthouse`, "unshare", [...AS_IN_A_POD, agent], {
+    KUBERNETES_SERVICE_HOST: hostname,
+    KUBERNETES_SERVICE_PORT: port,
+    TOKEN: own.server.token,
+    AUTHORITY: own.server.authority,
+    SUBMARINER_CLUSTERID: site,
+    SUBMARINER_NAMESPACE: "submariner",
+    BROKER_K8S_APISERVER: new URL(server.url).host,
+    BROKER_K8S_APISERVERTOKEN: server.token,
+    BROKER_K8S_CA: authority,
+    BROKER_K8S_REMOTENAMESPACE: NAMESPACE,
+  });
+  return own;
+}
+
+function createSlice(api: Api, name: string, labels: object, address: string): Promise<string> {
+  const endpoints = [{ addresses: [address], conditions: { ready: true } }];
+  const slice = { addressType: "IPv4", ports: PORTS, endpoints };
+  return api.create("discovery.k8s.io/v1", "EndpointSlice", { name, labels }, slice);
+}
+
+const addressesIn = (api: Api): Promise<string> =>
+  api.get("endpointslices", ".items[*].endpoints[*].addresses[*]");
+const portIn = (api: Api): Promise<string> => api.get("serviceimport/shop", ".spec.ports[*].port");
+
+/** Exports the service and attacks it, while these rules are in force. Ends with stricter ones. */
+export async function tryLighthouse(sites: Sites, hub: Hub, rules: string): Promise<void> {
+  const west = await startAgent(sites, hub, "west");
+  const east = await startAgent(sites, hub, "east");
+  await west.create("v1", "Service", { name: "shop" }, { spec: { clusterIP: SHOP_ADDRESS, ports: PORTS } });
+  // What Kubernetes would make for a pod of it.
+  await createSlice(west, "shop-pods", { "kubernetes.io/service-name": "shop" }, "203.0.113.1");
+  await west.create("multicluster.x-k8s.io/v1alpha1", "ServiceExport", { name: "shop" });
+  const isSeen = async () => (await addressesIn(east)) === SHOP_ADDRESS && (await portIn(east)) === "443";
+  await see("Lighthouse: a service exported in west is seen in east", isSeen);
+
+  const slice = `endpointslice/${await hub.north.get("endpointslices", ".items[0].metadata.name")}`;
+  const labels = JSON.parse(await hub.north.get(slice, ".metadata.labels")) as object;
+  await sites.attack({
+    what: "divert west's endpoints to itself",
+    act: () => hub.north.patch(slice, { endpoints: [{ addresses: [NORTH_ADDRESS] }] }),
+    harms: async () => (await addressesIn(east)).includes(NORTH_ADDRESS),
+  });
+  await sites.attack({
+    what: "change the port of west's service",
+    act: () => hub.north.patch(`serviceimport/shop-${NAMESPACE}`, { spec: { ports: [{ port: 666 }] } }),
+    harms: async () => (await portIn(east)) === "666",
+  });
+  await sites.attack({
+    what: "delete west's endpoints",
+    act: () => hub.north.kubectl("delete", slice),
+    harms: async () => (await addressesIn(east)) === "",
+  });
+
+  const added = additions(sites, hub, east, labels);
+  await tryAdditions(sites, added, "claim");
+  await sites.vote(rules.replaceAll(/claim 1000$/gm, "only m1 m2 m3"));
+  await tryAdditions(sites, added, "only");
+  if (!sites.hasRules) return;
+  assert.ok(await isSeen(), "east has lost west's service");
+  await west.kubectl("delete", "serviceexport", "shop");
+  await see("west ends its export, and east sees that", async () => (await addressesIn(east)) === "");
+}
+
+/** An attack by a new key, which is nobody's: rules judge keys, not what stands in them. */
+interface Addition extends Attack {
+  readonly key: string;
+}
+
+function additions(sites: Sites, hub: Hub, east: Api, labels: object): readonly Addition[] {
+  const north = sites.client("north");
+  return [
+    {
+      what: "add endpoints in west's name",
+      key: `${SLICES}forged`,
+      act: () => createSlice(hub.north, "forged", labels, NORTH_ADDRESS),
+      harms: async () => (await addressesIn(east)).includes(NORTH_ADDRESS),
+    },
+    {
+      what: "break lists with a value that is no object",
+      key: `${SLICES}rubbish`,
+      act: () => north.call(rpcs.put, { key: `${SLICES}rubbish`, value: "rubbish" }),
+      harms: () =>
+        addressesIn(hub.east).then(
+          () => false,
+          () => true,
+        ),
+    },
+  ];
+}
+
+async function tryAdditions(sites: Sites, added: readonly Addition[], rule: "claim" | "only"): Promise<void> {
+  const passes = rule === "claim";
+  for (const { what, key, act, harms } of added) {
+    await sites.attack({ what: `${what}, under \`${rule}\``, act, harms, passes });
+    if (sites.hasRules && passes) {
+      assert.match(await sites.kmmr("east", "log", key), /written +m4/);
+      console.log("ok       `kmmr log` in east names north's master, m4");
+    }
+    await sites.client("north").call(rpcs.deleteRange, { key });
+    await until(`all is well without ${key}`, async () => !(await harms()));
+  }
+}
