@@ -61,11 +61,7 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
     rule: "a report with anything false in it is thrown away as a whole",
     file: `${CONSENSUS}/weaknesses-leader-change.test.ts`,
     test: "W4: a decision with a false certificate",
-    without: patch(
-      `${CONSENSUS}/leader-change.ts`,
-      "if (body.decided !== undefined && !core.checker.decision(body.decided)) return undefined;",
-      "",
-    ),
+    without: patch(`${CONSENSUS}/flaws.ts`, "decided !== undefined && !checker.decision(decided)", "false"),
   },
   {
     name: "W5",
@@ -254,14 +250,22 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
   {
     name: "BFT Protocol Forensics, 2021",
     attack: "Liars make up a proof against a correct member, and it is shut out",
-    rule: "only two statements convict that the accused itself has signed",
+    rule: "only statements convict that the accused itself has signed",
     file: "src/replica/convictions.test.ts",
     test: "a proof that is none convicts nobody",
     without: patch(
       `${CONSENSUS}/evidence.ts`,
-      "    verifier.verify(publicKey, statement, signature),\n",
-      "    verifier !== undefined && publicKey.length + statement.length + signature.length > 0,\n",
+      "if (!checker.signedBy(evidence.member, statement, signature)) return false;",
+      "",
     ),
+  },
+  {
+    name: "ByzzFuzz, 2023",
+    attack: "A leader changes one field of a right message a little, and signs it anew",
+    rule: "a proposal is checked before the vote; one that is wrong in itself convicts",
+    file: `${CONSENSUS}/flaws.test.ts`,
+    test: "one false PROPOSE to one member convicts the leader",
+    without: patch(`${CONSENSUS}/agreement.ts`, "falseProposal(core, proposal);", ""),
   },
   {
     name: "Read-only requests in PBFT, 2021",

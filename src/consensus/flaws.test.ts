@@ -53,7 +53,7 @@ for (const [flaw, encode] of Object.entries<(cid: number) => Uint8Array>({
   "a value that repeats or skips bundles": (cid) =>
     forge.value([forge.bundle(1, 1), forge.bundle(1, 1)], { cid }).encoded,
 })) {
-  test(`a leader that proposes ${flaw} to one member is convicted`, () => {
+  test(`one false PROPOSE to one member convicts the leader: ${flaw}`, () => {
     const cluster = started();
     const { regency, lastDecided } = cluster.nodes[0]!.replica;
     const leader = membership.leaderOf(regency);
