@@ -147,3 +147,16 @@ test("lmdb engine: what is flushed survives kill -9, in whole units and in order
   assert.equal(engine.range(Table.row, ...all).length, unit);
   await engine.close();
 });
+
+test("lmdb engine: a file that grows lies in memory once", async () => {
+  const path = join(base, "growing");
+  const engine = new LmdbEngine({ path });
+  for (let i = 0; i < 4; i++) {
+    engine.put(Table.record, Uint8Array.of(i), new Uint8Array(1 << 20));
+    engine.commit();
+    await engine.flushed();
+  }
+  const maps = readFileSync("/proc/self/maps", "utf8").split("\n");
+  await engine.close();
+  assert.equal(maps.filter((line) => line.endsWith("/growing/data.mdb")).length, 1);
+});

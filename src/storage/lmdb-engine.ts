@@ -20,6 +20,8 @@ import { causeOf, named } from "./lmdb-errors.ts";
 import { makeDirectory, syncDirectory } from "./log-segment.ts";
 
 const TABLE_NAMES = ["record", "row", "meta"] as const;
+/** Addresses, not memory. Each time that the file outgrows its map it gets another one, and pages stay in the old ones, too. */
+const MAP_SIZE_BYTES = 4 * 2 ** 30;
 const WRITE_INTERVAL_MS = 1000;
 const WRITE_SIZE_BYTES = 4 * 1024 * 1024;
 /** Above this much in memory, each turn that commits waits a little for LMDB's writer thread to catch up. */
@@ -112,7 +114,12 @@ export class LmdbEngine implements Engine {
     const encodings = { encoding: "binary", keyEncoding: "binary" } as const;
     let root: RootDatabase<Buffer, Uint8Array> | undefined;
     try {
-      root = open<Buffer, Uint8Array>({ path: options.path, maxDbs: TABLE_NAMES.length, ...encodings });
+      root = open<Buffer, Uint8Array>({
+        path: options.path,
+        maxDbs: TABLE_NAMES.length,
+        mapSize: MAP_SIZE_BYTES,
+        ...encodings,
+      });
       root.readerCheck();
       this.#root = root;
       this.#databases = TABLE_NAMES.map((name) => root!.openDB<Buffer, Uint8Array>({ name, ...encodings }));
