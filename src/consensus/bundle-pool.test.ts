@@ -306,3 +306,28 @@ test("an origin that restarts gives up what it had pending, and only the origin 
     ],
   );
 });
+
+test("no origin is left out of as many values in a row as would have the leader replaced", () => {
+  const valueSizeBytes = 2 << 20;
+  const sizes = fc.array(fc.constantFrom(100, 40_000, 1_100_000, valueSizeBytes - 1_000), {
+    minLength: ORIGINS,
+    maxLength: ORIGINS,
+  });
+  const law = fc.property(sizes, fc.constantFrom(1, 3, 512), (sizesBytes, bundlesMax) => {
+    const table = new OriginTable(ORIGINS);
+    const pool = new BundlePool(ORIGINS, table, valueSizeBytes);
+    const servedIn = sizesBytes.map(() => 0);
+    for (let value = 1; value <= 30; value++) {
+      for (const [origin, sizeBytes] of sizesBytes.entries()) {
+        if (pool.next(origin) === undefined)
+          pool.add(makeBundle(origin, 1, table.at(origin).seq + 1, sizeBytes), 0);
+      }
+      const taken = pool.take(bundlesMax, valueSizeBytes);
+      table.advance(taken);
+      pool.prune(taken);
+      for (const { origin } of taken) servedIn[origin] = value;
+      assert.ok(value - Math.min(...servedIn) < 2 * ORIGINS);
+    }
+  });
+  fc.assert(law, { examples: [[[4_096, 4_096, 4_096, valueSizeBytes - 1_000], 512]] });
+});

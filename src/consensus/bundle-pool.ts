@@ -40,10 +40,13 @@ export class BundlePool {
   #turn = 0;
   /** Bytes that each origin may have proposed beyond what it had, while it has something waiting. */
   readonly #credit: number[];
+  /** Values in a row that had no room for each origin. */
+  readonly #missed: number[];
 
   constructor(n: number, table: OriginTable, sizeBytesMax: number) {
     this.#origins = Array.from({ length: n }, () => ({ incarnation: 0, bySeq: new Map(), sizeBytes: 0 }));
     this.#credit = new Array(n).fill(0);
+    this.#missed = new Array(n).fill(0);
     this.#table = table;
     this.#sizeBytesMax = sizeBytesMax;
   }
@@ -209,6 +212,7 @@ export class BundlePool {
     const served = new Set<number>();
     const leftOut: number[] = [];
     let takenBytes = 0;
+    this.#preferOverdue();
     while (open.size > 0) {
       for (let i = 0; i < n; i++) {
         const origin = (this.#turn + i) % n;
@@ -239,6 +243,22 @@ export class BundlePool {
       }
     }
     this.#turn = leftOut[0] ?? (this.#turn + 1) % n;
+    for (let origin = 0; origin < n; origin++) {
+      this.#missed[origin] = leftOut.includes(origin) ? this.#missed[origin]! + 1 : 0;
+    }
     return references;
+  }
+
+  /**
+   * Who has missed n values comes first, whatever it has earned. A bundle that fills a value would else wait for hundreds of small
+   * ones, and the others replace a leader that leaves it out of 2n (leader-watch.ts).
+   */
+  #preferOverdue(): void {
+    const most = Math.max(...this.#missed);
+    if (most < this.#origins.length) return;
+    this.#turn = this.#missed.indexOf(most);
+    const next = this.next(this.#turn);
+    if (next !== undefined)
+      this.#credit[this.#turn] = Math.max(this.#credit[this.#turn]!, loadBytesOf(next.bundle));
   }
 }
