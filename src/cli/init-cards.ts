@@ -13,14 +13,18 @@ import { readAs } from "./read-as.ts";
 interface CardsOptions {
   readonly signatures?: number;
   readonly quotaMib?: number;
+  readonly clockBoundMs?: number;
   readonly output: OutputFormat;
 }
 
-function makeGenesis(files: readonly string[], { signatures: needed, quotaMib }: CardsOptions): Genesis {
+function makeGenesis(
+  files: readonly string[],
+  { signatures: needed, quotaMib, clockBoundMs }: CardsOptions,
+): Genesis {
   const cards = files.map((file) => readAs("--cards ", file, parseCard));
   const quotaBytes = quotaMib === undefined ? undefined : quotaMib * 2 ** 20;
   try {
-    return genesisOf(cards, { needed, quotaBytes });
+    return genesisOf(cards, { needed, quotaBytes, clockBoundMs });
   } catch (error) {
     if (!(error instanceof GenesisError)) throw error;
     throw new CommandError(error.message, ExitCode.usage);

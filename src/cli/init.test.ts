@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { CommanderError } from "commander";
 import { parse, parseAllDocuments } from "yaml";
 import { loadConfig } from "../node/config.ts";
+import { consensusOptionsOf, parseGenesis } from "../node/genesis.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { initCommand } from "./init.ts";
 
@@ -128,4 +129,14 @@ test("what is written for kubeadm, Helm and kustomize is of this cluster", async
     ["PodDisruptionBudget kmmr", ...masters.flatMap((name) => [`Service ${name}`, `StatefulSet ${name}`])],
   );
   assert.match(manifests, /image: own:1.*memory: 3636Mi/s);
+});
+
+test("the genesis says how far agreed time may be bent", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-init-test-"));
+  context.after(() => rmSync(folder, { recursive: true }));
+  const all = ["--masters=a,b,c,d", `--out=${folder}/cluster`, "--client-tls=off", "--output=json"];
+  assert.match((await refusal(...all, "--clock-bound-ms=5")) ?? "taken", /1000/);
+  assert.equal(await refusal(...all, "--clock-bound-ms=1500"), undefined);
+  const genesis = parseGenesis(readFileSync(join(folder, "cluster", "a", "genesis.json"), "utf8"));
+  assert.deepEqual(consensusOptionsOf(genesis), { clockBoundMs: 1500 });
 });

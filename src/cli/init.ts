@@ -15,7 +15,7 @@ import {
   writeDeployment,
 } from "../node/deployment.ts";
 import { FolderError, folderProblem, makeFolder } from "../node/folder.ts";
-import { type Genesis, GenesisError } from "../node/genesis.ts";
+import { CLOCK_BOUND_MS, type Genesis, GenesisError } from "../node/genesis.ts";
 import { HOST_FOLDER, type ServiceKind } from "../node/services.ts";
 import { OPERATORS_MAX } from "../replica/signed-change.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
@@ -57,6 +57,7 @@ interface InitOptions extends Omit<MasterOptions, "write"> {
   readonly signatures?: number;
   readonly out: string;
   readonly quotaMib?: number;
+  readonly clockBoundMs?: number;
   readonly output: OutputFormat;
 }
 
@@ -133,7 +134,7 @@ function parseMasters(text: string): NamedHost[] {
 /** Masters on these hosts as the options say. */
 export function deploymentOf(
   hosts: readonly NamedHost[],
-  options: MasterOptions & { readonly quotaMib?: number },
+  options: MasterOptions & { readonly quotaMib?: number; readonly clockBoundMs?: number },
 ): Deployment {
   const { clientPort, peerPort, consolePort } = options;
   const metricsPort = metricsPortOf(options);
@@ -172,7 +173,8 @@ export function deploymentOf(
   );
   const quotaBytes = options.quotaMib === undefined ? undefined : options.quotaMib * 2 ** 20;
   const services = servicesOf(options, { quotaBytes, masters: masters.length });
-  return { masters, clientTls: options.clientTls === "on", quotaBytes, services };
+  const { clockBoundMs } = options;
+  return { masters, clientTls: options.clientTls === "on", quotaBytes, clockBoundMs, services };
 }
 
 /** A folder for the new cluster beside where it will be; throws CommandError when it cannot be. */
@@ -366,6 +368,11 @@ export function initCommand(): Command {
       "--quota-mib <mib>",
       "size of the data above which only deletes are taken (default: 2048)",
       integerOption(1, 2 ** 20),
+    )
+    .option(
+      "--clock-bound-ms <ms>",
+      "how far a leader may bend the time by which leases end (default: 2000)",
+      integerOption(CLOCK_BOUND_MS.min, CLOCK_BOUND_MS.max),
     )
     .addOption(outputOption())
     .action(init);

@@ -140,7 +140,8 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
       join(folder, RECOVERY_FILES.genesis),
       join(folder, RECOVERY_FILES.state),
     ];
-    writeFileSync(genesisFile, formatGenesis(genesisAfter(current, best.quotaBytes)));
+    const { clockBoundMs } = genesis;
+    writeFileSync(genesisFile, formatGenesis({ ...genesisAfter(current, best.quotaBytes), clockBoundMs }));
     await saveSnapshot(best.client, stateFile);
     const change = encodeRecovery({
       clusterId: genesis.clusterId,

@@ -86,10 +86,14 @@ export interface GenesisOptions {
   /** How many operators have to sign a change; as many as members of so many for a decision when left out. */
   readonly needed?: number | undefined;
   readonly quotaBytes?: number | undefined;
+  readonly clockBoundMs?: number | undefined;
 }
 
 /** The genesis that these cards make, in whatever order they come; throws GenesisError where they make none. */
-export function genesisOf(given: readonly Card[], { needed, quotaBytes }: GenesisOptions): Genesis {
+export function genesisOf(
+  given: readonly Card[],
+  { needed, quotaBytes, clockBoundMs }: GenesisOptions,
+): Genesis {
   const cards = given.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   // One party may have several masters.
   const keys = new Map(
@@ -106,11 +110,22 @@ export function genesisOf(given: readonly Card[], { needed, quotaBytes }: Genesi
   }
   const operators = { needed: needed ?? quorumSize(publicKeys.length), publicKeys };
   const members = cards.map(({ operatorPublicKey: _, ...member }) => member);
-  const about = [...cards.map(formatCard), String(operators.needed), String(quotaBytes)].join("\n");
+  const about = [
+    ...cards.map(formatCard),
+    String(operators.needed),
+    String(quotaBytes),
+    String(clockBoundMs),
+  ].join("\n");
   const digest = new NodeHasher().hash(new TextEncoder().encode(about));
   // Another cluster where anything is otherwise: its members would not understand each other.
   const clusterId = (new DataView(digest.buffer, digest.byteOffset).getBigUint64(0) >> 1n) | 1n;
-  const genesis = { clusterId, operators, members, ...(quotaBytes === undefined ? {} : { quotaBytes }) };
+  const genesis = {
+    clusterId,
+    operators,
+    members,
+    clockBoundMs,
+    ...(quotaBytes === undefined ? {} : { quotaBytes }),
+  };
   toMembership(genesis, new NodeHasher());
   // What one master alone cannot know, such as an address that two have, is looked at there.
   return parseGenesis(formatGenesis(genesis));

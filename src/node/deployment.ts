@@ -13,7 +13,14 @@ import type { Authority } from "./authority.ts";
 import type { ConfigFile } from "./config.ts";
 import { NodeHasher } from "./crypto.ts";
 import { writeFirstStartMark } from "./first-start.ts";
-import { formatGenesis, type Genesis, type GenesisMember, randomId, toMembership } from "./genesis.ts";
+import {
+  consensusOptionsOf,
+  formatGenesis,
+  type Genesis,
+  type GenesisMember,
+  randomId,
+  toMembership,
+} from "./genesis.ts";
 import type { IdentityKey, KeyAndCertificate } from "./pki.ts";
 import { SERVICE_FILES, type Services, serviceText } from "./services.ts";
 
@@ -61,6 +68,7 @@ export interface Deployment {
   readonly readMode?: "fenced" | "ordered";
   readonly logLevel?: "debug" | "info" | "warn" | "error";
   readonly quotaBytes?: number | undefined;
+  readonly clockBoundMs?: number | undefined;
   /** Further keys of all configs, as `limits.checkMibPerSecond`, with their values as YAML. */
   readonly settings?: ReadonlyMap<string, string>;
   /** What shall start each master on its host. */
@@ -139,6 +147,7 @@ export async function writeDeployment(folder: string, deployment: Deployment): P
     clusterId: randomId(),
     operators: soleOperator(operator.publicKey),
     ...(deployment.quotaBytes === undefined ? {} : { quotaBytes: deployment.quotaBytes }),
+    ...consensusOptionsOf(deployment),
     members: deployment.masters.map((master, index) => memberOf(master, keys[index]!, deployment.clientTls)),
   };
   toMembership(genesis, new NodeHasher());

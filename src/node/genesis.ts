@@ -52,7 +52,12 @@ export interface Genesis {
    * out. From then on it is part of the replicated state: members with different ones would answer differently.
    */
   readonly quotaBytes?: number;
+  /** How far agreed time may be from a master's clock (consensus/options.ts); the default where left out. */
+  readonly clockBoundMs?: number | undefined;
 }
+
+/** With less, a proposal that a busy machine has held up would be taken for one with a false time. */
+export const CLOCK_BOUND_MS = { min: 1_000, max: 60_000 } as const;
 
 const FORMAT = "kmmr-genesis/1";
 const KEY_SIZE_BYTES = 32;
@@ -111,6 +116,7 @@ const schema = z.strictObject({
     .int()
     .min(1024 * 1024, "must be at least 1 MiB")
     .optional(),
+  clockBoundMs: z.int().min(CLOCK_BOUND_MS.min).max(CLOCK_BOUND_MS.max).optional(),
   members: z.array(memberSchema),
 });
 
@@ -124,10 +130,10 @@ export function parseGenesis(text: string): Genesis {
   }
   const result = schema.safeParse(document, { reportInput: true });
   if (!result.success) throw new GenesisError(result.error.issues.map(problemOf));
-  const { clusterId, operators, quotaBytes, members } = result.data;
-  const problems = duplicates(members);
+  const { format: _, quotaBytes, ...rest } = result.data;
+  const problems = duplicates(rest.members);
   if (problems.length > 0) throw new GenesisError(problems);
-  return { clusterId, operators, members, ...(quotaBytes === undefined ? {} : { quotaBytes }) };
+  return { ...rest, ...(quotaBytes === undefined ? {} : { quotaBytes }) };
 }
 
 /** What stands in a file for a member. */
@@ -156,6 +162,7 @@ export function formatGenesis(genesis: Genesis): string {
       publicKeys: genesis.operators.publicKeys.map(toHex),
     },
     quotaBytes: genesis.quotaBytes,
+    clockBoundMs: genesis.clockBoundMs,
     members: genesis.members.map(memberDocument),
   };
   return `${JSON.stringify(document, undefined, 2)}\n`;
@@ -164,6 +171,13 @@ export function formatGenesis(genesis: Genesis): string {
 /** What the cluster begins with beside its members. */
 export function beginningOf({ operators, quotaBytes = INITIAL_SETTINGS.quotaBytes }: Genesis) {
   return { operators, settings: { quotaBytes } };
+}
+
+/** What the genesis says of the agreement. */
+export function consensusOptionsOf({ clockBoundMs }: Pick<Genesis, "clockBoundMs">): {
+  readonly clockBoundMs?: number;
+} {
+  return clockBoundMs === undefined ? {} : { clockBoundMs };
 }
 
 /** The first view of the cluster; throws GenesisError when no cluster can run with these members. */

@@ -24,7 +24,7 @@ import { claimDataFormat } from "./data-format.ts";
 import { doorSignatures } from "./door-signatures.ts";
 import { DurableLog } from "./durable-log.ts";
 import { useFirstStartMark } from "./first-start.ts";
-import { beginningOf } from "./genesis.ts";
+import { beginningOf, consensusOptionsOf } from "./genesis.ts";
 import { handOver } from "./hand-over.ts";
 import { HostLoop } from "./host-loop.ts";
 import { nextIncarnation, outlived } from "./incarnation.ts";
@@ -129,6 +129,7 @@ export class Member {
         recovery,
         incarnation,
         beginning: beginningOf(genesis),
+        options: consensusOptionsOf(genesis),
         rules: Math.min(config.executionRulesMax ?? EXECUTION_RULES, EXECUTION_RULES),
         inspectionRateMib: config.limits.checkMibPerSecond,
       });
