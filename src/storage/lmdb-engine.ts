@@ -14,12 +14,11 @@ import { type Database, open, type RootDatabase } from "lmdb";
 import { toByteString } from "../base/bytes.ts";
 import { Slab } from "../base/slab.ts";
 import { type Engine, EngineCorruptError, type EngineEntry, type Table } from "../store/engine.ts";
-import { type OrderedMap, orderedMap } from "../store/ordered-map.ts";
 import { CheckedRows, CRC_SIZE_BYTES } from "./checked-rows.ts";
 import { causeOf, named } from "./lmdb-errors.ts";
+import { Generation, type Row, TABLE_NAMES } from "./lmdb-generation.ts";
 import { makeDirectory, syncDirectory } from "./log-segment.ts";
 
-const TABLE_NAMES = ["record", "row", "meta"] as const;
 /** Addresses, not memory. Each time that the file outgrows its map it gets another one, and pages stay in the old ones, too. */
 const MAP_SIZE_BYTES = 4 * 2 ** 30;
 const WRITE_INTERVAL_MS = 1000;
@@ -27,8 +26,6 @@ const WRITE_SIZE_BYTES = 4 * 1024 * 1024;
 /** Above this much in memory, each turn that commits waits a little for LMDB's writer thread to catch up. */
 const THROTTLE_SIZE_BYTES = 32 * 1024 * 1024;
 const THROTTLE_MS = 10;
-/** What a row costs beside its bytes, roughly, more in time than in memory: 4 MiB are then some 10 ms. */
-const ROW_OVERHEAD_BYTES = 512;
 /** Rows that are taken from memory at first beside those wanted, for deletions among them. */
 const FIRST_ROWS_EXTRA = 16;
 
@@ -44,41 +41,11 @@ export interface LmdbEngineOptions {
   readonly onError?: (error: unknown) => void;
 }
 
-/** What is named by its key as a byte string; without a value when it is deleted. */
-interface Row {
-  readonly name: string;
-  readonly key: Uint8Array;
-  readonly value: Uint8Array | undefined;
-}
-
 /** Rows of a range in memory, and where they end if that is not where the range ends. */
 interface BufferedRows {
   readonly rows: readonly Row[];
   readonly until: Uint8Array | undefined;
   readonly cleared: boolean;
-}
-
-/** Units that go to LMDB together. */
-class Generation {
-  readonly tables: readonly OrderedMap<Row>[] = TABLE_NAMES.map(() => orderedMap<Row>());
-  /** Everything older is gone. */
-  cleared = false;
-  sizeBytes = 0;
-
-  set(table: Table, key: Uint8Array, value: Uint8Array | undefined): void {
-    const name = toByteString(key);
-    this.tables[table]!.set(name, { name, key, value });
-    this.sizeBytes += key.length + (value?.length ?? 0) + ROW_OVERHEAD_BYTES;
-  }
-
-  clear(): void {
-    for (const table of this.tables) table.clear();
-    this.cleared = true;
-  }
-
-  get isEmpty(): boolean {
-    return !this.cleared && this.tables.every((table) => table.size === 0);
-  }
 }
 
 export class LmdbEngine implements Engine {
