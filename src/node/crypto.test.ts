@@ -66,6 +66,25 @@ describe("crypto", () => {
     }
   });
 
+  it("refuses points of small order, also where this version of Node would take them", () => {
+    const verifier = new NodeVerifier(() => true);
+    const { publicKey } = createIdentityKey();
+    const takes = (key: Uint8Array, point: Uint8Array) =>
+      verifier.verify(key, new Uint8Array(1), Buffer.concat([point, new Uint8Array(32)]));
+    assert.ok(takes(publicKey, publicKey));
+    const p = 2n ** 255n - 19n;
+    const eighth = 0x05fc536d880238b13933c6d305acdfd5f098eff289f4c345b027b2c28f95e826n;
+    // The curve's equation for a point whose double has y = 0.
+    assert.equal((121666n * (2n * eighth ** 2n - 1n) - 121665n * eighth ** 4n) % p, 0n);
+    for (const y of [0n, 1n, p - 1n, eighth, p - eighth, p, p + 1n]) {
+      for (const signOfX of [0n, 2n ** 255n]) {
+        const point = Buffer.from((y + signOfX).toString(16).padStart(64, "0"), "hex").reverse();
+        assert.ok(!takes(publicKey, point), `a signature with y = ${y}`);
+        assert.ok(!takes(point, publicKey), `a key with y = ${y}`);
+      }
+    }
+  });
+
   it("refuses keys of another kind with a clear word", () => {
     const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
     assert.throws(() => new NodeSigner(privateKey), KeyError);

@@ -91,22 +91,50 @@ function sodiumSigner(library: Sodium, key: KeyObject): (statement: Uint8Array) 
   };
 }
 
+/** Node's own check of a signature. */
+type Check = (algorithm: null, statement: Uint8Array, key: KeyObject, signature: Uint8Array) => boolean;
+
 /** Keys of this many members are kept ready; beyond, the oldest is made again when it is needed. */
 const MAX_CACHED_KEYS = 1024;
 /** SubjectPublicKeyInfo of Ed25519 up to the key (RFC 8410). */
 const SPKI_PREFIX = Buffer.from("302a300506032b6570032100", "hex");
 
+/** The y of the eight points of small order, little-endian: 0, 1, -1, the two of order 8, and 0 and 1 not reduced. */
+const SMALL_ORDER = [
+  "00".repeat(32),
+  `01${"00".repeat(31)}`,
+  `ec${"ff".repeat(30)}7f`,
+  "26e8958fc2b227b045c3f489f2ef98f0d5dfac05d3c63339b13802886d53fc05",
+  "c7176a703d4dd84fba3c0b760d10670f2a2053fa2c39ccc64ec7fd7792ac037a",
+  `ed${"ff".repeat(30)}7f`,
+  `ee${"ff".repeat(30)}7f`,
+].map((hex) => Buffer.from(hex, "hex"));
+
+/** Whether a key, or the point with which a signature begins, is one of those; its last bit is the sign of x. */
+function hasSmallOrder(point: Uint8Array): boolean {
+  return SMALL_ORDER.some((y) =>
+    y.every((byte, i) => byte === (i === y.length - 1 ? point[i]! & 0x7f : point[i])),
+  );
+}
+
 /**
  * Checks Ed25519 signatures. Never throws: a key or a signature that is none is a signature that is not valid.
- * One implementation (OpenSSL's) decides on every member what is valid; libraries differ in odd cases.
+ * One implementation (OpenSSL's) decides on every member what is valid; libraries differ in odd cases. So do
+ * versions of Node: 24.11 takes points of small order, 24.20 does not. They are refused here, for a member that took such a
+ * signature of a liar into a certificate would be convicted for it by the others (consensus/flaws.ts).
  */
 export class NodeVerifier implements Verifier {
   readonly #keys = new Map<string, KeyObject | undefined>();
+  readonly #check: Check;
+
+  constructor(check: Check = verify) {
+    this.#check = check;
+  }
 
   verify(publicKey: Uint8Array, statement: Uint8Array, signature: Uint8Array): boolean {
     if (signature.length !== SIGNATURE_SIZE_BYTES || publicKey.length !== PUBLIC_KEY_SIZE_BYTES) return false;
     const key = this.#keyOf(publicKey);
-    return key !== undefined && verify(null, statement, key, signature);
+    return key !== undefined && !hasSmallOrder(signature) && this.#check(null, statement, key, signature);
   }
 
   #keyOf(publicKey: Uint8Array): KeyObject | undefined {
@@ -121,6 +149,7 @@ export class NodeVerifier implements Verifier {
 }
 
 function parsePublicKey(publicKey: Uint8Array): KeyObject | undefined {
+  if (hasSmallOrder(publicKey)) return undefined;
   try {
     return createPublicKey({ key: Buffer.concat([SPKI_PREFIX, publicKey]), format: "der", type: "spki" });
   } catch {
