@@ -166,3 +166,42 @@ test("messages that came for what lies behind one state are forgotten when anoth
   // A PROPOSE, and a WRITE and an ACCEPT of each, for 8 instances at two places.
   assert.ok(most > 0 && most <= 2 * 8 * 7, `${most} messages`);
 });
+
+/**
+ * Clients write, and the liar answers the victim's requests for parts just before it would count as silent.
+ *
+ * @param unlucky correct members of which one answer is lost
+ */
+function assertOutrunsSlowLiar(checkpointInstances: number, isEmpty: boolean, unlucky: number[]): void {
+  const cluster = new TestCluster(4, { checkpointInstances });
+  cluster.run(50);
+  cluster.kill(VICTIM);
+  write(cluster, 3 * checkpointInstances, 20);
+  const toLose = new Set(unlucky);
+  const held: { readonly untilMs: number; readonly message: Message }[] = [];
+  cluster.alter = (from, _to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (message.type !== "stateReply" || message.cid === 0) return undefined;
+    if (from !== LIAR) return toLose.delete(from) ? [] : undefined;
+    const reply = isEmpty ? new Uint8Array(0) : message.reply;
+    held.push({ untilMs: cluster.now + 480, message: { ...message, reply } });
+    return [];
+  };
+  cluster.start(VICTIM);
+  const { replica } = cluster.nodes[VICTIM]!;
+  for (let i = 0; i < 1_000 && !replica.serving; i++) {
+    write(cluster, 1, 20);
+    while (held.length > 0 && held[0]!.untilMs <= cluster.now)
+      cluster.send(LIAR, VICTIM, held.shift()!.message);
+  }
+  assert.equal(toLose.size, 0);
+  assert.ok(replica.serving, `no state after ${transfers(cluster, "start")} checkpoints`);
+}
+
+test("a liar that says late that it has no such part keeps nobody from a state", () => {
+  assertOutrunsSlowLiar(20, true, []);
+});
+
+test("one lost answer of each correct member does not leave a slow liar as the only one that is asked", () => {
+  assertOutrunsSlowLiar(60, false, [1, 2]);
+});

@@ -17,7 +17,7 @@ import type { Store } from "../store/store.ts";
 import { CheckpointOffers, type Choice, isSame, type Offer } from "./checkpoint-offers.ts";
 import { encodeCertified } from "./checkpoints.ts";
 import { decodeRequest, encodeRequest, keyOf, replyTo, takeReply } from "./state-requests.ts";
-import { noteSupplier, type Transfer } from "./transfer.ts";
+import { noteSupplier, noteWait, slowest, type Transfer, waitsAfter } from "./transfer.ts";
 
 /** Requests under way at once. */
 const REQUESTS_MAX = 8;
@@ -170,7 +170,7 @@ export class StateSync {
     expectState(core, certificate.cid);
     // Whoever shows a checkpoint has it: ask there first.
     this.#turn = (from + core.membership.n - 1) % core.membership.n;
-    const silent = this.#transfer?.silent ?? new Set<number>();
+    const waitedMs = waitsAfter(this.#transfer, core.monotonicMs);
     const unlinked = core.peers.flatMap(({ linked }, peer) => (linked || peer === core.self ? [] : [peer]));
     this.#transfer = {
       from,
@@ -179,8 +179,8 @@ export class StateSync {
       isShared,
       installer: new StateInstaller(this.#host.store, certificate.root, this.#transfer?.installer),
       asked: new Map(),
-      useless: new Set([...unlinked, ...silent]),
-      silent,
+      useless: new Set([...unlinked, ...slowest(waitedMs, core.membership.f)]),
+      waitedMs,
       suppliers: new Map(),
       progressAtMs: core.monotonicMs,
       triedAtMs: 0,
@@ -229,7 +229,9 @@ export class StateSync {
     if (transfer === undefined || message.cid !== transfer.certificate.cid) return;
     const key = keyOf(message.request);
     const request = decodeRequest(message.request);
-    if (transfer.asked.get(key)?.member !== from || request === undefined) return;
+    const asked = transfer.asked.get(key);
+    if (asked?.member !== from || request === undefined) return;
+    noteWait(transfer, asked, core.monotonicMs);
     transfer.asked.delete(key);
     if (message.reply.length === 0) {
       transfer.useless.add(from);
@@ -282,7 +284,7 @@ export class StateSync {
       if (core.monotonicMs - atMs < ANSWER_TIMEOUT_MS) continue;
       asked.delete(key);
       transfer.useless.add(member);
-      transfer.silent.add(member);
+      noteWait(transfer, { atMs, member }, core.monotonicMs);
     }
     // Nobody has it any more: another one is shown soon, and until then each round of questions is for nothing.
     if (transfer.useless.size >= core.membership.n - 1) {

@@ -17,13 +17,10 @@ export interface Transfer {
   readonly installer: StateInstaller;
   /** Requests under way, by their bytes in hexadecimal. */
   readonly asked: Map<string, Asked>;
-  /** Members that said that they do not have this checkpoint (any more), or lied about it. */
+  /** Members that said that they do not have this checkpoint (any more), lied about it, or were too slow. */
   readonly useless: Set<number>;
-  /**
-   * Members that left a request without an answer, also for the checkpoints whose place this one took. Where checkpoints come
-   * faster than an answer is waited for, one silent member would else keep every transfer from its end.
-   */
-  readonly silent: Set<number>;
+  /** By member, the longest wait for one of its answers; halved each time that another checkpoint takes this one's place. */
+  readonly waitedMs: Map<number, number>;
   /** Who sent the parts of a chunk that are here; -1 for several members, none of which is to blame then. */
   readonly suppliers: Map<number, number>;
   progressAtMs: number;
@@ -33,6 +30,26 @@ export interface Transfer {
   isComparing: boolean;
   /** The rest of putting the state in place, once all of it is here; none of it can be given up. */
   installing: Generator<boolean, Uint8Array> | undefined;
+}
+
+/** Notes for how long a request was under way, whatever came of it. */
+export function noteWait({ waitedMs }: Transfer, { member, atMs }: Asked, nowMs: number): void {
+  waitedMs.set(member, Math.max(waitedMs.get(member) ?? 0, nowMs - atMs));
+}
+
+/** The waits with which the transfer begins that takes this one's place. */
+export function waitsAfter(transfer: Transfer | undefined, nowMs: number): Map<number, number> {
+  if (transfer === undefined) return new Map();
+  for (const asked of transfer.asked.values()) noteWait(transfer, asked, nowMs);
+  return new Map([...transfer.waitedMs].map(([member, ms]) => [member, ms / 2]));
+}
+
+/**
+ * The f members that were waited for longest: one that is silent, or answers just in time, could else keep each transfer from
+ * its end until the next checkpoint. No more than f, or a liar might be the only one left to ask.
+ */
+export function slowest(waitedMs: ReadonlyMap<number, number>, f: number): number[] {
+  return [...waitedMs.keys()].sort((a, b) => waitedMs.get(b)! - waitedMs.get(a)!).slice(0, f);
 }
 
 /** Notes who sent a part of a chunk. */
