@@ -20,6 +20,8 @@ import { readAs } from "./read-as.ts";
 import { formatTable } from "./table.ts";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
+const KUBEADM_COPIES = `A kube-apiserver that kubeadm made has copies of its own. On its host, each time and before it is restarted:
+  cp -p ${HOST_FOLDER}/ca.crt ${HOST_FOLDER}/apiserver-client.* /etc/kubernetes/pki/kmmr`;
 
 interface CertificateOptions {
   readonly cluster: string;
@@ -81,8 +83,8 @@ async function renew(options: CertificateOptions): Promise<void> {
   );
   if (renewed.length > 0) {
     console.log(`Copy *.crt and *.key of each master's folder over those of its host, in any order. Nothing is restarted: a master reads
-them within half a minute, a kube-apiserver with its next connection. Where kubeadm made that, it has copies of its own: then also
-  cp -p ${HOST_FOLDER}/ca.crt ${HOST_FOLDER}/apiserver-client.* /etc/kubernetes/pki/kmmr`);
+them within half a minute, a kube-apiserver with its next connection.
+${KUBEADM_COPIES}`);
   }
   if (missing.length === 0) return;
   console.log(`NOT renewed, for their old certificates are not here: ${missing.join(", ")}. Fetch them, without keys, and do it again:
@@ -109,14 +111,16 @@ async function replace({ cluster, passphrase, publicKey, signWith, output }: Rep
   const text = `New authorities are in ${folder}. The old ones are still trusted. So that nobody is shut out:
   1. Copy *.crt of each master's folder to its host. Restart the kube-apiservers, one by one: they read ca.crt only when they start.
   2. kmmr certificates renew, and copy as it says.
-  3. kmmr certificates retire, and copy as it says.`;
+  3. kmmr certificates retire, and copy as it says.
+${KUBEADM_COPIES}`;
   console.log(output === "json" ? JSON.stringify({ authorities: folder }) : text);
 }
 
 async function retire({ cluster, output }: CertificateOptions): Promise<void> {
   await inFolder(() => retireAuthorities(cluster));
   const text = `The files in ${cluster} trust the old authorities no more. Copy *.crt of each master's folder to its host.
-Where a key was stolen, restart masters and kube-apiservers then, one by one: connections that are open stay so.`;
+Where a key was stolen, restart masters and kube-apiservers then, one by one: connections that are open stay so.
+${KUBEADM_COPIES}`;
   console.log(output === "json" ? JSON.stringify({ retired: true }) : text);
 }
 

@@ -15,8 +15,8 @@ import {
   replaceAuthorities,
   retireAuthorities,
 } from "./certificate-files.ts";
-import { type PlannedMaster, writeDeployment } from "./deployment.ts";
-import { createAuthority, issueServerCertificate } from "./pki.ts";
+import { OPERATORS_AUTHORITY, type PlannedMaster, writeDeployment } from "./deployment.ts";
+import { createAuthority, issueClientCertificate, issueServerCertificate } from "./pki.ts";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 
@@ -85,6 +85,28 @@ test("a damaged file is named, and nothing is replaced then", async (context) =>
     writeFileSync(path, text);
   }
   assert.equal(readFileSync(join(folder, "ca", "ca.crt"), "utf8"), first);
+});
+
+test("a host that was taken over gets no certificate of the operator, or of another master, by handing one in", async (context) => {
+  const folder = await freshFolder(context);
+  const read = (path: string) => readFileSync(join(folder, path), "utf8");
+  const real = readAuthority(join(folder, "ca"), "ca");
+  const planted = await createAuthority(OPERATORS_AUTHORITY);
+  const ofA = { commonName: "d", hosts: ["10.0.0.1"] };
+  const refused = async (cert: string) => {
+    writeFileSync(join(folder, "d/server.crt"), cert);
+    const before = read("a/apiserver-client.crt");
+    await assert.rejects(renewCertificates(folder), /d\/server.crt: is not what was issued to d/);
+    assert.equal(read("a/apiserver-client.crt"), before);
+  };
+  // It sees these two in handshakes.
+  await refused(read("admin/client.crt"));
+  await refused(read("a/server.crt"));
+  await refused((await issueServerCertificate({ ...planted, cert: real.cert }, ofA)).cert);
+  await refused((await issueClientCertificate(real, ofA)).cert);
+  appendFileSync(join(folder, "d/ca.crt"), planted.cert);
+  await replaceAuthorities(folder, newAuthorityKey());
+  await refused((await issueServerCertificate(planted, ofA)).cert);
 });
 
 /** What a master and a client have of the files at this moment. */

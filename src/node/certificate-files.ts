@@ -21,6 +21,8 @@ const LINKS = "peer.crt";
 const OF_CLIENTS = /^ca\/clients-of-(.+)\.crt$/;
 /** The certificates of authorities that were replaced, and are still trusted. */
 const REPLACED = join(AUTHORITY_FOLDER, "replaced.pem");
+/** The extended key usage of a TLS server. */
+const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 
 export interface CertificateFile {
   /** From the operator's folder on. */
@@ -118,6 +120,29 @@ function install(folder: string, { name, trustedIn }: Duty, authority: Authority
 }
 
 /**
+ * Throws KeyError for a master's certificate that only seems to be the one it was given. It comes from a host that may have been
+ * taken over, and what it says is signed anew by the authority that all masters trust.
+ */
+function checkServers(folder: string, names: readonly string[]): void {
+  const [own, replaced] = [read(folder, join(AUTHORITY_FOLDER, "ca.crt")), read(folder, REPLACED)];
+  const trusted = names.map((name) => read(folder, join(name, "ca.crt")));
+  // Those that were replaced come from the hosts, too.
+  const real = replaced.filter(
+    (one) => 2 * trusted.filter((list) => list.some((other) => isSame(one, other))).length > names.length,
+  );
+  for (const name of names) {
+    const path = join(name, "server.crt");
+    const old = read(folder, path)[0]!;
+    if (![...own, ...replaced].some((issuer) => old.checkIssued(issuer))) continue;
+    const isSigned = [...own, ...real].some(({ publicKey }) => old.verify(publicKey));
+    if (isSigned && old.subject === `CN=${name}` && String(old.keyUsage) === SERVER_AUTH) continue;
+    throw new KeyError(
+      `${join(folder, path)}: is not what was issued to ${name}. If the host of ${name} has this file, replace that master, and remove its folder here`,
+    );
+  }
+}
+
+/**
  * Puts new certificates in the place of all that the authorities in the folder, or those before them, have issued, and of their own.
  * What was issued before stays valid until it ends, so that hosts can get theirs one after the other. Of a master only the old
  * certificates have to be here. Throws KeyError; for a damaged file before anything is replaced.
@@ -125,6 +150,7 @@ function install(folder: string, { name, trustedIn }: Duty, authority: Authority
 export async function renewCertificates(folder: string, ask?: AskPassphrase): Promise<RenewedMasters> {
   const pki = await import("./pki.ts");
   const { duties, ...masters } = survey(folder);
+  checkServers(folder, masters.renewed);
   const authorities = duties.map(({ name }) => readAuthority(join(folder, AUTHORITY_FOLDER), name, ask));
   for (const [index, duty] of duties.entries()) {
     const authority = await pki.renewAuthority(authorities[index]!);
