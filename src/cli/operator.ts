@@ -161,7 +161,7 @@ function rescueCommand(): Command {
     .argument("<file>", "the key of the only operator from then on (kmmr operator new)")
     .option("--cluster <folder>", "with the genesis; that of a master will do", "cluster");
   withTargetOptions(command).addOption(outputOption()).action(rescue);
-  return withExamples(command, [`kmmr operator rescue new.key --cluster ${HOST_FOLDER}`]);
+  return withExamples(command, ["kmmr operator rescue new.key --cluster cluster"]);
 }
 
 const EXIT_CODES = [

@@ -31,7 +31,7 @@ import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OperatorKey, readOperatorKey } from "./operator-key.ts";
 import type { OutputFormat } from "./output-option.ts";
 import { readAs } from "./read-as.ts";
-import { formatTable } from "./table.ts";
+import { formatTable, printable } from "./table.ts";
 import type { TargetOptions } from "./target.ts";
 
 /** The genesis in a folder that `kmmr init` has made, or in that of a master. */
@@ -219,7 +219,7 @@ function readView(bytes: Uint8Array, before: Basis | undefined): ReadChange {
     text += `operators from now on, of whom ${needed} sign:\n${keys.map((key) => `${key}\n`).join("")}`;
   }
   const about = haveMembersChanged ? "members" : "operators";
-  return { kind: "members", about, version, says: says.join("; "), text, isRescue };
+  return { kind: "members", about, version, says: printable(says.join("; ")), text, isRescue };
 }
 
 /** Has a change ordered that enough operators have signed. */

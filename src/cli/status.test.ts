@@ -190,3 +190,10 @@ test("what more than may lie complain of is said, and makes nobody unhealthy", (
   assert.match(statusText(status), /^others complained of m3 in the last minute: causes too much work$/m);
   assert.equal(status.exitCode, ExitCode.ok);
 });
+
+test("what a master says of itself paints nothing over the table", () => {
+  const painted = "\x1b[2J\n4 of 4 masters healthy\x1b[8m";
+  const liar = { ...answer(4, { errors: [painted] }), version: painted };
+  const text = statusText(summarize([{ ...answer(1), version: "1" }, answer(2), answer(3), liar]));
+  assert.doesNotMatch(text, /[^\n -~]|^4 of 4/m);
+});

@@ -16,7 +16,7 @@ import { readTerm } from "../replica/term.ts";
 import { ExitCode } from "./exit-code.ts";
 import { outputOption, withExamples } from "./output-option.ts";
 import { type ScreenOptions, show, watchOption, wrapped } from "./screen.ts";
-import { formatSize, formatTable } from "./table.ts";
+import { formatSize, formatTable, printable } from "./table.ts";
 import { type Target, type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
 interface StatusOptions extends TargetOptions, ScreenOptions {
@@ -94,7 +94,7 @@ async function ask(endpoint: string, tls: TlsMaterial, timeoutMs: number): Promi
     const caught = new Map(
       present.map(({ member = "", what = "", by = "" }) => [member, `${what}; found by ${by}`]),
     );
-    const complaints = new Map(said.map(({ member = "", what = "" }) => [member, what]));
+    const complaints = new Map(said.map(({ member = "", what = "" }) => [member, printable(what)]));
     const known = { ...(version && { version }), ...(members && { members }) };
     return { endpoint, status, healthy, serves, caught, complaints, ...known };
   } catch (error) {
@@ -166,7 +166,7 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
     const lie = caught.get(member?.name ?? "");
     const problem = lie === undefined ? problemOf(answer, lag) : `caught: it ${lie}`;
     return {
-      name: member?.name ?? "?",
+      name: printable(member?.name ?? "?"),
       endpoint: answer.endpoint,
       leader: status !== undefined && status.leaderId !== 0n && status.leaderId === status.memberId,
       view: status === undefined ? null : readTerm(status.term).viewId,
@@ -176,7 +176,7 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
       lag,
       dbSizeBytes: status?.dbSizeBytes ?? null,
       healthy: problem === null,
-      problem,
+      problem: problem && printable(problem),
       caught: lie !== undefined,
       suspected: lie === undefined ? (complaints.get(member?.name ?? "") ?? null) : null,
       learner: status?.isLearner ?? member?.isLearner ?? false,
@@ -290,7 +290,7 @@ function versionsText(rows: readonly StatusRow[]): string {
     ([version, own]) =>
       `${own.map(({ name }) => name).join(", ")} ${own.length === 1 ? "runs" : "run"} kmmr ${version}`,
   );
-  return `${parts.join("; ")}\n`;
+  return `${printable(parts.join("; "))}\n`;
 }
 
 /** How the cluster is now. */

@@ -2,6 +2,11 @@
  * Text tables for people: columns as wide as their widest cell, two spaces between.
  */
 
+/** For what others have written: with control characters they could paint over all that a terminal shows. */
+export function printable(text: string): string {
+  return text.replace(/\p{Cc}/gu, "?");
+}
+
 /** Rows under a header; `rightAligned` names the columns that hold numbers. */
 export function formatTable(
   header: readonly string[],
@@ -14,7 +19,7 @@ export function formatTable(
   const line = (cells: readonly string[]) =>
     header
       .map((title, column) => {
-        const cell = cells[column] ?? "";
+        const cell = printable(cells[column] ?? "");
         return rightAligned.includes(title) ? cell.padStart(widths[column]!) : cell.padEnd(widths[column]!);
       })
       .join("  ")

@@ -9,7 +9,7 @@ import { isApproved, isPartlyApproved, type SignedChange } from "../replica/sign
 import { decodeViewChange, type ViewChange } from "../replica/view-change.ts";
 import { NodeVerifier } from "./crypto.ts";
 import { type Genesis, GenesisError } from "./genesis.ts";
-import { followViews, type KnownView, nextView, signatoriesFor } from "./view-chain.ts";
+import { followViews, type KnownView, nextView, signatoriesFor, viewChangeIn } from "./view-chain.ts";
 
 const FORMAT = "kmmr-change/1";
 
@@ -65,6 +65,8 @@ export function parseChange(text: string, genesis: Genesis, isPartly = false): F
   const { views, ...signed } = result.data;
   const current = followViews(genesis, views.map(toSigned));
   const filed = { signed: toSigned(signed), current };
+  // Who signs is shown what differs from the last of these views: with others than its own a change could hide what it does.
+  if (viewChangeIn(filed.signed.change) !== undefined) nextView(current, filed.signed);
   const signatories = signatoriesFor(current, filed.signed.change);
   if ((isPartly ? isPartlyApproved : isApproved)(signatories, filed.signed, new NodeVerifier())) return filed;
   throw new GenesisError(["the operators of the cluster have not signed this, or too few of them"]);

@@ -16,6 +16,7 @@ import {
   type MemberCard,
   membershipOf,
   signatoriesOfView,
+  type ViewChange,
 } from "../replica/view-change.ts";
 import { NodeHasher, NodeVerifier } from "./crypto.ts";
 import { type Genesis, GenesisError, toMembership } from "./genesis.ts";
@@ -53,14 +54,20 @@ function firstView(genesis: Genesis): KnownView {
   };
 }
 
-/** Who signs this, as the operators of that view. */
-export function signatoriesFor({ membership, operators }: KnownView, change: Uint8Array): Signatories {
+/** Undefined where it is a change of another kind. */
+export function viewChangeIn(change: Uint8Array): ViewChange | undefined {
   try {
-    return signatoriesOfView(decodeViewChange(change), membership, operators);
+    return decodeViewChange(change);
   } catch (error) {
-    if (error instanceof DecodeError) return signatoriesOf(operators);
+    if (error instanceof DecodeError) return undefined;
     throw error;
   }
+}
+
+/** Who signs this, as the operators of that view. */
+export function signatoriesFor({ membership, operators }: KnownView, change: Uint8Array): Signatories {
+  const ofView = viewChangeIn(change);
+  return ofView === undefined ? signatoriesOf(operators) : signatoriesOfView(ofView, membership, operators);
 }
 
 /** The view that this makes; throws GenesisError where it does not follow. Signatures are not looked at. */
