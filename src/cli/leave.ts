@@ -7,9 +7,10 @@ import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { Command } from "commander";
-import type { EtcdClient } from "../client/etcd-client.ts";
+import { CallError, type EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
+import { isLoopback, parseEndpoint } from "../node/address.ts";
 import { type Config, ConfigError, loadConfig } from "../node/config.ts";
 import { callAny } from "./call-any.ts";
 import { etcdBinaries } from "./etcd-binaries.ts";
@@ -67,6 +68,13 @@ function doorFlags({
   ];
 }
 
+/** Throws CallError for another master than that of this host: nobody checks a snapshot, so a liar could put anything into it. */
+function checkIsOwn({ endpoint }: EtcdClient, { name, client: { listen } }: Config): void {
+  const [asked, own] = [parseEndpoint(endpoint)!, parseEndpoint(listen)!];
+  if (asked.port === own.port && (asked.host === own.host || isLoopback(asked.host))) return;
+  throw new CallError(`only ${name} is believed, at the address in its config or at that of the loopback`);
+}
+
 function readConfig(file: string): Config {
   try {
     return loadConfig(resolve(file));
@@ -91,6 +99,7 @@ async function leave(target: string, options: LeaveOptions): Promise<void> {
   const { settings = [] } = await callAny(options, "read", (client) => client.call(kmmrRpcs.settings, {}));
   const setting = (wanted: string) => settings.find(({ name }) => name === wanted)?.value ?? 0;
   const revision = await callAny(patient, "read", async (client) => {
+    checkIsOwn(client, config);
     const building = mkdtempSync(`${folder}-new-`);
     try {
       const made = await makeData(client, etcd, building);

@@ -166,10 +166,10 @@ test("after kmmr leave an etcd goes on at the master's address, with its revisio
   });
   const own = join(line.masters[0]!.dataDir, "..");
   const demo = ["--data-dir", join(own, "..")];
-  const leave = () =>
+  const leave = (into = "etcd") =>
     kmmr(
       "leave",
-      join(folder, "etcd"),
+      join(folder, into),
       "--config",
       join(own, "kmmr.yaml"),
       ...demo,
@@ -194,6 +194,7 @@ test("after kmmr leave an etcd goes on at the master's address, with its revisio
   const left = await leave();
   assert.equal(left.code, 0, left.stderr);
   await kmmr("demo", "kill", "m1", ...demo);
+  assert.match((await leave("of-another")).stderr, /only m1 is believed/);
   const successor = spawn("sh", ["-c", (JSON.parse(left.stdout) as { start: string }).start], {
     stdio: "ignore",
   });
