@@ -1,5 +1,6 @@
 /** `kmmr backup`: a file with all that the cluster holds, which nobody has to believe: more than f masters have signed it. */
 import { closeSync, existsSync, openSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { constants, getPriority, setPriority } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { Command } from "commander";
 import { toHex } from "../base/bytes.ts";
@@ -27,6 +28,8 @@ const INSTALLED_GENESIS = "/etc/kmmr/genesis.json";
 const DATED_NAME = /^kmmr-\d{8}T\d{6}Z\.backup$/;
 /** Nobody writes any more to one that was not changed for so long: its process was killed. */
 const BROKEN_OFF_MS = 60 * 60 * 1000;
+/** As `nice` does it. */
+const NICENESS = 10;
 
 interface BackupOptions extends TargetOptions {
   readonly genesis?: string;
@@ -91,6 +94,8 @@ async function backup(target: string, options: BackupOptions): Promise<void> {
   const file = isFolder ? join(target, datedName(new Date())) : target;
   if (existsSync(file))
     throw new CommandError(`${file} is there already, and is not overwritten`, ExitCode.usage);
+  // It mostly runs on a master's host, whose clients come first.
+  setPriority(Math.min(getPriority() + NICENESS, constants.priority.PRIORITY_LOW));
   const saved = await saveState(file, recipients, options);
   const removed = keep === undefined ? [] : removeOld(target, keep, basename(file));
   if (output === "json") {

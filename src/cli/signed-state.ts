@@ -3,7 +3,7 @@
  * it. While that goes on the masters may sign a newer one; then what has changed is taken again.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { equalBytes, fromByteString, toByteString, toHex } from "../base/bytes.ts";
+import { equalBytes, toByteString, toHex } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { CallError, EtcdClient } from "../client/etcd-client.ts";
 import type { Membership } from "../consensus/membership.ts";
@@ -158,7 +158,9 @@ class Fetch {
   ): Promise<{ readonly instance: number; readonly contents: readonly Uint8Array[] }> {
     const parts = requests.map((request) => toByteString(encodeRequest(request)));
     const answer = await this.#client.call(kmmrRpcs.signedState, { instance, parts });
-    return { instance: answer.instance ?? 0, contents: (answer.contents ?? []).map(fromByteString) };
+    // Not byte by byte, as fromByteString does it: all of the state comes this way.
+    const contents = (answer.contents ?? []).map((text) => new Uint8Array(Buffer.from(text, "latin1")));
+    return { instance: answer.instance ?? 0, contents };
   }
 
   async #parts(instance: number, requests: readonly TransferRequest[]): Promise<readonly Uint8Array[]> {

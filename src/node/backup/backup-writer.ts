@@ -9,6 +9,8 @@ import { BACKUP_HEAD, BackupFileError, type BackupProof, encodeProof } from "./b
 
 /** What is not whole yet has this behind its name. */
 export const PART_ENDING = ".part";
+/** The disk may be that of a master's log, whose writes would wait behind a gigabyte at the end. */
+const SYNC_EVERY_BYTES = 8 * 2 ** 20;
 
 export class BackupWriter {
   readonly #path: string;
@@ -20,6 +22,7 @@ export class BackupWriter {
   /** Bytes of the content so far, and of the file. */
   #offsetBytes = 0;
   #sizeBytes = 0;
+  #syncedBytes = 0;
 
   /** @param recipients public keys (age.ts); none leaves the file readable for everybody who gets it */
   constructor(path: string, recipients: readonly Uint8Array[]) {
@@ -44,6 +47,9 @@ export class BackupWriter {
     this.#hash.update(bytes);
     this.#sizeBytes += bytes.length;
     for (let at = 0; at < bytes.length; ) at += writeSync(this.#descriptor, bytes, at);
+    if (this.#sizeBytes - this.#syncedBytes < SYNC_EVERY_BYTES) return;
+    fsyncSync(this.#descriptor);
+    this.#syncedBytes = this.#sizeBytes;
   }
 
   /** Ends the file and reads it again; gives its size. Throws BackupFileError when the disk has another one. */
