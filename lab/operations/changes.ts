@@ -36,6 +36,7 @@ async function roll(site: Site, what: string, command: string): Promise<void> {
 /** From the version that runs to this one, back, and there again for good (docs/upgrade.md). */
 export async function upgrade(site: Site, later: string): Promise<void> {
   const earlier = site.command;
+  if (earlier === later) return roll(site, "all masters restarted", later);
   const rules = async () => (await site.call((client) => client.call(kmmrRpcs.settings, {}))).rules ?? 1;
   await until("the masters have told each other their rules", async () => (await rules()) > 1);
   const before = await rules();

@@ -33,7 +33,8 @@ export interface Plan extends Options {
 }
 
 async function run(steps: readonly Step[], options: Options): Promise<void> {
-  const folder = temporaryFolder();
+  const folder = options.keep === true ? keepFolder(temporaryFolder()) : temporaryFolder();
+  if (options.keep === true) console.log(`logs and data: ${folder}`);
   if (steps.includes("start")) await firstPut(folder);
   if (steps.every((step) => step === "start")) return;
   const missing = missingForNetwork();
@@ -60,7 +61,6 @@ async function run(steps: readonly Step[], options: Options): Promise<void> {
   ];
   const [code] = await once(spawnBound("unshare", ["--net", ...command], { stdio: "inherit" }), "exit");
   if (code !== 0) process.exitCode = code === MISSED ? MISSED : 1;
-  if (options.keep === true) console.log(`logs and data: ${keepFolder(folder)}`);
 }
 
 await new Command("npm run operations --")

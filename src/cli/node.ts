@@ -4,7 +4,9 @@
 import { rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command, Option } from "commander";
+import { EarlyPort } from "../gateway/early-port.ts";
 import type { Mirror } from "../mirror/mirror.ts";
+import { parseEndpoint } from "../node/address.ts";
 import { ConfigError, configKeys, loadConfig } from "../node/config.ts";
 import { endAtOnce } from "../node/end-at-once.ts";
 import { createLogger, type LogFields, type Logger } from "../node/logger.ts";
@@ -132,12 +134,14 @@ async function runNode(options: NodeOptions): Promise<void> {
     process.on("disconnect", endOrphaned);
     if (!process.connected) return endOrphaned();
   }
+  const { host, port } = parseEndpoint(config.client.listen)!;
+  const early = await EarlyPort.take(host, port);
   // Loaded here only: the other commands do without all that a master is made of.
   const { Member } = await import("../node/member.ts");
   const opened = await starting(() => Member.open(config, resolve(options.config), logger));
   member = opened;
   opened.onFatal((error) => endFailed(logger, "this master cannot go on", error));
-  await starting(() => opened.start());
+  await starting(() => opened.start(early));
   if (config.storage.etcd !== undefined) {
     const { Mirror } = await import("../mirror/mirror.ts");
     mirror = new Mirror({

@@ -11,6 +11,7 @@ import { Turns } from "../grpc/turns.ts";
 import { EngineCorruptError } from "../store/engine.ts";
 import type { TokenKind } from "./auth/tokens.ts";
 import type { Backend } from "./backend.ts";
+import type { EarlyPort } from "./early-port.ts";
 import { BACKEND_STATUS, statusOfThrown } from "./errors.ts";
 import { HttpEndpoints } from "./http-endpoints.ts";
 import { JsonGateway } from "./json/json-gateway.ts";
@@ -140,9 +141,9 @@ export class Gateway {
   }
 
   /** Listens; rejects when the address is taken. Gives the port, which is a free one if 0 was asked for. */
-  async listen(): Promise<{ port: number }> {
+  async listen(early?: EarlyPort): Promise<{ port: number }> {
     const { host, port } = this.#options.listen;
-    const listening = await this.#listener.listen(host, port);
+    const listening = await this.#listener.listen(host, port, early);
     this.#monitor = setInterval(() => {
       try {
         this.#watchBackend();

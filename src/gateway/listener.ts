@@ -17,6 +17,7 @@ import type { CallSeat } from "../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../grpc/status.ts";
 import { Lane, type Turns } from "../grpc/turns.ts";
 import { clientOf, commonNameOf, isOperator } from "./client-name.ts";
+import { BACKLOG, type EarlyPort } from "./early-port.ts";
 import { Handshakes } from "./handshakes.ts";
 import type { HttpEndpoints, HttpResponse } from "./http-endpoints.ts";
 import { Http1Socket } from "./http1-socket.ts";
@@ -76,7 +77,7 @@ const HEADERS_TOO_LONG: GrpcStatus = {
 
 export class Listener {
   readonly #options: ListenerOptions;
-  readonly #server: net.Server;
+  #server: net.Server;
   readonly #http1: http.Server;
   /** Makes the handshakes of a port with TLS. */
   #secure: tls.Server | undefined;
@@ -103,9 +104,13 @@ export class Listener {
   }
 
   /** Listens; rejects when the address is taken. Port 0 takes a free one. */
-  async listen(host: string, port: number): Promise<{ port: number }> {
+  async listen(host: string, port: number, early?: EarlyPort): Promise<{ port: number }> {
+    if (early !== undefined) {
+      this.#server = early.handTo(this.#server);
+      return { port };
+    }
     const listening = once(this.#server, "listening");
-    this.#server.listen({ host, port, backlog: 4096 });
+    this.#server.listen({ host, port, backlog: BACKLOG });
     await listening;
     // Later errors concern one connection (out of descriptors); the server itself goes on.
     this.#server.on("error", () => {});

@@ -4,6 +4,7 @@ import { toHex } from "../base/bytes.ts";
 import { Writer } from "../base/codec.ts";
 import { MasterPage } from "../console/master-page.ts";
 import { ensureToken } from "../console/token.ts";
+import type { EarlyPort } from "../gateway/early-port.ts";
 import { Gateway } from "../gateway/gateway.ts";
 import { DEFAULT_LIMITS } from "../gateway/limits.ts";
 import type { SmallListener } from "../gateway/small-listener.ts";
@@ -333,7 +334,7 @@ export class Member {
   }
 
   /** Connects to the others and opens the door. Rejects when an address cannot be listened on. */
-  async start(): Promise<void> {
+  async start(early?: EarlyPort): Promise<void> {
     await listening("peer.listen", this.#config.peer.listen, this.#peerLinks.links.listen());
     this.#loop.start();
     const metrics = this.#config.metrics.listen;
@@ -343,7 +344,8 @@ export class Member {
     const page = this.#config.console.listen;
     if (page !== undefined) await listening("console.listen", page, this.#page!.listen(parseEndpoint(page)!));
     void holdUntilServing(this.#gateway, () => this.report());
-    const opened = openDoor(this.#gateway, restoredRootOf(this.#replica.store) !== undefined, this.#logger);
+    const door = { listen: () => this.#gateway.listen(early) };
+    const opened = openDoor(door, restoredRootOf(this.#replica.store) !== undefined, this.#logger);
     await listening("client.listen", this.#config.client.listen, opened);
     this.#logger.info("listening", { ...this.addresses(), ...(page && { page }) });
   }

@@ -11,6 +11,8 @@ const RESERVED_FILES = 384;
  * connections: the report would look up their other ends' names.
  */
 function openFilesMax(): number {
+  // Else it looks up the name of each open socket, and all stands still for ten seconds where DNS does not answer.
+  Object.assign(process.report, { excludeNetwork: true });
   const report = process.report.getReport() as {
     readonly userLimits?: { readonly open_files?: { readonly soft?: number | "unlimited" } };
   };
