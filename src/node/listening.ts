@@ -58,9 +58,12 @@ export async function holdUntilServing(
   report: () => { readonly serving: boolean; readonly leader: string | null },
 ): Promise<void> {
   door.hold(true);
-  for (let waitedMs = 0; ; waitedMs += RETRY_MS) {
+  const beganMs = performance.now();
+  for (let limitMs = HOLD_ALONE_MS; performance.now() - beganMs < limitMs; ) {
     const { serving, leader } = report();
-    if (serving || waitedMs >= (leader === null ? HOLD_ALONE_MS : HOLD_MAX_MS)) break;
+    if (serving) break;
+    // It is not alone, also where leaders change after this.
+    if (leader !== null) limitMs = HOLD_MAX_MS;
     await sleep(RETRY_MS, undefined, { ref: false });
   }
   door.hold(false);
