@@ -6,6 +6,7 @@ import { get as httpGet } from "node:http";
 import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
 import { get as httpsGet } from "node:https";
 import { connect as connectSocket } from "node:net";
+import { unescape as percentDecoded } from "node:querystring";
 import { type Rpc, rpcs } from "../gateway/messages/etcd-api.ts";
 import { formatRequestName, REQUEST_NAME_HEADER } from "../gateway/request-name.ts";
 import {
@@ -338,10 +339,10 @@ function headersOf(path: string, metadata: Record<string, string>): Record<strin
   };
 }
 
-/** Why a call did not end well. */
+/** Why a call did not end well. A liar's text could make decodeURIComponent throw, or paint on a terminal. */
 function refusalOf({ "grpc-status": status, "grpc-message": text }: Trailers): CallError {
   if (status === undefined) return new CallError("no answer", SENT);
-  const why = text === undefined ? `gRPC status ${status}` : decodeURIComponent(String(text));
+  const why = percentDecoded(String(text ?? `gRPC status ${status}`)).replace(/\p{Cc}/gu, "?");
   const code = Number(status);
   return new CallError(why, { mayBeDone: !REFUSALS.has(code), code });
 }
