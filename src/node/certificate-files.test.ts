@@ -109,6 +109,20 @@ test("a host that was taken over gets no certificate of the operator, or of anot
   await refused((await issueServerCertificate(planted, ofA)).cert);
 });
 
+test("a host cannot keep a stolen authority in force with one that seems to have issued everything", async (context) => {
+  const folder = await freshFolder(context);
+  const read = (path: string) => readFileSync(join(folder, path), "utf8");
+  const stolen = read("ca/ca.crt");
+  // Without the identifier of its key (2.5.29.14) only its name is compared.
+  const { raw } = new X509Certificate((await createAuthority(OPERATORS_AUTHORITY)).cert);
+  raw[raw.indexOf("0603551d0e", 0, "hex") + 4] = 99;
+  appendFileSync(join(folder, "d/ca.crt"), String(new X509Certificate(raw)));
+  await replaceAuthorities(folder, newAuthorityKey());
+  await renewCertificates(folder);
+  retireAuthorities(folder);
+  assert.ok(!read("a/clients.crt").includes(stolen));
+});
+
 /** What a master and a client have of the files at this moment. */
 function endsOf(folder: string, client = "a/apiserver-client") {
   const read = (path: string) => readFileSync(join(folder, path));

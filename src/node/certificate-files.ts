@@ -210,7 +210,9 @@ export function retireAuthorities(folder: string): void {
     throw new TooEarlyError("no authority was replaced: kmmr certificates replace comes first");
   for (const path of duties.flatMap(({ issues }) => issues)) {
     const [certificate] = read(folder, `${path}.crt`);
-    if (!old.some((issuer) => certificate?.checkIssued(issuer))) continue;
+    // Not by names alone: any host can add to the old ones.
+    if (!old.some((issuer) => certificate?.checkIssued(issuer) && certificate.verify(issuer.publicKey)))
+      continue;
     throw new TooEarlyError(`${path}.crt is of an old authority: kmmr certificates renew comes first`);
   }
   for (const path of duties.flatMap(({ trustedIn }) => trustedIn)) {
