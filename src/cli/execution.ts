@@ -75,7 +75,10 @@ async function keep(name: string, options: ExecutionOptions & OperatorOptions): 
   const genesis = genesisIn(options.cluster);
   const { clusterId } = genesis;
   const signer = operatorSigner(options);
-  const chosen = (await askAll(options)).find((master) => master.name === name);
+  const [chosen, ...namesakes] = (await askAll(options)).filter((master) => master.name === name);
+  if (namesakes.length > 0) {
+    throw new CommandError(`several endpoints answer as ${name}: one may lie. Name only that of its host`);
+  }
   if (chosen === undefined) {
     throw new CommandError(`none of the given endpoints is that of a master "${name}"`, ExitCode.usage);
   }

@@ -2,7 +2,7 @@
  * `kmmr member`: who the masters are, and changing that while all goes on. Run where the folder of `kmmr init` is, which has the
  * operator's key.
  */
-import { existsSync, rmSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import { faultsTolerated, MembershipError, partyOf } from "../consensus/membership.ts";
@@ -187,12 +187,13 @@ async function bringIn(
   try {
     await submitChange(options, signed);
   } catch (error) {
-    if (error instanceof CommandError && error.exitCode !== ExitCode.unknown) {
-      rmSync(folder, { recursive: true });
-      for (const kind of ["key", "crt"])
-        rmSync(join(cluster, AUTHORITY_FOLDER, `clients-of-${name}.${kind}`));
-    }
-    throw error;
+    if (!(error instanceof CommandError)) throw error;
+    // Who refused has the signed change. Done after all, it would make a member whose keys nobody has.
+    const files = `${folder} and ${join(cluster, AUTHORITY_FOLDER, `clients-of-${name}.*`)}`;
+    throw new CommandError(
+      `${error.message}\nkeep ${files} until another change of members is done: a master that lies can still have this one done. To try again take another name`,
+      error.exitCode,
+    );
   }
   const start = startCommands(options.write, options.masterDataDir);
   tell(options, { view: current.membership.viewId + 1, added: name, removed: gone, folder, start });

@@ -41,7 +41,7 @@ test("two of four masters lose their data: status says so, and the cluster goes 
     await delay(500);
   }
   const said = await run("recover", out, "--cluster", demo, ...here);
-  assert.match(said, /up to revision 2\.\nhttps:\S+ holds the same, as far as it goes\n/);
+  assert.match(said, /up to revision 2\.\nhttps:\S+ names the same hash, as far as it goes\n/);
   assert.match(said, /What may be lost: writes of the last moments/);
 
   for (const { name } of line.masters) await run("demo", "kill", name, ...here);

@@ -1,7 +1,9 @@
 /** `kmmr recover`: where the data of more masters is lost than may fail, the cluster goes on with what one of them has. */
+import { createHash } from "node:crypto";
 import { closeSync, fsyncSync, mkdirSync, openSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
+import { equalBytes, toHex } from "../base/bytes.ts";
 import { CallError, EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { formatChange } from "../node/change-file.ts";
@@ -9,11 +11,11 @@ import { ConfigError } from "../node/config.ts";
 import { GENESIS_FILE } from "../node/deployment.ts";
 import { hashOfFile } from "../node/file-hash.ts";
 import { fileProblem } from "../node/folder.ts";
-import { formatGenesis, GenesisError } from "../node/genesis.ts";
+import { formatGenesis, type Genesis, GenesisError } from "../node/genesis.ts";
 import { LockedError } from "../node/process-lock.ts";
 import { encodeRecovery, RECOVERY_FILES } from "../node/recovery-order.ts";
 import { LOST_DATA } from "../node/state-findings.ts";
-import { signatoriesFor } from "../node/view-chain.ts";
+import { type KnownView, signatoriesFor } from "../node/view-chain.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { progressBar } from "./progress-bar.ts";
@@ -28,6 +30,7 @@ import {
   signedBy,
   withOperatorOptions,
 } from "./signing.ts";
+import { printable } from "./table.ts";
 import { type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
 /** A master goes through all that it has before it sends the first byte. */
@@ -84,7 +87,41 @@ async function survivorsOf(clients: readonly EtcdClient[]): Promise<Survivor[]> 
   );
 }
 
-/** Whether another master holds the same, as far as both go; undefined where that cannot be said. */
+/** Of all survivors: one that left out views would bring back masters and operators' keys that were taken away. */
+async function newestView(
+  survivors: readonly Survivor[],
+  genesis: Genesis,
+  options: TargetOptions,
+): Promise<KnownView> {
+  const views = await Promise.all(
+    survivors.map(({ name }) => currentView({ ...options, endpoints: name }, genesis, true)),
+  );
+  const newest = views.reduce((a, b) => (b.changes.length > a.changes.length ? b : a));
+  const other = views.findIndex(({ changes }) =>
+    changes.some(({ change }, i) => !equalBytes(change, newest.changes[i]!.change)),
+  );
+  if (other < 0) return newest;
+  throw new CommandError(
+    `${survivors[views.indexOf(newest)]!.name} and ${survivors[other]!.name} tell different histories of members and operators: one lies. Leave out its endpoint`,
+  );
+}
+
+/** Those that hand out the very same file. What a master says of its hash says nothing of the file that it gave. */
+async function confirmersOf(stateHash: Uint8Array, others: readonly Survivor[]): Promise<string[]> {
+  const names: string[] = [];
+  for (const { client, name } of others) {
+    const hash = createHash("sha256");
+    try {
+      await client.stream(rpcs.snapshot, {}, ({ blob = "" }) => hash.update(blob, "latin1"));
+      if (hash.digest().equals(stateHash)) names.push(name);
+    } catch (error) {
+      if (!(error instanceof CallError)) throw error;
+    }
+  }
+  return names;
+}
+
+/** Whether another master says that it holds the same, as far as both go; undefined where that cannot be said. */
 async function agrees(one: Survivor, other: Survivor): Promise<boolean | undefined> {
   try {
     const revision = Math.min(one.revision, other.revision);
@@ -130,7 +167,7 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
   );
   try {
     const [best, ...others] = (await survivorsOf(clients)) as [Survivor, ...Survivor[]];
-    const current = await currentView({ ...options, endpoints: best.client.endpoint }, genesis, true);
+    const current = await newestView([best, ...others], genesis, options);
     try {
       mkdirSync(folder, { mode: 0o700 });
     } catch (error) {
@@ -141,13 +178,16 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
       join(folder, RECOVERY_FILES.state),
     ];
     const { clockBoundMs } = genesis;
-    writeFileSync(genesisFile, formatGenesis({ ...genesisAfter(current, best.quotaBytes), clockBoundMs }));
+    const next = { ...genesisAfter(current, best.quotaBytes), clockBoundMs };
+    writeFileSync(genesisFile, formatGenesis(next));
     await saveSnapshot(best.client, stateFile);
+    const stateHash = hashOfFile(stateFile);
+    const confirmedBy = await confirmersOf(stateHash, others);
     const change = encodeRecovery({
       clusterId: genesis.clusterId,
       revision: best.revision,
       genesisHash: hashOfFile(genesisFile),
-      stateHash: hashOfFile(stateFile),
+      stateHash,
     });
     const signatories = signatoriesFor(current, change);
     const signed = signedBy(signer, signatories, { change });
@@ -161,18 +201,27 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
     const isShort = needsOthers(signatories, signed);
     if (options.output === "json") {
       const { name: from, revision } = best;
-      console.log(JSON.stringify({ folder, from, revision, missing, compared, needsOthers: isShort }));
+      console.log(
+        JSON.stringify({ folder, from, revision, missing, compared, confirmedBy, needsOthers: isShort }),
+      );
       return;
     }
     const words = compared.map(({ endpoint, agrees: same }) =>
       same === null
         ? `${endpoint} cannot be compared with it`
         : same
-          ? `${endpoint} holds the same, as far as it goes`
+          ? `${endpoint} names the same hash, as far as it goes`
           : `${endpoint} holds SOMETHING ELSE: one of the two is wrong; look before you go on`,
     );
+    words.push(
+      confirmedBy.length > 0
+        ? `The very same file is handed out by ${confirmedBy.join(", ")}`
+        : `NOT CONFIRMED: no other master hands out the same file. If ${best.name} may have been taken over, leave it out, or take a backup`,
+      `Masters that go on: ${next.members.map(({ name }) => name).join(", ")}`,
+      `Operators, of whom ${next.operators.needed} sign: ${next.operators.publicKeys.map(toHex).join(", ")}`,
+    );
     console.log(`${folder} has all that ${best.name} knows, up to revision ${best.revision}.
-${words.map((line) => `${line}\n`).join("")}
+${words.map((line) => `${printable(line)}\n`).join("")}
 What may be lost: writes of the last moments that only the lost masters had, though clients were told that they are done.${
       missing > 0 ? `\nOf at least ${missing} instances it is known that they are missing.` : ""
     } Nobody can say which.

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import { fromByteString, toByteString, toHex } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
+import { CallError, EtcdClient } from "../client/etcd-client.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { memberFingerprint } from "../node/cards.ts";
 import { formatChange } from "../node/change-file.ts";
@@ -32,7 +33,7 @@ import { type OperatorKey, readOperatorKey } from "./operator-key.ts";
 import type { OutputFormat } from "./output-option.ts";
 import { readAs } from "./read-as.ts";
 import { formatTable, printable } from "./table.ts";
-import type { TargetOptions } from "./target.ts";
+import { type TargetOptions, targetOf } from "./target.ts";
 
 /** The genesis in a folder that `kmmr init` has made, or in that of a master. */
 export function genesisIn(cluster: string): Genesis {
@@ -224,7 +225,7 @@ function readView(bytes: Uint8Array, before: Basis | undefined): ReadChange {
 
 /** Has a change ordered that enough operators have signed. */
 export async function submitChange(options: TargetOptions, { change, signature }: SignedChange) {
-  const { kind } = readChange(change);
+  const { kind, version } = readChange(change);
   if (kind === "recovery") {
     throw new CommandError(
       "no master can order this: it is for kmmr recover load, on each host",
@@ -233,8 +234,35 @@ export async function submitChange(options: TargetOptions, { change, signature }
   }
   const request = { change: toByteString(change), signature: toByteString(signature) };
   // Who is asked whose execution is right serves nobody. To say it twice does no harm.
-  return callAny(options, kind === "execution" ? "read" : "write", (client) =>
+  const answer = await callAny(options, kind === "execution" ? "read" : "write", (client) =>
     client.call(RPCS[kind], request),
+  );
+  if (kind === "members") await checkIsDone(options, version, request.change);
+  return answer;
+}
+
+/** Asks all endpoints: the one that said so may be the master that is to go, or the thief of the key that is. */
+async function checkIsDone(options: TargetOptions, viewId: number, change: string): Promise<void> {
+  const { endpoints, tls, timeoutMs } = targetOf(options);
+  const denials = await Promise.all(
+    endpoints.map(async (endpoint) => {
+      const client = new EtcdClient(endpoint, tls, timeoutMs);
+      try {
+        const { changes } = await client.call(kmmrRpcs.views, { behind: viewId - 1 });
+        return changes?.[0]?.change === change ? [] : [endpoint];
+      } catch (error) {
+        if (error instanceof CallError) return [];
+        throw error;
+      } finally {
+        client.close();
+      }
+    }),
+  );
+  const deniers = denials.flat().join(", ");
+  if (deniers === "") return;
+  throw new CommandError(
+    `one master says that it is done, but it is not at ${deniers}: somebody lies. Ask each alone (kmmr member list, kmmr operator list), and do it again without the liar's endpoint`,
+    ExitCode.unknown,
   );
 }
 
