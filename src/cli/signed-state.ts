@@ -22,6 +22,8 @@ const SIGNED_WITHIN_MS = 300_000;
 const CALL_TIMEOUT_MS = 30_000;
 /** Parts that are asked for at a time. */
 const REQUESTS_AT_ONCE = 8;
+/** Half of what a master keeps of chunks that it has read: with more it reads and hashes a whole chunk again for each of its parts. */
+const AT_ONCE_MAX_BYTES = 8 * 2 ** 20;
 /** The masters sign the time with the state. This machine's clock may be off by so much. */
 const CLOCK_OFF_MS = 5 * 60_000;
 /** A state that changes faster than it can be taken is given up. */
@@ -237,6 +239,7 @@ class Fetch {
         }
         this.#options.progress(1 - leftBytes / totalBytes);
       },
+      (groups) => sizeOf(groups.flat()) <= AT_ONCE_MAX_BYTES,
     );
   }
 
@@ -294,11 +297,13 @@ async function inOrder<Item, Answer>(
   items: readonly Item[],
   ask: (item: Item) => Promise<Answer>,
   take: (item: Item, answer: Answer) => void,
+  goTogether: (items: readonly Item[]) => boolean = () => true,
 ): Promise<void> {
   const asked: { readonly item: Item; readonly answer: Promise<Answer> }[] = [];
   let next = 0;
   while (next < items.length || asked.length > 0) {
     while (next < items.length && asked.length < REQUESTS_AT_ONCE) {
+      if (asked.length > 0 && !goTogether(items.slice(next - asked.length, next + 1))) break;
       const item = items[next++]!;
       const answer = ask(item);
       // It is awaited later, if none before it fails.
