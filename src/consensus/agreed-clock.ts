@@ -17,6 +17,8 @@ export class AgreedClock {
   #monotonicMs = 0;
   /** What is added to the wall clock since this one followed the others. */
   #correctionMs = 0;
+  /** By member: the latest time that both its clock and this one have had, less what the steady clock had then, slowed. */
+  readonly #passedMs = new Map<number, number>();
 
   /** At start: the time that was agreed on last, where the wall clock was set back behind it since. */
   begin(timeMs: number): void {
@@ -28,6 +30,21 @@ export class AgreedClock {
     this.#monotonicMs = monotonicMs;
     this.#timeMs = Math.max(wallMs + this.#correctionMs, this.#timeMs + passedMs * SLOWED);
     return Math.floor(this.#timeMs);
+  }
+
+  /** A member says that its clock has had this time. */
+  heard(member: number, timeMs: number): void {
+    const passedMs = Math.min(timeMs, this.#timeMs) - SLOWED * this.#monotonicMs;
+    this.#passedMs.set(member, Math.max(passedMs, this.#passedMs.get(member) ?? passedMs));
+  }
+
+  /**
+   * The time that more than f others have by now at least, for their clocks go on. Heartbeats that are late make all of them
+   * look behind: who went back beyond this would take the others along, again and again, and no lease would end.
+   */
+  earliestMs(f: number): number {
+    const passedMs = [...this.#passedMs.values()].sort((a, b) => b - a)[f] ?? Number.NEGATIVE_INFINITY;
+    return Math.floor(passedMs + SLOWED * this.#monotonicMs);
   }
 
   /** Goes by so much forward, or back. */

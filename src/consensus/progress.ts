@@ -51,7 +51,8 @@ function hasClockBeyond({ peers }: Core, limitMs: number): boolean {
 function followClocks(core: Core): void {
   const limitMs = core.options.clockBoundMs / 2;
   if (!hasClockBeyond(core, limitMs)) return;
-  const behindMs = aheadBy(core, "clockAheadMs");
+  const backMaxMs = Math.max(0, core.timeMs - core.clock.earliestMs(core.membership.f));
+  const behindMs = Math.max(aheadBy(core, "clockAheadMs"), -backMaxMs);
   if (Math.abs(behindMs) <= limitMs) return;
   core.clock.step(behindMs, core.machineMs);
   core.timeMs += behindMs;
@@ -201,6 +202,7 @@ export function onHeartbeat(core: Core, from: number, message: Heartbeat): void 
   core.peers[from]!.heardAtMs = core.monotonicMs;
   core.peers[from]!.execution = execution;
   core.peers[from]!.held = held;
+  core.clock.heard(from, message.timeMs);
   core.peers[from]!.clockAheadMs = message.timeMs - core.timeMs;
   core.peers[from]!.machineAheadMs = message.machineMs - core.machineMs;
   if (from !== core.leader || regency !== core.regency) return;

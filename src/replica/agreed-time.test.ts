@@ -191,3 +191,23 @@ test("one wrong clock and a faulty member that asks for other leaders do not dep
   }
   assert.equal(cluster.nodes[0]!.replica.regency, 1);
 });
+
+test("heartbeats that were long on their way set no clock back", () => {
+  const cluster = new TestCluster();
+  cluster.run(500);
+  cluster.alter = (_from, _to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (message.type !== "heartbeat") return undefined;
+    return [
+      encodeMessage({ ...message, timeMs: message.timeMs - 3_000, machineMs: message.machineMs - 3_000 }),
+    ];
+  };
+  cluster.run(1_000);
+  cluster.alter = () => undefined;
+  cluster.run(1_000);
+  const id = cluster.submit(1, put("key", "x"));
+  cluster.run(100);
+  assert.ok(cluster.results.has(id));
+  const aheadMs = cluster.nodes[1]!.replica.store.timeMs - START_MS + 1_000 - cluster.now;
+  assert.ok(Math.abs(aheadMs) < 500, `${aheadMs} ms`);
+});
