@@ -43,6 +43,7 @@ export class SimulatedLog {
   #records: LogRecord[] = [];
   #nextSequence = 1;
   #durableSequence = 0;
+  #neededFrom = 0;
   /** Highest record that asks for a sync; the host is told once it is durable. */
   #wantedSequence = 0;
   #syncing = false;
@@ -73,11 +74,19 @@ export class SimulatedLog {
 
   /** Bytes of all records that were not cut away yet. */
   get sizeBytes(): number {
-    return this.sizeBytesFrom(0);
+    return this.#sizeBytesFrom(0);
   }
 
-  /** The same of the records from this sequence on. */
-  sizeBytesFrom(first: number): number {
+  /** Bytes that the member has not given up: the rest goes with the engine's next flush or, after a crash, the next cut. */
+  get neededSizeBytes(): number {
+    return this.#sizeBytesFrom(this.#neededFrom);
+  }
+
+  giveUp(before: number): void {
+    this.#neededFrom = Math.max(this.#neededFrom, before);
+  }
+
+  #sizeBytesFrom(first: number): number {
     return this.#records.reduce(
       (sum, { sequence, record }) => sum + (sequence < first ? 0 : record.length),
       0,
@@ -165,6 +174,7 @@ export class SimulatedLog {
   /** Plans damage to the log of a member that is down. */
   damage(damage: DiskDamage): void {
     this.#damage = damage;
+    this.#neededFrom = 0;
   }
 
   /** @throws LogDamagedError when records before the last ones do not match their checksums. */

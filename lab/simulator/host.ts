@@ -140,11 +140,6 @@ export class Host {
   /** What a running member holds for others. */
   readonly holdings = (): Holdings | undefined => this.#replica?.holdings?.();
 
-  /** Bytes of the log that the member has not given up: the rest goes with the engine's next flush. */
-  get neededLogSizeBytes(): number {
-    return this.log.sizeBytesFrom(this.#truncateBefore);
-  }
-
   /** What the disk has beside the log. */
   readonly state = (): MemoryEngine => this.#engine;
   /** A running member looks at all that it holds. */
@@ -337,6 +332,7 @@ export class Host {
         return;
       case "truncate":
         this.#truncateBefore = Math.max(this.#truncateBefore, output.before);
+        this.log.giveUp(output.before);
         return;
       case "result":
         this.#answer(output.id, { result: output.result });

@@ -120,7 +120,7 @@ export class BoundsChecker {
     const held = {
       ...holdings,
       recovered: this.#recovered,
-      logSizeBytes: host.neededLogSizeBytes,
+      logSizeBytes: host.log.neededSizeBytes,
       queuedSizeBytes: { vote: this.#longest(member, "vote"), bulk: this.#longest(member, "bulk") },
     };
     const inMemory = [holdings.decisions, holdings.outbox, ...holdings.pooled];
