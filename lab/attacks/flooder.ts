@@ -92,7 +92,9 @@ const MAKERS: Readonly<Record<string, (to: number, lane: Lane) => Uint8Array | u
   decisions: fixed({ type: "decisionsRequest", from: 1 }),
   states: fixed({ type: "stateRequest", cid: 0, request: Uint8Array.of(0) }),
   bundles: () =>
-    encodeMessage(forge.bundle(self, ++seq, { incarnation, content: "x".repeat(500_000) }).message),
+    encodeMessage(
+      forge.bundle(self, ++seq, { incarnation, content: "x".repeat(seq === 1 ? 1 : 500_000) }).message,
+    ),
 };
 
 function fixed(message: Message): () => Uint8Array {

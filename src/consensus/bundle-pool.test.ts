@@ -60,8 +60,12 @@ class NaivePool {
     if (seq > before + 4096) return false;
     const held = own.reduce((sum, one) => sum + one.bundle.encoded.length, 0);
     if (held + bundle.encoded.length > SIZE_BYTES_MAX) {
-      if (!isNext || bundle.encoded.length > SIZE_BYTES_MAX) return false;
-      giveUp();
+      const follows = isNext || own.some((one) => one.bundle.seq === seq - 1);
+      if (!follows || bundle.encoded.length > SIZE_BYTES_MAX) return false;
+      const later = own.filter((one) => one.bundle.seq > seq);
+      this.kept = this.kept.filter((one) => !later.includes(one));
+      const freed = later.reduce((sum, one) => sum + one.bundle.encoded.length, 0);
+      if (held - freed + bundle.encoded.length > SIZE_BYTES_MAX) return false;
     }
     this.kept.push({ bundle, atMs });
     return true;

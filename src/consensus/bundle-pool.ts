@@ -76,7 +76,7 @@ export class BundlePool {
   /**
    * Keeps a bundle until it is decided. Whatever a faulty origin sent before, there is room for the one that is its
    * next to be decided: it would else wait here for ever, and others would take this member for a leader that holds
-   * requests back.
+   * requests back. For the same reason later ones give way to those that follow it.
    *
    * @returns false when it is past, a second one with its seq, or over the bound
    */
@@ -97,8 +97,9 @@ export class BundlePool {
     if (bundle.seq > this.#firstSeq(bundle.origin, bundle.incarnation) + SEQS_AHEAD_MAX) return false;
     const sizeBytes = bundle.encoded.length;
     if (pool.sizeBytes + sizeBytes > this.#sizeBytesMax) {
-      if (!isNext || sizeBytes > this.#sizeBytesMax) return false;
-      this.#restart(pool, bundle.incarnation);
+      if (sizeBytes > this.#sizeBytesMax || !(isNext || pool.bySeq.has(bundle.seq - 1))) return false;
+      this.keepOnly(bundle.origin, ({ seq }) => seq < bundle.seq);
+      if (pool.sizeBytes + sizeBytes > this.#sizeBytesMax) return false;
     }
     pool.bySeq.set(bundle.seq, {
       bundle,

@@ -5,6 +5,7 @@
 
 import { assert } from "../base/assert.ts";
 import { DecodeError } from "../base/codec.ts";
+import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
 import { advance, presign } from "./agreement.ts";
 import { bundleDigest, encodeBundleBody, readBundle } from "./bundle.ts";
 import {
@@ -20,6 +21,7 @@ import { Core, type CoreConfig } from "./core.ts";
 import type { EffectSink } from "./effects.ts";
 import { presignLogged } from "./fast-path.ts";
 import { onBundle, onInstanceMessage, onShown } from "./incoming.ts";
+import { isLargeFirst } from "./late-bodies.ts";
 import {
   askAuthority,
   onAuthority,
@@ -130,8 +132,13 @@ export class Consensus {
   /** Signs and sends the operations as the next own bundle. Returns its seq. */
   submit(operations: readonly Uint8Array[]): number {
     const { core } = this;
-    const seq = core.nextSeq++;
+    const seq = core.nextSeq;
     const body = encodeBundleBody(core.self, core.incarnation, seq, operations);
+    if (isLargeFirst(seq, body.length + SIGNATURE_SIZE_BYTES)) {
+      this.submit([]);
+      return this.submit(operations);
+    }
+    core.nextSeq += 1;
     const digest = bundleDigest(core.hasher, core.membership.digest, body);
     const signature = core.pen.bundle(core.incarnation, seq, digest);
     assert(signature !== undefined, "a new bundle has a number of its own");

@@ -19,7 +19,7 @@ import type { Evidence } from "./evidence.ts";
 import { FastPolicy } from "./fast-policy.ts";
 import type { Duty, FaultKind, SignedStatement } from "./fault.ts";
 import { type Ballot, Instance, type KeptValue } from "./instance.ts";
-import { LateBodies } from "./late-bodies.ts";
+import { isLargeFirst, LateBodies } from "./late-bodies.ts";
 import { LeaderWatch } from "./leader-watch.ts";
 import type { InstanceBody } from "./log-records.ts";
 import type { Membership } from "./membership.ts";
@@ -594,7 +594,7 @@ export class Core {
     for (const reference of value.bundles) {
       const key = toByteString(reference.digest);
       if (this.instance.bodies.has(key)) continue;
-      const pooled = this.pool.get(key);
+      const pooled = this.pool.get(key) ?? this.lateBodies.ahead(key);
       if (pooled !== undefined) this.instance.bodies.set(key, pooled);
       else this.wanted.set(key, (this.wanted.get(key) ?? new Set()).add(kept));
     }
@@ -607,6 +607,7 @@ export class Core {
     // No correct member may propose it, now or later: it is good for the value that names it alone.
     if (bundle.incarnation > this.timeMs + INCARNATION_AHEAD_MAX_MS) return isNamed;
     if (this.peers[bundle.origin]!.isShutOut) return isNamed;
+    if (isLargeFirst(bundle.seq, bundle.encoded.length)) return isNamed;
     return this.pool.add(bundle, this.monotonicMs) || isNamed;
   }
 

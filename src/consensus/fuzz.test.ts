@@ -287,7 +287,7 @@ for (const [what, flood] of Object.entries(FLOODS)) {
 test("W9: a small request is not answered with more than a value may hold", () => {
   const solo = new Solo({ self: 3 });
   const { forge } = solo;
-  const large = [1, 2, 3, 4, 5].map((seq) =>
+  const large = [2, 3, 4, 5, 6].map((seq) =>
     forge.bundle(1, seq, { operations: [new Uint8Array(600 << 10).fill(seq)] }),
   );
   for (const { message } of large) solo.receive(1, message);

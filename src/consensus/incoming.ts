@@ -274,6 +274,7 @@ export function onBundle(core: Core, from: number, encoded: Uint8Array): boolean
     else checkOwnCopy(core, bundle);
     return false;
   }
+  if (from === core.leader && from !== bundle.origin) core.lateBodies.keepAhead(bundle);
   const rival = core.pool.rivalOf(bundle);
   const isKept = core.keepBundle(bundle);
   // This may end the trust in their origin, and then all that was taken unchecked is checked: nothing may come after that.

@@ -2,8 +2,9 @@
  * Origins whose bodies come late. One that gives its bundles to the leader alone, or later to the others, would make every
  * instance wait until they have asked for the bodies; so they ask at once, and the leader then sends them ahead.
  */
-import { VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
-import type { Bundle } from "./bundle.ts";
+import { toByteString } from "../base/bytes.ts";
+import { MAX_BODIES_SIZE_BYTES, OPERATION_LOAD_BYTES, VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
+import { type Bundle, loadBytesOf } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { laneFor, lateMs, transferMs } from "./outbox.ts";
 import { Fading, Patience, REQUESTS_HALVE_MS, REQUESTS_MAX } from "./patience.ts";
@@ -12,18 +13,46 @@ import type { Peer } from "./peer.ts";
 /** A large bundle that came to the leader is on its way to the others for so long before it hands it on. */
 const HAND_ON_AFTER_MS = 100;
 const HAND_ON_AGAIN_MS = 500;
+/** What is kept of bodies that came ahead: two values full. */
+const AHEAD_LOAD_BYTES = 2 * MAX_BODIES_SIZE_BYTES;
+
+/** An empty bundle counts, too. */
+function roomFor(bundle: Bundle): number {
+  return Math.max(loadBytesOf(bundle), OPERATION_LOAD_BYTES);
+}
 
 export class LateBodies {
   /** With each origin, for its bodies. */
   readonly patience: Patience;
   /** By origin and member: how many of the origin's bodies that has asked for. */
   readonly #requests: Fading[][];
+  /** By digest, the oldest first. */
+  readonly #ahead = new Map<string, Bundle>();
+  #aheadBytes = 0;
 
   constructor(n: number) {
     this.patience = new Patience(n);
     this.#requests = Array.from({ length: n }, () =>
       Array.from({ length: n }, () => new Fading(REQUESTS_HALVE_MS)),
     );
+  }
+
+  /** Keeps what the leader hands on for its PROPOSE. Beside the pool, for the origin can see to it that that refuses it. */
+  keepAhead(bundle: Bundle): void {
+    const digestKey = toByteString(bundle.digest);
+    if (this.#ahead.has(digestKey)) return;
+    this.#ahead.set(digestKey, bundle);
+    this.#aheadBytes += roomFor(bundle);
+    for (const [key, oldest] of this.#ahead) {
+      if (this.#aheadBytes <= AHEAD_LOAD_BYTES) break;
+      this.#ahead.delete(key);
+      this.#aheadBytes -= roomFor(oldest);
+    }
+  }
+
+  /** The body with this digest, where a leader has handed it on lately. */
+  ahead(digestKey: string): Bundle | undefined {
+    return this.#ahead.get(digestKey);
   }
 
   /** A member had to ask for a body of this origin. */
@@ -40,6 +69,14 @@ export class LateBodies {
     }
     return members;
   }
+}
+
+/**
+ * An incarnation begins with a small bundle. That displaces the older ones at the leader, for which others may wait, so that the
+ * leader must be able to propose it at once.
+ */
+export function isLargeFirst(seq: number, sizeBytes: number): boolean {
+  return seq === 1 && sizeBytes > VOTE_LANE_SIZE_BYTES;
 }
 
 /** Whether this member says that it holds the bundle. */

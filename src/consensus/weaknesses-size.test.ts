@@ -40,7 +40,7 @@ for (const fast of [false, true]) {
     const solo = new Solo({ self: 3 });
     const { forge } = solo;
     const bundles = Array.from({ length: 20 }, (_, i) =>
-      forge.bundle(0, i + 1, { operations: [new Uint8Array(MIB)] }),
+      forge.bundle(0, i + 1, { operations: [new Uint8Array(i === 0 ? 1 : MIB)] }),
     );
     const value = forge.value(bundles);
     for (const { message } of bundles) solo.receive(0, message);
@@ -98,8 +98,8 @@ test("W9: a bundle larger than a value may be is none", () => {
   });
   solo.receive(2, tooLarge);
   assert.deepEqual(solo.complaints.length, 1, `${solo.complaints}`);
-  solo.receive(2, largest.message);
   solo.receive(0, forge.propose(1, forge.value([largest])));
+  solo.receive(2, largest.message);
   assert.equal(solo.said("write").length, 1);
 });
 
@@ -158,11 +158,14 @@ test("W9: a member that was away gets the largest instance that a faulty origin 
   cluster.drop = (_from, _to, bytes) => bytes.length > FRAME_SIZE_BYTES_MAX.bulk;
   cluster.kill(2);
   const operations = [new Uint8Array(MAX_BODIES_SIZE_BYTES - BUNDLE_OVERHEAD_BYTES)];
-  const { message } = forge.bundle(3, 1, { incarnation: 9, operations });
-  for (const to of [0, 1, 3]) cluster.send(3, to, message);
+  const bundles = [
+    forge.bundle(3, 1, { incarnation: 9 }),
+    forge.bundle(3, 2, { incarnation: 9, operations }),
+  ];
+  for (const { message } of bundles) for (const to of [0, 1, 3]) cluster.send(3, to, message);
   cluster.run(300);
   const decided = cluster.nodes[0]!.replica.lastDecided;
-  assert.ok(decided >= 1);
+  assert.ok(decided >= 2);
   cluster.start(2);
   cluster.run(1_000);
   cluster.kill(3);
@@ -231,7 +234,7 @@ test("an operation that no bundle can hold is refused, and what comes after it i
 
 test("W9: a peer that asks for the same large body again and again is charged for the bytes", () => {
   const solo = new Solo({ self: 3 });
-  const large = solo.forge.bundle(2, 1, { operations: [new Uint8Array(MAX_BODIES_SIZE_BYTES - MIB / 4)] });
+  const large = solo.forge.bundle(2, 2, { operations: [new Uint8Array(MAX_BODIES_SIZE_BYTES - MIB / 4)] });
   solo.receive(2, large.message);
   let answers = 0;
   for (let i = 0; i < 3_000; i++) {
