@@ -103,6 +103,7 @@ class World {
         if (question === undefined) break;
         const accepted = question.member === LIAR ? one.lie : this.accepted[question.member]!;
         this.fences.onReply(question.member, question.nonce, accepted, this.nowMs);
+        this.fences.begin(this.nowMs);
         break;
       }
       case "time":
