@@ -3,20 +3,19 @@
  * roots makes the checkpoint stable and lets the log be cut.
  */
 import { equalBytes, toByteString } from "../base/bytes.ts";
-import { DecodeError, type Reader, type Writer } from "../base/codec.ts";
+import type { Reader, Writer } from "../base/codec.ts";
 import { offerCheckpoint } from "../consensus/catch-up.ts";
 import type { Core } from "../consensus/core.ts";
-import {
-  type CertifiedCheckpoint,
-  type CheckpointCertificate,
-  decodeMessage,
-  encodeMessage,
-  type MemberSignature,
-  type Message,
+import type {
+  CertifiedCheckpoint,
+  CheckpointCertificate,
+  MemberSignature,
+  Message,
 } from "../consensus/messages.ts";
 import { checkpointStatement } from "../consensus/statements.ts";
 import { signDecided } from "../consensus/votes.ts";
 import type { Store } from "../store/store.ts";
+import { decodeCertified, encodeCertified } from "./checkpoint-proof.ts";
 import { encodeRequest } from "./state-requests.ts";
 
 /** Instances for which one member's signatures are kept. */
@@ -52,11 +51,6 @@ export interface CheckpointHost {
   trace(cid: number, root: Uint8Array, stable: boolean): void;
   /** Records below this sequence are not needed any more. */
   truncate(before: number): void;
-}
-
-/** A checkpoint's certificates as they are kept beside its state. */
-export function encodeCertified(checkpoint: CertifiedCheckpoint): Uint8Array {
-  return encodeMessage({ type: "checkpointCertificate", ...checkpoint });
 }
 
 export class Checkpoints {
@@ -125,6 +119,11 @@ export class Checkpoints {
   capture(cid: number, extra: Uint8Array): void {
     this.#host.store.captureCheckpoint(cid, extra);
     this.#computing.push(cid);
+  }
+
+  /** Whether a checkpoint is computed here, or was since the start. */
+  get hasCaptured(): boolean {
+    return this.#computing.length > 0 || this.#unconfirmed > 0;
   }
 
   /** Some slices of digest work, or of removing what compactions left. */
@@ -301,19 +300,13 @@ export class Checkpoints {
   /** What was kept before this start, with its certificates. */
   kept(): CertifiedCheckpoint | undefined {
     const kept = this.#host.store.checkpoint();
-    if (kept === undefined) return undefined;
-    try {
-      const proof = decodeMessage(kept.proof);
-      if (proof.type !== "checkpointCertificate") return undefined;
-      const { certificate, decision } = proof;
-      if (certificate.cid !== kept.cid || decision.cid !== kept.cid) return undefined;
-      // Members of an earlier view signed it: in this one it convinces nobody.
-      if (kept.cid < this.#host.core.viewStart) return undefined;
-      return equalBytes(certificate.root, kept.root) ? { certificate, decision } : undefined;
-    } catch (error) {
-      if (error instanceof DecodeError) return undefined;
-      throw error;
-    }
+    const proof = kept && decodeCertified(kept.proof);
+    if (kept === undefined || proof === undefined) return undefined;
+    const { certificate, decision } = proof;
+    if (certificate.cid !== kept.cid || decision.cid !== kept.cid) return undefined;
+    // Members of an earlier view signed it: in this one it convinces nobody.
+    if (kept.cid < this.#host.core.viewStart) return undefined;
+    return equalBytes(certificate.root, kept.root) ? proof : undefined;
   }
 
   /** After recovery from the own log. */

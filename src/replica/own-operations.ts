@@ -9,17 +9,22 @@ import { Proofs } from "./proofs.ts";
 
 /** The others are told what this member knows as often as this, until it is executed. */
 const TELL_INTERVAL_MS = 1_000;
+/** A checkpoint stands behind one of so many instances, and where nobody writes each of these questions is one. */
+const ASK_CHECKPOINT_INTERVAL_MS = 100;
 
 export interface OwnOperationsHost {
   readonly core: Core;
   readonly cluster: ClusterState;
   readonly bundling: Bundling;
   readonly outputs: Outputs;
+  /** Whether a checkpoint is computed here, or was since the start. */
+  hasCaptured(): boolean;
 }
 
 export class OwnOperations {
   readonly #host: OwnOperationsHost;
   #rulesToldAtMs = 0;
+  #checkpointAskedAtMs = 0;
   /** The view of which this member said last that it came, and when. */
   #witnessed = { viewId: 0, atMs: 0 };
   readonly proofs: Proofs;
@@ -34,6 +39,7 @@ export class OwnOperations {
     if (this.#host.core.isLearner) return;
     this.#tellRules();
     this.#witness();
+    this.#askFirstCheckpoint();
     this.proofs.order();
   }
 
@@ -55,6 +61,17 @@ export class OwnOperations {
     if (isAgain && core.monotonicMs - this.#witnessed.atMs < TELL_INTERVAL_MS) return;
     this.#witnessed = { viewId, atMs: core.monotonicMs };
     this.#order({ type: "witness", viewId, ownSignature: core.pen.successor(statement()) });
+  }
+
+  /** A crash may take the first checkpoints of a view before they are stable, and new members have nothing to begin with. */
+  #askFirstCheckpoint(): void {
+    const { core } = this.#host;
+    if (core.viewStart === 0 || core.offered !== undefined || this.#host.hasCaptured()) return;
+    // Questions do not pile up while nothing is decided.
+    if (core.lastDecidedAtMs < this.#checkpointAskedAtMs) return;
+    if (core.monotonicMs - this.#checkpointAskedAtMs < ASK_CHECKPOINT_INTERVAL_MS) return;
+    this.#checkpointAskedAtMs = core.monotonicMs;
+    this.askCheckpoint();
   }
 
   /** Has a checkpoint made soon, whatever its turn is. */

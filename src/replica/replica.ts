@@ -154,7 +154,13 @@ export class Replica {
       hasher: config.hasher,
       rules: config.rules ?? EXECUTION_RULES,
     });
-    this.#own = new OwnOperations({ core, cluster: this.cluster, bundling: this.#bundling, outputs });
+    this.#own = new OwnOperations({
+      core,
+      cluster: this.cluster,
+      bundling: this.#bundling,
+      outputs,
+      hasCaptured: () => this.#checkpoints.hasCaptured,
+    });
     this.#broadcasts = new Broadcasts({
       core,
       store,

@@ -15,7 +15,7 @@ import type { Difference } from "../store/differences.ts";
 import { StateInstaller, TransferError, type TransferRequest } from "../store/state-transfer.ts";
 import type { Store } from "../store/store.ts";
 import { CheckpointOffers, type Choice, isSame, type Offer } from "./checkpoint-offers.ts";
-import { encodeCertified } from "./checkpoints.ts";
+import { encodeCertified } from "./checkpoint-proof.ts";
 import { decodeRequest, encodeRequest, keyOf, replyTo, takeReply } from "./state-requests.ts";
 import { noteSupplier, noteWait, slowest, type Transfer, waitsAfter } from "./transfer.ts";
 
