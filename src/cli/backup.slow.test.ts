@@ -23,7 +23,7 @@ import { NodeHasher, NodeSigner } from "../node/crypto.ts";
 import { writeDeployment } from "../node/deployment.ts";
 import { toMembership } from "../node/genesis.ts";
 import { restore } from "../node/restore.ts";
-import { encodeCertified } from "../replica/checkpoints.ts";
+import { encodeCertified } from "../replica/checkpoint-proof.ts";
 import { leafOf } from "../store/state-tree.ts";
 import type { Store } from "../store/store.ts";
 import { deleteOf, putOf } from "../store/test-kit.ts";

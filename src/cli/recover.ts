@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { Command } from "commander";
 import { equalBytes, toHex } from "../base/bytes.ts";
 import { CallError, EtcdClient } from "../client/etcd-client.ts";
+import { quorumSize } from "../consensus/membership.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { formatChange } from "../node/change-file.ts";
 import { ConfigError } from "../node/config.ts";
@@ -51,17 +52,16 @@ interface Survivor {
 }
 
 /** Those that have one, the newest state first. Throws CommandError where the cluster works. */
-async function survivorsOf(clients: readonly EtcdClient[]): Promise<Survivor[]> {
+async function survivorsOf(clients: readonly EtcdClient[], { members }: Genesis): Promise<Survivor[]> {
+  const serving: string[] = [];
+  let lostCount = 0;
   const found = await Promise.all(
     clients.map(async (client): Promise<Survivor | string> => {
       try {
         const answer = await client.call(rpcs.status, {});
-        if (await client.serves()) {
-          throw new CommandError(
-            `${client.endpoint} serves: a quorum is there, and nothing has to be recovered (kmmr status; for a copy kmmr backup)`,
-          );
-        }
+        if (await client.serves()) serving.push(client.endpoint);
         const { errors = [], raftIndex = 0, raftAppliedIndex = 0, dbSizeQuota = 0, header } = answer;
+        if (errors.includes(LOST_DATA)) lostCount += 1;
         const reason = errors.find((error) => error === LOST_DATA || error.includes("CORRUPT"));
         if (reason !== undefined) return `  ${client.endpoint}: ${reason}`;
         return {
@@ -78,6 +78,13 @@ async function survivorsOf(clients: readonly EtcdClient[]): Promise<Survivor[]> 
       }
     }),
   );
+  const n = Math.max(members.length, clients.length);
+  // Who has lost its data answers fences and gives no votes: reads may go on where nothing is ever written.
+  if (serving.length > 0 && n - lostCount >= quorumSize(n)) {
+    throw new CommandError(
+      `${serving[0]} serves: a quorum is there, and nothing has to be recovered (kmmr status; for a copy kmmr backup)`,
+    );
+  }
   const survivors = found.filter((one) => typeof one !== "string");
   if (survivors.length > 0) return survivors.sort((a, b) => b.lastExecuted - a.lastExecuted);
   throw new CommandError(
@@ -166,7 +173,7 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
     (endpoint) => new EtcdClient(endpoint, tls, Math.max(timeoutMs, SNAPSHOT_TIMEOUT_MS)),
   );
   try {
-    const [best, ...others] = (await survivorsOf(clients)) as [Survivor, ...Survivor[]];
+    const [best, ...others] = (await survivorsOf(clients, genesis)) as [Survivor, ...Survivor[]];
     const current = await newestView([best, ...others], genesis, options);
     try {
       mkdirSync(folder, { mode: 0o700 });

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { MemberStatus } from "../client/etcd-client.ts";
 import { createPeerCertificate } from "../node/pki.ts";
+import { LOST_DATA } from "../node/state-findings.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { statusText, summarize } from "./status.ts";
 import { formatSize, formatTable } from "./table.ts";
@@ -196,4 +197,11 @@ test("what a master says of itself paints nothing over the table", () => {
   const liar = { ...answer(4, { errors: [painted] }), version: painted };
   const text = statusText(summarize([{ ...answer(1), version: "1" }, answer(2), answer(3), liar]));
   assert.doesNotMatch(text, /[^\n -~]|^4 of 4/m);
+});
+
+test("two masters without their data leave no quorum, though the others still answer reads", () => {
+  const lost = [3, 4].map((index) => answer(index, { errors: [LOST_DATA] }));
+  const seen = summarize([...[1, 2].map((index) => ({ ...answer(index), serves: true })), ...lost]);
+  assert.equal(seen.exitCode, ExitCode.severe);
+  assert.match(statusText(seen), /2 masters have lost their data/);
 });

@@ -211,9 +211,10 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
   const serving = answers.filter(({ serves }) => serves === true).length;
   const answered = answers.filter(({ status }) => status !== undefined).length;
   const hasQuorum = healthyCount >= quorum || serving >= Math.min(answered, faultsTolerated(n) + 1);
-  const exitCode = allHealthy ? ExitCode.ok : hasQuorum ? ExitCode.failure : ExitCode.severe;
   const lostCount = answers.filter(({ status }) => status?.errors.includes(LOST_DATA)).length;
-  const isLost = exitCode === ExitCode.severe && lostCount > faultsTolerated(n);
+  // Those answer fences and give no votes: reads may go on, and nothing is ever written.
+  const isLost = lostCount > (hasQuorum ? n - quorum : faultsTolerated(n));
+  const exitCode = allHealthy ? ExitCode.ok : hasQuorum && !isLost ? ExitCode.failure : ExitCode.severe;
   return {
     rows,
     healthyCount,
