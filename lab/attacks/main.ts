@@ -20,7 +20,7 @@ const USAGE = `usage: npm run attacks -- [options] [ATTACK...]
   --list               what there is
   --output json        one line of JSON for each attack`;
 
-const SHORT_COUNT = 8;
+const SHORT_COUNT = 6;
 
 /** As the benches have them: 3 says that all was measured and a limit was missed, which a busy machine may do. */
 const AttacksExit = { borne: 0, outage: 1, harm: 3 } as const;
