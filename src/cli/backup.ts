@@ -128,7 +128,7 @@ async function saveState(
 ): Promise<SavedState> {
   const genesis = genesisOf(options);
   const target = targetOf(options);
-  const views = await askProvenViews(options);
+  const views = await askProvenViews(options, genesis);
   const bar = progressBar(1);
   let writer: BackupWriter | undefined;
   let isDone = false;

@@ -1,4 +1,4 @@
-/** One call to whichever of the given endpoints answers. */
+/** One call to whichever of the given endpoints answers, or to each of them. */
 import { CallError, EtcdClient } from "../client/etcd-client.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type TargetOptions, targetOf } from "./target.ts";
@@ -34,4 +34,28 @@ export async function callAny<Answer>(
     }
   }
   throw new CommandError(["no endpoint did it:", ...problems].join("\n"), ExitCode.failure);
+}
+
+/** Asks each endpoint alone, all at once; gives the answers by endpoint, and why the others gave none. */
+export async function askEach<Answer>(
+  options: TargetOptions,
+  ask: (client: EtcdClient) => Promise<Answer>,
+): Promise<{ readonly answers: ReadonlyMap<string, Answer>; readonly problems: readonly string[] }> {
+  const { endpoints, tls, timeoutMs } = targetOf(options);
+  const problems: string[] = [];
+  const found = await Promise.all(
+    endpoints.map(async (endpoint): Promise<[string, Answer][]> => {
+      const client = new EtcdClient(endpoint, tls, timeoutMs);
+      try {
+        return [[endpoint, await ask(client)]];
+      } catch (error) {
+        if (!(error instanceof CallError)) throw error;
+        problems.push(`  ${endpoint}: ${error.message}`);
+        return [];
+      } finally {
+        client.close();
+      }
+    }),
+  );
+  return { answers: new Map(found.flat()), problems };
 }

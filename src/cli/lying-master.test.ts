@@ -8,18 +8,25 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, type TestContext, test } from "node:test";
 import type { Command } from "commander";
-import { toByteString } from "../base/bytes.ts";
+import { fromByteString, toByteString } from "../base/bytes.ts";
 import { EtcdClient } from "../client/etcd-client.ts";
+import { checkpointStatement } from "../consensus/statements.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { decodeMessage, encodeFrame, type MessageType } from "../grpc/protobuf/message-type.ts";
+import { NodeHasher, NodeSigner } from "../node/crypto.ts";
 import { writeDeployment } from "../node/deployment.ts";
 import { followViews, signatoriesFor } from "../node/view-chain.ts";
+import { encodeCertified } from "../replica/checkpoint-proof.ts";
+import { decodeRequest } from "../replica/state-requests.ts";
 import { encodeViewChange } from "../replica/view-change.ts";
+import { encodeManifest, encodeMisc, leafOf, rootHash } from "../store/state-tree.ts";
+import { backupCommand } from "./backup.ts";
 import { executionCommand } from "./execution.ts";
 import { ExitCode } from "./exit-code.ts";
 import { memberCommand } from "./member.ts";
 import { recoverCommand } from "./recover.ts";
+import { settingsCommand } from "./settings.ts";
 import { operatorSigner, signedBy } from "./signing.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "kmmr-lying-"));
@@ -52,6 +59,11 @@ async function master(context: TestContext, answers: Answers): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
+const OWN_FILES: Record<string, string[]> = {
+  backup: ["--genesis", join(cluster, "m1", "genesis.json")],
+  settings: ["--operator-key", join(cluster, "operator", "operator.key")],
+};
+
 /** Gives what it prints. */
 async function run(
   context: TestContext,
@@ -62,7 +74,8 @@ async function run(
   const endpoints = await Promise.all(all.map((answers) => master(context, answers)));
   context.mock.method(EtcdClient.prototype, "serves", async () => command.name() !== "recover");
   const log = context.mock.method(console, "log", () => {});
-  await command.parseAsync([...args, "--cluster", cluster, "-e", endpoints.join()], { from: "user" });
+  const own = OWN_FILES[command.name()] ?? ["--cluster", cluster];
+  await command.parseAsync([...args, ...own, "--timeout", "60000", "-e", endpoints.join()], { from: "user" });
   return log.mock.calls.map((call) => call.arguments[0]).join("\n");
 }
 
@@ -138,4 +151,97 @@ test("the text of a refusal neither paints on the terminal nor ends the process"
     context.after(() => client.close());
     await assert.rejects(client.status(), { name: "CallError", message });
   }
+});
+
+/** Has a signed state of one chunk, of which it hands out what `cut` leaves. */
+function withState(cut = (rest: Uint8Array) => rest): Answers {
+  const [cid, chunk, hasher] = [8, new Uint8Array(500), new NodeHasher()];
+  const misc = encodeMisc({
+    revision: 7,
+    compactRevision: 0,
+    timeMs: Date.now(),
+    resumedAtMs: 0,
+    rowCount: 0,
+    extra: new Uint8Array(0),
+  });
+  const manifest = { misc, top: { level: 0, nodes: [leafOf(hasher, 0, chunk)] } };
+  const root = rootHash(hasher, manifest);
+  const signatures = masters.map(({ name }, member) => {
+    const signer = new NodeSigner(readFileSync(join(cluster, name, "identity.key"), "utf8"));
+    return { member, signature: signer.sign(checkpointStatement(begin.membership.digest, cid, root)) };
+  });
+  const decision = { cid, regency: 1, digest: root, accepts: [] };
+  const content = ([part]: string[]) => {
+    if (part === undefined) return encodeCertified({ certificate: { cid, root, signatures }, decision });
+    const request = decodeRequest(fromByteString(part));
+    return request?.type === "chunkPart"
+      ? cut(chunk.subarray(request.offsetBytes))
+      : encodeManifest(manifest);
+  };
+  return {
+    signState: () => ({ instance: cid }),
+    signedState: ({ parts = [] }) => ({
+      instance: cid,
+      contents: [toByteString(content(parts as string[]))],
+    }),
+  };
+}
+
+const BACKUP_LIES: Record<string, Answers> = {
+  "empty parts": withState((rest) => rest.subarray(0, 0)),
+  "parts of one byte": withState((rest) => rest.subarray(0, 1)),
+  "no instance": { signState: () => ({ instance: 0 }) },
+  "an instance that never comes": { signState: () => ({ instance: 2 ** 50 }) },
+  "views without end": { views: () => ({ changes: [{ change: "x" }] }) },
+  "a view that never came": without("m5"),
+};
+
+for (const [lie, answers] of Object.entries(BACKUP_LIES)) {
+  test(`a backup is made though the first master answers with ${lie}`, async (context) => {
+    // Each call takes a minute; a command that would ask for ever is ended.
+    let calls = 0;
+    context.mock.method(performance, "now", () => calls * 60_000);
+    const { call } = EtcdClient.prototype;
+    context.mock.method(EtcdClient.prototype, "call", function (this: EtcdClient, ...args: unknown[]) {
+      assert.ok(++calls < 150, "it asks on and on");
+      return Reflect.apply(call, this, args);
+    });
+    assert.match(
+      await run(context, backupCommand(), [join(folder, lie)], answers, withState()),
+      /all up to revision 7/,
+    );
+  });
+}
+
+function withSettings(other: object = {}): Answers {
+  const operators = begin.operators.publicKeys.map((key) => toByteString(key));
+  return { settings: () => ({ header: { cluster_id: begin.membership.clusterId }, operators, ...other }) };
+}
+
+test("no settings are signed for the cluster or the version that one master names", async (context) => {
+  for (const lie of [{ header: { cluster_id: 5n } }, { version: 3 }]) {
+    const changeSettings = context.mock.fn(() => ({}));
+    const liar = { ...withSettings(lie), changeSettings };
+    await assert.rejects(
+      run(context, settingsCommand(), ["set", "quota=1MiB"], liar, withSettings()),
+      /nothing is signed/,
+    );
+    assert.equal(changeSettings.mock.callCount(), 0);
+  }
+});
+
+test("a master that drops new settings, or has others made in their place, is found out", async (context) => {
+  const set = (version: number, value: number) => {
+    const honest = withSettings();
+    const changeSettings = () => {
+      Object.assign(first, withSettings({ version: 1, settings: [{ name: "quotaBytes", value: 2 ** 20 }] }));
+      Object.assign(honest, withSettings({ version, settings: [{ name: "quotaBytes", value }] }));
+      return {};
+    };
+    const first: Answers = { ...honest, changeSettings };
+    return run(context, settingsCommand(), ["set", "quota=1MiB", "-o", "json"], first, honest);
+  };
+  await assert.rejects(set(0, 2 ** 20), { exitCode: ExitCode.unknown });
+  await assert.rejects(set(1, 2 ** 30), { exitCode: ExitCode.unknown });
+  await set(1, 2 ** 20);
 });

@@ -2,9 +2,14 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import { fromHex, toHex } from "../base/bytes.ts";
+import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
+import { CallError, type EtcdClient } from "../client/etcd-client.ts";
+import { type Genesis, GenesisError } from "../node/genesis.ts";
+import { proveViews } from "../node/view-chain.ts";
 import type { WitnessedChange } from "../replica/cluster-state.ts";
+import { askEach, callAny } from "./call-any.ts";
 import { CommandError } from "./exit-code.ts";
-import { askViews } from "./signing.ts";
+import { viewsOf } from "./signing.ts";
 import type { TargetOptions } from "./target.ts";
 
 /** Masters say of a view that it came as soon as it has. */
@@ -31,25 +36,50 @@ export const viewsSchema = z
  * Waits until the masters have said of the newest view that it came.
  * @param isOld whether what a master knows that serves nobody is good enough
  */
-export async function askProvenViews(options: TargetOptions, isOld = false): Promise<WitnessedChange[]> {
+async function witnessedViews(client: EtcdClient, isOld: boolean): Promise<WitnessedChange[]> {
   const deadlineMs = performance.now() + WITNESSES_WAIT_MS;
   for (;;) {
-    const changes = await askViews(options, isOld);
+    const changes = await viewsOf(client, isOld);
     const unproven = changes.find(({ witnesses, neededWitnesses }) => witnesses.length < neededWitnesses);
     if (unproven === undefined) return changes;
     if (performance.now() > deadlineMs) {
-      throw new CommandError("too few masters have said yet that the members were changed: try again");
+      throw new CallError("too few masters have said yet that the members were changed: try again");
     }
     await delay(ASK_AGAIN_MS);
   }
 }
 
-/** The same for `--output json`. */
+/** The longest chain that any endpoint proves: one master may make views up, or keep quiet about some. */
+export async function askProvenViews(options: TargetOptions, genesis: Genesis): Promise<WitnessedChange[]> {
+  const { answers, problems } = await askEach(options, async (client) => {
+    const changes = await witnessedViews(client, false);
+    try {
+      // The proof passes over spare witnesses, but a backup with a misshapen one could not be read.
+      const { past } = proveViews(genesis, changes);
+      const isSound = changes.every(
+        ({ witnesses }, i) =>
+          witnesses.length <= past[i]!.n &&
+          witnesses.every(
+            ({ member, signature }) =>
+              past[i]!.members[member] !== undefined && signature.length === SIGNATURE_SIZE_BYTES,
+          ),
+      );
+      if (isSound) return changes;
+    } catch (error) {
+      throw error instanceof GenesisError ? new CallError(error.message) : error;
+    }
+    throw new CallError("names witnesses of a view that there cannot be");
+  });
+  if (answers.size === 0) throw new CommandError(["no endpoint did it:", ...problems].join("\n"));
+  return [...answers.values()].reduce((a, b) => (b.length > a.length ? b : a));
+}
+
+/** The chain as one master tells it, for `--output json`. */
 export async function provenViews(
   options: TargetOptions,
   isOld = false,
 ): Promise<z.input<typeof viewsSchema>> {
-  const changes = await askProvenViews(options, isOld);
+  const changes = await callAny(options, "read", (client) => witnessedViews(client, isOld));
   return changes.length === 0 ? undefined : changes.map(documentOf);
 }
 

@@ -2,12 +2,13 @@
  * `kmmr settings`: shows the settings of the cluster, and changes them while all goes on.
  */
 import { join, resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { Command, InvalidArgumentError } from "commander";
 import { fromByteString } from "../base/bytes.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { encodeSettingsChange, SETTING_NAMES, SETTINGS, type SettingName } from "../replica/settings.ts";
 import { signatoriesOf } from "../replica/signed-change.ts";
-import { callAny } from "./call-any.ts";
+import { askEach, callAny } from "./call-any.ts";
 import { findRunningDemo } from "./demo-state.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OperatorKey, readOperatorKey } from "./operator-key.ts";
@@ -106,15 +107,31 @@ async function show(options: SettingsOptions): Promise<void> {
   print(await askSettings(options), options.output);
 }
 
+/** What all that answer say alike: a liar could keep what is signed for another cluster, or a later version, and use it there. */
+async function agreedBasis(options: TargetOptions) {
+  const { answers, problems } = await askEach(options, async (client) => {
+    const {
+      header,
+      version = 0,
+      operators = [],
+      neededOperators = 1,
+    } = await client.call(kmmrRpcs.settings, {});
+    return { clusterId: header?.cluster_id ?? 0n, version, keys: operators, needed: neededOperators };
+  });
+  const [first, ...others] = answers;
+  if (first === undefined) throw new CommandError(["no endpoint did it:", ...problems].join("\n"));
+  const [endpoint, basis] = first;
+  const differing = others.filter(([, other]) => !isDeepStrictEqual(other, basis)).map(([name]) => name);
+  if (differing.length === 0) return basis;
+  throw new CommandError(
+    `nothing is signed: ${endpoint} names another cluster, version of the settings or operators than ${differing.join(", ")}. Try again; if it stays so, leave out the endpoint that stands alone`,
+  );
+}
+
 async function set(values: Changes, options: SetOptions): Promise<void> {
   const signer = operatorSigner(options);
-  const {
-    header,
-    version = 0,
-    operators: keys = [],
-    neededOperators: needed = 1,
-  } = await askSettings(options);
-  const change = encodeSettingsChange({ clusterId: header?.cluster_id ?? 0n, version: version + 1, values });
+  const { clusterId, version, keys, needed } = await agreedBasis(options);
+  const change = encodeSettingsChange({ clusterId, version: version + 1, values });
   const operators = { needed, publicKeys: keys.map(fromByteString) };
   const signatories = signatoriesOf(operators);
   const signed = signedBy(signer, signatories, { change });

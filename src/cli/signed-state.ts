@@ -19,6 +19,9 @@ import type { Target } from "./target.ts";
 const ASK_INTERVAL_MS = 50;
 /** Masters sign one out of turn every ten seconds at most; of a large state that was changed much it takes a while. */
 const SIGNED_WITHIN_MS = 300_000;
+const SIGN_AGAIN_MS = 1000;
+/** Counted, not timed: a liar can use up the time of the others. */
+const SIGN_ROUNDS_MAX = SIGNED_WITHIN_MS / SIGN_AGAIN_MS;
 const CALL_TIMEOUT_MS = 30_000;
 /** Parts that are asked for at a time. */
 const REQUESTS_AT_ONCE = 8;
@@ -70,8 +73,8 @@ export async function fetchSignedState(options: FetchOptions): Promise<FetchedSt
     (endpoint) => new EtcdClient(endpoint, target.tls, Math.max(target.timeoutMs, CALL_TIMEOUT_MS)),
   );
   try {
-    const after = await signNow(clients);
-    for (const client of await byDuties(clients)) {
+    // Each is held to the instance that it names itself: so a lie spoils the liar's turn alone.
+    for await (const { client, after } of signing(await byDuties(clients), problems)) {
       try {
         const { leaves, ...state } = await new Fetch(client, options, written).run(after);
         const chunks = leaves.map(({ number }) => written.get(number)!);
@@ -105,26 +108,27 @@ async function byDuties(clients: readonly EtcdClient[]): Promise<EtcdClient[]> {
   return known.sort((a, b) => a.rank - b.rank).map(({ client }) => client);
 }
 
-/** Has a state signed that has all that was acknowledged so far; gives an instance that it is of, or one before it. */
-async function signNow(clients: readonly EtcdClient[]): Promise<number> {
-  const deadlineMs = performance.now() + SIGNED_WITHIN_MS;
-  let problems: string[] = [];
-  while (performance.now() < deadlineMs) {
-    problems = [];
-    for (const client of clients) {
+/**
+ * Has one master after the other get a state signed that has all that was acknowledged so far; gives an instance that it is of, or one
+ * before it. Who says that it is too soon is asked again behind the others.
+ */
+async function* signing(clients: readonly EtcdClient[], problems: string[]) {
+  const waiting = new Set(clients);
+  for (let round = 0; round < SIGN_ROUNDS_MAX && waiting.size > 0; round++) {
+    if (round > 0) await delay(SIGN_AGAIN_MS);
+    for (const client of waiting) {
       try {
         const { instance = 0 } = await client.call(kmmrRpcs.signState, {});
-        if (instance > 0) return instance;
-        break;
+        if (instance <= 0) continue;
+        yield { client, after: instance };
       } catch (error) {
         if (!(error instanceof CallError)) throw error;
         problems.push(`  ${client.endpoint}: ${error.message}`);
       }
+      waiting.delete(client);
     }
-    if (problems.length === clients.length) break;
-    await delay(1000);
   }
-  throw new CommandError(["the masters sign no state now:", ...problems].join("\n"));
+  for (const { endpoint } of waiting) problems.push(`  ${endpoint}: has no state signed now: try again`);
 }
 
 class Fetch {
@@ -207,7 +211,7 @@ class Fetch {
   }
 
   async #certificate(after: number): Promise<{ instance: number; certificate: Uint8Array }> {
-    const deadlineMs = performance.now() + SIGNED_WITHIN_MS;
+    const deadlineMs = this.#startedAtMs + SIGNED_WITHIN_MS;
     for (;;) {
       const { instance, contents } = await this.#ask(0, []);
       const [certificate] = contents;
@@ -259,6 +263,8 @@ class Fetch {
       await this.#pace();
       const part = await this.#part(instance, { type: "chunkPart", chunk: number, offsetBytes: at });
       if (at + part.length > sizeBytes) throw new BackupFileError("hands out too long a part");
+      if (part.length < Math.min(sizeBytes - at, SIGNED_PARTS_SIZE_BYTES))
+        throw new BackupFileError("hands out too short a part");
       bytes.set(part, at);
       at += part.length;
       this.#readBytes += part.length;

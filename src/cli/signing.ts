@@ -7,7 +7,7 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import { fromByteString, toByteString, toHex } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
-import { CallError, EtcdClient } from "../client/etcd-client.ts";
+import { CallError, type EtcdClient } from "../client/etcd-client.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { memberFingerprint } from "../node/cards.ts";
 import { formatChange } from "../node/change-file.ts";
@@ -27,13 +27,16 @@ import {
   withSignature,
 } from "../replica/signed-change.ts";
 import { decodeViewChange, type MemberCard } from "../replica/view-change.ts";
-import { callAny } from "./call-any.ts";
+import { askEach, callAny } from "./call-any.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OperatorKey, readOperatorKey } from "./operator-key.ts";
 import type { OutputFormat } from "./output-option.ts";
 import { readAs } from "./read-as.ts";
 import { formatTable, printable } from "./table.ts";
-import { type TargetOptions, targetOf } from "./target.ts";
+import type { TargetOptions } from "./target.ts";
+
+/** Enough for thousands of views; a liar would never end. */
+const VIEW_ANSWERS_MAX = 64;
 
 /** The genesis in a folder that `kmmr init` has made, or in that of a master. */
 export function genesisIn(cluster: string): Genesis {
@@ -67,10 +70,15 @@ export function operatorSigner({ cluster, operatorKey }: OperatorOptions): Opera
  * @param isOld whether that of a master that serves nobody is good enough
  */
 export async function askViews(options: TargetOptions, isOld = false): Promise<WitnessedChange[]> {
+  return callAny(options, "read", (client) => viewsOf(client, isOld));
+}
+
+/** The same of one master. Throws CallError. */
+export async function viewsOf(client: EtcdClient, isOld: boolean): Promise<WitnessedChange[]> {
   const changes: WitnessedChange[] = [];
-  for (;;) {
+  for (let i = 0; i < VIEW_ANSWERS_MAX; i++) {
     const request = { behind: changes.length + 1, serializable: isOld };
-    const answer = await callAny(options, "read", (client) => client.call(kmmrRpcs.views, request));
+    const answer = await client.call(kmmrRpcs.views, request);
     for (const { change = "", signature = "", witnesses = [], neededWitnesses = 0 } of answer.changes ?? []) {
       changes.push({
         change: fromByteString(change),
@@ -84,6 +92,7 @@ export async function askViews(options: TargetOptions, isOld = false): Promise<W
     }
     if (answer.changes === undefined) return changes;
   }
+  throw new CallError("tells of views without end: leave out its endpoint");
 }
 
 /** The view in force. */
@@ -237,31 +246,36 @@ export async function submitChange(options: TargetOptions, { change, signature }
   const answer = await callAny(options, kind === "execution" ? "read" : "write", (client) =>
     client.call(RPCS[kind], request),
   );
-  if (kind === "members") await checkIsDone(options, version, request.change);
+  if (kind === "members") await checkIsDone(options, (client) => hasView(client, version, request.change));
+  if (kind === "settings") await checkIsDone(options, (client) => hasSettings(client, change));
   return answer;
 }
 
-/** Asks all endpoints: the one that said so may be the master that is to go, or the thief of the key that is. */
-async function checkIsDone(options: TargetOptions, viewId: number, change: string): Promise<void> {
-  const { endpoints, tls, timeoutMs } = targetOf(options);
-  const denials = await Promise.all(
-    endpoints.map(async (endpoint) => {
-      const client = new EtcdClient(endpoint, tls, timeoutMs);
-      try {
-        const { changes } = await client.call(kmmrRpcs.views, { behind: viewId - 1 });
-        return changes?.[0]?.change === change ? [] : [endpoint];
-      } catch (error) {
-        if (error instanceof CallError) return [];
-        throw error;
-      } finally {
-        client.close();
-      }
-    }),
+async function hasView(client: EtcdClient, viewId: number, change: string): Promise<boolean> {
+  const { changes } = await client.call(kmmrRpcs.views, { behind: viewId - 1 });
+  return changes?.[0]?.change === change;
+}
+
+async function hasSettings(client: EtcdClient, change: Uint8Array): Promise<boolean> {
+  const wanted = decodeSettingsChange(change);
+  const { version = 0, settings = [] } = await client.call(kmmrRpcs.settings, {});
+  const values = new Map(settings.map(({ name, value }) => [name, value]));
+  return (
+    version >= wanted.version &&
+    Object.entries(wanted.values).every(([name, value]) => values.get(name) === value)
   );
-  const deniers = denials.flat().join(", ");
+}
+
+/** Asks all endpoints: the one that said so may be the master that is to go, or the thief of the key that is. */
+async function checkIsDone(
+  options: TargetOptions,
+  isDone: (client: EtcdClient) => Promise<boolean>,
+): Promise<void> {
+  const { answers } = await askEach(options, isDone);
+  const deniers = [...answers.keys()].filter((endpoint) => !answers.get(endpoint)).join(", ");
   if (deniers === "") return;
   throw new CommandError(
-    `one master says that it is done, but it is not at ${deniers}: somebody lies. Ask each alone (kmmr member list, kmmr operator list), and do it again without the liar's endpoint`,
+    `one master says that it is done, but it is not at ${deniers}: somebody lies. Ask each alone (kmmr member list, kmmr operator list, kmmr settings), and do it again without the liar's endpoint`,
     ExitCode.unknown,
   );
 }
