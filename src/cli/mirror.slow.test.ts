@@ -135,8 +135,10 @@ test("an etcd beside a master has the same revisions, leases and compactions, an
     const log = readFileSync(join(line.masters[0]!.dataDir, "../kmmr.log"), "utf8");
     assert.match(log, /somebody else has written there: key5.*made anew/);
 
-    // Its etcd outlives it, and keeps its data to itself.
     process.kill(line.masters[0]!.pid, "SIGKILL");
+    await assert.rejects(async () => {
+      for (let look = 0; look < 200; look++) await beside.status().then(() => delay(50));
+    }, "its etcd outlives a master that is killed");
     const demo = join(line.masters[0]!.dataDir, "../..");
     const [killed, started] = [
       await kmmr("demo", "kill", "m1", "--data-dir", demo),

@@ -111,6 +111,7 @@ export class EtcdProcess {
       stdio: ["ignore", "ignore", "pipe"],
     });
     this.#child = child;
+    endWithThisProcess(child);
     writeFileSync(join(this.#folder, "pid"), String(child.pid ?? ""));
     let said = "";
     child.stderr.on("data", (chunk: Buffer) => {
@@ -144,6 +145,19 @@ export class EtcdProcess {
     await ended;
     clearTimeout(timer);
   }
+}
+
+/**
+ * A master that is killed cannot end its etcd, which would serve old data for ever. So a shell waits for the end of a
+ * pipe from here. Where there is none, as in the image, the end of the container does the same, or the next start.
+ */
+function endWithThisProcess(child: ChildProcess): void {
+  if (child.pid === undefined) return;
+  const guard = spawn("/bin/sh", ["-c", `read -r _; kill -KILL ${child.pid}`], {
+    stdio: ["pipe", "ignore", "ignore"],
+  });
+  guard.on("error", () => {});
+  child.once("exit", () => guard.kill("SIGKILL"));
 }
 
 function isRunning({ pid, exitCode, signalCode }: ChildProcess): boolean {
