@@ -2,7 +2,7 @@
  * A process with a master's keys that floods the others' peer ports: `node flooder.ts CONFIG MODE`, until it is killed.
  * Each mode sends what costs it little.
  */
-import { setImmediate as turn } from "node:timers/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { MAX_OPERATIONS_PER_BUNDLE } from "../../src/base/limits.ts";
 import { decodeMessage, encodeMessage, type Message } from "../../src/consensus/messages.ts";
 import { parseAddress } from "../../src/node/address.ts";
@@ -49,21 +49,28 @@ const SMALL_PUT = {
 const OPERATIONS = Array.from({ length: MAX_OPERATIONS_PER_BUNDLE }, () =>
   encodeOperation({ type: "put", put: SMALL_PUT }),
 );
+const LARGE_PUT = [encodeOperation({ type: "put", put: { ...SMALL_PUT, value: new Uint8Array(500_000) } })];
 /** Bundles that the others are to have of this origin: enough for several values. */
 const BUNDLES_AHEAD = 64;
 const SEND_AGAIN_MS = 1_000;
 /** Last bundle that each member says it holds, and when it was sent the one that each later one is. */
 const held = new Map<number, number>();
 const sentAtMs = new Map<string, number>();
+const made = new Map<number, Uint8Array>();
 
-/** The next bundle of small operations that a member lacks; undefined when it has enough. */
-function nextOperations(to: number): Uint8Array | undefined {
+/** The next bundle of these operations that a member lacks; undefined when it has enough. */
+function nextBundle(to: number, wanted: readonly Uint8Array[]): Uint8Array | undefined {
   const first = (held.get(to) ?? 0) + 1;
   for (let next = first; next < first + BUNDLES_AHEAD; next++) {
     const name = `${to} ${next}`;
     if (performance.now() - (sentAtMs.get(name) ?? Number.NEGATIVE_INFINITY) < SEND_AGAIN_MS) continue;
     sentAtMs.set(name, performance.now());
-    return encodeMessage(forge.bundle(self, next, { incarnation, operations: OPERATIONS }).message);
+    // An incarnation begins with a small one.
+    const operations = next === 1 ? OPERATIONS.slice(0, 1) : wanted;
+    const bytes =
+      made.get(next) ?? encodeMessage(forge.bundle(self, next, { incarnation, operations }).message);
+    made.set(next, bytes).delete(next - 2 * BUNDLES_AHEAD);
+    return bytes;
   }
   return undefined;
 }
@@ -75,7 +82,7 @@ function listen(from: number, bytes: Uint8Array): void {
 }
 
 const MAKERS: Readonly<Record<string, (to: number, lane: Lane) => Uint8Array | undefined>> = {
-  operations: (to, lane) => (lane === "bulk" ? nextOperations(to) : undefined),
+  operations: (to, lane) => (lane === "bulk" ? nextBundle(to, OPERATIONS) : undefined),
   garbage: () => Uint8Array.of(255),
   heartbeats: fixed({
     type: "heartbeat",
@@ -91,10 +98,7 @@ const MAKERS: Readonly<Record<string, (to: number, lane: Lane) => Uint8Array | u
     encodeMessage(forge.write(self, 2, ++seq, hasher.hash(Uint8Array.of(seq, seq >> 8, seq >> 16)))),
   decisions: fixed({ type: "decisionsRequest", from: 1 }),
   states: fixed({ type: "stateRequest", cid: 0, request: Uint8Array.of(0) }),
-  bundles: () =>
-    encodeMessage(
-      forge.bundle(self, ++seq, { incarnation, content: "x".repeat(seq === 1 ? 1 : 500_000) }).message,
-    ),
+  bundles: (to, lane) => (lane === "bulk" ? nextBundle(to, LARGE_PUT) : undefined),
 };
 
 function fixed(message: Message): () => Uint8Array {
@@ -135,5 +139,6 @@ for (;;) {
       }
     }
   }
-  await turn();
+  // Its queues last for longer than that, and a processor that it kept busy would be missed by masters on the same machine.
+  await sleep(2);
 }

@@ -1,4 +1,5 @@
 /** Timers and intervals of the members, drawn for a run. */
+import { OPERATION_LOAD_BYTES } from "../../src/base/limits.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import { type ConsensusOptions, DEFAULT_OPTIONS } from "../../src/consensus/options.ts";
 import type { Focus } from "../mutants/catalogue.ts";
@@ -9,7 +10,7 @@ export function drawConsensus(prng: Prng, focus: Focus | undefined, isAbsent: bo
   // Less patience means more leader changes in the same time.
   const patience = prng.pick(focus === undefined ? [0.2, 0.2, 0.5, 1] : [0.2]);
   const scaled = (ms: number) => Math.round(ms * patience);
-  return {
+  const drawn = {
     ...DEFAULT_OPTIONS,
     heartbeatIntervalMs: Math.max(40, scaled(DEFAULT_OPTIONS.heartbeatIntervalMs)),
     leaderTimeoutMs: scaled(DEFAULT_OPTIONS.leaderTimeoutMs),
@@ -24,6 +25,8 @@ export function drawConsensus(prng: Prng, focus: Focus | undefined, isAbsent: bo
     fastWaitMs: prng.pick([5, DEFAULT_OPTIONS.fastWaitMs, 60]),
     batchBundlesMax: prng.pick([1, 4, DEFAULT_OPTIONS.batchBundlesMax]),
   };
+  // Simulated clients are too few to make an origin pause at the real bound.
+  return drawn.batchBundlesMax === 4 ? { ...drawn, paceLoadBytes: 8 * OPERATION_LOAD_BYTES } : drawn;
 }
 
 function certifying(focus: Focus | undefined, transfer: boolean): readonly number[] {

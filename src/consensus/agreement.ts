@@ -4,6 +4,7 @@
  * What arrived was only recorded (incoming.ts); `advance` then does whatever the state allows, so that the order of
  * arrival does not matter.
  */
+import type { Bundle } from "./bundle.ts";
 import { falseProposal } from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import { completeValue, considerDecision } from "./decision.ts";
@@ -75,11 +76,15 @@ function proposeIfLeader(core: Core): void {
   if (fast) logWrite(core, ballot, kept, bodies);
 }
 
+function isReady(core: Core, bundle: Bundle): boolean {
+  return core.pace.pausesUntilMs(bundle.origin) <= core.monotonicMs && isSpread(core, bundle);
+}
+
 /** What the leader would propose now, or undefined while nobody asks for anything. */
 function nextValue(core: Core): KeptValue | undefined {
   const { batchBundlesMax, batchSizeBytesMax } = core.options;
   const bundles = core.pool.hasProposable()
-    ? core.pool.take(batchBundlesMax, batchSizeBytesMax, (bundle) => isSpread(core, bundle))
+    ? core.pool.take(batchBundlesMax, batchSizeBytesMax, (bundle) => isReady(core, bundle))
     : [];
   if (bundles.length === 0 && !core.application.timeIsDue(core.timeMs)) return undefined;
   const value: Value = {

@@ -23,6 +23,8 @@ interface OriginPool {
   incarnation: number;
   readonly bySeq: Map<number, Pooled>;
   sizeBytes: number;
+  /** None is later. So a full pool refuses what comes next without a look at all that it holds. */
+  highestSeq: number;
 }
 
 /** Seqs ahead of the last decided one that are kept. */
@@ -44,7 +46,12 @@ export class BundlePool {
   readonly #missed: number[];
 
   constructor(n: number, table: OriginTable, sizeBytesMax: number) {
-    this.#origins = Array.from({ length: n }, () => ({ incarnation: 0, bySeq: new Map(), sizeBytes: 0 }));
+    this.#origins = Array.from({ length: n }, () => ({
+      incarnation: 0,
+      bySeq: new Map(),
+      sizeBytes: 0,
+      highestSeq: 0,
+    }));
     this.#credit = new Array(n).fill(0);
     this.#missed = new Array(n).fill(0);
     this.#table = table;
@@ -98,7 +105,8 @@ export class BundlePool {
     const sizeBytes = bundle.encoded.length;
     if (pool.sizeBytes + sizeBytes > this.#sizeBytesMax) {
       if (sizeBytes > this.#sizeBytesMax || !(isNext || pool.bySeq.has(bundle.seq - 1))) return false;
-      this.keepOnly(bundle.origin, ({ seq }) => seq < bundle.seq);
+      if (pool.highestSeq > bundle.seq) this.keepOnly(bundle.origin, ({ seq }) => seq < bundle.seq);
+      pool.highestSeq = bundle.seq;
       if (pool.sizeBytes + sizeBytes > this.#sizeBytesMax) return false;
     }
     pool.bySeq.set(bundle.seq, {
@@ -109,6 +117,7 @@ export class BundlePool {
       spreadAtMs: 0,
     });
     pool.sizeBytes += sizeBytes;
+    pool.highestSeq = Math.max(pool.highestSeq, bundle.seq);
     this.#byDigest.set(key, bundle);
     return true;
   }

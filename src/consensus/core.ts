@@ -37,6 +37,7 @@ import {
 import type { ConsensusOptions } from "./options.ts";
 import { INCARNATION_AHEAD_MAX_MS, OriginTable } from "./origin-table.ts";
 import { Outbox } from "./outbox.ts";
+import { Pace } from "./pace.ts";
 import { Patience } from "./patience.ts";
 import { Peer } from "./peer.ts";
 import { Pen } from "./pen.ts";
@@ -244,6 +245,7 @@ export class Core {
   lastDecidedAtMs = 0;
   decidedInRegency = false;
   readonly watch: LeaderWatch;
+  readonly pace: Pace;
   readonly lateBodies: LateBodies;
   readonly fastPolicy: FastPolicy;
   /** By member; the own one has no part in anything. */
@@ -321,6 +323,7 @@ export class Core {
     this.originBudget = new WorkBudget(n);
     this.fastPolicy = new FastPolicy(config.options.fastWaitMs);
     this.watch = new LeaderWatch(n);
+    this.pace = new Pace(n, this.membership.f, this.options.paceLoadBytes);
     this.lateBodies = new LateBodies(n);
     this.lateProposals = new Patience(n);
     this.outbox = new Outbox(n, config.incarnation, 2 * config.options.resendIntervalMs);

@@ -25,6 +25,8 @@ const HAND_OVER_MAX = 8;
 const FULL_VALUES_PER_MEMBER = 2;
 /** What a leader may take to propose beside the time that the members take to agree. */
 const PROPOSE_MS = 2;
+/** A leader sees at its next tick that an origin's pause is over. */
+const WAKE_MS = 25;
 /** Instances over which that time is averaged. */
 const AGREEMENT_INSTANCES = 32;
 const TOLERANCE_MAX = 64;
@@ -120,8 +122,15 @@ export class LeaderWatch {
   }
 }
 
-/** Since when the leader can propose this bundle for certain, or undefined: a large one waits until a quorum holds it. */
+/** Since when the leader can propose this bundle for certain, or undefined. */
 function proposableSince(core: Core, pooled: Pooled): number | undefined {
+  const since = spreadSince(core, pooled);
+  const pausesUntilMs = core.pace.pausesUntilMs(pooled.bundle.origin);
+  return since === undefined || pausesUntilMs === 0 ? since : Math.max(since, pausesUntilMs + WAKE_MS);
+}
+
+/** A large one waits until a quorum holds it. */
+function spreadSince(core: Core, pooled: Pooled): number | undefined {
   const since = leaderHasSince(core, pooled);
   const { length } = pooled.bundle.encoded;
   if (since === undefined || length <= VOTE_LANE_SIZE_BYTES) return since;
@@ -239,7 +248,7 @@ export function noteProposal(core: Core, value: Value): void {
  */
 export function noteDecision(
   core: Core,
-  { bundles }: DecidedEntry,
+  { bundles, value }: DecidedEntry,
   proposal: { readonly seenAtMs: number; readonly bodiesHereAtMs: number },
 ): void {
   const { watch, options, monotonicMs: now, lastDecidedAtMs: before } = core;
@@ -271,6 +280,9 @@ export function noteDecision(
       watch.passedOverMs[origin] = Math.max(since, before, core.readyAtMs);
     }
   }
+  // What the leader lets through in a pause keeps everybody else waiting.
+  const earlyMs = core.pace.note(bundles, value.timestampMs, now);
+  if (proposal.seenAtMs > 0) watch.heldBackMs += earlyMs;
 }
 
 /** Why the leader should be replaced for what it does with requests, or undefined. Called on ticks. */

@@ -100,7 +100,7 @@ export class Bundling {
       this.#waitsForVote = isVoteNear && !full && this.#sent.size > 0;
       if (this.#waitsForVote) return;
       // Few bundles in flight: what comes meanwhile shares the next one and its signature.
-      if (this.#sent.size >= (full ? 4 : 1) * BUNDLES_IN_FLIGHT) return;
+      if (this.#sent.size >= (full ? 2 : 1) * BUNDLES_IN_FLIGHT) return;
       const taken = waiting.take(MAX_OPERATIONS_PER_BUNDLE, BUNDLE_SIZE_BYTES);
       const seq = this.#host.send(taken.map(({ bytes }) => bytes));
       const load = taken.reduce((sum, operation) => sum + operation.load, 0);

@@ -1,0 +1,54 @@
+/** One origin that asks for all it can, beside others that ask for little, much or nothing. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OPERATION_LOAD_BYTES } from "../base/limits.ts";
+import { put, TestCluster } from "../replica/testing/cluster.ts";
+
+const paceLoadBytes = 32 * OPERATION_LOAD_BYTES;
+const GREEDY = 16;
+
+/** Each member asks for so many puts, again when they are done; of a single one every 25 ms. Gives what each got a second. */
+function rates(cluster: TestCluster, counts: readonly number[], durationMs = 1_000): number[] {
+  cluster.run(50);
+  const last = counts.map(() => 0);
+  const done = counts.map(() => 0);
+  for (let ms = 0; ms < durationMs; ms++) {
+    for (const [member, count] of counts.entries()) {
+      if ((last[member]! > 0 && !cluster.results.has(last[member]!)) || (count === 1 && ms % 25 > 0))
+        continue;
+      for (let i = 0; i < count; i++) last[member] = cluster.submit(member, put("k", ""));
+      done[member]! += count;
+    }
+    cluster.run(1);
+  }
+  return done.map((count) => (count * 1_000) / durationMs);
+}
+
+function accusers(cluster: TestCluster): Set<number> {
+  return new Set(cluster.traces.filter(({ event }) => event.kind === "stop").map(({ member }) => member));
+}
+
+test("an origin that asks for far more than the others pauses, and nobody holds that against the leader", () => {
+  const cluster = new TestCluster(4, { paceLoadBytes });
+  const [, modest, , greedy] = rates(cluster, [0, 1, 1, GREEDY], 3_000);
+  assert.equal(modest, 40);
+  assert.ok(greedy! >= 320 && greedy! < 600, `${greedy} a second`);
+  assert.deepEqual(accusers(cluster), new Set());
+});
+
+test("nobody pauses for f others alone, nor where more than f ask for as much", () => {
+  for (const counts of [
+    [0, 0, 1, GREEDY],
+    [1, 1, GREEDY, GREEDY],
+  ]) {
+    const greedy = rates(new TestCluster(4, { paceLoadBytes }), counts, 500)[3]!;
+    assert.ok(greedy > 2_000, `${greedy} a second beside ${counts}`);
+  }
+});
+
+test("a leader that lets its own flood through is replaced", () => {
+  const cluster = new TestCluster(4, (member) => (member === 0 ? {} : { paceLoadBytes }));
+  rates(cluster, [GREEDY, 1, 1, 0]);
+  assert.ok([1, 2, 3].every((member) => accusers(cluster).has(member)));
+  assert.ok(rates(cluster, [GREEDY, 1, 1, 0])[0]! < 700);
+});

@@ -1,0 +1,90 @@
+/**
+ * Origins that ask for far more than all others. Each gets its share of a value (bundle-pool.ts), but one that fills the rest of
+ * every value keeps all masters busy, and a small request then waits for two full values. So such an origin pauses now and then.
+ *
+ * It follows from the decided values of two periods alone: all members reckon alike, also soon after a start.
+ */
+import { type Bundle, loadBytesOf } from "./bundle.ts";
+
+/** Of agreed time. No pause is longer. */
+const PERIOD_MS = 100;
+/** An origin may have so many times what is usual among the others, beside what it may have in any case. */
+const USUAL_TIMES = 3;
+
+interface OriginPace {
+  /** Decided in this period, and in the one before. */
+  loadBytes: number;
+  beforeBytes: number;
+  /** What of `loadBytes` it has paused for. */
+  paidBytes: number;
+  /** By the clock of timers, for agreed time may stand nearly still. */
+  pausesUntilMs: number;
+}
+
+export class Pace {
+  readonly #origins: OriginPace[];
+  readonly #f: number;
+  readonly #freeBytes: number;
+  #period = 0;
+
+  /** @param freeBytes load that an origin may have in each period, whatever the others have */
+  constructor(n: number, f: number, freeBytes: number) {
+    this.#origins = Array.from({ length: n }, () => ({
+      loadBytes: 0,
+      beforeBytes: 0,
+      paidBytes: 0,
+      pausesUntilMs: 0,
+    }));
+    this.#f = f;
+    this.#freeBytes = freeBytes;
+  }
+
+  /** Until then, by the clock of timers, a leader proposes nothing of this origin. */
+  pausesUntilMs(origin: number): number {
+    return this.#origins[origin]!.pausesUntilMs;
+  }
+
+  /**
+   * Counts a decided value.
+   *
+   * @returns by how many milliseconds its leader has cut a pause short
+   */
+  note(bundles: readonly Bundle[], timestampMs: number, nowMs: number): number {
+    this.#enter(Math.floor(timestampMs / PERIOD_MS));
+    let earlyMs = 0;
+    for (const bundle of bundles) {
+      const origin = this.#origins[bundle.origin]!;
+      earlyMs = Math.max(earlyMs, origin.pausesUntilMs - nowMs);
+      origin.loadBytes += loadBytesOf(bundle);
+    }
+    for (const origin of this.#origins) {
+      const beyondBytes = origin.loadBytes - origin.paidBytes - this.#freeBytes;
+      if (beyondBytes < 0 || beyondBytes < USUAL_TIMES * this.#usualBytes()) continue;
+      origin.paidBytes = origin.loadBytes;
+      origin.pausesUntilMs = nowMs + PERIOD_MS - (timestampMs % PERIOD_MS);
+    }
+    return earlyMs;
+  }
+
+  #enter(period: number): void {
+    if (period === this.#period) return;
+    for (const origin of this.#origins) {
+      origin.beforeBytes = period === this.#period + 1 ? origin.loadBytes : 0;
+      origin.loadBytes = 0;
+      origin.paidBytes = 0;
+      origin.pausesUntilMs = 0;
+    }
+    this.#period = period;
+  }
+
+  /**
+   * What the busiest origin has but for f. Without bound unless more than f others ask for something: a pause is for the sake of a
+   * correct member, or faulty ones could slow down one that writes alone.
+   */
+  #usualBytes(): number {
+    const loads = this.#origins
+      .map(({ loadBytes, beforeBytes }) => Math.max(loadBytes, beforeBytes))
+      .sort((a, b) => b - a);
+    return (loads[this.#f + 1] ?? 0) > 0 ? loads[this.#f]! : Number.POSITIVE_INFINITY;
+  }
+}
