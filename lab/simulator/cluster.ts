@@ -2,20 +2,14 @@
 import { fromByteString } from "../../src/base/bytes.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import { Membership } from "../../src/consensus/membership.ts";
-import type {
-  LogRecovery,
-  MemberIndex,
-  Now,
-  ReplicaConfig,
-  ReplicaInput,
-  ReplicaOutput,
-} from "../../src/replica/contract.ts";
+import type { LogRecovery, MemberIndex } from "../../src/replica/contract.ts";
 import { Replica } from "../../src/replica/replica.ts";
 import { soleOperator } from "../../src/replica/signed-change.ts";
-import { Succession } from "../../src/replica/succession.ts";
+import { Succession, type SuccessionConfig } from "../../src/replica/succession.ts";
 import { MemoryEngine } from "../../src/storage/memory-engine.ts";
 import { Broadcaster } from "./broadcaster.ts";
 import { ByzantineMind } from "./byzantine/behaviour.ts";
+import { BentReplica } from "./byzantine/bent-replica.ts";
 import { ByzantineReplica } from "./byzantine/byzantine-replica.ts";
 import { type Guilty, Judge } from "./checkers/judge.ts";
 import { byzantineMark } from "./checkers/validity.ts";
@@ -257,8 +251,8 @@ export class Cluster {
   ): SimulatedReplica {
     const faulty = this.#options.faulty.find((f) => f.member === member);
     if (this.operator !== undefined) {
-      const replica = faulty?.kind === "byzantine" ? this.#bent(faulty) : Replica;
-      return this.#makeSuccession(member, replica, engine, recovery, incarnation);
+      const bent = faulty?.kind === "byzantine" ? this.#bent(faulty) : undefined;
+      return this.#makeSuccession(member, bent, engine, recovery, incarnation);
     }
     if (faulty?.kind !== "byzantine") return this.#makeReal(member, engine, recovery, incarnation);
     return this.#makeByzantine(member, faulty, engine, recovery, incarnation);
@@ -282,7 +276,7 @@ export class Cluster {
   /** A member in a cluster whose members change. */
   #makeSuccession(
     member: MemberIndex,
-    replica: typeof Replica,
+    makeReplica: SuccessionConfig["makeReplica"],
     engine: MemoryEngine,
     recovery: LogRecovery,
     incarnation: number,
@@ -290,7 +284,7 @@ export class Cluster {
     const succession = new Succession({
       genesis: this.membership,
       told: this.operator?.told.get(member),
-      replica,
+      makeReplica,
       self: member,
       signer: this.#signers[member]!,
       verifier: this.#verifier,
@@ -315,32 +309,17 @@ export class Cluster {
   }
 
   /** Lies in each view anew, below what tells one view from another. */
-  #bent({ behaviours, zeal }: Extract<FaultyMember, { kind: "byzantine" }>): typeof Replica {
+  #bent({ behaviours, zeal }: Extract<FaultyMember, { kind: "byzantine" }>): SuccessionConfig["makeReplica"] {
     const { byzantine, acted } = this;
     const [signers, hasher] = [this.#signers, this.#hasher];
     const prng = this.#prng.fork();
-    return class extends Replica {
-      readonly #liar: ByzantineReplica;
-
-      constructor(config: ReplicaConfig) {
-        super(config);
-        const { membership, self } = config;
-        const places = [...byzantine].map((other) => [membership.placeOf(other), signers[other]!] as const);
-        const accomplices = new Map(places.filter(([place]) => place >= 0));
-        const mind = new ByzantineMind(self, membership, accomplices, hasher, prng, zeal);
-        const face: SimulatedReplica = {
-          step: (input, now, out) => super.step(input, now, out),
-          store: this.store,
-          lastExecuted: 0,
-          serving: true,
-        };
-        const count = (name: string) => acted.set(name, (acted.get(name) ?? 0) + 1);
-        this.#liar = new ByzantineReplica(mind, behaviours, [face], count);
-      }
-
-      override step(input: ReplicaInput, now: Now, out: ReplicaOutput[]): void {
-        this.#liar.step(input, now, out);
-      }
+    return (config) => {
+      const { membership, self } = config;
+      const places = [...byzantine].map((other) => [membership.placeOf(other), signers[other]!] as const);
+      const accomplices = new Map(places.filter(([place]) => place >= 0));
+      const mind = new ByzantineMind(self, membership, accomplices, hasher, prng, zeal);
+      const count = (name: string) => acted.set(name, (acted.get(name) ?? 0) + 1);
+      return new BentReplica(config, (face) => new ByzantineReplica(mind, behaviours, [face], count));
     };
   }
 

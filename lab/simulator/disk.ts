@@ -5,6 +5,7 @@
 import { assert } from "../../src/base/assert.ts";
 import { RECORD_SIZE_BYTES_MAX } from "../../src/base/limits.ts";
 import type { Prng } from "../../src/base/prng.ts";
+import { Slab } from "../../src/base/slab.ts";
 import type { LogRecord, LogRecovery } from "../../src/replica/contract.ts";
 import type { Scheduler } from "./scheduler.ts";
 
@@ -33,6 +34,14 @@ export type DiskDamage =
 /** As the real log refuses: cutting at the damage would forget promises that later records prove were made. */
 export class LogDamagedError extends Error {
   override name = "LogDamagedError";
+}
+
+const slab = new Slab();
+
+function copyOf(record: Uint8Array): Uint8Array {
+  const copy = slab.allocate(record.length);
+  copy.set(record);
+  return copy;
 }
 
 export class SimulatedLog {
@@ -99,7 +108,7 @@ export class SimulatedLog {
       record.length <= RECORD_SIZE_BYTES_MAX,
       `record of ${record.length} bytes fits no segment of a log`,
     );
-    this.#records.push({ sequence, record: record.slice() });
+    this.#records.push({ sequence, record: copyOf(record) });
     this.#nextSequence++;
     if (!sync) return;
     this.#wantedSequence = sequence;
@@ -199,7 +208,7 @@ export class SimulatedLog {
       this.#durableSequence = this.#nextSequence - 1;
       if (this.#mark === undefined) this.#mark = "uncertain";
     }
-    const records = this.#records.map(({ sequence, record }) => ({ sequence, record: record.slice() }));
+    const records = this.#records.map(({ sequence, record }) => ({ sequence, record: copyOf(record) }));
     return { records, nextSequence: this.#nextSequence, state: this.#mark ?? "clean" };
   }
 

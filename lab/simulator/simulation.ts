@@ -380,7 +380,7 @@ export class Simulation implements HostObserver {
   }
 
   line(member: MemberIndex, text: () => string): void {
-    this.#write(() => `${member} ${text()}`);
+    if (this.#hooks.line !== undefined) this.#write(() => `${member} ${text()}`);
   }
 
   #write(text: () => string): void {

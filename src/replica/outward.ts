@@ -3,13 +3,29 @@ import type { Membership } from "../consensus/membership.ts";
 import type { ReplicaOutput, TraceEvent } from "./contract.ts";
 import { wrap } from "./envelope.ts";
 
-export function outward(output: ReplicaOutput, membership: Membership): ReplicaOutput {
-  const { viewId } = membership;
+/** Appends these outputs to `out`. A message to several members is marked, and so copied, once for all. */
+export function outward(
+  outputs: readonly ReplicaOutput[],
+  membership: Membership,
+  out: ReplicaOutput[],
+): void {
+  let plain: Uint8Array | undefined;
+  let bytes: Uint8Array | undefined;
+  for (const output of outputs) {
+    if (output.type !== "send") {
+      out.push(outwardOther(output, membership));
+      continue;
+    }
+    if (bytes === undefined || output.bytes !== plain) bytes = wrap(membership.viewId, output.bytes);
+    plain = output.bytes;
+    out.push({ ...output, to: membership.numberOf(output.to), bytes });
+  }
+}
+
+function outwardOther(output: ReplicaOutput, membership: Membership): ReplicaOutput {
   switch (output.type) {
-    case "send":
-      return { ...output, to: membership.numberOf(output.to), bytes: wrap(viewId, output.bytes) };
     case "append":
-      return { ...output, record: wrap(viewId, output.record) };
+      return { ...output, record: wrap(membership.viewId, output.record) };
     case "malformed":
       return { ...output, from: membership.numberOf(output.from) };
     case "trace":

@@ -42,8 +42,8 @@ export interface SuccessionConfig extends Omit<ReplicaConfig, "membership" | "ge
   readonly self: MemberIndex;
   /** The view in which a new member begins, as the operator gave it to it. */
   readonly told?: SignedChange | undefined;
-  /** What runs in each view: the real one, or one with a planted bug. */
-  readonly replica?: typeof Replica | undefined;
+  /** Makes what runs in each view, where that is not the real one: a liar, or one with a planted bug. */
+  readonly makeReplica?: ((config: ReplicaConfig) => Replica) | undefined;
 }
 
 /** A view in which this master takes part, or took. */
@@ -135,9 +135,9 @@ export class Succession {
     members: readonly MemberCard[] | undefined,
     recovery: LogRecovery,
   ): Seat {
-    const { replica: Taken = Replica, told, ...config } = this.#config;
+    const { makeReplica = (of) => new Replica(of), told, ...config } = this.#config;
     const self = membership.seatOf(config.self);
-    const replica = new Taken({ ...config, membership, self, store: this.store, recovery });
+    const replica = makeReplica({ ...config, membership, self, store: this.store, recovery });
     return { membership, signed, members, replica };
   }
 
@@ -267,9 +267,7 @@ export class Succession {
     replica.step(input, now, inner);
     // What was promised in a later view is read from the log once this one has ended again.
     const isBack = membership.viewId < this.#log.newestView;
-    for (const output of inner) {
-      if (!isBack || output.type !== "truncate") out.push(outward(output, membership));
-    }
+    outward(isBack ? inner.filter(({ type }) => type !== "truncate") : inner, membership, out);
     inner.length = 0;
   }
 

@@ -143,7 +143,7 @@ export class TestCluster {
     const { replica, ...options } = this.#options(self);
     return new Succession({
       genesis: this.membership,
-      replica,
+      makeReplica: replica && ((config) => new replica(config)),
       told: node.told,
       self,
       signer: testSigner(self),
