@@ -58,6 +58,12 @@ export class Convictions {
     return this.#shutOut;
   }
 
+  /** Whether this master, by its number, is shut out, or was convicted and is no member any more. */
+  bars(number: number): boolean {
+    const place = this.#options.membership.placeOf(number);
+    return place < 0 ? this.#records.some(({ member }) => member === number) : this.#shutOut.has(place);
+  }
+
   #setRecords(records: readonly ConvictionRecord[]): void {
     const { membership } = this.#options;
     this.#records = records;

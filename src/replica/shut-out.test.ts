@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import { writeStatement } from "../consensus/statements.ts";
 import { decodeValue } from "../consensus/value.ts";
+import { unwrap } from "./envelope.ts";
 import { put, TestCluster, type TestOptions, testSigner } from "./testing/cluster.ts";
 import { changeTo } from "./testing/operator.ts";
 
@@ -178,6 +179,25 @@ test("another member in its place makes the cluster whole again", () => {
   const written = cluster.submit(4, put("key", "by the new one"));
   cluster.run(2_000);
   assert.ok(typeof cluster.results.get(written) === "object");
+});
+
+test("a convicted member gets no decisions of a view that has ended, from those that stay or one that goes", () => {
+  const cluster = withLiars([3], 5);
+  convict(cluster, 3);
+  cluster.alter = () => undefined;
+  const told = new Set<string>();
+  cluster.observe = (_, output) => {
+    if (output.type !== "send" || output.to !== 3) return;
+    const envelope = unwrap(output.bytes);
+    told.add(envelope.type === "ofView" ? decodeMessage(envelope.bytes).type : envelope.type);
+  };
+  cluster.submit(0, { type: "changeMembers", ...changeTo(cluster.membership, [0, 1, 2, 3]) });
+  cluster.run(100);
+  const from = cluster.nodes[0]!.replica.cluster.views.current.startCid;
+  for (const to of [0, 1]) cluster.send(3, to, { type: "decisionsRequest", from });
+  cluster.run(2_000);
+  assert.deepEqual([...told].sort(), ["announcement", "proof"]);
+  assert.notEqual(cluster.nodes[3]!.replica.shutOutFor, undefined);
 });
 
 test("where more members were convicted than the cluster bears, the rest goes on with all but the first f", () => {

@@ -249,7 +249,13 @@ export class Succession {
     if (ending === undefined || monotonicMs - this.#toldAllAtMs < TELL_ENDING_MS) return;
     this.#toldAllAtMs = monotonicMs;
     const bytes = wrap(ending.viewId, ending.message);
-    for (const to of this.#linked) out.push({ type: "send", to, lane: "bulk", bytes });
+    for (const to of this.#linked) {
+      if (!this.#isShutOut(to)) out.push({ type: "send", to, lane: "bulk", bytes });
+    }
+  }
+
+  #isShutOut(member: MemberIndex): boolean {
+    return this.replica.cluster.convictions.bars(member);
   }
 
   #link(input: Extract<ReplicaInput, { readonly peer: number }>, now: Now, out: ReplicaOutput[]): void {
@@ -294,7 +300,7 @@ export class Succession {
   /** A member in a later view says how far it is: by then this view has ended. */
   #onLater(from: MemberIndex, { bytes }: OfView, now: Now, out: ReplicaOutput[]): void {
     const message = decodeMessage(bytes);
-    if (message.type !== "heartbeat") return;
+    if (message.type !== "heartbeat" || this.#isShutOut(from)) return;
     const place = this.membership.placeOf(from);
     if (place >= 0) this.replica.heardAhead(place, message.decided);
     else if (this.#mayTell(from, now)) {
@@ -322,12 +328,14 @@ export class Succession {
     // How the view ended is what the last certificate of it shows.
     const isLast = this.#log.isLast(viewId, asked);
     const isKnown = first === undefined || past?.replica.hasDecisionsFrom(first) === true;
-    if (!isLast && past !== undefined && place >= 0 && isKnown) {
+    // One that is shut out gets no data. It is led to this view, and told why there.
+    const isServed = !this.#isShutOut(from);
+    if (isServed && !isLast && past !== undefined && place >= 0 && isKnown) {
       this.#runPast(past, { type: "message", from: place, bytes }, now, out);
       return;
     }
     if (!this.#mayTell(from, now)) return;
-    const decisions = this.#log.decisionsFrom(viewId, asked);
+    const decisions = isServed ? this.#log.decisionsFrom(viewId, asked) : undefined;
     if (decisions !== undefined) {
       out.push({ type: "send", to: from, lane: "bulk", bytes: wrap(viewId, decisions) });
       return;
@@ -356,11 +364,11 @@ export class Succession {
   #runPast(past: Seat, input: ReplicaInput, now: Now, out: ReplicaOutput[]): void {
     const answers: ReplicaOutput[] = [];
     this.#runIn(past, input, now, answers);
-    for (const answer of answers) if (answer.type === "send") out.push(answer);
+    for (const answer of answers) if (answer.type === "send" && !this.#isShutOut(answer.to)) out.push(answer);
   }
 
   #onAnnouncement(from: MemberIndex, changes: readonly SignedChange[], now: Now, out: ReplicaOutput[]): void {
-    if (this.#isRemoved) return;
+    if (this.#isRemoved || this.#isShutOut(from)) return;
     const heard = this.#announcements.take(from, changes, this.membership, this.#operators);
     if (heard === undefined) return;
     const { signed, members } = heard;
