@@ -155,6 +155,11 @@ export class Cluster {
     return views.find((view) => view.viewId === viewId);
   }
 
+  /** The view in which a member is now. */
+  viewIdOf(member: MemberIndex): number {
+    return (this.#successions.get(member) ?? this).membership.viewId;
+  }
+
   /** A judge over what is sent in a view; see its constructor. */
   makeJudge(view: Membership, guilty: Guilty): Judge {
     return new Judge(view, this.#hasher, this.#verifier, guilty);

@@ -1,5 +1,7 @@
 /** Tells what a message is by its first bytes, for faults and checkers that look at everything that is sent. */
+import { DecodeError } from "../../src/base/codec.ts";
 import { encodeMessage, type Message } from "../../src/consensus/messages.ts";
+import { type Envelope, isPlain, unwrap } from "../../src/replica/envelope.ts";
 
 const AIMED_KINDS = [
   "bundle",
@@ -48,13 +50,29 @@ const SAMPLES: readonly (Extract<Message, { type: AimedKind }> & { readonly type
 
 const KINDS = new Map<number, AimedKind>(SAMPLES.map((sample) => [encodeMessage(sample)[0]!, sample.type]));
 
-/** The kind of an encoded message, when it is one of those. */
+/** A message without the mark of its view; undefined for what belongs to no view. */
+export function ofView(bytes: Uint8Array): Extract<Envelope, { type: "ofView" }> | undefined {
+  try {
+    const envelope = unwrap(bytes);
+    return envelope.type === "ofView" ? envelope : undefined;
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined;
+    throw error;
+  }
+}
+
+function plain(bytes: Uint8Array): Uint8Array {
+  return isPlain(bytes) ? bytes : (ofView(bytes)?.bytes ?? EMPTY);
+}
+
+/** The kind of an encoded message of any view, when it is one of those. */
 export function kindOf(bytes: Uint8Array): AimedKind | undefined {
-  return KINDS.get(bytes[0] ?? 0xff);
+  return KINDS.get(plain(bytes)[0] ?? 0xff);
 }
 
 /** The regency of an encoded PROPOSE, WRITE, ACCEPT or STOP: the number that follows the kind. */
-export function regencyOf(bytes: Uint8Array): number {
+export function regencyOf(sent: Uint8Array): number {
+  const bytes = plain(sent);
   if (bytes.length < 9) return 0;
   const view = new DataView(bytes.buffer, bytes.byteOffset, 9);
   return view.getUint32(1) * 0x1_0000_0000 + view.getUint32(5);

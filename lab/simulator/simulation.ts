@@ -10,9 +10,7 @@ import { BlameChecker, mayBeBlamed } from "./checkers/blame.ts";
 import { BoundsChecker } from "./checkers/bounds.ts";
 import { ChangeHistory } from "./checkers/changes.ts";
 import { Court } from "./checkers/court.ts";
-import { DecidedLog } from "./checkers/decided-log.ts";
 import { checkDurability } from "./checkers/durability.ts";
-import { EvidenceChecker } from "./checkers/evidence.ts";
 import { checkExactlyOnce, LEASED_PREFIX } from "./checkers/exactly-once.ts";
 import { ExecutionChecker } from "./checkers/execution.ts";
 import { LeaseNotes } from "./checkers/lease-notes.ts";
@@ -21,11 +19,11 @@ import { checkLinearizability } from "./checkers/linearizability.ts";
 import { awaitExpiry, checkCalm, checkLiveness, keepsLeaders } from "./checkers/liveness.ts";
 import { StoreModel } from "./checkers/model.ts";
 import { checkPace, measurePace, type Pace } from "./checkers/pace.ts";
-import { PromiseChecker } from "./checkers/promises.ts";
 import { checkRefusals } from "./checkers/refusals.ts";
 import { judgeRules } from "./checkers/rules.ts";
 import { ShutOutChecker } from "./checkers/shut-out.ts";
 import { checkValidity } from "./checkers/validity.ts";
+import { Wire } from "./checkers/wire.ts";
 import { Cluster } from "./cluster.ts";
 import { describeTrace, shortStack } from "./describe.ts";
 import { Faults } from "./faults.ts";
@@ -61,17 +59,13 @@ export class Simulation implements HostObserver {
   readonly #agreement = new AgreementChecker(this.#report);
   readonly #execution = new ExecutionChecker(this.#report);
   readonly #changes = new ChangeHistory(this.#report);
-  readonly #promises: PromiseChecker;
+  readonly #wire: Wire;
   readonly #court: Court;
   readonly #blame: BlameChecker;
-  readonly #evidence: EvidenceChecker;
   readonly #shutOut = new ShutOutChecker(this.#report);
-  readonly #log: DecidedLog;
   readonly #leases = new LeaseNotes();
   /** Last revision whose events were read from each member. */
   readonly #readUpTo: number[];
-  /** All but the court read the wire of the first view only. */
-  #isFirstView = true;
   #regency = 1;
   #leader = 0;
   #starts = 0;
@@ -94,13 +88,11 @@ export class Simulation implements HostObserver {
     this.#readUpTo = new Array<number>(this.#cluster.hosts.length).fill(1);
     this.#blame = new BlameChecker(new Set(liars), this.#report);
     const forgetful = options.faulty.filter(({ kind }) => kind !== "clock").map(({ member }) => member);
-    this.#promises = new PromiseChecker(new Set(forgetful), this.#report);
+    this.#wire = new Wire(this.#cluster, new Set(forgetful), this.#report);
     this.#court = new Court(this.#cluster, options.faulty, this.#report);
-    const { scheduler, clocks, network, membership, byzantine, doubts } = this.#cluster;
+    const { scheduler, clocks, network, doubts } = this.#cluster;
     const hosts = this.#cluster.hosts.slice(0, options.n);
     doubts.report = this.#report;
-    this.#evidence = new EvidenceChecker(options.n, membership.quorum, byzantine, this.#report);
-    this.#log = new DecidedLog(membership.digest);
     this.#bounds = new BoundsChecker(this.#cluster, options.consensus, this.#report);
     this.#faults = new Faults({
       scheduler,
@@ -216,7 +208,7 @@ export class Simulation implements HostObserver {
     const run = {
       lastCid: this.#execution.highest,
       changes: this.#changes,
-      batch: (cid: number) => this.#log.batch(cid, this.#shutOut.before(cid)),
+      batch: (cid: number) => this.#wire.log.batch(cid, this.#shutOut.before(cid)),
       revisionsOf: (cid: number) => this.#execution.revisionsOf(cid),
     };
     if (this.#options.rules) judgeRules(this.#cluster, run, this.#report);
@@ -269,6 +261,7 @@ export class Simulation implements HostObserver {
 
   started(member: MemberIndex, incarnation: number): void {
     this.#starts++;
+    this.#wire.entered(member, this.#cluster.viewIdOf(member));
     this.#cluster.doubts.looks(member);
     this.#cluster.answered[member]!.length = 0;
     this.#execution.restarted(member);
@@ -304,21 +297,18 @@ export class Simulation implements HostObserver {
   trace(member: MemberIndex, event: TraceEvent): void {
     this.line(member, () => describeTrace(event));
     this.#cluster.doubts.traced(member, event);
+    if (event.kind === "view" && event.isMember) this.#wire.entered(member, event.viewId);
     if (!this.#isTrusted(member)) return;
     this.#court.traced(member, event);
     switch (event.kind) {
       case "decided":
         this.#agreement.decided(member, event.cid, event.regency, event.digest);
-        if (this.#isFirstView) {
-          this.#promises.decided(member, event.cid, event.digest);
-          this.#evidence.decided(member, event.cid, event.digest);
-          this.#log.decided(event.cid, event.digest);
-        }
+        this.#wire.decided(member, event.cid, event.digest);
         this.#faults.decided(member);
         break;
       case "executed":
         this.#execution.executed(member, event.cid, event.revision, event.executionHash);
-        if (this.#isFirstView) this.#promises.executed(member, event.cid);
+        this.#wire.executed(member, event.cid);
         this.#shutOut.executed(member, event.cid);
         this.#leases.executed(member, event.cid, this.#cluster.scheduler.nowMs);
         this.#tieAnswers(member, event.cid);
@@ -336,7 +326,8 @@ export class Simulation implements HostObserver {
         this.#execution.transferred(member, event.cid);
         break;
       case "view":
-        this.#isFirstView = false;
+        // Who skips views gives up its state, and knows of no conviction until it has another.
+        if (this.#cluster.hosts[member]!.lastExecuted === 0) this.#shutOut.restarted(member);
         break;
       case "regency":
         if (event.regency >= this.#regency) this.#leader = event.leader;
@@ -372,11 +363,8 @@ export class Simulation implements HostObserver {
 
   sent(member: MemberIndex, to: MemberIndex, bytes: Uint8Array): void {
     this.#court.sent(member, bytes);
-    if (!this.#isFirstView) return;
     this.#shutOut.sent(member, to, bytes);
-    this.#promises.sent(member, bytes);
-    this.#evidence.sent(member, bytes);
-    this.#log.sent(bytes);
+    this.#wire.sent(member, bytes);
   }
 
   line(member: MemberIndex, text: () => string): void {

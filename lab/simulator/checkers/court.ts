@@ -2,13 +2,12 @@
  * Who is convicted, in all views: no correct member, neither by the members nor by a judge who reads all that was sent (judge.ts);
  * and everybody against whom a correct member holds a proof. It also takes the time from a lie to the isolation of the liar.
  */
-import { DecodeError } from "../../../src/base/codec.ts";
 import type { Membership } from "../../../src/consensus/membership.ts";
 import { FLAW_RULES } from "../../../src/replica/cluster-state.ts";
 import type { MemberIndex, TraceEvent } from "../../../src/replica/contract.ts";
-import { unwrap } from "../../../src/replica/envelope.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Report } from "../history.ts";
+import { ofView } from "../message-kinds.ts";
 import type { FaultyMember } from "../options.ts";
 import { mayBeBlamed } from "./blame.ts";
 import type { Judge } from "./judge.ts";
@@ -55,14 +54,10 @@ export class Court {
     // A broadcast is sent to each member in turn.
     if (this.#last === bytes) return;
     this.#last = bytes;
-    try {
-      const envelope = unwrap(bytes);
-      if (envelope.type !== "ofView") return;
-      const known = this.#views.get(envelope.viewId) ?? this.#open(envelope.viewId);
-      known?.judge.sent(known.view.placeOf(from), envelope.bytes);
-    } catch (error) {
-      if (!(error instanceof DecodeError)) throw error;
-    }
+    const message = ofView(bytes);
+    if (message === undefined) return;
+    const known = this.#views.get(message.viewId) ?? this.#open(message.viewId);
+    known?.judge.sent(known.view.placeOf(from), message.bytes);
   }
 
   #open(viewId: number) {

@@ -5,6 +5,7 @@
 import { toByteString } from "../../../src/base/bytes.ts";
 import { DecodeError } from "../../../src/base/codec.ts";
 import { type Bundle, decodeBundle } from "../../../src/consensus/bundle.ts";
+import type { Membership } from "../../../src/consensus/membership.ts";
 import { decodeMessage } from "../../../src/consensus/messages.ts";
 import { decodeValue, type Value, valueDigest } from "../../../src/consensus/value.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
@@ -28,32 +29,27 @@ export interface AuthoredBatch extends DecidedBatch {
 }
 
 export class DecidedLog {
-  readonly #membershipDigest: Uint8Array;
   readonly #hasher = new SimulatedHasher();
   readonly #values = new Map<string, Value>();
-  readonly #bundles = new Map<string, Bundle>();
+  /** With their origins by number. */
+  readonly #bundles = new Map<string, Pick<Bundle, "operations" | "origin">>();
   readonly #decided = new Map<number, string>();
-  /** A broadcast is sent to each member in turn. */
-  #seen: Uint8Array | undefined;
 
-  constructor(membershipDigest: Uint8Array) {
-    this.#membershipDigest = membershipDigest;
-  }
-
-  /** Any member sends a message. */
-  sent(bytes: Uint8Array): void {
-    if (this.#seen === bytes) return;
+  /** Any member sends a message of this view. */
+  sent(view: Membership, bytes: Uint8Array): void {
     const kind = kindOf(bytes);
     if (kind !== "propose" && kind !== "bundle") return;
-    this.#seen = bytes;
     try {
       const message = decodeMessage(bytes);
       if (message.type === "propose") {
         const key = toByteString(valueDigest(this.#hasher, message.value));
         if (!this.#values.has(key)) this.#values.set(key, decodeValue(message.value));
       } else if (message.type === "bundle") {
-        const bundle = decodeBundle(this.#hasher, this.#membershipDigest, message.bundle);
-        this.#bundles.set(toByteString(bundle.digest), bundle);
+        const bundle = decodeBundle(this.#hasher, view.digest, message.bundle);
+        this.#bundles.set(toByteString(bundle.digest), {
+          operations: bundle.operations,
+          origin: view.numberOf(bundle.origin),
+        });
       }
     } catch (error) {
       // A Byzantine member's: nobody decides what nobody can read.

@@ -27,7 +27,6 @@ export class EvidenceChecker {
   /** Votes of correct members by instance, then by value and regency. */
   readonly #votes = new Map<number, Map<string, Map<number, Votes>>>();
   readonly #proven = new Set<string>();
-  #seen: Uint8Array | undefined;
 
   constructor(n: number, quorum: number, byzantine: ReadonlySet<MemberIndex>, report: Report) {
     this.#n = n;
@@ -38,11 +37,10 @@ export class EvidenceChecker {
 
   /** A member sends a message, as encoded. */
   sent(member: MemberIndex, bytes: Uint8Array): void {
-    if (this.#seen === bytes || this.#byzantine.has(member)) return;
+    if (this.#byzantine.has(member)) return;
     const kind = kindOf(bytes);
     const isAccept = kind === "accept";
     if (!isAccept && (kind !== "write" || bytes[WRITE_LOGGED_AT] !== 1)) return;
-    this.#seen = bytes;
     const votes = this.#of(
       numberAt(bytes, CID_AT),
       toByteString(bytes.subarray(DIGEST_AT, DIGEST_AT + 32)),

@@ -37,8 +37,6 @@ interface Promises {
   /** Highest instance in which it gave an ACCEPT or a logged WRITE. */
   promised: number;
   stopData: { readonly bytes: Uint8Array; readonly body: StopDataBody } | undefined;
-  /** A broadcast is sent to each member in turn. */
-  last: Uint8Array | undefined;
 }
 
 const LOOKED_AT: ReadonlySet<AimedKind> = new Set(["propose", "write", "accept", "stopData", "fenceReply"]);
@@ -79,8 +77,6 @@ export class PromiseChecker {
     const kind = kindOf(bytes);
     if (kind === undefined || !LOOKED_AT.has(kind)) return;
     const promises = this.#of(member);
-    if (promises.last === bytes) return;
-    promises.last = bytes;
     const message = decodeMessage(bytes);
     if (message.type === "propose") {
       promises.written = Math.max(promises.written, message.cid);
@@ -123,7 +119,6 @@ export class PromiseChecker {
         written: 0,
         promised: 0,
         stopData: undefined,
-        last: undefined,
       };
       this.#promises.set(member, promises);
     }

@@ -1,8 +1,9 @@
 /**
  * Checks that a member that was convicted has no part in anything any more: whoever has executed that tells it nothing but
- * the proof, and nothing that it gets ordered later changes the state.
+ * the proof and who the members are now, and nothing that it gets ordered later changes the state.
  */
 import type { MemberIndex } from "../../../src/replica/contract.ts";
+import { unwrap } from "../../../src/replica/envelope.ts";
 import type { Report } from "../history.ts";
 import { kindOf } from "../message-kinds.ts";
 import type { Change } from "./changes.ts";
@@ -48,6 +49,7 @@ export class ShutOutChecker {
 
   sent(from: MemberIndex, to: MemberIndex, bytes: Uint8Array): void {
     if (this.#shutOut.get(from)?.has(to) !== true || kindOf(bytes) === "proof") return;
+    if (unwrap(bytes).type === "announcement") return;
     this.#report({ checker: "shutOut", message: `member ${from} speaks with ${to}, which it has shut out` });
   }
 
