@@ -30,7 +30,7 @@ export function loadBytesOf({ encoded, operations }: Bundle): number {
   return Math.max(encoded.length, operations.length * OPERATION_LOAD_BYTES);
 }
 
-/** Encoding without the signature, which the caller appends when it has signed the digest. */
+/** Encoding without the signature, which the caller appends when it has signed the digest. Good until the next call. */
 export function encodeBundleBody(
   origin: number,
   incarnation: number,
@@ -39,7 +39,7 @@ export function encodeBundleBody(
 ): Uint8Array {
   const w = scratch.u8(origin).u53(incarnation).u53(seq);
   w.list(operations, (operation) => w.bytes(operation));
-  return w.finish();
+  return w.view();
 }
 
 export function bundleDigest(hasher: Hasher, membershipDigest: Uint8Array, body: Uint8Array): Uint8Array {

@@ -125,7 +125,7 @@ test("a bundle's digest covers all but its signature, and the membership", () =>
       arbitrary.signature,
       arbitrary.mutation,
       (one, other, signature, mutation) => {
-        const body = encodeBundleBody(...one);
+        const body = encodeBundleBody(...one).slice();
         const encoded = Uint8Array.from([...body, ...signature]);
         const bundle = decodeBundle(testHasher, membership, encoded);
         assert.deepEqual([bundle.origin, bundle.incarnation, bundle.seq, bundle.operations], [...one]);

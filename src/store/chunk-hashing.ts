@@ -9,7 +9,7 @@ import { GroupLeaves } from "./group-leaves.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { NewLeaves } from "./new-leaves.ts";
 import { decodeRecord } from "./record.ts";
-import { keyOfRecord, lastRevisionOf } from "./record-chunks.ts";
+import { keyOfRecord } from "./record-chunks.ts";
 import { isRowChunk, type Rows } from "./rows.ts";
 import { CHUNK_ROWS } from "./state-tree.ts";
 import type { Layer } from "./tree-layers.ts";
@@ -47,8 +47,8 @@ export class ChunkHashing {
       putRows(job, chunk, this.#parts.rows.take(job.fixed, chunk), this.#parts.hasher, this.#parts.layers());
       return CHUNK_ROWS;
     }
-    const isWhole = job.type === "checkpoint" && lastRevisionOf(chunk) <= job.revision;
-    const leaves = isWhole ? this.#parts.newLeaves.group(chunk) : undefined;
+    const leaves =
+      job.type === "checkpoint" ? this.#parts.newLeaves.group(chunk)?.asOf(job.revision) : undefined;
     if (leaves !== undefined) {
       job.open = { group: chunk, parts: undefined, isAgain: false, steps: NO_STEPS, leaves };
       return 1;

@@ -1,8 +1,8 @@
 /** Hashes the records of a group, in order: as one chunk, or in parts where that would be too large. */
 import type { Hasher } from "../base/crypto.ts";
 import { readPlace } from "./record.ts";
-import { isOneChunk, partOf } from "./record-chunks.ts";
-import { type Child, chunkBytes, leafOf } from "./state-tree.ts";
+import { isOneChunk, lastRevisionOf, partOf } from "./record-chunks.ts";
+import { type Child, leafOfRows } from "./state-tree.ts";
 
 export class GroupLeaves {
   readonly #hasher: Hasher;
@@ -51,7 +51,7 @@ export class GroupLeaves {
 
   #close(chunk: number): void {
     if (this.#records.length === 0) return;
-    this.put(leafOf(this.#hasher, chunk, chunkBytes(this.#records)));
+    this.put(leafOfRows(this.#hasher, chunk, this.#records));
     this.#records = [];
   }
 
@@ -59,6 +59,21 @@ export class GroupLeaves {
   finish(): Iterable<Child> {
     this.#close(this.isSplit ? this.#part : this.#group);
     return this.#leaves.values();
+  }
+
+  /** Those that the group had at this revision; undefined where it was one chunk then, which was never hashed. */
+  asOf(revision: number): GroupLeaves | undefined {
+    if (lastRevisionOf(this.#group) <= revision) return this;
+    const then = new GroupLeaves(this.#hasher, this.#group, this.#sizeMaxBytes, true);
+    let sizeBytes = 0;
+    let count = 0;
+    for (const leaf of this.#leaves.values()) {
+      if (lastRevisionOf(leaf.number) > revision) continue;
+      then.put(leaf);
+      sizeBytes += leaf.sizeBytes;
+      count += leaf.rowCount;
+    }
+    return isOneChunk(sizeBytes, count, this.#sizeMaxBytes) ? undefined : then;
   }
 
   /** One that is known already. */

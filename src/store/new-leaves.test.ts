@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { MemoryEngine } from "../storage/memory-engine.ts";
+import { chunkBytes, leafOf, leafOfRows } from "./state-tree.ts";
 import { Store } from "./store.ts";
 import { op, weakHasher } from "./test-kit.ts";
 import type { Operation } from "./types.ts";
@@ -37,6 +38,15 @@ const stretch = fc.record({
   hasMany: fc.boolean(),
 });
 
+test("rows have the leaf of their chunk's bytes, be they large or small", () => {
+  const row = fc.nat({ max: 10_000 }).map((size) => new Uint8Array(size).fill(size));
+  fc.assert(
+    fc.property(fc.array(row, { minLength: 1 }), (rows) => {
+      assert.deepEqual(leafOfRows(weakHasher, 7, rows), leafOf(weakHasher, 7, chunkBytes(rows)));
+    }),
+  );
+});
+
 test("the state has the same hash for who was there all the time and for who starts before each checkpoint", () => {
   fc.assert(
     fc.property(fc.array(stretch, { minLength: 2, maxLength: 6 }), (stretches) => {
@@ -61,6 +71,10 @@ test("the state has the same hash for who was there all the time and for who sta
         restarted = open(engine);
         for (const store of [always, restarted]) {
           store.captureCheckpoint(cid, new Uint8Array(0));
+          // What is written before the checkpoint is hashed is no part of it.
+          store.beginBatch(cid);
+          store.execute(op.put("later", "v".repeat(isKept ? GROUP_SIZE_MAX_BYTES : 1)));
+          store.endBatch();
           while (store.work(7));
         }
         assert.deepEqual(always.computedCheckpoint(cid)?.root, restarted.computedCheckpoint(cid)?.root);

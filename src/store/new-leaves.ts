@@ -49,7 +49,7 @@ export class NewLeaves {
     if (leaves.isSplit || revision === last) leaves.finish();
   }
 
-  /** The leaves of a group whose revisions are all there, if nothing of it is missing. */
+  /** The leaves of a group as far as it is written, if nothing of it is missing. */
   group(group: number): GroupLeaves | undefined {
     return this.#partial.has(group) ? undefined : this.#groups.get(group);
   }

@@ -88,6 +88,20 @@ export function leafOf(hasher: Hasher, chunk: number, bytes: Uint8Array): Child 
   return { number: chunk, sizeBytes: bytes.length, rowCount: countRows(bytes), hash };
 }
 
+/** Rows of this size on average are hashed where they lie; smaller ones are quicker copied together. */
+const LARGE_ROW_SIZE_BYTES = 4096;
+
+/** The leaf of the chunk that these rows make. */
+export function leafOfRows(hasher: Hasher, chunk: number, rows: readonly Uint8Array[]): Child {
+  const sizeBytes = rows.reduce((sum, row) => sum + 4 + row.length, 0);
+  if (rows.length > CHUNK_ROWS || sizeBytes < rows.length * LARGE_ROW_SIZE_BYTES) {
+    return leafOf(hasher, chunk, chunkBytes(rows));
+  }
+  const parts = rows.flatMap((row) => [new Writer(4).u32(row.length).finish(), row]);
+  const hash = hasher.hash(LEAF_DOMAIN, new Writer(8).u53(chunk).finish(), ...parts);
+  return { number: chunk, sizeBytes, rowCount: rows.length, hash };
+}
+
 /** Of bytes that are no chunk any number. */
 function countRows(bytes: Uint8Array): number {
   let count = 0;

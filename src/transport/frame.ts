@@ -35,7 +35,7 @@ export type OnFrame = (message: Uint8Array) => boolean;
 
 /**
  * Cuts a stream into frames. A message that lies in one chunk is handed on as a view of that chunk; one that
- * spans several is gathered in a buffer of its own, of the announced length, which is bounded.
+ * spans several is gathered in a buffer that is used again: either is only good until `onFrame` returns.
  */
 export class FrameReader {
   readonly #onFrame: OnFrame;
@@ -44,6 +44,8 @@ export class FrameReader {
   #headerSize = 0;
   #message: Uint8Array | undefined;
   #messageSize = 0;
+  /** As large as the largest message that was gathered, which is bounded. New memory for each makes V8 collect its whole heap. */
+  #buffer = new Uint8Array(0);
 
   constructor(maxFrameBytes: number, onFrame: OnFrame) {
     this.#maxFrameBytes = maxFrameBytes;
@@ -82,7 +84,8 @@ export class FrameReader {
         at += length;
         if (!this.#onFrame(message)) return true;
       } else {
-        this.#message = new Uint8Array(length);
+        if (this.#buffer.length < length) this.#buffer = new Uint8Array(length);
+        this.#message = this.#buffer.subarray(0, length);
         this.#messageSize = 0;
       }
     }
