@@ -1,16 +1,23 @@
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
-import type { Cluster, ClusterMember } from "./cluster.ts";
+import type { Cluster, ClusterMember, TlsFiles } from "./cluster.ts";
 
 const CALL_TIMEOUT_MS = 1_000;
 
-/** The member that says of itself that it leads; undefined while none does. */
-export async function leaderOf({ members, tls }: Cluster): Promise<ClusterMember | undefined> {
-  for (const member of members.filter(({ pid }) => pid !== undefined)) {
-    const client = new EtcdClient(member.clientUrl, readTlsFiles(tls ?? {}), CALL_TIMEOUT_MS);
+/** Place of the endpoint that says of itself that it leads; -1 while none does. */
+export async function leaderAmong(endpoints: readonly string[], tls: TlsFiles | undefined): Promise<number> {
+  for (const [index, endpoint] of endpoints.entries()) {
+    const client = new EtcdClient(endpoint, readTlsFiles(tls ?? {}), CALL_TIMEOUT_MS);
     const status = await client.status().catch(() => undefined);
     client.close();
-    if (status !== undefined && status.memberId === status.leaderId) return member;
+    if (status !== undefined && status.memberId === status.leaderId) return index;
   }
-  return undefined;
+  return -1;
+}
+
+/** The same of the members that run; undefined while none does. */
+export async function leaderOf({ members, tls }: Cluster): Promise<ClusterMember | undefined> {
+  const running = members.filter(({ pid }) => pid !== undefined);
+  const endpoints = running.map(({ clientUrl }) => clientUrl);
+  return running[await leaderAmong(endpoints, tls)];
 }

@@ -2,13 +2,13 @@
  * Records the demo beside the same lie on etcd, and writes docs/demo.svg: `npm run record-demo`. Both run for real; what the
  * picture shows is what they said, when they said it.
  */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { askDemo } from "../../src/cli/demo-control.ts";
 import { findRunningDemo } from "../../src/cli/demo-state.ts";
-import { readTlsFiles } from "../../src/cli/tls-files.ts";
-import { EtcdClient } from "../../src/client/etcd-client.ts";
+import { leaderAmong } from "../clusters/leader.ts";
 import { spawnBound, temporaryFolder } from "../clusters/processes.ts";
 import { drawPicture, type Said, type Terminal } from "./picture.ts";
 
@@ -19,7 +19,6 @@ const BEFORE_MS = 3_000;
 const AFTER_MS = 10_000;
 /** All is well for so long first. */
 const CALM_MS = 12_000;
-const CALL_TIMEOUT_MS = 3_000;
 const LIE = /\blies: /;
 /** What tells a reader where to look next says nothing in a picture. */
 const LEFT_OUT = /^(ask m\d yourself|etcd \d)/;
@@ -64,17 +63,10 @@ async function letLeaderLie(folder: string): Promise<void> {
   const demo = findRunningDemo(folder);
   if (demo === undefined) throw new Error("the demo does not run");
   const { cacert, cert, key } = demo;
-  const tls = readTlsFiles({ cacert: cacert!, cert: cert!, key: key! });
-  for (const [index, endpoint] of demo.endpoints.entries()) {
-    const client = new EtcdClient(endpoint, tls, CALL_TIMEOUT_MS);
-    const { memberId, leaderId } = await client.status();
-    client.close();
-    if (memberId !== leaderId) continue;
-    const answer = await askDemo(demo.controlSocket, { command: "lie", master: `m${index + 1}` });
-    if (!answer.ok) throw new Error(answer.text);
-    return;
-  }
-  throw new Error("nobody leads");
+  const index = await leaderAmong(demo.endpoints, { cacert: cacert!, cert: cert!, key: key! });
+  if (index < 0) throw new Error("nobody leads");
+  const answer = await askDemo(demo.controlSocket, { command: "lie", master: `m${index + 1}` });
+  if (!answer.ok) throw new Error(answer.text);
 }
 
 async function main(): Promise<void> {
