@@ -64,6 +64,7 @@ const MAY_FAIL: readonly (readonly [RegExp, RegExp])[] = [
   [/^kmmr demo .*--restore/, /no such file/],
   [/^npm run experiments/, /no experiments here/],
   [/^npm run operations/, /no hosts here/],
+  [/^npm run (forms|manifests)/, /spawnSync \w+ ENOENT/],
   [/^npm run monitoring/, /promtool/],
   [/^npm run console:browser/, /no chromium on the PATH/],
 ];
