@@ -1,5 +1,7 @@
 /** A large backup: what it costs writers, and whether a new cluster that begins with it holds the same. */
+
 import assert from "node:assert/strict";
+import type { ChildProcess } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
@@ -10,8 +12,8 @@ import { CALM_MS, noticed, Writer, type Written } from "./writers.ts";
 /** Of a large object of Kubernetes. */
 const VALUE_SIZE_BYTES = 8192;
 const PUTS_IN_TXN = 32;
-/** Writers are looked at before and after the backup, each for about a third of its time. */
-const CALM_MS_PER_MIB = 20;
+const RUNNING_MS = 3_000;
+const HALTED_MS = 1_000;
 
 interface Saved {
   readonly file: string;
@@ -40,21 +42,32 @@ async function fill(site: Site, sizeMib: number): Promise<void> {
   );
 }
 
-/** The machine's speed drifts: so the backup is held against the times on both of its sides. */
-function printCost(before: Written, during: Written, after: Written): void {
-  const rate = ({ written, seconds }: Written) => Math.round(written / seconds);
-  const all = [before, during, after];
-  console.log(
-    `before, during and after it: ${all.map(rate).join(", ")} writes a second; median ${all.map(({ medianMs }) => medianMs.toFixed(2)).join(", ")} ms`,
+/** A machine's speed drifts by more than a backup costs: so that is halted again and again, and held against those moments. */
+async function printCost(backup: ChildProcess, writer: Writer): Promise<void> {
+  const turns: { readonly running: Written; readonly halted: Written }[] = [];
+  while ((backup.exitCode ?? backup.signalCode) === null) {
+    const running = await sleep(RUNNING_MS).then(() => writer.take());
+    backup.kill("SIGSTOP");
+    const halted = await sleep(HALTED_MS)
+      .then(() => writer.take())
+      .finally(() => backup.kill("SIGCONT"));
+    turns.push({ running, halted });
+  }
+  const quartiles = (of: (written: Written) => number) => {
+    const all = turns
+      .map(({ running, halted }) => 100 * (of(running) / of(halted) - 1))
+      .sort((a, b) => a - b);
+    return [1, 2, 3].map((quarters) => Math.round(all[Math.floor((all.length * quarters) / 4)]!));
+  };
+  const [low, middle, high] = quartiles(({ medianMs }) => medianMs);
+  figure("backup: fewer writes", -quartiles(({ written, seconds }) => written / seconds)[1]!, "%", 10);
+  figure("backup: a write takes longer", middle!, "%", 10);
+  console.log(`    in the middle half of ${turns.length} turns: ${low} to ${high} %`);
+  noticed(
+    "backup",
+    turns.flatMap(({ running, halted }) => [running, halted]),
+    1,
   );
-  figure("backup: fewer writes", 100 * (1 - (2 * rate(during)) / (rate(before) + rate(after))), "%", 10);
-  figure(
-    "backup: a write takes longer",
-    100 * ((2 * during.medianMs) / (before.medianMs + after.medianMs) - 1),
-    "%",
-    10,
-  );
-  noticed("backup", [during], 1);
 }
 
 /**
@@ -67,14 +80,14 @@ export async function backUp(site: Site, next: Site, sizeMib: number, load: stri
   const genesis = `--genesis=${join(site.masters[0]!.folder, "genesis.json")}`;
   const { recipient } = await site.kmmr<{ recipient: string }>("backup", "key", key);
   const writer = new Writer(site, load);
-  const calm = () => sleep(Math.max(CALM_MS, sizeMib * CALM_MS_PER_MIB)).then(() => writer.take());
-  // The masters still work on what they were filled with.
-  await calm();
-  const before = await calm();
-  const saved = await timed("backup", () =>
-    site.ask<Saved>("backup", site.folder, genesis, `--encrypt-to=${recipient}`),
-  );
-  printCost(before, await writer.take(), await calm());
+  await sleep(CALM_MS);
+  await writer.take();
+  const [saved] = await Promise.all([
+    timed("backup, with its halts", () =>
+      site.ask<Saved>("backup", site.folder, genesis, `--encrypt-to=${recipient}`),
+    ),
+    printCost(site.lastCommand!, writer),
+  ]);
   await writer.end();
   assert.ok(saved.sizeBytes > sizeMib * 2 ** 20, `the file has ${saved.sizeBytes} bytes`);
   const hash = await site.hashAt(saved.revision);

@@ -32,6 +32,8 @@ export class Site {
   readonly folder: string;
   /** Path of the command that is installed. */
   command: string;
+  /** The process of the last `kmmr` or `ask`. */
+  lastCommand: ChildProcess | undefined;
   readonly #network: Network;
   #count = 0;
 
@@ -55,9 +57,9 @@ export class Site {
   /** Runs a command where the operator's folder is; gives what it prints as JSON. */
   async kmmr<Answer>(...parameters: readonly string[]): Promise<Answer> {
     const all = [this.command, ...parameters, "--output=json"];
-    return JSON.parse(
-      (await promisify(execFile)(process.execPath, all, { cwd: this.folder })).stdout,
-    ) as Answer;
+    const running = promisify(execFile)(process.execPath, all, { cwd: this.folder });
+    this.lastCommand = running.child;
+    return JSON.parse((await running).stdout) as Answer;
   }
 
   /** The same for one that talks to the masters. */

@@ -152,6 +152,22 @@ test("what too few masters have signed, or was changed later, is no backup", asy
   assert.deepEqual(readdirSync(folder).sort(), ["cluster", "state.backup"]);
 });
 
+test("a backup is made though another master takes every checkpoint that is granted", async (context) => {
+  const { folder, backend, sign, flags } = await prepare(context);
+  sign(2);
+  backend.execute({ type: "put", put: putOf("a", "1") });
+  let asked = 0;
+  backend.askCheckpoint = (done) => {
+    if (++asked === 3) {
+      backend.cluster.checkpointGrantedAtMs += 10_000;
+      sign(2);
+    }
+    queueMicrotask(() => done(asked > 5 ? "timeout" : { refusal: "tooSoon" }));
+  };
+  const saved = await kmmr("backup", join(folder, "state.backup"), ...flags);
+  assert.match(saved.stdout, /all up to revision 2 /, saved.stderr);
+});
+
 test("a master that hands out an old state, though that was signed, gives no backup", async (context) => {
   const { folder, backend, flags } = await prepare(context);
   backend.clockAheadMs = -3_600_000;

@@ -274,7 +274,7 @@ export function backupCommand(): Command {
       "--rate-mib <number>",
       "read so much in a second at most, so that clients notice little",
       integerOption(1, 1e5),
-      16,
+      4,
     )
     .addOption(outputOption())
     .action(backup);

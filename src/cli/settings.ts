@@ -1,6 +1,7 @@
 /**
  * `kmmr settings`: shows the settings of the cluster, and changes them while all goes on.
  */
+
 import { join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { Command, InvalidArgumentError } from "commander";
@@ -14,7 +15,7 @@ import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OperatorKey, readOperatorKey } from "./operator-key.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { askViews, handOn, needsOthers, signedBy, submitChange } from "./signing.ts";
-import { formatSize, formatTable } from "./table.ts";
+import { formatSize, formatTable, printable } from "./table.ts";
 import { type TargetOptions, withTargetOptions } from "./target.ts";
 
 interface SettingsOptions extends TargetOptions {
@@ -71,10 +72,13 @@ async function askSettings(options: TargetOptions) {
   return callAny(options, "read", (client) => client.call(kmmrRpcs.settings, {}));
 }
 
-function print({ version = 0, rules = 1, settings = [] }: Answer, output: OutputFormat): void {
+function print(
+  { version = 0, rules = 1, holdingBack = [], settings = [] }: Answer,
+  output: OutputFormat,
+): void {
   if (output === "json") {
     const values = Object.fromEntries(settings.map(({ name = "", value = 0 }) => [name, value]));
-    console.log(JSON.stringify({ version, rules, settings: values }));
+    console.log(JSON.stringify({ version, rules, holdingBack, settings: values }));
     return;
   }
   const rows = settings.map(({ name = "", value = 0 }) => {
@@ -84,6 +88,7 @@ function print({ version = 0, rules = 1, settings = [] }: Answer, output: Output
     return [SHOWN[known].name, shownValue(known, value), SHOWN[known].about];
   });
   process.stdout.write(formatTable(["SETTING", "VALUE", "WHAT IT IS"], rows));
+  if (holdingBack.length > 0) console.log(`newer rules wait for ${printable(holdingBack.join(", "))}`);
   const times = version === 1 ? "once" : `${version} times`;
   console.log(`changed ${version === 0 ? "never" : times}; all masters execute by rules ${rules}`);
 }

@@ -19,17 +19,14 @@ import type { Target } from "./target.ts";
 const ASK_INTERVAL_MS = 50;
 /** Masters sign one out of turn every ten seconds at most; of a large state that was changed much it takes a while. */
 const SIGNED_WITHIN_MS = 300_000;
-const SIGN_AGAIN_MS = 1000;
-/** Counted, not timed: a liar can use up the time of the others. */
-const SIGN_ROUNDS_MAX = SIGNED_WITHIN_MS / SIGN_AGAIN_MS;
 const CALL_TIMEOUT_MS = 30_000;
 /** Parts that are asked for at a time. */
-const REQUESTS_AT_ONCE = 8;
+const REQUESTS_AT_ONCE = 4;
 /** Half of what a master keeps of chunks that it has read: with more it reads and hashes a whole chunk again for each of its parts. */
 const AT_ONCE_MAX_BYTES = 8 * 2 ** 20;
 /** The masters sign the time with the state. This machine's clock may be off by so much. */
 const CLOCK_OFF_MS = 5 * 60_000;
-/** A state that changes faster than it can be taken is given up. */
+/** A state that changes faster than it can be taken is given up: after so many rounds that end with no less left than an earlier one. */
 const ROUNDS_MAX = 100;
 const hasher = new NodeHasher();
 
@@ -74,8 +71,10 @@ export async function fetchSignedState(options: FetchOptions): Promise<FetchedSt
   );
   try {
     // Each is held to the instance that it names itself: so a lie spoils the liar's turn alone.
-    for await (const { client, after } of signing(await byDuties(clients), problems)) {
+    for (const client of await byDuties(clients)) {
       try {
+        const { instance: after = 0 } = await client.call(kmmrRpcs.signState, {});
+        if (after <= 0) throw new CallError("has no state signed now: try again");
         const { leaves, ...state } = await new Fetch(client, options, written).run(after);
         const chunks = leaves.map(({ number }) => written.get(number)!);
         return { ...state, chunks, endpoint: client.endpoint };
@@ -108,34 +107,15 @@ async function byDuties(clients: readonly EtcdClient[]): Promise<EtcdClient[]> {
   return known.sort((a, b) => a.rank - b.rank).map(({ client }) => client);
 }
 
-/**
- * Has one master after the other get a state signed that has all that was acknowledged so far; gives an instance that it is of, or one
- * before it. Who says that it is too soon is asked again behind the others.
- */
-async function* signing(clients: readonly EtcdClient[], problems: string[]) {
-  const waiting = new Set(clients);
-  for (let round = 0; round < SIGN_ROUNDS_MAX && waiting.size > 0; round++) {
-    if (round > 0) await delay(SIGN_AGAIN_MS);
-    for (const client of waiting) {
-      try {
-        const { instance = 0 } = await client.call(kmmrRpcs.signState, {});
-        if (instance <= 0) continue;
-        yield { client, after: instance };
-      } catch (error) {
-        if (!(error instanceof CallError)) throw error;
-        problems.push(`  ${client.endpoint}: ${error.message}`);
-      }
-      waiting.delete(client);
-    }
-  }
-  for (const { endpoint } of waiting) problems.push(`  ${endpoint}: has no state signed now: try again`);
-}
-
 class Fetch {
   readonly #client: EtcdClient;
   readonly #options: FetchOptions;
   readonly #written: Map<number, StoredChunk>;
-  #readBytes = 0;
+  /** When the next part may be asked for. */
+  #nextAtMs = 0;
+  /** Those of the last tree, by their hashes: the next one has most of them, too. */
+  #nodes = new Map<string, Uint8Array>();
+  #leftBytes = Number.POSITIVE_INFINITY;
   readonly #startedAtMs = performance.now();
   readonly #startedWallMs = Date.now();
 
@@ -146,13 +126,16 @@ class Fetch {
   }
 
   async run(after: number): Promise<Tree> {
-    for (let round = 0; round < ROUNDS_MAX; round++) {
+    let leastBytes = Number.POSITIVE_INFINITY;
+    for (let inVain = 0; inVain < ROUNDS_MAX; ) {
       try {
         const tree = await this.#tree(after);
         await this.#chunks(tree);
         return tree;
       } catch (error) {
         if (!(error instanceof ReplacedError)) throw error;
+        if (this.#leftBytes < leastBytes) leastBytes = this.#leftBytes;
+        else inVain += 1;
       }
     }
     throw new CallError("what it holds changes faster than it can be read");
@@ -194,19 +177,23 @@ class Fetch {
       );
     }
     let { level, nodes } = manifest.top;
+    const seen = new Map<string, Uint8Array>();
     for (; level > 0; level--) {
       const below: Child[] = [];
       await inOrder(
         nodes,
-        ({ number }) => this.#part(instance, { type: "node", level, number }),
+        async ({ number, hash }) =>
+          this.#nodes.get(toHex(hash)) ?? this.#part(instance, { type: "node", level, number }),
         ({ number, hash }, bytes) => {
           if (!equalBytes(hasher.hash(bytes), hash))
             throw new BackupFileError("shows another state than was signed");
+          seen.set(toHex(hash), bytes);
           for (const child of decodeNode(level, number, bytes)) below.push(child);
         },
       );
       nodes = below;
     }
+    this.#nodes = seen;
     return { instance, certificate, root, signatures: signatures.length, misc: manifest.misc, leaves: nodes };
   }
 
@@ -228,7 +215,7 @@ class Fetch {
       return before === undefined || !equalBytes(before.hash, hash);
     });
     const totalBytes = sizeOf(leaves);
-    let leftBytes = sizeOf(wanted);
+    this.#leftBytes = sizeOf(wanted);
     await inOrder(
       together(wanted),
       (leaves) => this.#some(instance, leaves),
@@ -239,9 +226,9 @@ class Fetch {
             throw new BackupFileError(`hands out a wrong part (${toHex(leaf.hash).slice(0, 8)})`);
           }
           this.#written.set(leaf.number, { ...leaf, offsetBytes: this.#options.write(bytes) });
-          leftBytes -= leaf.sizeBytes;
+          this.#leftBytes -= leaf.sizeBytes;
         }
-        this.#options.progress(1 - leftBytes / totalBytes);
+        this.#options.progress(1 - this.#leftBytes / totalBytes);
       },
       (groups) => sizeOf(groups.flat()) <= AT_ONCE_MAX_BYTES,
     );
@@ -249,8 +236,7 @@ class Fetch {
 
   async #some(instance: number, leaves: readonly Child[]): Promise<readonly Uint8Array[]> {
     if (leaves.length === 1) return [await this.#chunk(instance, leaves[0]!)];
-    await this.#pace();
-    this.#readBytes += sizeOf(leaves);
+    await this.#pace(sizeOf(leaves));
     return this.#parts(
       instance,
       leaves.map(({ number: chunk }) => ({ type: "chunkPart", chunk, offsetBytes: 0 })),
@@ -260,21 +246,22 @@ class Fetch {
   async #chunk(instance: number, { number, sizeBytes }: Child): Promise<Uint8Array> {
     const bytes = new Uint8Array(sizeBytes);
     for (let at = 0; at < sizeBytes; ) {
-      await this.#pace();
+      await this.#pace(Math.min(sizeBytes - at, SIGNED_PARTS_SIZE_BYTES));
       const part = await this.#part(instance, { type: "chunkPart", chunk: number, offsetBytes: at });
       if (at + part.length > sizeBytes) throw new BackupFileError("hands out too long a part");
       if (part.length < Math.min(sizeBytes - at, SIGNED_PARTS_SIZE_BYTES))
         throw new BackupFileError("hands out too short a part");
       bytes.set(part, at);
       at += part.length;
-      this.#readBytes += part.length;
     }
     return bytes;
   }
 
-  async #pace(): Promise<void> {
-    const aheadMs =
-      (this.#readBytes / this.#options.rateBytes) * 1000 - (performance.now() - this.#startedAtMs);
+  /** Each part has a time of its own, and none is made up for: several at once would hold the master up, and with it all writers. */
+  async #pace(sizeBytes: number): Promise<void> {
+    const nowMs = performance.now();
+    const aheadMs = Math.max(0, this.#nextAtMs - nowMs);
+    this.#nextAtMs = nowMs + aheadMs + (sizeBytes / this.#options.rateBytes) * 1000;
     if (aheadMs > 1) await delay(aheadMs);
   }
 }

@@ -104,7 +104,10 @@ export interface Backend {
   /** The live store; only read by the door. */
   readonly store: Store;
   /** What the members have agreed on beside the data. */
-  readonly cluster: Pick<ClusterState, "settings" | "version" | "rules" | "operators" | "viewsBehind">;
+  readonly cluster: Pick<
+    ClusterState,
+    "settings" | "version" | "rules" | "holdingBack" | "checkpointGrantedAtMs" | "operators" | "viewsBehind"
+  >;
   /** Masters that were caught, by their numbers, with the proofs. */
   readonly convictions: readonly ConvictionRecord[];
   /** Orders a change that the operator has signed; `done` as with `submit`. */

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { RESCUE_RULES } from "../replica/cluster-state.ts";
 import { type Card, formatCard, genesisOf, parseCard } from "./cards.ts";
-import { formatGenesis, GenesisError } from "./genesis.ts";
+import { beginningOf, formatGenesis, GenesisError } from "./genesis.ts";
 
 function cardOf(number: number): Card {
   return {
@@ -21,6 +22,7 @@ const cards = [1, 2, 3, 4].map(cardOf);
 test("the same cards make the same genesis in any order, and whatever differs makes another cluster", () => {
   const genesis = genesisOf(cards, {});
   assert.deepEqual(genesis.operators.needed, 3);
+  assert.ok(beginningOf(genesis).rules! >= RESCUE_RULES);
   assert.equal(formatGenesis(genesisOf(cards.toReversed(), {})), formatGenesis(genesis));
   const moved = cards.with(2, { ...cards[2]!, peerHost: "10.0.0.33" });
   const others = [

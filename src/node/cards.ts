@@ -2,6 +2,7 @@
  * Clusters that several parties run: each makes the keys of its own masters and shows the others a card of each. The genesis
  * follows from the cards alone, so that every party makes it itself and nobody has to be believed.
  */
+
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
@@ -21,6 +22,7 @@ import {
   writeOperator,
 } from "./deployment.ts";
 import {
+  FIRST_RULES,
   formatGenesis,
   type Genesis,
   GenesisError,
@@ -115,12 +117,14 @@ export function genesisOf(
     String(operators.needed),
     String(quotaBytes),
     String(clockBoundMs),
+    String(FIRST_RULES),
   ].join("\n");
   const digest = new NodeHasher().hash(new TextEncoder().encode(about));
   // Another cluster where anything is otherwise: its members would not understand each other.
   const clusterId = (new DataView(digest.buffer, digest.byteOffset).getBigUint64(0) >> 1n) | 1n;
   const genesis = {
     clusterId,
+    rules: FIRST_RULES,
     operators,
     members,
     clockBoundMs,

@@ -2,6 +2,7 @@
  * Writes what the masters of a new cluster need before their first start: a folder for each with its config,
  * keys and certificates and the genesis, and folders for the authority, the operator and the administrator.
  */
+
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Document, parse } from "yaml";
@@ -15,6 +16,7 @@ import { NodeHasher } from "./crypto.ts";
 import { writeFirstStartMark } from "./first-start.ts";
 import {
   consensusOptionsOf,
+  FIRST_RULES,
   formatGenesis,
   type Genesis,
   type GenesisMember,
@@ -145,6 +147,7 @@ export async function writeDeployment(folder: string, deployment: Deployment): P
   const operator = pki.createIdentityKey();
   const genesis: Genesis = {
     clusterId: randomId(),
+    rules: FIRST_RULES,
     operators: soleOperator(operator.publicKey),
     ...(deployment.quotaBytes === undefined ? {} : { quotaBytes: deployment.quotaBytes }),
     ...consensusOptionsOf(deployment),

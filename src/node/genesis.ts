@@ -54,7 +54,15 @@ export interface Genesis {
   readonly quotaBytes?: number;
   /** How far agreed time may be from a master's clock (consensus/options.ts); the default where left out. */
   readonly clockBoundMs?: number | undefined;
+  /** Rules of execution with which it begins; 1 where left out. */
+  readonly rules?: number | undefined;
 }
+
+/**
+ * With these rules of execution (replica/cluster-state.ts) new clusters begin. Later ones wait for the word of every master, and a liar
+ * must not keep away those by which it is convicted, or a lost operator replaced.
+ */
+export const FIRST_RULES = 6;
 
 /** With less, a proposal that a busy machine has held up would be taken for one with a false time. */
 export const CLOCK_BOUND_MS = { min: 1_000, max: 60_000 } as const;
@@ -117,6 +125,7 @@ const schema = z.strictObject({
     .min(1024 * 1024, "must be at least 1 MiB")
     .optional(),
   clockBoundMs: z.int().min(CLOCK_BOUND_MS.min).max(CLOCK_BOUND_MS.max).optional(),
+  rules: z.int().min(1).optional(),
   members: z.array(memberSchema),
 });
 
@@ -163,14 +172,15 @@ export function formatGenesis(genesis: Genesis): string {
     },
     quotaBytes: genesis.quotaBytes,
     clockBoundMs: genesis.clockBoundMs,
+    rules: genesis.rules,
     members: genesis.members.map(memberDocument),
   };
   return `${JSON.stringify(document, undefined, 2)}\n`;
 }
 
 /** What the cluster begins with beside its members. */
-export function beginningOf({ operators, quotaBytes = INITIAL_SETTINGS.quotaBytes }: Genesis) {
-  return { operators, settings: { quotaBytes } };
+export function beginningOf({ operators, rules, quotaBytes = INITIAL_SETTINGS.quotaBytes }: Genesis) {
+  return { operators, rules, settings: { quotaBytes } };
 }
 
 /** What the genesis says of the agreement. */

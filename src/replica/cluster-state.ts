@@ -62,6 +62,8 @@ export interface Beginning {
   readonly operators: Operators;
   /** Those that are left out have their initial value. */
   readonly settings: Partial<Settings>;
+  /** Rules that are in force without anybody's word; 1 if left out. */
+  readonly rules?: number | undefined;
 }
 
 /** What made a view, and the members of the one before that say so. */
@@ -93,9 +95,9 @@ export class ClusterState {
   #settings: Settings;
   #version = 0;
   #operators: Operators;
-  #rules = 1;
+  #rules: number;
   /** Those that the instance before left: whether an instance ends the view is known before it is executed (`endsView`). */
-  #rulesBefore = 1;
+  #rulesBefore: number;
   /** Agreed time when a member's wish for a checkpoint was last granted. */
   #checkpointAskedAtMs = 0;
   /** The newest rules that each member knows. */
@@ -109,6 +111,9 @@ export class ClusterState {
     this.witnesses = new Witnesses(options);
     this.#settings = { ...INITIAL_SETTINGS, ...beginning.settings };
     this.#operators = beginning.operators;
+    this.#rules = beginning.rules ?? 1;
+    this.#rulesBefore = this.#rules;
+    this.#checkRules();
     this.#known = new Array(membership.n).fill(1);
     this.#encoded = this.#changed();
   }
@@ -152,6 +157,19 @@ export class ClusterState {
   /** Number of the rules by which all members execute. */
   get rules(): number {
     return this.#rules;
+  }
+
+  /** Names of the members for whose word the newer rules wait that this member knows. */
+  get holdingBack(): readonly string[] {
+    if (this.knownRules <= this.#rules) return [];
+    return this.#options.membership.members
+      .filter((_, member) => this.#known[member]! <= this.#rules && !this.convictions.shutOut.has(member))
+      .map(({ name }) => name);
+  }
+
+  /** Agreed time when a checkpoint out of turn was last granted, to whomever. */
+  get checkpointGrantedAtMs(): number {
+    return this.#checkpointAskedAtMs;
   }
 
   /** Canonical bytes of all this. */

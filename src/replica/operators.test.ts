@@ -158,3 +158,18 @@ test("the instance that brings the rules for a rescue makes none: nobody foresaw
   for (const member of [0, 1, 2, 3]) state.knowRules(member, RESCUE_RULES);
   assert.equal(state.changeMembers(rescue(cluster, [1, 2, 3, 201, 202]), 9), "malformed");
 });
+
+test("a master that holds back newer rules is named, and keeps no rescue from a cluster that began with it", () => {
+  const cluster = new TestCluster(4, {}, [], FIRST, RESCUE_RULES);
+  // It never says a word.
+  cluster.kill(3);
+  cluster.run(2_000);
+  for (const member of [0, 1, 2]) {
+    cluster.kill(member);
+    cluster.rules[member] = RESCUE_RULES + 1;
+    cluster.start(member);
+    cluster.run(3_000);
+  }
+  assert.deepEqual(cluster.nodes[0]!.replica.cluster.holdingBack, ["m3"]);
+  assert.equal(order(cluster, 0, "changeMembers", rescue(cluster, [0, 1, 2, 201, 202])), undefined);
+});

@@ -31,6 +31,8 @@ const settingsResponse = messageType("SettingsResponse", {
   /** Keys of the operators, and how many of them have to sign a change. */
   operators: [5, "bytes", "repeated"],
   neededOperators: [6, "int64"],
+  /** Masters for whose word newer rules wait. */
+  holdingBack: [7, "string", "repeated"],
 });
 
 const complaint = messageType("Complaint", { member: [1, "string"], what: [2, "string"] });
@@ -149,7 +151,7 @@ export const kmmrRpcs = {
     request: messageType("SignStateRequest", {}),
     response: messageType("SignStateResponse", {
       header: [1, () => responseHeader],
-      /** Of this instance or a later one; 0 where they have signed one a moment ago: to be asked again. */
+      /** Of this instance or a later one. The answer may take ten seconds. */
       instance: [2, "int64"],
     }),
   },

@@ -137,12 +137,13 @@ export class SettingsService {
 
   #reply(call: UnaryCall): void {
     const { backend, revision } = this.#context;
-    const { settings, version, rules, operators } = backend.cluster;
+    const { settings, version, rules, holdingBack, operators } = backend.cluster;
     call.reply(
       encodeFrame(kmmrRpcs.settings.response, {
         header: this.#context.responseHeader(revision),
         version,
         rules,
+        holdingBack,
         settings: SETTING_NAMES.map((name) => ({ name, value: settings[name] })),
         operators: operators.publicKeys.map((key) => toByteString(key)),
         neededOperators: operators.needed,

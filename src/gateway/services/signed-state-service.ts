@@ -15,6 +15,7 @@ import { type ServiceContext, unary } from "./context.ts";
 
 /** Memory that each part takes that is asked for, beside what it has. */
 const PART_COST_BYTES = 128;
+const ASK_AGAIN_MS = 500;
 
 export function signedStateMethods(context: ServiceContext): readonly Method[] {
   const { signState, signedState } = kmmrRpcs;
@@ -22,7 +23,7 @@ export function signedStateMethods(context: ServiceContext): readonly Method[] {
     unary(signState.path, (message, call) => {
       decodeMessage(signState.request, message);
       context.access.toAdminister(call);
-      if (!context.refused(call)) sign(context, call);
+      context.fenced(call, () => sign(context, call));
     }),
     unary(signedState.path, (message, call) => {
       const { instance = 0, parts = [] } = decodeMessage(signedState.request, message);
@@ -55,42 +56,44 @@ export function signedStateMethods(context: ServiceContext): readonly Method[] {
   ];
 }
 
-/** A checkpoint stands behind certain instances only: where clients write nothing, empty operations lead to the next. */
+/**
+ * Behind a fence. One checkpoint out of turn is granted in ten seconds, and a liar may always be the first to ask. But any that is
+ * granted from now on will do, whoever asked for it.
+ */
 function sign(context: ServiceContext, call: UnaryCall): void {
   const { backend } = context;
-  const { certifyInstances } = DEFAULT_OPTIONS;
-  const reply = (instance: number) =>
-    call.reply(
-      encodeFrame(kmmrRpcs.signState.response, {
-        header: context.responseHeader(context.revision),
-        instance,
-      }),
-    );
-  backend.askCheckpoint((result) => {
-    if (call.finished) return;
-    if (typeof result === "string") {
-      call.fail(BACKEND_STATUS[result]);
-      return;
-    }
-    if (result.refusal !== undefined) {
-      reply(0);
-      return;
-    }
-    const instance = backend.status().lastExecuted;
-    const due = Math.ceil(instance / certifyInstances) * certifyInstances;
-    const goOn = (): void => {
+  const instance = backend.status().lastExecuted + 1;
+  const grantedAtMs = backend.cluster.checkpointGrantedAtMs;
+  const ask = (): void =>
+    backend.askCheckpoint((result) => {
       if (call.finished) return;
-      if (backend.status().lastExecuted >= due) reply(instance);
-      else {
-        backend.submit(
-          { type: "noop" },
-          (done) => (typeof done === "string" ? call.fail(BACKEND_STATUS[done]) : goOn()),
-          call.client,
-        );
-      }
-    };
-    goOn();
-  });
+      if (typeof result === "string") call.fail(BACKEND_STATUS[result]);
+      else if (result.refusal === undefined || backend.cluster.checkpointGrantedAtMs !== grantedAtMs)
+        replyAtCheckpoint(context, call, instance);
+      else setTimeout(ask, ASK_AGAIN_MS).unref();
+    });
+  ask();
+}
+
+/** A checkpoint stands behind certain instances only: where clients write nothing, empty operations lead to the next. */
+function replyAtCheckpoint(context: ServiceContext, call: UnaryCall, instance: number): void {
+  const { backend } = context;
+  const { certifyInstances } = DEFAULT_OPTIONS;
+  const due = Math.ceil(backend.status().lastExecuted / certifyInstances) * certifyInstances;
+  const goOn = (): void => {
+    if (call.finished) return;
+    if (backend.status().lastExecuted >= due) {
+      const header = context.responseHeader(context.revision);
+      call.reply(encodeFrame(kmmrRpcs.signState.response, { header, instance }));
+    } else {
+      backend.submit(
+        { type: "noop" },
+        (done) => (typeof done === "string" ? call.fail(BACKEND_STATUS[done]) : goOn()),
+        call.client,
+      );
+    }
+  };
+  goOn();
 }
 
 /** Undefined where there is none, no room for more, or it cannot be had. */

@@ -43,6 +43,8 @@ export class LocalBackend implements Backend {
     settings: INITIAL_SETTINGS,
     version: 0,
     rules: 1,
+    holdingBack: [],
+    checkpointGrantedAtMs: 0,
     operators: soleOperator(new Uint8Array(32)),
     viewsBehind: () => [],
   };
@@ -100,7 +102,7 @@ export class LocalBackend implements Backend {
     this.changeSettings(change, done);
   }
 
-  askCheckpoint(done: (result: ClusterResult) => void): void {
+  askCheckpoint(done: (result: ClusterResult | BackendErrorCode) => void): void {
     queueMicrotask(() => done({ refusal: this.settingsRefusal }));
   }
 

@@ -107,6 +107,8 @@ export class TestCluster {
   readonly clockAheadMs: number[];
   /** The newest rules of execution that each member knows, from its next start. */
   readonly rules: number[];
+  /** Those of the genesis. */
+  readonly #firstRules: number;
   /** What the genesis of each member says of the quota; changes count from its next start. */
   readonly quotaBytes: (number | undefined)[];
   now = 1_000;
@@ -122,10 +124,12 @@ export class TestCluster {
     options: TestOptions | ((member: number) => TestOptions) = {},
     quotaBytes: readonly number[] = [],
     operators: Operators = soleOperator(OPERATOR_KEY),
+    firstRules = 1,
   ) {
+    this.#firstRules = firstRules;
     this.#operators = operators;
     this.clockAheadMs = new Array(n).fill(0);
-    this.rules = new Array(n).fill(1);
+    this.rules = new Array(n).fill(firstRules);
     this.quotaBytes = Array.from({ length: n }, (_, member) => quotaBytes[member]);
     this.membership = testMembership(n);
     this.#options = typeof options === "function" ? options : () => options;
@@ -153,6 +157,7 @@ export class TestCluster {
       incarnation: node.incarnation,
       beginning: {
         operators: this.#operators,
+        rules: this.#firstRules,
         settings: quotaBytes === undefined ? {} : { quotaBytes },
       },
       rules: this.rules[self]!,
