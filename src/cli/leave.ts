@@ -16,7 +16,7 @@ import { callAny } from "./call-any.ts";
 import { etcdBinaries } from "./etcd-binaries.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
-import { SNAPSHOT_TIMEOUT_MS, saveSnapshot } from "./recover.ts";
+import { SNAPSHOT_TIMEOUT_MS, saveSnapshot } from "./save-snapshot.ts";
 import { shellWord } from "./shell-word.ts";
 import { type TargetOptions, withTargetOptions } from "./target.ts";
 

@@ -1,4 +1,5 @@
 /** The operator's tools, where the first endpoint is a host that was taken over. */
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -16,6 +17,7 @@ import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { decodeMessage, encodeFrame, type MessageType } from "../grpc/protobuf/message-type.ts";
 import { NodeHasher, NodeSigner } from "../node/crypto.ts";
 import { writeDeployment } from "../node/deployment.ts";
+import { LOST_DATA } from "../node/state-findings.ts";
 import { followViews, signatoriesFor } from "../node/view-chain.ts";
 import { encodeCertified } from "../replica/checkpoint-proof.ts";
 import { decodeRequest } from "../replica/state-requests.ts";
@@ -64,6 +66,9 @@ const OWN_FILES: Record<string, string[]> = {
   settings: ["--operator-key", join(cluster, "operator", "operator.key")],
 };
 
+/** Has lost its data, and answers reads. */
+const LOST: Answers = { status: () => ({ errors: [LOST_DATA] }) };
+
 /** Gives what it prints. */
 async function run(
   context: TestContext,
@@ -72,7 +77,11 @@ async function run(
   ...all: Answers[]
 ): Promise<string> {
   const endpoints = await Promise.all(all.map((answers) => master(context, answers)));
-  context.mock.method(EtcdClient.prototype, "serves", async () => command.name() !== "recover");
+  context.mock.method(
+    EtcdClient.prototype,
+    "serves",
+    async () => command.name() !== "recover" || all.includes(LOST),
+  );
   const log = context.mock.method(console, "log", () => {});
   const own = OWN_FILES[command.name()] ?? ["--cluster", cluster];
   await command.parseAsync([...args, ...own, "--timeout", "60000", "-e", endpoints.join()], { from: "user" });
@@ -98,6 +107,15 @@ test("a recovery brings back nobody whose removal one master keeps quiet about",
     run(context, recoverCommand(), [`${out}2`], without("m4"), without("m5")),
     /different histories/,
   );
+});
+
+test("whether lost disks leave a quorum is counted among the members, however many endpoints are named", async (context) => {
+  const recover = (name: string, ...all: Answers[]) =>
+    run(context, recoverCommand(), [join(folder, name)], ...all);
+  await assert.rejects(recover("one of five", {}, LOST), /nothing has to be recovered/);
+  assert.match(await recover("two of five", {}, LOST, LOST), /has all that/);
+  // Six members would bear that.
+  assert.match(await recover("and a learner", {}, {}, {}, {}, LOST, LOST), /has all that/);
 });
 
 test("a forged state is not confirmed by the hash that its forger names", async (context) => {

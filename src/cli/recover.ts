@@ -1,11 +1,10 @@
 /** `kmmr recover`: where the data of more masters is lost than may fail, the cluster goes on with what one of them has. */
 import { createHash } from "node:crypto";
-import { closeSync, fsyncSync, mkdirSync, openSync, writeFileSync, writeSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import { equalBytes, toHex } from "../base/bytes.ts";
 import { CallError, EtcdClient } from "../client/etcd-client.ts";
-import { quorumSize } from "../consensus/membership.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { formatChange } from "../node/change-file.ts";
 import { ConfigError } from "../node/config.ts";
@@ -21,6 +20,7 @@ import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { progressBar } from "./progress-bar.ts";
 import { restoredText } from "./restore.ts";
+import { SNAPSHOT_TIMEOUT_MS, saveSnapshot } from "./save-snapshot.ts";
 import {
   currentView,
   genesisIn,
@@ -31,11 +31,9 @@ import {
   signedBy,
   withOperatorOptions,
 } from "./signing.ts";
+import { isQuorumLost } from "./status.ts";
 import { printable } from "./table.ts";
 import { type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
-
-/** A master goes through all that it has before it sends the first byte. */
-export const SNAPSHOT_TIMEOUT_MS = 60_000;
 
 interface RecoverOptions extends TargetOptions, OperatorOptions {
   readonly output: OutputFormat;
@@ -51,8 +49,17 @@ interface Survivor {
   readonly quotaBytes: number;
 }
 
-/** Those that have one, the newest state first. Throws CommandError where the cluster works. */
-async function survivorsOf(clients: readonly EtcdClient[], { members }: Genesis): Promise<Survivor[]> {
+/** What the masters say of themselves. */
+interface Found {
+  /** The newest state first. */
+  readonly survivors: readonly [Survivor, ...Survivor[]];
+  /** Endpoints that answer reads. */
+  readonly serving: readonly string[];
+  readonly lostCount: number;
+}
+
+/** Throws CommandError where none has a state. */
+async function askMasters(clients: readonly EtcdClient[]): Promise<Found> {
   const serving: string[] = [];
   let lostCount = 0;
   const found = await Promise.all(
@@ -78,15 +85,10 @@ async function survivorsOf(clients: readonly EtcdClient[], { members }: Genesis)
       }
     }),
   );
-  const n = Math.max(members.length, clients.length);
-  // Who has lost its data answers fences and gives no votes: reads may go on where nothing is ever written.
-  if (serving.length > 0 && n - lostCount >= quorumSize(n)) {
-    throw new CommandError(
-      `${serving[0]} serves: a quorum is there, and nothing has to be recovered (kmmr status; for a copy kmmr backup)`,
-    );
-  }
-  const survivors = found.filter((one) => typeof one !== "string");
-  if (survivors.length > 0) return survivors.sort((a, b) => b.lastExecuted - a.lastExecuted);
+  const [best, ...others] = found
+    .filter((one) => typeof one !== "string")
+    .sort((a, b) => b.lastExecuted - a.lastExecuted);
+  if (best !== undefined) return { survivors: [best, ...others], serving, lostCount };
   throw new CommandError(
     ["no master that answers has a state: begin a new cluster with a backup (kmmr restore)", ...found].join(
       "\n",
@@ -142,28 +144,6 @@ async function agrees(one: Survivor, other: Survivor): Promise<boolean | undefin
   }
 }
 
-/** Writes what one master has into a new file, in etcd's format. Throws CallError. */
-export async function saveSnapshot(client: EtcdClient, file: string): Promise<void> {
-  const descriptor = openSync(file, "wx", 0o600);
-  const bar = progressBar(1);
-  let savedBytes = 0;
-  try {
-    await client.stream(rpcs.snapshot, {}, ({ blob = "", remaining_bytes: left = 0 }) => {
-      const bytes = Buffer.from(blob, "latin1");
-      for (let at = 0; at < bytes.length; ) at += writeSync(descriptor, bytes, at);
-      savedBytes += bytes.length;
-      bar.note(0, savedBytes / (savedBytes + left));
-    });
-    fsyncSync(descriptor);
-  } catch (error) {
-    if (error instanceof CallError) throw new CommandError(`${client.endpoint}: ${error.message}`);
-    throw error;
-  } finally {
-    bar.end();
-    closeSync(descriptor);
-  }
-}
-
 async function recover(folder: string, options: RecoverOptions): Promise<void> {
   const { genesisAfter } = await import("../node/recovery.ts");
   const { endpoints, tls, timeoutMs } = targetOf(options);
@@ -173,8 +153,14 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
     (endpoint) => new EtcdClient(endpoint, tls, Math.max(timeoutMs, SNAPSHOT_TIMEOUT_MS)),
   );
   try {
-    const [best, ...others] = (await survivorsOf(clients, genesis)) as [Survivor, ...Survivor[]];
-    const current = await newestView([best, ...others], genesis, options);
+    const { survivors, serving, lostCount } = await askMasters(clients);
+    const [best, ...others] = survivors;
+    const current = await newestView(survivors, genesis, options);
+    if (serving.length > 0 && !isQuorumLost(lostCount, current.membership.n, true)) {
+      throw new CommandError(
+        `${serving[0]} serves: a quorum is there, and nothing has to be recovered (kmmr status; for a copy kmmr backup)`,
+      );
+    }
     try {
       mkdirSync(folder, { mode: 0o700 });
     } catch (error) {
@@ -236,9 +222,9 @@ A newer backup may have more: kmmr backup verify says up to which revision. If s
 
 To go on with this:
 ${isShort ? `  0. Other operators have to sign it, too: kmmr party sign ${changeFile}\n` : ""}  1. Stop kmmr and kube-apiserver on all masters, so that nobody goes on with the old state.
-  2. Copy ${folder} to every master's host, also to those that lost their data, and run there:
+  2. Copy ${folder} to every master's host and run this there, first where the data is left, then where it is lost:
      kmmr recover load ${folder} --config /etc/kmmr/kmmr.yaml
-     It has to name the same state everywhere. What was there stays beside.
+     It has to name the same state everywhere; stop if one refuses. What was there stays beside.
   3. Start kmmr on all of them, then the kube-apiservers.
   4. Here, have what you sign be for the cluster that goes on:
      for f in ${join(options.cluster, "*", GENESIS_FILE)}; do cp ${genesisFile} $f; done`);

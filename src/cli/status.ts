@@ -212,8 +212,7 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
   const answered = answers.filter(({ status }) => status !== undefined).length;
   const hasQuorum = healthyCount >= quorum || serving >= Math.min(answered, faultsTolerated(n) + 1);
   const lostCount = answers.filter(({ status }) => status?.errors.includes(LOST_DATA)).length;
-  // Those answer fences and give no votes: reads may go on, and nothing is ever written.
-  const isLost = lostCount > (hasQuorum ? n - quorum : faultsTolerated(n));
+  const isLost = isQuorumLost(lostCount, n, hasQuorum);
   const exitCode = allHealthy ? ExitCode.ok : hasQuorum && !isLost ? ExitCode.failure : ExitCode.severe;
   return {
     rows,
@@ -224,6 +223,14 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
     exitCode,
     advice: isLost ? lossOf(lostCount, n) : null,
   };
+}
+
+/**
+ * Whether so many of n masters have lost their data that no quorum comes back by itself. Those answer fences and give no votes: reads
+ * may go on where nothing is ever written.
+ */
+export function isQuorumLost(lostCount: number, n: number, isServing: boolean): boolean {
+  return lostCount > (isServing ? n - quorumSize(n) : faultsTolerated(n));
 }
 
 function lossOf(count: number, n: number): string {

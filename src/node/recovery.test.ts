@@ -12,14 +12,17 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
 import { withSignature } from "../replica/signed-change.ts";
+import { encodeViewChange } from "../replica/view-change.ts";
+import { Views } from "../replica/views.ts";
+import { LmdbEngine } from "../storage/lmdb-engine.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Store } from "../store/store.ts";
 import { putOf } from "../store/test-kit.ts";
 import { formatChange } from "./change-file.ts";
-import { NodeHasher, NodeSigner } from "./crypto.ts";
+import { NodeHasher, NodeSigner, NodeVerifier } from "./crypto.ts";
 import { writeDeployment } from "./deployment.ts";
 import { hashOfFile } from "./file-hash.ts";
 import { formatGenesis } from "./genesis.ts";
@@ -28,7 +31,8 @@ import { genesisAfter, loadRecovery } from "./recovery.ts";
 import { encodeRecovery } from "./recovery-order.ts";
 import { followViews, signatoriesFor } from "./view-chain.ts";
 
-test("a recovery is loaded again after a master was started in between, and all of it is the master's", async (context) => {
+/** A cluster, and a recovery of it that its first operator has signed. */
+async function prepare(context: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), "kmmr-recovery-"));
   context.after(() => rmSync(folder, { recursive: true }));
   const masters = [1, 2, 3, 4].map((i) => ({
@@ -63,13 +67,18 @@ test("a recovery is loaded again after a master was started in between, and all 
 
   const own = join(folder, "m1");
   const dataDir = join(own, "data");
+  const load = () => loadRecovery({ folder: recovered, configFile: join(own, "kmmr.yaml") });
+  return { genesis, view, operator, signed, recovered, own, dataDir, load };
+}
+
+test("a recovery is loaded again after a master was started in between, and all of it is the master's", async (context) => {
+  const { genesis, own, dataDir, load } = await prepare(context);
   /** What a master that was started has there. */
   const start = () => {
     nextIncarnation(dataDir, Date.now());
     mkdirSync(join(dataDir, "log"));
     writeFileSync(join(dataDir, "log", "1"), "");
   };
-  const load = () => loadRecovery({ folder: recovered, configFile: join(own, "kmmr.yaml") });
   if (process.getuid?.() === 0) chownSync(join(own, "identity.key"), 65_532, 65_532);
   start();
   const before = readFileSync(join(own, "genesis.json"));
@@ -84,4 +93,30 @@ test("a recovery is loaded again after a master was started in between, and all 
   const { uid } = statSync(join(own, "identity.key"));
   const files = ["genesis.json", "genesis.before-recovery.json", "first-start", "data/state", "data/lock"];
   for (const name of files) assert.equal(statSync(join(own, name)).uid, uid, name);
+});
+
+test("no recovery is loaded that leaves out a view which the master knows, also after its state was set aside", async (context) => {
+  const { view, operator, signed, recovered, dataDir, load } = await prepare(context);
+  const { clusterId, digest: previous } = view.membership;
+  const change = encodeViewChange({ ...view, clusterId, viewId: 2, previous });
+  const second = withSignature(
+    signatoriesFor(view, change),
+    { change, signature: new Uint8Array(0) },
+    0,
+    operator.sign(change),
+  );
+  const [engine, hasher] = [new LmdbEngine({ path: join(dataDir, "state") }), new NodeHasher()];
+  const store = new Store({ engine, hasher });
+  const views = new Views({ genesis: view.membership, store, hasher, verifier: new NodeVerifier() });
+  store.beginBatch(1);
+  views.add({ ...views.current, signed: second }, 1);
+  store.endBatch();
+  await engine.close();
+
+  await assert.rejects(load(), /leaves out a change/);
+  assert.ok(readdirSync(dataDir).includes("state"));
+  writeFileSync(join(recovered, "recovery.change"), formatChange(signed, "", [second]));
+  await load();
+  writeFileSync(join(recovered, "recovery.change"), formatChange(signed, "", []));
+  await assert.rejects(load(), /leaves out a change/);
 });

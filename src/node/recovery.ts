@@ -3,18 +3,21 @@
  * addresses, another id, and the state that one master had. The operators sign that, for it decides alone what is true from
  * then on. Each host is given the same files.
  */
+
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { parseDocument } from "yaml";
 import { equalBytes } from "../base/bytes.ts";
+import type { SignedChange } from "../replica/signed-change.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { parseChange } from "./change-file.ts";
 import { loadConfig } from "./config.ts";
 import { hashOfFile } from "./file-hash.ts";
 import { writeFirstStartMark } from "./first-start.ts";
 import { replaceFile } from "./folder.ts";
-import { type Genesis, parseGenesis, randomId } from "./genesis.ts";
+import { FIRST_RULES, type Genesis, parseGenesis, randomId } from "./genesis.ts";
 import { hasIncarnation } from "./incarnation.ts";
+import { knownViews } from "./known-views.ts";
 import { RestoreError } from "./new-state.ts";
 import { giveToMaster } from "./owner.ts";
 import { LOCK_FILE, lockFolder } from "./process-lock.ts";
@@ -32,6 +35,7 @@ export function genesisAfter({ members, operators }: KnownView, quotaBytes: numb
   const voters = members.filter(({ isLearner }) => isLearner !== true);
   return {
     clusterId: randomId(),
+    rules: FIRST_RULES,
     operators,
     quotaBytes,
     members: voters.map(({ number: _, isLearner: _none, ...member }) => member),
@@ -46,13 +50,19 @@ export interface LoadOptions {
 }
 
 /** Checks that the operators of this master's cluster have signed these files. Throws GenesisError or RestoreError. */
-function readRecovery(folder: string, before: Genesis): Genesis {
+function checkRecovery(folder: string, before: Genesis, known: readonly SignedChange[]): void {
   const { genesis, state, change } = RECOVERY_FILES;
-  const { signed } = parseChange(readFileSync(join(folder, change), "utf8"), before);
+  const { signed, current } = parseChange(readFileSync(join(folder, change), "utf8"), before);
   const { clusterId, genesisHash, stateHash } = decodeRecovery(signed.change);
   if (clusterId !== before.clusterId) {
     throw new RestoreError(
       `${folder}: is for another cluster than this master's (after another recovery that was given up, put ${KEPT_GENESIS} back as its genesis first)`,
+    );
+  }
+  if (!known.every((view) => current.changes.some((told) => equalBytes(told.change, view.change)))) {
+    throw new RestoreError(
+      `${folder}: leaves out a change of members or operators that this master knows, so a key that was taken away may have signed it. ` +
+        "Load it nowhere: start this master, and run kmmr recover again with it among the endpoints",
     );
   }
   for (const [name, hash] of [
@@ -64,7 +74,6 @@ function readRecovery(folder: string, before: Genesis): Genesis {
       `${join(folder, name)}: is not the file that the operators have signed: copy it again`,
     );
   }
-  return parseGenesis(readFileSync(join(folder, genesis), "utf8"));
 }
 
 /**
@@ -84,7 +93,10 @@ export async function loadRecovery({ folder, configFile, progress }: LoadOptions
     const isAgain = present.clusterId === next.clusterId;
     if (isAgain && hasIncarnation(dataDir))
       throw new RestoreError(`${name} has been started with it already`);
-    readRecovery(folder, isAgain ? parseGenesis(readFileSync(keptFile, "utf8")) : present);
+    const before = isAgain ? parseGenesis(readFileSync(keptFile, "utf8")) : present;
+    const aside = readdirSync(dataDir).filter((entry) => entry.startsWith(asideName(before.clusterId)));
+    const dataDirs = [dataDir, ...aside.map((entry) => join(dataDir, entry))];
+    checkRecovery(folder, before, await knownViews(before, config.viewFile, dataDirs));
     if (!next.members.some((member) => member.name === name)) {
       throw new RestoreError(`${name} is none of the masters that go on`);
     }
@@ -108,6 +120,8 @@ export async function loadRecovery({ folder, configFile, progress }: LoadOptions
   return restore({ file, configFiles: [configFile], bumpRevision: BUMP_REVISION, progress });
 }
 
+const asideName = (clusterId: bigint): string => `before-recovery-${clusterId.toString(16)}`;
+
 /** Within the data directory: that may be a disk of its own. */
 function setAside(dataDir: string, clusterId: bigint): void {
   const entries = readdirSync(dataDir).filter(
@@ -115,7 +129,7 @@ function setAside(dataDir: string, clusterId: bigint): void {
   );
   if (entries.length === 0) return;
   // A master that was started between two tries has made new ones of the same names.
-  const path = join(dataDir, `before-recovery-${clusterId.toString(16)}`);
+  const path = join(dataDir, asideName(clusterId));
   let aside = path;
   for (let i = 2; existsSync(aside); i++) aside = `${path}-${i}`;
   mkdirSync(aside, { mode: 0o700 });

@@ -37,6 +37,14 @@ export interface ViewsOptions {
   readonly verifier: Verifier;
 }
 
+/** A view as it stands in the state. Throws DecodeError. */
+export function decodeViewRow(row: Uint8Array): { readonly startCid: number; readonly signed: SignedChange } {
+  const r = new Reader(row);
+  const view = { startCid: r.u53(), signed: readSigned(r, VIEW_CHANGE_SIZE_MAX_BYTES) };
+  r.end();
+  return view;
+}
+
 export class Views {
   readonly #options: ViewsOptions;
   #views: readonly View[];
@@ -97,10 +105,7 @@ export class Views {
   load(): void {
     const { store, hasher } = this.#options;
     const later = store.rowsOf("view").map((row): View => {
-      const r = new Reader(row);
-      const startCid = r.u53();
-      const signed = readSigned(r, VIEW_CHANGE_SIZE_MAX_BYTES);
-      r.end();
+      const { startCid, signed } = decodeViewRow(row);
       const change = decodeViewChange(signed.change);
       const { members, operators } = change;
       return { membership: membershipOf(change, hasher), startCid, signed, members, operators };

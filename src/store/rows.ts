@@ -39,6 +39,12 @@ export function rowKey(number: number): Uint8Array {
   return new Writer(8).u53(number).finish();
 }
 
+/** All rows of a table, of a state that is not opened as a store. */
+export function storedRows(engine: Engine, table: RowTable): Uint8Array[] {
+  const [from, to] = [rowKey(table * SPAN), rowKey((table + 1) * SPAN)];
+  return engine.range(Table.row, from, to, Number.POSITIVE_INFINITY).map(({ value }) => value);
+}
+
 /** Rows as they stand in a chunk, each behind its number. */
 function rowsBytes(entries: readonly EngineEntry[]): Uint8Array {
   return chunkBytes(entries.map(({ key, value }) => concatBytes([key, value])));
