@@ -46,8 +46,9 @@ export async function openDoor(
 
 /** Less than `kmmr status` waits: a master without the others has to say so. */
 const HOLD_ALONE_MS = 2_500;
-/** Less than gRPC waits for a connection. */
-const HOLD_MAX_MS = 10_000;
+/** One that has executed nothing for so long may never catch up, and has to say why. */
+const HOLD_STUCK_MS = 10_000;
+const HOLD_MAX_MS = 60_000;
 
 /**
  * Keeps clients waiting while a master that has just started catches up. etcd's client sends writes to every master that has greeted
@@ -55,15 +56,18 @@ const HOLD_MAX_MS = 10_000;
  */
 export async function holdUntilServing(
   door: { hold(isHeld: boolean): void },
-  report: () => { readonly serving: boolean; readonly leader: string | null },
+  report: () => { readonly serving: boolean; readonly leader: string | null; readonly executed: number },
 ): Promise<void> {
   door.hold(true);
   const beganMs = performance.now();
-  for (let limitMs = HOLD_ALONE_MS; performance.now() - beganMs < limitMs; ) {
-    const { serving, leader } = report();
-    if (serving) break;
+  let progress = { executed: report().executed, atMs: beganMs };
+  for (let limitMs = HOLD_ALONE_MS; ; ) {
+    const { serving, leader, executed } = report();
+    const nowMs = performance.now();
     // It is not alone, also where leaders change after this.
-    if (leader !== null) limitMs = HOLD_MAX_MS;
+    if (leader !== null) limitMs = HOLD_STUCK_MS;
+    if (executed > progress.executed) progress = { executed, atMs: nowMs };
+    if (serving || nowMs - progress.atMs >= limitMs || nowMs - beganMs >= HOLD_MAX_MS) break;
     await sleep(RETRY_MS, undefined, { ref: false });
   }
   door.hold(false);
