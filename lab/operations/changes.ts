@@ -20,12 +20,13 @@ async function until(what: string, holds: () => Promise<boolean>): Promise<void>
 }
 
 /** Restarts one master after the other with this command. Each has a client that knows it alone, as a kube-apiserver does. */
-async function roll(site: Site, what: string, command: string): Promise<void> {
+async function roll(site: Site, what: string, command: string, converts = false): Promise<void> {
   site.command = command;
   const local = site.urls.map((url) => new Writer(site, "--rate=10", [url]));
   await underLoad(site, what, async () => {
     for (const master of site.masters) {
       await site.stop([master]);
+      if (converts) await site.kmmr("convert", `--config=${master.config}`);
       await site.start([master]);
       await sleep(CALM_MS);
     }
@@ -34,20 +35,23 @@ async function roll(site: Site, what: string, command: string): Promise<void> {
 }
 
 /** From the version that runs to this one, back, and there again for good (docs/upgrade.md). */
-export async function upgrade(site: Site, later: string): Promise<void> {
+export async function upgrade(site: Site, later: string, converts: boolean): Promise<void> {
   const earlier = site.command;
   if (earlier === later) return roll(site, "all masters restarted", later);
   const rules = async () => (await site.call((client) => client.call(kmmrRpcs.settings, {}))).rules ?? 1;
   await until("the masters have told each other their rules", async () => (await rules()) > 1);
   const before = await rules();
-  const { config } = site.masters[0]!;
-  const text = readFileSync(config, "utf8");
-  writeFileSync(config, `${text}executionRulesMax: ${before}\n`);
-  await roll(site, "upgrade", later);
-  assert.equal(await rules(), before, "the way back is closed");
-  writeFileSync(config, text);
-  await roll(site, "way back", earlier);
-  await roll(site, "upgrade for good", later);
+  // There is no way back from that.
+  if (!converts) {
+    const { config } = site.masters[0]!;
+    const text = readFileSync(config, "utf8");
+    writeFileSync(config, `${text}executionRulesMax: ${before}\n`);
+    await roll(site, "upgrade", later);
+    assert.equal(await rules(), before, "the way back is closed");
+    writeFileSync(config, text);
+    await roll(site, "way back", earlier);
+  }
+  await roll(site, "upgrade for good", later, converts);
   const { speaks } = await site.kmmr<{ speaks: { rules: number } }>("version");
   await until("the new rules are in force", async () => (await rules()) === speaks.rules);
   console.log(`rules of execution: ${before} before, ${speaks.rules} now`);

@@ -20,6 +20,7 @@ interface Options {
   readonly to?: string;
   readonly backupMib: number;
   readonly busy?: number;
+  readonly convert?: boolean;
   readonly keep?: boolean;
 }
 
@@ -71,6 +72,7 @@ await new Command("npm run operations --")
     "the earlier one: a git ref, a packed file, or a folder that is ready to run (default: the newest tag)",
   )
   .option("--to <version>", "the later one, in the same way (default: these sources, packed and installed)")
+  .option("--convert", "the earlier one has other formats: convert them, and do not go back")
   .option("--backup-mib <n>", "what the cluster holds for the backup", integerOption(1, 8192), 1024)
   .option(
     "--busy <n>",

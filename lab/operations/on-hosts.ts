@@ -10,7 +10,15 @@ import { STEADY } from "./writers.ts";
 
 const LINK_MBIT = 10_000;
 
-const { steps, folder, earlier, later, backupMib, busy } = JSON.parse(process.argv[2]!) as Plan;
+const {
+  steps,
+  folder,
+  earlier,
+  later,
+  backupMib,
+  busy,
+  convert = false,
+} = JSON.parse(process.argv[2]!) as Plan;
 const network = new Network(LINK_MBIT);
 const site = new Site(network, join(folder, "first"), earlier);
 await timed(
@@ -18,7 +26,7 @@ await timed(
   () => site.init(quotaFor(backupMib)).then(() => site.start()),
   600,
 );
-if (steps.includes("upgrade")) await upgrade(site, later);
+if (steps.includes("upgrade")) await upgrade(site, later, convert);
 if (steps.includes("certificates")) await renewAll(site);
 if (steps.includes("replace")) await replaceAll(site);
 if (steps.includes("backup")) {

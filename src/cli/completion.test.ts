@@ -22,7 +22,7 @@ test("bash completes commands, those below them, options and their values", asyn
 });
 
 test("the manual page has every command with its examples", async () => {
-  const program = await createProgram();
+  const program = createProgram();
   const page = manualPage(program, "1.2.3");
   const check = (command: Command, path: string): void => {
     for (const child of command.commands) {

@@ -17,5 +17,5 @@ if (process.argv[2] === "node" && !process.argv.includes("--supervised")) {
   (await import("../node/v8-flags.ts")).startAgainWithFlags();
 }
 
-const { run } = await import("./program.ts");
+const { run } = await import("./run.ts");
 await run(process.argv);

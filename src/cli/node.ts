@@ -103,7 +103,6 @@ async function checkConfig(options: NodeOptions): Promise<void> {
 
 async function runNode(options: NodeOptions): Promise<void> {
   if (options.check === true) return checkConfig(options);
-  setV8Flags();
   const config = await starting(async () => loadConfig(options.config));
   const logger = createLogger(config.log.level);
   let member: Member | undefined;
@@ -138,6 +137,8 @@ async function runNode(options: NodeOptions): Promise<void> {
   const early = await EarlyPort.take(host, port);
   // Loaded here only: the other commands do without all that a master is made of.
   const { Member } = await import("../node/member.ts");
+  // No sooner, or V8 would spend its time on making the loader of modules quick.
+  setV8Flags();
   const opened = await starting(() => Member.open(config, resolve(options.config), logger));
   member = opened;
   opened.onFatal((error) => endFailed(logger, "this master cannot go on", error));

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { ConfigError } from "./config.ts";
 import { replaceFile } from "./folder.ts";
 
-/** Whoever changes how the state lies on the disk raises this, and converts the one before in `claimDataFormat`. */
+/** Whoever changes how the state lies on the disk raises this, and has `kmmr convert` convert the one before. */
 export const DATA_FORMAT = 1;
 
 /** Marks a locked data directory as one of this format. Throws ConfigError, and touches nothing, where it has another one. */

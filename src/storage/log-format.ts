@@ -109,11 +109,14 @@ export function encodeSegmentHeader(header: SegmentHeader): Buffer {
 }
 
 /** A segment's header, the version it has when that is another one, or undefined when it is damaged. */
-export function parseSegmentHeader(sector: Buffer): SegmentHeader | { version: number } | undefined {
+export function parseSegmentHeader(
+  sector: Buffer,
+  expected: number = LOG_FORMAT_VERSION,
+): SegmentHeader | { version: number } | undefined {
   if (sector.length < SECTOR_SIZE_BYTES || sector.readUInt32BE(0) !== SEGMENT_MAGIC) return undefined;
   if (crc32(sector.subarray(8, SECTOR_SIZE_BYTES)) !== sector.readUInt32BE(4)) return undefined;
   const version = sector.readUInt32BE(8);
-  if (version !== LOG_FORMAT_VERSION) return { version };
+  if (version !== expected) return { version };
   const ownerSize = sector.readUInt32BE(52);
   if (ownerSize > MAX_OWNER_SIZE_BYTES) return undefined;
   return {

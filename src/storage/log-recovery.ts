@@ -151,7 +151,7 @@ export function* readRecords(segments: readonly RecoveredSegment[]): Generator<L
 }
 
 /** Files before a gap in the numbers are leftovers of a truncation, if `checkStart` agrees. */
-function lastContiguous(files: readonly SegmentFile[]): readonly SegmentFile[] {
+export function lastContiguous(files: readonly SegmentFile[]): readonly SegmentFile[] {
   let start = files.length - 1;
   while (start > 0 && files[start - 1]!.number === files[start]!.number - 1) start--;
   return files.slice(Math.max(start, 0));
@@ -182,7 +182,9 @@ function checkSegmentHeader(
   if ("version" in header) {
     throw new LogForeignError(
       `log ${file.path} has format version ${header.version}, this program writes ${LOG_FORMAT_VERSION}: ` +
-        "start the release that wrote it",
+        (header.version < LOG_FORMAT_VERSION
+          ? "kmmr convert makes it one of this version (docs/upgrade.md)"
+          : "start the release that wrote it"),
     );
   }
   if (!equalBytes(header.owner, owner)) {
