@@ -54,13 +54,13 @@ function connected({ url, tls }: Door): EtcdClient {
 }
 
 /** Sends the request again and again; refusals are answers, too. */
-function repeated(make: () => TxnRequest): Run {
+function repeated(make: () => TxnRequest, atOnce = 1): Run {
   return async (door) => {
     const request = make();
     for (;;) {
       const attacker = connected(door);
       try {
-        await attacker.call(rpcs.txn, request);
+        await Promise.all(numbered(atOnce, () => attacker.call(rpcs.txn, request)));
       } catch (error) {
         if (!(error instanceof CallError)) throw error;
       }
@@ -156,6 +156,18 @@ export const CLIENT_ATTACKS: readonly ClientAttack[] = [
     "one Txn of 20,000 deletes and 20,000 puts",
     repeated(() =>
       txnOf([...numbered(20_000, (i) => deleteOp(`d${i}`)), ...numbered(20_000, (i) => putOp(`p${i}`, ""))]),
+    ),
+  ),
+  client(
+    "many-puts",
+    "transactions of 15,625 puts, several at a time",
+    repeated(
+      () =>
+        txnOf(
+          numbered(15_625, (i) => putOp(`${i}`, "")),
+          25,
+        ),
+      3,
     ),
   ),
   client(

@@ -26,7 +26,7 @@ export function drawConsensus(prng: Prng, focus: Focus | undefined, isAbsent: bo
     batchBundlesMax: prng.pick([1, 4, DEFAULT_OPTIONS.batchBundlesMax]),
   };
   // Simulated clients are too few to make an origin pause at the real bound.
-  return drawn.batchBundlesMax === 4 ? { ...drawn, paceLoadBytes: 8 * OPERATION_LOAD_BYTES } : drawn;
+  return drawn.batchBundlesMax === 4 ? { ...drawn, paceLoadBytes: 16 * OPERATION_LOAD_BYTES } : drawn;
 }
 
 function certifying(focus: Focus | undefined, transfer: boolean): readonly number[] {

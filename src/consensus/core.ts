@@ -64,6 +64,8 @@ export interface Application {
   timeIsDue(timeMs: number): boolean;
   /** This member holds what convicts another one. */
   caught(evidence: Evidence): void;
+  /** What executing the bundle costs, as a load in bytes; the same on all members. */
+  effortBytesOf(bundle: Bundle): number;
   /** Whether a value with these bundles may end the view, as its execution will tell. */
   mayEndView(bundles: readonly Bundle[]): boolean;
 }
@@ -323,7 +325,7 @@ export class Core {
     this.originBudget = new WorkBudget(n);
     this.fastPolicy = new FastPolicy(config.options.fastWaitMs);
     this.watch = new LeaderWatch(n);
-    this.pace = new Pace(n, this.membership.f, this.options.paceLoadBytes);
+    this.pace = new Pace(n, this.membership.f, this.options.paceLoadBytes, this.application.effortBytesOf);
     this.lateBodies = new LateBodies(n);
     this.lateProposals = new Patience(n);
     this.outbox = new Outbox(n, config.incarnation, 2 * config.options.resendIntervalMs);

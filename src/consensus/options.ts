@@ -36,7 +36,7 @@ export interface ConsensusOptions {
   /** Bundles and bytes that this member proposes at once, as leader; no more than voters take (messages.ts). */
   readonly batchBundlesMax: number;
   readonly batchSizeBytesMax: number;
-  /** Load that an origin may have in a tenth of a second however little the others ask for (pace.ts). The same for all members. */
+  /** Load that an origin may have in a fifth of a second however little the others ask for (pace.ts). The same for all members. */
   readonly paceLoadBytes: number;
   /** Bodies that a member holds for one origin before it drops more. */
   readonly poolSizeBytesPerOrigin: number;
@@ -72,7 +72,7 @@ export const DEFAULT_OPTIONS: ConsensusOptions = {
   heldBackLimitMs: 700,
   batchBundlesMax: MAX_BUNDLES_PER_VALUE,
   batchSizeBytesMax: MAX_BODIES_SIZE_BYTES,
-  paceLoadBytes: MAX_BODIES_SIZE_BYTES,
+  paceLoadBytes: 2 * MAX_BODIES_SIZE_BYTES,
   poolSizeBytesPerOrigin: 32 << 20,
   certifyInstances: 32,
   fastWaitMs: 20,

@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OPERATION_LOAD_BYTES } from "../base/limits.ts";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
+import { op } from "../store/test-kit.ts";
 
-const paceLoadBytes = 32 * OPERATION_LOAD_BYTES;
+const paceLoadBytes = 64 * OPERATION_LOAD_BYTES;
 const GREEDY = 16;
 
 /** Each member asks for so many puts, again when they are done; of a single one every 25 ms. Gives what each got a second. */
@@ -44,6 +45,22 @@ test("nobody pauses for f others alone, nor where more than f ask for as much", 
     const greedy = rates(new TestCluster(4, { paceLoadBytes }), counts, 500)[3]!;
     assert.ok(greedy > 2_000, `${greedy} a second beside ${counts}`);
   }
+});
+
+test("a transaction of many small puts is paid for with a pause as long as they are many", () => {
+  const cluster = new TestCluster(4, { paceLoadBytes: 2 * OPERATION_LOAD_BYTES });
+  const success = Array.from({ length: 128 }, (_, i) => op.put(`${i}`, ""));
+  const many = op.txn({ success, failure: success });
+  cluster.run(50);
+  for (const member of [1, 2]) cluster.submit(member, put("k", ""));
+  cluster.submit(3, many);
+  cluster.run(20);
+  const next = cluster.submit(3, many);
+  cluster.run(1_000);
+  assert.ok(!cluster.results.has(next));
+  cluster.run(500);
+  assert.ok(cluster.results.has(next));
+  assert.deepEqual(accusers(cluster), new Set());
 });
 
 test("a leader that lets its own flood through is replaced", () => {

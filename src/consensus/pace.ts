@@ -4,10 +4,10 @@
  *
  * It follows from the decided values of two periods alone: all members reckon alike, also soon after a start.
  */
-import { type Bundle, loadBytesOf } from "./bundle.ts";
+import type { Bundle } from "./bundle.ts";
 
-/** Of agreed time. No pause is longer. */
-const PERIOD_MS = 100;
+/** Of agreed time. Two full values fit into one, so that nobody pauses for a single large write. */
+const PERIOD_MS = 200;
 /** An origin may have so many times what is usual among the others, beside what it may have in any case. */
 const USUAL_TIMES = 3;
 
@@ -17,7 +17,9 @@ interface OriginPace {
   beforeBytes: number;
   /** What of `loadBytes` it has paused for. */
   paidBytes: number;
-  /** By the clock of timers, for agreed time may stand nearly still. */
+  /** When its pause ends, by agreed time. */
+  resumesAtMs: number;
+  /** The same by the clock of timers, for agreed time may stand nearly still. */
   pausesUntilMs: number;
 }
 
@@ -25,17 +27,20 @@ export class Pace {
   readonly #origins: OriginPace[];
   readonly #f: number;
   readonly #freeBytes: number;
+  readonly #loadBytesOf: (bundle: Bundle) => number;
   #period = 0;
 
   /** @param freeBytes load that an origin may have in each period, whatever the others have */
-  constructor(n: number, f: number, freeBytes: number) {
+  constructor(n: number, f: number, freeBytes: number, loadBytesOf: (bundle: Bundle) => number) {
     this.#origins = Array.from({ length: n }, () => ({
       loadBytes: 0,
       beforeBytes: 0,
       paidBytes: 0,
+      resumesAtMs: 0,
       pausesUntilMs: 0,
     }));
     this.#f = f;
+    this.#loadBytesOf = loadBytesOf;
     this.#freeBytes = freeBytes;
   }
 
@@ -51,17 +56,21 @@ export class Pace {
    */
   note(bundles: readonly Bundle[], timestampMs: number, nowMs: number): number {
     this.#enter(Math.floor(timestampMs / PERIOD_MS));
+    for (const origin of this.#origins) if (origin.resumesAtMs <= timestampMs) origin.pausesUntilMs = 0;
     let earlyMs = 0;
     for (const bundle of bundles) {
       const origin = this.#origins[bundle.origin]!;
       earlyMs = Math.max(earlyMs, origin.pausesUntilMs - nowMs);
-      origin.loadBytes += loadBytesOf(bundle);
+      origin.loadBytes += this.#loadBytesOf(bundle);
     }
     for (const origin of this.#origins) {
-      const beyondBytes = origin.loadBytes - origin.paidBytes - this.#freeBytes;
-      if (beyondBytes < 0 || beyondBytes < USUAL_TIMES * this.#usualBytes()) continue;
+      const unpaidBytes = origin.loadBytes - origin.paidBytes;
+      if (unpaidBytes < this.#freeBytes) continue;
+      const periods = unpaidBytes / (this.#freeBytes + USUAL_TIMES * this.#usualBytes());
+      if (periods < 1) continue;
       origin.paidBytes = origin.loadBytes;
-      origin.pausesUntilMs = nowMs + PERIOD_MS - (timestampMs % PERIOD_MS);
+      origin.resumesAtMs = (this.#period + periods) * PERIOD_MS;
+      origin.pausesUntilMs = nowMs + origin.resumesAtMs - timestampMs;
     }
     return earlyMs;
   }
@@ -72,7 +81,6 @@ export class Pace {
       origin.beforeBytes = period === this.#period + 1 ? origin.loadBytes : 0;
       origin.loadBytes = 0;
       origin.paidBytes = 0;
-      origin.pausesUntilMs = 0;
     }
     this.#period = period;
   }

@@ -5,6 +5,7 @@
  * Such a request is known by the hash of all that it says. So nobody can hand in another one in its place, and the name of
  * a client needs no key behind it (docs/protocol.md).
  */
+import { readU32 } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { decodeOperation, encodeOperation } from "../store/operation.ts";
 import type { Operation } from "../store/types.ts";
@@ -31,6 +32,7 @@ export interface BroadcastRequest {
 const TAG = 0x20;
 /** Behind the tag and the revision of users, which may differ between the masters that a client asks. */
 const IDENTITY_AT = 9;
+const CALLER_AT = IDENTITY_AT + CLIENT_ID_SIZE_BYTES + 17;
 
 export function isBroadcast(bytes: Uint8Array): boolean {
   return bytes[0] === TAG;
@@ -51,6 +53,11 @@ export function encodeBroadcast({ name, operation }: BroadcastRequest): Uint8Arr
 /** The bytes that are the same in all copies of a request, and in no other one. */
 export function identityOf(bytes: Uint8Array): Uint8Array {
   return bytes.subarray(IDENTITY_AT);
+}
+
+/** Where the operation begins in the bytes of a request; at their end or behind it where they are none. */
+export function operationStartOf(bytes: Uint8Array): number {
+  return bytes.length < CALLER_AT + 4 ? bytes.length : CALLER_AT + 4 + readU32(bytes, CALLER_AT);
 }
 
 /** Throws DecodeError. */

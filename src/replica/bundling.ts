@@ -6,6 +6,7 @@ import { BUNDLE_SIZE_BYTES, MAX_OPERATION_SIZE_BYTES, MAX_OPERATIONS_PER_BUNDLE 
 import { OUTBOX_MAX } from "../consensus/outbox.ts";
 import type { BackendErrorCode, Operation } from "../store/types.ts";
 import { type AnyOperation, encodeAnyOperation } from "./cluster-operation.ts";
+import { partsLoadBytes } from "./effort.ts";
 import { type WaitingOperation, WaitingOperations } from "./waiting-operations.ts";
 
 /** The id under which nobody waits for an answer here. */
@@ -82,9 +83,10 @@ export class Bundling {
   /** Takes an operation in any case: one of this member's own. */
   add(id: number, operation: AnyOperation, client: object = this, recordsToRead = 0): void {
     const bytes = encodeAnyOperation(operation);
+    const load = Math.max(bytes.length, partsLoadBytes(bytes)) + RECORD_LOAD_BYTES * recordsToRead;
     // A request within etcd's limit may be longer here: a transaction of very many small operations.
     if (bytes.length > MAX_OPERATION_SIZE_BYTES) this.#host.failed(id, "requestTooLarge");
-    else this.#waiting.add(client, { id, bytes, load: bytes.length + RECORD_LOAD_BYTES * recordsToRead });
+    else this.#waiting.add(client, { id, bytes, load });
   }
 
   /**

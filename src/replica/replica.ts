@@ -32,6 +32,7 @@ import { isMembersChange } from "./cluster-operation.ts";
 import { ClusterState, EXECUTION_RULES } from "./cluster-state.ts";
 import type { LogRecovery, Now, ReplicaConfig, ReplicaInput, ReplicaOutput } from "./contract.ts";
 import { type Agreement, Divergence, type StateTrouble } from "./divergence.ts";
+import { effortBytesOf } from "./effort.ts";
 import { Execution } from "./execution.ts";
 import { type Holdings, holdingsOf } from "./holdings.ts";
 import { INSPECTION_RATE_MIB, Inspection } from "./inspection.ts";
@@ -123,6 +124,7 @@ export class Replica {
           this.#divergence.reported(member, cid, hash, this.#execution.last),
         timeIsDue: (timeMs) => this.#timeIsDue(timeMs),
         caught: (evidence) => this.#own.proofs.convict(evidence),
+        effortBytesOf,
         mayEndView: (bundles) => bundles.some(({ operations }) => operations.some(isMembersChange)),
       },
     });

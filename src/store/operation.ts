@@ -20,7 +20,8 @@ import {
   type TxnRequest,
 } from "./types.ts";
 
-const Tag = {
+/** The first byte of each kind. operation-parts.ts knows how long the fields behind it are, too. */
+export const Tag = {
   put: 1,
   deleteRange: 2,
   txn: 3,
