@@ -53,5 +53,6 @@ export const ATTACKS: readonly Attack[] = [
   peerFlood("decisions", "requests for all decisions"),
   peerFlood("states", "requests for the state"),
   peerFlood("operations", "as many small operations as fit into bundles"),
-  peerFlood("bundles", "bundles of 0.5 MB"),
+  peerFlood("bundles", "as many bundles of 0.5 MB as the others take"),
+  peerFlood("surplus", "the same, and 30 MB a second more for each"),
 ];

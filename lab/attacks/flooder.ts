@@ -59,9 +59,13 @@ const sentAtMs = new Map<string, number>();
 const made = new Map<number, Uint8Array>();
 
 /** The next bundle of these operations that a member lacks; undefined when it has enough. */
-function nextBundle(to: number, wanted: readonly Uint8Array[]): Uint8Array | undefined {
+function nextBundle(
+  to: number,
+  wanted: readonly Uint8Array[],
+  ahead = BUNDLES_AHEAD,
+): Uint8Array | undefined {
   const first = (held.get(to) ?? 0) + 1;
-  for (let next = first; next < first + BUNDLES_AHEAD; next++) {
+  for (let next = first; next < first + ahead; next++) {
     const name = `${to} ${next}`;
     if (performance.now() - (sentAtMs.get(name) ?? Number.NEGATIVE_INFINITY) < SEND_AGAIN_MS) continue;
     sentAtMs.set(name, performance.now());
@@ -98,7 +102,8 @@ const MAKERS: Readonly<Record<string, (to: number, lane: Lane) => Uint8Array | u
     encodeMessage(forge.write(self, 2, ++seq, hasher.hash(Uint8Array.of(seq, seq >> 8, seq >> 16)))),
   decisions: fixed({ type: "decisionsRequest", from: 1 }),
   states: fixed({ type: "stateRequest", cid: 0, request: Uint8Array.of(0) }),
-  bundles: (to, lane) => (lane === "bulk" ? nextBundle(to, LARGE_PUT) : undefined),
+  bundles: (to, lane) => (lane === "bulk" ? nextBundle(to, LARGE_PUT, 8) : undefined),
+  surplus: (to, lane) => (lane === "bulk" ? nextBundle(to, LARGE_PUT) : undefined),
 };
 
 function fixed(message: Message): () => Uint8Array {

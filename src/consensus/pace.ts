@@ -46,7 +46,7 @@ export class Pace {
 
   /** Until then, by the clock of timers, a leader proposes nothing of this origin. */
   pausesUntilMs(origin: number): number {
-    return this.#origins[origin]!.pausesUntilMs;
+    return this.#origins[origin]?.pausesUntilMs ?? 0;
   }
 
   /**

@@ -11,6 +11,7 @@ test("while decisions pile up without a checkpoint nothing is taken, and then it
     send: () => ++sent,
     failed: (id, reason) => failed.push(`${id} ${reason}`),
     nowMs: () => 0,
+    pausesUntilMs: () => 0,
     recordsToRead: () => 0,
     historySizeBytes: () => historySizeBytes,
   });
@@ -30,6 +31,7 @@ test("who asks for much waits for itself: others' operations go with the next bu
     send: () => ++bundles,
     failed: (id) => failed.push(id),
     nowMs: () => 0,
+    pausesUntilMs: () => 0,
     recordsToRead: () => 0,
     historySizeBytes: () => 0,
   });
@@ -68,6 +70,7 @@ test("transactions whose answers are much to read are executed a few at a time",
     },
     failed: () => assert.fail("all are taken"),
     nowMs: () => 0,
+    pausesUntilMs: () => 0,
     recordsToRead: () => 1_000,
     historySizeBytes: () => 0,
   });
@@ -83,6 +86,7 @@ test("under load operations leave with the next vote; the first one, and full bu
     send: (operations) => sent.push(operations.length),
     failed: () => assert.fail(),
     nowMs: () => 0,
+    pausesUntilMs: () => 0,
     recordsToRead: () => 0,
     historySizeBytes: () => 0,
   });
@@ -96,4 +100,28 @@ test("under load operations leave with the next vote; the first one, and full bu
   bundling.submit(5, put("large", "x".repeat(1 << 20)));
   bundling.close(true);
   assert.deepEqual(sent, [1, 3, 1]);
+});
+
+test("after a pause heavy operations go one at a time and rest in between, and light ones of the same client pass them", () => {
+  let nowMs = 0;
+  let seq = 0;
+  const bundling = new Bundling({
+    send: () => ++seq,
+    failed: () => assert.fail(),
+    nowMs: () => nowMs,
+    pausesUntilMs: () => 10,
+    recordsToRead: () => 0,
+    historySizeBytes: () => 0,
+  });
+  const sentAt = (atMs: number) => {
+    const before = seq;
+    nowMs = atMs;
+    bundling.release();
+    return Array.from({ length: seq - before }, (_, i) => bundling.arrived(before + i + 1)!.ids).flat();
+  };
+  for (const id of [1, 2, 3, 4]) bundling.submit(id, put("large", "x".repeat(1 << 20)));
+  assert.deepEqual([sentAt(0), sentAt(10), sentAt(60)], [[], [1], []]);
+  bundling.submit(5, put("small", ""));
+  assert.deepEqual([sentAt(61), sentAt(209), sentAt(210)], [[5], [], [2]]);
+  assert.deepEqual(sentAt(20_000), [3, 4]);
 });

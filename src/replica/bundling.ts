@@ -7,6 +7,7 @@ import { OUTBOX_MAX } from "../consensus/outbox.ts";
 import type { BackendErrorCode, Operation } from "../store/types.ts";
 import { type AnyOperation, encodeAnyOperation } from "./cluster-operation.ts";
 import { partsLoadBytes } from "./effort.ts";
+import { HEAVY_LOAD_BYTES, HeavyOperations } from "./heavy-operations.ts";
 import { type WaitingOperation, WaitingOperations } from "./waiting-operations.ts";
 
 /** The id under which nobody waits for an answer here. */
@@ -21,7 +22,7 @@ const IN_FLIGHT_LOAD_BYTES = 4 << 20;
 /** A record that is read for an answer, in 3 us, is as much load as so many bytes. */
 const RECORD_LOAD_BYTES = 512;
 const RECORDS_MAX = IN_FLIGHT_LOAD_BYTES / RECORD_LOAD_BYTES;
-/** Operations that wait for a bundle; beyond it the door is told to refuse. One client can take half of it. */
+/** Light operations that wait for a bundle, and heavy ones; beyond it the door is told to refuse. One client can take half of it. */
 const WAITING_BOUNDS = { operations: 50_000, sizeBytes: 64 << 20 };
 
 /**
@@ -36,6 +37,8 @@ export interface BundlingHost {
   failed(id: number, reason: BackendErrorCode): void;
   /** The clock of timers. */
   nowMs(): number;
+  /** Until when, by that clock, nothing of this member is proposed (consensus/pace.ts). */
+  pausesUntilMs(): number;
   /** Records that this member will read to answer the operation; `max` and more are the same. */
   recordsToRead(operation: Operation, max: number): number;
   /** Memory that the decisions take that are kept for others. */
@@ -57,6 +60,7 @@ export interface Awaited {
 export class Bundling {
   readonly #host: BundlingHost;
   readonly #waiting = new WaitingOperations(WAITING_BOUNDS);
+  readonly #heavy = new HeavyOperations(WAITING_BOUNDS, IN_FLIGHT_LOAD_BYTES);
   /** Own bundles that are not executed, by seq. */
   readonly #sent = new Map<number, SentBundle>();
   #sentLoad = 0;
@@ -68,7 +72,8 @@ export class Bundling {
 
   /** Takes an operation of this client, unless too much is on its way already. */
   submit(id: number, operation: AnyOperation, client: object = this): void {
-    const isFull = this.#sent.size >= OUTBOX_MAX || !this.#waiting.hasRoomFor(client);
+    const hasRoom = this.#waiting.hasRoomFor(client) && this.#heavy.waiting.hasRoomFor(client);
+    const isFull = this.#sent.size >= OUTBOX_MAX || !hasRoom;
     if (this.#host.historySizeBytes() > HISTORY_SIZE_BYTES_MAX) this.#host.failed(id, "logFull");
     else if (isFull) this.#host.failed(id, "tooManyRequests");
     else this.add(id, operation, client, this.#recordsToRead(operation));
@@ -86,7 +91,7 @@ export class Bundling {
     const load = Math.max(bytes.length, partsLoadBytes(bytes)) + RECORD_LOAD_BYTES * recordsToRead;
     // A request within etcd's limit may be longer here: a transaction of very many small operations.
     if (bytes.length > MAX_OPERATION_SIZE_BYTES) this.#host.failed(id, "requestTooLarge");
-    else this.#waiting.add(client, { id, bytes, load });
+    else (load < HEAVY_LOAD_BYTES ? this.#waiting : this.#heavy.waiting).add(client, { id, bytes, load });
   }
 
   /**
@@ -97,6 +102,10 @@ export class Bundling {
    */
   close(isVoteNear = false): void {
     const waiting = this.#waiting;
+    if (this.#heavy.isActive) {
+      const heavy = this.#heavy.take(this.#host.nowMs(), this.#host.pausesUntilMs());
+      for (const operation of heavy) waiting.add(this.#heavy, operation);
+    }
     while (waiting.count > 0 && this.#sentLoad < IN_FLIGHT_LOAD_BYTES) {
       const full = waiting.count >= MAX_OPERATIONS_PER_BUNDLE || waiting.load >= BUNDLE_SIZE_BYTES;
       this.#waitsForVote = isVoteNear && !full && this.#sent.size > 0;
@@ -111,9 +120,9 @@ export class Bundling {
     }
   }
 
-  /** Sends what has waited for a vote: that leaves now, or takes too long. */
+  /** Sends what has waited for its time, or for a vote: that leaves now, or takes too long. */
   release(): void {
-    if (this.#waitsForVote) this.close();
+    if (this.#waitsForVote || this.#heavy.isActive) this.close();
   }
 
   /** An own bundle is being executed; undefined where nobody waits for it any more. */
@@ -122,6 +131,7 @@ export class Bundling {
     if (sent === undefined) return undefined;
     this.#sent.delete(seq);
     this.#sentLoad -= sent.load;
+    this.#heavy.done(sent.operations);
     return { ids: sent.operations.map(({ id }) => id), sentAtMs: sent.atMs };
   }
 
@@ -131,17 +141,21 @@ export class Bundling {
       for (const operation of operations) this.#waiting.add(before, operation);
     }
     before.#sent.clear();
-    while (before.#waiting.count > 0) {
-      for (const operation of before.#waiting.take(1, 0)) this.#waiting.add(before, operation);
-    }
+    for (const operation of before.#takeAll()) this.#waiting.add(before, operation);
+  }
+
+  #takeAll(): WaitingOperation[] {
+    const all = [this.#waiting, this.#heavy.waiting].flatMap((each) =>
+      each.take(each.count, Number.POSITIVE_INFINITY),
+    );
+    this.#heavy.done(all);
+    return all;
   }
 
   /** All that is on its way, or waits for that, will not be executed. */
   giveUpAll(): void {
     this.giveUp(() => true);
-    while (this.#waiting.count > 0) {
-      for (const { id } of this.#waiting.take(1, 0)) this.#host.failed(id, "stopped");
-    }
+    for (const { id } of this.#takeAll()) this.#host.failed(id, "stopped");
   }
 
   /** These bundles may be executed, or not: nobody will know here. */

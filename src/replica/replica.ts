@@ -136,6 +136,7 @@ export class Replica {
       send: (operations) => this.#consensus.submit(operations),
       failed: (id, reason) => this.#reads.failed(id, reason),
       nowMs: () => core.monotonicMs,
+      pausesUntilMs: () => core.pace.pausesUntilMs(core.self),
       recordsToRead: (operation, max) => store.recordsToRead(operation, max),
       historySizeBytes: () => core.history.sizeBytes,
     });
