@@ -43,6 +43,7 @@ export const LONG_FILES: Readonly<Record<string, string>> = {
     "one connection's frames, windows and streams: state that is not to be shared",
   "lab/bench/wire.ts": "all etcd messages that the load generator sends and reads, and their bytes",
   "lab/mutants/catalogue.ts": "a table: one entry for each planted bug",
+  "lab/mutants/known-attacks.ts": "a table: one entry for each attack",
   "src/consensus/core.ts": "the state that all parts of the protocol share, most of it declarations",
   "src/consensus/messages.ts": "the whole vocabulary of the replicas and its bytes, to be read in one place",
   "src/gateway/messages/messages.test.ts": "one case for each field of each message",

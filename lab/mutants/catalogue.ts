@@ -193,10 +193,14 @@ sendAccept(core, cid, accepted);`,
     name: "regencyNotBound",
     rule: "STOPDATA is bound to its regency (W2)",
     patches: [
-      { file: "src/consensus/leader-change.ts", find: "if (regency < core.regency) return;", replace: "" },
       {
         file: "src/consensus/leader-change.ts",
-        find: "if (body.regency !== core.regency) return undefined;",
+        find: "const isLate = regency < core.regency;",
+        replace: "const isLate = false;",
+      },
+      {
+        file: "src/consensus/leader-change.ts",
+        find: "if (body.regency !== regency) return undefined;",
         replace: "",
       },
     ],

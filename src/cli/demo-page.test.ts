@@ -30,7 +30,7 @@ async function pageOf(folder: string, name: string): Promise<{ master: DemoMaste
   const page = new MasterPage({
     token: ensureToken(dataDir),
     backend,
-    overview: () => ({ electedBy: [], members: [SEEN] }),
+    overview: () => ({ electedBy: [], restraints: [], members: [SEEN] }),
     takeLongestWaitMs: () => 0,
     onFault: () => {},
   });

@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { toHex } from "../base/bytes.ts";
-import { encodeEvidence } from "../consensus/evidence.ts";
-import { writeStatement } from "../consensus/statements.ts";
+import { againstQuorum, encodeEvidence } from "../consensus/evidence.ts";
+import { checkpointStatement, writeStatement } from "../consensus/statements.ts";
 import { NodeHasher, NodeSigner } from "../node/crypto.ts";
 import { parseGenesis, toMembership } from "../node/genesis.ts";
 
@@ -46,6 +46,17 @@ test("kmmr evidence verify tells a proof from a slander, without any master", ()
     assert.match(slander.stdout, /^no proof: it has not signed what/);
     assert.equal(slander.status, 1);
     assert.equal(verify("00").status, 1);
+    const [odd, ...quorum] = ["a", "b", "c", "d"].map((name, member) => {
+      const key = new NodeSigner(readFileSync(join(out, name, "identity.key"), "utf8"));
+      const statement = checkpointStatement(
+        membership.digest,
+        32,
+        new Uint8Array(32).fill(Math.sign(member)),
+      ).slice();
+      return { member, statement, signature: key.sign(statement) };
+    });
+    const dissent = verify(toHex(encodeEvidence(againstQuorum(odd!, quorum))));
+    assert.equal(dissent.stdout, "proven: a signed another state after instance 32 than a quorum\n");
 
     writeFileSync(join(folder, "other.json"), "{}");
     const wrong = kmmr("evidence", "verify", join(folder, "other.json"), "--genesis", genesis);

@@ -33,16 +33,18 @@ type Proof = z.infer<typeof proofSchema>;
 const documentSchema = z.object({ caught: z.array(proofSchema), views: viewsSchema });
 
 async function ask(options: TargetOptions): Promise<Proof[]> {
-  const { convictions = [] } = await callAny(options, "read", (client) =>
+  const { convictions = [], dissents = [] } = await callAny(options, "read", (client) =>
     client.call(kmmrRpcs.convictions, {}),
   );
-  return convictions.map(({ member = "", what = "", atMs = 0, by = "", evidence = "" }) => ({
-    master: member,
-    what,
-    at: new Date(atMs).toISOString(),
-    by,
-    evidence: Buffer.from(evidence, "latin1").toString("hex"),
-  }));
+  return [...convictions, ...dissents].map(
+    ({ member = "", what = "", atMs = 0, by = "", evidence = "" }) => ({
+      master: member,
+      what,
+      at: new Date(atMs).toISOString(),
+      by,
+      evidence: Buffer.from(evidence, "latin1").toString("hex"),
+    }),
+  );
 }
 
 async function print(caught: readonly Proof[], options: TargetOptions): Promise<void> {

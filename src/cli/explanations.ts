@@ -106,6 +106,12 @@ export const LOG_LINES: readonly Explanation[] = [
     action: "as with KmmrMasterCaught",
   },
   {
+    name: "dissented",
+    means:
+      "a master has signed another state or execution than a quorum: it was damaged, or it lies. It is not shut out",
+    action: "kmmr check says whether it has mended itself. If its log names no damage, replace it",
+  },
+  {
     name: "misbehaviour",
     means: "a master sent what no correct one does. Now and then after a restart is harmless",
     action: "as with KmmrMasterMisbehaves, if it goes on",

@@ -205,3 +205,18 @@ test("two masters without their data leave no quorum, though the others still an
   assert.equal(seen.exitCode, ExitCode.severe);
   assert.match(statusText(seen), /2 masters have lost their data/);
 });
+
+test("who signed another result, is passed over or is waited for is named, and not on the word of any one master", () => {
+  const answers = [1, 2, 3, 4].map((number) => {
+    const against = new Map([[number === 1 ? "m4" : "m1", "signed another state"]]);
+    return { ...answer(number), dissents: against, barred: against, slow: against };
+  });
+  const status = summarize(answers);
+  assert.deepEqual(statusText(status, true).split("\n").slice(-5, -1), [
+    "m1 once signed another state (kmmr evidence show m1)",
+    "m1 failed as leader: its turn is passed over for a while",
+    "the leader had to wait for m1: no fast instances for a moment",
+    "4 of 4 masters healthy",
+  ]);
+  assert.equal(status.tolerated, 1);
+});

@@ -12,6 +12,7 @@ import {
 import { faultsTolerated, quorumSize } from "../consensus/membership.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { LOST_DATA } from "../node/state-findings.ts";
+import type { Restraint } from "../replica/overview.ts";
 import { readTerm } from "../replica/term.ts";
 import { ExitCode } from "./exit-code.ts";
 import { outputOption, withExamples } from "./output-option.ts";
@@ -33,6 +34,12 @@ interface Answer {
   readonly caught?: ReadonlyMap<string, string>;
   /** The same of what it cannot prove. */
   readonly complaints?: ReadonlyMap<string, string>;
+  /** The same of results that they signed against those of a quorum. */
+  readonly dissents?: ReadonlyMap<string, string>;
+  /** Whose turn to lead it passes over. */
+  readonly barred?: ReadonlyMap<string, string>;
+  /** Because of whom it has no fast instances. */
+  readonly slow?: ReadonlyMap<string, string>;
   readonly healthy: boolean;
   /** Whether it answers reads, and so has heard of a quorum, healthy or not. */
   readonly serves?: boolean;
@@ -61,6 +68,12 @@ export interface StatusRow {
   readonly caught: boolean;
   /** What more masters than may lie have held against it in the last minute, without a proof; null for nothing. */
   readonly suspected: string | null;
+  /** What is on record of a result that it signed against that of a quorum; null for nothing. */
+  readonly dissented: string | null;
+  /** Whether more masters than may lie pass over its turn to lead, for a while. */
+  readonly barred: boolean;
+  /** Whether the leader says that it offers no fast instances at present because of this one. */
+  readonly slow: boolean;
   /** Whether it follows without a vote. */
   readonly learner: boolean;
   /** Which kmmr it runs; null where it did not say. */
@@ -88,15 +101,29 @@ async function ask(endpoint: string, tls: TlsMaterial, timeoutMs: number): Promi
     const [healthy, serves] = await Promise.all([client.healthy(), client.serves()]);
     // A master without a quorum cannot say for sure who the members are: the table does without, then.
     const members = await client.members().catch(() => undefined);
-    const { convictions = [], complaints: said = [] } = await client.call(kmmrRpcs.convictions, {});
+    const {
+      convictions = [],
+      complaints: said = [],
+      dissents = [],
+      restraints = [],
+    } = await client.call(kmmrRpcs.convictions, {});
     const { version } = await client.call(kmmrRpcs.software, {}).catch(() => ({ version: undefined }));
     const present = convictions.filter(({ isMember }) => isMember === true);
     const caught = new Map(
       present.map(({ member = "", what = "", by = "" }) => [member, `${what}; found by ${by}`]),
     );
     const complaints = new Map(said.map(({ member = "", what = "" }) => [member, printable(what)]));
+    const keptFrom = (from: Restraint["from"]) =>
+      new Map(restraints.filter(({ what }) => what === from).map(({ member = "" }) => [member, from]));
+    const lesser = {
+      dissents: new Map(
+        dissents.map(({ member = "", what = "", by = "" }) => [member, printable(`${what}; found by ${by}`)]),
+      ),
+      barred: keptFrom("leading"),
+      slow: keptFrom("fast_path"),
+    };
     const known = { ...(version && { version }), ...(members && { members }) };
-    return { endpoint, status, healthy, serves, caught, complaints, ...known };
+    return { endpoint, status, healthy, serves, caught, complaints, ...lesser, ...known };
   } catch (error) {
     const problem = error instanceof Error ? error.message : String(error);
     return { endpoint, healthy: false, problem, tlsProblem: error instanceof CallError && error.tls };
@@ -139,7 +166,7 @@ function isOnOwnHost(members: readonly ListedMember[], { id, clientUrls }: Liste
 /** What is said against masters, by the word of more than may lie, where so many answer: one alone could slander the others. */
 function heldAgainst(
   answers: readonly Answer[],
-  kind: "caught" | "complaints",
+  kind: "caught" | "complaints" | "dissents" | "barred",
   n: number,
 ): ReadonlyMap<string, string> {
   const lists = answers.flatMap((answer) => answer[kind] ?? []);
@@ -155,6 +182,11 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const caught = heldAgainst(answers, "caught", voters.length);
   const complaints = heldAgainst(answers, "complaints", voters.length);
+  const dissents = heldAgainst(answers, "dissents", voters.length);
+  const barred = heldAgainst(answers, "barred", voters.length);
+  const slow = answers.find(
+    ({ status }) => status !== undefined && status.leaderId === status.memberId,
+  )?.slow;
   const rows = answers.map((answer): StatusRow => {
     const status = answer.status;
     const member = members.find((candidate) =>
@@ -179,6 +211,9 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
       problem: problem && printable(problem),
       caught: lie !== undefined,
       suspected: lie === undefined ? (complaints.get(member?.name ?? "") ?? null) : null,
+      dissented: dissents.get(member?.name ?? "") ?? null,
+      barred: barred.has(member?.name ?? ""),
+      slow: slow?.has(member?.name ?? "") ?? false,
       learner: status?.isLearner ?? member?.isLearner ?? false,
       version: answer.version ?? null,
     };
@@ -284,7 +319,17 @@ export function statusText(status: ClusterStatus, isWide = false): string {
   const doubts = status.rows
     .filter(({ healthy, suspected }) => healthy && suspected !== null)
     .map(({ name, suspected }) => `others complained of ${name} in the last minute: ${suspected}\n`);
-  return `${formatTable(header, rows, NUMBERS)}\n${doubts.join("")}${verdict}\n${shutOut}${versionsText(status.rows)}`;
+  const notes = status.rows.filter((row) => !row.caught).flatMap((row) => notesOn(row, isWide));
+  return `${formatTable(header, rows, NUMBERS)}\n${doubts.join("")}${notes.join("")}${verdict}\n${shutOut}${versionsText(status.rows)}`;
+}
+
+function notesOn({ name, dissented, barred, slow }: StatusRow, isWide: boolean): string[] {
+  const notes: string[] = [];
+  if (dissented !== null) notes.push(`${name} once ${dissented} (kmmr evidence show ${name})\n`);
+  if (barred) notes.push(`${name} failed as leader: its turn is passed over for a while\n`);
+  // It comes and goes with the load on a machine.
+  if (slow && isWide) notes.push(`the leader had to wait for ${name}: no fast instances for a moment\n`);
+  return notes;
 }
 
 /** A line while masters run different versions, as in an upgrade: "m1, m2 run kmmr 0.2.0; m3, m4 run kmmr 0.1.0". */

@@ -6,6 +6,7 @@ import { equalBytes } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { DECISIONS_SIZE_BYTES, MAX_CLAIMS } from "../base/limits.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
+import { compareCertified } from "./contradictions.ts";
 import type { Core, Learner } from "./core.ts";
 import { adopt } from "./decision.ts";
 import type { DecidedInstance, DecisionCertificate, Message } from "./messages.ts";
@@ -229,6 +230,7 @@ export function onDecisions(
   message: Extract<Message, { type: "decisions" }>,
 ): void {
   const { first, instances, links, certificate } = message;
+  compareCertified(core, certificate);
   const last = first + instances.length - 1;
   // Without the certificate of its last instance this member cannot leave the view, and the others may have left it.
   if (core.isEnding && certificate.cid === core.lastDecided && core.history.certified < core.lastDecided) {

@@ -18,6 +18,7 @@ import {
   signCertifying,
 } from "./catch-up.ts";
 import { Core, type CoreConfig } from "./core.ts";
+import { settleDoubts } from "./dissent.ts";
 import type { EffectSink } from "./effects.ts";
 import { presignLogged } from "./fast-path.ts";
 import { onBundle, onInstanceMessage, onShown } from "./incoming.ts";
@@ -38,6 +39,7 @@ import { linkDown, linkUp, onHeartbeat, sayHeld, tick } from "./progress.ts";
 import { accuseDoubtful } from "./proposal-check.ts";
 import { onReminder } from "./reminder.ts";
 import { askForUnburned, onStop, settleAccusation } from "./stops.ts";
+import { moveOn } from "./turns.ts";
 
 /** Messages that the core itself handles; the others are the replica's. */
 export type CoreMessage = Exclude<
@@ -83,6 +85,8 @@ export class Consensus {
     tick(core);
     accuseDoubtful(core);
     askForUnburned(core);
+    moveOn(core);
+    settleDoubts(core);
     // A learner takes whole instances alone.
     if (!core.isLearner) askForInstance(core);
     askForDecisions(core);

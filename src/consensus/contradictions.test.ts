@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DecodeError } from "../base/codec.ts";
-import { testVerifier } from "../replica/testing/cluster.ts";
+import { TestCluster, testVerifier } from "../replica/testing/cluster.ts";
 import { Solo } from "../replica/testing/solo.ts";
 import { readEvidence } from "./evidence.ts";
 import type { Fault, SignedStatement } from "./fault.ts";
-import type { Message } from "./messages.ts";
+import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
 
 /** The faults that are noticed from here on. */
 function faultsOf(solo: Solo, act: () => void): Fault[] {
@@ -97,13 +97,14 @@ test("a report that hides a vote, and one that differs from the one before", () 
   assert.ok(convicts(solo, 3, fault!));
 });
 
-test("a WRITE that comes after the decision is held against the one that was counted", () => {
+test("a WRITE or DECIDED that comes after the decision is held against the one that was counted", () => {
   const solo = new Solo({ self: 3 });
   const { forge } = solo;
   const bundle = forge.bundle(0, 1);
   const value = forge.value([bundle]);
   solo.receive(0, bundle.message, forge.propose(1, value));
   solo.receive(1, forge.write(1, 1, 1, value.digest));
+  solo.receive(2, forge.decided(2, 1, other));
   for (const member of [0, 1, 2]) solo.receive(member, forge.accept(member, 1, 1, value.digest));
   assert.equal(solo.replica.lastDecided, 1);
   assert.deepEqual(
@@ -112,6 +113,7 @@ test("a WRITE that comes after the decision is held against the one that was cou
   );
   const [fault] = faultsOf(solo, () => solo.receive(1, forge.write(1, 1, 1, other)));
   assert.ok(convicts(solo, 1, fault!));
+  assert.ok(convicts(solo, 2, faultsOf(solo, () => solo.receive(2, forge.decided(2, 1, value.digest)))[0]!));
 });
 
 test("what the member did not sign convicts it of nothing but false signatures", () => {
@@ -122,4 +124,54 @@ test("what the member did not sign convicts it of nothing but false signatures",
   const [fault] = faultsOf(solo, () => solo.receive(1, unsigned));
   assert.equal(fault?.fault, "falseSignature");
   assert.deepEqual(fault.proof, []);
+});
+
+test("a second vote inside a claim or a certificate convicts; one that is made up harms nobody", () => {
+  const { forge } = new Solo();
+  const signature = new Uint8Array(64);
+  const claim = forge.claim([0, 2, 3], 1, 1, other);
+  const decision = forge.decision([3], 1, 1, other);
+  const report = (writes = claim.writes) => forge.stopData(2, 2, { claims: [{ ...claim, writes }] });
+  const run = (accepts = decision.accepts): Message => ({
+    type: "decisions",
+    first: 9,
+    instances: [{ value: one, bundles: [] }],
+    links: [],
+    certificate: { ...decision, accepts },
+  });
+  for (const [vote, real, madeUp] of [
+    [forge.write(3, 1, 1, one), report(), report(claim.writes.with(2, { ...claim.writes[2]!, signature }))],
+    [forge.accept(3, 1, 1, one), run(), run([{ ...decision.accepts[0]!, signature }])],
+  ] as const) {
+    const [shown, fooled] = [leaderWith(vote), leaderWith(vote)];
+    assert.ok(convicts(shown, 3, faultsOf(shown, () => shown.receive(2, real))[0]!));
+    assert.deepEqual(
+      faultsOf(fooled, () => fooled.receive(2, madeUp)),
+      [],
+    );
+  }
+});
+
+test("a leader that gives one member another SYNC, sound or not, is convicted", () => {
+  const { forge } = new Solo();
+  for (const leftOut of [0, 1]) {
+    const cluster = new TestCluster();
+    cluster.run(100);
+    cluster.alter = (from, to, bytes) => {
+      const message = decodeMessage(bytes);
+      if (from !== 1 || to !== 3 || message.type !== "sync") return undefined;
+      if (message.sync.authority.regency !== 2) return undefined;
+      const reports = message.sync.collects.map(
+        (each) => [each.member, { type: "stopData", ...each }] as const,
+      );
+      return [encodeMessage(forge.sync(message.sync.authority, reports.reverse().slice(leftOut)))];
+    };
+    cluster.handOver(0);
+    cluster.run(50);
+    const { records } = cluster.nodes[0]!.replica.cluster.convictions;
+    assert.deepEqual(
+      records.map(({ member, offence }) => [member, offence]),
+      [[1, "sync"]],
+    );
+  }
 });

@@ -10,17 +10,21 @@ import type { SignedStatement } from "./fault.ts";
 import { flawOfValue } from "./flaws.ts";
 import type { Proposal } from "./instance.ts";
 import {
+  type AcceptClaim,
   type AcceptSignature,
   type Collect,
-  decodeMessage,
-  encodeMessage,
+  type DecisionCertificate,
   encodeSyncContent,
+  type Message,
   type StopDataBody,
   type SyncBody,
   type WriteSignature,
 } from "./messages.ts";
 import { bundleStatement, stopDataStatement, syncStatement, writeStatement } from "./statements.ts";
 import { valueDigest } from "./value.ts";
+
+/** Of each member; a correct one gives one in 32 instances, and when it is asked. */
+const DECIDEDS_KEPT = 16;
 
 /** A vote with the value that it is for. */
 export interface VoteFor<T> {
@@ -31,6 +35,18 @@ export interface VoteFor<T> {
 interface BallotName {
   readonly cid: number;
   readonly regency: number;
+}
+
+/** A vote as it is sent. */
+export type VoteMessage = Extract<Message, { type: "write" | "accept" | "decided" }>;
+
+/** What a member has signed with this vote, if the signature is right. */
+export function signedVote(core: Core, member: number, vote: VoteMessage): SignedStatement {
+  const statement =
+    vote.type === "write"
+      ? writeStatement(core.membership.digest, vote.regency, vote.cid, vote.digest, vote.logged)
+      : core.checker.statementOf({ regency: 0, ...vote }, { ...vote, member, late: vote.type === "decided" });
+  return { member, statement: statement.slice(), signature: vote.signature };
 }
 
 export function twoWrites(
@@ -58,16 +74,23 @@ export function twoAccepts(
   core.contradiction(what, signedAccept(core, ballot, first), signedAccept(core, ballot, second));
 }
 
-export function twoDecided(
+/** A DECIDED beside the newest ones of its member, whether its instance is decided here or not. */
+export function compareDecided(
   core: Core,
-  cid: number,
-  first: VoteFor<AcceptSignature>,
-  second: VoteFor<AcceptSignature>,
+  member: number,
+  vote: Extract<Message, { type: "decided" }>,
 ): void {
-  // A DECIDED names no ballot.
-  const ballot = { cid, regency: 0 };
-  const what = `two DECIDEDs for instance ${cid}`;
-  core.contradiction(what, signedAccept(core, ballot, first), signedAccept(core, ballot, second));
+  const { lastDecideds } = core.peers[member]!;
+  const before = lastDecideds.find(({ cid }) => cid === vote.cid);
+  if (before === undefined) {
+    if (lastDecideds.push(vote) > DECIDEDS_KEPT) lastDecideds.shift();
+  } else if (!equalBytes(before.digest, vote.digest)) {
+    core.contradiction(
+      `two DECIDEDs for instance ${vote.cid}`,
+      signedVote(core, member, before),
+      signedVote(core, member, vote),
+    );
+  }
 }
 
 function signedAccept(
@@ -88,24 +111,63 @@ export function twoBundles(core: Core, first: Bundle, second: Bundle): void {
   core.contradiction(`two bundles with number ${first.seq}`, signed(first), signed(second));
 }
 
-/** Another SYNC than the one that this member has taken: the leader made two, or whoever sent it made one up. */
-export function compareSync(core: Core, from: number, leader: number, sync: SyncBody): void {
-  if (core.sync === undefined || equalBytes(core.sync.message, encodeMessage({ type: "sync", sync }))) return;
-  if (!core.checker.signedBy(leader, syncStatementOf(core, sync), sync.signature)) {
-    core.report("falseSignature", from, "SYNC that the leader did not sign");
-    return;
-  }
-  const first = decodeMessage(core.sync.message);
-  if (first.type === "sync") twoSyncs(core, leader, first.sync, sync);
-}
-
-function twoSyncs(core: Core, leader: number, first: SyncBody, second: SyncBody): void {
-  const signed = (sync: SyncBody): SignedStatement => ({
-    member: leader,
+/**
+ * Whether the leader of its regency has signed this SYNC. It is held beside the newest one of that leader, be they sound or not,
+ * and also where the regency is over: a false SYNC ends it at once.
+ */
+export function checkSync(core: Core, from: number, sync: SyncBody): boolean {
+  const { regency } = sync.authority;
+  const member = core.membership.leaderOf(regency);
+  const peer = core.peers[member]!;
+  const { lastSync: before } = peer;
+  const signed = {
+    member,
+    regency,
     statement: syncStatementOf(core, sync).slice(),
     signature: sync.signature,
-  });
-  core.contradiction(`two SYNCs for regency ${first.authority.regency}`, signed(first), signed(second));
+  };
+  const isSame = before !== undefined && equalBytes(before.statement, signed.statement);
+  if (isSame && equalBytes(before.signature, signed.signature)) return true;
+  if (!core.checker.signedBy(member, signed.statement, signed.signature)) {
+    core.report("falseSignature", from, "SYNC that the leader did not sign");
+    return false;
+  }
+  if (before?.regency === regency) {
+    if (!isSame) core.contradiction(`two SYNCs for regency ${regency}`, before, signed);
+  } else if (regency > (before?.regency ?? 0) && regency < core.regency + core.membership.n) {
+    // Not one for its next turn, with which it would have this one forgotten.
+    peer.lastSync = signed;
+  }
+  return true;
+}
+
+/** ACCEPTs inside a certificate, be it true or not, beside those that their members gave to this one. */
+export function compareCertified(core: Core, certificate: DecisionCertificate): void {
+  const { digest } = certificate;
+  const given = ballotOf(core, certificate)?.accepts.votes;
+  for (const vote of certificate.accepts) {
+    const before = given?.[vote.member];
+    if (vote.late || vote.member === core.self || before === undefined || equalBytes(before.digest, digest))
+      continue;
+    // Anybody may have made it up: a bad signature says nothing of its member.
+    if (core.checker.accept(certificate, vote)) twoAccepts(core, certificate, before, { digest, vote });
+    return;
+  }
+}
+
+/** The same for the WRITEs behind a claim. */
+function compareClaimed(core: Core, claim: AcceptClaim): void {
+  const { digest } = claim;
+  const given = ballotOf(core, claim)?.writes.votes;
+  for (const vote of claim.writes) {
+    const before = given?.[vote.member];
+    if (vote.member === core.self || before === undefined || equalBytes(before.digest, digest)) continue;
+    if (core.checker.write(claim, vote)) twoWrites(core, claim, before, { digest, vote });
+  }
+}
+
+function ballotOf({ instance, archive }: Core, { cid, regency }: BallotName) {
+  return cid === instance.cid ? instance.find(regency) : archive.ballot(cid, regency);
 }
 
 function signedReport({ membership }: Core, { member, body, signature }: Collect): SignedStatement {
@@ -123,16 +185,11 @@ export function compareReports(core: Core, regency: number, first: Collect, seco
 export function compareWithVotes(core: Core, collect: Collect, report: StopDataBody): void {
   const { member } = collect;
   if (member === core.self) return;
+  for (const claim of report.claims) compareClaimed(core, claim);
   for (const vote of core.archive.newestOf(member, core.instance)) {
     if (!hides(report, vote)) continue;
-    const { type, cid, regency, digest } = vote;
-    const given =
-      type === "write"
-        ? writeStatement(core.membership.digest, regency, cid, digest, vote.logged)
-        : core.checker.statementOf(vote, { ...vote, member, late: false });
-    const hidden = { member, statement: given.slice(), signature: vote.signature };
     const what = `STOPDATA for regency ${report.regency} that hides a vote`;
-    core.contradiction(what, signedReport(core, collect), hidden);
+    core.contradiction(what, signedReport(core, collect), signedVote(core, member, vote));
   }
 }
 

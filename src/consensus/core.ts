@@ -43,6 +43,7 @@ import { Peer } from "./peer.ts";
 import { Pen } from "./pen.ts";
 import type { BallotClaim } from "./selection.ts";
 import { bundleStatement } from "./statements.ts";
+import { Turns } from "./turns.ts";
 import { decodeValue, type Value, valueDigest } from "./value.ts";
 import { VoteArchive } from "./vote-archive.ts";
 import { WorkBudget } from "./work-budget.ts";
@@ -208,6 +209,7 @@ export class Core {
   /** When the leader of this regency could begin. */
   readyAtMs = 0;
   readonly change = new LeaderChange();
+  readonly turns = new Turns();
 
   // Durability.
   readonly disk = new Disk(() => this.effects);
@@ -323,7 +325,7 @@ export class Core {
     });
     this.budget = new WorkBudget(seats);
     this.originBudget = new WorkBudget(n);
-    this.fastPolicy = new FastPolicy(config.options.fastWaitMs);
+    this.fastPolicy = new FastPolicy(n, config.options.fastWaitMs);
     this.watch = new LeaderWatch(n);
     this.pace = new Pace(n, this.membership.f, this.options.paceLoadBytes, this.application.effortBytesOf);
     this.lateBodies = new LateBodies(n);

@@ -1,12 +1,13 @@
 /**
  * What convicts a member: two statements that it signed under one name, and no correct member signs more than one there
  * (pen.ts); or a report for a leader change, and a vote that it hides; or one statement that is wrong in itself (flaws.ts).
+ * And what is put on record and convicts nobody: a result against that of a quorum (dissent.ts).
  * Anybody who has the genesis can check it, without having been there.
  */
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { type Hasher, SIGNATURE_SIZE_BYTES, type Verifier } from "../base/crypto.ts";
-import { MAX_CLAIMS } from "../base/limits.ts";
+import { MAX_CLAIMS, MAX_MEMBERS } from "../base/limits.ts";
 import { CertificateChecker } from "./certificates.ts";
 import type { SignedStatement } from "./fault.ts";
 import { flawOfValue, isFalsePart, nameOfPart } from "./flaws.ts";
@@ -14,17 +15,26 @@ import type { Membership } from "./membership.ts";
 import { decodeStopDataBody, type StopDataBody } from "./messages.ts";
 import { valueDigest } from "./value.ts";
 
-/** Most are short. A report for a leader change has what its signer vouched for since the last certificate. */
-const STATEMENT_SIZE_MAX_BYTES: number = 128 << 10;
+/** Most are short. The longest report for a leader change that can be decoded fits. */
+const STATEMENT_SIZE_MAX_BYTES: number = 256 << 10;
 const DIGEST_SIZE_BYTES = 32;
 const KIND_SIZE_MAX_BYTES = 32;
+/** Kinds of statements that end with how far their signer had executed. */
+const NAME_EXECUTIONS: readonly string[] = ["kmmr/logged/1", "kmmr/accept/1", "kmmr/decided/1"];
 
 /**
  * Kinds of statements of which a member signs one under each name. Roots of checkpoints are none: a member whose disk has
  * damaged its state signs what came of it, and the right root once it has put that right.
  */
 type Twice = "write" | "accept" | "decided" | "sync" | "bundle" | "stopData";
-export type Offence = Twice | "hidden" | "falseValue" | "falseReport";
+export type Offence = Twice | "hidden" | "falseValue" | "falseReport" | Result["offence"];
+
+/** What came of all instances up to one, as a member has signed it. */
+interface Result {
+  readonly offence: "otherRoot" | "otherExecution";
+  readonly cid: number;
+  readonly hash: Uint8Array;
+}
 
 export interface Evidence {
   readonly member: number;
@@ -52,14 +62,44 @@ export function exhibitOf({ second: { statement } }: Evidence): Uint8Array | und
   return isExhibit ? statement.subarray(EXHIBIT.length) : undefined;
 }
 
-/** What the member is said to have signed: one statement or two. */
-export function statementsOf(evidence: Evidence): readonly Evidence["first"][] {
-  return exhibitOf(evidence) === undefined ? [evidence.first, evidence.second] : [evidence.first];
+/** What a quorum has signed begins with this. Versions that do not know it refuse it, as they do an exhibit. */
+const QUORUM = new Writer().byteString("kmmr/quorum/1").finish();
+/** Of a vote or a root. */
+const RESULT_SIZE_MAX_BYTES = 256;
+
+/** Evidence that a member has signed another result than these. */
+export function againstQuorum(
+  { member, ...first }: SignedStatement,
+  quorum: readonly SignedStatement[],
+): Evidence {
+  const statement = new Writer()
+    .raw(QUORUM)
+    .list(quorum, (one, w) => w.u8(one.member).bytes(one.statement).raw(one.signature))
+    .finish();
+  return { member, first, second: { statement, signature: new Uint8Array(SIGNATURE_SIZE_BYTES) } };
 }
 
-/** Whether others would read it: a liar may sign more bytes than a record has room for. */
-export function fitsRecord({ first, second }: Evidence): boolean {
-  return Math.max(first.statement.length, second.statement.length) <= STATEMENT_SIZE_MAX_BYTES;
+/** Whether it is evidence of that kind, which shuts nobody out. */
+export function isDissent({ second: { statement } }: Evidence): boolean {
+  return equalBytes(statement.subarray(0, QUORUM.length), QUORUM);
+}
+
+/** Throws DecodeError. */
+function quorumOf({ second }: Evidence): SignedStatement[] {
+  const r = new Reader(second.statement.subarray(QUORUM.length));
+  const quorum = r.list(MAX_MEMBERS, () => ({
+    member: r.u8(),
+    statement: r.copiedBytes(RESULT_SIZE_MAX_BYTES),
+    signature: r.copy(SIGNATURE_SIZE_BYTES),
+  }));
+  r.end();
+  return quorum;
+}
+
+/** What the member is said to have signed: one statement or two. */
+export function statementsOf(evidence: Evidence): readonly Evidence["first"][] {
+  const areTwo = exhibitOf(evidence) === undefined && !isDissent(evidence);
+  return areTwo ? [evidence.first, evidence.second] : [evidence.first];
 }
 
 /** A statement taken apart: under this name its signer stands for this value. */
@@ -106,13 +146,43 @@ function readClaim(statement: Uint8Array, membership: Membership): Claim {
   }
   const named = readName(kind, r);
   const value = r.raw(DIGEST_SIZE_BYTES);
-  if (kind === "kmmr/logged/1" || kind === "kmmr/accept/1" || kind === "kmmr/decided/1") {
+  if (NAME_EXECUTIONS.includes(kind)) {
     // How far the signer had executed: it may say that twice, and differently.
     r.u53();
     r.raw(DIGEST_SIZE_BYTES);
   }
   r.end();
   return { ...named, value };
+}
+
+/** @throws DecodeError where the statement names none, or is of another cluster or view */
+function readResult(statement: Uint8Array, membership: Membership): Result {
+  const r = new Reader(statement);
+  const kind = r.byteString(KIND_SIZE_MAX_BYTES);
+  if (!equalBytes(r.raw(DIGEST_SIZE_BYTES), membership.digest)) throw new DecodeError("of another cluster");
+  const isVote = NAME_EXECUTIONS.includes(kind);
+  if (isVote) {
+    readName(kind, r);
+    r.raw(DIGEST_SIZE_BYTES);
+  } else if (kind !== "kmmr/checkpoint/1") throw new DecodeError("it names no result");
+  const [cid, hash] = [r.u53(), r.raw(DIGEST_SIZE_BYTES)];
+  r.end();
+  return { offence: isVote ? "otherExecution" : "otherRoot", cid, hash };
+}
+
+function readDissent(evidence: Evidence, membership: Membership): Omit<Conviction, "member"> {
+  const { offence, cid, hash } = readResult(evidence.first.statement, membership);
+  const quorum = quorumOf(evidence);
+  const signers = new Set(quorum.map(({ member }) => member));
+  if (signers.size < membership.quorum || quorum.length > membership.quorum)
+    throw new DecodeError("the others are no quorum");
+  const others = quorum.map(({ statement }) => readResult(statement, membership));
+  const theirs = others[0]!.hash;
+  if (!others.every((one) => one.offence === offence && one.cid === cid && equalBytes(one.hash, theirs)))
+    throw new DecodeError("the statements are not about the same");
+  if (equalBytes(hash, theirs)) throw new DecodeError("the statements say the same");
+  const result = offence === "otherRoot" ? "state after" : "execution of";
+  return { offence, what: `signed another ${result} instance ${cid} than a quorum` };
 }
 
 /** Digest of the view in which the statements were made. Throws DecodeError. */
@@ -175,6 +245,7 @@ export interface Conviction {
 export function readEvidence(evidence: Evidence, membership: Membership): Conviction {
   const { member, first, second } = evidence;
   if (member >= membership.n) throw new DecodeError("there is no such member");
+  if (isDissent(evidence)) return { member, ...readDissent(evidence, membership) };
   const one = readClaim(first.statement, membership);
   const exhibit = exhibitOf(evidence);
   if (exhibit !== undefined) return { member, ...readFlaw(one, exhibit) };
@@ -214,6 +285,8 @@ export function isProven(
   for (const { statement, signature } of statementsOf(evidence)) {
     if (!checker.signedBy(evidence.member, statement, signature)) return false;
   }
+  if (isDissent(evidence))
+    return quorumOf(evidence).every((one) => checker.signedBy(one.member, one.statement, one.signature));
   const exhibit = exhibitOf(evidence);
   if (exhibit === undefined) return true;
   const { report, value } = readClaim(evidence.first.statement, membership);

@@ -167,10 +167,10 @@ test("an answer to a fence names the instance of a logged WRITE, once it is on d
 const LONG_MS = 20;
 
 /** Notes long waits until the policy backs off; returns for how long. */
-function backOff(policy: FastPolicy, nowMs: number): number {
+function backOff(policy: FastPolicy, nowMs: number, member = 1): number {
   let noted = 0;
   while (policy.allows(nowMs)) {
-    policy.note(LONG_MS, nowMs);
+    policy.note(member, LONG_MS, nowMs);
     assert.ok(++noted <= 2);
   }
   let offMs = 1;
@@ -179,20 +179,20 @@ function backOff(policy: FastPolicy, nowMs: number): number {
 }
 
 test("policy: one long pause, or many short ones, are no reason to back off", () => {
-  const policy = new FastPolicy(LONG_MS);
+  const policy = new FastPolicy(4, LONG_MS);
   for (let i = 0; i < 100; i++) {
-    policy.note(LONG_MS, i);
-    for (let good = 0; good < 30; good++) policy.note(0, i);
+    policy.note(1, LONG_MS, i);
+    for (let good = 0; good < 30; good++) policy.note(1, 0, i);
     assert.ok(policy.allows(i));
   }
-  for (let i = 0; i < 1000; i++) policy.note(1.9, i);
+  for (let i = 0; i < 1000; i++) policy.note(1, 1.9, i);
   assert.ok(policy.allows(1000));
 });
 
 test("policy: an average above the limit backs off, twice as long each time, up to 4 s", () => {
-  const policy = new FastPolicy(LONG_MS);
+  const policy = new FastPolicy(4, LONG_MS);
   let count = 0;
-  for (; policy.allows(0); count++) policy.note(3, 0);
+  for (; policy.allows(0); count++) policy.note(1, 3, 0);
   assert.ok(count > 10, "the average counts, not one wait");
   assert.ok(!policy.allows(249) && policy.allows(250));
   const expected = [500, 1000, 2000, 4000, 4000, 4000];
@@ -204,26 +204,37 @@ test("policy: an average above the limit backs off, twice as long each time, up 
 });
 
 test("policy: every 256 instances without a back-off halve it, down to 250 ms", () => {
-  const policy = new FastPolicy(LONG_MS);
+  const policy = new FastPolicy(4, LONG_MS);
   let nowMs = 0;
   for (let i = 0; i < 2; i++) nowMs += backOff(policy, nowMs);
-  for (let good = 0; good < 254; good++) policy.note(0, nowMs);
+  for (let good = 0; good < 254; good++) policy.note(1, 0, nowMs);
   nowMs += backOff(policy, nowMs);
   // 2000 would be next: the 254 did not count for anything.
-  for (let good = 0; good < 256; good++) policy.note(0, nowMs);
+  for (let good = 0; good < 256; good++) policy.note(1, 0, nowMs);
   assert.equal(backOff(policy, nowMs), 1000);
-  for (let good = 0; good < 256 * 20; good++) policy.note(0, nowMs + 1000);
+  for (let good = 0; good < 256 * 20; good++) policy.note(1, 0, nowMs + 1000);
   assert.equal(backOff(policy, nowMs + 1000), 250);
 });
 
 test("policy: it waits for longer where the round that it saves takes longer, and never as long as all give up after", () => {
   const toleratesMs = (roundMs: number): number => {
     for (let waitMs = 0; ; waitMs += 0.5) {
-      const policy = new FastPolicy(LONG_MS);
+      const policy = new FastPolicy(4, LONG_MS);
       for (let i = 0; i < 200; i++) policy.noteRound(roundMs);
-      for (let i = 0; i < 200; i++) policy.note(waitMs, 0);
+      for (let i = 0; i < 200; i++) policy.note(1, waitMs, 0);
       if (!policy.allows(0)) return waitMs - 0.5;
     }
   };
   assert.deepEqual([0, 1, 3.1, 100].map(toleratesMs), [2, 2, 3, 4]);
+});
+
+test("policy: each member has a back-off of its own, and the one that was waited for most is named while it lasts", () => {
+  const policy = new FastPolicy(4, LONG_MS);
+  assert.deepEqual(
+    [1, 1, 2, 1].map((member, i) => backOff(policy, i * 1_000, member)),
+    [250, 500, 250, 1000],
+  );
+  policy.note(3, LONG_MS, 5_000);
+  policy.note(2, 15, 5_000);
+  assert.deepEqual([policy.offBecauseOf(5_000), policy.offBecauseOf(5_250)], [3, undefined]);
 });

@@ -129,7 +129,12 @@ export function noteOutcome(core: Core): void {
   // An ACCEPT says that somebody did not wait any longer: it costs another sync everywhere.
   const gaveUp = core.isLeader && offered.accepts.votes.some((vote) => vote !== undefined);
   const waitedMs = offered.quorumSeenAtMs === 0 ? 0 : now - offered.quorumSeenAtMs;
-  core.fastPolicy.note(gaveUp ? core.options.fastWaitMs : waitedMs, now, core.isLeader);
+  core.fastPolicy.note(
+    offered.logged.slowest,
+    gaveUp ? core.options.fastWaitMs : waitedMs,
+    now,
+    core.isLeader,
+  );
 }
 
 /**
@@ -148,7 +153,7 @@ export function helpLate(
   if (entry.accepts.filter((accept) => accept !== undefined).length >= core.membership.quorum) return;
   const isFirst = entry.accepts[core.self] === undefined;
   if (isFirst && core.isLeader && regency === core.regency) {
-    core.fastPolicy.note(core.options.fastWaitMs, core.monotonicMs);
+    core.fastPolicy.note(from, core.options.fastWaitMs, core.monotonicMs);
   }
   if (!isFirst && !core.mayAnswer("accept", from)) return;
   const message = signDecided(core, cid);

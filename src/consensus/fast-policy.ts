@@ -31,14 +31,18 @@ const INSTANCES_TO_RELAX = 256;
 export class FastPolicy {
   readonly #longestMs: number;
   #fromMs = 0;
-  #backOffMs = BACK_OFF_MIN_MS;
+  /** By member: how long it was waited for of late, and the next back-off that is its doing. */
+  readonly #scores: { waitedMs: number; backOffMs: number }[];
+  #slowest = 0;
+  /** Of all together, or each of f liars could cause as much. */
   #waitMs = 0;
   #good = 0;
   /** What the ordinary way takes on average from the quorum of WRITEs on. */
   #roundMs = 0;
 
   /** @param longestMs after which a member waits no more in an instance */
-  constructor(longestMs: number) {
+  constructor(n: number, longestMs: number) {
+    this.#scores = Array.from({ length: n }, () => ({ waitedMs: 0, backOffMs: BACK_OFF_MIN_MS }));
     this.#longestMs = longestMs;
   }
 
@@ -46,24 +50,34 @@ export class FastPolicy {
     return nowMs >= this.#fromMs;
   }
 
+  /** The member because of which there are no fast instances now, if that is so. */
+  offBecauseOf(nowMs: number): number | undefined {
+    return this.allows(nowMs) ? undefined : this.#slowest;
+  }
+
   /** An instance was decided by ACCEPTs, so long after a quorum had voted. */
   noteRound(durationMs: number): void {
     this.#roundMs += (Math.min(durationMs, WAIT_COUNTED_MS) - this.#roundMs) * WAIT_WEIGHT;
   }
 
-  /** In an instance that was offered as fast some member waited so long after a quorum had voted. */
-  note(waitedMs: number, nowMs: number, isLeader = true): void {
+  /** In an instance that was offered as fast this member was waited for so long after a quorum had voted. */
+  note(member: number, waitedMs: number, nowMs: number, isLeader = true): void {
     const worthMs = Math.min(Math.max(this.#roundMs, WAIT_LIMIT_MS), WAIT_LIMIT_MAX_MS);
     const limitMs = Math.min(worthMs * (isLeader ? 1 : FOLLOWER_FACTOR), LONGEST_FACTOR * this.#longestMs);
     this.#waitMs += (Math.min(waitedMs, WAIT_COUNTED_MS) - this.#waitMs) * WAIT_WEIGHT;
+    for (const score of this.#scores) score.waitedMs *= 1 - WAIT_WEIGHT;
+    this.#scores[member]!.waitedMs += Math.min(waitedMs, WAIT_COUNTED_MS);
     if (this.#waitMs > limitMs) {
+      const slowest = this.#scores.reduce((a, b) => (b.waitedMs > a.waitedMs ? b : a));
+      this.#slowest = this.#scores.indexOf(slowest);
+      for (const score of this.#scores) score.waitedMs = 0;
       this.#waitMs = 0;
       this.#good = 0;
-      this.#fromMs = nowMs + this.#backOffMs;
-      this.#backOffMs = Math.min(2 * this.#backOffMs, BACK_OFF_MAX_MS);
+      this.#fromMs = nowMs + slowest.backOffMs;
+      slowest.backOffMs = Math.min(2 * slowest.backOffMs, BACK_OFF_MAX_MS);
     } else if (++this.#good >= INSTANCES_TO_RELAX) {
       this.#good = 0;
-      this.#backOffMs = Math.max(this.#backOffMs / 2, BACK_OFF_MIN_MS);
+      for (const score of this.#scores) score.backOffMs = Math.max(score.backOffMs / 2, BACK_OFF_MIN_MS);
     }
   }
 }

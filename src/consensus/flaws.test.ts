@@ -1,7 +1,8 @@
 /** One signed statement that is wrong in itself convicts, and one that is not cannot be made to. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FLAW_RULES } from "../replica/cluster-state.ts";
+import { MAX_CLAIMS, MAX_MEMBERS } from "../base/limits.ts";
+import { DISSENT_RULES, FLAW_RULES } from "../replica/cluster-state.ts";
 import { TestCluster, testHasher, testVerifier } from "../replica/testing/cluster.ts";
 import { Forge, type MessageOf } from "../replica/testing/forge.ts";
 import { Solo } from "../replica/testing/solo.ts";
@@ -120,4 +121,35 @@ test("more than f that sign their WRITEs wrongly cannot make a member sign a fal
     solo.traces.filter(({ kind }) => kind === "refused"),
     [{ kind: "refused", what: "a STOPDATA with a false claim" }],
   );
+});
+
+test("the longest report that can be read convicts, also when its regency is over", () => {
+  const { signature, logged } = forge.loggedWrite(2, 1, 1, digest);
+  const writes = new Array(MAX_MEMBERS).fill({ member: 2, signature, logged });
+  const claims = new Array(MAX_CLAIMS).fill({ cid: 1, regency: 1, digest, writes });
+  const decided = forge.decision(new Array(MAX_MEMBERS).fill(2), 1, 1, digest);
+  const report = forge.stopData(2, 2, { decided, claims, logged: claims });
+  const cluster = started(DISSENT_RULES);
+  assert.ok(cluster.nodes[1]!.replica.regency > 2);
+  cluster.send(2, 1, report);
+  cluster.run(300);
+  assert.deepEqual(verdicts(cluster, 0), ["2 reported votes that it cannot have given for regency 2"]);
+  assert.equal(refusalOf(started(DISSENT_RULES - 1), againstReport(report, 0)), "malformed");
+});
+
+test("a liar does not get away by holding the rules back; an older version among the others is waited for", () => {
+  const evidence = againstReport(forge.stopData(2, 2, { claims: [forge.claim([], 1, 2, digest)] }), 2);
+  const cluster = new TestCluster();
+  const upgrade = (member: number, rules: number) => {
+    cluster.kill(member);
+    cluster.rules[member] = rules;
+    cluster.start(member);
+    cluster.run(500);
+  };
+  for (const member of [0, 1, 3]) upgrade(member, member === 3 ? DISSENT_RULES - 1 : DISSENT_RULES);
+  assert.equal(refusalOf(cluster, evidence), "malformed");
+  upgrade(3, DISSENT_RULES);
+  cluster.kill(2);
+  cluster.run(500);
+  assert.equal(refusalOf(cluster, evidence), undefined);
 });

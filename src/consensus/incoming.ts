@@ -4,13 +4,14 @@
  */
 import { equalBytes, toByteString } from "../base/bytes.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
-import { twoAccepts, twoBundles, twoDecided, twoWrites } from "./contradictions.ts";
+import { compareDecided, twoAccepts, twoBundles, twoWrites, type VoteMessage } from "./contradictions.ts";
 import type { Core } from "./core.ts";
+import { compareExecution } from "./dissent.ts";
 import { helpLate } from "./fast-path.ts";
 import type { Ballot, VoteSet } from "./instance.ts";
 import { noteProposal } from "./leader-watch.ts";
 import { noteLateProposal, onValue } from "./left-out.ts";
-import type { AcceptSignature, ExecutionReport, Message, WriteSignature } from "./messages.ts";
+import type { AcceptSignature, Message, WriteSignature } from "./messages.ts";
 import { INCARNATION_AHEAD_MAX_MS } from "./origin-table.ts";
 import { readShown, showOther } from "./shown-votes.ts";
 import { valueDigest } from "./value.ts";
@@ -37,9 +38,8 @@ export function onInstanceMessage(core: Core, from: number, message: InstanceMes
   // too late for a member that catches up under load: it would follow at their pace and never vote again.
   const decided = message.type === "decided" ? cid : cid - 1;
   if (decided > core.peers[from]!.decided) core.peers[from]!.decided = decided;
-  if (message.type === "accept" || message.type === "decided") reportExecution(core, from, message);
-  else if (message.type === "write" && message.logged !== undefined)
-    reportExecution(core, from, message.logged);
+  if (message.type !== "propose" && message.type !== "value") reportExecution(core, from, message);
+  if (message.type === "decided" && !core.isLearner) compareDecided(core, from, message);
   if (cid < core.instance.cid) {
     if (message.type === "write" || message.type === "accept") compareLate(core, from, message, isShown);
     if (message.type === "accept" || message.type === "decided") lateAccept(core, from, message);
@@ -78,8 +78,7 @@ function record(core: Core, from: number, message: InstanceMessage, isShown: boo
   if (message.type === "decided") {
     const known = acceptOf(from, message);
     if (core.peers[from]!.suspect && !core.checker.accept({ ...message, regency: 0 }, known)) return;
-    const before = core.instance.decided.add(message.digest, known);
-    if (before !== undefined) twoDecided(core, message.cid, before, { digest: message.digest, vote: known });
+    core.instance.decided.add(message.digest, known);
     return;
   }
   const { regency } = message;
@@ -243,10 +242,11 @@ function lateAccept(
   if (type === "accept") helpLate(core, from, message);
 }
 
-function reportExecution(core: Core, from: number, report: ExecutionReport): void {
-  if (report.executedCid > 0) {
-    core.application.executionReported(from, report.executedCid, report.executionHash);
-  }
+function reportExecution(core: Core, from: number, vote: VoteMessage): void {
+  const report = vote.type === "write" ? vote.logged : vote;
+  if (report === undefined || report.executedCid === 0) return;
+  core.application.executionReported(from, report.executedCid, report.executionHash);
+  compareExecution(core, from, vote, report);
 }
 
 /** Takes a bundle from its origin or forwarded by another member. Returns false when it was refused, or was here before. */

@@ -56,6 +56,7 @@ export class VoteSet<T extends MemberSignature> {
   /** A vote for the digest that has most, and how many that has: kept, for it is asked for all the time. */
   #leading: Vote<T> | undefined;
   #leadingCount = 0;
+  #newest = 0;
 
   constructor(n: number) {
     this.votes = new Array(n).fill(undefined);
@@ -69,12 +70,19 @@ export class VoteSet<T extends MemberSignature> {
     if (before !== undefined) return before.digestKey === digestKey ? undefined : before;
     const counted = { digest, digestKey, vote };
     this.votes[vote.member] = counted;
+    this.#newest = vote.member;
     const count = this.count(digestKey);
     if (count > this.#leadingCount) {
       this.#leading = counted;
       this.#leadingCount = count;
     }
     return undefined;
+  }
+
+  /** A member whose vote is missing, or else the one that gave it last. */
+  get slowest(): number {
+    const missing = this.votes.indexOf(undefined);
+    return missing < 0 ? this.#newest : missing;
   }
 
   count(digestKey: string): number {

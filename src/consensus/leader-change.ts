@@ -6,13 +6,7 @@ import { toByteString } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { SYNC_AMONG_VOTES_SIZE_BYTES } from "../base/limits.ts";
 import type { CheckedCollect } from "./change.ts";
-import {
-  compareReports,
-  compareSync,
-  compareWithVotes,
-  falseReport,
-  syncStatementOf,
-} from "./contradictions.ts";
+import { checkSync, compareReports, compareWithVotes, falseReport } from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import { falsePartOf, nameOfPart } from "./flaws.ts";
 import {
@@ -31,6 +25,7 @@ import {
 import { type BallotClaim, selectForInstance, withoutLostValues } from "./selection.ts";
 import { stopDataStatement } from "./statements.ts";
 import { composeStopData } from "./stop-data.ts";
+import { beginTurn, endTurn, isMoving } from "./turns.ts";
 
 /** Shows a member in an earlier regency why that is over. */
 export function sendAuthority(core: Core, to: number): void {
@@ -74,8 +69,11 @@ export function onAuthority(core: Core, from: number, authority: AuthorityCertif
 
 /** Enters a regency on its (checked) certificate of authority. */
 export function installRegency(core: Core, authority: AuthorityCertificate): void {
+  // Else a liar could name another one that comes many turns later, and all would have patience with that for a minute.
+  const keepsTimeouts = core.decidedInRegency || isMoving(core);
+  endTurn(core, authority.regency);
   setRegency(core, authority);
-  core.timeoutFactor = core.decidedInRegency
+  core.timeoutFactor = keepsTimeouts
     ? core.timeoutFactor
     : Math.min(core.timeoutFactor * 2, core.options.timeoutFactorMax);
   core.decidedInRegency = false;
@@ -90,6 +88,7 @@ export function installRegency(core: Core, authority: AuthorityCertificate): voi
   // Everyone else can enter on the same certificate.
   core.broadcast({ type: "authority", authority });
   reportStopData(core);
+  beginTurn(core);
 }
 
 /** The part that recovery repeats from the log. */
@@ -162,10 +161,11 @@ export function onStopData(core: Core, from: number, message: Extract<Message, {
     askAuthority(core, from);
     return;
   }
-  if (regency < core.regency) return;
-  if (!core.isLeader) return;
   const collect = { member: from, body: message.body, signature: message.signature };
-  const before = core.change.collects.get(from);
+  // One that comes when the regency is over is of no use, and may be a lie all the same.
+  const isLate = regency < core.regency;
+  if (!isLate && !core.isLeader) return;
+  const before = isLate ? undefined : core.change.collects.get(from);
   if (before !== undefined) {
     compareReports(core, regency, before.collect, collect);
     return;
@@ -174,10 +174,11 @@ export function onStopData(core: Core, from: number, message: Extract<Message, {
     core.report("falseSignature", from, "STOPDATA with a bad signature");
     return;
   }
-  const report = checkCollect(core, collect);
+  const report = checkCollect(core, collect, regency);
   if (report === undefined) return;
-  core.change.collects.set(from, { collect, report });
   compareWithVotes(core, collect, report);
+  if (isLate) return;
+  core.change.collects.set(from, { collect, report });
   // Also where it comes too late for the SYNC: perhaps nobody else that is correct can prove this decision.
   if (report.decided !== undefined) core.learnDecision(report.decided);
   trySync(core);
@@ -188,7 +189,7 @@ function isSigned({ checker, membership }: Core, { member, body, signature }: Co
 }
 
 /** The report inside a signed collect, or undefined when a correct member cannot have made it. */
-function checkCollect(core: Core, collect: Collect): StopDataBody | undefined {
+function checkCollect(core: Core, collect: Collect, regency: number): StopDataBody | undefined {
   let body: StopDataBody;
   try {
     body = decodeStopDataBody(collect.body);
@@ -196,7 +197,7 @@ function checkCollect(core: Core, collect: Collect): StopDataBody | undefined {
     return undefined;
   }
   // Bound to this regency: a report of another one says nothing about this one (W2).
-  if (body.regency !== core.regency) return undefined;
+  if (body.regency !== regency) return undefined;
   const part = falsePartOf(body, core.checker);
   if (part === undefined) return body;
   falseReport(core, collect, part);
@@ -312,16 +313,10 @@ function claimFor(claims: readonly LoggedWrite[], cid: number): BallotClaim | un
 
 export function onSync(core: Core, from: number, sync: SyncBody): void {
   const { regency } = sync.authority;
-  if (core.regency > regency) return;
+  // Regency 0 has no leader.
+  if (regency < 1 || !checkSync(core, from, sync)) return;
+  if (core.regency > regency || (regency === core.regency && core.phase === "normal")) return;
   const leader = core.membership.leaderOf(regency);
-  if (regency === core.regency && core.phase === "normal") {
-    compareSync(core, from, leader, sync);
-    return;
-  }
-  if (!core.checker.signedBy(leader, syncStatementOf(core, sync), sync.signature)) {
-    core.report("falseSignature", from, "SYNC that the leader did not sign");
-    return;
-  }
   if (!core.checker.authority(sync.authority)) {
     core.report("unsound", leader, "SYNC without authority");
     return;
@@ -329,7 +324,7 @@ export function onSync(core: Core, from: number, sync: SyncBody): void {
   if (regency > core.regency) installRegency(core, sync.authority);
   const members = new Set(sync.collects.map((collect) => collect.member));
   const reports = sync.collects.map((collect) =>
-    isSigned(core, collect) ? checkCollect(core, collect) : undefined,
+    isSigned(core, collect) ? checkCollect(core, collect, regency) : undefined,
   );
   const sound = members.size === sync.collects.length && members.size >= core.membership.quorum;
   if (!sound || reports.includes(undefined)) {
@@ -338,7 +333,17 @@ export function onSync(core: Core, from: number, sync: SyncBody): void {
     return;
   }
   for (const [i, collect] of sync.collects.entries()) compareWithVotes(core, collect, reports[i]!);
-  acceptSync(core, sync, reports as StopDataBody[], encodeMessage({ type: "sync", sync }));
+  const message = encodeMessage({ type: "sync", sync });
+  acceptSync(core, sync, reports as StopDataBody[], message);
+  if (core.sync !== undefined) passOn(core, message);
+}
+
+/** To the next f followers: where the leader lies, a correct one is among them, so that two SYNCs meet. */
+function passOn(core: Core, sync: Uint8Array): void {
+  const { n, f } = core.membership;
+  const others = Array.from({ length: n - 1 }, (_, i) => (core.self + 1 + i) % n);
+  for (const to of others.filter((member) => member !== core.leader).slice(0, f))
+    core.sendBytes(to, sync, "bulk");
 }
 
 function acceptSync(core: Core, sync: SyncBody, reports: readonly StopDataBody[], message: Uint8Array): void {

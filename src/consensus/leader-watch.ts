@@ -285,6 +285,16 @@ export function noteDecision(
   if (proposal.seenAtMs > 0) watch.heldBackMs += earlyMs;
 }
 
+/** Whether the leader has held requests back for more than half as long as it may. */
+export function isDragging(core: Core): boolean {
+  const { watch, monotonicMs: now } = core;
+  if (core.phase !== "normal") return false;
+  watch.begin(core.regency, now);
+  const isProposed = core.instance.find(core.regency)?.proposal !== undefined;
+  const owed = isProposed ? [] : core.peers.map((_, origin) => owedMs(core, origin) - watch.usualMs(now));
+  return watch.heldBackMs + Math.max(0, ...owed) > (core.options.heldBackLimitMs * core.timeoutFactor) / 2;
+}
+
 /** Why the leader should be replaced for what it does with requests, or undefined. Called on ticks. */
 export function complaint(core: Core): string | undefined {
   const { watch, options, timeoutFactor } = core;

@@ -1,5 +1,7 @@
 /** What this member knows of another one. */
-import type { ExecutionReport, HeldRun } from "./messages.ts";
+import type { Doubt } from "./dissent.ts";
+import type { SignedStatement } from "./fault.ts";
+import type { ExecutionReport, HeldRun, Message } from "./messages.ts";
 import { Fading, REQUESTS_HALVE_MS } from "./patience.ts";
 
 export class Peer {
@@ -31,6 +33,12 @@ export class Peer {
   readonly valueRequests = new Fading(REQUESTS_HALVE_MS);
   /** Caught with a bad signature or with two votes: its signatures are checked before they count. */
   suspect = false;
+  /** What it signed of the newest SYNC that was seen here. */
+  lastSync: (SignedStatement & { readonly regency: number }) | undefined;
+  /** Its newest DECIDEDs, one for each instance; unchecked. */
+  readonly lastDecideds: Extract<Message, { type: "decided" }>[] = [];
+  /** A vote of it that is looked into. */
+  doubt: Doubt | undefined;
   /** Convicted: see shut-out.ts. */
   isShutOut = false;
 }

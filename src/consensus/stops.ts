@@ -8,6 +8,7 @@ import { askAuthority, installRegency, sendAuthority } from "./leader-change.ts"
 import type { Message, StopSignature } from "./messages.ts";
 import { transferMs } from "./outbox.ts";
 import { stopStatement } from "./statements.ts";
+import { BARRED } from "./turns.ts";
 
 /** A STOP counts for as long as five sendings of it take: whoever still wants the change has sent it again by then. */
 const STOP_FRESH_RESENDS = 5;
@@ -31,7 +32,10 @@ export function settleAccusation(core: Core): void {
   if (reason === "") return;
   core.change.accusation = "";
   const isFirst = core.change.stopTarget <= core.regency;
-  if (isFirst && !core.isLeader && reason !== OWN_VOTE_MISSING) core.complain(core.leader, "leading", reason);
+  if (!core.isLeader && reason !== OWN_VOTE_MISSING && reason !== BARRED) {
+    core.turns.failing = { regency: core.regency, atMs: core.monotonicMs };
+    if (isFirst) core.complain(core.leader, "leading", reason);
+  }
   stop(core, reason);
 }
 

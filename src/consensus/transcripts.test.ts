@@ -56,6 +56,7 @@ function describeTrace(event: TraceEvent): string {
     case "refused":
       return `refuses to sign ${event.what}`;
     case "convicted":
+    case "dissented":
       return `${event.member} ${event.what}, as ${event.by} shows`;
     case "complaint":
       return `holds against ${event.member}: ${event.what}`;

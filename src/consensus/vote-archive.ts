@@ -70,14 +70,15 @@ export class VoteArchive {
     return this.#absent.length === 0 ? this.#absent : this.#absent.splice(0);
   }
 
-  #of(cid: number): readonly Kept[] {
+  /** Those of a decided instance; none where it is too old. */
+  ballotsOf(cid: number): readonly Kept[] {
     const kept = this.#ballots.get(cid);
     return kept instanceof Uint8Array ? unpack(kept) : (kept ?? []);
   }
 
   /** The votes of a ballot, as received. Undefined when it is too old, or had none. */
   ballot(cid: number, regency: number): Kept | undefined {
-    return this.#of(cid).find((ballot) => ballot.regency === regency);
+    return this.ballotsOf(cid).find((ballot) => ballot.regency === regency);
   }
 
   /** The member's newest ACCEPT and logged WRITE, in the instance in progress or before it. */
@@ -85,7 +86,7 @@ export class VoteArchive {
     const newestFirst = [instance.cid, ...[...this.#ballots.keys()].reverse()];
     for (const type of ["accept", "write"] as const) {
       for (const cid of newestFirst) {
-        const ballots = cid === instance.cid ? instance.ballots() : this.#of(cid);
+        const ballots = cid === instance.cid ? instance.ballots() : this.ballotsOf(cid);
         const vote = newestVote(type, cid, ballots, member);
         if (vote === undefined) continue;
         yield vote;

@@ -6,7 +6,7 @@ import type { InstanceBody, LogEntry } from "./log-records.ts";
 import type { ExecutionReport, Message } from "./messages.ts";
 
 /** A vote reports the execution this many instances back, so that all members report the same one. */
-const EXECUTION_REPORT_DISTANCE = 2;
+export const EXECUTION_REPORT_DISTANCE = 2;
 const NO_HASH = new Uint8Array(32);
 
 /** What a vote in instance `cid` says of this member's execution. */

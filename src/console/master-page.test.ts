@@ -21,6 +21,7 @@ describe("the page of a master", () => {
     backend,
     overview: () => ({
       electedBy: [],
+      restraints: [],
       members: [
         {
           linked: false,

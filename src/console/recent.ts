@@ -95,6 +95,9 @@ export class Recent {
           true,
         );
         break;
+      case "dissented":
+        this.note(`${this.#nameOf(event.member)} ${event.what}`, true);
+        break;
       case "transfer":
         if (event.phase === "start") this.note(`${this.#self} takes the state over from the other masters`);
         break;

@@ -6,6 +6,7 @@ import type { BroadcastRequest, RequestName } from "../replica/broadcast-request
 import type { ClusterResult } from "../replica/cluster-operation.ts";
 import type { ClusterState } from "../replica/cluster-state.ts";
 import type { ConvictionRecord } from "../replica/convictions.ts";
+import type { Restraint } from "../replica/overview.ts";
 import type { SignedChange } from "../replica/signed-change.ts";
 import type { Difference } from "../store/differences.ts";
 import type { Store } from "../store/store.ts";
@@ -110,6 +111,12 @@ export interface Backend {
   >;
   /** Masters that were caught, by their numbers, with the proofs. */
   readonly convictions: readonly ConvictionRecord[];
+  /** The same of those that have signed another result than a quorum, and are not shut out for it. */
+  readonly dissents: readonly ConvictionRecord[];
+  /** What this master keeps others from at present. */
+  readonly restraints: readonly Restraint[];
+  /** Orders this leader's wish that the master in this place lead after it. */
+  moveLeader(target: number, done: (result: ClusterResult | BackendErrorCode) => void): void;
   /** Orders a change that the operator has signed; `done` as with `submit`. */
   changeSettings(change: SignedChange, done: (result: ClusterResult | BackendErrorCode) => void): void;
   /** The same for a change of members. */

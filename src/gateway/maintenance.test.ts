@@ -41,7 +41,7 @@ test("a full store is freed in the order of the runbooks: compact, defragment, d
 test("what there is no way to do says so, with what to do instead", async (context) => {
   const { client } = await startGateway(context);
   for (const [rpc, words] of [
-    ["MoveLeader", /stop its process/],
+    ["MoveLeader", /bad leader transferee/],
     ["Downgrade", /take a snapshot/],
   ] as const) {
     const { code, details } = await client.failure(`${MAINTENANCE}/${rpc}`, {});

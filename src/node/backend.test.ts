@@ -61,6 +61,7 @@ function backendWith(options: Partial<ReplicaBackendOptions> = {}) {
       lastDecided: () => 12,
       lastExecuted: () => 11,
       serving: () => state.serving,
+      restraints: () => [],
       isRemoved: () => false,
       isWhole: () => state.isWhole,
       hasLostPromises: () => false,

@@ -19,72 +19,15 @@ import type { ClusterOperation, ClusterRefusal, ClusterResult } from "../replica
 import type { ClusterState } from "../replica/cluster-state.ts";
 import type { ReplicaInput } from "../replica/contract.ts";
 import type { ConvictionRecord } from "../replica/convictions.ts";
-import type { Agreement, StateTrouble } from "../replica/divergence.ts";
 import { keepAlive } from "../replica/keep-alive.ts";
+import type { Restraint } from "../replica/overview.ts";
 import type { SignedChange } from "../replica/signed-change.ts";
-import type { Succession } from "../replica/succession.ts";
-import { termOf } from "../replica/term.ts";
-import type { View } from "../replica/views.ts";
+import { readTerm } from "../replica/term.ts";
 import type { Store } from "../store/store.ts";
 import type { BackendErrorCode, Operation, OperationResult } from "../store/types.ts";
 import { Pending } from "./pending.ts";
+import type { ReplicaView } from "./replica-view.ts";
 import { LOST_DATA, type StateFindings, troubleOf } from "./state-findings.ts";
-
-/** What the backend asks of the replica that it stands for. */
-export interface ReplicaView {
-  readonly store: Store;
-  cluster(): ClusterState;
-  /** Index of the leader, undefined while none is known. */
-  leader(): number | undefined;
-  regency(): number;
-  lastDecided(): number;
-  lastExecuted(): number;
-  serving(): boolean;
-  /** Whether the state is one that all members had once, if not the newest. */
-  isWhole(): boolean;
-  /** Whether the members were changed, and this one is none of them any more. */
-  isRemoved(): boolean;
-  /** Whether this one follows without a vote. */
-  isLearner(): boolean;
-  /** Whether all learners that get a vote in this view have their state. */
-  isReadyFor(next: View): boolean;
-  /** Whether it may not vote because its data was lost. */
-  hasLostPromises(): boolean;
-  /** By how much the clock of this machine is behind those of the others (below 0: ahead). */
-  clockBehindMs(): number;
-  /** What this member did, where it was convicted and the others have shut it out. */
-  shutOutFor(): string | undefined;
-  /** What is wrong with the state here, until that is put right. */
-  divergence(): StateTrouble;
-  /** What the others say of what was executed here last. */
-  agreement(): Agreement | undefined;
-}
-
-export function viewOf(succession: Succession): ReplicaView {
-  // Each view of the cluster has a replica of its own.
-  const replica = () => succession.replica;
-  return {
-    store: succession.store,
-    leader: () => replica().leader,
-    regency: () => termOf(succession.membership.viewId, replica().regency),
-    lastDecided: () => replica().lastDecided,
-    lastExecuted: () => replica().lastExecuted,
-    serving: () => !succession.isRemoved && replica().serving,
-    isRemoved: () => succession.isRemoved,
-    isWhole: () => replica().isWhole,
-    isLearner: () => replica().isLearner,
-    isReadyFor: ({ membership }) =>
-      succession.membership.learners.every(
-        (number) => membership.placeOf(number) < 0 || replica().isInSync(number),
-      ),
-    hasLostPromises: () => replica().hasLostPromises,
-    clockBehindMs: () => replica().clockBehindMs,
-    shutOutFor: () => replica().shutOutFor?.what,
-    divergence: () => replica().divergence,
-    agreement: () => replica().agreement,
-    cluster: () => replica().cluster,
-  };
-}
 
 export interface ReplicaBackendOptions {
   readonly clusterId: bigint;
@@ -153,6 +96,14 @@ export class ReplicaBackend implements Backend {
 
   get convictions(): readonly ConvictionRecord[] {
     return this.cluster.convictions.records;
+  }
+
+  get dissents(): readonly ConvictionRecord[] {
+    return this.cluster.convictions.dissents;
+  }
+
+  get restraints(): readonly Restraint[] {
+    return this.#options.view.restraints();
   }
 
   get cluster(): ClusterState {
@@ -282,6 +233,10 @@ export class ReplicaBackend implements Backend {
     const isTooSoon = nowMs - this.#checkpointAskedAtMs < CHECKPOINT_INTERVAL_MS;
     if (!isTooSoon) this.#checkpointAskedAtMs = nowMs;
     this.#changeCluster({ type: "askCheckpoint" }, isTooSoon ? "tooSoon" : {}, done);
+  }
+
+  moveLeader(target: number, done: (result: ClusterResult | BackendErrorCode) => void): void {
+    this.#changeCluster({ type: "moveLeader", regency: readTerm(this.regency()).regency, target }, {}, done);
   }
 
   execution(): ExecutionStatus {

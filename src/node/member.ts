@@ -17,7 +17,7 @@ import { beginningOf as restoredRootOf } from "../store/beginning.ts";
 import type { Store } from "../store/store.ts";
 import { parseAddress, parseEndpoint } from "./address.ts";
 import { readTokens } from "./auth-tokens.ts";
-import { ReplicaBackend, viewOf } from "./backend.ts";
+import { ReplicaBackend } from "./backend.ts";
 import { ClientTlsWatch, readClientTls } from "./client-tls.ts";
 import type { Config } from "./config.ts";
 import { NodeHasher, NodeVerifier } from "./crypto.ts";
@@ -40,6 +40,7 @@ import { lockMaster } from "./new-state.ts";
 import { clientConnectionsMax } from "./open-files.ts";
 import { PeerLinks } from "./peer-links.ts";
 import type { ProcessLock } from "./process-lock.ts";
+import { viewOf } from "./replica-view.ts";
 import { Roster } from "./roster.ts";
 import { warnOfSettings } from "./settings-warnings.ts";
 import { StateFindings } from "./state-findings.ts";
@@ -242,6 +243,7 @@ export class Member {
       clockBehindMs: () => this.#replica.clockBehindMs,
       certificatesEndAtMs: () => this.#tlsWatch.endsAtMs,
       convictions: () => this.#replica.cluster.convictions,
+      restraints: () => this.#backend.restraints,
       progress: () => this.#replica,
       pending: () => this.#backend.pendingCount,
       logBufferedBytes: () => this.#log.bufferedBytes,

@@ -8,6 +8,7 @@ import { DUTIES, FAULT_KINDS } from "../consensus/fault.ts";
 import { faultsTolerated } from "../consensus/membership.ts";
 import { registerComputed } from "../gateway/metrics.ts";
 import type { TraceEvent } from "../replica/contract.ts";
+import { RESTRAINTS, type Restraint } from "../replica/overview.ts";
 import { Complaints } from "./complaints.ts";
 
 /** What is asked of the process when Prometheus scrapes: nothing of it is kept up to date in between. */
@@ -32,8 +33,10 @@ export interface MetricsSource {
   /** Members that were caught, and those of them that are shut out. */
   convictions(): {
     readonly records: readonly { readonly member: number }[];
+    readonly dissents: readonly { readonly member: number }[];
     readonly shutOut: ReadonlySet<number>;
   };
+  restraints(): readonly Restraint[];
   /** Bytes of records that are not durable yet. */
   logBufferedBytes(): number;
 }
@@ -180,6 +183,30 @@ export class Metrics {
         const caught = new Set(source.convictions().records.map(({ member }) => member));
         this.reset();
         for (const { number, name } of source.members()) this.set({ member: name }, flag(caught.has(number)));
+      },
+    });
+    new Gauge({
+      name: "kmmr_dissented",
+      help: "1 for a master that is on record for another state or execution than a quorum has signed.",
+      labelNames: ["member"],
+      registers: [this.registry],
+      collect() {
+        const named = new Set(source.convictions().dissents.map(({ member }) => member));
+        this.reset();
+        for (const { number, name } of source.members()) this.set({ member: name }, flag(named.has(number)));
+      },
+    });
+    new Gauge({
+      name: "kmmr_restrained",
+      help: "1 while this master passes over that one's turn to lead, or has no fast instances because of it.",
+      labelNames: ["member", "from"],
+      registers: [this.registry],
+      collect() {
+        this.reset();
+        for (const { name } of source.members())
+          for (const from of RESTRAINTS) this.set({ member: name, from }, 0);
+        for (const { member, from } of source.restraints())
+          this.set({ member: source.nameOf(member), from }, 1);
       },
     });
     this.#gauge(

@@ -26,6 +26,7 @@ export const LEVELS: Readonly<Record<TraceEvent["kind"], "debug" | "info" | "war
   announced: "info",
   misbehaviour: "warn",
   convicted: "error",
+  dissented: "warn",
 };
 
 /** Where the name of a trace would tell an operator nothing. */

@@ -6,6 +6,7 @@ import { equalBytes, toByteString } from "../base/bytes.ts";
 import type { Reader, Writer } from "../base/codec.ts";
 import { offerCheckpoint } from "../consensus/catch-up.ts";
 import type { Core } from "../consensus/core.ts";
+import { compareRoot } from "../consensus/dissent.ts";
 import type {
   CertifiedCheckpoint,
   CheckpointCertificate,
@@ -176,6 +177,7 @@ export class Checkpoints {
     const isAgain = cid <= this.#reached[from]!;
     this.#reached[from] = Math.max(this.#reached[from]!, cid);
     if (cid <= (core.checkpoint?.cid ?? 0)) {
+      if (cid === core.checkpoint?.cid) compareRoot(core, from, message, core.checkpoint);
       // It still waits for a quorum: somebody gave its signature to some members only.
       if (isAgain && core.mayAnswer("checkpoint", from)) offerCheckpoint(core, from);
       return;
@@ -284,6 +286,9 @@ export class Checkpoints {
     core.checkpointDecision = decision;
     this.#keep({ certificate, decision });
     this.#cut();
+    for (const [member, signed] of this.#signed.entries()) {
+      for (const one of signed) if (one.cid === certificate.cid) compareRoot(core, member, one, certificate);
+    }
   }
 
   /**

@@ -23,6 +23,8 @@ export type ClusterOperation =
   | ({ readonly type: "chooseExecution" } & SignedChange)
   /** A member says that the view with this id came after one in which it had a vote. */
   | { readonly type: "witness"; readonly viewId: number; readonly ownSignature: Uint8Array }
+  /** The leader of this regency wants the member in this place to lead after it. */
+  | { readonly type: "moveLeader"; readonly regency: number; readonly target: number }
   /** A member shows what convicts another one. */
   | { readonly type: "convict"; readonly evidence: Evidence };
 
@@ -42,7 +44,7 @@ export type ClusterRefusal =
   | "tooMany"
   /** The member was convicted of that before. */
   | "known"
-  /** There was a checkpoint out of turn a short while ago. */
+  /** There was a checkpoint or a leader out of turn a short while ago. */
   | "tooSoon";
 
 export type ClusterResult = { readonly refusal: ClusterRefusal | undefined };
@@ -57,6 +59,7 @@ const Tag = {
   changeMembers: 0x14,
   chooseExecution: 0x15,
   witness: 0x16,
+  moveLeader: 0x17,
 } as const;
 const CHANGE_SIZE_MAX_BYTES = 1024;
 
@@ -87,6 +90,7 @@ export function encodeClusterOperation(operation: ClusterOperation): Uint8Array 
   const writer = new Writer(128).u8(Tag[operation.type]);
   if (operation.type === "knowRules") writer.u53(operation.rules);
   if (operation.type === "witness") writer.u53(operation.viewId).raw(operation.ownSignature);
+  if (operation.type === "moveLeader") writer.u53(operation.regency).u8(operation.target);
   if ("signature" in operation) writeSigned(operation, writer);
   if (operation.type === "convict") writeEvidence(operation.evidence, writer);
   return writer.finish();
@@ -115,6 +119,8 @@ function readOperation(reader: Reader): ClusterOperation {
       return { type: "chooseExecution", ...readSigned(reader, CHANGE_SIZE_MAX_BYTES) };
     case Tag.witness:
       return { type: "witness", viewId: reader.u53(), ownSignature: reader.copy(SIGNATURE_SIZE_BYTES) };
+    case Tag.moveLeader:
+      return { type: "moveLeader", regency: reader.u53(), target: reader.u8() };
     case Tag.convict:
       return { type: "convict", evidence: readEvidenceBytes(reader) };
     default:

@@ -5,7 +5,7 @@
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import type { Hasher, Verifier } from "../base/crypto.ts";
 import type { Bundle } from "../consensus/bundle.ts";
-import { type Evidence, exhibitOf } from "../consensus/evidence.ts";
+import { type Evidence, exhibitOf, isDissent } from "../consensus/evidence.ts";
 import { type Membership, partyOf } from "../consensus/membership.ts";
 import { LEASE_GRACE_MS } from "../store/lease-terms.ts";
 import type { Store } from "../store/store.ts";
@@ -39,7 +39,7 @@ import { type Witness, Witnesses } from "./witnesses.ts";
  * The newest rules of execution that this program knows. Whoever changes what an operation does, or which are refused,
  * adds one, and leaves what was before in place for `ClusterState.rules` below it: masters are upgraded one by one.
  */
-export const EXECUTION_RULES = 6;
+export const EXECUTION_RULES = 7;
 /** The first rules with users and roles. */
 export const AUTH_RULES = 2;
 /** The first rules by which a lease ends a moment after its time. */
@@ -48,6 +48,10 @@ export const LEASE_GRACE_RULES = 4;
 export const FLAW_RULES = 5;
 /** The first rules by which the owners of a quorum of masters replace operators whose keys are lost. */
 export const RESCUE_RULES = 6;
+/** The first rules by which a result against that of a quorum is put on record, and a report of any size convicts. */
+export const DISSENT_RULES = 7;
+/** Of a statement in a proof, before those. */
+const EARLIER_STATEMENT_SIZE_BYTES: number = 128 << 10;
 
 /** Least agreed time between two checkpoints out of turn. */
 const CHECKPOINT_ASKED_MS = 10_000;
@@ -255,9 +259,33 @@ export class ClusterState {
     this.#checkRules();
   }
 
+  /** Whether a proof is too long to be read by the rules in force. */
+  isTooLong({ first, second }: Evidence): boolean {
+    const sizeBytes = Math.max(first.statement.length, second.statement.length);
+    return this.#rules < DISSENT_RULES && sizeBytes > EARLIER_STATEMENT_SIZE_BYTES;
+  }
+
   /** Whether the rules in force know proofs of this kind. */
   admits(evidence: Evidence): boolean {
-    return this.#rules >= FLAW_RULES || exhibitOf(evidence) === undefined;
+    if (this.isTooLong(evidence)) return false;
+    if (isDissent(evidence)) return this.#rules >= DISSENT_RULES;
+    return this.#rules >= FLAW_RULES || exhibitOf(evidence) === undefined || this.#isHeldBackBy(evidence);
+  }
+
+  /** Whether the accused alone keeps the rules from coming that would convict it. With its conviction they do. */
+  #isHeldBackBy(evidence: Evidence): boolean {
+    const { convictions } = this;
+    let accused: number;
+    try {
+      accused = this.#options.membership.placeOf(convictions.read(evidence).member);
+    } catch (error) {
+      if (error instanceof DecodeError) return false;
+      throw error;
+    }
+    // Versions before those rules would refuse it here.
+    return this.#known.every(
+      (rules, member) => rules >= DISSENT_RULES || member === accused || convictions.shutOut.has(member),
+    );
   }
 
   /** Executes a member's proof against another one: its record, or why there is none. */

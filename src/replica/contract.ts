@@ -121,9 +121,9 @@ export type TraceEvent =
   | { readonly kind: "view"; readonly viewId: number; readonly isMember: boolean }
   /** The operator has signed this later view. Whether it is in force its members can say: now this one has to hear them, too. */
   | { readonly kind: "announced"; readonly viewId: number }
-  /** All members have a proof against this one, which `by` has found. */
+  /** All members have a proof against this one, which `by` has found: of a lie, or of a result against that of a quorum. */
   | {
-      readonly kind: "convicted";
+      readonly kind: "convicted" | "dissented";
       readonly member: number;
       /** What it did, as the end of a sentence that begins with its name. */
       readonly what: string;

@@ -8,6 +8,7 @@ import type { Hasher, Verifier } from "../base/crypto.ts";
 import {
   type Conviction,
   type Evidence,
+  isDissent,
   isProven,
   readEvidence,
   readEvidenceBytes,
@@ -38,6 +39,7 @@ export interface ConvictionsOptions {
 export class Convictions {
   readonly #options: ConvictionsOptions;
   #records: readonly ConvictionRecord[] = [];
+  #dissents: readonly ConvictionRecord[] = [];
   #shutOut: ReadonlySet<number> = new Set();
 
   constructor(options: ConvictionsOptions) {
@@ -47,6 +49,15 @@ export class Convictions {
   /** In the order in which they were found. */
   get records(): readonly ConvictionRecord[] {
     return this.#records;
+  }
+
+  /** Results that members signed against those of a quorum, the first of each kind: on record, and no more (consensus/dissent.ts). */
+  get dissents(): readonly ConvictionRecord[] {
+    return this.#dissents;
+  }
+
+  get #all(): readonly ConvictionRecord[] {
+    return [...this.#records, ...this.#dissents];
   }
 
   /**
@@ -64,9 +75,11 @@ export class Convictions {
     return place < 0 ? this.#records.some(({ member }) => member === number) : this.#shutOut.has(place);
   }
 
-  #setRecords(records: readonly ConvictionRecord[]): void {
+  #setRecords(all: readonly ConvictionRecord[]): void {
     const { membership } = this.#options;
+    const records = all.filter(({ evidence }) => !isDissent(evidence));
     this.#records = records;
+    this.#dissents = all.filter(({ evidence }) => isDissent(evidence));
     const places = records.map(({ member }) => membership.placeOf(member)).filter((place) => place >= 0);
     this.#shutOut = new Set([...new Set(places)].slice(0, membership.f));
   }
@@ -77,9 +90,9 @@ export class Convictions {
     return this.#records.find(({ member }) => member === number);
   }
 
-  /** Whether this member, by its number, was convicted of it. */
+  /** Whether that is on record against this member, by its number. */
   has({ member, offence }: Conviction): boolean {
-    return this.#records.some((record) => record.member === member && record.offence === offence);
+    return this.#all.some((record) => record.member === member && record.offence === offence);
   }
 
   /** What the evidence says, of the member by its number; the signatures unchecked. Throws DecodeError. */
@@ -119,7 +132,7 @@ export class Convictions {
     const w = new Writer(512).u53(record.atMs).u32(record.by);
     writeEvidence(evidence, w);
     store.addRow("evidence", w.finish());
-    this.#setRecords([...this.#records, record]);
+    this.#setRecords([...this.#all, record]);
     return record;
   }
 

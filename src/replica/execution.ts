@@ -7,10 +7,12 @@ import type { Hasher } from "../base/crypto.ts";
 import { type Bundle, decodeBundle } from "../consensus/bundle.ts";
 import type { Core } from "../consensus/core.ts";
 import type { DecidedEntry } from "../consensus/decision-history.ts";
+import { isDissent } from "../consensus/evidence.ts";
 import type { ExecutionReport } from "../consensus/messages.ts";
 import { OriginTable } from "../consensus/origin-table.ts";
 import { type AppliedPosition, decodeAppliedPosition, encodeAppliedPosition } from "../consensus/recovery.ts";
 import { shutOut } from "../consensus/shut-out.ts";
+import { takeMove } from "../consensus/turns.ts";
 import { decodeValue } from "../consensus/value.ts";
 import { beginningOf } from "../store/beginning.ts";
 import type { Store } from "../store/store.ts";
@@ -235,6 +237,8 @@ export class Execution {
       if (error instanceof DecodeError) return "malformed";
       throw error;
     }
+    // Versions that cannot read it do not count it as a check either.
+    if (operation.type === "convict" && cluster.isTooLong(operation.evidence)) return "malformed";
     if (operation.type !== "askCheckpoint" && operation.type !== "knowRules") {
       // A check takes as long as ten puts, and a value has room for hundreds of bundles: all would stand for one member's lies.
       const check = `${operation.type} ${origin}`;
@@ -263,6 +267,9 @@ export class Execution {
         this.#host.chosen(choice);
         return undefined;
       }
+      case "moveLeader":
+        // It changes no state, so that members need not judge it alike.
+        return takeMove(this.#host.core, origin, cid, operation) ? undefined : "tooSoon";
       case "witness": {
         const number = this.#host.core.membership.numberOf(origin);
         return cluster.witnesses.take(number, operation.viewId, operation.ownSignature);
@@ -273,7 +280,8 @@ export class Execution {
         if (typeof record === "string") return record;
         if (cluster.rules !== rules) this.#traceSettings();
         const { member, what, by } = record;
-        this.#host.outputs.trace({ kind: "convicted", member, what, by });
+        const kind = isDissent(record.evidence) ? "dissented" : "convicted";
+        this.#host.outputs.trace({ kind, member, what, by });
         this.#shutOut();
         return undefined;
       }

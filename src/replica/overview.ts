@@ -1,6 +1,16 @@
 /** What a member sees of the others, and of who leads and by whose votes: for people. */
 import { equalBytes } from "../base/bytes.ts";
 import type { Core } from "../consensus/core.ts";
+import { barred } from "../consensus/turns.ts";
+
+/** What a member is kept from for a while, for what cannot be proven. */
+export const RESTRAINTS = ["leading", "fast_path"] as const;
+
+/** One that is in force here, against a member by its number. */
+export interface Restraint {
+  readonly member: number;
+  readonly from: (typeof RESTRAINTS)[number];
+}
 
 export interface MemberOverview {
   readonly linked: boolean;
@@ -21,10 +31,21 @@ export interface Overview {
   readonly electedBy: readonly number[];
   /** By their places in the view. What stands at the own one says nothing. */
   readonly members: readonly MemberOverview[];
+  readonly restraints: readonly Restraint[];
+}
+
+function restraintsOf(core: Core): Restraint[] {
+  const of = (place: number, from: Restraint["from"]) => ({ member: core.membership.numberOf(place), from });
+  const slow = core.fastPolicy.offBecauseOf(core.monotonicMs);
+  return [
+    ...barred(core).map((place) => of(place, "leading")),
+    ...(slow === undefined ? [] : [of(slow, "fast_path")]),
+  ];
 }
 
 export function overviewOf(core: Core): Overview {
   return {
+    restraints: restraintsOf(core),
     electedBy: core.authority?.stops.map(({ member }) => core.membership.numberOf(member)) ?? [],
     members: core.peers.map(({ linked, heardAtMs, decided, execution, suspect }, member) => {
       const own = execution && core.application.executionHash(execution.executedCid);

@@ -9,7 +9,7 @@ import {
   decodeEvidence,
   type Evidence,
   encodeEvidence,
-  fitsRecord,
+  isDissent,
 } from "../consensus/evidence.ts";
 import { encodeMessage } from "../consensus/messages.ts";
 import { laneFor } from "../consensus/outbox.ts";
@@ -65,7 +65,12 @@ export class Proofs {
   convict(evidence: Evidence): void {
     const { core, cluster } = this.#host;
     const conviction = cluster.convictions.read(evidence);
-    if (this.#isKnown(conviction) || !fitsRecord(evidence)) return;
+    if (this.#isKnown(conviction)) return;
+    if (isDissent(evidence)) {
+      // Nothing hangs on it: it is ordered with a tick.
+      this.#proofs.set(nameOf(conviction), { conviction, evidence, orderedAtMs: 0 });
+      return;
+    }
     this.#keep(conviction, evidence, 0);
     const bytes = encodeMessage({ type: "proof", evidence: encodeEvidence(evidence) });
     for (let to = 0; to < core.membership.n; to++) {
@@ -99,6 +104,8 @@ export class Proofs {
       // It may be of a view that this member has yet to hear of.
       return;
     }
+    // It deposes no leader, and tells nobody that it is shut out.
+    if (isDissent(evidence)) return;
     const isOwn = conviction.member === core.membership.numberOf(core.self);
     if (isOwn ? this.#shownBy.has(from) : this.#isKnown(conviction)) return;
     core.budget.charge(from, 1 + core.membership.n);

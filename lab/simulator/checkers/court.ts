@@ -91,6 +91,10 @@ export class Court {
       case "convicted":
         this.#convicted(by, event.member, event.what);
         break;
+      case "dissented":
+        if (!this.#excused.has(event.member))
+          this.#wrong(`the correct member ${event.member} is on record: it ${event.what}`);
+        break;
       case "refused":
         if (!this.#excused.has(by)) this.#wrong(`member ${by} was about to sign ${event.what}`);
         break;

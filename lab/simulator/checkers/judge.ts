@@ -119,7 +119,9 @@ export class Judge {
         const { authority, collects, signature } = message.sync;
         const content = this.#hasher.hash(encodeSyncContent(message.sync));
         if (this.#has(from, signature, () => syncStatement(view, authority.regency, content))) {
-          this.#once(from, `SYNC of regency ${authority.regency}`, content);
+          // That of another one is to members a SYNC with a bad signature.
+          const leads = authority.regency > 0 && this.#membership.leaderOf(authority.regency) === from;
+          this.#once(from, `SYNC of regency ${authority.regency}`, content, leads);
         }
         for (const { member, body, signature: own } of collects) this.#stopData(member, body, own);
         return;

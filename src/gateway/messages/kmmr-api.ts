@@ -182,6 +182,10 @@ export const kmmrRpcs = {
       convictions: [2, () => conviction, "repeated"],
       /** Of the last minute, and the word of this master alone. */
       complaints: [3, () => complaint, "repeated"],
+      /** Results that were signed against those of a quorum: nobody is shut out for them. */
+      dissents: [4, () => conviction, "repeated"],
+      /** What this master keeps others from at present: `leading` or `fast_path`. */
+      restraints: [5, () => complaint, "repeated"],
     }),
   },
   settings: {

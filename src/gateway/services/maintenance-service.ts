@@ -6,6 +6,7 @@ import { StoreError, StoreErrorCode } from "../../store/types.ts";
 import { rpcs } from "../messages/etcd-api.ts";
 import { type HistoryHash, historyHash } from "../snapshot/history-hash.ts";
 import { SERVER_VERSION, type ServiceContext, STORAGE_VERSION, streaming, unary } from "./context.ts";
+import { moveLeader } from "./move-leader.ts";
 import { SnapshotStream } from "./snapshot-stream.ts";
 
 /** AlarmRequest.AlarmAction. */
@@ -25,10 +26,6 @@ const NO_ACTIVATION = refusal(
   "alarms are raised by what the masters store, not by clients",
 );
 const UNKNOWN_ACTION = refusal(GrpcCode.invalidArgument, "unknown alarm action");
-const NO_CHOSEN_LEADER = refusal(
-  GrpcCode.failedPrecondition,
-  "masters lead in turn, and nobody chooses who: to take the leader out of service, stop its process",
-);
 const NO_DOWNGRADE = refusal(
   GrpcCode.failedPrecondition,
   "there is no older format to go back to: take a snapshot and restore it into the etcd you want",
@@ -72,10 +69,7 @@ export class MaintenanceService {
         call.reply(encodeFrame(rpcs.defragment.response, {}));
       }),
       streaming(rpcs.snapshot.path, (call) => new SnapshotStream(call, context)),
-      unary(rpcs.moveLeader.path, (_, call) => {
-        access.toAdminister(call);
-        call.fail(NO_CHOSEN_LEADER);
-      }),
+      unary(rpcs.moveLeader.path, (message, call) => moveLeader(context, message, call)),
       unary(rpcs.downgrade.path, (_, call) => {
         access.toAdminister(call);
         call.fail(NO_DOWNGRADE);

@@ -49,6 +49,8 @@ export class LocalBackend implements Backend {
     viewsBehind: () => [],
   };
   readonly convictions: ConvictionRecord[] = [];
+  readonly dissents: ConvictionRecord[] = [];
+  readonly restraints = [];
   /** What the door is told; tests change these. */
   settingsRefusal: ClusterRefusal | undefined;
   leader = true;
@@ -100,6 +102,10 @@ export class LocalBackend implements Backend {
 
   chooseExecution(change: SignedChange, done: (result: ClusterResult) => void): void {
     this.changeSettings(change, done);
+  }
+
+  moveLeader(_target: number, done: (result: ClusterResult) => void): void {
+    queueMicrotask(() => done({ refusal: this.settingsRefusal }));
   }
 
   askCheckpoint(done: (result: ClusterResult | BackendErrorCode) => void): void {

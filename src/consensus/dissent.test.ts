@@ -1,0 +1,112 @@
+/** A result against that of a quorum comes on record, for anybody to check, and costs its signer nothing else. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DISSENT_RULES } from "../replica/cluster-state.ts";
+import { put, TestCluster, testHasher, testSigner, testVerifier } from "../replica/testing/cluster.ts";
+import { againstQuorum, decodeEvidence, type Evidence, encodeEvidence, isProven } from "./evidence.ts";
+import type { SignedStatement } from "./fault.ts";
+import { decodeMessage, encodeMessage } from "./messages.ts";
+import { checkpointStatement, decidedStatement } from "./statements.ts";
+
+const { membership } = new TestCluster();
+const hashOf = (byte: number) => new Uint8Array(32).fill(byte);
+
+function signed(member: number, view: Uint8Array): SignedStatement {
+  return { member, statement: view.slice(), signature: testSigner(member).sign(view) };
+}
+
+const root = (member: number, byte: number, cid = 8) =>
+  signed(member, checkpointStatement(membership.digest, cid, hashOf(byte)));
+const AGAINST_FIRST = againstQuorum(root(0, 1), [root(1, 2), root(2, 2), root(3, 2)]);
+
+function started(options = {}, rules = DISSENT_RULES): TestCluster {
+  const cluster = new TestCluster(4, options);
+  cluster.upgrade(rules);
+  return cluster;
+}
+
+function write(cluster: TestCluster, count: number): void {
+  for (let i = 0; i < count; i++) {
+    cluster.submit(2, put("key", `${i}`));
+    cluster.run(10);
+  }
+}
+
+function assertOnRecord(cluster: TestCluster, expected: readonly string[]): void {
+  for (const { replica } of cluster.nodes) {
+    const { dissents, shutOut } = replica.cluster.convictions;
+    assert.deepEqual(
+      dissents.map(({ member, offence }) => `${member} ${offence}`),
+      expected,
+    );
+    for (const { evidence } of dissents) {
+      const copy = decodeEvidence(encodeEvidence(evidence));
+      assert.ok(isProven(copy, membership, { verifier: testVerifier, hasher: testHasher }));
+    }
+    assert.equal(shutOut.size, 0);
+    assert.ok(replica.serving);
+  }
+}
+
+function refusalOf(cluster: TestCluster, evidence: Evidence): string | undefined {
+  const id = cluster.submit(3, { type: "convict", evidence });
+  cluster.run(30);
+  return cluster.clusterResults.get(id)!.refusal;
+}
+
+test("false roots, before or after those of a quorum, make one record, which comes with the state", () => {
+  for (const liar of [0, 3]) {
+    const cluster = started({ checkpointInstances: 8 });
+    cluster.alter = (from, _, bytes) => {
+      const message = decodeMessage(bytes);
+      if (from !== liar || message.type !== "checkpoint") return undefined;
+      return [
+        encodeMessage({ ...message, root: hashOf(1), signature: root(liar, 1, message.cid).signature }),
+      ];
+    };
+    write(cluster, 40);
+    cluster.kill(1);
+    cluster.start(1, "lost");
+    cluster.run(1_000);
+    assertOnRecord(cluster, [`${liar} otherRoot`]);
+  }
+});
+
+test("a member with a flipped bit comes on record, mends itself and goes on", () => {
+  for (const certifyInstances of [1, 32]) {
+    const cluster = started({ certifyInstances });
+    write(cluster, 3);
+    const { store } = cluster.nodes[1]!.replica;
+    store.beginBatch(store.timeMs);
+    store.execute(put("key", "wrong"));
+    store.endBatch();
+    write(cluster, 10);
+    cluster.run(1_000);
+    assertOnRecord(cluster, ["1 otherExecution"]);
+  }
+});
+
+test("less than a quorum that has signed one other result puts nobody on record", () => {
+  const cluster = started();
+  const execution = signed(3, decidedStatement(membership.digest, 10, hashOf(0), 8, hashOf(2)));
+  const ofOtherView = signed(3, checkpointStatement(hashOf(9), 8, hashOf(2)));
+  const two = [root(1, 2), root(2, 2)];
+  for (const third of [[], [root(2, 2)], [root(3, 3)], [root(3, 2, 16)], [execution], [ofOtherView]])
+    assert.equal(refusalOf(cluster, againstQuorum(root(0, 1), [...two, ...third])), "malformed");
+  assert.equal(refusalOf(cluster, againstQuorum(root(0, 2), [...two, root(3, 2)])), "malformed");
+  const forged = { ...root(2, 2), member: 3 };
+  assert.equal(refusalOf(cluster, againstQuorum(root(0, 1), [...two, forged])), "badSignature");
+  assert.equal(refusalOf(cluster, { ...AGAINST_FIRST, member: 1 }), "badSignature");
+  assertOnRecord(cluster, []);
+  assert.equal(refusalOf(cluster, AGAINST_FIRST), undefined);
+  assert.equal(refusalOf(started({}, DISSENT_RULES - 1), AGAINST_FIRST), "malformed");
+});
+
+test("shown as a proof it deposes no leader, and nobody takes itself for shut out", () => {
+  const cluster = new TestCluster();
+  const proof = { type: "proof", evidence: encodeEvidence(AGAINST_FIRST) } as const;
+  for (const from of [2, 3]) for (const to of [0, 1]) cluster.send(from, to, proof);
+  cluster.run(300);
+  assert.ok(!cluster.traces.some(({ event }) => event.kind === "stop"));
+  assertOnRecord(cluster, []);
+});
