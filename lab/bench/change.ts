@@ -17,7 +17,7 @@ import type { Workload } from "./workload.ts";
 const USAGE = `npm run bench:change -- FOLDER [options]
 
 Measures this checkout beside the one in FOLDER, where npm ci has run, and beside an etcd of three members.
-Options are those of npm run bench, with other defaults; --only kmmr leaves etcd out.
+Options are those that npm run bench has for workloads, with other defaults; --only kmmr leaves etcd out.
 
 Example:
   git worktree add ../before HEAD~1 && npm ci --prefix ../before
@@ -29,7 +29,6 @@ const DEFAULTS = "--rounds=12 --duration=1 --warmup=8 --keys=20000 --workloads=p
 const RATE_RATIO_MIN = 0.97;
 /** Before each round, so that the cluster of the round before has come to rest. */
 const RUN_UP_MS = 300;
-const ETCD_MEMBERS = 3;
 
 const FIGURES = {
   "a second": (round) => round.operationsPerSecond,
@@ -98,7 +97,7 @@ async function compare(checkout: string, options: BenchOptions): Promise<number>
     );
     if (options.clusters.includes("etcd")) {
       clusters.push(
-        await startCluster("etcd", { members: ETCD_MEMBERS, clientTls, folder: join(folder, "etcd") }),
+        await startCluster("etcd", { members: options.etcdMembers, clientTls, folder: join(folder, "etcd") }),
       );
     }
     for (const cluster of clusters) sessions.push(await Session.open(cluster, options));

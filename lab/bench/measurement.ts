@@ -4,7 +4,7 @@
 import { KeepAliveRequester } from "./keep-alive.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { type LoadResult, runLoad } from "./load.ts";
-import { usageOf } from "./process-usage.ts";
+import { descendantsOf, usageOf } from "./process-usage.ts";
 import {
   MixRequester,
   PutRequester,
@@ -195,31 +195,37 @@ function summarize(histogram: {
 
 /** Memory of every member now, for the figure beside the stored keys. */
 export function memoryOf(session: Session): MemberUsage[] {
-  return session.target.members.map(({ name, pid }) => {
+  return meterOf(session)();
+}
+
+/** Looks for the processes beforehand: under load that would hold up the generator, and be the p99 of a short round. */
+function meterOf(session: Session): () => MemberUsage[] {
+  const members = session.target.members.map(({ name, pid }) => {
     if (pid === undefined) throw new Error(`${name} does not run any more`);
-    return { name, ...usageOf(pid) };
+    return { name, pid, descendants: descendantsOf(pid) };
   });
+  return () => members.map(({ name, pid, descendants }) => ({ name, ...usageOf(pid, descendants) }));
 }
 
 /** Differences of counters between the two ends of the window. */
 class UsageWindow {
-  readonly #session: Session;
+  readonly #meter: () => MemberUsage[];
   #before: MemberUsage[] = [];
   #after: MemberUsage[] = [];
   #ownBefore = process.cpuUsage();
   #own: NodeJS.CpuUsage = { user: 0, system: 0 };
 
   constructor(session: Session) {
-    this.#session = session;
+    this.#meter = meterOf(session);
   }
 
   mark(open: boolean): void {
     if (open) {
-      this.#before = memoryOf(this.#session);
+      this.#before = this.#meter();
       this.#ownBefore = process.cpuUsage();
     } else {
       this.#own = process.cpuUsage(this.#ownBefore);
-      this.#after = memoryOf(this.#session);
+      this.#after = this.#meter();
     }
   }
 

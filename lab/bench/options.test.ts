@@ -1,20 +1,32 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
+import { caseNames, GROWTHS } from "./cases.ts";
 import { Keyspace, NAMESPACE_KEYS } from "./keyspace.ts";
 import { helpText, parseOptions, UsageError } from "./options.ts";
-import { defaultWorkloads, parseWorkload, WorkloadNameError } from "./workload.ts";
+import { parseWorkload, WorkloadNameError } from "./workload.ts";
 
-test("the defaults are the workloads of the goals on four members, both clusters", () => {
+test("the defaults are all cases, on four masters beside three members of etcd", () => {
   const options = parseOptions([]);
   assert.equal(options.members, 4);
   assert.deepEqual(options.clusters, ["etcd", "kmmr"]);
-  assert.deepEqual(
-    options.workloads.map((workload) => workload.name),
-    defaultWorkloads,
-  );
+  assert.equal(options.etcdMembers, 3);
+  assert.deepEqual([...options.cases], [...caseNames, ...GROWTHS]);
   assert.equal(options.keys, 100_000);
   assert.equal(options.valueBytes, 256);
+});
+
+test("etcd tolerates as many faults, unless its size is given", () => {
+  const sizes = ["--masters=6", "--masters=7", "--masters=10", "--etcd-members=4"].map(
+    (given) => parseOptions([given]).etcdMembers,
+  );
+  assert.deepEqual(sizes, [3, 5, 7, 4]);
+});
+
+test("who names something gets nothing else", () => {
+  assert.deepEqual([...parseOptions(["--cases=idle,by-keys"]).cases], ["idle", "by-keys"]);
+  for (const given of ["--workloads=get-1", "--from=a.json"])
+    assert.equal(parseOptions([given]).cases.size, 0);
 });
 
 test("options are read", () => {
@@ -39,6 +51,7 @@ test("wrong use is refused with what was given", () => {
     ["--workloads get-99999", /unknown workload/],
     ["--only zookeeper", /--only: "zookeeper"/],
     ["--keys 750", /multiple of 500/],
+    ["--cases idle,busy", /"busy" is not one of put-1/],
     ["--rate 5", /--rate/],
   ];
   for (const [given, message] of wrong)

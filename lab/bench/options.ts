@@ -2,8 +2,17 @@
  * The command line of the bench.
  */
 import { parseArgs } from "node:util";
+import {
+  CASES,
+  type CaseName,
+  caseNames,
+  etcdMembersBeside,
+  GOAL_SIZES,
+  GROWTHS,
+  type GrowthName,
+} from "./cases.ts";
 import { valueBytesMin } from "./keyspace.ts";
-import { defaultWorkloads, parseWorkload, type Workload } from "./workload.ts";
+import { parseWorkload, type Workload } from "./workload.ts";
 
 /** Exit codes of both bench commands. */
 export const BenchExit = {
@@ -23,6 +32,13 @@ export class UsageError extends Error {
 /** What to measure. */
 export interface BenchOptions {
   readonly members: number;
+  readonly etcdMembers: number;
+  readonly cases: ReadonlySet<CaseName | GrowthName>;
+  readonly manyKeys: number;
+  readonly roundTripMs: number;
+  /** Files of earlier results. */
+  readonly from: readonly string[];
+  readonly write: boolean;
   readonly durationMs: number;
   readonly warmupMs: number;
   readonly rounds: number;
@@ -39,20 +55,25 @@ export interface BenchOptions {
 
 export const helpText = `npm run bench -- [options]
 
-Measures KmMR beside an etcd cluster of as many members, with TLS between the members of both, on this machine.
-Rounds alternate between the clusters. Writes bench-results/<time>.json and .html.
+Measures KmMR beside an etcd that tolerates as many faults, with TLS between the members of both, on this machine, and
+holds each case against its goal. The clusters take turns; the other one stands still. Writes bench-results/<time>.json and .html.
 
-  --masters N         members of each cluster, 4 to 10 (4)
-  --duration S        seconds that each workload is measured in each round (5)
-  --warmup S          seconds of the same load before that (4): KmMR's code is compiled while it runs, and a
-                      store that runs for weeks is to be measured
+  --cases LIST        the cases below, separated by commas (all, unless --workloads or --from is given)
+  --from LIST         earlier results (.json) to add to; of a case that is there twice the last one counts
+  --write             makes the measured part of docs/performance.md, with its pictures
+  --masters N         members of KmMR, 4 to 10 (4)
+  --etcd-members N    members of etcd, 3 to 10 (2f+1: 3 beside 4)
+  --duration S        seconds that each workload is measured in each round (1.5)
+  --warmup S          seconds of the same load before KmMR's first round (3): its code is compiled while it runs, and a
+                      store that runs for weeks is to be measured. Other rounds have half a second
   --rounds N          rounds (3)
   --workloads LIST    KIND-N, N requests in flight, or KIND@R, R requests a second, separated by commas;
                       KIND: put, get, serializable-get, mix, watch, keep-alive (a lease for each client), put-100k,
                       put-1m (values of that size, and beside them a client that puts small ones)
-                      (${defaultWorkloads.join(",")})
   --only etcd|kmmr    one cluster alone
   --keys N            keys loaded first, whole namespaces of 500 (100000)
+  --many-keys N       keys, and so revisions, of the cases with many (1000000)
+  --round-trip MS     between members that are apart (1)
   --value-size B      bytes per value (256)
   --connections N     connections to each member (4)
   --client-tls on|off TLS on the client port of both (off)
@@ -60,27 +81,37 @@ Rounds alternate between the clusters. Writes bench-results/<time>.json and .htm
   --output table|json what to print (table)
   --help              this text
 
+Cases:
+${caseNames.map((name) => `  ${name.padEnd(20)}${CASES[name].title}`).join("\n")}
+  ${GROWTHS.join(", ")}: how cost grows
+
 etcd is taken from ETCD_BIN, from .cache/etcd (npm run build:etcd, needs Go) or from PATH.
 Data lies below TMPDIR: let that be on the disk you care about.
 
 Examples:
   npm run bench
-  npm run bench -- --rounds 1 --duration 3 --workloads put-1,put-64,mix-64
+  npm run bench -- --rounds 1 --duration 3 --cases put-1,idle,p99-50
   npm run bench -- --only etcd --workloads get-64,get-512
   npm run bench -- --workloads put@2000 --output json
 
-Exit codes: 0 measured and every goal reached; 1 failed, or stored data is not what was acknowledged; 2 wrong use;
+Exit codes: 0 measured and no goal missed; 1 failed, or stored data is not what was acknowledged; 2 wrong use;
 3 measured, a goal missed.
 `;
 
 const optionTypes = {
   masters: { type: "string", default: "4" },
-  duration: { type: "string", default: "5" },
-  warmup: { type: "string", default: "4" },
+  duration: { type: "string", default: "1.5" },
+  warmup: { type: "string", default: "3" },
   rounds: { type: "string", default: "3" },
-  workloads: { type: "string", default: defaultWorkloads.join(",") },
+  workloads: { type: "string" },
+  cases: { type: "string" },
+  from: { type: "string" },
+  write: { type: "boolean", default: false },
+  "etcd-members": { type: "string" },
+  "many-keys": { type: "string", default: String(GOAL_SIZES.manyKeys) },
+  "round-trip": { type: "string", default: String(GOAL_SIZES.roundTripMs) },
   only: { type: "string" },
-  keys: { type: "string", default: "100000" },
+  keys: { type: "string", default: String(GOAL_SIZES.keys) },
   "value-size": { type: "string", default: "256" },
   connections: { type: "string", default: "4" },
   "client-tls": { type: "string", default: "off" },
@@ -95,7 +126,7 @@ export function parseOptions(parameters: readonly string[]): BenchOptions {
   let workloads: Workload[];
   try {
     values = parseRaw(parameters);
-    workloads = values.workloads.split(",").map(parseWorkload);
+    workloads = values.workloads?.split(",").map(parseWorkload) ?? [];
   } catch (error) {
     throw new UsageError(error instanceof Error ? error.message : String(error));
   }
@@ -103,8 +134,23 @@ export function parseOptions(parameters: readonly string[]): BenchOptions {
   if (keys % 500 !== 0) throw new UsageError("--keys: give a multiple of 500, the objects of a namespace");
   const only =
     values.only === undefined ? undefined : choice("--only", values.only, ["etcd", "kmmr"] as const);
+  const members = integerOption("--masters", values.masters, 4, 10);
+  const all = [...caseNames, ...GROWTHS];
+  const named = values.cases?.split(",").map((name) => choice("--cases", name, all));
+  const from = values.from?.split(",") ?? [];
   return {
-    members: integerOption("--masters", values.masters, 4, 10),
+    members,
+    etcdMembers: integerOption(
+      "--etcd-members",
+      values["etcd-members"] ?? String(etcdMembersBeside(members)),
+      3,
+      10,
+    ),
+    cases: new Set(named ?? (workloads.length + from.length > 0 ? [] : all)),
+    manyKeys: integerOption("--many-keys", values["many-keys"], 4000, 10_000_000),
+    roundTripMs: integerOption("--round-trip", values["round-trip"], 1, 200),
+    from,
+    write: values.write,
     durationMs: secondsOption("--duration", values.duration, 0.1, 3600) * 1000,
     warmupMs: secondsOption("--warmup", values.warmup, 0, 600) * 1000,
     rounds: integerOption("--rounds", values.rounds, 1, 1000),

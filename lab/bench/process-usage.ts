@@ -23,9 +23,9 @@ const TICK_MS = 10;
 const none: ProcessUsage = { cpuMs: 0, rssBytes: 0, anonymousBytes: 0, writtenBytes: 0 };
 
 /** Usage of a process together with the processes it started. */
-export function usageOf(pid: number): ProcessUsage {
+export function usageOf(pid: number, descendants: readonly number[] = descendantsOf(pid)): ProcessUsage {
   let total = none;
-  for (const member of [pid, ...descendantsOf(pid)]) {
+  for (const member of [pid, ...descendants]) {
     const usage = usageOfOne(member);
     total = {
       cpuMs: total.cpuMs + usage.cpuMs,
@@ -35,6 +35,14 @@ export function usageOf(pid: number): ProcessUsage {
     };
   }
   return total;
+}
+
+/** When a process began, in seconds since the machine did, and the most resident memory that it has had. */
+export function lifeOf(pid: number): { readonly bornAtS: number; readonly peakBytes: number } {
+  return {
+    bornAtS: (Number(fieldsOfStat(pid)?.[19]) * TICK_MS) / 1000,
+    peakBytes: numberAfter(readText(`/proc/${pid}/status`), "VmHWM:") * 1024,
+  };
 }
 
 function usageOfOne(pid: number): ProcessUsage {
@@ -50,7 +58,8 @@ function usageOfOne(pid: number): ProcessUsage {
   };
 }
 
-function descendantsOf(pid: number): number[] {
+/** The processes it started, and theirs. Slow: it looks at every process of the machine. */
+export function descendantsOf(pid: number): number[] {
   let pids: number[];
   try {
     pids = readdirSync("/proc").map(Number).filter(Number.isInteger);

@@ -2,26 +2,27 @@
  * The result of a bench run, and how it reads in a terminal.
  */
 import { formatSize, formatTable } from "../../src/cli/table.ts";
+import { GROWTHS } from "./cases.ts";
+import type { Growth } from "./growth.ts";
 import type { Machine } from "./machine.ts";
-import type { Measurement, MemberUsage } from "./measurement.ts";
-import type { Figures, Goal, WorkloadSummary } from "./summary.ts";
+import type { Measurement } from "./measurement.ts";
+import type { BenchOptions } from "./options.ts";
+import { type Figures, summarize, type WorkloadSummary } from "./summary.ts";
+import { type Finding, headline, judgeAll, type Verdict, wordsOf } from "./verdict.ts";
 
-/** What was run, everything that was measured, and what it comes to. */
+/** What was run, and everything that was measured. */
 export interface Report {
   readonly startedAt: string;
   readonly durationS: number;
   readonly command: string;
   readonly machine: Machine;
-  readonly members: number;
-  readonly clientTls: boolean;
-  readonly keys: number;
-  readonly valueBytes: number;
-  readonly connectionsPerMember: number;
-  readonly seed: number;
-  readonly clusters: readonly { readonly name: "etcd" | "kmmr"; readonly description: string }[];
-  readonly workloads: readonly WorkloadSummary[];
-  /** After the keys were loaded, before the first workload. */
-  readonly memoryWithKeys: Readonly<Partial<Record<"etcd" | "kmmr", readonly MemberUsage[]>>>;
+  /** Such as "KmMR with 4 members beside etcd 3.7.4 with 3 members". */
+  readonly clusters: string;
+  readonly load: Pick<BenchOptions, "clientTls" | "keys" | "valueBytes" | "rounds" | "durationMs">;
+  readonly findings: readonly Finding[];
+  readonly growths: readonly Growth[];
+  /** What ended a part of the run early. */
+  readonly errors: readonly string[];
   readonly measurements: readonly Measurement[];
 }
 
@@ -35,41 +36,67 @@ export function formatRate(perSecond: number): string {
   return Math.round(perSecond).toLocaleString("en-US");
 }
 
-/** Such as "mean latency <= 1.2x". */
-export function formatGoal(goal: Goal): string {
-  return `${goal.measure} ${goal.relation === "atMost" ? "<=" : ">="} ${goal.ratio}x`;
+/** What runs come to together; of what was measured more than once the last counts. */
+export function resultsOf(reports: readonly Report[]) {
+  const growths = reports.flatMap((report) => report.growths);
+  return {
+    verdicts: judgeAll(reports.flatMap((report) => report.findings)),
+    growths: GROWTHS.flatMap((name) => growths.findLast((growth) => growth.name === name) ?? []),
+    errors: reports.flatMap((report) => report.errors),
+  };
+}
+
+/** When, what and where, in sentences. */
+export function describeRun({ startedAt, clusters, machine, load, errors }: Report): string {
+  return (
+    `Measured on ${startedAt.slice(0, 10)}: ${clusters}, all on ${machine.processors} processors (${machine.processorModel}).\n` +
+    `TLS between members, ${load.clientTls ? "and" : "not"} to clients. ${formatRate(load.keys)} keys of ${load.valueBytes} bytes. ` +
+    `Rounds: ${load.rounds} of ${load.durationMs / 1000} s.` +
+    (machine.dataInMemory ? " The data lay in memory, where a sync costs nothing; set TMPDIR." : "") +
+    (errors.length > 0 ? " A part of this run failed." : "")
+  );
+}
+
+/** The columns of `verdictCells`. */
+export const VERDICT_HEADER = ["case", "KmMR", "etcd", "KmMR / etcd", "goal", "verdict", "notes"];
+
+/** A row of a table. */
+export function verdictCells(verdict: Verdict): string[] {
+  const { kmmr, etcd, ratio, goal } = wordsOf(verdict);
+  return [verdict.name, kmmr, etcd, ratio, goal, verdict.outcome, verdict.notes];
+}
+
+/** The whole result as text; the verdict is last, where a terminal shows it. */
+export function formatReports(reports: readonly Report[]): string {
+  const { verdicts, errors } = resultsOf(reports);
+  return [
+    ...reports.map((report) => `${describeRun(report)}\n\n${formatWorkloads(report)}`),
+    ...(verdicts.length > 0
+      ? [formatTable(VERDICT_HEADER, verdicts.map(verdictCells), VERDICT_HEADER.slice(1, 4))]
+      : []),
+    headline(verdicts),
+    ...errors.map((error) => `FAILED: ${error}`),
+    "",
+  ].join("\n");
 }
 
 const clusterTitles = { etcd: "etcd", kmmr: "KmMR" } as const;
+const names = ["etcd", "kmmr"] as const;
 
-/** The whole result as text. */
-export function formatReport(report: Report): string {
-  const names = report.clusters.map((cluster) => cluster.name);
-  const lines = [
-    `${report.clusters.map((cluster) => cluster.description).join(" and ")}, ${report.members} members, ` +
-      `${report.keys.toLocaleString("en-US")} keys of ${report.valueBytes} B, client TLS ${report.clientTls ? "on" : "off"}, ` +
-      `${report.machine.processors} processors (${report.machine.processorModel})`,
-    ...(report.machine.dataInMemory
-      ? ["The data lay in memory, where a sync costs nothing; set TMPDIR."]
-      : []),
-    "",
-    formatFigures(report, names),
-    ...(report.workloads.some((entry) => watchFigures(entry).length > 0)
-      ? [formatWatches(report, names)]
-      : []),
-    ...(report.workloads.some(({ kmmr, etcd }) => (kmmr ?? etcd)?.smallPuts)
-      ? [formatSmallPuts(report, names)]
-      : []),
-    formatMemory(report, names),
-  ];
-  if (names.length === 2) lines.push(formatRatios(report));
-  return lines.join("\n");
+/** Tables of all that was seen under each load. */
+export function formatWorkloads({ measurements }: Report): string {
+  const workloads = summarize(measurements);
+  return [
+    ...(workloads.length > 0 ? [formatFigures(workloads)] : []),
+    ...(measurements.some(({ watch }) => watch) ? [formatWatches(workloads)] : []),
+    ...(measurements.some(({ smallPuts }) => smallPuts) ? [formatSmallPuts(workloads)] : []),
+  ].join("\n");
 }
 
-function formatFigures(report: Report, names: readonly ("etcd" | "kmmr")[]): string {
+function formatFigures(workloads: readonly WorkloadSummary[]): string {
   const header = ["workload", "cluster", "per s", "mean ms", "p50 ms", "p99 ms", "CPU us/op", "dirtied B/op"];
   const more = ["RSS/member", "member CPU %", "generator CPU %", "failed"];
-  const rows = report.workloads.flatMap((entry) =>
+  const rows = workloads.flatMap((entry) =>
     names.flatMap((name) => {
       const figures = entry[name];
       return figures === undefined ? [] : [[entry.workload, clusterTitles[name], ...figureCells(figures)]];
@@ -93,9 +120,9 @@ function figureCells(figures: Figures): string[] {
   ];
 }
 
-function formatSmallPuts(report: Report, names: readonly ("etcd" | "kmmr")[]): string {
+function formatSmallPuts(workloads: readonly WorkloadSummary[]): string {
   const header = ["small puts beside", "cluster", "mean ms", "p50 ms", "p99 ms", "longest ms"];
-  const rows = report.workloads.flatMap((entry) =>
+  const rows = workloads.flatMap((entry) =>
     names.flatMap((name) => {
       const latency = entry[name]?.smallPuts;
       if (latency === undefined) return [];
@@ -106,11 +133,7 @@ function formatSmallPuts(report: Report, names: readonly ("etcd" | "kmmr")[]): s
   return formatTable(header, rows, header.slice(2));
 }
 
-function watchFigures(entry: WorkloadSummary): Figures[] {
-  return [entry.etcd, entry.kmmr].filter((figures) => figures?.watchDelay !== undefined) as Figures[];
-}
-
-function formatWatches(report: Report, names: readonly ("etcd" | "kmmr")[]): string {
+function formatWatches(workloads: readonly WorkloadSummary[]): string {
   const header = [
     "watch delivery",
     "cluster",
@@ -119,7 +142,7 @@ function formatWatches(report: Report, names: readonly ("etcd" | "kmmr")[]): str
     "from answer: p50 ms",
     "p99 ms ",
   ];
-  const rows = report.workloads.flatMap((entry) =>
+  const rows = workloads.flatMap((entry) =>
     names.flatMap((name) => {
       const delay = entry[name]?.watchDelay;
       const after = entry[name]?.watchDelayAfterAnswer;
@@ -129,34 +152,4 @@ function formatWatches(report: Report, names: readonly ("etcd" | "kmmr")[]): str
     }),
   );
   return formatTable(header, rows, header.slice(2));
-}
-
-function formatMemory(report: Report, names: readonly ("etcd" | "kmmr")[]): string {
-  const header = ["memory with all keys", "per member: mean", "largest", "not file-backed"];
-  const rows = names.flatMap((name) => {
-    const members = report.memoryWithKeys[name];
-    if (members === undefined) return [];
-    const mean = (sizes: readonly number[]) => sizes.reduce((sum, size) => sum + size, 0) / sizes.length;
-    const resident = members.map((member) => member.rssBytes);
-    const anonymous = members.map((member) => member.anonymousBytes);
-    return [
-      [
-        clusterTitles[name],
-        ...[mean(resident), Math.max(...resident), mean(anonymous)].map((size) => formatSize(size)),
-      ],
-    ];
-  });
-  return formatTable(header, rows, header.slice(1));
-}
-
-function formatRatios(report: Report): string {
-  const header = ["KmMR / etcd", "throughput", "mean latency", "goal", ""];
-  const rows = report.workloads.map((entry) => [
-    entry.workload,
-    entry.throughputRatio === undefined ? "" : `${entry.throughputRatio.toFixed(2)}x`,
-    entry.meanLatencyRatio === undefined ? "" : `${entry.meanLatencyRatio.toFixed(2)}x`,
-    entry.goal === undefined ? "" : formatGoal(entry.goal),
-    entry.reached === undefined ? "" : entry.reached ? "reached" : "MISSED",
-  ]);
-  return formatTable(header, rows, ["throughput", "mean latency"]);
 }

@@ -71,15 +71,15 @@ export class Session {
     await call(this.connections[0]![0]!, methodHeaders.compact, encodeCompact(revision));
   }
 
-  /** Writes every key once. `onProgress` gets the number done, now and then. */
-  async preload(onProgress: (done: number) => void): Promise<void> {
+  /** Writes every key from the `first` on once. `onProgress` gets the number done, now and then. */
+  async preload(onProgress: (done: number) => void, first = 0): Promise<void> {
     const { keyspace } = this;
     const total = keyspace.keys.length;
-    let next = 0;
-    let done = 0;
+    let next = first;
+    let done = first;
     const takeKey = (): number => keyspace.startWrite(next++);
     await new Promise<void>((resolve, reject) => {
-      for (let slot = 0; slot < Math.min(PRELOAD_IN_FLIGHT, total); slot++) {
+      for (let slot = 0; slot < Math.min(PRELOAD_IN_FLIGHT, total - first); slot++) {
         const requester = new PutRequester(keyspace, undefined, takeKey);
         const ofMember = this.connections[slot % this.connections.length]!;
         const connection = ofMember[Math.floor(slot / this.connections.length) % ofMember.length]!;

@@ -1,6 +1,5 @@
 /**
- * From single rounds to figures: medians per workload and cluster, ratios between the clusters, and how they stand
- * to the goals.
+ * From single rounds to figures: medians per workload and cluster.
  */
 import type { LatencySummary, Measurement, MemberUsage } from "./measurement.ts";
 
@@ -24,35 +23,12 @@ export interface Figures {
   readonly watchDelayAfterAnswer: LatencySummary | undefined;
 }
 
-/** A figure that must be reached, as a ratio KmMR / etcd. */
-export interface Goal {
-  readonly workload: string;
-  readonly measure: "mean latency" | "throughput";
-  readonly relation: "atMost" | "atLeast";
-  readonly ratio: number;
-}
-
 /** One workload on both clusters. */
 export interface WorkloadSummary {
   readonly workload: string;
   readonly etcd: Figures | undefined;
   readonly kmmr: Figures | undefined;
-  /** KmMR / etcd: medians of the ratios of the single rounds, so that drift of the machine cancels out. */
-  readonly throughputRatio: number | undefined;
-  readonly meanLatencyRatio: number | undefined;
-  readonly goal: Goal | undefined;
-  /** Undefined without a goal or without both clusters. */
-  readonly reached: boolean | undefined;
 }
-
-/** What KmMR is to reach beside an etcd of as many members. */
-export const goals: readonly Goal[] = [
-  { workload: "put-1", measure: "mean latency", relation: "atMost", ratio: 1.2 },
-  { workload: "put-64", measure: "throughput", relation: "atLeast", ratio: 1 },
-  { workload: "put-512", measure: "throughput", relation: "atLeast", ratio: 1 },
-  { workload: "get-64", measure: "throughput", relation: "atLeast", ratio: 0.8 },
-  { workload: "mix-64", measure: "throughput", relation: "atLeast", ratio: 2 },
-];
 
 /** Of an even number of values the mean of the middle two; NaN of none. */
 export function median(values: readonly number[]): number {
@@ -68,38 +44,8 @@ export function summarize(measurements: readonly Measurement[]): WorkloadSummary
   return names.map((workload) => {
     const of = (target: "etcd" | "kmmr") =>
       measurements.filter((candidate) => candidate.workload === workload && candidate.target === target);
-    const etcd = of("etcd");
-    const kmmr = of("kmmr");
-    const throughputRatio = pairedRatio(kmmr, etcd, (round) => round.operationsPerSecond);
-    const meanLatencyRatio = pairedRatio(kmmr, etcd, (round) => round.latency.meanMs);
-    const goal = goals.find((candidate) => candidate.workload === workload);
-    const ratio = goal?.measure === "throughput" ? throughputRatio : meanLatencyRatio;
-    return {
-      workload,
-      etcd: figuresOf(etcd),
-      kmmr: figuresOf(kmmr),
-      throughputRatio,
-      meanLatencyRatio,
-      goal,
-      reached: goal === undefined || ratio === undefined ? undefined : isReached(goal, ratio),
-    };
+    return { workload, etcd: figuresOf(of("etcd")), kmmr: figuresOf(of("kmmr")) };
   });
-}
-
-function isReached(goal: Goal, ratio: number): boolean {
-  return goal.relation === "atMost" ? ratio <= goal.ratio : ratio >= goal.ratio;
-}
-
-function pairedRatio(
-  above: readonly Measurement[],
-  below: readonly Measurement[],
-  measure: (measurement: Measurement) => number,
-): number | undefined {
-  const ratios = above.flatMap((one) => {
-    const other = below.find((candidate) => candidate.round === one.round);
-    return other === undefined || measure(other) === 0 ? [] : [measure(one) / measure(other)];
-  });
-  return ratios.length === 0 ? undefined : median(ratios);
 }
 
 function figuresOf(rounds: readonly Measurement[]): Figures | undefined {

@@ -37,23 +37,6 @@ const IN_FLIGHT_MAX = 10_000;
 const RATE_MAX = 1_000_000;
 const WATCHERS_PER_MEMBER = 10;
 
-/** What a run measures unless told otherwise. */
-export const defaultWorkloads: readonly string[] = [
-  "put-1",
-  "put-64",
-  "put-512",
-  "get-1",
-  "get-64",
-  "get-512",
-  "serializable-get-1",
-  "serializable-get-64",
-  "serializable-get-512",
-  "mix-64",
-  "watch@500",
-  "put-100k-8",
-  "put-1m-4",
-];
-
 /** A name that is no workload; the message says what names look like. */
 export class WorkloadNameError extends Error {
   override name = "WorkloadNameError";
