@@ -283,6 +283,9 @@ export function noteDecision(
   // What the leader lets through in a pause keeps everybody else waiting.
   const earlyMs = core.pace.note(bundles, value.timestampMs, now);
   if (proposal.seenAtMs > 0) watch.heldBackMs += earlyMs;
+  for (let origin = 0; origin < core.membership.n; origin++) {
+    if (core.pace.pausesUntilMs(origin) > now) watch.passedOverMs[origin] = 0;
+  }
 }
 
 /** Whether the leader has held requests back for more than half as long as it may. */

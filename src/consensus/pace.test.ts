@@ -2,8 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OPERATION_LOAD_BYTES } from "../base/limits.ts";
-import { put, TestCluster } from "../replica/testing/cluster.ts";
+import { put, TestCluster, testHasher, testSigner } from "../replica/testing/cluster.ts";
+import { Forge } from "../replica/testing/forge.ts";
+import { encodeOperation } from "../store/operation.ts";
 import { op } from "../store/test-kit.ts";
+import type { Message } from "./messages.ts";
 
 const paceLoadBytes = 64 * OPERATION_LOAD_BYTES;
 const GREEDY = 16;
@@ -61,6 +64,27 @@ test("a transaction of many small puts is paid for with a pause as long as they 
   cluster.run(500);
   assert.ok(cluster.results.has(next));
   assert.deepEqual(accusers(cluster), new Set());
+});
+
+test("a bundle that was left out just as its origin began to pause is not owed meanwhile", () => {
+  const many = encodeOperation(op.txn({ failure: new Array(1_000).fill(op.txn({})) }));
+  for (let offsetMs = 1; offsetMs <= 6; offsetMs++) {
+    const cluster = new TestCluster(4, { paceLoadBytes: paceLoadBytes / 4 });
+    const forge = new Forge(cluster.membership, testHasher, testSigner);
+    const send = (message: Message, ...to: number[]) => {
+      for (const member of to) cluster.send(3, member, message);
+    };
+    cluster.run(200);
+    send(forge.bundle(3, 1, { operations: [many] }).message, 0, 1, 2);
+    for (let ms = 0; ms < 600; ms++) {
+      if (ms % 200 === 50) send(forge.stop(3, 2, 1), 0, 1, 2);
+      if (ms >= 100 && ms % 20 === 0) cluster.submit(1, put("k", ""));
+      if (ms === 102) cluster.submit(2, put("k", ""));
+      if (ms === 100 + offsetMs) send(forge.bundle(3, 2).message, 1, 2);
+      cluster.run(1);
+    }
+    assert.deepEqual(accusers(cluster), new Set(), `${offsetMs}`);
+  }
 });
 
 test("a leader that lets its own flood through is replaced", () => {

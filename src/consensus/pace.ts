@@ -2,7 +2,7 @@
  * Origins that ask for far more than all others. Each gets its share of a value (bundle-pool.ts), but one that fills the rest of
  * every value keeps all masters busy, and a small request then waits for two full values. So such an origin pauses now and then.
  *
- * It follows from the decided values of two periods alone: all members reckon alike, also soon after a start.
+ * A pause follows from the decided values of two periods, so that all members reckon alike. One that starts in a pause may not know of it.
  */
 import type { Bundle } from "./bundle.ts";
 
@@ -52,7 +52,7 @@ export class Pace {
   /**
    * Counts a decided value.
    *
-   * @returns by how many milliseconds its leader has cut a pause short
+   * @returns by how many milliseconds its leader has cut a pause short; a period at most, for it may not have known
    */
   note(bundles: readonly Bundle[], timestampMs: number, nowMs: number): number {
     this.#enter(Math.floor(timestampMs / PERIOD_MS));
@@ -72,7 +72,7 @@ export class Pace {
       origin.resumesAtMs = (this.#period + periods) * PERIOD_MS;
       origin.pausesUntilMs = nowMs + origin.resumesAtMs - timestampMs;
     }
-    return earlyMs;
+    return Math.min(earlyMs, PERIOD_MS);
   }
 
   #enter(period: number): void {

@@ -102,7 +102,7 @@ test("under load operations leave with the next vote; the first one, and full bu
   assert.deepEqual(sent, [1, 3, 1]);
 });
 
-test("after a pause heavy operations go one at a time and rest in between, and light ones of the same client pass them", () => {
+test("after a pause of their making heavy operations go one at a time and rest in between, and light ones of the same client pass them", () => {
   let nowMs = 0;
   let seq = 0;
   const bundling = new Bundling({
@@ -119,9 +119,10 @@ test("after a pause heavy operations go one at a time and rest in between, and l
     bundling.release();
     return Array.from({ length: seq - before }, (_, i) => bundling.arrived(before + i + 1)!.ids).flat();
   };
-  for (const id of [1, 2, 3, 4]) bundling.submit(id, put("large", "x".repeat(1 << 20)));
-  assert.deepEqual([sentAt(0), sentAt(10), sentAt(60)], [[], [1], []]);
-  bundling.submit(5, put("small", ""));
-  assert.deepEqual([sentAt(61), sentAt(209), sentAt(210)], [[5], [], [2]]);
-  assert.deepEqual(sentAt(20_000), [3, 4]);
+  for (let id = 1; id <= 7; id++) bundling.submit(id, put("large", "x".repeat(1 << 20)));
+  assert.deepEqual(sentAt(0), [1, 2, 3]);
+  assert.deepEqual([sentAt(0), sentAt(19), sentAt(20), sentAt(70)], [[], [], [4], []]);
+  bundling.submit(8, put("small", ""));
+  assert.deepEqual([sentAt(71), sentAt(219), sentAt(220)], [[8], [], [5]]);
+  assert.deepEqual(sentAt(20_000), [6, 7]);
 });

@@ -131,7 +131,7 @@ export class Bundling {
     if (sent === undefined) return undefined;
     this.#sent.delete(seq);
     this.#sentLoad -= sent.load;
-    this.#heavy.done(sent.operations);
+    this.#heavy.done(sent.operations, this.#host.nowMs());
     return { ids: sent.operations.map(({ id }) => id), sentAtMs: sent.atMs };
   }
 
@@ -148,7 +148,7 @@ export class Bundling {
     const all = [this.#waiting, this.#heavy.waiting].flatMap((each) =>
       each.take(each.count, Number.POSITIVE_INFINITY),
     );
-    this.#heavy.done(all);
+    this.#heavy.done(all, this.#host.nowMs());
     return all;
   }
 

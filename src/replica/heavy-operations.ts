@@ -4,11 +4,15 @@
  * pause would hit all of its clients.
  */
 import { BUNDLE_SIZE_BYTES, MAX_OPERATIONS_PER_BUNDLE } from "../base/limits.ts";
+import { Fading } from "../consensus/patience.ts";
 import { type WaitingBounds, type WaitingOperation, WaitingOperations } from "./waiting-operations.ts";
 
 /** From this load on an operation is heavy. */
 export const HEAVY_LOAD_BYTES: number = 32 << 10;
-/** For so long after a pause they go one bundle at a time. */
+/** A pause is their doing where so much of them was executed lately. */
+const CAUSING_LOAD_BYTES = 1 << 20;
+const DONE_HALVES_MS = 100;
+/** For so long after such a pause they go one bundle at a time. */
 const SPARING_MS = 10_000;
 /** After each the next ones rest for so many times what it took, but a leader change in between is not its doing. */
 const REST_TIMES = 3;
@@ -20,6 +24,7 @@ export class HeavyOperations {
   /** Let go, and not executed. */
   readonly #out = new Set<WaitingOperation>();
   #outLoad = 0;
+  readonly #doneLoad = new Fading(DONE_HALVES_MS);
   /** When those were let go that the next ones rest for; undefined once the rest is reckoned. */
   #outSinceMs: number | undefined;
   #restsUntilMs = 0;
@@ -38,10 +43,15 @@ export class HeavyOperations {
 
   /** Those that may go on now. Both times are by the clock of timers; `pausesUntilMs` is that of this member as an origin. */
   take(nowMs: number, pausesUntilMs: number): WaitingOperation[] {
-    if (pausesUntilMs > nowMs) this.#sparesUntilMs = pausesUntilMs + SPARING_MS;
+    const isTheirPause = pausesUntilMs > nowMs && this.#doneLoad.at(nowMs) >= CAUSING_LOAD_BYTES;
+    if (isTheirPause) {
+      this.#sparesUntilMs = pausesUntilMs + SPARING_MS;
+      // As long again, or what is quickly done and dearly counted would have the other clients here pause all the time.
+      this.#rest(pausesUntilMs, pausesUntilMs - nowMs);
+    }
     // Not in `done`: the clock stands still while they are executed.
     if (this.#outSinceMs !== undefined && this.#out.size === 0) {
-      this.#restsUntilMs = nowMs + Math.min(REST_TIMES * (nowMs - this.#outSinceMs), REST_MAX_MS);
+      this.#rest(nowMs, REST_TIMES * (nowMs - this.#outSinceMs));
       this.#outSinceMs = undefined;
     }
     const isSparing = nowMs < this.#sparesUntilMs;
@@ -57,9 +67,17 @@ export class HeavyOperations {
     return taken;
   }
 
+  #rest(fromMs: number, forMs: number): void {
+    this.#restsUntilMs = Math.max(this.#restsUntilMs, fromMs + Math.min(forMs, REST_MAX_MS));
+  }
+
   /** These operations, heavy or not, are executed or given up. */
-  done(operations: readonly WaitingOperation[]): void {
+  done(operations: readonly WaitingOperation[], nowMs: number): void {
     if (this.#out.size === 0) return;
-    for (const operation of operations) if (this.#out.delete(operation)) this.#outLoad -= operation.load;
+    for (const operation of operations) {
+      if (!this.#out.delete(operation)) continue;
+      this.#outLoad -= operation.load;
+      this.#doneLoad.add(operation.load, nowMs);
+    }
   }
 }
