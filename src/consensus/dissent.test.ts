@@ -110,3 +110,24 @@ test("shown as a proof it deposes no leader, and nobody takes itself for shut ou
   assert.ok(!cluster.traces.some(({ event }) => event.kind === "stop"));
   assertOnRecord(cluster, []);
 });
+
+test("a liar that hands out a checkpoint with one signature twice, and then signs another root, stops nobody", () => {
+  const cluster = started({ checkpointInstances: 8 });
+  write(cluster, 40);
+  let cid = 0;
+  cluster.alter = (from, _, bytes) => {
+    const message = decodeMessage(bytes);
+    if (from !== 0 || message.type !== "checkpointCertificate") return undefined;
+    const { certificate } = message;
+    const signatures = [certificate.signatures[0]!, ...certificate.signatures];
+    cid = certificate.cid;
+    return [encodeMessage({ ...message, certificate: { ...certificate, signatures } })];
+  };
+  cluster.kill(1);
+  write(cluster, 40);
+  cluster.start(1);
+  cluster.run(1_000);
+  cluster.send(0, 1, { type: "checkpoint", cid, root: hashOf(1), signature: root(0, 1, cid).signature });
+  cluster.run(100);
+  assertOnRecord(cluster, ["0 otherRoot"]);
+});

@@ -76,6 +76,8 @@ function votesThatSay(core: Core, { executedCid, executionHash }: ExecutionRepor
 function record(core: Core, signed: SignedStatement, others: readonly SignedStatement[]): void {
   const isSigned = (one: SignedStatement) => core.checker.signedBy(one.member, one.statement, one.signature);
   if (core.isLearner || others.length < core.quorum || !isSigned(signed)) return;
-  const quorum = others.filter(isSigned).slice(0, core.quorum);
+  // A certificate that came with a state is as its sender made it, and may name a member twice.
+  const byMember = new Map(others.filter(isSigned).map((one) => [one.member, one]));
+  const quorum = [...byMember.values()].slice(0, core.quorum);
   if (quorum.length === core.quorum) core.application.caught(againstQuorum(signed, quorum));
 }
