@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DecodeError } from "../base/codec.ts";
-import { TestCluster, testVerifier } from "../replica/testing/cluster.ts";
+import { TestCluster, testSigner, testVerifier } from "../replica/testing/cluster.ts";
 import { Solo } from "../replica/testing/solo.ts";
 import { readEvidence } from "./evidence.ts";
 import type { Fault, SignedStatement } from "./fault.ts";
-import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
+import { decodeMessage, encodeMessage, encodeStopDataBody, type Message } from "./messages.ts";
+import { stopDataStatement } from "./statements.ts";
 
 /** The faults that are noticed from here on. */
 function faultsOf(solo: Solo, act: () => void): Fault[] {
@@ -174,4 +175,13 @@ test("a leader that gives one member another SYNC, sound or not, is convicted", 
       [[1, "sync"]],
     );
   }
+});
+
+test("a member that repeats a late report pays for the search among its votes", () => {
+  const cluster = new TestCluster();
+  const body = encodeStopDataBody({ regency: 0, decided: undefined, claims: [], logged: [] });
+  const signature = testSigner(3).sign(stopDataStatement(cluster.membership.digest, body));
+  for (let i = 0; i < 200; i++) cluster.send(3, 0, { type: "stopData", body, signature });
+  cluster.run(1);
+  assert.ok(cluster.nodes[0]!.replica.overview().members[3]!.refusedWork > 0);
 });

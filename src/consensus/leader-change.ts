@@ -27,6 +27,9 @@ import { stopDataStatement } from "./statements.ts";
 import { composeStopData } from "./stop-data.ts";
 import { beginTurn, endTurn, isMoving } from "./turns.ts";
 
+/** The search for a member's newest votes takes about as long as so many signature checks, where it has not voted lately. */
+const LATE_REPORT_UNITS = 64;
+
 /** Shows a member in an earlier regency why that is over. */
 export function sendAuthority(core: Core, to: number): void {
   if (core.authority !== undefined) core.send(to, { type: "authority", authority: core.authority });
@@ -177,7 +180,11 @@ export function onStopData(core: Core, from: number, message: Extract<Message, {
   const report = checkCollect(core, collect, regency);
   if (report === undefined) return;
   compareWithVotes(core, collect, report);
-  if (isLate) return;
+  if (isLate) {
+    // It is not kept, so that it may come again and again.
+    core.budget.charge(from, LATE_REPORT_UNITS);
+    return;
+  }
   core.change.collects.set(from, { collect, report });
   // Also where it comes too late for the SYNC: perhaps nobody else that is correct can prove this decision.
   if (report.decided !== undefined) core.learnDecision(report.decided);
