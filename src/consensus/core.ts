@@ -246,6 +246,7 @@ export class Core {
   /** Since when agreed time lags behind what a lease waits for; now while none does. */
   timeDueSinceMs = 0;
   leaderHeardAtMs = 0;
+  tickedAtMs = 0;
   lastDecidedAtMs = 0;
   decidedInRegency = false;
   readonly watch: LeaderWatch;

@@ -24,6 +24,8 @@ const RELAX_INTERVAL_MS = 1000;
 const REST_AFTER_MS = 1000;
 /** Heartbeats of the leader that may be late before it is watched closely again. */
 const LATE_HEARTBEATS_MAX = 3;
+/** So much of the time between two ticks counts, so that also a member that is always late finds a silent leader out. */
+const TICK_GAP_MAX_MS = 300;
 /** Ticks may come that much before the time for which they were planned. */
 const EARLY_MS = 5;
 
@@ -59,7 +61,16 @@ function followClocks(core: Core): void {
   for (const peer of core.peers) peer.clockAheadMs -= behindMs;
 }
 
+/** A member that stood still itself has its tick before it reads what came meanwhile: that time is no silence of the leader. */
+function excuseOwnStall(core: Core): void {
+  const { monotonicMs: now, tickedAtMs } = core;
+  core.tickedAtMs = now;
+  const stalledMs = now - tickedAtMs - TICK_GAP_MAX_MS;
+  if (tickedAtMs > 0 && stalledMs > 0) core.leaderHeardAtMs = Math.min(now, core.leaderHeardAtMs + stalledMs);
+}
+
 export function tick(core: Core): void {
+  excuseOwnStall(core);
   followClocks(core);
   heartbeat(core);
   resend(core);

@@ -150,3 +150,13 @@ test("the leader names the member that keeps it waiting in fast instances, and n
   cluster.run(250);
   assert.deepEqual(overview().restraints, []);
 });
+
+test("members that all stood still for a while go on with their leader", () => {
+  for (let offsetMs = 0; offsetMs < 10; offsetMs++) {
+    const cluster = new TestCluster();
+    cluster.run(150 + offsetMs);
+    cluster.now += 3_000;
+    cluster.run(100);
+    assert.ok(!cluster.traces.some(({ event }) => event.kind === "stop"), `${offsetMs}`);
+  }
+});

@@ -64,7 +64,15 @@ export class Proofs {
   /** This member has found what convicts another one: all shall have it, and a leader is replaced before that is ordered. */
   convict(evidence: Evidence): void {
     const { core, cluster } = this.#host;
-    const conviction = cluster.convictions.read(evidence);
+    let conviction: Conviction;
+    try {
+      conviction = cluster.convictions.read(evidence);
+    } catch (error) {
+      // It is made of what others sent: a liar that gets away is better than one that ends this member.
+      if (!(error instanceof DecodeError)) throw error;
+      core.report("unsound", evidence.member, `what it signed makes no proof: ${error.message}`);
+      return;
+    }
     if (this.#isKnown(conviction)) return;
     if (isDissent(evidence)) {
       // Nothing hangs on it: it is ordered with a tick.
