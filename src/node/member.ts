@@ -96,9 +96,11 @@ export class Member {
    */
   static async open(config: Config, configFile: string, logger: Logger): Promise<Member> {
     // Before the lock is taken and an incarnation used up: a config that cannot be used leaves nothing behind.
-    const files = checkFiles(config);
+    checkFiles(config);
     makeDataDir(config);
     const lock = await lockMaster(config, logger);
+    // While it waited, kmmr recover load may have brought another genesis.
+    const files = checkFiles(config);
     claimDataFormat(config.dataDir);
     let member: Member | undefined;
     // What fails before there is a member makes its first write fail.

@@ -23,7 +23,8 @@ export class RestoreError extends Error {
   override name = "RestoreError";
 }
 
-const BUILDING_FOLDER = "state-restoring";
+/** A master that has this and no state does not start. */
+export const BUILDING_FOLDER = "state-restoring";
 /** A process that was told to end just before gets this long to do so. */
 const LOCK_WAIT_MS = 5_000;
 

@@ -10,10 +10,16 @@ import type { Config } from "./config.ts";
 export function giveToMaster({ identityKeyFile }: Config, paths: readonly string[]): void {
   if (process.getuid?.() !== 0) return;
   const { uid, gid } = statSync(identityKeyFile);
+  // Not readdir's own recursion: it follows links, which the master's user can lay to anywhere.
+  const giveContent = (folder: string): void => {
+    for (const entry of readdirSync(folder, { withFileTypes: true })) {
+      const path = join(folder, entry.name);
+      lchownSync(path, uid, gid);
+      if (entry.isDirectory()) giveContent(path);
+    }
+  };
   for (const path of paths) {
     chownSync(path, uid, gid);
-    if (!statSync(path).isDirectory()) continue;
-    for (const name of readdirSync(path, { recursive: true, encoding: "utf8" }))
-      lchownSync(join(path, name), uid, gid);
+    if (statSync(path).isDirectory()) giveContent(path);
   }
 }

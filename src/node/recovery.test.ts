@@ -8,6 +8,7 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -119,4 +120,27 @@ test("no recovery is loaded that leaves out a view which the master knows, also 
   await load();
   writeFileSync(join(recovered, "recovery.change"), formatChange(signed, "", []));
   await assert.rejects(load(), /leaves out a change/);
+});
+
+test("a recovery whose state cannot be made leaves the master as it was: it would begin an empty cluster", async (context) => {
+  const { recovered, own, dataDir, load } = await prepare(context);
+  mkdirSync(join(dataDir, "log"), { recursive: true });
+  rmSync(join(own, "first-start"));
+  const before = readdirSync(own);
+  const progress = (step: number) => assert.ok(step === 0, "no space left");
+  const configFile = join(own, "kmmr.yaml");
+  await assert.rejects(loadRecovery({ folder: recovered, configFile, progress }), /no space left/);
+  assert.deepEqual([readdirSync(own), readdirSync(dataDir)], [before, ["lock", "log"]]);
+  assert.equal((await load()).keys, 1);
+});
+
+test("root gives a master nothing that a link in its data leads to", {
+  skip: process.getuid?.() !== 0,
+}, async (context) => {
+  const { recovered, own, dataDir, load } = await prepare(context);
+  chownSync(join(own, "identity.key"), 65_532, 65_532);
+  mkdirSync(dataDir, { recursive: true });
+  symlinkSync(recovered, join(dataDir, "link"));
+  await load();
+  assert.equal(statSync(join(recovered, "state.db")).uid, 0);
 });

@@ -4,7 +4,7 @@
  * then on. Each host is given the same files.
  */
 
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { parseDocument } from "yaml";
 import { equalBytes } from "../base/bytes.ts";
@@ -15,14 +15,16 @@ import { loadConfig } from "./config.ts";
 import { hashOfFile } from "./file-hash.ts";
 import { writeFirstStartMark } from "./first-start.ts";
 import { replaceFile } from "./folder.ts";
-import { FIRST_RULES, type Genesis, parseGenesis, randomId } from "./genesis.ts";
+import { beginningOf, FIRST_RULES, type Genesis, parseGenesis, randomId } from "./genesis.ts";
 import { hasIncarnation } from "./incarnation.ts";
 import { knownViews } from "./known-views.ts";
-import { RestoreError } from "./new-state.ts";
+import { STATE_FOLDER } from "./member-state.ts";
+import { BUILDING_FOLDER, RestoreError } from "./new-state.ts";
 import { giveToMaster } from "./owner.ts";
 import { LOCK_FILE, lockFolder } from "./process-lock.ts";
 import { decodeRecovery, RECOVERY_FILES } from "./recovery-order.ts";
-import { type RestoredState, restore } from "./restore.ts";
+import { type RestoredState, restoreInto } from "./restore.ts";
+import { DATA_FILE } from "./state-copy.ts";
 import type { KnownView } from "./view-chain.ts";
 
 /** Clients may have seen revisions that are lost: none comes twice, and whoever watches begins anew. */
@@ -100,6 +102,19 @@ export async function loadRecovery({ folder, configFile, progress }: LoadOptions
     if (!next.members.some((member) => member.name === name)) {
       throw new RestoreError(`${name} is none of the masters that go on`);
     }
+    // Before anything is given up: the disk may be full, or the file a liar's.
+    const building = join(dataDir, BUILDING_FOLDER);
+    const isUnfinished = existsSync(building);
+    const clear = () =>
+      rmSync(isUnfinished ? join(building, DATA_FILE) : building, { recursive: true, force: true });
+    clear();
+    const source = { file: join(folder, RECOVERY_FILES.state), bumpRevision: BUMP_REVISION, progress };
+    const restored = await restoreInto(building, beginningOf(next).settings.quotaBytes, source).catch(
+      (error: unknown) => {
+        clear();
+        throw error;
+      },
+    );
     // Without its data and with the old genesis it is one that lost its disk, with the new one, too: never one that may vote at once.
     setAside(dataDir, present.clusterId);
     if (!isAgain) {
@@ -111,13 +126,14 @@ export async function loadRecovery({ folder, configFile, progress }: LoadOptions
       document.delete("viewFile");
       replaceFile(configFile, String(document));
     }
-    giveToMaster(config, [keptFile, genesisFile, configFile, writeFirstStartMark(configFolder)]);
+    giveToMaster(config, [dataDir, keptFile, genesisFile, configFile, writeFirstStartMark(configFolder)]);
     syncDirectory(configFolder);
+    renameSync(building, join(dataDir, STATE_FOLDER));
+    syncDirectory(dataDir);
+    return restored;
   } finally {
     lock.release();
   }
-  const file = join(folder, RECOVERY_FILES.state);
-  return restore({ file, configFiles: [configFile], bumpRevision: BUMP_REVISION, progress });
 }
 
 const asideName = (clusterId: bigint): string => `before-recovery-${clusterId.toString(16)}`;
@@ -125,7 +141,8 @@ const asideName = (clusterId: bigint): string => `before-recovery-${clusterId.to
 /** Within the data directory: that may be a disk of its own. */
 function setAside(dataDir: string, clusterId: bigint): void {
   const entries = readdirSync(dataDir).filter(
-    (entry) => !entry.startsWith(LOCK_FILE) && !entry.startsWith("before-recovery-"),
+    (entry) =>
+      entry !== BUILDING_FOLDER && !entry.startsWith(LOCK_FILE) && !entry.startsWith("before-recovery-"),
   );
   if (entries.length === 0) return;
   // A master that was started between two tries has made new ones of the same names.

@@ -63,9 +63,16 @@ export type StateReader = SnapshotReader | BackupReader;
 
 /** Writes the state of all these masters. Throws ConfigError, RestoreError, LockedError, or what the system says. */
 export async function restore(options: RestoreOptions): Promise<RestoredState> {
-  return await makeStates(options.configFiles, (path, quotaBytes) =>
-    readState(options, (reader) => build(reader, path, quotaBytes, options)),
-  );
+  return await makeStates(options.configFiles, (path, quotaBytes) => restoreInto(path, quotaBytes, options));
+}
+
+/** Writes the state into a folder that has none. Throws RestoreError, or what the system says. */
+export function restoreInto(
+  path: string,
+  quotaBytes: number,
+  options: Omit<RestoreOptions, "configFiles">,
+): Promise<RestoredState> {
+  return readState(options, (reader) => build(reader, path, quotaBytes, options));
 }
 
 /** Has `use` read a file, which is looked at first. Throws RestoreError, and what `use` throws. */
@@ -149,7 +156,7 @@ async function build(
   reader: StateReader,
   path: string,
   quotaBytes: number,
-  { bumpRevision, progress, genesis }: RestoreOptions,
+  { bumpRevision, progress, genesis }: Omit<RestoreOptions, "configFiles">,
 ): Promise<RestoredState> {
   const hasher = new NodeHasher();
   const engine = new LmdbEngine({ path });
