@@ -7,7 +7,9 @@ import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pipeline, Readable } from "node:stream";
 import { after, type TestContext, test } from "node:test";
+import { setInterval as every } from "node:timers/promises";
 import type { Command } from "commander";
 import { fromByteString, toByteString } from "../base/bytes.ts";
 import { EtcdClient } from "../client/etcd-client.ts";
@@ -40,7 +42,7 @@ const masters = [1, 2, 3, 4, 5].map((i) => ({
 }));
 const begin = followViews(await writeDeployment(cluster, { masters, clientTls: true }), []);
 
-/** By the name of the call; a text is a refusal. */
+/** By the name of the call; a text is a refusal, and a stream is sent as it is. */
 type Answers = Record<string, (request: Record<string, unknown>) => object | string>;
 
 async function master(context: TestContext, answers: Answers): Promise<string> {
@@ -51,6 +53,8 @@ async function master(context: TestContext, answers: Answers): Promise<string> {
     const answer = answers[name]?.(decodeMessage(rpc.request as MessageType, asked)) ?? {};
     if (typeof answer === "string")
       response.writeHead(200, { "grpc-status": 9, "grpc-message": answer }).end();
+    else if (answer instanceof Readable)
+      pipeline(answer, response.writeHead(200, { "grpc-status": 0 }), () => {});
     else
       response
         .writeHead(200, { "grpc-status": 0 })
@@ -171,6 +175,13 @@ test("the text of a refusal neither paints on the terminal nor ends the process"
   }
 });
 
+test("an answer that drips keeps nobody waiting for ever", { timeout: 20_000 }, async (context) => {
+  const status = () => Readable.from(every(20, "x", { signal: context.signal }));
+  const client = new EtcdClient(await master(context, { status }), {}, 500);
+  context.after(() => client.close());
+  await assert.rejects(client.status(), /no answer in time/);
+});
+
 /** Has a signed state of one chunk, of which it hands out what `cut` leaves. */
 function withState(cut = (rest: Uint8Array) => rest): Answers {
   const [cid, chunk, hasher] = [8, new Uint8Array(500), new NodeHasher()];
@@ -208,6 +219,7 @@ function withState(cut = (rest: Uint8Array) => rest): Answers {
 const BACKUP_LIES: Record<string, Answers> = {
   "empty parts": withState((rest) => rest.subarray(0, 0)),
   "parts of one byte": withState((rest) => rest.subarray(0, 1)),
+  "bytes that are no message": { views: () => Readable.from([Buffer.of(0, 0, 0, 0, 1, 0xff)]) },
   "no instance": { signState: () => ({ instance: 0 }) },
   "an instance that never comes": { signState: () => ({ instance: 2 ** 50 }) },
   "views without end": { views: () => ({ changes: [{ change: "x" }] }) },

@@ -15,36 +15,19 @@ import {
   type MessageOf,
   type MessageType,
 } from "../grpc/protobuf/message-type.ts";
+import { ProtoError } from "../grpc/protobuf/proto-reader.ts";
 import { PREFIX_SIZE_BYTES } from "../grpc/protobuf/proto-writer.ts";
 import { GrpcCode, TOOK_TRAILER } from "../grpc/status.ts";
-import { errorCode } from "../node/folder.ts";
 import type { RequestName } from "../replica/broadcast-request.ts";
+import { CallError, connectError } from "./call-error.ts";
+
+export { CallError };
 
 /** Keys and certificates for https endpoints, as PEM. */
 export interface TlsMaterial {
   readonly ca?: string | Buffer;
   readonly cert?: string | Buffer;
   readonly key?: string | Buffer;
-}
-
-/** A call that was answered with a gRPC error, or not at all. */
-export class CallError extends Error {
-  override name = "CallError";
-  /** Whether the two ends did not agree on TLS, or on each other's certificates. */
-  readonly tls: boolean;
-  /** Whether the other end may have done what it was asked all the same. */
-  readonly mayBeDone: boolean;
-  /** gRPC's code; undefined where there was no answer. */
-  readonly code: number | undefined;
-  constructor(
-    message: string,
-    about: { readonly tls?: boolean; readonly mayBeDone?: boolean; readonly code?: number } = {},
-  ) {
-    super(message);
-    this.code = about.code;
-    this.tls = about.tls ?? false;
-    this.mayBeDone = about.mayBeDone ?? false;
-  }
 }
 
 /**
@@ -196,7 +179,7 @@ export class EtcdClient {
     request: MessageOf<Request>,
   ): Promise<MessageOf<Response>> {
     const { message } = await this.#exchange(rpc.path, encodeFrame(rpc.request, request), {});
-    return decodeMessage(rpc.response, message);
+    return decodeAnswer(rpc.response, message);
   }
 
   /** The same with a name, for a request that goes to all masters; `request` has its prefix. Throws CallError. */
@@ -207,7 +190,7 @@ export class EtcdClient {
   ): Promise<{ readonly response: MessageOf<Response>; readonly tookMs: number }> {
     const metadata = { [REQUEST_NAME_HEADER]: formatRequestName(name) };
     const { message, trailers } = await this.#exchange(rpc.path, request, metadata);
-    return { response: decodeMessage(rpc.response, message), tookMs: Number(trailers[TOOK_TRAILER] ?? 0) };
+    return { response: decodeAnswer(rpc.response, message), tookMs: Number(trailers[TOOK_TRAILER] ?? 0) };
   }
 
   /** One request, any number of answers, which are taken as they come. Throws CallError, and what `take` does. */
@@ -259,7 +242,11 @@ export class EtcdClient {
   async #exchange(path: string, request: Buffer, metadata: Record<string, string>): Promise<Exchanged> {
     const chunks: Buffer[] = [];
     let size = 0;
+    let deadlineMs: number | undefined;
     const take = (chunk: Buffer) => {
+      // The stream's own timeout is one of silence, and begins anew with each byte.
+      deadlineMs ??= performance.now() + this.#timeoutMs;
+      if (performance.now() > deadlineMs) throw new CallError("no answer in time", SENT);
       size += chunk.length;
       if (size > RESPONSE_LIMIT_BYTES) throw new CallError("the answer is too large", SENT);
       chunks.push(chunk);
@@ -329,6 +316,15 @@ export class EtcdClient {
   }
 }
 
+/** Throws CallError: who asks several masters goes on without this one. */
+function decodeAnswer<Response>(type: MessageType<Response>, bytes: Buffer): MessageOf<Response> {
+  try {
+    return decodeMessage(type, bytes);
+  } catch (error) {
+    throw error instanceof ProtoError ? new CallError("the answer cannot be read", SENT) : error;
+  }
+}
+
 function headersOf(path: string, metadata: Record<string, string>): Record<string, string> {
   return {
     ":method": "POST",
@@ -365,7 +361,7 @@ class Messages<Response> {
       if (this.#held.length < end) return;
       const message = this.#held.subarray(PREFIX_SIZE_BYTES, end);
       this.#held = this.#held.subarray(end);
-      yield decodeMessage(this.#type, message);
+      yield decodeAnswer(this.#type, message);
     }
   }
 }
@@ -373,27 +369,4 @@ class Messages<Response> {
 /** Of an address such as `unix:///run/etcd.sock`, as etcdctl takes it, too. */
 function socketPathOf(endpoint: string): string | undefined {
   return endpoint.startsWith("unix://") ? endpoint.slice("unix://".length) : undefined;
-}
-
-/** OpenSSL's reasons not to believe a certificate, and Node's, as they begin. */
-const CERTIFICATE_CODE =
-  /^(ERR_SSL_|ERR_TLS_|CERT_|UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_|HOSTNAME_|INVALID_CA)/;
-
-/** What went wrong between here and there, for people. */
-function connectError(error: unknown, about: { readonly mayBeDone?: boolean } = {}): CallError {
-  const code = errorCode(error) ?? "";
-  if (error instanceof CallError) return error;
-  const tls = { ...about, tls: true };
-  if (code === "ECONNREFUSED") return new CallError("connection refused", about);
-  // With TLS 1.3 a server looks at the client's certificate only after it has accepted the connection.
-  if (code === "ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED")
-    return new CallError("wants a client certificate", tls);
-  if (code === "ECONNRESET" || code === "ERR_HTTP2_STREAM_ERROR")
-    return new CallError("connection broken", about);
-  if (code === "ERR_SSL_WRONG_VERSION_NUMBER" || code === "ERR_SSL_PACKET_LENGTH_TOO_LONG")
-    return new CallError("no TLS there: write http://", tls);
-  if (code === "ERR_HTTP2_ERROR" || code === "EPROTO")
-    return new CallError("no gRPC there, or it wants https://", tls);
-  const text = error instanceof Error ? error.message : String(error);
-  return new CallError(text.split("\n")[0]!, { ...about, tls: CERTIFICATE_CODE.test(code) });
 }
