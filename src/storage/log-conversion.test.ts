@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -50,7 +50,11 @@ test("a log of format 1 is refused until it is converted, and goes on with all i
 test("a conversion that was broken off anywhere is finished by the next", async (context) => {
   for (let renamed = 0; renamed < COUNT; renamed++) {
     const folder = earlierLog(context);
-    assert.throws(() => convertLog(folder, (part) => assert.ok(renamed > 0 && part < 1)));
+    // What a process leaves that is killed there.
+    const killed = earlierLog(context);
+    convertLog(killed, (part) => {
+      if (part === (renamed > 0 ? 1 : 1 / COUNT)) cpSync(killed, folder, { recursive: true });
+    });
     for (let i = 0; i < renamed; i++)
       renameSync(`${segmentPath(folder, i + 2)}.converted`, segmentPath(folder, i + 2));
     assert.throws(() => open(folder), /kmmr convert/);
@@ -69,4 +73,11 @@ test("no damage gets a new checksum", (context) => {
     assert.throws(() => convert(folder), /is not whole/);
     assert.ok(readFileSync(segmentPath(folder, 2)).equals(bytes.subarray(0, SEGMENT_BYTES)));
   }
+});
+
+test("a conversion that fails gives back the room that it took", (context) => {
+  const folder = earlierLog(context);
+  const before = readdirSync(folder);
+  assert.throws(() => convertLog(folder, () => assert.fail("no space left")), /no space left/);
+  assert.deepEqual(readdirSync(folder), before);
 });

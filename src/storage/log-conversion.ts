@@ -5,7 +5,7 @@
  * All new segments are written beside the old ones before the first takes its place. No version opens a log that has segments of both
  * formats, and the next conversion finishes it.
  */
-import { renameSync, writeFileSync } from "node:fs";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { crc32 } from "node:zlib";
 import { LogError } from "./log-errors.ts";
 import {
@@ -111,7 +111,13 @@ function writeBeside(files: readonly SegmentFile[], progress: (part: number) => 
 export function convertLog(directory: string, progress: (part: number) => void): number {
   const files = lastContiguous(listSegments(directory));
   const earlier = files.filter(({ path }) => earlierHeader(path, readSegment(path)) !== undefined);
-  if (earlier[0] === files[0]) writeBeside(files, progress);
+  try {
+    if (earlier[0] === files[0]) writeBeside(files, progress);
+  } catch (error) {
+    // On a disk that they have filled the earlier version would not run either.
+    for (const { path } of files) rmSync(path + CONVERTED_SUFFIX, { force: true });
+    throw error;
+  }
   syncDirectory(directory);
   for (const { path } of earlier) {
     renameSync(path + CONVERTED_SUFFIX, path);
