@@ -42,6 +42,8 @@ export interface Host {
   readonly address: string;
   /** What is put before a command so that it runs there. */
   readonly enter: readonly [string, ...string[]];
+  /** Where its member keeps data; left out, in the cluster's folder. */
+  readonly dataDir?: string;
 }
 
 export interface ClusterOptions {

@@ -1,7 +1,7 @@
 /** KmMR as it is deployed: each master on a host of its own, with the files that `kmmr init` makes for it. */
 import type { ChildProcess } from "node:child_process";
 import { mkdirSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { formatEndpoint } from "../../src/node/address.ts";
 import {
@@ -33,14 +33,14 @@ export async function startDeployed(options: ClusterOptions, hosts: readonly Hos
   const folder = join(options.folder, "cluster");
   mkdirSync(folder, { recursive: true });
   const masters = hosts.slice(0, options.members).map(
-    ({ address }, index): PlannedMaster => ({
+    ({ address, dataDir = "data" }, index): PlannedMaster => ({
       name: `m${index + 1}`,
       host: address,
       peerPort: PEER_PORT,
       clientPort: CLIENT_PORT,
       listenHost: "0.0.0.0",
       clientListenHost: "0.0.0.0",
-      dataDir: "data",
+      dataDir,
     }),
   );
   await writeDeployment(folder, { masters, clientTls });
@@ -55,7 +55,7 @@ export async function startDeployed(options: ClusterOptions, hosts: readonly Hos
       pid: undefined,
       clientUrl: clientUrlOf(master, clientTls),
       peerUrl: formatEndpoint({ host: master.host, port: master.peerPort, tls: true }),
-      dataDir: join(folder, master.name, "data"),
+      dataDir: resolve(folder, master.name, master.dataDir),
     }),
   );
   const logOf = (name: string) => join(folder, `${name}.log`);

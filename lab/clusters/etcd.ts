@@ -66,7 +66,7 @@ export async function startEtcd(options: ClusterOptions): Promise<Cluster> {
       enter: host?.enter ?? [],
       clientUrl: `${options.clientTls ? "https" : "http"}://${address}:${ports[index * 2]}`,
       peerUrl: `https://${address}:${ports[index * 2 + 1]}`,
-      dataDir: join(options.folder, name),
+      dataDir: host?.dataDir ?? join(options.folder, name),
       server: writePair(
         options.folder,
         `${name}-server`,

@@ -44,12 +44,18 @@ function succeeds(program: string, parameters: readonly string[]): boolean {
   }
 }
 
-/** Puts this same command into a namespace of its own, in this process's place, unless it is there already. */
-export function enterOwnNetwork(): void {
+/**
+ * Puts this same command into a namespace of its own, in this process's place, unless it is there already.
+ * @param others further namespaces, as `unshare` names them
+ */
+export function enterOwnNetwork(...others: readonly string[]): void {
   if (process.env[INSIDE_VARIABLE] !== undefined) return;
   const path = execFileSync("sh", ["-c", "command -v unshare"], { encoding: "utf8" }).trim();
   const command = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
-  process.execve!(path, ["unshare", "--net", ...command], { ...process.env, [INSIDE_VARIABLE]: "1" });
+  process.execve!(path, ["unshare", "--net", ...others, ...command], {
+    ...process.env,
+    [INSIDE_VARIABLE]: "1",
+  });
 }
 
 export interface NetworkHost extends Host {

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -121,6 +122,10 @@ func run(s settings) {
 	for range s.clientsPerPoint {
 		begin(s.endpoints...).roams = true
 	}
+	ofLeases := make([]complaints, len(s.endpoints))
+	for i, endpoint := range s.endpoints {
+		done.Go(func() { ofLeases[i] = holdLease(working, connect(s, endpoint)) })
+	}
 	fmt.Fprintln(os.Stderr, "working")
 	io.Copy(io.Discard, os.Stdin)
 	stopWorking()
@@ -136,6 +141,8 @@ func run(s settings) {
 	watched.Wait()
 	result := check(workers, watchers, last)
 	result.Violations = append(result.Violations, compareHashes(s, last)...)
+	result.Violations = append(result.Violations, slices.Concat(ofLeases...)...)
+	result.Violations = append(result.Violations, leasesStillEnd(connect(s, s.endpoints...))...)
 	line, _ := json.Marshal(result)
 	fmt.Println(string(line))
 	if len(result.Violations) > 0 {

@@ -1,7 +1,8 @@
 /**
  * `npm run robustness`: etcd's own client in Go puts, gets, deletes, compares, uses leases and watches, while members are
- * killed, paused, and lie; then all that it saw is checked for one order that fits (porcupine, as in etcd's own robustness
- * tests). Exits with 1 when something does not fit, 2 for bad arguments.
+ * killed, paused, cut off, have full disks and wrong clocks, and lie;
+ * then all that it saw is checked for one order that fits (porcupine, as in etcd's own robustness tests).
+ * Exits with 1 when something does not fit, 2 when this machine lacks something for a trouble.
  */
 import { json } from "node:stream/consumers";
 import { Command, Option } from "commander";
@@ -10,8 +11,10 @@ import { faultsTolerated } from "../../src/consensus/membership.ts";
 import type { Cluster } from "../clusters/cluster.ts";
 import { keepFolder, spawnBound, temporaryFolder } from "../clusters/processes.ts";
 import { startCluster } from "../clusters/start.ts";
+import { enterOwnNetwork } from "../experiments/network.ts";
 import { buildClient } from "./build.ts";
-import { Nemesis, TROUBLES, type Trouble } from "./nemesis.ts";
+import { Machines, missingForMachines } from "./machines.ts";
+import { MACHINE_TROUBLES, Nemesis, TROUBLES, type Trouble } from "./nemesis.ts";
 
 interface Options {
   readonly seconds: number;
@@ -19,6 +22,7 @@ interface Options {
   readonly seed?: number;
   readonly trouble: readonly Trouble[];
   readonly store: "kmmr" | "etcd";
+  readonly keep?: true;
   readonly output: "table" | "json";
 }
 
@@ -62,30 +66,63 @@ async function run(options: Options): Promise<number> {
   const log = (line: string): void => {
     if (!isJson) process.stdout.write(`${line}\n`);
   };
+  const needsMachines = MACHINE_TROUBLES.some((kind) => options.trouble.includes(kind));
+  const parts = { disk: options.trouble.includes("disk"), clock: options.trouble.includes("clock") };
+  const missing = missingForStore(options) ?? (needsMachines ? missingForMachines(parts) : undefined);
+  if (missing !== undefined) {
+    process.stderr.write(`${missing}\n`);
+    return 2;
+  }
+  // While Go can still fetch its modules.
   const program = buildClient("robustness");
+  if (needsMachines) enterOwnNetwork("--mount");
   const folder = temporaryFolder();
   const { members } = options;
-  const cluster = await startCluster(options.store, { members, clientTls: options.store === "kmmr", folder });
+  const machines = needsMachines ? await Machines.make(members, folder, parts) : undefined;
+  const cluster = await startCluster(options.store, {
+    members,
+    clientTls: options.store === "kmmr",
+    folder,
+    ...(machines && {
+      hosts: machines.hosts,
+      nodeFlags: [`--import=${new URL("./ear.ts", import.meta.url)}`],
+    }),
+  });
   const startedMs = performance.now();
   const faults = options.store === "kmmr" ? faultsTolerated(members) : Math.floor((members - 1) / 2);
   const nemesis = new Nemesis({
     cluster,
     folder,
+    machines,
     troubles: options.trouble,
     faults,
     seed,
     log: (line) => log(`${((performance.now() - startedMs) / 1000).toFixed(1).padStart(6)} s  ${line}`),
   });
   log(`${cluster.description}, ${members} members, seed ${seed}, ${options.seconds} s`);
-  const report = await work(program, cluster, nemesis, options, seed);
-  await cluster.stop();
+  const keep = (): void => {
+    machines?.unmount(true);
+    process.stderr.write(`logs and data: ${keepFolder(folder)}\n`);
+  };
+  const report = await work(program, cluster, nemesis, options, seed)
+    .finally(() => cluster.stop())
+    .catch((error: unknown) => {
+      keep();
+      throw error;
+    });
   const troubles = Object.fromEntries(nemesis.counts);
   if (isJson)
     process.stdout.write(`${JSON.stringify({ store: options.store, members, seed, troubles, ...report })}\n`);
   else print(report);
-  if (report.violations.length === 0) return 0;
-  process.stderr.write(`logs and data: ${keepFolder(folder)}\n`);
-  return 1;
+  const isRight = report.violations.length === 0;
+  if (options.keep || !isRight) keep();
+  return isRight ? 0 : 1;
+}
+
+function missingForStore({ store, trouble }: Options): string | undefined {
+  if (store === "kmmr") return undefined;
+  if (trouble.includes("clock")) return "libfaketime does not reach programs in Go: leave out clock for etcd";
+  return trouble.includes("lie") ? "only KmMR can be told to lie: leave out lie for etcd" : undefined;
 }
 
 function print(report: Report): void {
@@ -113,13 +150,19 @@ const command = new Command("robustness")
   .option("--members <n>", "members of the cluster", wholeNumber, 4)
   .option("--seed <n>", "of troubles and requests (default: from the clock)", wholeNumber)
   .addOption(
-    new Option("--trouble <kind...>", "what happens to members").choices(TROUBLES).default(["kill", "pause"]),
+    new Option(
+      "--trouble <kind...>",
+      "what happens to members; cut, disk and clock need Linux, root and iproute2, clock also libfaketime",
+    )
+      .choices(TROUBLES)
+      .default(["kill", "pause"]),
   )
   .addOption(
     new Option("--store <name>", "etcd to see that the checks fit it, too")
       .choices(["kmmr", "etcd"])
       .default("kmmr"),
   )
+  .option("--keep", "keep logs and data also when nothing is wrong")
   .addOption(new Option("--output <format>").choices(["table", "json"]).default("table"))
   .action(async (options: Options) => process.exit(await run(options)));
 

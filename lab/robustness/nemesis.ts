@@ -4,21 +4,34 @@ import { Prng } from "../../src/base/prng.ts";
 import type { Cluster, ClusterMember } from "../clusters/cluster.ts";
 import { runKmmr } from "../clusters/command.ts";
 import { leaderOf } from "../clusters/leader.ts";
+import { isAlive } from "../clusters/processes.ts";
 import { untilServing } from "../clusters/serving.ts";
+import type { Machines } from "./machines.ts";
 
+/** Those that need `Machines`: links are cut, the disk is full, the clock jumps and jumps back. */
+export const MACHINE_TROUBLES = ["cut", "disk", "clock"] as const;
 /** "lead": whoever leads is paused, so that another one does. "restart": told to end and started again, as for an upgrade. */
-export const TROUBLES = ["kill", "pause", "restart", "lead", "lie"] as const;
+export const TROUBLES = ["kill", "pause", "restart", "lead", "lie", ...MACHINE_TROUBLES] as const;
 export type Trouble = (typeof TROUBLES)[number];
 
 /** Between two troubles, and for how long each lasts: seconds. */
 const CALM_SECONDS = [1, 4] as const;
 const TROUBLE_SECONDS = [1, 5] as const;
+/** Some shorter and some longer than connections live without a word. */
+const CUT_SECONDS = [1, 12] as const;
+const JUMPED_SECONDS = [3, 7] as const;
 const SERVING_AGAIN_MS = 30_000;
+/** A member has room in its files for a while: a disk stays full until it has ended, or so long. */
+const FULL_MS = 15_000;
+/** From just beyond what voters bear to beyond the life of certificates. */
+const JUMP_SECONDS = [3, 60, 3_600, 86_400, 20 * 365 * 86_400] as const;
 
 export interface NemesisOptions {
   readonly cluster: Cluster;
   /** What a demo was started with; its commands find it there. */
   readonly folder: string;
+  /** Where the members run, if not in a demo; with ear.ts loaded, if one is to lie. */
+  readonly machines?: Machines | undefined;
   readonly troubles: readonly Trouble[];
   /** Members that may be in trouble at a time. */
   readonly faults: number;
@@ -45,7 +58,8 @@ export class Nemesis {
     const { faults, troubles } = this.#options;
     if (this.liar !== undefined) {
       this.#note("lie", this.liar.name);
-      await runKmmr(this.#options.folder, "demo", "lie", this.liar.name);
+      if (this.#options.machines !== undefined) process.kill(this.liar.pid!, "SIGUSR2");
+      else await runKmmr(this.#options.folder, "demo", "lie", this.liar.name);
     }
     const others = faults - (this.liar === undefined ? 0 : 1);
     const kinds = troubles.filter((trouble) => trouble !== "lie");
@@ -68,13 +82,16 @@ export class Nemesis {
   }
 
   async #disturb(kind: Exclude<Trouble, "lie">, member: ClusterMember): Promise<void> {
+    if (kind === "cut") return this.#cut(member);
+    if (kind === "disk") return this.#fillDisk(member);
+    if (kind === "clock") return this.#jump(member);
     const { cluster } = this.#options;
     const { name, pid } = member;
     this.#note(kind, name);
     if (kind === "restart") {
       cluster.kill(name, "SIGTERM");
       await cluster.restart(name);
-      await untilServing(member.clientUrl, cluster.tls, SERVING_AGAIN_MS, () => false);
+      await this.#untilServing(member);
       return;
     }
     if (kind === "kill") cluster.kill(name);
@@ -85,9 +102,67 @@ export class Nemesis {
     else if (member.pid === pid) process.kill(pid!, "SIGCONT");
   }
 
-  #note(kind: Trouble, name: string): void {
+  /** From all others or from some; both ways or one. */
+  async #cut(member: ClusterMember): Promise<void> {
+    const { cluster, machines } = this.#options;
+    const others = cluster.members.filter((other) => other !== member);
+    const some = others.filter(() => this.#prng.chance(0.5));
+    const lost = some.length > 0 && this.#prng.chance(0.5) ? some : others;
+    const way = this.#prng.pick(["to", "from", "to and from"]);
+    const set = (state: "cut" | "whole"): void => {
+      for (const other of lost) {
+        if (way !== "from") machines!.setLink(member, other, state);
+        if (way !== "to") machines!.setLink(other, member, state);
+      }
+    };
+    this.#note("cut", `${member.name} ${way} ${lost.map(({ name }) => name).join(" ")}`);
+    set("cut");
+    await this.#wait(CUT_SECONDS);
+    set("whole");
+    await this.#untilServing(member);
+  }
+
+  /** Who ends of it is started again, as by a service manager: once while there is still no room, and when there is. */
+  async #fillDisk(member: ClusterMember): Promise<void> {
+    const { cluster, machines, log } = this.#options;
+    const endsOfIt = async (): Promise<boolean> => {
+      for (const endMs = performance.now() + FULL_MS; performance.now() < endMs; await sleep(200)) {
+        await machines!.fillDisk(member);
+        if (!isAlive(member.pid!)) return true;
+      }
+      return false;
+    };
+    this.#note("disk", member.name);
+    if (await endsOfIt()) {
+      log(`${member.name} has ended, and is started on its full disk`);
+      await cluster.restart(member.name);
+      await endsOfIt();
+    }
+    machines!.freeDisk(member);
+    // Also one that still runs: it may be about to end.
+    await cluster.restart(member.name);
+    await this.#untilServing(member);
+  }
+
+  async #jump(member: ClusterMember): Promise<void> {
+    const { machines } = this.#options;
+    const seconds = this.#prng.pick([-1, 1]) * this.#prng.pick(JUMP_SECONDS);
+    this.#note("clock", `${member.name} by ${seconds} s`);
+    machines!.setClock(member, seconds);
+    await this.#wait(JUMPED_SECONDS);
+    machines!.setClock(member, 0);
+    await this.#untilServing(member);
+  }
+
+  async #untilServing({ name, clientUrl }: ClusterMember): Promise<void> {
+    await untilServing(clientUrl, this.#options.cluster.tls, SERVING_AGAIN_MS, () => false).catch((cause) => {
+      throw new Error(`${name} does not serve ${SERVING_AGAIN_MS / 1000} s after its trouble: ${cause}`);
+    });
+  }
+
+  #note(kind: Trouble, what: string): void {
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
-    this.#options.log(`${kind} ${name}`);
+    this.#options.log(`${kind} ${what}`);
   }
 
   #choose(count: number): ClusterMember[] {
