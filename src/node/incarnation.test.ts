@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -21,4 +21,13 @@ test("incarnations grow, with the clock or without it, and above one that an ear
   assert.equal(nextIncarnation(dataDir, 5000), 5000);
   outlived(dataDir, years);
   assert.equal(nextIncarnation(dataDir, 6000), years + 1);
+});
+
+test("a start on a full disk says which one, and what to do", {
+  skip: !existsSync("/dev/full"),
+}, (context) => {
+  const dataDir = mkdtempSync(join(tmpdir(), "kmmr-incarnation-"));
+  context.after(() => rmSync(dataDir, { recursive: true }));
+  symlinkSync("/dev/full", join(dataDir, "incarnation.new"));
+  assert.throws(() => nextIncarnation(dataDir, 1000), /kmmr-incarnation-\w+: no space left: make room/);
 });

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { INCARNATION_AHEAD_MAX_MS } from "../consensus/origin-table.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
-import { replaceFile } from "./folder.ts";
+import { errorCode, replaceFile } from "./folder.ts";
 
 const FILE_NAME = "incarnation";
 
@@ -47,7 +47,15 @@ export function hasIncarnation(dataDir: string): boolean {
 }
 
 function storeIncarnation(dataDir: string, text: string): void {
-  replaceFile(join(dataDir, FILE_NAME), `${text}\n`);
+  try {
+    replaceFile(join(dataDir, FILE_NAME), `${text}\n`);
+  } catch (error) {
+    // Every start writes this first, and the system's own words name no file.
+    if (errorCode(error) !== "ENOSPC") throw error;
+    throw new IncarnationError(
+      `${dataDir}: no space left: make room on that disk, but delete nothing in this folder; then start again`,
+    );
+  }
   syncDirectory(dataDir);
 }
 
