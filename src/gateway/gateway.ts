@@ -54,6 +54,8 @@ export interface GatewayOptions {
   readonly logger?: GatewayLogger | undefined;
   /** What users show after they have given their password; simple tokens if left out. */
   readonly tokens?: TokenKind | undefined;
+  /** Of the hashes of new passwords; etcd's if left out. */
+  readonly bcryptCost?: number;
   /** What differs from DEFAULT_LIMITS. */
   readonly limits?: Partial<GatewayLimits> | undefined;
 }
@@ -91,7 +93,7 @@ export class Gateway {
       ...new LeaseService(context).methods,
       ...new ClusterService(context).methods,
       ...new MaintenanceService(context).methods,
-      ...new AuthService(context).methods,
+      ...new AuthService(context, options.bcryptCost).methods,
       ...new SettingsService(context).methods,
       ...convictionMethods(context, options.complaints),
       ...softwareMethods(context),

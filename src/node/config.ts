@@ -147,6 +147,8 @@ const configSchema = z.strictObject({
   storage: storageSchema.prefault({}),
   /** What etcd users show after they have given their password: without it simple tokens. */
   jwt: jwtSchema.optional(),
+  /** etcd's --bcrypt-cost, up to the highest that masters check (gateway/auth/passwords.ts). */
+  bcryptCost: z.int().min(4).max(15).default(10),
 });
 
 /** What a config file may say, before defaults. Used to write config files. */

@@ -198,6 +198,7 @@ export class Member {
       tls: readClientTls(config.client),
       registry: this.#metrics.registry,
       tokens: readTokens(config),
+      bcryptCost: config.bcryptCost,
       limits: {
         connectionsMax: Math.min(DEFAULT_LIMITS.connectionsMax, clientConnectionsMax()),
         pendingRequestsPerClientMax: Math.ceil(config.limits.maxPendingRequests / 2),

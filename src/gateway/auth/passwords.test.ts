@@ -10,3 +10,9 @@ test("a hash that would take hours to check keeps nobody else from giving a pass
     await assert.rejects(new Passwords().matches(client, "alice", "secret", hash), StatusError);
   }
 });
+
+test("new hashes have etcd's cost, or the one that was asked for", async () => {
+  const client = { name: "a client" } as Parameters<Passwords["hash"]>[0];
+  assert.match(await new Passwords().hash(client, "secret"), /^\$2b\$10\$/);
+  assert.match(await new Passwords(4).hash(client, "secret"), /^\$2b\$04\$/);
+});

@@ -7,7 +7,7 @@ import type { ClientShare } from "../../grpc/memory.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import { BACKEND_STATUS, StatusError } from "../errors.ts";
 
-/** etcd's --bcrypt-cost. */
+/** The default of etcd's --bcrypt-cost. */
 const COST = 10;
 /**
  * Hashes come from other masters, and from whoever gives one instead of a password. One more doubles the time, which is a second and
@@ -38,6 +38,7 @@ const TOO_DEAR: GrpcStatus = {
 type Job = () => Promise<void>;
 
 export class Passwords {
+  readonly #cost: number;
   /** The next client first. */
   readonly #waiting = new Map<ClientShare, Job[]>();
   #waitingCount = 0;
@@ -45,10 +46,15 @@ export class Passwords {
   /** By client and user: when all their wrong tries are forgiven. */
   readonly #forgivenAtMs = new Map<string, number>();
 
+  /** @param cost of new hashes */
+  constructor(cost: number = COST) {
+    this.#cost = cost;
+  }
+
   /** Rejects with a StatusError. */
   async hash(client: ClientShare, password: string): Promise<string> {
     if (Buffer.byteLength(password) > PASSWORD_SIZE_MAX_BYTES) throw new StatusError(TOO_LONG);
-    return this.#inTurn(client, async () => (await library()).hash(password, COST));
+    return this.#inTurn(client, async () => (await library()).hash(password, this.#cost));
   }
 
   /** Whether it is the password of this hash. Rejects with a StatusError, also where it was wrong too often. */

@@ -45,9 +45,10 @@ type Command = MessageType<{ readonly header: readonly [1, () => typeof response
 export class AuthService {
   readonly methods: readonly Method[];
   readonly #context: ServiceContext;
-  readonly #passwords = new Passwords();
+  readonly #passwords: Passwords;
 
-  constructor(context: ServiceContext) {
+  constructor(context: ServiceContext, bcryptCost?: number) {
+    this.#passwords = new Passwords(bcryptCost);
     this.#context = context;
     const { access } = context;
     this.methods = [
