@@ -29,8 +29,17 @@ test("what is left of a lease grows less while nobody writes", async (context) =
   const { backend, client } = await startGateway(context);
   backend.clockAheadMs = -9_500;
   await client.unary("/etcdserverpb.Lease/LeaseGrant", { TTL: 60, ID: 7 });
+  backend.clockAheadMs = 0;
   const { TTL } = await client.unary("/etcdserverpb.Lease/LeaseTimeToLive", { ID: 7 });
   assert.equal(Number(TTL), 50);
+});
+
+test("what is left of a lease does not hang on the clock of the machine that is asked", async (context) => {
+  const { backend, client } = await startGateway(context);
+  backend.clockAheadMs = -3_600_000;
+  await client.unary("/etcdserverpb.Lease/LeaseGrant", { TTL: 600, ID: 7 });
+  const { TTL } = await client.unary("/etcdserverpb.Lease/LeaseTimeToLive", { ID: 7 });
+  assert.ok(Number(TTL) > 500, `${TTL} s are left`);
 });
 
 test("a write that comes while a master starts waits and is done, and probes are answered meanwhile", async (context) => {

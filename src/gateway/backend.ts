@@ -133,6 +133,8 @@ export interface Backend {
   nameOf(member: number): string;
   status(): BackendStatus;
   regency(): number;
+  /** The time that a write would get now: that of the other masters, where this machine's clock is far off. */
+  nowMs(): number;
   /** Whether a leader is known and heard of (etcd's `hasleader`, /health). */
   hasLeader(): boolean;
   /**

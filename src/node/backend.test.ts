@@ -67,6 +67,7 @@ function backendWith(options: Partial<ReplicaBackendOptions> = {}) {
       hasLostPromises: () => false,
       isLearner: () => state.isLearner,
       isReadyFor: () => state.isReady,
+      nowMs: () => Date.now(),
       clockBehindMs: () => state.clockBehindMs,
       shutOutFor: () => state.shutOutFor,
       agreement: () => undefined,

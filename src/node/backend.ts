@@ -169,6 +169,10 @@ export class ReplicaBackend implements Backend {
     return problems;
   }
 
+  nowMs(): number {
+    return this.#options.view.nowMs();
+  }
+
   regency(): number {
     return this.#options.view.regency();
   }

@@ -29,6 +29,8 @@ export interface ReplicaView {
   hasLostPromises(): boolean;
   /** By how much the clock of this machine is behind those of the others (below 0: ahead). */
   clockBehindMs(): number;
+  /** The clock by which it votes. */
+  nowMs(): number;
   /** What this member did, where it was convicted and the others have shut it out. */
   shutOutFor(): string | undefined;
   /** What is wrong with the state here, until that is put right. */
@@ -57,6 +59,7 @@ export function viewOf(succession: Succession): ReplicaView {
       ),
     hasLostPromises: () => replica().hasLostPromises,
     clockBehindMs: () => replica().clockBehindMs,
+    nowMs: () => replica().nowMs,
     shutOutFor: () => replica().shutOutFor?.what,
     divergence: () => replica().divergence,
     agreement: () => replica().agreement,

@@ -351,6 +351,11 @@ export class Replica {
     return machineBehindMs(this.#core);
   }
 
+  /** The clock by which this member proposes and votes (consensus/agreed-clock.ts), at its last step. */
+  get nowMs(): number {
+    return this.#core.timeMs;
+  }
+
   get lastDecided(): number {
     return this.#core.lastDecided;
   }

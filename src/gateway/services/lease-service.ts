@@ -62,7 +62,7 @@ export class LeaseService {
       access.toAsk(call);
       if (keys && lease !== undefined) access.toReadKeys(call, lease.keys);
       // Agreed time stands still while nobody writes. Rather too little is left than too much: a client may hold a lock by it.
-      const nowMs = Math.max(store.timeMs, Date.now());
+      const nowMs = Math.max(store.timeMs, this.#context.backend.nowMs());
       const remainingMs = lease === undefined ? 0 : Math.max(lease.expiresAtMs - nowMs, 0);
       call.reply(
         encodeFrame(rpcs.leaseTimeToLive.response, {

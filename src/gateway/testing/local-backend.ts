@@ -149,6 +149,10 @@ export class LocalBackend implements Backend {
     };
   }
 
+  nowMs(): number {
+    return Date.now() + this.clockAheadMs;
+  }
+
   regency(): number {
     return 1;
   }
@@ -187,7 +191,7 @@ export class LocalBackend implements Backend {
   /** Executes these operations in one batch, now. */
   execute(...operations: readonly Operation[]): OperationResult[] {
     const before = this.store.revision;
-    this.store.beginBatch(Date.now() + this.clockAheadMs);
+    this.store.beginBatch(this.nowMs());
     const results = operations.map((operation) => this.store.execute(operation));
     this.store.endBatch();
     this.#batches++;
