@@ -58,6 +58,8 @@ export interface ClusterOptions {
   readonly checkout?: string;
   /** Only KmMR on hosts: what Node is given before the master's program. */
   readonly nodeFlags?: readonly string[];
+  /** Not for KmMR on hosts: the cost of the hashes of passwords (10). */
+  readonly bcryptCost?: number;
   /** Only etcd: whether it waits for its disk (true). A comparison of answers need not. */
   readonly sync?: boolean;
   /** Only etcd: how much it stores (8 GiB). */

@@ -133,7 +133,13 @@ function startMember(
   program: string,
   member: Member,
   cluster: string,
-  { clientTls, sync = true, progressNotifyMs = 5_000, quotaBytes = QUOTA_BYTES }: ClusterOptions,
+  {
+    clientTls,
+    bcryptCost = 10,
+    sync = true,
+    progressNotifyMs = 5_000,
+    quotaBytes = QUOTA_BYTES,
+  }: ClusterOptions,
 ): ChildProcess {
   const { server, client } = member;
   const parameters = [
@@ -154,6 +160,7 @@ function startMember(
     "--peer-client-cert-auth=true",
     `--watch-progress-notify-interval=${progressNotifyMs}ms`,
     `--quota-backend-bytes=${quotaBytes}`,
+    `--bcrypt-cost=${bcryptCost}`,
     "--log-level=error",
     ...(sync ? [] : ["--unsafe-no-fsync"]),
     ...(clientTls

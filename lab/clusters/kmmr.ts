@@ -48,6 +48,7 @@ export async function startKmmr(options: ClusterOptions): Promise<Cluster & { re
     "--ephemeral",
     `--client-tls=${options.clientTls ? "on" : "off"}`,
     "--output=json",
+    ...(options.bcryptCost === undefined ? [] : [`--set=bcryptCost=${options.bcryptCost}`]),
   ];
   const log = openSync(logPath, "w");
   const child = spawnBound(process.execPath, parameters, { stdio: ["pipe", "pipe", log], env: environment });

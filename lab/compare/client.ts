@@ -19,6 +19,9 @@ export type Answer =
 /** Longer than any correct answer takes, shorter than anybody's patience. */
 const CALL_TIMEOUT_MS = 15_000;
 
+/** What grpc-js would do for each call, and nobody here needs. */
+const LEAN = { "grpc.enable_channelz": 0, "grpc.enable_retries": 0 };
+
 const rpcsByPath = new Map(Object.values<Rpc>(allRpcs).map((rpc) => [rpc.path, rpc]));
 
 /** Reads with all that the type does not know: the other store has to send the same. */
@@ -42,7 +45,11 @@ export class MemberClient {
       // An address is no name that TLS may ask for; the certificate is good for this one too.
       settings: { "grpc.ssl_target_name_override": "localhost" },
     };
-    this.#client = new EtcdClient(Number(new URL(endpoint).port), { codecOf, ...secure });
+    this.#client = new EtcdClient(Number(new URL(endpoint).port), {
+      codecOf,
+      ...secure,
+      settings: { ...LEAN, ...secure?.settings },
+    });
   }
 
   /** A call with one request, and the token of a user. Rejects only when a message cannot be written or read. */
@@ -58,7 +65,12 @@ export class MemberClient {
     if (name === "leaseKeepAlive") return this.#keepAlive(request, token);
     const metadata = metadataOf(token);
     if (name === "rangeStream") return this.#rangeStream(request, metadata);
-    return this.#client.unary(allRpcs[name].path, request, { timeoutMs: CALL_TIMEOUT_MS, metadata });
+    // grpc-js takes a stack for every call, in case it fails.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
+    const answer = this.#client.unary(allRpcs[name].path, request, { timeoutMs: CALL_TIMEOUT_MS, metadata });
+    Error.stackTraceLimit = stackTraceLimit;
+    return answer;
   }
 
   /** The messages of a stream put together, as clients do. How the keys are spread over them is each store's own. */
