@@ -77,11 +77,20 @@ export class ControlPlane {
     }
   }
 
+  /** Kills the last one and starts it at the same address, with these options; returns before it serves. */
+  async restartLastApiServer(own: readonly string[]): Promise<void> {
+    const { process: child, url } = this.apiServers.pop()!;
+    await stopChild(child, 0);
+    const index = this.apiServers.length;
+    const { clientUrl } = this.#store.members[index]!;
+    this.apiServers.push(this.#startApiServer(index, clientUrl, Number(new URL(url).port), own));
+  }
+
   #startApiServer(index: number, endpoint: string, port: number, own: readonly string[]): ApiServer {
     const name = `master-${index + 1}`;
     const advertisedAddress = `${ADVERTISED_BLOCK}${index + 11}`;
     const certificates = this.#path(`${name}-certificates`);
-    mkdirSync(certificates);
+    mkdirSync(certificates, { recursive: true });
     const tls = this.#store.tls;
     const process = spawnLogged(this.#path(`${name}-kube-apiserver.log`), this.#binaries["kube-apiserver"], [
       `--etcd-servers=${endpoint}`,
@@ -123,12 +132,12 @@ export class ControlPlane {
     program: "kube-controller-manager" | "kube-scheduler",
     server: ApiServer,
     own: readonly string[],
-  ): Promise<void> {
+  ): Promise<ChildProcess> {
     const [port] = await freePorts(1);
     const name = `${server.name}-${program}`;
     const certificates = this.#path(`${name}-certificates`);
-    mkdirSync(certificates);
-    const child = spawnLogged(this.#path(`${name}.log`), this.#binaries[program], [
+    mkdirSync(certificates, { recursive: true });
+    return this.startBeside(name, this.#binaries[program], [
       `--kubeconfig=${server.kubeconfig}`,
       "--bind-address=127.0.0.1",
       `--secure-port=${port}`,
@@ -136,7 +145,13 @@ export class ControlPlane {
       "--v=1",
       ...own,
     ]);
+  }
+
+  /** Starts a program that ends with the control plane; its log has this name. */
+  startBeside(name: string, program: string, parameters: readonly string[]): ChildProcess {
+    const child = spawnLogged(this.#path(`${name}.log`), program, parameters);
     this.#others.push(child);
+    return child;
   }
 
   /**

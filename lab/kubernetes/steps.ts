@@ -66,6 +66,7 @@ export async function eventually<T>(
   what: string,
   seconds: number,
   ask: () => Promise<T | undefined>,
+  pollMs: number = POLL_MS,
 ): Promise<T> {
   const deadline = Date.now() + seconds * 1000;
   let last = "not yet";
@@ -77,7 +78,7 @@ export async function eventually<T>(
       last = error instanceof Error ? error.message : String(error);
     }
     if (Date.now() > deadline) throw new KubernetesError(`${what}: not within ${seconds} s; ${last}`);
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    await new Promise((resolve) => setTimeout(resolve, pollMs));
   }
 }
 

@@ -1,0 +1,136 @@
+/** Flows that hold kube-apiserver to what it promises of reads, lists and watches. */
+import assert from "node:assert/strict";
+import { kubernetesVersion } from "../../scripts/build-kubernetes.ts";
+import { readTlsFiles } from "../../src/cli/tls-files.ts";
+import { EtcdClient } from "../../src/client/etcd-client.ts";
+import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
+import type { Json } from "./api.ts";
+import { type Flows, type Stage, until } from "./flow.ts";
+import { configMap, core } from "./objects.ts";
+
+const ONE = "fieldSelector=metadata.name=one";
+const nameOf = ({ metadata }: Json): string => metadata.name;
+
+async function readAtOnce({ apis, path }: Stage): Promise<void> {
+  const maps = path("configmaps");
+  const labels = ['resource="configmaps"', 'success="true"', 'fallback="false"'];
+  const fromCache = () => apis[0].metric("apiserver_watch_cache_consistent_read_total", ...labels);
+  const before = await fromCache();
+  for (let turn = 0; turn < 12; turn++) {
+    await apis[turn % apis.length]!.apply(maps, configMap("one", `${turn}`));
+    const gets = apis.map((api) => api.get(`${maps}/one`));
+    const lists = apis.map(async (api) => (await api.get(`${maps}?${ONE}`)).items[0]);
+    for (const seen of await Promise.all([...gets, ...lists])) assert.equal(seen?.data.value, `${turn}`);
+  }
+  assert.ok((await fromCache()) > before, "no consistent list came from the cache");
+}
+
+async function largest({ apis: [a, b], path }: Stage): Promise<void> {
+  const value = "0123456789abcdef".repeat(2 ** 20 / 16);
+  await a.apply(path("configmaps"), configMap("one", value));
+  assert.ok((await b.get(`${path("configmaps")}/one`)).data.value === value, "another value came back");
+  // Kubernetes has no limit for this kind: the store refuses it.
+  const container = { name: "web", image: "web", args: ["x".repeat(1.6 * 2 ** 20)] };
+  const tooLarge = core("PodTemplate", "one", { template: { spec: { containers: [container] } } });
+  await assert.rejects(a.once("POST", path("podtemplates"), tooLarge), /too large/i);
+}
+
+async function serverSideApply({ apis: [a, b, c], path }: Stage): Promise<void> {
+  const maps = path("configmaps");
+  const one = (data: object) => core("ConfigMap", "one", { data });
+  await a.apply(maps, one({ first: "1" }), "fieldManager=alice");
+  await b.apply(maps, one({ second: "2" }), "fieldManager=bob");
+  await assert.rejects(c.apply(maps, one({ first: "3" }), "fieldManager=carol"), { status: 409 });
+  await c.apply(maps, one({ first: "3" }), "fieldManager=carol&force=true");
+  const { data, metadata } = await a.get(`${maps}/one`);
+  assert.deepEqual(data, { first: "3", second: "2" });
+  assert.deepEqual(metadata.managedFields.map(({ manager }: Json) => manager).sort(), ["bob", "carol"]);
+}
+
+async function pagesOfOneMoment({ apis: [a, b], path }: Stage, kind: string): Promise<void> {
+  const collection = path(`${kind.toLowerCase()}s`);
+  const names = ["a", "b", "c", "d", "e"];
+  for (const name of names) await a.apply(collection, core(kind, name));
+  const seen: string[] = [];
+  for await (const { items } of b.pages(collection, 2)) {
+    seen.push(...items.map(nameOf));
+    await a.delete(`${collection}/d`);
+    await a.apply(collection, core(kind, "f"));
+  }
+  assert.deepEqual(seen, names);
+}
+
+async function watchList({ apis: [a, b, c], path }: Stage): Promise<void> {
+  const maps = path("configmaps");
+  await a.apply(maps, configMap("one", "1"));
+  const query = `${ONE}&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true`;
+  const seen: string[] = [];
+  await until("the cache is new enough to begin", async () => {
+    for await (const { type, object } of b.watch(maps, query)) {
+      // It waits three seconds for its store, which may stand still for longer.
+      if (type === "ERROR" && object.code === 504 && seen.length === 0) return false;
+      if (object.metadata.annotations?.["k8s.io/initial-events-end"] === "true") {
+        seen.push("end of the list");
+        await c.apply(maps, configMap("one", "2"));
+        await a.delete(`${maps}/one`);
+      } else if (type !== "BOOKMARK") seen.push(`${type} ${object.data?.value ?? object.message}`);
+      if (type === "DELETED") break;
+    }
+    return true;
+  });
+  assert.deepEqual(seen, ["ADDED 1", "end of the list", "MODIFIED 2", "DELETED 2"]);
+}
+
+async function rangeStream({ apis }: Stage): Promise<void> {
+  for (const api of apis) {
+    const label = 'operation="listStream"';
+    const failed = await api.metric("etcd_request_errors_total", label);
+    assert.ok((await api.metric("etcd_request_duration_seconds_count", label)) > failed, "none succeeded");
+  }
+}
+
+async function goneAfterCompaction({ apis: [a, b, c], path, store }: Stage): Promise<void> {
+  const secrets = path("secrets");
+  const write = async (name: string) =>
+    Number((await a.apply(secrets, core("Secret", name))).metadata.resourceVersion);
+  const old = await write("a");
+  await write("b");
+  const nextPage = `${secrets}?limit=1&continue=${(await b.get(`${secrets}?limit=1`)).metadata.continue}`;
+  const revision = await write("c");
+  await write("d");
+  const firstAfter = async (version: number): Promise<Json> => {
+    for await (const { object } of c.watch(secrets, `resourceVersion=${version}`)) return object;
+  };
+  assert.equal(nameOf(await firstAfter(old)), "b");
+  const client = new EtcdClient(store.members[0]!.clientUrl, readTlsFiles(store.tls ?? {}), 15_000);
+  await until("the store is compacted", () =>
+    client.call(rpcs.compact, { revision }).then(
+      () => true,
+      (error: Error) => /has been compacted/.test(error.message),
+    ),
+  ).finally(() => client.close());
+  await assert.rejects(c.get(nextPage), { status: 410 });
+  assert.equal((await firstAfter(old)).code, 410);
+  assert.equal(nameOf(await firstAfter(revision)), "d");
+}
+
+/** Whether this Kubernetes asks for RangeStream. */
+export function readsByStream(): boolean {
+  return Number(kubernetesVersion().split(".")[1]) >= 37;
+}
+
+/** They can all run at once. */
+export function storageFlows(): Flows {
+  return {
+    "a write is read at once through each apiserver, also from its cache": readAtOnce,
+    "an object of 1 MiB is kept, one above the store's limit is refused": largest,
+    "server-side apply by three managers, with a conflict": serverSideApply,
+    "pages from the cache are of one moment": (stage) => pagesOfOneMoment(stage, "ResourceQuota"),
+    "pages from the store are of one moment": (stage) => pagesOfOneMoment(stage, "Secret"),
+    "a WatchList gives what is there, says so, and goes on": watchList,
+    ...(readsByStream() && { "lists are read by RangeStream": rangeStream }),
+  };
+}
+
+/** Would take from others the revisions that they read. */
+export const lastFlows: Flows = { "after a compaction old watches and pages get 410": goneAfterCompaction };
