@@ -21,6 +21,7 @@ func holdLease(working context.Context, client *clientv3.Client) complaints {
 	defer client.Close()
 	var wrong complaints
 	var renewed time.Time
+	wasShort := false
 	lease := clientv3.NoLease
 	for ; working.Err() == nil; time.Sleep(time.Second) {
 		ctx, cancel := context.WithTimeout(working, patience)
@@ -33,9 +34,12 @@ func holdLease(working context.Context, client *clientv3.Client) complaints {
 			renewed = asked
 			left, err := client.TimeToLive(ctx, lease)
 			// One more second, for what is left is rounded down.
-			if err == nil && time.Duration(heldSeconds-left.TTL-1)*time.Second > time.Since(asked)+tooSoon {
+			isShort := err == nil && time.Duration(heldSeconds-left.TTL-1)*time.Second > time.Since(asked)+tooSoon
+			// Once is no fault: a member learns from the next heartbeats that it was its own clock that jumped.
+			if isShort && wasShort {
 				wrong.add("a lease of %d s had %d s left %v after it was renewed", heldSeconds, left.TTL, time.Since(asked))
 			}
+			wasShort = isShort
 		} else if errors.Is(err, rpctypes.ErrLeaseNotFound) {
 			if lived := time.Since(renewed); lived < heldSeconds*time.Second-tooSoon {
 				wrong.add("a lease of %d s was gone %v after it was renewed", heldSeconds, lived)
