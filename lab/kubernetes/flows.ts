@@ -4,6 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { Command, Option } from "commander";
+import { readTlsFiles } from "../../src/cli/tls-files.ts";
+import { EtcdClient } from "../../src/client/etcd-client.ts";
 import type { Cluster } from "../clusters/cluster.ts";
 import { runKmmr } from "../clusters/command.ts";
 import { untilServing } from "../clusters/serving.ts";
@@ -51,8 +53,12 @@ const TROUBLES: Readonly<Record<string, Trouble>> = {
     };
   },
   async lie({ store, folder }) {
-    await runKmmr(folder, "demo", "lie", store.members.at(-1)!.name);
-    return async () => {};
+    if (store.name === "etcd") return async () => console.log("etcd cannot be told to lie: that was calm");
+    const { name, clientUrl } = store.members.at(-1)!;
+    await runKmmr(folder, "demo", "lie", name);
+    const liar = new EtcdClient(clientUrl, readTlsFiles(store.tls ?? {}), SERVING_AGAIN_MS);
+    const isCaught = async () => (await liar.status()).errors.some((error) => error.startsWith("shut out"));
+    return () => until(`${name} has lied and is shut out`, isCaught).finally(() => liar.close());
   },
 };
 
@@ -104,7 +110,7 @@ async function runRounds(session: Session): Promise<Set<string>> {
   await startNodes(kwok, plane, apis[2], NODES);
   let failed = 0;
   for (const [name, begin] of Object.entries(TROUBLES)) {
-    if (!options.trouble.includes(name) || (name === "lie" && store.name === "etcd")) continue;
+    if (!options.trouble.includes(name)) continue;
     for (const { clientUrl } of store.members)
       await untilServing(clientUrl, store.tls, SERVING_AGAIN_MS, () => false);
     console.log(`trouble: ${name}`);
