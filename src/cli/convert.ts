@@ -2,9 +2,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
-import { ConfigError, loadConfig } from "../node/config.ts";
+import { ConfigError } from "../node/config.ts";
 import { claimDataFormat } from "../node/data-format.ts";
-import { giveToMaster } from "../node/owner.ts";
+import { checkWritable, loadConfigAsMaster } from "../node/owner.ts";
 import { lockFolder } from "../node/process-lock.ts";
 import { convertLog } from "../storage/log-conversion.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
@@ -12,7 +12,8 @@ import { type OutputFormat, outputOption, withExamples } from "./output-option.t
 import { progressBar } from "./progress-bar.ts";
 
 async function convertMaster(configFile: string): Promise<number> {
-  const config = loadConfig(configFile);
+  const config = loadConfigAsMaster(configFile);
+  checkWritable(config.dataDir);
   const logFolder = join(config.dataDir, "log");
   if (!existsSync(logFolder)) return 0;
   const lock = await lockFolder(config.dataDir, `master ${config.name}`);
@@ -22,7 +23,6 @@ async function convertMaster(configFile: string): Promise<number> {
     return convertLog(logFolder, (part) => bar.note(0, part));
   } finally {
     bar.end();
-    giveToMaster(config, [config.dataDir]);
     lock.release();
   }
 }

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
-  chownSync,
+  chmodSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -72,7 +73,7 @@ async function prepare(context: TestContext) {
   return { genesis, view, operator, signed, recovered, own, dataDir, load };
 }
 
-test("a recovery is loaded again after a master was started in between, and all of it is the master's", async (context) => {
+test("a recovery is loaded again after a master was started in between", async (context) => {
   const { genesis, own, dataDir, load } = await prepare(context);
   /** What a master that was started has there. */
   const start = () => {
@@ -80,7 +81,6 @@ test("a recovery is loaded again after a master was started in between, and all 
     mkdirSync(join(dataDir, "log"));
     writeFileSync(join(dataDir, "log", "1"), "");
   };
-  if (process.getuid?.() === 0) chownSync(join(own, "identity.key"), 65_532, 65_532);
   start();
   const before = readFileSync(join(own, "genesis.json"));
   const { root } = await load();
@@ -90,10 +90,6 @@ test("a recovery is loaded again after a master was started in between, and all 
   assert.equal((await load()).root, root);
   const kept = `before-recovery-${genesis.clusterId.toString(16)}`;
   assert.deepEqual(readdirSync(dataDir).sort(), [kept, `${kept}-2`, "lock", "state"]);
-
-  const { uid } = statSync(join(own, "identity.key"));
-  const files = ["genesis.json", "genesis.before-recovery.json", "first-start", "data/state", "data/lock"];
-  for (const name of files) assert.equal(statSync(join(own, name)).uid, uid, name);
 });
 
 test("no recovery is loaded that leaves out a view which the master knows, also after its state was set aside", async (context) => {
@@ -134,13 +130,30 @@ test("a recovery whose state cannot be made leaves the master as it was: it woul
   assert.equal((await load()).keys, 1);
 });
 
-test("root gives a master nothing that a link in its data leads to", {
-  skip: process.getuid?.() !== 0,
+test("root loads and converts as the master's user, whose links and config reach nothing of root's", {
+  skip: process.getuid?.() !== 0 && "only root can become another user",
 }, async (context) => {
-  const { recovered, own, dataDir, load } = await prepare(context);
-  chownSync(join(own, "identity.key"), 65_532, 65_532);
-  mkdirSync(dataDir, { recursive: true });
-  symlinkSync(recovered, join(dataDir, "link"));
-  await load();
-  assert.equal(statSync(join(recovered, "state.db")).uid, 0);
+  const { recovered, own, dataDir } = await prepare(context);
+  const main = join(import.meta.dirname, "../cli/main.ts");
+  const kmmr = (...args: string[]) =>
+    spawnSync(process.execPath, [main, ...args, "-c", join(own, "kmmr.yaml")], { encoding: "utf8" });
+  const roots = join(own, "../roots");
+  mkdirSync(join(roots, "log"), { recursive: true });
+  chmodSync(roots, 0o770);
+  chmodSync(recovered, 0o700);
+  chmodSync(join(own, ".."), 0o755);
+  execFileSync("chown", ["-R", "65532", own]);
+
+  symlinkSync(roots, dataDir);
+  assert.match(kmmr("convert").stderr, /user 65532 may not write there/);
+  rmSync(dataDir);
+  symlinkSync(join(roots, "file"), join(own, "genesis.json.new"));
+  assert.match(kmmr("recover", "load", recovered).stderr, /genesis.json.new: permission denied/);
+  assert.deepEqual([readdirSync(roots), statSync(roots).uid], [["log"], 0]);
+
+  rmSync(join(own, "genesis.json.new"));
+  const { status, stderr } = kmmr("recover", "load", recovered);
+  assert.equal(status, 0, stderr);
+  for (const name of readdirSync(own, { recursive: true, encoding: "utf8" }))
+    assert.equal(statSync(join(own, name)).uid, 65_532, name);
 });

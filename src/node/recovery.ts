@@ -4,15 +4,24 @@
  * then on. Each host is given the same files.
  */
 
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { createHash } from "node:crypto";
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+} from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { parseDocument } from "yaml";
 import { equalBytes } from "../base/bytes.ts";
 import type { SignedChange } from "../replica/signed-change.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { parseChange } from "./change-file.ts";
-import { loadConfig } from "./config.ts";
-import { hashOfFile } from "./file-hash.ts";
+import { hashOfOpenFile } from "./file-hash.ts";
 import { writeFirstStartMark } from "./first-start.ts";
 import { replaceFile } from "./folder.ts";
 import { beginningOf, FIRST_RULES, type Genesis, parseGenesis, randomId } from "./genesis.ts";
@@ -20,7 +29,7 @@ import { hasIncarnation } from "./incarnation.ts";
 import { knownViews } from "./known-views.ts";
 import { STATE_FOLDER } from "./member-state.ts";
 import { BUILDING_FOLDER, RestoreError } from "./new-state.ts";
-import { giveToMaster } from "./owner.ts";
+import { checkWritable, loadConfigAsMaster } from "./owner.ts";
 import { LOCK_FILE, lockFolder } from "./process-lock.ts";
 import { decodeRecovery, RECOVERY_FILES } from "./recovery-order.ts";
 import { type RestoredState, restoreInto } from "./restore.ts";
@@ -51,10 +60,19 @@ export interface LoadOptions {
   readonly progress?: ((step: number, part: number) => void) | undefined;
 }
 
+/** The files of a folder that only root may read, perhaps. */
+interface OpenRecovery {
+  readonly folder: string;
+  readonly genesis: string;
+  readonly change: string;
+  /** Of the state. */
+  readonly descriptor: number;
+}
+
 /** Checks that the operators of this master's cluster have signed these files. Throws GenesisError or RestoreError. */
-function checkRecovery(folder: string, before: Genesis, known: readonly SignedChange[]): void {
-  const { genesis, state, change } = RECOVERY_FILES;
-  const { signed, current } = parseChange(readFileSync(join(folder, change), "utf8"), before);
+function checkRecovery(files: OpenRecovery, before: Genesis, known: readonly SignedChange[]): void {
+  const { folder, genesis, change, descriptor } = files;
+  const { signed, current } = parseChange(change, before);
   const { clusterId, genesisHash, stateHash } = decodeRecovery(signed.change);
   if (clusterId !== before.clusterId) {
     throw new RestoreError(
@@ -67,11 +85,11 @@ function checkRecovery(folder: string, before: Genesis, known: readonly SignedCh
         "Load it nowhere: start this master, and run kmmr recover again with it among the endpoints",
     );
   }
-  for (const [name, hash] of [
-    [genesis, genesisHash],
-    [state, stateHash],
+  for (const [name, hash, found] of [
+    [RECOVERY_FILES.genesis, genesisHash, createHash("sha256").update(genesis).digest()],
+    [RECOVERY_FILES.state, stateHash, hashOfOpenFile(descriptor)],
   ] as const) {
-    if (equalBytes(hashOfFile(join(folder, name)), hash)) continue;
+    if (equalBytes(found, hash)) continue;
     throw new RestoreError(
       `${join(folder, name)}: is not the file that the operators have signed: copy it again`,
     );
@@ -80,25 +98,39 @@ function checkRecovery(folder: string, before: Genesis, known: readonly SignedCh
 
 /**
  * Makes a stopped master one of the cluster that goes on. What it had stays in a folder beside. Where that was interrupted it can be
- * done again. Throws ConfigError, GenesisError, RestoreError or LockedError.
+ * done again. Root becomes the master's user. Throws ConfigError, GenesisError, RestoreError or LockedError.
  */
-export async function loadRecovery({ folder, configFile, progress }: LoadOptions): Promise<RestoredState> {
-  const config = loadConfig(configFile);
+export async function loadRecovery(options: LoadOptions): Promise<RestoredState> {
+  const { folder } = options;
+  const genesis = readFileSync(join(folder, RECOVERY_FILES.genesis), "utf8");
+  const change = readFileSync(join(folder, RECOVERY_FILES.change), "utf8");
+  const descriptor = openSync(join(folder, RECOVERY_FILES.state), "r");
+  try {
+    return await load({ folder, genesis, change, descriptor }, options);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+async function load(files: OpenRecovery, { configFile, progress }: LoadOptions): Promise<RestoredState> {
+  const { folder, descriptor } = files;
+  const config = loadConfigAsMaster(configFile);
   const { dataDir, genesisFile, name } = config;
   const configFolder = dirname(resolve(configFile));
+  for (const path of [dataDir, configFolder, dirname(genesisFile)]) checkWritable(path);
   const lock = await lockFolder(dataDir, `master ${name}`);
   try {
     // A genesis that was put in place before an interruption leads back to the one before.
     const present = parseGenesis(readFileSync(genesisFile, "utf8"));
     const keptFile = join(configFolder, KEPT_GENESIS);
-    const next = parseGenesis(readFileSync(join(folder, RECOVERY_FILES.genesis), "utf8"));
+    const next = parseGenesis(files.genesis);
     const isAgain = present.clusterId === next.clusterId;
     if (isAgain && hasIncarnation(dataDir))
       throw new RestoreError(`${name} has been started with it already`);
     const before = isAgain ? parseGenesis(readFileSync(keptFile, "utf8")) : present;
     const aside = readdirSync(dataDir).filter((entry) => entry.startsWith(asideName(before.clusterId)));
     const dataDirs = [dataDir, ...aside.map((entry) => join(dataDir, entry))];
-    checkRecovery(folder, before, await knownViews(before, config.viewFile, dataDirs));
+    checkRecovery(files, before, await knownViews(before, config.viewFile, dataDirs));
     if (!next.members.some((member) => member.name === name)) {
       throw new RestoreError(`${name} is none of the masters that go on`);
     }
@@ -108,7 +140,12 @@ export async function loadRecovery({ folder, configFile, progress }: LoadOptions
     const clear = () =>
       rmSync(isUnfinished ? join(building, DATA_FILE) : building, { recursive: true, force: true });
     clear();
-    const source = { file: join(folder, RECOVERY_FILES.state), bumpRevision: BUMP_REVISION, progress };
+    const source = {
+      file: join(folder, RECOVERY_FILES.state),
+      descriptor,
+      bumpRevision: BUMP_REVISION,
+      progress,
+    };
     const restored = await restoreInto(building, beginningOf(next).settings.quotaBytes, source).catch(
       (error: unknown) => {
         clear();
@@ -119,14 +156,14 @@ export async function loadRecovery({ folder, configFile, progress }: LoadOptions
     setAside(dataDir, present.clusterId);
     if (!isAgain) {
       replaceFile(keptFile, readFileSync(genesisFile, "utf8"));
-      replaceFile(genesisFile, readFileSync(join(folder, RECOVERY_FILES.genesis), "utf8"));
+      replaceFile(genesisFile, files.genesis);
     }
     if (config.viewFile !== undefined) {
       const document = parseDocument(readFileSync(configFile, "utf8"));
       document.delete("viewFile");
       replaceFile(configFile, String(document));
     }
-    giveToMaster(config, [dataDir, keptFile, genesisFile, configFile, writeFirstStartMark(configFolder)]);
+    writeFirstStartMark(configFolder);
     syncDirectory(configFolder);
     renameSync(building, join(dataDir, STATE_FOLDER));
     syncDirectory(dataDir);

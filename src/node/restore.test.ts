@@ -3,11 +3,13 @@ import { createHash } from "node:crypto";
 import {
   appendFileSync,
   chownSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   truncateSync,
   writeFileSync,
 } from "node:fs";
@@ -69,7 +71,11 @@ test("what root restores is the master's, who runs as another user", {
 }, async (context) => {
   const { folder, file, configFiles, dataOf } = await prepare(context);
   chownSync(join(folder, "m1", "identity.key"), 65_532, 65_532);
+  mkdirSync(dataOf("m1"), { recursive: true });
+  symlinkSync(join(folder, "m2"), join(dataOf("m1"), "link"));
   await restore({ file, configFiles: configFiles.slice(0, 1) });
+  assert.equal(statSync(configFiles[1]!).uid, 0, "what a link leads to");
+  rmSync(join(dataOf("m1"), "link"));
   const restored = readdirSync(dataOf("m1"), { recursive: true, encoding: "utf8" });
   assert.ok(restored.length > 2);
   for (const name of [".", ...restored]) assert.equal(statSync(join(dataOf("m1"), name)).uid, 65_532, name);

@@ -23,6 +23,8 @@ import { checkQuota, makeStates, RestoreError } from "./new-state.ts";
 
 export interface RestoreOptions extends BackupKeys {
   readonly file: string;
+  /** Of that file, where it is open already. It stays open. */
+  readonly descriptor?: number;
   /** Of the masters whose state is written. */
   readonly configFiles: readonly string[];
   readonly skipHashCheck?: boolean | undefined;
@@ -81,7 +83,7 @@ export async function readState<T>(
   use: (reader: StateReader) => Promise<T>,
 ): Promise<T> {
   const { file, progress } = options;
-  const snapshot = openSnapshot(file);
+  const snapshot = openSnapshot(file, options.descriptor);
   try {
     let isChecked = false;
     const source = noted(fileSource(snapshot.descriptor), (part) => isChecked && progress?.(1, part));
@@ -96,7 +98,7 @@ export async function readState<T>(
     const isOfFile = OF_FILE.some((type) => error instanceof type);
     throw isOfFile ? new RestoreError(`${file}: ${(error as Error).message}`) : error;
   } finally {
-    closeSync(snapshot.descriptor);
+    if (options.descriptor === undefined) closeSync(snapshot.descriptor);
   }
 }
 
@@ -106,9 +108,9 @@ interface OpenSnapshot {
   readonly sizeBytes: number;
 }
 
-function openSnapshot(file: string): OpenSnapshot {
+function openSnapshot(file: string, open: number | undefined): OpenSnapshot {
   try {
-    const descriptor = openSync(file, "r");
+    const descriptor = open ?? openSync(file, "r");
     return { descriptor, file, sizeBytes: fstatSync(descriptor).size };
   } catch (error) {
     throw new RestoreError(`${file}: ${fileProblem(error)}`);
