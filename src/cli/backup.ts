@@ -71,17 +71,24 @@ function datedName(now: Date): string {
  * Gives the names of those that went.
  */
 function removeOld(folder: string, keep: number, fresh: string): string[] {
-  const names = readdirSync(folder);
-  const others = names.filter((name) => DATED_NAME.test(name) && name !== fresh).sort();
-  const brokenOff = names.filter(
+  const others = readdirSync(folder)
+    .filter((name) => DATED_NAME.test(name) && name !== fresh)
+    .sort();
+  const old = others.slice(0, Math.max(0, others.length + 1 - keep));
+  for (const name of old) rmSync(join(folder, name));
+  return old;
+}
+
+/** Before a new one is written: they may be what fills the disk. Gives their names. */
+function removeBrokenOff(folder: string): string[] {
+  const brokenOff = readdirSync(folder).filter(
     (name) =>
       DATED_NAME.test(name.replace(PART_ENDING, "")) &&
       name.endsWith(PART_ENDING) &&
       Date.now() - statSync(join(folder, name)).mtimeMs > BROKEN_OFF_MS,
   );
-  const old = [...others.slice(0, Math.max(0, others.length + 1 - keep)), ...brokenOff];
-  for (const name of old) rmSync(join(folder, name));
-  return old;
+  for (const name of brokenOff) rmSync(join(folder, name));
+  return brokenOff;
 }
 
 async function backup(target: string, options: BackupOptions): Promise<void> {
@@ -96,8 +103,9 @@ async function backup(target: string, options: BackupOptions): Promise<void> {
     throw new CommandError(`${file} is there already, and is not overwritten`, ExitCode.usage);
   // It mostly runs on a master's host, whose clients come first.
   setPriority(Math.min(getPriority() + NICENESS, constants.priority.PRIORITY_LOW));
+  const removed = keep === undefined ? [] : removeBrokenOff(target);
   const saved = await saveState(file, recipients, options);
-  const removed = keep === undefined ? [] : removeOld(target, keep, basename(file));
+  if (keep !== undefined) removed.push(...removeOld(target, keep, basename(file)));
   if (output === "json") {
     console.log(JSON.stringify({ file, ...saved, encrypted: recipients.length > 0, removed }));
     return;

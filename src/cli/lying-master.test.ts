@@ -2,7 +2,16 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { createServer as createHttpServer } from "node:http";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -13,14 +22,15 @@ import { setInterval as every } from "node:timers/promises";
 import type { Command } from "commander";
 import { fromByteString, toByteString } from "../base/bytes.ts";
 import { EtcdClient } from "../client/etcd-client.ts";
-import { checkpointStatement } from "../consensus/statements.ts";
+import { encodeEvidence } from "../consensus/evidence.ts";
+import { checkpointStatement, successorStatement, writeStatement } from "../consensus/statements.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { decodeMessage, encodeFrame, type MessageType } from "../grpc/protobuf/message-type.ts";
 import { NodeHasher, NodeSigner } from "../node/crypto.ts";
 import { writeDeployment } from "../node/deployment.ts";
 import { LOST_DATA } from "../node/state-findings.ts";
-import { followViews, signatoriesFor } from "../node/view-chain.ts";
+import { followViews, nextView, signatoriesFor } from "../node/view-chain.ts";
 import { encodeCertified } from "../replica/checkpoint-proof.ts";
 import { decodeRequest } from "../replica/state-requests.ts";
 import { encodeViewChange } from "../replica/view-change.ts";
@@ -29,7 +39,9 @@ import { backupCommand } from "./backup.ts";
 import { executionCommand } from "./execution.ts";
 import { ExitCode } from "./exit-code.ts";
 import { memberCommand } from "./member.ts";
+import { operatorCommand } from "./operator.ts";
 import { recoverCommand } from "./recover.ts";
+import { saveSnapshot } from "./save-snapshot.ts";
 import { settingsCommand } from "./settings.ts";
 import { operatorSigner, signedBy } from "./signing.ts";
 
@@ -42,6 +54,9 @@ const masters = [1, 2, 3, 4, 5].map((i) => ({
 }));
 const begin = followViews(await writeDeployment(cluster, { masters, clientTls: true }), []);
 
+const signerOf = (member: number) =>
+  new NodeSigner(readFileSync(join(cluster, masters[member]!.name, "identity.key"), "utf8"));
+
 /** By the name of the call; a text is a refusal, and a stream is sent as it is. */
 type Answers = Record<string, (request: Record<string, unknown>) => object | string>;
 
@@ -51,6 +66,7 @@ async function master(context: TestContext, answers: Answers): Promise<string> {
     const [name, rpc] = all.find(([, { path }]) => path === request.url)!;
     const asked = Buffer.concat(await request.toArray()).subarray(5);
     const answer = answers[name]?.(decodeMessage(rpc.request as MessageType, asked)) ?? {};
+    const usual = name === "status" ? { dbSizeQuota: 2 ** 31 } : {};
     if (typeof answer === "string")
       response.writeHead(200, { "grpc-status": 9, "grpc-message": answer }).end();
     else if (answer instanceof Readable)
@@ -58,7 +74,7 @@ async function master(context: TestContext, answers: Answers): Promise<string> {
     else
       response
         .writeHead(200, { "grpc-status": 0 })
-        .end(encodeFrame(rpc.response as MessageType, answer as never));
+        .end(encodeFrame(rpc.response as MessageType, { ...usual, ...answer } as never));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   context.after(() => void server.close());
@@ -73,6 +89,9 @@ const OWN_FILES: Record<string, string[]> = {
 /** Has lost its data, and answers reads. */
 const LOST: Answers = { status: () => ({ errors: [LOST_DATA] }) };
 
+/** Says that it serves. */
+const SERVING: Answers = {};
+
 /** Gives what it prints. */
 async function run(
   context: TestContext,
@@ -81,23 +100,28 @@ async function run(
   ...all: Answers[]
 ): Promise<string> {
   const endpoints = await Promise.all(all.map((answers) => master(context, answers)));
-  context.mock.method(
-    EtcdClient.prototype,
-    "serves",
-    async () => command.name() !== "recover" || all.includes(LOST),
-  );
+  context.mock.method(EtcdClient.prototype, "serves", async function (this: EtcdClient) {
+    return (
+      command.name() !== "recover" || all.includes(LOST) || all[endpoints.indexOf(this.endpoint)] === SERVING
+    );
+  });
   const log = context.mock.method(console, "log", () => {});
   const own = OWN_FILES[command.name()] ?? ["--cluster", cluster];
   await command.parseAsync([...args, ...own, "--timeout", "60000", "-e", endpoints.join()], { from: "user" });
   return log.mock.calls.map((call) => call.arguments[0]).join("\n");
 }
 
-function without(gone: string): Answers {
+function without(gone: string, saidBy = [0, 1]): Answers {
   const { clusterId, viewId, digest: previous } = begin.membership;
   const members = begin.members.filter(({ name }) => name !== gone);
   const change = encodeViewChange({ ...begin, clusterId, viewId: viewId + 1, previous, members });
   const { signature } = signedBy(operatorSigner({ cluster }), signatoriesFor(begin, change), { change });
-  const changes = [{ change: toByteString(change), signature: toByteString(signature) }];
+  const statement = successorStatement(previous, nextView(begin, { change, signature }).membership.digest);
+  const witnesses = saidBy.map((member) => ({
+    member,
+    signature: toByteString(signerOf(member).sign(statement)),
+  }));
+  const changes = [{ change: toByteString(change), signature: toByteString(signature), witnesses }];
   return { views: ({ behind }) => (behind === 1 ? { changes } : {}) };
 }
 
@@ -128,6 +152,82 @@ test("a forged state is not confirmed by the hash that its forger names", async 
     run(context, recoverCommand(), [join(folder, blob)], { ...AHEAD, ...holding(blob) }, holding("true"));
   assert.match(await recover("forged"), /NOT CONFIRMED/);
   assert.doesNotMatch(await recover("true"), /NOT CONFIRMED/);
+});
+
+const recovery = (context: TestContext, flags: string[], ...all: Answers[]) =>
+  run(context, recoverCommand(), [join(mkdtempSync(join(folder, "out")), "new"), ...flags], ...all);
+
+test("a recovery takes a change that was signed, and may never have come, on the operator's word alone", async (context) => {
+  const liar = without("m5", [0]);
+  await assert.rejects(recovery(context, [], liar, {}), /never have come.*--trust-view 2/s);
+  assert.match(await recovery(context, ["--trust-view", "2"], liar, {}), /go on: m1, m2, m3, m4\n/);
+  assert.match(await recovery(context, [], liar, without("m5"), liar), /go on: m1, m2, m3, m4\n/);
+});
+
+test("a convicted master gives no state to a recovery, and a slandered one does", async (context) => {
+  const accusing = (signer: number): Answers => {
+    const vote = (value: number) => {
+      const statement = writeStatement(begin.membership.digest, 1, 7, new Uint8Array(32).fill(value)).slice();
+      return { statement, signature: signerOf(signer).sign(statement) };
+    };
+    const evidence = toByteString(encodeEvidence({ member: 1, first: vote(1), second: vote(2) }));
+    return { convictions: () => ({ convictions: [{ evidence }] }) };
+  };
+  const header = { member_id: begin.members[1]!.id, revision: 9 };
+  const m2 = { status: () => ({ raftAppliedIndex: 1, header }) };
+  assert.match(await recovery(context, [], m2, accusing(1)), /revision 0.*CONVICTED: m2.*it is not m2/s);
+  assert.match(await recovery(context, [], m2, accusing(0)), /revision 9(?!.*CONVICTED)/s);
+  await assert.rejects(recovery(context, [], { ...m2, ...accusing(1) }), /only masters that were convicted/);
+});
+
+test("one master neither sets the quota of a recovery, nor forbids it", async (context) => {
+  const liar = { status: () => ({ raftAppliedIndex: 1, dbSizeQuota: 2 ** 20 }) };
+  assert.match(await recovery(context, [], liar, {}, {}), /Quota: 2\S* GiB\n\n/);
+  await assert.rejects(recovery(context, [], liar, {}), /--quota-mib/);
+  assert.match(await recovery(context, ["--quota-mib", "7"], liar, {}), /Quota: 7/);
+  assert.match(await recovery(context, [], liar), /too few masters are left to confirm/);
+  assert.match(await recovery(context, [], SERVING, {}), /alone the cluster still serves/);
+  await assert.rejects(recovery(context, [], SERVING), /name all masters/);
+  await assert.rejects(recovery(context, [], SERVING, SERVING, {}), /nothing has to be recovered/);
+});
+
+test("no snapshot and no /health goes on for ever", { timeout: 60_000 }, async (context) => {
+  const frame = encodeFrame(rpcs.snapshot.response, { blob: "x" });
+  const drip = () => Readable.from(every(20, frame, { signal: context.signal }));
+  assert.match(await recovery(context, [], AHEAD, { snapshot: drip }), /NOT CONFIRMED/);
+  const huge = { snapshot: () => ({ remaining_bytes: 2 ** 27 }) };
+  await assert.rejects(recovery(context, ["--quota-mib", "1"], huge), /larger than/);
+  const client = new EtcdClient(await master(context, { snapshot: drip }), {}, 200);
+  await assert.rejects(saveSnapshot(client, join(folder, "drip")), /too slowly|in time/);
+  const server = createHttpServer((_, response) => void pipeline(drip(), response, () => {}));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  context.after(() => void server.close());
+  const { port } = server.address() as AddressInfo;
+  assert.equal(await new EtcdClient(`http://127.0.0.1:${port}`, {}, 200).healthy(), false);
+  server
+    .removeAllListeners("request")
+    .on("request", (_, response) => response.writeHead(101, { connection: "upgrade", upgrade: "x" }).end());
+  assert.equal(await new EtcdClient(`http://127.0.0.1:${port}`, {}, 200).healthy(), false);
+});
+
+test("a rescue follows the newest view that is proven, whatever the first master tells", async (context) => {
+  const before = process.cwd();
+  process.chdir(folder);
+  context.after(() => process.chdir(before));
+  const args = ["rescue", join(cluster, "operator", "operator.key"), "-o", "json"];
+  const said = await run(context, operatorCommand(), args, {}, without("m5"));
+  assert.equal(JSON.parse(said).needed, 3);
+});
+
+test("a backup that fails has cleared away broken off ones, and no other", async (context) => {
+  const [backups, name] = [mkdtempSync(join(folder, "backups")), "kmmr-20250101T000000Z.backup"];
+  for (const ending of ["", ".part"]) writeFileSync(join(backups, name + ending), "");
+  utimesSync(join(backups, `${name}.part`), 0, 0);
+  await assert.rejects(
+    run(context, backupCommand(), [backups, "--keep", "1"], { views: () => "no" }),
+    /: no/,
+  );
+  assert.deepEqual(readdirSync(backups), [name]);
 });
 
 test("a master that drops its own removal, and says that it is done, is found out", async (context) => {
@@ -195,10 +295,10 @@ function withState(cut = (rest: Uint8Array) => rest): Answers {
   });
   const manifest = { misc, top: { level: 0, nodes: [leafOf(hasher, 0, chunk)] } };
   const root = rootHash(hasher, manifest);
-  const signatures = masters.map(({ name }, member) => {
-    const signer = new NodeSigner(readFileSync(join(cluster, name, "identity.key"), "utf8"));
-    return { member, signature: signer.sign(checkpointStatement(begin.membership.digest, cid, root)) };
-  });
+  const signatures = masters.map((_, member) => ({
+    member,
+    signature: signerOf(member).sign(checkpointStatement(begin.membership.digest, cid, root)),
+  }));
   const decision = { cid, regency: 1, digest: root, accepts: [] };
   const content = ([part]: string[]) => {
     if (part === undefined) return encodeCertified({ certificate: { cid, root, signatures }, decision });
@@ -223,7 +323,7 @@ const BACKUP_LIES: Record<string, Answers> = {
   "no instance": { signState: () => ({ instance: 0 }) },
   "an instance that never comes": { signState: () => ({ instance: 2 ** 50 }) },
   "views without end": { views: () => ({ changes: [{ change: "x" }] }) },
-  "a view that never came": without("m5"),
+  "a view that never came": without("m5", []),
 };
 
 for (const [lie, answers] of Object.entries(BACKUP_LIES)) {

@@ -8,7 +8,7 @@ import { equalBytes, fromByteString, fromHex, toHex } from "../base/bytes.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { CARD_ENDING, parseCard } from "../node/cards.ts";
 import { HOST_FOLDER } from "../node/services.ts";
-import { signatoriesFor } from "../node/view-chain.ts";
+import { followViews, signatoriesFor } from "../node/view-chain.ts";
 import { indexOfKey, OPERATORS_MAX, type Operators, soleOperator } from "../replica/signed-change.ts";
 import { encodeViewChange } from "../replica/view-change.ts";
 import { callAny } from "./call-any.ts";
@@ -16,6 +16,7 @@ import { CommandError, ExitCode } from "./exit-code.ts";
 import { operatorFileCommands } from "./operator-files.ts";
 import { type OperatorKey, readOperatorKey } from "./operator-key.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
+import { askProvenViews } from "./proven-views.ts";
 import { readAs } from "./read-as.ts";
 import {
   currentView,
@@ -136,7 +137,8 @@ async function change(
 /** Writes the change that makes this key the only operator, for the owners of the masters to sign. */
 async function rescue(keyFile: string, options: ChangeOptions): Promise<void> {
   const signer = readOperatorKey("", keyFile);
-  const current = await currentView(options, genesisIn(options.cluster));
+  const genesis = genesisIn(options.cluster);
+  const current = followViews(genesis, await askProvenViews(options, genesis));
   const { clusterId, digest: previous, viewId, quorum } = current.membership;
   const next = { operators: soleOperator(signer.publicKey), members: current.members, isRescue: true };
   const bytes = encodeViewChange({ clusterId, viewId: viewId + 1, previous, ...next });

@@ -1,11 +1,9 @@
 /** `kmmr recover`: where the data of more masters is lost than may fail, the cluster goes on with what one of them has. */
-import { createHash } from "node:crypto";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
-import { equalBytes, toHex } from "../base/bytes.ts";
-import { CallError, EtcdClient } from "../client/etcd-client.ts";
-import { rpcs } from "../gateway/messages/etcd-api.ts";
+import { toHex } from "../base/bytes.ts";
+import { EtcdClient } from "../client/etcd-client.ts";
 import { formatChange } from "../node/change-file.ts";
 import { ConfigError } from "../node/config.ts";
 import { GENESIS_FILE } from "../node/deployment.ts";
@@ -14,15 +12,13 @@ import { fileProblem } from "../node/folder.ts";
 import { formatGenesis, type Genesis, GenesisError } from "../node/genesis.ts";
 import { LockedError } from "../node/process-lock.ts";
 import { encodeRecovery, RECOVERY_FILES } from "../node/recovery-order.ts";
-import { LOST_DATA } from "../node/state-findings.ts";
-import { type KnownView, signatoriesFor } from "../node/view-chain.ts";
+import { signatoriesFor } from "../node/view-chain.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
-import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
+import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { progressBar } from "./progress-bar.ts";
 import { restoredText } from "./restore.ts";
 import { SNAPSHOT_TIMEOUT_MS, saveSnapshot } from "./save-snapshot.ts";
 import {
-  currentView,
   genesisIn,
   needsOthers,
   type OperatorOptions,
@@ -32,116 +28,63 @@ import {
   withOperatorOptions,
 } from "./signing.ts";
 import { isQuorumLost } from "./status.ts";
-import { printable } from "./table.ts";
+import { agreedQuota, agrees, askMasters, confirmersOf, convictedMasters, newestView } from "./survivors.ts";
+import { formatSize, printable } from "./table.ts";
 import { type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
 interface RecoverOptions extends TargetOptions, OperatorOptions {
+  readonly quotaMib?: number;
+  readonly trustView?: number;
   readonly output: OutputFormat;
 }
 
-/** A master that still has a state. */
-interface Survivor {
-  readonly client: EtcdClient;
-  readonly name: string;
-  readonly lastExecuted: number;
-  readonly lastDecided: number;
-  readonly revision: number;
-  readonly quotaBytes: number;
-}
+/** Pages of etcd's file may be half empty, and the last writes went beyond the quota. */
+const snapshotMaxBytes = (quotaBytes: number): number => 4 * quotaBytes + 64 * 2 ** 20;
 
-/** What the masters say of themselves. */
-interface Found {
-  /** The newest state first. */
-  readonly survivors: readonly [Survivor, ...Survivor[]];
-  /** Endpoints that answer reads. */
-  readonly serving: readonly string[];
-  readonly lostCount: number;
-}
-
-/** Throws CommandError where none has a state. */
-async function askMasters(clients: readonly EtcdClient[]): Promise<Found> {
-  const serving: string[] = [];
-  let lostCount = 0;
-  const found = await Promise.all(
-    clients.map(async (client): Promise<Survivor | string> => {
-      try {
-        const answer = await client.call(rpcs.status, {});
-        if (await client.serves()) serving.push(client.endpoint);
-        const { errors = [], raftIndex = 0, raftAppliedIndex = 0, dbSizeQuota = 0, header } = answer;
-        if (errors.includes(LOST_DATA)) lostCount += 1;
-        const reason = errors.find((error) => error === LOST_DATA || error.includes("CORRUPT"));
-        if (reason !== undefined) return `  ${client.endpoint}: ${reason}`;
-        return {
-          client,
-          name: client.endpoint,
-          lastExecuted: raftAppliedIndex,
-          lastDecided: raftIndex,
-          revision: header?.revision ?? 0,
-          quotaBytes: dbSizeQuota,
-        };
-      } catch (error) {
-        if (error instanceof CallError) return `  ${client.endpoint}: ${error.message}`;
-        throw error;
-      }
-    }),
-  );
-  const [best, ...others] = found
-    .filter((one) => typeof one !== "string")
-    .sort((a, b) => b.lastExecuted - a.lastExecuted);
-  if (best !== undefined) return { survivors: [best, ...others], serving, lostCount };
-  throw new CommandError(
-    ["no master that answers has a state: begin a new cluster with a backup (kmmr restore)", ...found].join(
-      "\n",
-    ),
-  );
-}
-
-/** Of all survivors: one that left out views would bring back masters and operators' keys that were taken away. */
-async function newestView(
-  survivors: readonly Survivor[],
-  genesis: Genesis,
-  options: TargetOptions,
-): Promise<KnownView> {
-  const views = await Promise.all(
-    survivors.map(({ name }) => currentView({ ...options, endpoints: name }, genesis, true)),
-  );
-  const newest = views.reduce((a, b) => (b.changes.length > a.changes.length ? b : a));
-  const other = views.findIndex(({ changes }) =>
-    changes.some(({ change }, i) => !equalBytes(change, newest.changes[i]!.change)),
-  );
-  if (other < 0) return newest;
-  throw new CommandError(
-    `${survivors[views.indexOf(newest)]!.name} and ${survivors[other]!.name} tell different histories of members and operators: one lies. Leave out its endpoint`,
-  );
-}
-
-/** Those that hand out the very same file. What a master says of its hash says nothing of the file that it gave. */
-async function confirmersOf(stateHash: Uint8Array, others: readonly Survivor[]): Promise<string[]> {
-  const names: string[] = [];
-  for (const { client, name } of others) {
-    const hash = createHash("sha256");
-    try {
-      await client.stream(rpcs.snapshot, {}, ({ blob = "" }) => hash.update(blob, "latin1"));
-      if (hash.digest().equals(stateHash)) names.push(name);
-    } catch (error) {
-      if (!(error instanceof CallError)) throw error;
+/** Whose state is taken, who goes on, and what the operator has to know of that. Throws CommandError. */
+async function plan(clients: readonly EtcdClient[], genesis: Genesis, options: RecoverOptions) {
+  const { survivors, serving, lostCount } = await askMasters(clients);
+  const current = await newestView(survivors, genesis, options.trustView);
+  const { n, f } = current.membership;
+  const warnings: string[] = [];
+  if (serving.length > 0 && !isQuorumLost(lostCount, n, true)) {
+    if (serving.length > f) {
+      throw new CommandError(
+        `${serving[0]} serves: a quorum is there, and nothing has to be recovered (kmmr status; for a copy kmmr backup)`,
+      );
     }
-  }
-  return names;
-}
-
-/** Whether another master says that it holds the same, as far as both go; undefined where that cannot be said. */
-async function agrees(one: Survivor, other: Survivor): Promise<boolean | undefined> {
-  try {
-    const revision = Math.min(one.revision, other.revision);
-    const [a, b] = await Promise.all(
-      [one, other].map(({ client }) => client.call(rpcs.hashKv, { revision })),
+    const claim = `by the word of ${serving.join(", ")} alone the cluster still serves`;
+    if (serving.length === clients.length)
+      throw new CommandError(`${claim}: name all masters in --endpoints`);
+    warnings.push(
+      `WARNING: ${claim}. That is a lie, or the others cannot be reached from here: look at their hosts before you go on`,
     );
-    return a!.compact_revision === b!.compact_revision ? a!.hash === b!.hash : undefined;
-  } catch (error) {
-    if (error instanceof CallError) return undefined;
-    throw error;
   }
+  const convicted = await convictedMasters(survivors, current);
+  const barred = current.members.filter(({ name }) => convicted.includes(name));
+  const believed = survivors.filter(
+    ({ name, memberId }) =>
+      !barred.some(({ id, clientUrls }) => id === memberId || clientUrls.includes(name)),
+  );
+  const [best, ...others] = believed;
+  if (best === undefined) {
+    throw new CommandError(
+      "only masters that were convicted of lying have a state: begin a new cluster with a backup (kmmr restore)",
+    );
+  }
+  for (const { name } of barred) {
+    warnings.push(
+      `CONVICTED: ${name} has lied. The new cluster does not know that, and its key votes again: keep its host cut off, and run kmmr member replace first of all`,
+    );
+  }
+  if (convicted.length > 0 && !current.members.some(({ clientUrls }) => clientUrls.includes(best.name)))
+    warnings.push(
+      `WARNING: no member is listed as ${best.name}: make sure that it is not ${convicted.join(" or ")}`,
+    );
+  const quotaBytes = options.quotaMib === undefined ? agreedQuota(believed, f) : options.quotaMib * 2 ** 20;
+  if (options.quotaMib === undefined && believed.filter((one) => one.quotaBytes === quotaBytes).length <= f)
+    warnings.push("WARNING: too few masters are left to confirm the quota: --quota-mib names another");
+  return { current, best, others, quotaBytes, warnings };
 }
 
 async function recover(folder: string, options: RecoverOptions): Promise<void> {
@@ -153,14 +96,7 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
     (endpoint) => new EtcdClient(endpoint, tls, Math.max(timeoutMs, SNAPSHOT_TIMEOUT_MS)),
   );
   try {
-    const { survivors, serving, lostCount } = await askMasters(clients);
-    const [best, ...others] = survivors;
-    const current = await newestView(survivors, genesis, options);
-    if (serving.length > 0 && !isQuorumLost(lostCount, current.membership.n, true)) {
-      throw new CommandError(
-        `${serving[0]} serves: a quorum is there, and nothing has to be recovered (kmmr status; for a copy kmmr backup)`,
-      );
-    }
+    const { current, best, others, quotaBytes, warnings } = await plan(clients, genesis, options);
     try {
       mkdirSync(folder, { mode: 0o700 });
     } catch (error) {
@@ -171,11 +107,16 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
       join(folder, RECOVERY_FILES.state),
     ];
     const { clockBoundMs } = genesis;
-    const next = { ...genesisAfter(current, best.quotaBytes), clockBoundMs };
+    const next = { ...genesisAfter(current, quotaBytes), clockBoundMs };
     writeFileSync(genesisFile, formatGenesis(next));
-    await saveSnapshot(best.client, stateFile);
+    await saveSnapshot(best.client, stateFile, snapshotMaxBytes(quotaBytes)).catch((error: unknown) => {
+      rmSync(folder, { recursive: true });
+      throw error instanceof CommandError
+        ? new CommandError(`${error.message}\nIf this master may lie, leave out its endpoint`)
+        : error;
+    });
     const stateHash = hashOfFile(stateFile);
-    const confirmedBy = await confirmersOf(stateHash, others);
+    const confirmedBy = await confirmersOf(stateHash, statSync(stateFile).size, others);
     const change = encodeRecovery({
       clusterId: genesis.clusterId,
       revision: best.revision,
@@ -195,7 +136,17 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
     if (options.output === "json") {
       const { name: from, revision } = best;
       console.log(
-        JSON.stringify({ folder, from, revision, missing, compared, confirmedBy, needsOthers: isShort }),
+        JSON.stringify({
+          folder,
+          from,
+          revision,
+          missing,
+          compared,
+          confirmedBy,
+          quotaBytes,
+          warnings,
+          needsOthers: isShort,
+        }),
       );
       return;
     }
@@ -212,6 +163,8 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
         : `NOT CONFIRMED: no other master hands out the same file. If ${best.name} may have been taken over, leave it out, or take a backup`,
       `Masters that go on: ${next.members.map(({ name }) => name).join(", ")}`,
       `Operators, of whom ${next.operators.needed} sign: ${next.operators.publicKeys.map(toHex).join(", ")}`,
+      `Quota: ${formatSize(quotaBytes)}`,
+      ...warnings,
     );
     console.log(`${folder} has all that ${best.name} knows, up to revision ${best.revision}.
 ${words.map((line) => `${printable(line)}\n`).join("")}
@@ -268,7 +221,17 @@ export function recoverCommand(): Command {
   const command = new Command("recover")
     .description("go on with what one master has, where the data of more of them is lost than may fail")
     .enablePositionalOptions()
-    .argument("<folder>", "a new folder for what goes to every host");
+    .argument("<folder>", "a new folder for what goes to every host")
+    .option(
+      "--quota-mib <mib>",
+      "the quota from now on (default: what the masters say)",
+      integerOption(1, 2 ** 20),
+    )
+    .option(
+      "--trust-view <number>",
+      "take this view though too few masters have said that it came",
+      integerOption(2, 2 ** 31),
+    );
   withTargetOptions(withOperatorOptions(command)).addOption(outputOption()).action(recover);
   const loadCommand = new Command("load")
     .description("on each host, with kmmr stopped: put that in the place of what this master has")

@@ -85,7 +85,7 @@ interface Exchanged {
 export class EtcdClient {
   readonly endpoint: string;
   readonly #tls: TlsMaterial;
-  readonly #timeoutMs: number;
+  readonly timeoutMs: number;
   #session: ClientHttp2Session | undefined;
   /** On its way, and of use once the other end has said something. */
   #next: ClientHttp2Session | undefined;
@@ -95,7 +95,7 @@ export class EtcdClient {
   constructor(endpoint: string, tls: TlsMaterial, timeoutMs: number) {
     this.endpoint = endpoint;
     this.#tls = tls;
-    this.#timeoutMs = timeoutMs;
+    this.timeoutMs = timeoutMs;
   }
 
   close(): void {
@@ -120,7 +120,7 @@ export class EtcdClient {
           ? connectHttp2(this.endpoint, { ...this.#tls })
           : connectHttp2("http://localhost", { createConnection: () => connectSocket(path) });
       this.#next = session;
-      const timer = setTimeout(() => session.destroy(new Error("no answer in time")), this.#timeoutMs);
+      const timer = setTimeout(() => session.destroy(new Error("no answer in time")), this.timeoutMs);
       // The server's first frame: before it nobody can tell whether a request would reach one.
       session.once("remoteSettings", () => {
         clearTimeout(timer);
@@ -245,7 +245,7 @@ export class EtcdClient {
     let deadlineMs: number | undefined;
     const take = (chunk: Buffer) => {
       // The stream's own timeout is one of silence, and begins anew with each byte.
-      deadlineMs ??= performance.now() + this.#timeoutMs;
+      deadlineMs ??= performance.now() + this.timeoutMs;
       if (performance.now() > deadlineMs) throw new CallError("no answer in time", SENT);
       size += chunk.length;
       if (size > RESPONSE_LIMIT_BYTES) throw new CallError("the answer is too large", SENT);
@@ -270,7 +270,7 @@ export class EtcdClient {
       const readStatus = (headers: Record<string, unknown>) => {
         trailers = { ...trailers, ...headers };
       };
-      stream.setTimeout(this.#timeoutMs, () => stream.destroy(new CallError("no answer in time", SENT)));
+      stream.setTimeout(this.timeoutMs, () => stream.destroy(new CallError("no answer in time", SENT)));
       stream.on("response", readStatus);
       stream.on("trailers", readStatus);
       stream.on("data", (chunk: Buffer) => {
@@ -304,14 +304,18 @@ export class EtcdClient {
   #isWell(path: string): Promise<boolean> {
     const get = this.endpoint.startsWith("https:") ? httpsGet : httpGet;
     return new Promise((resolve) => {
-      const options = { ...this.#tls, timeout: this.#timeoutMs, agent: false };
+      const options = { ...this.#tls, signal: AbortSignal.timeout(Math.ceil(this.timeoutMs)), agent: false };
       const request = get(`${this.endpoint}${path}`, options, (response) => {
         response.resume();
         response.on("end", () => resolve(response.statusCode === 200));
         response.on("error", () => resolve(false));
       });
-      request.on("timeout", () => request.destroy());
       request.on("error", () => resolve(false));
+      // After status 101 there is neither a response nor an error.
+      request.on("upgrade", (_, socket) => {
+        socket.destroy();
+        resolve(false);
+      });
     });
   }
 }
