@@ -53,8 +53,10 @@ async function printCost(backup: ChildProcess, writer: Writer): Promise<void> {
       .finally(() => backup.kill("SIGCONT"));
     turns.push({ running, halted });
   }
+  // Where nothing was written there is no time of a write: the longest wait tells of those.
+  const compared = turns.filter(({ running, halted }) => running.written > 0 && halted.written > 0);
   const quartiles = (of: (written: Written) => number) => {
-    const all = turns
+    const all = compared
       .map(({ running, halted }) => 100 * (of(running) / of(halted) - 1))
       .sort((a, b) => a - b);
     return [1, 2, 3].map((quarters) => Math.round(all[Math.floor((all.length * quarters) / 4)]!));
@@ -62,7 +64,7 @@ async function printCost(backup: ChildProcess, writer: Writer): Promise<void> {
   const [low, middle, high] = quartiles(({ medianMs }) => medianMs);
   figure("backup: fewer writes", -quartiles(({ written, seconds }) => written / seconds)[1]!, "%", 10);
   figure("backup: a write takes longer", middle!, "%", 10);
-  console.log(`    in the middle half of ${turns.length} turns: ${low} to ${high} %`);
+  console.log(`    in the middle half of ${compared.length} turns: ${low} to ${high} %`);
   noticed(
     "backup",
     turns.flatMap(({ running, halted }) => [running, halted]),
