@@ -62,6 +62,8 @@ export class SimulatedLog {
   #saved: { readonly records: readonly LogRecord[]; readonly nextSequence: number } | undefined;
   /** No sync ends before this time. */
   #stalledUntilMs = 0;
+  /** Ends the sync that waits for that time. */
+  #wake: (() => void) | undefined;
   #calm = false;
   /** What the log says of itself until a first record is on disk, however often it is opened before. */
   #mark: "fresh" | "uncertain" | "lost" | undefined = "fresh";
@@ -120,12 +122,16 @@ export class SimulatedLog {
     this.#syncing = true;
     const upTo = this.#nextSequence - 1;
     const generation = this.#generation;
+    let isDone = false;
     const done = () => {
-      if (generation !== this.#generation) return;
+      if (isDone || generation !== this.#generation) return;
       if (this.#scheduler.nowMs < this.#stalledUntilMs) {
         this.#scheduler.at(this.#stalledUntilMs, done);
+        this.#wake = done;
         return;
       }
+      isDone = true;
+      this.#wake = undefined;
       this.#syncing = false;
       this.#durableSequence = Math.max(this.#durableSequence, upTo);
       this.#mark = undefined;
@@ -141,10 +147,11 @@ export class SimulatedLog {
     this.#stalledUntilMs = untilMs;
   }
 
-  /** No more stalls. */
+  /** No more stalls, and a disk that was made to hang goes on. */
   calm(): void {
     this.#calm = true;
     this.#stalledUntilMs = 0;
+    if (this.#wake !== undefined) this.#scheduler.after(0, this.#wake);
   }
 
   #syncDelayMs(): number {

@@ -5,6 +5,7 @@
 import { FRAME_SIZE_BYTES_MAX } from "../../src/base/limits.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import type { Lane, MemberIndex } from "../../src/replica/contract.ts";
+import { kindOf } from "./message-kinds.ts";
 import type { Scheduler } from "./scheduler.ts";
 
 export interface NetworkOptions {
@@ -70,6 +71,8 @@ export interface NetworkCounts {
 }
 
 export class Network {
+  /** When all STOPs that were sent so far have arrived. */
+  lastStopArrivesMs = 0;
   readonly #scheduler: Scheduler;
   readonly #prng: Prng;
   readonly #n: number;
@@ -150,6 +153,7 @@ export class Network {
       arrivalMs = Math.max(arrivalMs, link.lastArrivalMs[lane]);
       link.lastArrivalMs[lane] = arrivalMs;
     }
+    if (kindOf(bytes) === "stop") this.lastStopArrivesMs = Math.max(this.lastStopArrivesMs, arrivalMs);
     const start = this.#starts[to]!;
     const sameProcess = options.ordered;
     link.inFlight++;

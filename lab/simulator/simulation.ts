@@ -139,6 +139,7 @@ export class Simulation implements HostObserver {
   #heal(): void {
     const { scheduler, clients } = this.#cluster;
     this.#write(() => "the liveness phase begins");
+    const stopsHeardMs = this.#cluster.network.lastStopArrivesMs + this.#options.consensus.resendIntervalMs;
     this.#faults.stop();
     this.#cluster.heal();
     for (const client of clients) client.probe();
@@ -148,8 +149,9 @@ export class Simulation implements HostObserver {
     const served = () => clients.every((client) => client.served || !this.#isCore(client.host));
     scheduler.run(startMs + this.#options.livenessMs, () => this.#stop() || served());
     this.#healedMs = scheduler.nowMs - startMs;
-    // Who asked for another leader while the links were down may be heard only now.
+    // Who asked for another leader while the links were down, or slow, may be heard only now.
     scheduler.run(startMs + 2 * this.#options.network.delayTailMs, this.#stop);
+    if (keepsLeaders(this.#options)) scheduler.run(stopsHeardMs, this.#stop);
     const healedRegency = this.#regency;
     const waiting = waits();
     const core = [...this.#core(), ...this.#cluster.learners];
