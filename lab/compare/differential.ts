@@ -2,7 +2,7 @@
  * The differential test: the same random operations go to a real etcd and to KmMR, and every response field, error
  * and watch event is compared. Run: `npm run compare -- --operations 100000 --seed 1`.
  */
-import { existsSync, readFileSync, statfsSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command, InvalidArgumentError } from "commander";
@@ -10,7 +10,6 @@ import { Prng } from "../../src/base/prng.ts";
 import type { Cluster } from "../clusters/cluster.ts";
 import { keepFolder, temporaryFolder } from "../clusters/processes.ts";
 import { type ClusterKind, startCluster } from "../clusters/start.ts";
-import { gathered } from "./gathering.ts";
 import { Generator } from "./generator.ts";
 import { formatOperation, type Operation, parseOperations } from "./operation.ts";
 import { plants } from "./plant.ts";
@@ -21,7 +20,6 @@ import { Side } from "./side.ts";
 interface Options {
   readonly operations: number;
   readonly seed: number;
-  readonly stretch: number;
   readonly left: StoreName;
   readonly right: StoreName;
   readonly clientTls: "on" | "off";
@@ -61,12 +59,6 @@ const command = new Command("compare")
   .description("Compares every answer and event of KmMR with those of a real etcd, under random operations.")
   .option("--operations <n>", "how many operations", parseNumber, 100_000)
   .option("--seed <n>", "what the operations are drawn from", parseNumber, 1)
-  .option(
-    "--stretch <n>",
-    "of up to so many operations the writes go together; 1: as drawn, each alone",
-    parseNumber,
-    128,
-  )
   .option("--left <store>", "the model", parseStore, parseStore("etcd"))
   .option("--right <store>", "the one under test", parseStore, parseStore("kmmr"))
   .option("--client-tls <on|off>", "client certificates between this test and KmMR", "off")
@@ -98,18 +90,12 @@ async function runOperations(
   readonly runner: Runner;
 }> {
   const { left, right } = session;
-  const runner = new Runner(left, right, session.options.stretch);
+  const runner = new Runner(left, right);
   if (fresh) await runner.begin();
   else await Promise.all([left.reset(), right.reset()]);
   const difference = await runner.run(next);
   runner.close();
   return { difference, runner };
-}
-
-function drawer({ seed, stretch }: Options): () => Operation {
-  const generator = new Generator(new Prng(seed));
-  const operations = gathered(() => generator.next(), Math.max(stretch, 1));
-  return () => operations.next().value;
 }
 
 function fromList(list: readonly Operation[]): () => Operation | undefined {
@@ -163,7 +149,7 @@ async function compareStores(session: Session): Promise<number> {
   const { options } = session;
   const replayed =
     options.replay === undefined ? undefined : parseOperations(readFileSync(options.replay, "utf8"));
-  const draw = drawer(options);
+  const generator = new Generator(new Prng(options.seed));
   const total = replayed?.length ?? options.operations;
   console.log(
     `seed ${options.seed}, ${total} operations: ${session.left.name} against ${session.right.name}`,
@@ -175,7 +161,7 @@ async function compareStores(session: Session): Promise<number> {
   let done: Operation[] = [];
   const next = (): Operation | undefined => {
     if (drawn >= total) return undefined;
-    const operation = replayed === undefined ? draw() : replayed[drawn]!;
+    const operation = replayed === undefined ? generator.next() : replayed[drawn]!;
     drawn += 1;
     done.push(operation);
     if (drawn % 10_000 === 0) printRate(drawn, startedMs);
@@ -218,11 +204,11 @@ async function selfTest(leftStore: Cluster, rightStore: Cluster, options: Option
     await Promise.all(
       [new Side("left", leftStore, undefined), new Side("right", rightStore, undefined)].map(emptyStore),
     );
-    const draw = drawer(options);
+    const generator = new Generator(new Prng(options.seed));
     let drawn = 0;
-    const runner = new Runner(session.left, session.right, options.stretch);
+    const runner = new Runner(session.left, session.right);
     await runner.begin();
-    const difference = await runner.run(() => (drawn++ < options.operations ? draw() : undefined));
+    const difference = await runner.run(() => (drawn++ < options.operations ? generator.next() : undefined));
     runner.close();
     session.left.close();
     session.right.close();
@@ -242,17 +228,8 @@ async function emptyStore(side: Side): Promise<void> {
   side.close();
 }
 
-/** Answers are the same without a disk to wait for: data goes to memory, where there is room and no folder was named. */
-function preferMemory(): void {
-  const folder = "/dev/shm";
-  if (!existsSync(folder)) return;
-  const { bavail, bsize } = statfsSync(folder);
-  if (bavail * bsize > 4 * 2 ** 30) process.env.TMPDIR ??= folder;
-}
-
 async function main(): Promise<number> {
   const options = command.parse(process.argv).opts<Options>();
-  preferMemory();
   const folder = temporaryFolder();
   const rightName = options.selfTest ? options.left : options.right;
   const start = ({ kind, members }: StoreName, side: string) =>

@@ -1,13 +1,12 @@
 /**
- * Runs operations on two stores and compares every answer and every watch event. Reads that follow each other go
- * together, and so do small writes to KmMR; all else goes one by one, to both stores at once.
+ * Runs operations on two stores and compares every answer and every watch event. Writes go one by one, to both
+ * stores at once; reads between two writes go together.
  */
 import type { Answer } from "./client.ts";
 import { Coverage } from "./coverage.ts";
-import { companyOf } from "./gathering.ts";
 import type { Message, Value } from "./message.ts";
 import { type Divergence, describe, firstDivergence, normalizeResponse } from "./normalize.ts";
-import { isLocal, type LeaseReference, type Operation, type SymbolicMessage } from "./operation.ts";
+import { isLocal, isRead, type LeaseReference, type Operation, type SymbolicMessage } from "./operation.ts";
 import type { Progress, Side } from "./side.ts";
 import { StreamPair } from "./watching.ts";
 
@@ -21,7 +20,7 @@ export interface Difference extends Divergence {
 }
 
 /** Reads under way at once; the servers' limits are far above. */
-const READS_AT_ONCE = 64;
+const READS_AT_ONCE = 16;
 /** Operations between two times that all watch streams are drained. */
 const DRAIN_EVERY = 400;
 /** Streams from this number on hold one watcher each, which may never be answered progress. */
@@ -30,7 +29,6 @@ const SOLO_STREAMS = 1000;
 const SHORT_LEASE_SECONDS = 60;
 
 type Pair<T> = readonly [T, T];
-type Call = Extract<Operation, { kind: "call" }>;
 
 export class Runner {
   readonly coverage = new Coverage();
@@ -41,10 +39,8 @@ export class Runner {
   #index = 0;
   /** The member that took the last write; the others may lag behind it. */
   #writer = 0;
-  readonly #writesAtOnce: number;
 
-  constructor(left: Side, right: Side, writesAtOnce: number) {
-    this.#writesAtOnce = right.keepsOrder ? writesAtOnce : 1;
+  constructor(left: Side, right: Side) {
     this.#sides = [left, right];
   }
 
@@ -60,17 +56,15 @@ export class Runner {
     let waiting = next();
     while (waiting !== undefined && this.#difference === undefined) {
       const batch: Operation[] = [];
-      const company = companyOf(waiting);
-      const most = { reads: READS_AT_ONCE, writes: this.#writesAtOnce, none: 1 }[company];
+      const first = waiting;
       do {
         batch.push(waiting);
         waiting = next();
-      } while (waiting !== undefined && batch.length < most && companyOf(waiting) === company);
+      } while (waiting !== undefined && isRead(first) && isRead(waiting) && batch.length < READS_AT_ONCE);
       const drain =
         Math.floor(this.#index / DRAIN_EVERY) !== Math.floor((this.#index + batch.length) / DRAIN_EVERY);
       await this.#fence(batch);
-      if (company === "writes" && batch.length > 1) await this.#writeTogether(batch as Call[]);
-      else await Promise.all(batch.map((operation, offset) => this.#runOne(operation, this.#index + offset)));
+      await Promise.all(batch.map((operation, offset) => this.#runOne(operation, this.#index + offset)));
       this.#index += batch.length;
       if (drain) await this.#drainAll();
     }
@@ -144,27 +138,7 @@ export class Runner {
     }
   }
 
-  /** One by one to the left store, whose answers say what the next request refers to; then all at once to the right one. */
-  async #writeTogether(writes: readonly Call[]): Promise<void> {
-    const [left, right] = this.#sides;
-    const member = this.#memberOf(writes[0]!);
-    const asked: { write: Call; requests: Message[]; answer: Answer }[] = [];
-    for (const write of writes) {
-      const requests = this.#sides.map((side) => side.resolve(this.#progress, write.request));
-      const answer = await left.call(member, write.rpc, requests[0]!, write.as);
-      if (answer.ok) this.#learn(write.rpc, requests[0]!, answer.message);
-      asked.push({ write, requests, answer });
-    }
-    const answers = await Promise.all(
-      asked.map(({ write, requests }) => right.call(member, write.rpc, requests[1]!, write.as)),
-    );
-    for (const [offset, { write, requests, answer }] of asked.entries()) {
-      if (answer.ok) this.#writer = member;
-      this.#compare(write, this.#index + offset, requests, [answer, answers[offset]!]);
-    }
-  }
-
-  async #call(operation: Call, index: number): Promise<void> {
+  async #call(operation: Extract<Operation, { kind: "call" }>, index: number): Promise<void> {
     const { rpc } = operation;
     const member = this.#memberOf(operation);
     // Watchers read previous values when they send an event, which a compaction may have taken away.
@@ -173,17 +147,11 @@ export class Runner {
     const [left, right] = (await Promise.all(
       this.#sides.map((side, i) => side.call(member, rpc, requests[i]!, operation.as)),
     )) as unknown as Pair<Answer>;
+    this.coverage.call(operation, requests[0]!, left);
     if (left.ok && right.ok && rpc === "leaseGrant") await this.#granted(operation.request, left, right);
     // A request that was refused need not have gone further than the door: that member may lag behind the last write.
-    if (companyOf(operation) !== "reads" && left.ok && right.ok) this.#writer = member;
-    this.#compare(operation, index, requests, [left, right]);
-    if (left.ok) this.#learn(rpc, requests[0]!, left.message);
-  }
-
-  #compare(operation: Call, index: number, requests: readonly Message[], answers: Pair<Answer>): void {
-    const { rpc } = operation;
-    this.coverage.call(operation, requests[0]!, answers[0]);
-    const pair = answers.map((answer, i) => comparable(this.#sides[i]!, requests[i]!, answer));
+    if (!isRead(operation) && left.ok && right.ok) this.#writer = member;
+    const pair = [left, right].map((answer, i) => comparable(this.#sides[i]!, requests[i]!, answer));
     if (rpc === "leaseTimeToLive") toleratePassingTime(pair as unknown as Pair<Value>);
     const found = firstDivergence(pair[0], pair[1]);
     if (found !== undefined) {
@@ -197,7 +165,9 @@ export class Runner {
           answers: texts(pair as Value[]),
         },
       );
+      return;
     }
+    if (left.ok) this.#learn(rpc, requests[0]!, left.message);
   }
 
   /** Names leases whose ids the servers chose, and ends those that would expire while they are compared. */

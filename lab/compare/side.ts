@@ -25,8 +25,6 @@ export class Side implements Perspective {
   readonly members: readonly MemberClient[];
   /** A mistake to make on purpose, to show that the comparison finds it. */
   readonly plant: Plant | undefined;
-  /** Whether it does the writes of one connection in the order in which they came. etcd need not. */
-  readonly keepsOrder: boolean;
   baseRevision = 0;
   baseAuthRevision = 0;
   /** By the users who have them. */
@@ -37,7 +35,6 @@ export class Side implements Perspective {
 
   constructor(name: string, cluster: Cluster, plant: Plant | undefined) {
     this.name = name;
-    this.keepsOrder = cluster.name === "kmmr";
     this.members = cluster.members.map(
       ({ clientUrl, tls }) => new MemberClient(clientUrl, tls ?? cluster.tls),
     );
