@@ -194,9 +194,10 @@ function checkAnswer(record: ClientRecord, expected: Map<string, string[]>): str
   if (request.type !== "write" || outcome?.type !== "written") return undefined;
   const name = nameOf(request.operation);
   if (name === undefined) return undefined;
-  // A client's requests of one kind for one lease are executed and answered in one order.
-  const answer = expected.get(name)?.shift();
+  // Those of one instance were under way together, and a renewal that first waits for a fence is overtaken: any order is right.
+  const answers = expected.get(name) ?? [];
   const said = saidOf(outcome.result);
+  const [answer] = answers.splice(Math.max(0, answers.indexOf(said)), 1);
   if (answer === undefined || answer === said) return undefined;
   return `answered "${said}" instead of "${answer}"`;
 }
