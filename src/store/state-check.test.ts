@@ -129,3 +129,14 @@ test("any row that was altered, deleted or inserted is found, whether or not mem
   );
   assert.ok(found > RUNS / 2);
 });
+
+test("a pass ends although another checkpoint comes after each of its steps", () => {
+  const store = open(new MemoryEngine());
+  for (let i = 0; i < 70; i++) execute(store, 1, [op.put(`k${i}`, "")]);
+  keepNow(store, 1);
+  const found = check(store, (step) => {
+    assert.ok(step < 2_000, "it begins the same chunk again and again");
+    keepNow(store, step + 2);
+  });
+  assert.equal(found, undefined);
+});

@@ -106,7 +106,11 @@ export class StateCheck {
       }
       const leaf = certified.tree[0]!.get(chunk);
       if (leaf === undefined) return undefined;
-      const isAnother = () => this.#parts.certified()?.kept !== certified.kept;
+      // Not with each new checkpoint: where those come faster than a chunk is read, no pass would ever end.
+      const isAnother = () => {
+        const now = this.#parts.certified()?.tree[0]?.get(chunk);
+        return now === undefined || !equalBytes(now.hash, leaf.hash);
+      };
       const result = yield* isRowChunk(chunk)
         ? this.#rowChunk(leaf)
         : this.#records(leaf, certified.kept.revision, isAnother);
