@@ -44,11 +44,13 @@ test("a client with very many watchers waits for its events by itself, and holds
   const hubs = new WatchHubs(new ServiceContext(backend, DEFAULT_LIMITS), new Turns());
   const all = encodeMessage(rpcs.watch.request, { create_request: { key: "\0", range_end: "\0" } });
   let sentToGreedy = 0;
+  let behindCount = 0;
+  // Not after the turn, in which a quick machine may have sent all the rest.
+  const toGreedy = () => {
+    if (++sentToGreedy === 400) behindCount = hubs.behindCount;
+  };
   const streams = Array.from({ length: 200 }, () => {
-    const stream = hubs.open(
-      callOf("greedy", () => sentToGreedy++),
-      false,
-    );
+    const stream = hubs.open(callOf("greedy", toGreedy), false);
     stream.message(all);
     return stream;
   });
@@ -69,7 +71,7 @@ test("a client with very many watchers waits for its events by itself, and holds
   while (sent < 2) await new Promise((resolve) => setImmediate(resolve));
   assert.ok(sentToGreedy < 250, `${sentToGreedy - 200} others came first`);
   while (sentToGreedy < 400) await new Promise((resolve) => setImmediate(resolve));
-  assert.ok(hubs.behindCount > 0, "not all 200,000 events are held until the revision is complete");
+  assert.ok(behindCount > 0, "not all 200,000 events are held until the revision is complete");
 
   for (const stream of streams) stream.close();
   assert.equal(hubs.streamCount, 1);
