@@ -9,7 +9,11 @@ import { EngineCorruptError } from "../store/engine.ts";
 import { type BackendErrorCode, StoreError, type StoreErrorCode } from "../store/types.ts";
 import { TxnTooDeepError } from "./messages/kv-requests.ts";
 
-const status = (code: GrpcCode, text: string): GrpcStatus => ({ code, message: `etcdserver: ${text}` });
+/** An error as etcd's server words it. */
+export const status = (code: GrpcCode, text: string): GrpcStatus => ({
+  code,
+  message: `etcdserver: ${text}`,
+});
 
 export const REQUEST_TOO_LARGE: GrpcStatus = status(GrpcCode.invalidArgument, "request is too large");
 

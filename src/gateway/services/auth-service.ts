@@ -16,12 +16,11 @@ import { type AuthChange, PermissionType } from "../../store/auth-change.ts";
 import { StoreError, type StoreErrorCode } from "../../store/types.ts";
 import { Passwords } from "../auth/passwords.ts";
 import { nameOf } from "../auth/tokens.ts";
-import { STORE_STATUS, StatusError } from "../errors.ts";
+import { status as refusal, STORE_STATUS, StatusError } from "../errors.ts";
 import { authRpcs } from "../messages/auth-api.ts";
 import type { Rpc, responseHeader } from "../messages/etcd-api.ts";
 import { type ServiceContext, unary } from "./context.ts";
 
-const refusal = (code: GrpcCode, text: string): GrpcStatus => ({ code, message: `etcdserver: ${text}` });
 const WRONG_PASSWORD = refusal(
   GrpcCode.invalidArgument,
   "authentication failed, invalid user ID or password",

@@ -1,8 +1,10 @@
 /** etcdserverpb.Maintenance. */
+
 import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
 import type { Method, UnaryCall } from "../../grpc/server/method.ts";
-import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
+import { GrpcCode } from "../../grpc/status.ts";
 import { StoreError, StoreErrorCode } from "../../store/types.ts";
+import { status as refusal } from "../errors.ts";
 import { rpcs } from "../messages/etcd-api.ts";
 import { type HistoryHash, historyHash } from "../snapshot/history-hash.ts";
 import { SERVER_VERSION, type ServiceContext, STORAGE_VERSION, streaming, unary } from "./context.ts";
@@ -16,7 +18,6 @@ const ALARM_NONE = 0;
 const ALARM_NO_SPACE = 1;
 const NO_LEADER = "etcdserver: no leader";
 
-const refusal = (code: GrpcCode, text: string): GrpcStatus => ({ code, message: `etcdserver: ${text}` });
 const STILL_FULL = refusal(
   GrpcCode.failedPrecondition,
   "the space is still used up: delete keys or raise the quota, then compact; the alarm goes by itself",

@@ -2,14 +2,13 @@
 import { MOVE_MS } from "../../consensus/turns.ts";
 import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
 import type { UnaryCall } from "../../grpc/server/method.ts";
-import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
-import { BACKEND_STATUS } from "../errors.ts";
+import { GrpcCode } from "../../grpc/status.ts";
+import { BACKEND_STATUS, status as refusal } from "../errors.ts";
 import { rpcs } from "../messages/etcd-api.ts";
 import type { ServiceContext } from "./context.ts";
 
 const LOOK_MS = 10;
 
-const refusal = (code: GrpcCode, text: string): GrpcStatus => ({ code, message: `etcdserver: ${text}` });
 /** A master's host has a certificate that the other masters take: whoever takes it over could depose leader after leader. */
 const NOT_OPERATOR = refusal(
   GrpcCode.permissionDenied,
