@@ -41,6 +41,8 @@ export class Client {
   readonly #openReads = new Map<ClientRecord, number>();
   #stopped = false;
   #probing = false;
+  /** What ends the present pause; an earlier one that is still planned does nothing. */
+  #thought: (() => void) | undefined;
   /** Writes and fenced reads that began after `probe` and succeeded. */
   #probesWritten = 0;
   #probesRead = 0;
@@ -72,6 +74,7 @@ export class Client {
     this.#probing = true;
     this.#probesWritten = 0;
     this.#probesRead = 0;
+    if (this.#thought !== undefined) this.#planNext();
   }
 
   /** Whether the member has served this client since `probe`. */
@@ -87,9 +90,16 @@ export class Client {
 
   #planNext(): void {
     const { prng, options, scheduler } = this.#parts;
-    const meanMs = this.#probing ? Math.min(options.thinkMeanMs, PROBE_PAUSE_MS) : options.thinkMeanMs;
+    const meanMs =
+      this.#probing && !this.served ? Math.min(options.thinkMeanMs, PROBE_PAUSE_MS) : options.thinkMeanMs;
     const thinkMs = -Math.log((prng.u32() + 1) / 0x1_0000_0001) * meanMs;
-    scheduler.after(thinkMs + 0.001, () => this.#next());
+    const thought = () => {
+      if (this.#thought !== thought) return;
+      this.#thought = undefined;
+      this.#next();
+    };
+    this.#thought = thought;
+    scheduler.after(thinkMs + 0.001, thought);
   }
 
   #next(): void {

@@ -304,6 +304,7 @@ export class Cluster {
     return {
       step: (input, now, out) => succession.step(input, now, out),
       store: succession.store,
+      inspection: { ask: () => succession.replica.inspection.ask() },
       get lastExecuted() {
         return succession.replica.lastExecuted;
       },

@@ -3,6 +3,7 @@
  * simulated one plays by their rules: nobody looks for collisions, and only the holder of a `SimulatedSigner`
  * can make that member's signatures.
  */
+import { crc32 } from "node:zlib";
 import { equalBytes } from "../../src/base/bytes.ts";
 import type { Hasher, Signer, Verifier } from "../../src/base/crypto.ts";
 import { DIGEST_SIZE_BYTES, SIGNATURE_SIZE_BYTES } from "../../src/base/crypto.ts";
@@ -79,11 +80,21 @@ class Mixer {
   }
 }
 
+/** Of more, which only liars send, length and checksum are mixed: the processor makes that ten times as fast. */
+const MIXED_SIZE_BYTES_MAX = 131_072;
+
 /** A hash of 32 bytes that is not cryptographic. */
 export class SimulatedHasher implements Hasher {
   hash(...parts: Uint8Array[]): Uint8Array {
     const mixer = new Mixer(0x243f6a88);
-    for (const part of parts) mixer.add(part);
+    let sizeBytes = 0;
+    for (const part of parts) sizeBytes += part.length;
+    if (sizeBytes <= MIXED_SIZE_BYTES_MAX) {
+      for (const part of parts) mixer.add(part);
+    } else {
+      const checksum = parts.reduce((before, part) => (part.length > 0 ? crc32(part, before) : before), 0);
+      mixer.add(new Uint8Array(Uint32Array.of(sizeBytes, checksum).buffer));
+    }
     return mixer.finish(DIGEST_SIZE_BYTES);
   }
 }

@@ -6,6 +6,7 @@ import type { CrashPoint } from "./crash-point.ts";
 import type { DiskDamage } from "./disk.ts";
 import type { Host } from "./host.ts";
 import type { Network } from "./network.ts";
+import { NOBODY } from "./operator.ts";
 import type { SimulationOptions } from "./options.ts";
 import { type Doubts, rot } from "./rot.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -45,6 +46,7 @@ export class Faults {
       this.#victim().pause(this.#about(faults.pauseLengthMeanMs)),
     );
     this.#repeat("slowMember", faults.slowMemberMeanMs, () => this.#slowMember());
+    this.#repeat("move", faults.moveMeanMs ?? 0, () => this.#move());
     this.#repeat("ambush", faults.ambushMeanMs, () => {
       const kind = this.#parts.prng.pick(faults.ambushes);
       this.#count(kind);
@@ -158,6 +160,14 @@ export class Faults {
     if (from === to) return;
     network.setCut(from, to, true);
     scheduler.after(this.#about(options.faults.partitionLengthMeanMs), () => network.setCut(from, to, false));
+  }
+
+  /** Now and then one that does not lead asks for it. */
+  #move(): void {
+    const { prng, hosts, leader, regency } = this.#parts;
+    const host = (prng.chance(0.8) ? hosts[leader()] : undefined) ?? prng.pick(hosts);
+    const operation = { type: "moveLeader", regency: regency(), target: prng.below(hosts.length) } as const;
+    host.input({ type: "submit", id: NOBODY, operation });
   }
 
   #slowMember(): void {

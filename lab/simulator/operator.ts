@@ -28,7 +28,7 @@ import type { Scheduler } from "./scheduler.ts";
 /** New masters are started this soon after they have become members, at the latest. */
 const LOOK_INTERVAL_MS = 50;
 /** Nobody waits for an answer. */
-const NOBODY = -(2 ** 40);
+export const NOBODY = -(2 ** 40);
 /** Keys that operators have, or will have. */
 export const OPERATOR_KEYS = 3;
 

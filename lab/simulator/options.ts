@@ -66,6 +66,8 @@ export interface FaultOptions {
   readonly slowMemberMeanMs: number;
   /** Follows the leader with crashes and pauses instead of hitting anyone. */
   readonly aimAtLeader: boolean;
+  /** The leader is asked to hand over to another one, as by etcd's MoveLeader. */
+  readonly moveMeanMs?: number;
   readonly ambushMeanMs: number;
   readonly ambushes: readonly AmbushKind[];
   /** A correct member, again and again the same, is away for this long, and the others go on; 0: none is. */
@@ -373,6 +375,7 @@ function drawFaults(prng: Prng, focus: Focus | undefined, transfer: boolean): Fa
     aimAtLeader: prng.chance(0.4),
     ambushMeanMs: meanOrOff(prng, off, 150, 3_000),
     ambushes: shuffled(prng, AMBUSHES).slice(0, prng.between(1, AMBUSHES.length)),
+    moveMeanMs: meanOrOff(prng, 0.8, 300, 4_000),
   };
 }
 

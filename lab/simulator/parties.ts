@@ -5,7 +5,7 @@ import type { Host } from "./host.ts";
 import type { SimulationOptions } from "./options.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-/** Members vote again this often: a vote may be lost with its member. */
+/** Members vote again after this time, and then ever more seldom: a vote may be lost with its member. */
 const VOTE_INTERVAL_MS = 150;
 export const HOLD_MS = 1_000;
 
@@ -51,13 +51,18 @@ export function withRules(options: SimulationOptions): SimulationOptions {
 }
 
 /** All members vote for the rules, again and again, and each tries to vote for another one, too. */
-export function voteForRules(hosts: readonly Host[], scheduler: Scheduler, untilMs: number): void {
+export function voteForRules(
+  hosts: readonly Host[],
+  scheduler: Scheduler,
+  untilMs: number,
+  intervalMs = VOTE_INTERVAL_MS,
+): void {
   for (const host of hosts.filter(({ running }) => running)) {
     vote(host, host.member, RULES_TEXT);
     vote(host, (host.member + 1) % hosts.length, `# by ${host.member}`);
   }
-  if (scheduler.nowMs + VOTE_INTERVAL_MS > untilMs) return;
-  scheduler.after(VOTE_INTERVAL_MS, () => voteForRules(hosts, scheduler, untilMs));
+  if (scheduler.nowMs + intervalMs > untilMs) return;
+  scheduler.after(intervalMs, () => voteForRules(hosts, scheduler, untilMs, 1.5 * intervalMs));
 }
 
 function vote(host: Host, member: MemberIndex, text: string): void {

@@ -150,7 +150,8 @@ export class Simulation implements HostObserver {
     scheduler.run(startMs + this.#options.livenessMs, () => this.#stop() || served());
     this.#healedMs = scheduler.nowMs - startMs;
     // Who asked for another leader while the links were down, or slow, may be heard only now.
-    scheduler.run(startMs + 2 * this.#options.network.delayTailMs, this.#stop);
+    const { delayTailChance, delayTailMs } = this.#options.network;
+    if (delayTailChance > 0) scheduler.run(startMs + delayTailMs, this.#stop);
     if (keepsLeaders(this.#options)) scheduler.run(stopsHeardMs, this.#stop);
     const healedRegency = this.#regency;
     const waiting = waits();
