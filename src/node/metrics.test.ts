@@ -51,7 +51,7 @@ test("every series is there before anything has happened, and shows what the lin
     'kmmr_complaints_total{member="m2",duty="voting"} 0',
     'kmmr_transfers_total{phase="failed"} 0',
     "kmmr_peer_connections_refused_total 0",
-    'kmmr_convicted{member="m2"} 0',
+    'kmmr_convicted{member="m1"} 0',
     'kmmr_dissented{member="m1"} 1',
     'kmmr_dissented{member="m2"} 0',
     'kmmr_restrained{member="m1",from="leading"} 1',

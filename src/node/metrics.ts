@@ -142,8 +142,24 @@ export class Metrics {
     });
   }
 
+  /** A series for each master: 1 where a record of this kind names it. */
+  #recordGauge(name: string, help: string, kind: "records" | "dissents"): void {
+    const source = this.#source;
+    new Gauge({
+      name,
+      help,
+      labelNames: ["member"],
+      registers: [this.registry],
+      collect() {
+        const named = new Set(source.convictions()[kind].map(({ member }) => member));
+        this.reset();
+        for (const { number, name: member } of source.members())
+          this.set({ member }, Number(named.has(number)));
+      },
+    });
+  }
+
   #gauges(source: MetricsSource): void {
-    const flag = (value: boolean) => (value ? 1 : 0);
     this.#gauge(
       "etcd_server_proposals_committed_total",
       "Last decided instance.",
@@ -174,28 +190,16 @@ export class Metrics {
       "When the first certificate of the client port ends; infinite where clients speak plain HTTP.",
       () => source.certificatesEndAtMs() / 1000,
     );
-    new Gauge({
-      name: "kmmr_convicted",
-      help: "1 for a master against which all have a proof: it lied, or somebody else has its key.",
-      labelNames: ["member"],
-      registers: [this.registry],
-      collect() {
-        const caught = new Set(source.convictions().records.map(({ member }) => member));
-        this.reset();
-        for (const { number, name } of source.members()) this.set({ member: name }, flag(caught.has(number)));
-      },
-    });
-    new Gauge({
-      name: "kmmr_dissented",
-      help: "1 for a master that is on record for another state or execution than a quorum has signed.",
-      labelNames: ["member"],
-      registers: [this.registry],
-      collect() {
-        const named = new Set(source.convictions().dissents.map(({ member }) => member));
-        this.reset();
-        for (const { number, name } of source.members()) this.set({ member: name }, flag(named.has(number)));
-      },
-    });
+    this.#recordGauge(
+      "kmmr_convicted",
+      "1 for a master against which all have a proof: it lied, or somebody else has its key.",
+      "records",
+    );
+    this.#recordGauge(
+      "kmmr_dissented",
+      "1 for a master that is on record for another state or execution than a quorum has signed.",
+      "dissents",
+    );
     new Gauge({
       name: "kmmr_restrained",
       help: "1 while this master passes over that one's turn to lead, or has no fast instances because of it.",
@@ -214,7 +218,7 @@ export class Metrics {
       "Masters that may still fail or lie: one less for each that is shut out, until it is replaced.",
       () => faultsTolerated(source.members().length) - source.convictions().shutOut.size,
     );
-    this.#gauge("kmmr_serving", "1 when this master answers clients.", () => flag(source.serving()));
+    this.#gauge("kmmr_serving", "1 when this master answers clients.", () => Number(source.serving()));
   }
 
   #beginSeries(): void {
