@@ -1,6 +1,6 @@
 # promtool test rules kmmr-alerts.test.yaml
 rule_files: [kmmr-alerts.yaml]
-evaluation_interval: 15s
+evaluation_interval: 1m
 tests:
   - name: seven masters, one caught and one away, and then another one away
     interval: 15s
@@ -77,3 +77,75 @@ tests:
             exp_annotations:
               summary: Certificates of a end in 29d 16h 0m 0s
               description: "Make new ones with kmmr certificates renew, and copy them to the hosts. Nothing is restarted."
+  - name: a false result comes on record, which its master denies; later nobody is scraped for an hour
+    interval: 5m
+    input_series:
+      - { series: 'kmmr_dissented{job="kmmr", instance="a", member="d"}', values: "0 0 1x3 _x12 1x290" }
+      - { series: 'kmmr_dissented{job="kmmr", instance="b", member="d"}', values: "0 0 1x3 _x12 1x290" }
+      - { series: 'kmmr_dissented{job="kmmr", instance="c", member="d"}', values: "0 0 1x3 _x12 1x290" }
+      - { series: 'kmmr_dissented{job="kmmr", instance="d", member="d"}', values: "0x305" }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: KmmrMasterDissented, exp_alerts: [] }
+      - eval_time: 23h
+        alertname: KmmrMasterDissented
+        exp_alerts:
+          - exp_labels: { severity: warning, job: kmmr, member: d }
+            exp_annotations:
+              summary: "d signed another state or execution than a quorum, and is not shut out"
+              description: "kmmr evidence list says when. If its log names no damage at that time, it lies: replace it."
+      - { eval_time: 25h, alertname: KmmrMasterDissented, exp_alerts: [] }
+  - name: one master of four slanders another in its metrics, while a third is away
+    interval: 1m
+    input_series:
+      - { series: 'kmmr_convicted{job="kmmr", instance="a", member="a"}', values: "0x2" }
+      - { series: 'kmmr_convicted{job="kmmr", instance="b", member="a"}', values: "0x2" }
+      - { series: 'kmmr_convicted{job="kmmr", instance="d", member="a"}', values: "1x2" }
+      - { series: 'kmmr_convicted{job="kmmr", instance="d", member="a", once="more"}', values: "1x2" }
+      - { series: 'kmmr_dissented{job="kmmr", instance="a", member="a"}', values: "0x2" }
+      - { series: 'kmmr_dissented{job="kmmr", instance="b", member="a"}', values: "0x2" }
+      - { series: 'kmmr_dissented{job="kmmr", instance="d", member="a"}', values: "1x2" }
+      - { series: 'kmmr_dissented{job="kmmr", instance="d", member="a", once="more"}', values: "1x2" }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: KmmrMasterCaught, exp_alerts: [] }
+      - { eval_time: 1m, alertname: KmmrMasterDissented, exp_alerts: [] }
+  - name: all that is worth a warning goes wrong at one master, and nearly so at another
+    interval: 1m
+    input_series:
+      - { series: 'kmmr_state_damage_total{job="kmmr", instance="a"}', values: "0x15 1x5" }
+      - { series: 'kmmr_state_damage_total{job="kmmr", instance="b"}', values: "1x20" }
+      - { series: 'kmmr_clock_behind_seconds{job="kmmr", instance="a"}', values: "-2x20" }
+      - { series: 'kmmr_clock_behind_seconds{job="kmmr", instance="b"}', values: "0.9x20" }
+      - { series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="kmmr", instance="a"}', values: "90x20" }
+      - { series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="kmmr", instance="b"}', values: "79x20" }
+      - { series: 'etcd_server_quota_backend_bytes{job="kmmr", instance="a"}', values: "100x20" }
+      - { series: 'etcd_server_quota_backend_bytes{job="kmmr", instance="b"}', values: "100x20" }
+      - { series: 'etcd_server_leader_changes_seen_total{job="kmmr", instance="a"}', values: "0+1x20" }
+      - { series: 'etcd_server_leader_changes_seen_total{job="kmmr", instance="b"}', values: "0+1x20" }
+      - { series: 'kmmr_misbehaviour_total{job="kmmr", instance="b", member="a"}', values: "0+5x20" }
+      - { series: 'kmmr_misbehaviour_total{job="kmmr", instance="a", member="b"}', values: "0+0.9x20" }
+      - {
+          series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="kmmr", instance="a", le="0.2"}',
+          values: "0+60x20",
+        }
+      - {
+          series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="kmmr", instance="a", le="+Inf"}',
+          values: "0+60x20",
+        }
+      - {
+          series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="kmmr", instance="b", le="0.1"}',
+          values: "0+60x20",
+        }
+      - {
+          series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="kmmr", instance="b", le="+Inf"}',
+          values: "0+60x20",
+        }
+    promql_expr_test:
+      - expr: count by (alertname, instance, member) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="KmmrStateDamaged", instance="a"}', value: 1 }
+          - { labels: '{alertname="KmmrMasterMisbehaves", member="a"}', value: 1 }
+          - { labels: '{alertname="KmmrClockOff", instance="a"}', value: 1 }
+          - { labels: '{alertname="KmmrAlmostFull", instance="a"}', value: 1 }
+          - { labels: '{alertname="KmmrSlowDisk", instance="a"}', value: 1 }
+          - { labels: '{alertname="KmmrLeadersChange"}', value: 1 }

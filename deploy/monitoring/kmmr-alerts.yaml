@@ -3,7 +3,8 @@ groups:
   - name: kmmr
     rules:
       - alert: KmmrMasterCaught
-        expr: max by (job, member) (kmmr_convicted) == 1
+        # More than a third of those that are scraped say so, each counted once: a liar can write what it likes into its metrics.
+        expr: avg by (job, member) (max by (job, instance, member) (kmmr_convicted == bool 1)) > 0.34
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.member }} signed what no correct master signs, and is shut out"
@@ -51,6 +52,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} held data that was damaged or changed, and took what is right from the others"
           description: "kmmr check says what it was. If it comes again, change its disk or memory."
+
+      - alert: KmmrMasterDissented
+        # Counted as for KmmrMasterCaught. For a day only: the record stays for ever, also of a master that has mended itself.
+        expr: |
+          avg by (job, member) (max by (job, instance, member) (kmmr_dissented == bool 1)) > 0.34
+            unless
+          avg by (job, member) (max by (job, instance, member) (max_over_time(kmmr_dissented[1d] offset 1d) == bool 1)) > 0.34
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.member }} signed another state or execution than a quorum, and is not shut out"
+          description: "kmmr evidence list says when. If its log names no damage at that time, it lies: replace it."
 
       - alert: KmmrMasterMisbehaves
         expr: sum by (job, member) (increase(kmmr_misbehaviour_total[10m])) > 10

@@ -10,6 +10,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parse } from "yaml";
 import { z } from "zod";
+import { EtcdClient } from "../../src/client/etcd-client.ts";
+import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
 import { runKmmr } from "../clusters/command.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
 import { startCluster } from "../clusters/start.ts";
@@ -86,6 +88,16 @@ async function main(): Promise<void> {
   }
   await cluster.restart(victim!.name);
   report("it is back", await comes(async () => !(await isRaised("KmmrMasterAway"))));
+  await runKmmr(scratch, "demo", "lie", liar!.name, "false-state");
+  const client = new EtcdClient(victim!.clientUrl, {}, PATIENCE_MS);
+  const isOnRecord = await comes(async () => {
+    // States are signed at checkpoints, and a quiet cluster makes none by itself.
+    await client.call(kmmrRpcs.signState, {}).catch(() => {});
+    return isRaised("KmmrMasterDissented");
+  });
+  client.close();
+  report("a master signs a false state: KmmrMasterDissented", isOnRecord);
+  report("that convicts nobody", !(await isRaised("KmmrMasterCaught")));
   await runKmmr(scratch, "demo", "lie", liar!.name);
   report("a master lies: KmmrMasterCaught", await comes(() => isRaised("KmmrMasterCaught")));
   await prometheus.stop();

@@ -49,6 +49,13 @@ export const ALERTS: readonly Explanation[] = [
     action: "in the morning: kmmr check says what it was. If it comes again, change its disk or memory",
   },
   {
+    name: "KmmrMasterDissented",
+    means:
+      "a master signed another state or execution than a quorum: it was damaged, or it lies. It is not shut out. The alert ends after a day, and comes once for each master",
+    action:
+      "in the morning: kmmr evidence list says when. If its log names no damage at that time, replace it",
+  },
+  {
     name: "KmmrMasterMisbehaves",
     means:
       "a master sends what no correct one does: another version, a broken machine, or somebody has taken it over",
