@@ -46,6 +46,10 @@ export interface MasterView {
   /** Messages that were not looked at because it had caused too much work. */
   readonly refusedWork: number;
   readonly faults: readonly FaultCount[];
+  /** It failed as leader, and this master passes over its turn for a while. */
+  readonly isBarred: boolean;
+  /** Results that it signed against those of a quorum, each as the end of a sentence that begins with its name. */
+  readonly dissents: readonly string[];
 }
 
 export interface Conviction {

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { request as httpRequest } from "node:http";
 import { after, before, describe, test } from "node:test";
 import { LocalBackend } from "../gateway/testing/local-backend.ts";
+import type { ConvictionRecord } from "../replica/convictions.ts";
+import type { Restraint } from "../replica/overview.ts";
 import { op } from "../store/test-kit.ts";
 import type { KeyHistory, LiveView } from "./contract.ts";
 import { MasterPage } from "./master-page.ts";
@@ -16,12 +18,13 @@ interface Answer {
 
 describe("the page of a master", () => {
   const backend = new LocalBackend();
+  const restraints: Restraint[] = [];
   const page = new MasterPage({
     token: TOKEN,
     backend,
     overview: () => ({
       electedBy: [],
-      restraints: [],
+      restraints,
       members: [
         {
           linked: false,
@@ -140,9 +143,13 @@ describe("the page of a master", () => {
   });
 
   test("it is live: all that is kept at first, then what is new", async () => {
+    restraints.push({ member: 0, from: "fast_path" }, { member: 1, from: "leading" });
+    backend.dissents.push({ member: 1, what: "signed another execution" } as ConvictionRecord);
     const response = await fetch(`http://127.0.0.1:${port}/api/live`, {
       headers: { authorization: `Bearer ${TOKEN}` },
     });
+    restraints.push({ member: 0, from: "leading" });
+    backend.dissents.push({ member: 0, what: "signed another state" } as ConvictionRecord);
     page.trace({ kind: "regency", regency: 2, leader: 0 });
     backend.execute(op.put("a", "1"), op.put("a", "2"));
     const views: LiveView[] = [];
@@ -162,6 +169,9 @@ describe("the page of a master", () => {
       ["local leads now (regency 2)"],
     );
     assert.deepEqual(second!.revision - first!.revision, 2);
+    const heldAgainst = ({ masters }: LiveView) => [masters[0]!.isBarred, masters[0]!.dissents];
+    assert.deepEqual(heldAgainst(first!), [false, []]);
+    assert.deepEqual(heldAgainst(second!), [true, ["signed another state"]]);
   });
 
   test("pages that stay open are bounded, and do not keep others out", async () => {

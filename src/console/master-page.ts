@@ -177,7 +177,7 @@ export class MasterPage {
 
   #masters(nowMs: number): MasterView[] {
     const { backend, overview } = this.#options;
-    const { members } = overview();
+    const { members, restraints } = overview();
     const voters = backend.members().filter(({ isLearner }) => !isLearner);
     return voters.map(({ id, name, number: member }, place) => {
       const seen = members[place] ?? UNSEEN;
@@ -193,6 +193,8 @@ export class MasterPage {
         isSuspect: seen.isSuspect,
         refusedWork: seen.refusedWork,
         faults: this.#recent.faultsOf(member),
+        isBarred: restraints.some((one) => one.member === member && one.from === "leading"),
+        dissents: backend.dissents.filter((one) => one.member === member).map(({ what }) => what),
       };
     });
   }

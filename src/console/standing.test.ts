@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { LiveView, MasterView } from "./contract.ts";
-import { standingOf, summaryOf } from "./page/standing.js";
+import { doubtsAbout, rolesOf, standingOf, summaryOf } from "./page/standing.js";
 
 function master(name: string, of: Partial<MasterView> = {}): MasterView {
   return {
@@ -14,6 +14,8 @@ function master(name: string, of: Partial<MasterView> = {}): MasterView {
     isSuspect: false,
     refusedWork: 0,
     faults: [],
+    isBarred: false,
+    dissents: [],
     ...of,
   };
 }
@@ -112,4 +114,15 @@ test("a master that answers may stand badly all the same", () => {
   assert.equal(text({ agrees: false }), "has another state");
   assert.equal(text({ behindMs: 4000 }), "4.0 s behind");
   assert.equal(text({ silentMs: null }), "not heard of yet");
+});
+
+test("who is barred from leading, or on record for another result, is said to be", () => {
+  const barred = master("m3", { isBarred: true, dissents: ["signed another state"] });
+  const roles = [m1, m2, barred, m4].map((one) => rolesOf(one, { leader: "m2", electedBy: ["m1", "m2"] }));
+  assert.deepEqual(roles, [["voted for m2"], ["leads"], ["barred from leading"], []]);
+  assert.deepEqual(doubtsAbout(m3), []);
+  assert.deepEqual(doubtsAbout(barred), [
+    "on record: it once signed another state",
+    "it failed as leader: its turn is passed over for a while",
+  ]);
 });

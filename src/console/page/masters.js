@@ -1,23 +1,9 @@
-/** @import { LiveView, MasterView } from "../contract.ts" */
+/** @import { LiveView } from "../contract.ts" */
 /** The masters in a row, each with how it stands. */
 import { showControls } from "./demo.js";
 import { element, fill } from "./dom.js";
-import { standingOf } from "./standing.js";
+import { doubtsAbout, rolesOf, standingOf } from "./standing.js";
 import { listed } from "./words.js";
-
-/**
- * What speaks against a master without convicting it.
- *
- * @param {MasterView} master
- * @returns {string[]}
- */
-function doubtsAbout({ isSuspect, faults, refusedWork }) {
-  return [
-    ...(isSuspect ? ["suspected: each of its signatures is checked before it counts"] : []),
-    ...faults.map(({ what, count }) => (count === 1 ? what : `${what} (${count} times the like)`)),
-    ...(refusedWork > 0 ? [`${refusedWork} messages not looked at: it causes too much work`] : []),
-  ];
-}
 
 /**
  * @param {HTMLElement} list
@@ -38,12 +24,7 @@ export function showMasters(list, view) {
     item.className = `${standing.kind}${isLeader ? " leader" : ""}`;
     const content = {
       name: master.name,
-      roles: [
-        ...(isLeader ? ["leads"] : []),
-        ...(!isLeader && view.leader !== null && view.electedBy.includes(master.name)
-          ? [`voted for ${view.leader}`]
-          : []),
-      ],
+      roles: rolesOf(master, view),
       standing,
       doubts: doubtsAbout(master),
     };

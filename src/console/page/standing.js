@@ -71,6 +71,35 @@ function standingOfOther({ silentMs, isLinked, agrees, behindMs }) {
 }
 
 /**
+ * What stands beside its name. A bar counts when a turn begins, so one that leads all the same just leads.
+ *
+ * @param {MasterView} master
+ * @param {Pick<LiveView, "leader" | "electedBy">} view
+ * @returns {string[]}
+ */
+export function rolesOf({ name, isBarred }, { leader, electedBy }) {
+  if (name === leader) return ["leads"];
+  if (isBarred) return ["barred from leading"];
+  return leader !== null && electedBy.includes(name) ? [`voted for ${leader}`] : [];
+}
+
+/**
+ * What speaks against a master without convicting it.
+ *
+ * @param {MasterView} master
+ * @returns {string[]}
+ */
+export function doubtsAbout({ isSuspect, faults, refusedWork, isBarred, dissents }) {
+  return [
+    ...dissents.map((what) => `on record: it once ${what}`),
+    ...(isBarred ? ["it failed as leader: its turn is passed over for a while"] : []),
+    ...(isSuspect ? ["suspected: each of its signatures is checked before it counts"] : []),
+    ...faults.map(({ what, count }) => (count === 1 ? what : `${what} (${count} times the like)`)),
+    ...(refusedWork > 0 ? [`${refusedWork} messages not looked at: it causes too much work`] : []),
+  ];
+}
+
+/**
  * What there is to say first, and what follows from it.
  *
  * @param {LiveView} view
