@@ -100,6 +100,7 @@ test("a leader that proposes two values is replaced, named by all, and convicted
     );
     const both = await kmmr("demo", "lie", liar, second, ...target);
     assert.match(both.stdout, / are liars, and 4 masters bear 1: nothing is promised any more/);
+    assert.match((await kmmr("demo", "flood", liar, ...target)).stdout, /lies from now on: it floods/);
   } finally {
     child.stdin.end();
     if (child.exitCode === null) await once(child, "exit");

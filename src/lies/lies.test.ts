@@ -1,38 +1,49 @@
 /** Each lie, told by the leader and by another member: the others go on alike, and convict nobody but the liar. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { equalBytes } from "../base/bytes.ts";
 import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
+import { DISSENT_RULES } from "../replica/cluster-state.ts";
 import { put, TestCluster, testHasher, testSigner } from "../replica/testing/cluster.ts";
 import { decodeOperation } from "../store/operation.ts";
 import { replicas } from "./contradictions.ts";
 import { LIE_NAMES, LIES, type LieName, PROVABLE } from "./lies.ts";
 
-function told(name: LieName, liar: number): TestCluster {
+function told(name: LieName, liar: number, onLie = () => {}): TestCluster {
   const cluster = new TestCluster(4, { certifyInstances: 16, checkpointInstances: 16 });
+  if (name === "false-state") cluster.upgrade(DISSENT_RULES);
   cluster.run(200);
   const { membership } = cluster;
   const bend = LIES[name].make({ membership, self: liar, signer: testSigner(liar), hasher: testHasher });
   cluster.alter = (from, to, bytes) => {
     if (from !== liar) return undefined;
-    return bend(decodeMessage(bytes), to, cluster.nodes[to]!.replica.leader)?.map(encodeMessage);
+    const said = bend(decodeMessage(bytes), to, cluster.nodes[to]!.replica.leader)?.map(encodeMessage);
+    if (said !== undefined && (said.length !== 1 || !equalBytes(said[0]!, bytes))) onLie();
+    return said;
   };
   return cluster;
 }
 
 for (const name of LIE_NAMES) {
   test(`${name}: a master that ${LIES[name].about}`, () => {
+    let lies = 0;
     for (const liar of [0, 2]) {
-      const cluster = told(name, liar);
+      const cluster = told(name, liar, () => {
+        lies += 1;
+      });
       const correct = [0, 1, 2, 3].filter((member) => member !== liar);
       let done = 0;
       for (let round = 0; round < 40; round++) {
         cluster.submit(liar, decodeOperation(replicas("3")));
         const ids = correct.map((member) => cluster.submit(member, put(`of${member}`, `${round}`)));
+        ids.push(cluster.fence(correct[round % correct.length]!));
+        // So many at once make no fast instance, and there are ACCEPTs to lie in.
+        if (round === 20) for (let i = 0; i < 20; i++) cluster.submit(1, put("many", `${i}`));
         for (let ms = 0; ms < 10_000 && !ids.every((id) => cluster.results.has(id)); ms += 10)
           cluster.run(10);
         done += ids.filter((id) => cluster.results.has(id)).length;
       }
-      assert.equal(done, 40 * correct.length, `as member ${liar}`);
+      assert.equal(done, 40 * (correct.length + 1), `as member ${liar}`);
       const states = correct.map((member) => cluster.nodes[member]!.replica);
       const caught = states.map(({ cluster: { convictions } }) =>
         convictions.records.map(({ member }) => member),
@@ -49,7 +60,12 @@ for (const name of LIE_NAMES) {
         ({ member, event }) => member !== liar && event.kind === "diverged",
       );
       assert.deepEqual(wrong, []);
+      for (const state of states) {
+        const onRecord = state.cluster.convictions.dissents.map(({ member }) => member);
+        assert.deepEqual(onRecord, name === "false-state" ? [liar] : []);
+      }
     }
+    assert.ok(lies > 0, "the lie was told");
   });
 }
 

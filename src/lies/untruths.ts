@@ -1,4 +1,4 @@
-/** Lies that nobody can prove, for nothing signed shows them: the others go on in spite of them. */
+/** Lies that convict nobody, though a false state comes on record: the others go on in spite of them. */
 import { decodeBundle } from "../consensus/bundle.ts";
 import type { Message, MessageType } from "../consensus/messages.ts";
 import { checkpointStatement, stopStatement } from "../consensus/statements.ts";
