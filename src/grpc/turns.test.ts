@@ -75,3 +75,15 @@ test("a client with many connections waits for itself, too", async () => {
   await finished(log, 404);
   assert.ok(log.lastIndexOf("one") < 20, log.slice(0, 200).join(" "));
 });
+
+test("short work passes steps that are known to be long, also those of its own client", async () => {
+  const turns = new Turns();
+  const log: string[] = [];
+  const client = {};
+  for (let i = 0; i < 10; i++) turns.addLong(new Lane(client), parts("long", 1, 5, log));
+  await finished(log, 2);
+  const before = log.length;
+  turns.run(new Lane(client), parts("short", 1, 0, log));
+  await finished(log, 11);
+  assert.equal(log.indexOf("short"), before);
+});

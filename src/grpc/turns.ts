@@ -77,10 +77,19 @@ export class Turns {
 
   /** Does the work when all sockets that can be read now have been read. */
   add(lane: Lane, step: Step): void {
+    this.#enqueue(this.#fresh, lane, step);
+  }
+
+  /** The same for a step that takes longer than a turn: short work passes it, also that of its own client. */
+  addLong(lane: Lane, step: Step): void {
+    this.#enqueue(this.#busy, lane, step);
+  }
+
+  #enqueue(queue: LaneQueue, lane: Lane, step: Step): void {
     lane.steps.push(step);
     if (!lane.queued) {
       lane.queued = true;
-      this.#fresh.add(lane);
+      queue.add(lane);
     }
     this.#scheduleTurn();
   }

@@ -66,7 +66,7 @@ export class ManyAnswers implements StreamEvents, InnerReader {
     if (this.#isOver || this.#isReading || this.#isBlocked) return;
     this.#isReading = true;
     this.#exchange.pause();
-    this.#calls.inTurns(this.#exchange, this.#readNext);
+    this.#calls.inTurns(this.#exchange, this.#readNext, this.#splitter.sizeBytes);
   }
 
   /** One request; returns whether there may be another one. */

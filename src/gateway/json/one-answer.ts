@@ -51,15 +51,16 @@ export class OneAnswer implements StreamEvents {
   end(): void {
     if (this.#isOver) return;
     this.#patience.stop();
-    // Long requests take long to read, and many may be complete at once.
-    this.#calls.inTurns(this.#exchange, () => {
+    const ask = () => {
       try {
         if (!this.#isOver) this.#ask();
       } catch (error) {
         this.#exchange.fault(error);
       }
       return false;
-    });
+    };
+    // Long requests take long to read, and many may be complete at once.
+    this.#calls.inTurns(this.#exchange, ask, this.#body.sizeBytes);
   }
 
   #ask(): void {

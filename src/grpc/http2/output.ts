@@ -3,6 +3,8 @@ import type { Socket } from "node:net";
 
 const SLAB_SIZE_BYTES_MIN = 1024;
 const SLAB_SIZE_BYTES_MAX = 65_536;
+/** Those of a connection that is in use grow to this: a new one costs as much as an answer, and divides a write. */
+const BUSY_SLAB_SIZE_BYTES = 16_384;
 /** Pieces from this size on are not copied. */
 const LARGE_PIECE_BYTES = 4096;
 
@@ -19,7 +21,8 @@ export class Output {
   reserve(sizeBytes: number): number {
     if (this.#at + sizeBytes > this.#slab.length) {
       this.#seal();
-      const wanted = Math.min(Math.max(2 * this.sizeBytes, SLAB_SIZE_BYTES_MIN), SLAB_SIZE_BYTES_MAX);
+      const grown = Math.min(2 * this.#slab.length, BUSY_SLAB_SIZE_BYTES);
+      const wanted = Math.min(Math.max(2 * this.sizeBytes, grown, SLAB_SIZE_BYTES_MIN), SLAB_SIZE_BYTES_MAX);
       this.#slab = Buffer.allocUnsafeSlow(Math.max(wanted, sizeBytes));
       this.#start = 0;
       this.#at = 0;

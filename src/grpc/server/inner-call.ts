@@ -16,6 +16,9 @@ import type {
 } from "./method.ts";
 import { Patience } from "./patience.ts";
 
+/** So much JSON is read in about a millisecond. */
+const SHORT_TEXT_SIZE_BYTES = 32_768;
+
 /** Whose call it is. A call has all of it, so that what is called for it can be given the call itself. */
 export interface Origin {
   readonly seat: CallSeat;
@@ -59,9 +62,12 @@ export class InnerCalls {
   /**
    * Runs work for a client in parts, each in its turn, the first one now if there is time: `step` does one, returns
    * whether more is left, and never throws.
+   *
+   * @param textSizeBytes what the first part has to parse; where that is much, it waits for all short work
    */
-  inTurns({ seat }: Origin, step: () => boolean): void {
-    this.#context.turns.run(seat.lane, step);
+  inTurns({ seat }: Origin, step: () => boolean, textSizeBytes = 0): void {
+    if (textSizeBytes > SHORT_TEXT_SIZE_BYTES) this.#context.turns.addLong(seat.lane, step);
+    else this.#context.turns.run(seat.lane, step);
   }
 
   /** Calls `end` as soon as `progress` grows by less than `growthMin` in the time that clients have to go on. */
