@@ -40,6 +40,9 @@ const LIST = encodeFrame(rpcs.range.request, EVERYTHING);
 /** So many operations that it takes long to read, and too many to be done. */
 const JSON_TXN = `{"success":[${Array(4_900).fill(`{"request_put":{"key":"${"A".repeat(360)}"}}`)}]}`;
 
+/** In groups of 25 they are nearly as many operations as a client may have in one transaction. */
+const PUTS_MAX = 3_925;
+
 type Run = ClientAttack["run"];
 
 const client = (
@@ -160,14 +163,14 @@ export const CLIENT_ATTACKS: readonly ClientAttack[] = [
   ),
   client(
     "many-puts",
-    "transactions of 15,625 puts, several at a time",
+    "transactions of as many puts as the door takes, several at a time",
     repeated(
       () =>
         txnOf(
-          numbered(15_625, (i) => putOp(`${i}`, "")),
+          numbered(PUTS_MAX, (i) => putOp(`${i}`, "")),
           25,
         ),
-      3,
+      12,
     ),
   ),
   client(
@@ -215,11 +218,11 @@ export const CLIENT_ATTACKS: readonly ClientAttack[] = [
     {
       prepare: async (door) => {
         const writer = connected(door);
-        for (let at = 0; at < 64; at++) {
+        for (let at = 0; at < 256; at++) {
           await writer.call(
             rpcs.txn,
             txnOf(
-              numbered(15_625, (i) => putOp(`many/${at}/${i}`, "")),
+              numbered(PUTS_MAX, (i) => putOp(`many/${at}/${i}`, "")),
               25,
             ),
           );

@@ -18,9 +18,8 @@ export interface Tried {
 
 const seconds = (ms: number) => `${(ms / 1_000).toFixed(ms < 995 ? 2 : 1)} s`;
 
-/** How a row begins for one attack on one kind of cluster. */
-const beginningOf = ({ attack, kind }: Tried) =>
-  `| ${attack.what} (\`${attack.name}\`) | ${kind === "kmmr" ? "KmMR" : kind} |`;
+/** What tells the row of one attack on one kind of cluster, however the attack is described. */
+const nameOf = ({ attack, kind }: Tried) => `(\`${attack.name}\`) | ${kind === "kmmr" ? "KmMR" : kind} |`;
 
 function rowOf(tried: Tried): string {
   const { seen, harm } = tried;
@@ -30,7 +29,7 @@ function rowOf(tried: Tried): string {
     first === undefined ? "" : `${first.name}: ${first.what}, after ${seconds(Math.max(0, first.afterMs))}`;
   const today = new Date().toISOString().slice(0, 10);
   const cells = [seen.failed, seconds(seen.gapMs), share, caught, harm.join("; "), today];
-  return `${beginningOf(tried)} ${cells.join(" | ")} |`;
+  return `| ${tried.attack.what} ${nameOf(tried)} ${cells.join(" | ")} |`;
 }
 
 /** The page with these results in the place of those before; what was not tried this time stays, as does the rest of the page. */
@@ -45,7 +44,7 @@ export function withResults(page: string, tried: readonly Tried[]): string {
           .split("\n")
           .filter((line) => line.includes("`) | "));
   for (const one of tried) {
-    const place = rows.findIndex((row) => row.startsWith(beginningOf(one)));
+    const place = rows.findIndex((row) => row.includes(nameOf(one)));
     rows.splice(place < 0 ? rows.length : place, 1, rowOf(one));
   }
   const { processors, processorModel } = machineAt(".");

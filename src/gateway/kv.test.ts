@@ -95,6 +95,16 @@ test("refusals carry etcd's codes and texts", async (context) => {
       3,
       "too many operations in txn request",
     ],
+    [
+      "Txn",
+      {
+        success: Array(64).fill({
+          request_txn: { success: Array(64).fill({ request_range: { key: "a" } }) },
+        }),
+      },
+      3,
+      "too many operations in txn request",
+    ],
     ["Txn", { success: [{}] }, 3, "key not found"],
     ["Txn", { compare: [{ key: "" }], success: [{}] }, 3, "key is not provided"],
     ["Txn", { success: [{ request_put: {} }], failure: [{}] }, 3, "key is not provided"],

@@ -41,9 +41,21 @@ export function checkDeleteRange(request: DeleteRangeRequest): StoreErrorCode | 
   return request.key === "" ? StoreErrorCode.emptyKey : undefined;
 }
 
+/**
+ * What the door lets a client have in all levels together: 4,096 unless the operator has raised `opsMax`, which all masters execute in
+ * some 50 ms.
+ */
+export function clientOpsTotalMax(opsMax: number): number {
+  return Math.min(32 * opsMax, TXN_OPS_TOTAL_MAX);
+}
+
 /** Checks a transaction: sizes, then each operation, then duplicate keys. */
-export function checkTxn(request: TxnRequest, opsMax: number = TXN_OPS_MAX): StoreErrorCode | undefined {
-  const error = checkTxnOps(request, opsMax, { opsLeft: TXN_OPS_TOTAL_MAX });
+export function checkTxn(
+  request: TxnRequest,
+  opsMax: number = TXN_OPS_MAX,
+  opsTotalMax: number = TXN_OPS_TOTAL_MAX,
+): StoreErrorCode | undefined {
+  const error = checkTxnOps(request, opsMax, { opsLeft: opsTotalMax });
   if (error !== undefined) return error;
   const duplicate = hasDuplicateKeys(request.success) || hasDuplicateKeys(request.failure);
   return duplicate ? StoreErrorCode.duplicateKey : undefined;

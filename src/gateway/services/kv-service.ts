@@ -1,7 +1,13 @@
 /** etcdserverpb.KV. */
 
 import type { Method, UnaryCall } from "../../grpc/server/method.ts";
-import { checkDeleteRange, checkPut, checkRange, checkTxn } from "../../store/request-checks.ts";
+import {
+  checkDeleteRange,
+  checkPut,
+  checkRange,
+  checkTxn,
+  clientOpsTotalMax,
+} from "../../store/request-checks.ts";
 import { isReadOnlyTxn } from "../../store/txn.ts";
 import { type RangeRequest, type RequestOp, StoreErrorCode, type TxnRequest } from "../../store/types.ts";
 import { STORE_STATUS } from "../errors.ts";
@@ -100,7 +106,8 @@ export class KvService {
       call.fail(STORE_STATUS[txn]);
       return;
     }
-    if (failed(call, checkTxn(txn, this.#context.backend.store.maxTxnOps))) return;
+    const { maxTxnOps } = this.#context.backend.store;
+    if (failed(call, checkTxn(txn, maxTxnOps, clientOpsTotalMax(maxTxnOps)))) return;
     // What is sent to all is ordered, so that all answer alike.
     if (isReadOnlyTxn(txn) && call.requestName === undefined) {
       this.#context.readInParts(call, isSerializableTxn(txn), () => this.#replyReadTxn(call, txn));
