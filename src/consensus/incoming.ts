@@ -176,6 +176,8 @@ function recordProposal(
     }
     if (signature === undefined) {
       core.report("unsound", from, "PROPOSE for another value than the one that others voted for");
+      const other = valueDigest(core.hasher, message.value);
+      recordWrite(core, message, other, toByteString(other), write, ballot.writes);
     } else {
       const first = { digest: valueDigest(core.hasher, encoded), vote: { ...write, signature } };
       const second = { digest: valueDigest(core.hasher, message.value), vote: write };

@@ -52,7 +52,7 @@ test("nobody pauses for f others alone, nor where more than f ask for as much", 
 
 test("a transaction of many small puts is paid for with a pause as long as they are many", () => {
   const cluster = new TestCluster(4, { paceLoadBytes: 2 * OPERATION_LOAD_BYTES });
-  const success = Array.from({ length: 128 }, (_, i) => op.put(`${i}`, ""));
+  const success = Array.from({ length: 48 }, (_, i) => op.put(`${i}`, ""));
   const many = op.txn({ success, failure: success });
   cluster.run(50);
   for (const member of [1, 2]) cluster.submit(member, put("k", ""));
@@ -85,6 +85,21 @@ test("a bundle that was left out just as its origin began to pause is not owed m
     }
     assert.deepEqual(accusers(cluster), new Set(), `${offsetMs}`);
   }
+});
+
+test("large values that go on after a pause get less than their first burst", () => {
+  const cluster = new TestCluster(4, { paceLoadBytes });
+  const large = put("k", "x".repeat(paceLoadBytes / 20));
+  const ids: number[] = [];
+  cluster.run(200);
+  for (let ms = 0; ms < 2_000; ms++) {
+    if (ms % 100 === 0) for (const member of [1, 2]) cluster.submit(member, put("k", ""));
+    if (ms === 0 || cluster.results.has(ids.at(-1)!)) ids.push(cluster.submit(3, large));
+    cluster.run(1);
+  }
+  // Ten a period at first.
+  assert.ok(ids.length > 40 && ids.length < 70, `${ids.length}`);
+  assert.deepEqual(accusers(cluster), new Set());
 });
 
 test("a leader that lets its own flood through is replaced", () => {

@@ -2,7 +2,7 @@
  * Origins that ask for far more than all others. Each gets its share of a value (bundle-pool.ts), but one that fills the rest of
  * every value keeps all masters busy, and a small request then waits for two full values. So such an origin pauses now and then.
  *
- * A pause follows from the decided values of two periods, so that all members reckon alike. One that starts in a pause may not know of it.
+ * A pause follows from the decided values of the last few periods, so that all members reckon alike. One that starts in a pause may not know of it.
  */
 import type { Bundle } from "./bundle.ts";
 
@@ -11,12 +11,20 @@ const PERIOD_MS = 200;
 /** An origin may have so many times what is usual among the others, beside what it may have in any case. */
 const USUAL_TIMES = 3;
 
+/**
+ * Of an origin that goes on right after a pause each byte counts so many times more. Disks take a burst into their caches, but a lasting
+ * stream keeps each sync of a vote waiting.
+ */
+const LASTING_BYTE_WEIGHT = 3;
+
 interface OriginPace {
   /** Decided in this period, and in the one before. */
   loadBytes: number;
   beforeBytes: number;
   /** What of `loadBytes` it has paused for. */
   paidBytes: number;
+  /** Its largest part of one value while nobody had to be spared, less what was free since. */
+  aloneBytes: number;
   /** When its pause ends, by agreed time. */
   resumesAtMs: number;
   /** The same by the clock of timers, for agreed time may stand nearly still. */
@@ -36,6 +44,7 @@ export class Pace {
       loadBytes: 0,
       beforeBytes: 0,
       paidBytes: 0,
+      aloneBytes: 0,
       resumesAtMs: 0,
       pausesUntilMs: 0,
     }));
@@ -62,11 +71,21 @@ export class Pace {
       const origin = this.#origins[bundle.origin]!;
       earlyMs = Math.max(earlyMs, origin.pausesUntilMs - nowMs);
       origin.loadBytes += this.#loadBytesOf(bundle);
+      const goesOn = timestampMs < origin.resumesAtMs + PERIOD_MS;
+      if (goesOn) origin.loadBytes += LASTING_BYTE_WEIGHT * bundle.encoded.length;
     }
+    const usualBytes = this.#usualBytes();
     for (const origin of this.#origins) {
-      const unpaidBytes = origin.loadBytes - origin.paidBytes;
+      const unpaidBytes = Math.max(origin.loadBytes - origin.paidBytes, origin.aloneBytes);
+      if (usualBytes === Number.POSITIVE_INFINITY) {
+        // The leader chooses where periods end: this neither adds up in a long one, nor is forgotten with a short one.
+        origin.aloneBytes = unpaidBytes;
+        origin.paidBytes = origin.loadBytes;
+        continue;
+      }
+      origin.aloneBytes = 0;
       if (unpaidBytes < this.#freeBytes) continue;
-      const periods = unpaidBytes / (this.#freeBytes + USUAL_TIMES * this.#usualBytes());
+      const periods = unpaidBytes / (this.#freeBytes + USUAL_TIMES * usualBytes);
       if (periods < 1) continue;
       origin.paidBytes = origin.loadBytes;
       origin.resumesAtMs = (this.#period + periods) * PERIOD_MS;
@@ -81,6 +100,7 @@ export class Pace {
       origin.beforeBytes = period === this.#period + 1 ? origin.loadBytes : 0;
       origin.loadBytes = 0;
       origin.paidBytes = 0;
+      origin.aloneBytes = Math.max(0, origin.aloneBytes - (period - this.#period) * this.#freeBytes);
     }
     this.#period = period;
   }

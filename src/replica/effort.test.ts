@@ -5,7 +5,7 @@ import { operation } from "../store/test-arbitraries.test.ts";
 import type { Operation, RequestOp } from "../store/types.ts";
 import { CLIENT_ID_SIZE_BYTES } from "./broadcast-request.ts";
 import { encodeAnyOperation } from "./cluster-operation.ts";
-import { partsLoadBytes } from "./effort.ts";
+import { PART_LOAD_BYTES, partsLoadBytes } from "./effort.ts";
 
 function partsOf(asked: Operation | RequestOp): number {
   if (asked.type !== "txn") return 0;
@@ -24,7 +24,7 @@ test("each compare and request of a transaction counts, whoever asks for it and 
       } as Operation;
       for (const asked of [plain, ofUser]) {
         for (const sent of [asked, { type: "broadcast", name, operation: asked } as const]) {
-          assert.equal(partsLoadBytes(encodeAnyOperation(sent)), 512 * partsOf(plain));
+          assert.equal(partsLoadBytes(encodeAnyOperation(sent)), PART_LOAD_BYTES * partsOf(plain));
         }
       }
     }),
@@ -38,7 +38,7 @@ test("damaged bytes count for no more than they have room for", () => {
       const bytes = encodeAnyOperation(asked);
       bytes[at % bytes.length] = byte;
       const loadBytes = partsLoadBytes(bytes.subarray(0, Math.max(0, bytes.length - cut)));
-      assert.ok(loadBytes >= 0 && loadBytes <= 128 * bytes.length, `${loadBytes}`);
+      assert.ok(loadBytes >= 0 && loadBytes <= (PART_LOAD_BYTES / 4) * bytes.length, `${loadBytes}`);
     }),
     { numRuns: 1000 },
   );

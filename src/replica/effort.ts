@@ -4,8 +4,8 @@ import type { Bundle } from "../consensus/bundle.ts";
 import { countParts } from "../store/operation-parts.ts";
 import { isBroadcast, operationStartOf } from "./broadcast-request.ts";
 
-/** A put inside a transaction has 20 bytes, and takes as long as so many. */
-const PART_LOAD_BYTES = 512;
+/** A put inside a transaction may have 20 bytes only. Kubernetes' transactions, of three parts, count as one operation. */
+export const PART_LOAD_BYTES: number = Math.floor(OPERATION_LOAD_BYTES / 3);
 /** Each byte is hashed three times and written twice: a full value of them takes far longer than one of small operations. */
 const BYTE_WEIGHT = 2;
 
