@@ -61,3 +61,24 @@ test("lines have eighty columns at most", () => {
   assert.ok(lines.every((line) => line.length <= 80));
   assert.equal(text.split(/\s+/).filter((word) => word === "word").length, 100);
 });
+
+const caught = new Map([["m3", "voted twice"]]);
+
+test("on one host alone nothing is promised of the others, and one of them that was caught is named", () => {
+  const local = members.map((member) => ({ ...member, clientUrls: ["https://127.0.0.1:2379"] }));
+  const own = { ...answerOf(1), members: local };
+  assert.doesNotMatch(diagnose(summarize([own])).verdict, /All is well|may fail/);
+  const status = summarize([{ ...own, caught }]);
+  assert.deepEqual([status.exitCode, status.localOnly], [1, 2]);
+  assert.equal(diagnose(status).complaints[0]?.master, "m3");
+});
+
+test("a master that was caught hides neither behind another's id, nor behind its own list of members", () => {
+  const honest = [1, 2, 4].map((i) => ({ ...answerOf(i), caught }));
+  const renamed = members.map((member) => ({ ...member, name: `${member.name} ` }));
+  for (const lie of [{ status: answerOf(2).status }, { members: renamed }]) {
+    const status = summarize([{ ...answerOf(3), ...lie }, ...honest]);
+    assert.deepEqual([status.exitCode, status.quorum], [1, 3]);
+    assert.equal(diagnose(status).complaints[0]?.master, "m3");
+  }
+});

@@ -23,7 +23,11 @@ const ADVICE: readonly (readonly [says: RegExp, what: string | undefined, action
     "Take its machine for an intruder's. kmmr evidence list; then kmmr member replace.",
   ],
   [/no member any more/, undefined, "Stop it, and destroy its keys."],
-  [new RegExp(LOST_DATA), undefined, "Nothing: it comes back by itself, unless a quorum is missing."],
+  [
+    new RegExp(LOST_DATA),
+    undefined,
+    "Nothing: it comes back by itself. If more hosts say so than may fail: kmmr recover.",
+  ],
   [
     /CORRUPT/,
     undefined,
@@ -80,6 +84,7 @@ export function diagnose(status: ClusterStatus): {
   }
   const unseen = localOnly === 0 ? "" : ` ${localOnly} more answer on their own hosts only: ask there, too.`;
   if (exitCode === ExitCode.ok) {
+    if (localOnly > 0) return { verdict: `Nothing is wrong here.${unseen}`, complaints };
     const spare = tolerated === 0 ? "none of them may fail" : `${tolerated} of them may fail`;
     return { verdict: `All is well: ${voters} masters, and ${spare}.${unseen}`, complaints };
   }

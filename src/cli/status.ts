@@ -2,50 +2,19 @@
  * `kmmr status`: how the cluster is, from the public etcd API of its masters.
  */
 import { Command } from "commander";
-import {
-  CallError,
-  EtcdClient,
-  type ListedMember,
-  type MemberStatus,
-  type TlsMaterial,
-} from "../client/etcd-client.ts";
+import type { ListedMember } from "../client/etcd-client.ts";
 import { faultsTolerated, quorumSize } from "../consensus/membership.ts";
-import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { LOST_DATA } from "../node/state-findings.ts";
-import type { Restraint } from "../replica/overview.ts";
 import { readTerm } from "../replica/term.ts";
 import { ExitCode } from "./exit-code.ts";
 import { outputOption, withExamples } from "./output-option.ts";
 import { type ScreenOptions, show, watchOption, wrapped } from "./screen.ts";
+import { type Answer, askAll, isOnOwnHost, membersOf } from "./status-answers.ts";
 import { formatSize, formatTable, printable } from "./table.ts";
 import { type Target, type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
 interface StatusOptions extends TargetOptions, ScreenOptions {
   readonly wide?: boolean;
-}
-
-interface Answer {
-  readonly endpoint: string;
-  readonly status?: MemberStatus;
-  readonly members?: readonly ListedMember[];
-  /** That of kmmr; undefined where it is too old to say. */
-  readonly version?: string;
-  /** What it knows against masters, by their names. */
-  readonly caught?: ReadonlyMap<string, string>;
-  /** The same of what it cannot prove. */
-  readonly complaints?: ReadonlyMap<string, string>;
-  /** The same of results that they signed against those of a quorum. */
-  readonly dissents?: ReadonlyMap<string, string>;
-  /** Whose turn to lead it passes over. */
-  readonly barred?: ReadonlyMap<string, string>;
-  /** Because of whom it has no fast instances. */
-  readonly slow?: ReadonlyMap<string, string>;
-  readonly healthy: boolean;
-  /** Whether it answers reads, and so has heard of a quorum, healthy or not. */
-  readonly serves?: boolean;
-  readonly problem?: string;
-  /** Whether the problem is one of TLS. */
-  readonly tlsProblem?: boolean;
 }
 
 /** One line of the table, and one object of the JSON output. */
@@ -94,58 +63,6 @@ export interface ClusterStatus {
   readonly advice: string | null;
 }
 
-async function ask(endpoint: string, tls: TlsMaterial, timeoutMs: number): Promise<Answer> {
-  const client = new EtcdClient(endpoint, tls, timeoutMs);
-  try {
-    const status = await client.status();
-    const [healthy, serves] = await Promise.all([client.healthy(), client.serves()]);
-    // A master without a quorum cannot say for sure who the members are: the table does without, then.
-    const members = await client.members().catch(() => undefined);
-    const {
-      convictions = [],
-      complaints: said = [],
-      dissents = [],
-      restraints = [],
-    } = await client.call(kmmrRpcs.convictions, {});
-    const { version } = await client.call(kmmrRpcs.software, {}).catch(() => ({ version: undefined }));
-    const present = convictions.filter(({ isMember }) => isMember === true);
-    const caught = new Map(
-      present.map(({ member = "", what = "", by = "" }) => [member, `${what}; found by ${by}`]),
-    );
-    const complaints = new Map(said.map(({ member = "", what = "" }) => [member, printable(what)]));
-    const keptFrom = (from: Restraint["from"]) =>
-      new Map(restraints.filter(({ what }) => what === from).map(({ member = "" }) => [member, from]));
-    const lesser = {
-      dissents: new Map(
-        dissents.map(({ member = "", what = "", by = "" }) => [member, printable(`${what}; found by ${by}`)]),
-      ),
-      barred: keptFrom("leading"),
-      slow: keptFrom("fast_path"),
-    };
-    const known = { ...(version && { version }), ...(members && { members }) };
-    return { endpoint, status, healthy, serves, caught, complaints, ...lesser, ...known };
-  } catch (error) {
-    const problem = error instanceof Error ? error.message : String(error);
-    return { endpoint, healthy: false, problem, tlsProblem: error instanceof CallError && error.tls };
-  } finally {
-    client.close();
-  }
-}
-
-/** Asks the given endpoints, then the members that these know of and that have not answered yet. */
-async function askAll({ endpoints, tls, timeoutMs }: Target): Promise<Answer[]> {
-  const answers = await Promise.all(endpoints.map((endpoint) => ask(endpoint, tls, timeoutMs)));
-  const members = answers.find((answer) => answer.members !== undefined)?.members ?? [];
-  const answered = new Set(answers.map((answer) => answer.status?.memberId));
-  const asked = new Set(endpoints);
-  const further = members
-    .filter((member) => !answered.has(member.id) && !member.clientUrls.some((url) => asked.has(url)))
-    .filter((member) => !isOnOwnHost(members, member))
-    .flatMap((member) => member.clientUrls.slice(0, 1));
-  const later = await Promise.all(further.map((endpoint) => ask(endpoint, tls, timeoutMs)));
-  return [...answers, ...later];
-}
-
 function problemOf(answer: Answer, lag: number | null): string | null {
   if (answer.problem !== undefined) return answer.problem;
   const { errors = [], isLearner = false } = answer.status ?? {};
@@ -156,11 +73,6 @@ function problemOf(answer: Answer, lag: number | null): string | null {
 
 function isAnswerOf(answers: readonly Answer[], { id }: ListedMember): boolean {
   return answers.some(({ status }) => status?.memberId === id);
-}
-
-/** Whether only its own host reaches the member: then it has the same address as others, that of the loopback. */
-function isOnOwnHost(members: readonly ListedMember[], { id, clientUrls }: ListedMember): boolean {
-  return members.some((other) => other.id !== id && other.clientUrls[0] === clientUrls[0]);
 }
 
 /** What is said against masters, by the word of more than may lie, where so many answer: one alone could slander the others. */
@@ -177,7 +89,7 @@ function heldAgainst(
 
 /** Puts the answers together: rows by name, health, and what the exit code says. */
 export function summarize(answers: readonly Answer[]): ClusterStatus {
-  const members = answers.find((answer) => answer.members !== undefined)?.members ?? [];
+  const members = membersOf(answers);
   const newest = Math.max(0, ...answers.map((answer) => answer.status?.lastDecided ?? 0));
   const voters = members.filter(({ isLearner }) => !isLearner);
   const caught = heldAgainst(answers, "caught", voters.length);
@@ -187,13 +99,8 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
   const slow = answers.find(
     ({ status }) => status !== undefined && status.leaderId === status.memberId,
   )?.slow;
-  const rows = answers.map((answer): StatusRow => {
-    const status = answer.status;
-    const member = members.find((candidate) =>
-      status === undefined
-        ? candidate.clientUrls.includes(answer.endpoint)
-        : candidate.id === status.memberId,
-    );
+  const rowOf = (answer: Answer, member: ListedMember | undefined): StatusRow => {
+    const { status } = answer;
     const lag = status === undefined ? null : Math.max(0, newest - status.lastExecuted);
     const lie = caught.get(member?.name ?? "");
     const problem = lie === undefined ? problemOf(answer, lag) : `caught: it ${lie}`;
@@ -217,10 +124,19 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
       learner: status?.isLearner ?? member?.isLearner ?? false,
       version: answer.version ?? null,
     };
-  });
+  };
+  const asked = answers.map(({ status, endpoint }) =>
+    members.find(({ id, clientUrls }) =>
+      status === undefined ? clientUrls.includes(endpoint) : id === status.memberId,
+    ),
+  );
+  // They answer on their own hosts only, or under the id of another.
+  const unseenLiars = members.filter((member) => caught.has(member.name) && !asked.includes(member));
+  const heard = answers.map((answer, i) => rowOf(answer, asked[i]));
+  const rows = [...heard, ...unseenLiars.map((member) => rowOf({ endpoint: "-", healthy: false }, member))];
   rows.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
   const localOnly = members.filter(
-    (member) => !isAnswerOf(answers, member) && isOnOwnHost(members, member),
+    (member) => !isAnswerOf(answers, member) && isOnOwnHost(members, member) && !unseenLiars.includes(member),
   ).length;
   if (answers.every((answer) => answer.status === undefined)) {
     const advice = answers.some((answer) => answer.tlsProblem === true)
@@ -236,7 +152,7 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
       advice,
     };
   }
-  const voting = rows.filter(({ learner }) => !learner);
+  const voting = heard.filter(({ learner }) => !learner);
   const n = Math.max(voters.length, voting.length);
   const quorum = quorumSize(n);
   const tolerated = faultsTolerated(n) - caught.size;

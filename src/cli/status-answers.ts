@@ -1,0 +1,103 @@
+/** What `kmmr status` and `kmmr doctor` hear from the masters, of which some may lie. */
+import { isDeepStrictEqual } from "node:util";
+import {
+  CallError,
+  EtcdClient,
+  type ListedMember,
+  type MemberStatus,
+  type TlsMaterial,
+} from "../client/etcd-client.ts";
+import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
+import type { Restraint } from "../replica/overview.ts";
+import { printable } from "./table.ts";
+import type { Target } from "./target.ts";
+
+/** What one endpoint says. */
+export interface Answer {
+  readonly endpoint: string;
+  readonly status?: MemberStatus;
+  readonly members?: readonly ListedMember[];
+  /** That of kmmr; undefined where it is too old to say. */
+  readonly version?: string;
+  /** What it knows against masters, by their names. */
+  readonly caught?: ReadonlyMap<string, string>;
+  /** The same of what it cannot prove. */
+  readonly complaints?: ReadonlyMap<string, string>;
+  /** The same of results that they signed against those of a quorum. */
+  readonly dissents?: ReadonlyMap<string, string>;
+  /** Whose turn to lead it passes over. */
+  readonly barred?: ReadonlyMap<string, string>;
+  /** Because of whom it has no fast instances. */
+  readonly slow?: ReadonlyMap<string, string>;
+  readonly healthy: boolean;
+  /** Whether it answers reads, and so has heard of a quorum, healthy or not. */
+  readonly serves?: boolean;
+  readonly problem?: string;
+  /** Whether the problem is one of TLS. */
+  readonly tlsProblem?: boolean;
+}
+
+async function ask(endpoint: string, tls: TlsMaterial, timeoutMs: number): Promise<Answer> {
+  const client = new EtcdClient(endpoint, tls, timeoutMs);
+  try {
+    const status = await client.status();
+    const [healthy, serves] = await Promise.all([client.healthy(), client.serves()]);
+    // A master without a quorum cannot say for sure who the members are: the table does without, then.
+    const members = await client.members().catch(() => undefined);
+    const {
+      convictions = [],
+      complaints: said = [],
+      dissents = [],
+      restraints = [],
+    } = await client.call(kmmrRpcs.convictions, {});
+    const { version } = await client.call(kmmrRpcs.software, {}).catch(() => ({ version: undefined }));
+    const present = convictions.filter(({ isMember }) => isMember === true);
+    const caught = new Map(
+      present.map(({ member = "", what = "", by = "" }) => [member, `${what}; found by ${by}`]),
+    );
+    const complaints = new Map(said.map(({ member = "", what = "" }) => [member, printable(what)]));
+    const keptFrom = (from: Restraint["from"]) =>
+      new Map(restraints.filter(({ what }) => what === from).map(({ member = "" }) => [member, from]));
+    const lesser = {
+      dissents: new Map(
+        dissents.map(({ member = "", what = "", by = "" }) => [member, printable(`${what}; found by ${by}`)]),
+      ),
+      barred: keptFrom("leading"),
+      slow: keptFrom("fast_path"),
+    };
+    const known = { ...(version && { version }), ...(members && { members }) };
+    return { endpoint, status, healthy, serves, caught, complaints, ...lesser, ...known };
+  } catch (error) {
+    const problem = error instanceof Error ? error.message : String(error);
+    return { endpoint, healthy: false, problem, tlsProblem: error instanceof CallError && error.tls };
+  } finally {
+    client.close();
+  }
+}
+
+/** Asks the given endpoints, then the members that these know of and that have not answered yet. */
+export async function askAll({ endpoints, tls, timeoutMs }: Target): Promise<Answer[]> {
+  const answers = await Promise.all(endpoints.map((endpoint) => ask(endpoint, tls, timeoutMs)));
+  const members = membersOf(answers);
+  const answered = new Set(answers.map((answer) => answer.status?.memberId));
+  const asked = new Set(endpoints);
+  const further = members
+    .filter((member) => !answered.has(member.id) && !member.clientUrls.some((url) => asked.has(url)))
+    .filter((member) => !isOnOwnHost(members, member))
+    .flatMap((member) => member.clientUrls.slice(0, 1));
+  const later = await Promise.all(further.map((endpoint) => ask(endpoint, tls, timeoutMs)));
+  return [...answers, ...later];
+}
+
+/** Whether only its own host reaches the member: then it has the same address as others, that of the loopback. */
+export function isOnOwnHost(members: readonly ListedMember[], { id, clientUrls }: ListedMember): boolean {
+  return members.some((other) => other.id !== id && other.clientUrls[0] === clientUrls[0]);
+}
+
+/** The list that most of them give: in its own a liar could have another name than the one that was caught. */
+export function membersOf(answers: readonly Answer[]): readonly ListedMember[] {
+  const lists = answers.map(({ members }) => members).filter((list) => list !== undefined);
+  const votes = (list: readonly ListedMember[]) =>
+    lists.filter((other) => isDeepStrictEqual(list, other)).length;
+  return lists.toSorted((a, b) => votes(b) - votes(a))[0] ?? [];
+}
