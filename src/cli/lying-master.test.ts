@@ -140,7 +140,9 @@ test("a recovery brings back nobody whose removal one master keeps quiet about",
 test("whether lost disks leave a quorum is counted among the members, however many endpoints are named", async (context) => {
   const recover = (name: string, ...all: Answers[]) =>
     run(context, recoverCommand(), [join(folder, name)], ...all);
-  await assert.rejects(recover("one of five", {}, LOST), /nothing has to be recovered/);
+  await assert.rejects(recover("one of five", {}, {}, {}, {}, LOST), /nothing has to be recovered/);
+  // Reads go on with masters that have lost their data, and writes do not.
+  await assert.rejects(recover("perhaps more", {}, LOST), /also those that have lost their data/);
   assert.match(await recover("two of five", {}, LOST, LOST), /has all that/);
   // Six members would bear that.
   assert.match(await recover("and a learner", {}, {}, {}, {}, LOST, LOST), /has all that/);
@@ -188,7 +190,7 @@ test("one master neither sets the quota of a recovery, nor forbids it", async (c
   assert.match(await recovery(context, [], liar), /too few masters are left to confirm/);
   assert.match(await recovery(context, [], SERVING, {}), /alone the cluster still serves/);
   await assert.rejects(recovery(context, [], SERVING), /name all masters/);
-  await assert.rejects(recovery(context, [], SERVING, SERVING, {}), /nothing has to be recovered/);
+  await assert.rejects(recovery(context, [], SERVING, SERVING, {}, {}), /nothing has to be recovered/);
 });
 
 test("no snapshot and no /health goes on for ever", { timeout: 60_000 }, async (context) => {

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { Command } from "commander";
 import { toHex } from "../base/bytes.ts";
 import { EtcdClient } from "../client/etcd-client.ts";
+import { quorumSize } from "../consensus/membership.ts";
 import { formatChange } from "../node/change-file.ts";
 import { ConfigError } from "../node/config.ts";
 import { GENESIS_FILE } from "../node/deployment.ts";
@@ -48,6 +49,11 @@ async function plan(clients: readonly EtcdClient[], genesis: Genesis, options: R
   const { n, f } = current.membership;
   const warnings: string[] = [];
   if (serving.length > 0 && !isQuorumLost(lostCount, n, true)) {
+    if (serving.length > f && survivors.length < quorumSize(n)) {
+      throw new CommandError(
+        `${serving[0]} answers reads, which does not show that writes go on: name all masters in --endpoints, also those that have lost their data`,
+      );
+    }
     if (serving.length > f) {
       throw new CommandError(
         `${serving[0]} serves: a quorum is there, and nothing has to be recovered (kmmr status; for a copy kmmr backup)`,
@@ -171,6 +177,7 @@ ${words.map((line) => `${printable(line)}\n`).join("")}
 What may be lost: writes of the last moments that only the lost masters had, though clients were told that they are done.${
       missing > 0 ? `\nOf at least ${missing} instances it is known that they are missing.` : ""
     } Nobody can say which.
+Not kept: learners, settings other than the quota, and which party a key or a lease belongs to.
 A newer backup may have more: kmmr backup verify says up to which revision. If so, begin with that (kmmr restore).
 
 To go on with this:
@@ -179,7 +186,7 @@ ${isShort ? `  0. Other operators have to sign it, too: kmmr party sign ${change
      kmmr recover load ${folder} --config /etc/kmmr/kmmr.yaml
      It has to name the same state everywhere; stop if one refuses. What was there stays beside.
   3. Start kmmr on all of them, then the kube-apiservers.
-  4. Here, have what you sign be for the cluster that goes on:
+  4. Here, keep a copy of the old ${GENESIS_FILE} for older backups. Then have what you sign be for the cluster that goes on:
      for f in ${join(options.cluster, "*", GENESIS_FILE)}; do cp ${genesisFile} $f; done`);
   } finally {
     for (const client of clients) client.close();

@@ -152,8 +152,11 @@ test("root loads and converts as the master's user, whose links and config reach
   assert.deepEqual([readdirSync(roots), statSync(roots).uid], [["log"], 0]);
 
   rmSync(join(own, "genesis.json.new"));
+  // Root's, on a disk of its own.
+  mkdirSync(join(dataDir, "lost+found"), { mode: 0o700 });
   const { status, stderr } = kmmr("recover", "load", recovered);
   assert.equal(status, 0, stderr);
+  rmSync(join(dataDir, "lost+found"), { recursive: true });
   for (const name of readdirSync(own, { recursive: true, encoding: "utf8" }))
     assert.equal(statSync(join(own, name)).uid, 65_532, name);
 });

@@ -175,11 +175,14 @@ async function load(files: OpenRecovery, { configFile, progress }: LoadOptions):
 
 const asideName = (clusterId: bigint): string => `before-recovery-${clusterId.toString(16)}`;
 
-/** Within the data directory: that may be a disk of its own. */
+/** Within the data directory: that may be a disk of its own, whose lost+found only root can move. */
 function setAside(dataDir: string, clusterId: bigint): void {
   const entries = readdirSync(dataDir).filter(
     (entry) =>
-      entry !== BUILDING_FOLDER && !entry.startsWith(LOCK_FILE) && !entry.startsWith("before-recovery-"),
+      entry !== BUILDING_FOLDER &&
+      entry !== "lost+found" &&
+      !entry.startsWith(LOCK_FILE) &&
+      !entry.startsWith("before-recovery-"),
   );
   if (entries.length === 0) return;
   // A master that was started between two tries has made new ones of the same names.
