@@ -2,7 +2,15 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, truncateSync } from "node:fs";
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -92,6 +100,47 @@ test("an etcd that only its master reaches, and that comes back where a loss of 
   const again = await following();
   await again.stop();
   assert.ok(warnings.length > 0);
+});
+
+test("a key that is changed in that etcd is named and mended: in its file, or while the masters write nothing", {
+  skip,
+}, async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-mirror-"));
+  const store = new Store({ engine: new MemoryEngine(), hasher: new NodeHasher() });
+  store.beginBatch(1);
+  // More than are compared at once.
+  for (let i = 10; i < 60; i++) store.execute({ type: "put", put: putOf(`key${i}`, `honest${i}`) });
+  store.endBatch();
+  const reasons: unknown[] = [];
+  const newMirror = () =>
+    new Mirror({
+      ...{ program: etcd!, folder, store: () => store },
+      logger: { info: () => {}, warn: (_, fields) => reasons.push(fields?.why) },
+    });
+  const [first, second] = [newMirror(), newMirror()];
+  const beside = new EtcdClient(`unix://${join(folder, "client.sock")}`, {}, 20_000);
+  context.after(async () => {
+    beside.close();
+    await Promise.all([first.stop(), second.stop()]);
+    rmSync(folder, { recursive: true });
+  });
+  const follows = async (mirror: Mirror, after?: string) => {
+    for (let look = 0; mirror.revision === 0 || (after !== undefined && !reasons.includes(after)); look++) {
+      assert.ok(look < 1200, `not "${after}", but: ${reasons}`);
+      await delay(50);
+    }
+    assert.equal((await beside.call(rpcs.range, { key: "key55" })).kvs?.[0]?.value, "honest55");
+  };
+  first.start();
+  await follows(first);
+  await beside.call(rpcs.put, { key: "key55", value: "forged" });
+  await follows(first, "somebody else has written there: key55");
+  await first.stop();
+
+  const file = join(folder, "data/member/snap/db");
+  writeFileSync(file, readFileSync(file, "latin1").replaceAll("honest55", "forged55"), "latin1");
+  second.start();
+  await follows(second, "it differs: key55");
 });
 
 test("an etcd beside a master has the same revisions, leases and compactions, and is mended when somebody writes there", {

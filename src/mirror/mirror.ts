@@ -185,6 +185,7 @@ export class Mirror {
         const nowMs = performance.now();
         if (nowMs >= tendAtMs) {
           await this.#tend(client, store);
+          await this.#checkRevision(client, store);
           const endMs = performance.now();
           tendAtMs = endMs + Math.max(TEND_MS, TEND_PAUSE_FACTOR * (endMs - nowMs));
         }
@@ -260,6 +261,12 @@ export class Mirror {
       await client.call(rpcs.leaseRevoke, { ID });
       this.#leases.delete(ID);
     }
+  }
+
+  /** While the masters write nothing, neither a copy nor the hash of their history shows that somebody else has. */
+  async #checkRevision(client: EtcdClient, store: Store): Promise<void> {
+    if ((await client.status()).revision <= store.revision) return;
+    throw new MadeAnew(`somebody else has written there: ${await changedSince(client, this.#revision, [])}`);
   }
 
   /** Compares all of the history with what the masters have agreed on. */
