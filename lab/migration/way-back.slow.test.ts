@@ -9,7 +9,9 @@ import { etcdBinaries, etcdMissingHint } from "../../src/cli/etcd-binaries.ts";
 import { KMMR, kmmr } from "../../src/cli/testing/demo.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
+import { loadConfig } from "../../src/node/config.ts";
 import { CONFIG_FILE, writeDeployment } from "../../src/node/deployment.ts";
+import { lockMaster } from "../../src/node/new-state.ts";
 import { startEtcd } from "../clusters/etcd.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
 
@@ -85,4 +87,14 @@ test("masters that begin to follow at different times, with a compaction between
   assert.match(wrong.stderr, /https:.*: connection broken/);
   const missing = await kmmr("migrate", ...from);
   assert.equal(missing.code, 2);
+
+  // The operator has seen it follow, and starts the master: an empty cluster must not take etcd's place.
+  const broken = await follow("m4");
+  await client.call(rpcs.alarm, { action: 1, memberID: 7n, alarm: 2 });
+  assert.match((await broken.ended).said, /alarm CORRUPT/);
+  const started = lockMaster(loadConfig(configOf("m4")[1]!), { info: () => {} });
+  await assert.rejects(
+    started.then((lock) => lock.release()),
+    /was never finished/,
+  );
 });

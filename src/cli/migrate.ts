@@ -42,7 +42,7 @@ async function migrateMasters(options: MigrateOptions): Promise<void> {
       isJson
         ? JSON.stringify({ state: "following", since, revision })
         : `Follows etcd, and has all up to revision ${revision}. The history begins at ${since}: on the other hosts use --since ${since}
-Once all follow: kmmr migrate finish`,
+Once all follow, start the masters. Then: kmmr migrate finish`,
     );
   };
   try {
@@ -54,7 +54,7 @@ Once all follow: kmmr migrate finish`,
     const { root, revision, keys, leases } = migrated;
     console.log(`Has all that etcd had: ${keys} keys and ${leases} leases at revision ${revision}.
 State ${root}
-If all hosts say the same, stop etcd and start the masters. If not: kmmr migrate abort`);
+If all hosts say the same, stop etcd: the masters take its place. If not, stop the masters, then: kmmr migrate abort`);
   } catch (error) {
     if (error instanceof ConfigError) throw new CommandError(error.message, ExitCode.usage);
     const isKnown = [MigrationError, RestoreError, LockedError].some((type) => error instanceof type);
@@ -77,7 +77,7 @@ async function holdWrites(options: EtcdOptions, isHeld: boolean): Promise<void> 
       if (options.output === "json") console.log(JSON.stringify({ isHeld, revision }));
       else if (isHeld) {
         console.log(`etcd refuses all writes now. Its last revision is ${revision}.
-Until the masters are started it takes them again after: kmmr migrate abort`);
+The way back, until a client has written to the masters: stop them, then kmmr migrate abort`);
       } else console.log(`etcd takes writes again, from revision ${revision + 1} on.`);
       return;
     } catch (error) {
@@ -120,7 +120,7 @@ export function migrateCommand(): Command {
     .description("have etcd refuse all writes, so that all who follow get the same state")
     .action((options: EtcdOptions) => holdWrites(options, true));
   const abort = withEtcdOptions(new Command("abort"))
-    .description("give up: etcd takes writes again. Only while no master has been started")
+    .description("give up: etcd takes writes again. Stop all masters first; what was written to them is lost")
     .action((options: EtcdOptions) => holdWrites(options, false));
   const flags = "--from https://127.0.0.1:2379 --cacert ca.crt --cert client.crt --key client.key";
   command.addCommand(withExamples(finish, [`kmmr migrate finish ${flags}`]));

@@ -60,13 +60,14 @@ const TAKEN_BACK = "etcd takes writes again: the migration was given up (kmmr mi
 
 /** Resolves once etcd has refused writes and all that it held is here. Throws MigrationError, CallError, and as `makeStates`. */
 export async function migrate(options: MigrationOptions): Promise<MigratedState> {
-  return await makeStates(options.configFiles, async (path, quotaBytes) => {
+  return await makeStates(options.configFiles, async (path, quotaBytes, promise) => {
     const engine = new LmdbEngine({ path });
     try {
       const since = await begin(options, engine, `${path}.db`);
       const store = new Store({ engine, hasher: new NodeHasher() });
       if (store.isDamaged) throw new Error("what was written cannot be read again: is the disk sound?");
       checkQuota(store, quotaBytes);
+      promise();
       options.following(since, store.revision);
       return await new Follower(options, store).run(since, quotaBytes);
     } finally {

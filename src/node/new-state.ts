@@ -31,10 +31,11 @@ const LOCK_WAIT_MS = 5_000;
 /**
  * Has `make` write a state into a folder, for a quota, and gives it to all masters of these config files. Throws ConfigError,
  * RestoreError, LockedError, what `make` throws, or what the system says.
+ * @param make calls `promise` before it says that the masters may be started: after a failure they do not begin without a state then
  */
 export async function makeStates<T>(
   configFiles: readonly string[],
-  make: (path: string, quotaBytes: number) => Promise<T>,
+  make: (path: string, quotaBytes: number, promise: () => void) => Promise<T>,
 ): Promise<T> {
   const configs = configFiles.map((file) => readNewMaster(file));
   const quotaBytes = Math.min(...configs.map(({ quotaBytes: each }) => each));
@@ -46,6 +47,7 @@ export async function makeStates<T>(
   const locks = [];
   /** In folders that are locked: another process may make a state in the others. */
   const building: string[] = [];
+  let isPromised = false;
   try {
     for (const { config } of configs) {
       makeDataDir(config);
@@ -57,7 +59,9 @@ export async function makeStates<T>(
     }
     const [first, ...others] = building;
     rmSync(join(first!, DATA_FILE), { force: true });
-    const made = await make(first!, quotaBytes);
+    const made = await make(first!, quotaBytes, () => {
+      isPromised = true;
+    });
     for (const other of others) copyDurably(first!, other);
     for (const { config } of configs) giveToMaster(config, [config.dataDir]);
     for (const folder of folders) {
@@ -66,7 +70,8 @@ export async function makeStates<T>(
     }
     return made;
   } finally {
-    for (const path of building) rmSync(path, { recursive: true, force: true });
+    for (const path of building)
+      rmSync(isPromised ? join(path, DATA_FILE) : path, { recursive: true, force: true });
     for (const lock of locks) lock.release();
   }
 }
