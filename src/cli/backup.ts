@@ -299,7 +299,7 @@ export function backupCommand(): Command {
   command.addCommand(
     withExamples(
       verify,
-      ["kmmr backup verify state.backup --identity backup.key --genesis cluster/cp1/genesis.json"],
+      ["kmmr backup verify state.backup --identity backup.key --genesis cluster/operator/genesis.json"],
       ["0  whole, and signed", "1  not: the text says what", "2  wrong use"],
     ),
   );

@@ -96,7 +96,10 @@ async function leave(target: string, options: LeaveOptions): Promise<void> {
   if (existsSync(folder))
     throw new CommandError(`${folder} is there already: name a new folder`, ExitCode.usage);
   const patient = { ...options, timeout: Math.max(options.timeout, SNAPSHOT_TIMEOUT_MS) };
-  const { settings = [] } = await callAny(options, "read", (client) => client.call(kmmrRpcs.settings, {}));
+  const { settings = [] } = await callAny(options, "read", (client) => {
+    checkIsOwn(client, config);
+    return client.call(kmmrRpcs.settings, {});
+  });
   const setting = (wanted: string) => settings.find(({ name }) => name === wanted)?.value ?? 0;
   const revision = await callAny(patient, "read", async (client) => {
     checkIsOwn(client, config);

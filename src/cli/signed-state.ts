@@ -138,7 +138,7 @@ class Fetch {
         else inVain += 1;
       }
     }
-    throw new CallError("what it holds changes faster than it can be read");
+    throw new CallError("what it holds changes faster than it can be read: raise --rate-mib");
   }
 
   async #ask(
