@@ -131,6 +131,7 @@ export class Replica {
     const core = this.#consensus.core;
     const outputs = this.#outputs;
     const { store } = this;
+    store.clockBoundMs = core.options.clockBoundMs;
     this.#core = core;
     this.#bundling = new Bundling({
       send: (operations) => this.#consensus.submit(operations),

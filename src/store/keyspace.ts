@@ -240,6 +240,15 @@ export class Keyspace implements PreviousSource {
     return record;
   }
 
+  /** Agreed time of a revision that is not compacted. A restored one has the time 0, and may have no record. */
+  timeOf(revision: number): number {
+    const held = this.#inMemory(revision, 0);
+    if (held !== undefined) return held.timeMs;
+    const { damagedCount } = this.#engine;
+    const isAbsent = this.#engine.get(Table.record, recordKey(revision, 0)) === undefined;
+    return isAbsent && this.#engine.damagedCount === damagedCount ? 0 : this.record(revision, 0).timeMs;
+  }
+
   /**
    * The version before a change, as etcd's watchers get it: what a read one revision earlier would find, so
    * nothing once that revision is compacted.

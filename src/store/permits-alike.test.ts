@@ -69,6 +69,7 @@ test("masters that ran on, were started anew and took the state over execute ali
       return operationOf(NAMES[i]!, prng, stores[0]!.revision);
     });
     const outcomes = stores.map((store) => {
+      store.permits.isStrict = batch > BATCHES / 4;
       store.beginBatch(timeMs);
       const results = operations.map((operation, i) => {
         store.setAuthor(BigInt(i + 1));
@@ -86,6 +87,7 @@ test("masters that ran on, were started anew and took the state over execute ali
     while (first.computedCheckpoint(batch) === undefined) first.work(1_000);
     first.keepCheckpoint(batch, EXTRA);
     if (prng.chance(0.5)) while (first.work(1_000));
+    if (batch % 20 === 0) Array.from(stores[1]!.keepIndex());
     stores[1] = open(engines[1]!);
     const installer = new StateInstaller(stores[2]!, first.checkpoint()!.root);
     fetchAll(installer, first);

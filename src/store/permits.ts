@@ -6,16 +6,19 @@
  * may change all.
  */
 import { equalBytes, toByteString } from "../base/bytes.ts";
+import { REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
 import type { Authors } from "./authors.ts";
 import type { KeyEntry } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { Lease } from "./lease-book.ts";
 import { recordSizeBytes } from "./record.ts";
 import { LEASE_COST_BYTES } from "./size-book.ts";
+import type { PutRequest } from "./types.ts";
 import {
   HISTORY_KEPT_MS,
   OWN_PREFIX,
   parseWriteRules,
+  RULES_SIZE_MAX_BYTES,
   type Rule,
   RulesTextError,
   type WriteRules,
@@ -25,6 +28,8 @@ export const RULES_KEY = `${OWN_PREFIX}rules`;
 /** No key: what a rule calls etcd's users and roles. */
 const USERS = "/etcd/users";
 const DOCUMENT = /^\/kmmr\/([\w.-]{1,64})\/([\w.-]{1,253})$/;
+/** A party without room may vote on the rules until it has so many votes that are not compacted. */
+const RESERVED_VOTES = 16;
 
 /** A master, and whose it is. */
 export interface Master {
@@ -53,6 +58,8 @@ export class Permits {
   parties: Parties = { masters: new Map(), voters: [], quorum: 1 };
   /** Agreed time of the first batch after a time in which nothing could be ordered. */
   resumedAtMs = 0;
+  /** Whether all members execute by rules 8 or later. Part of the replicated state, which the replica keeps. */
+  isStrict = true;
   readonly #space: Keyspace;
   readonly #authors: Authors;
   #rules: WriteRules | undefined;
@@ -147,6 +154,25 @@ export class Permits {
   }
 
   /**
+   * Whether a put that a transaction passes over is of a place in a lock's queue, `<lock>/<lease>`, that another party has made.
+   * etcd's clients would take that key for their own; two that were made in one revision would both hold the lock.
+   */
+  isForgedPlace({ key, lease }: PutRequest): boolean {
+    if (!this.isStrict || this.#rules === undefined || lease === 0n) return false;
+    const entry = key.endsWith(`/${lease.toString(16)}`) ? this.#space.live(key) : undefined;
+    return entry !== undefined && !this.#isOwn(entry.owner);
+  }
+
+  /** Whether this is a vote on the rules that needs no room: only other rules may let the party make some. */
+  hasReserveFor({ key, value, ignoreValue }: PutRequest): boolean {
+    if (!this.isStrict || this.#rules === undefined || key !== `${RULES_KEY}/${this.#party}`) return false;
+    if (ignoreValue || value.length > RULES_SIZE_MAX_BYTES) return false;
+    // Two numbers for each version but the newest; the first is its revision.
+    const oldest = this.#space.index.get(key)?.history?.at(-2 * (RESERVED_VOTES - 1));
+    return oldest === undefined || oldest <= this.#space.compactRevision;
+  }
+
+  /**
    * Whether it may change users and roles, or have clients asked who they are: it could shut everybody out. Under rules only who is
    * named by one for that alone.
    */
@@ -208,10 +234,13 @@ export class Permits {
   mayCompact(revision: number): boolean {
     // Nothing made the first revision.
     if (this.#rules === undefined || revision <= 1) return true;
-    const { origin } = this.#space;
+    const { origin, work } = this.#space;
+    // The size of the record is not known before it is read, which may be twice.
+    if (this.isStrict && !work.take(1, 2 * REQUEST_SIZE_BYTES_MAX)) return false;
+    const timeMs = this.isStrict ? this.#space.timeOf(revision) : this.#space.record(revision, 0).timeMs;
     // A deletion may hold a key for that time after a pause, too.
     const resumedAtMs = this.#rules.hasHolds ? this.resumedAtMs : 0;
-    const keptSinceMs = Math.max(this.#space.record(revision, 0).timeMs, resumedAtMs);
+    const keptSinceMs = Math.max(timeMs, resumedAtMs);
     return keptSinceMs <= origin.timeMs - HISTORY_KEPT_MS;
   }
 
@@ -230,7 +259,8 @@ export class Permits {
     let usedBytes = 0;
     for (let author = 1; author <= this.#authors.count; author++) {
       if (this.partyOf(author) !== party) continue;
-      usedBytes += sizes.bytesOf(author) + leases.countOf(author) * LEASE_COST_BYTES;
+      usedBytes += this.isStrict ? sizes.bytesWrittenBy(author) : sizes.bytesOf(author);
+      usedBytes += leases.countOf(author) * LEASE_COST_BYTES;
     }
     return { usedBytes, part: voters.filter((voter) => voter === party).length / voters.length };
   }

@@ -7,6 +7,7 @@
 import type { Reader, Writer } from "../base/codec.ts";
 import type { KeyEntry } from "./key-index.ts";
 import { recordSizeBytes } from "./record.ts";
+import { Refunds } from "./refunds.ts";
 
 /** What a key takes in the index beside its own bytes, also a deleted one until compaction passes it: 70 to 120 B. */
 const KEY_COST_BYTES = 128;
@@ -37,6 +38,7 @@ export class SizeBook {
   readonly #otherPayers = new Map<number, Map<number, number>>();
   /** What counts for each author: the newest versions that it wrote, and what its changes made history. */
   #byAuthor: number[] = [];
+  #refunds = new Refunds();
   #head = 0;
   #base = 0;
 
@@ -44,7 +46,12 @@ export class SizeBook {
     return this.#liveBytes + this.#historyBytes;
   }
 
-  /** Bytes that count for the member with this number. */
+  /** Bytes of the versions that the member with this number wrote, and of their deletions: nobody else can make them more. */
+  bytesWrittenBy(author: number): number {
+    return this.bytesOf(author) - this.#refunds.bytesOf(author);
+  }
+
+  /** Bytes that count for it before rules 8. */
   bytesOf(author: number): number {
     return this.#byAuthor[author] ?? 0;
   }
@@ -62,6 +69,7 @@ export class SizeBook {
     this.#payers = [];
     this.#otherPayers.clear();
     this.#byAuthor = [];
+    this.#refunds = new Refunds();
     this.#head = 0;
     this.#base = compactRevision + 1;
   }
@@ -80,17 +88,19 @@ export class SizeBook {
     const { sizeBytes } = before;
     this.#liveBytes -= sizeBytes + KEY_COST_BYTES;
     this.#count(before.author, -shareOf(before));
-    this.#addHistory(revision, author || before.author, sizeBytes + VERSION_COST_BYTES);
+    this.#addHistory(revision, author, before.author, sizeBytes + VERSION_COST_BYTES);
   }
 
   /** The record of a deletion at `revision`, and what it deleted where that is known. */
   addDeletion(sizeBytes: number, before: SizedVersion | undefined, revision: number, author: number): void {
-    this.#addHistory(revision, author || (before?.author ?? 0), sizeBytes + KEY_COST_BYTES);
+    this.#addHistory(revision, author, before?.author ?? 0, sizeBytes + KEY_COST_BYTES);
   }
 
   /** Bytes that compaction at `revision` or later will free. */
-  #addHistory(revision: number, payer: number, sizeBytes: number): void {
+  #addHistory(revision: number, changer: number, writer: number, sizeBytes: number): void {
     if (revision < this.#base) return;
+    const payer = changer || writer;
+    if (payer !== writer) this.#refunds.add(revision, payer, writer, sizeBytes);
     const index = this.#head + revision - this.#base;
     const list = this.#historyByRevision;
     while (list.length <= index) {
@@ -116,6 +126,7 @@ export class SizeBook {
       w.u53(revision).list([...others], ([payer, sizeBytes], each) => each.u32(payer).u53(sizeBytes));
     });
     writer.list(this.#byAuthor, (sizeBytes, w) => w.i64(BigInt(sizeBytes)));
+    this.#refunds.write(writer);
   }
 
   /** Throws DecodeError. */
@@ -136,6 +147,7 @@ export class SizeBook {
       this.#otherPayers.set(revision, new Map(others));
     });
     this.#byAuthor = reader.list(anyCount, (from) => Number(from.i64()));
+    this.#refunds.read(reader);
   }
 
   #addOther(revision: number, payer: number, sizeBytes: number): void {
@@ -153,6 +165,7 @@ export class SizeBook {
       this.#count(this.#payers[i]!, -list[i]!);
       if (this.#otherPayers.size > 0) this.#settleOthers(this.#base + i - this.#head, this.#payers[i]!);
     }
+    this.#refunds.compact(revision);
     this.#base = revision + 1;
     this.#head = end;
     // Not each time: one batch can hold thousands of compactions, each a revision further.

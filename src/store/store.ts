@@ -78,6 +78,8 @@ const TIME_STEP_MAX_MS = 2500;
  * that and what a faulty leader can add: 2 s until it is replaced, and twice the bound on clocks.
  */
 const PAUSE_MIN_MS = 10_000;
+/** The bound on clocks that this allows for. */
+const PAUSE_CLOCK_BOUND_MS = 2000;
 /** A change of users takes the time of so many records: one for so much of them all. */
 const AUTH_BYTES_PER_RECORD = 512;
 /** Leases read in one step of opening the state. */
@@ -113,6 +115,8 @@ export class Store {
   maxTxnOps: number = TXN_OPS_MAX;
   /** Whether all members know of users. As `quotaBytes`. */
   hasAuth = true;
+  /** How far a leader can bend agreed time, either way. From the genesis, so the same on all replicas. */
+  clockBoundMs: number = PAUSE_CLOCK_BOUND_MS;
   /** Users and roles; only read by others. */
   readonly auth: AuthBook;
   readonly #hasher: Hasher;
@@ -210,6 +214,11 @@ export class Store {
 
   // Batches
 
+  get #pauseMinMs(): number {
+    if (!this.permits.isStrict) return PAUSE_MIN_MS;
+    return PAUSE_MIN_MS + 2 * Math.max(this.clockBoundMs - PAUSE_CLOCK_BOUND_MS, 0);
+  }
+
   /** Begins a batch at an agreed time (it only grows) and ends the leases that are due. */
   beginBatch(timeMs: number): void {
     assert(!this.#inBatch, "batches do not nest");
@@ -217,7 +226,7 @@ export class Store {
     const beforeMs = this.timeMs;
     if (timeMs > beforeMs) {
       if (beforeMs === 0) this.#terms.start(timeMs);
-      if (timeMs - beforeMs > PAUSE_MIN_MS) this.#space.permits.resumedAtMs = timeMs;
+      if (timeMs - beforeMs > this.#pauseMinMs) this.#space.permits.resumedAtMs = timeMs;
       this.#space.origin.timeMs = timeMs;
     }
     this.#changes.addTime(this.timeMs);
@@ -390,7 +399,7 @@ export class Store {
   #put(request: PutRequest, wantResult: boolean): OperationResult {
     const error = checkPut(request) ?? checkPutState(this.#space, request);
     if (error !== undefined) return refusal(error);
-    if (this.#hasNoRoom()) return refusal(StoreErrorCode.noSpace);
+    if (this.#hasNoRoom() && !this.permits.hasReserveFor(request)) return refusal(StoreErrorCode.noSpace);
     this.#space.beginChanges();
     const put = applyPut(this.#space, request, wantResult);
     this.#space.endChanges();
@@ -412,7 +421,8 @@ export class Store {
   #compact(revision: number): OperationResult {
     if (revision <= this.compactRevision) return refusal(StoreErrorCode.compacted);
     if (revision > this.revision) return refusal(StoreErrorCode.futureRevision);
-    if (!this.#space.permits.mayCompact(revision)) return refusal(StoreErrorCode.permissionDenied);
+    const { permits, work } = this.#space;
+    if (!permits.mayCompact(revision)) return refusal(work.refusal ?? StoreErrorCode.permissionDenied);
     this.#space.compact(revision);
     this.#changes.addCompaction(revision);
     return { type: "compact", revision: this.revision };

@@ -44,6 +44,8 @@ const COMPARED_VALUE_WEIGHT = 8;
 interface ChosenTxn {
   readonly succeeded: boolean;
   readonly ops: readonly RequestOp[];
+  /** The other branch. */
+  readonly passedOver: readonly RequestOp[];
   /** For each op that is a transaction, in order. */
   readonly nested: readonly ChosenTxn[];
 }
@@ -77,7 +79,7 @@ function choose(space: Keyspace, txn: TxnRequest): ChosenTxn {
   const ops = succeeded ? txn.success : txn.failure;
   const nested: ChosenTxn[] = [];
   for (const op of ops) if (op.type === "txn") nested.push(choose(space, op.txn));
-  return { succeeded, ops, nested };
+  return { succeeded, ops, passedOver: succeeded ? txn.failure : txn.success, nested };
 }
 
 function holds(space: Keyspace, compare: Compare): boolean {
@@ -137,6 +139,9 @@ interface DeletedToEnd {
 
 /** Checks the chosen operations against the state before. */
 function checkChosen(space: Keyspace, chosen: ChosenTxn, deleted: DeletedToEnd): StoreErrorCode | undefined {
+  for (const op of chosen.passedOver) {
+    if (op.type === "put" && space.permits.isForgedPlace(op.put)) return StoreErrorCode.permissionDenied;
+  }
   let nestedIndex = 0;
   for (const op of chosen.ops) {
     let error: StoreErrorCode | undefined;
@@ -166,13 +171,16 @@ export function checkDeleteState(
   if (rangeEnd !== "" && !work.take(index.countLive(key, scanEnd(rangeEnd)), 0)) return work.refusal;
   let readBytes = 0;
   let writtenBytes = 0;
-  for (const entry of liveEntries(space, key, rangeEnd)) {
-    if (rangeEnd !== "" && !permits.mayChange(entry.key)) return StoreErrorCode.permissionDenied;
+  const entries = liveEntries(space, key, rangeEnd);
+  const isDenied = () => rangeEnd !== "" && entries.some((entry) => !permits.mayChange(entry.key));
+  if (!permits.isStrict && isDenied()) return StoreErrorCode.permissionDenied;
+  for (const entry of entries) {
     if (prevKv) readBytes += entry.sizeBytes;
     if (rangeEnd !== "") writtenBytes += recordSizeBytes(entry.key, NO_VALUE);
   }
-  work.take(0, readBytes, writtenBytes);
-  return work.refusal;
+  // Paid for first: to find a key's rule takes as long as the key is.
+  if (!work.take(0, readBytes, writtenBytes)) return work.refusal;
+  return permits.isStrict && isDenied() ? StoreErrorCode.permissionDenied : undefined;
 }
 
 function checkRangeRevision(space: Keyspace, range: RangeRequest): StoreErrorCode | undefined {
@@ -219,6 +227,8 @@ export function checkPutState(
   if (put.ignoreValue || put.ignoreLease || put.prevKv) {
     const entry = space.live(put.key);
     if (entry === undefined && (put.ignoreValue || put.ignoreLease)) return StoreErrorCode.keyNotFound;
+    const kept = put.ignoreLease && permits.isStrict ? space.leases.get(entry!.lease) : undefined;
+    if (kept !== undefined && !permits.mayUse(kept)) return StoreErrorCode.permissionDenied;
     const sizeBytes = entry?.sizeBytes ?? 0;
     if (!work.take(0, sizeBytes, put.ignoreValue ? KEPT_VALUE_WEIGHT * sizeBytes : 0)) return work.refusal;
     // etcd lets such a transaction through and then dies of it; we refuse it.

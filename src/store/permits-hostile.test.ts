@@ -1,0 +1,165 @@
+/** m4 is hostile. Each test says what should hold. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { NodeHasher } from "../node/crypto.ts";
+import { MemoryEngine } from "../storage/memory-engine.ts";
+import type { Engine } from "./engine.ts";
+import { StateWriter } from "./state-writer.ts";
+import { Store } from "./store.ts";
+import { compareOf, op, rangeOf } from "./test-kit.ts";
+import { CompareTarget, type Operation } from "./types.ts";
+
+const NAMES = ["m1", "m2", "m3", "m4"];
+const hasher = new NodeHasher();
+const BIG = new Uint8Array(1_500_000);
+
+function open(rules?: string, engine: Engine = new MemoryEngine(), quotaBytes = 2 ** 31) {
+  const store = new Store({ engine, hasher, quotaBytes });
+  const masters = new Map(NAMES.map((name, i) => [BigInt(i + 1), { name, party: name }]));
+  store.permits.parties = { masters, voters: NAMES, quorum: 3 };
+  let timeMs = 1_000_000;
+  const batch = (party: number, operations: Operation[]) => {
+    store.beginBatch(timeMs);
+    store.setAuthor(BigInt(party));
+    const results = operations.map((operation) => store.execute(operation));
+    store.endBatch();
+    store.takeBatchDigest();
+    return results.map((result) => (result.type === "error" ? result.error : "ok"));
+  };
+  const run = (party: number, operation: Operation) => batch(party, [operation])[0]!;
+  const vote = (text: string) => [1, 2, 3].map((party) => run(party, op.put(`/kmmr/rules/m${party}`, text)));
+  const wait = (steps: number, stepMs = 1_000) => {
+    for (let i = 0; i < steps; i++) {
+      timeMs += stepMs;
+      batch(1, []);
+    }
+  };
+  /** How many of 512 in a batch got as far as to be judged. */
+  const judged = (operation: Operation) =>
+    batch(4, new Array(512).fill(operation)).filter((answer) => answer === "permissionDenied").length;
+  if (rules !== undefined) vote(rules);
+  return { store, run, vote, wait, judged, get: (key: string) => store.range(rangeOf(key)).kvs[0] };
+}
+
+test("two honest parties never hold one lock", () => {
+  const { run, get, store } = open("/locks/ claim 100");
+  for (const party of [1, 2]) run(party, op.grant(BigInt(party), 60));
+  run(4, op.txn({ success: [op.put("/locks/a/1", ""), op.put("/locks/a/2", "")] }));
+  // As concurrency.Mutex of etcd's client.
+  const tokens = [1, 2].flatMap((party) => {
+    const key = `/locks/a/${party}`;
+    const compare = [compareOf(key, { target: CompareTarget.create })];
+    const success = [op.put(key, "", { lease: BigInt(party) })];
+    if (run(party, op.txn({ compare, success, failure: [op.range(key)] })) !== "ok") return [];
+    const first = Math.min(
+      ...store.range(rangeOf("/locks/a/", "/locks/a0")).kvs.map((kv) => kv.createRevision),
+    );
+    return get(key)!.createRevision === first ? [first] : [];
+  });
+  assert.ok(tokens.length < 2, `both hold it, with the tokens ${tokens}`);
+});
+
+test("nobody uses up the shares of others", () => {
+  const { run, wait, store } = open("/shared any\n/leader hold 20", undefined, 32 << 20);
+  run(1, op.put("/leader", "m1"));
+  for (const party of [1, 2]) {
+    for (let i = 0; i < 6; i++) {
+      run(4, op.put("/shared", BIG));
+      run(party, op.put("/shared", "x"));
+    }
+  }
+  assert.ok(store.permits.shareOf("m1").usedBytes < 10_000);
+  store.permits.isStrict = false;
+  assert.equal(run(1, op.put("/leader", "m1")), "noSpace");
+  store.permits.isStrict = true;
+  wait(19);
+  assert.equal(run(1, op.put("/leader", "m1")), "ok");
+});
+
+test("a party whose share is full of what it may not delete can vote", () => {
+  const { run, vote, wait, store } = open(undefined, undefined, 32 << 20);
+  for (let i = 0; i < 6; i++) run(1, op.put(`/old/${i}`, BIG));
+  vote("/new/ any");
+  wait(300);
+  run(1, op.compact(store.revision));
+  assert.equal(run(1, op.delete("/old/0")), "permissionDenied");
+  assert.equal(`${vote("/ any")}`, "ok,ok,ok");
+  assert.equal(run(1, op.put("/kmmr/rules/m1", BIG)), "noSpace");
+  assert.equal(run(1, op.put("/kmmr/other/m1", "")), "noSpace");
+  const again = () => run(1, op.put("/kmmr/rules/m1", "/ any"));
+  assert.equal(Array.from({ length: 20 }, again).indexOf("noSpace"), 15);
+  wait(300);
+  run(1, op.compact(store.revision));
+  assert.equal(again(), "ok");
+});
+
+test("refused compactions are paid for", () => {
+  const { store, judged } = open("/ none");
+  const count = judged(op.compact(store.revision));
+  assert.ok(count > 0 && count < 50, `${count}`);
+  store.permits.isStrict = false;
+  assert.equal(judged(op.compact(store.revision)), 512);
+});
+
+test("refused deletions of long keys are paid for", () => {
+  const { run, judged } = open("/dns/ claim\n/dns/*/owner claim");
+  for (let i = 0; i < 3; i++) assert.equal(run(4, op.put(`/dns/${i}`.padEnd(1_000_000, "x"), "")), "ok");
+  run(1, op.put("/dns/z", ""));
+  assert.equal(judged(op.delete("/dns/", "/dns0")), 4);
+});
+
+test("with a clock bound of 6 s a leader's jumps stop neither takeover nor compaction", () => {
+  const { run, wait, store } = open("/leader hold 40");
+  store.clockBoundMs = 6_000;
+  run(1, op.put("/leader", "m1"));
+  wait(330, 11_000);
+  assert.equal(`${[run(2, op.compact(store.revision)), run(2, op.put("/leader", "m2"))]}`, "ok,ok");
+});
+
+test("after a restore held keys are free, and claimed ones frozen until a vote", () => {
+  const old = open("/names/ claim\n/leader hold 20");
+  for (const key of ["/names/a", "/leader"]) old.run(1, op.put(key, "m1"));
+  const engine = new MemoryEngine();
+  const writer = new StateWriter({ engine, hasher, compactRevision: -1 });
+  for (const { kv, sub } of old.store.events(1, 100, 100))
+    writer.add({ ...kv!, type: "put", revision: kv!.modRevision, sub });
+  writer.end();
+  engine.commit();
+  const { run, vote } = open(undefined, engine);
+  assert.equal(run(4, op.put("/leader", "")), "ok");
+  assert.equal(run(1, op.delete("/names/a")), "permissionDenied");
+  vote("/names/a only m1");
+  assert.equal(`${[run(1, op.delete("/names/a")), run(1, op.put("/names/a", ""))]}`, "ok,ok");
+  vote("/names/ claim");
+  assert.equal(`${[4, 1].map((party) => run(party, op.put("/names/a", "")))}`, "permissionDenied,ok");
+});
+
+test("a compaction at a restored revision without a record throws nothing", () => {
+  const engine = new MemoryEngine();
+  const writer = new StateWriter({ engine, hasher, compactRevision: -1 });
+  writer.add({ type: "none", revision: 5 });
+  writer.end();
+  engine.commit();
+  assert.equal(open("/ any", engine).run(4, op.compact(5)), "ok");
+});
+
+test("a lease from before a vote still deletes its keys, but for those written anew", () => {
+  const { run, vote, get } = open();
+  run(4, op.grant(4n, 1e9));
+  for (const key of ["/roles/a", "/roles/b"]) run(4, op.put(key, "", { lease: 4n }));
+  vote("/roles/ only m1");
+  run(1, op.put("/roles/b", "m1"));
+  run(4, op.revoke(4n));
+  assert.equal(get("/roles/a"), undefined);
+  assert.notEqual(get("/roles/b"), undefined);
+});
+
+test("nobody writes under another's lease by keeping it", () => {
+  const { run, store } = open("/ any");
+  run(1, op.grant(1n, 60));
+  run(1, op.put("/a", "m1", { lease: 1n }));
+  assert.equal(run(4, op.put("/a", "m4", { ignoreLease: true })), "permissionDenied");
+  assert.equal(run(1, op.put("/a", "m1", { ignoreLease: true })), "ok");
+  store.permits.isStrict = false;
+  assert.equal(run(4, op.put("/a", "m4", { ignoreLease: true })), "ok");
+});
