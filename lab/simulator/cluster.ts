@@ -167,8 +167,8 @@ export class Cluster {
 
   /** Members vote for rules, where the seed has some. */
   planVotes(): void {
-    const { rules, safetyMs } = this.#options;
-    if (rules) this.scheduler.at(FILL_AT_MS, () => voteForRules(this.hosts, this.scheduler, safetyMs));
+    if (!this.#options.rules) return;
+    this.scheduler.at(FILL_AT_MS, () => voteForRules(this.hosts, this.scheduler, this.#options));
   }
 
   /** The Byzantine members' common plan begins when its time has come. */

@@ -1,5 +1,6 @@
 /** Seeds in which rules say who may write what, while the clients of all members write everywhere. */
 import { fromByteString } from "../../src/base/bytes.ts";
+import { Prng } from "../../src/base/prng.ts";
 import type { MemberIndex } from "../../src/replica/contract.ts";
 import type { Host } from "./host.ts";
 import type { SimulationOptions } from "./options.ts";
@@ -9,32 +10,53 @@ import type { Scheduler } from "./scheduler.ts";
 const VOTE_INTERVAL_MS = 150;
 export const HOLD_MS = 1_000;
 
-/** Who may change a key, as the checker knows it: by its first characters, the longest that fit. */
-export interface ExpectedRule {
-  readonly prefix: string;
+/** Who may change a key, as the checker knows it. */
+interface ExpectedRule {
+  readonly pattern: string;
   readonly kind: "only" | "claim" | "hold" | "any" | "none";
   readonly parties?: readonly MemberIndex[];
 }
 
-const RULES: readonly ExpectedRule[] = [
-  { prefix: "k/", kind: "hold" },
-  { prefix: "k/00", kind: "only", parties: [0, 1] },
-  { prefix: "k/01", kind: "claim" },
-  { prefix: "k/02", kind: "claim" },
-  { prefix: "k/03", kind: "none" },
-  { prefix: "k/04", kind: "any" },
-  { prefix: "l/", kind: "any" },
-];
-
-/** The rule that counts for a key. */
-export function expectedRule(key: string): ExpectedRule | undefined {
-  return RULES.findLast(({ prefix }) => key.startsWith(prefix));
+/** A text of rules, and what it means. */
+export interface ExpectedRules {
+  readonly text: string;
+  ruleFor(key: string): ExpectedRule | undefined;
 }
 
-export const RULES_TEXT: string = RULES.map(({ prefix, kind, parties = [] }) => {
-  const names = parties.map((member) => ` m${member}`).join("");
-  return `${prefix} ${kind}${kind === "hold" ? ` ${HOLD_MS / 1_000}` : names}\n`;
-}).join("");
+/** Of those that match the last counts. */
+function expected(rules: readonly ExpectedRule[]): ExpectedRules {
+  const lines = rules.map(({ pattern, kind, parties = [] }) => {
+    const names = parties.map((member) => ` m${member}`).join("");
+    return `${pattern} ${kind}${kind === "hold" ? ` ${HOLD_MS / 1_000}` : names}\n`;
+  });
+  const forms = rules.map(
+    ({ pattern }) => new RegExp(`^${pattern.replaceAll("*", "[^/]+")}${pattern.endsWith("/") ? "" : "$"}`),
+  );
+  return { text: lines.join(""), ruleFor: (key) => rules.findLast((_, i) => forms[i]!.test(key)) };
+}
+
+const FIRST = expected([
+  { pattern: "k/", kind: "hold" },
+  { pattern: "k/00", kind: "only", parties: [0, 1] },
+  { pattern: "k/01", kind: "claim" },
+  { pattern: "k/02", kind: "claim" },
+  { pattern: "k/03", kind: "none" },
+  { pattern: "k/04", kind: "any" },
+  { pattern: "l/", kind: "any" },
+]);
+
+const SECOND = expected([
+  { pattern: "k/", kind: "any" },
+  { pattern: "k/*", kind: "claim" },
+  { pattern: "*/00", kind: "only", parties: [1, 2] },
+  { pattern: "k/01", kind: "hold" },
+  { pattern: "k/03", kind: "any" },
+  { pattern: "k/04", kind: "none" },
+  { pattern: "l/*/", kind: "any" },
+]);
+
+/** All that members vote for. */
+export const VOTED_RULES: readonly ExpectedRules[] = [FIRST, SECOND];
 
 /** The same seed with rules. Without compactions: no party may make one of what is that young. */
 export function withRules(options: SimulationOptions): SimulationOptions {
@@ -50,19 +72,24 @@ export function withRules(options: SimulationOptions): SimulationOptions {
   };
 }
 
-/** All members vote for the rules, again and again, and each tries to vote for another one, too. */
+/**
+ * All members vote for the rules, again and again, and each tries to vote for another one, too. In half of the seeds they change
+ * their minds after a third of the time.
+ */
 export function voteForRules(
   hosts: readonly Host[],
   scheduler: Scheduler,
-  untilMs: number,
+  options: Pick<SimulationOptions, "seed" | "safetyMs">,
   intervalMs = VOTE_INTERVAL_MS,
 ): void {
+  const { seed, safetyMs } = options;
+  const { text } = scheduler.nowMs > safetyMs / 3 && new Prng(seed).chance(0.5) ? SECOND : FIRST;
   for (const host of hosts.filter(({ running }) => running)) {
-    vote(host, host.member, RULES_TEXT);
+    vote(host, host.member, text);
     vote(host, (host.member + 1) % hosts.length, `# by ${host.member}`);
   }
-  if (scheduler.nowMs + intervalMs > untilMs) return;
-  scheduler.after(intervalMs, () => voteForRules(hosts, scheduler, untilMs, 1.5 * intervalMs));
+  if (scheduler.nowMs + intervalMs > safetyMs) return;
+  scheduler.after(intervalMs, () => voteForRules(hosts, scheduler, options, 1.5 * intervalMs));
 }
 
 function vote(host: Host, member: MemberIndex, text: string): void {

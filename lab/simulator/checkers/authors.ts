@@ -39,13 +39,16 @@ export function checkAuthors(
         // The end of a lease is by nobody: agreed-leases.ts judges it.
         if (AGREED.test(event.key) || (author === undefined && event.type === "delete")) continue;
         const own = batch.operations.filter((_, i) => `m${batch.origins[i]}` === author);
-        if (!own.some((operation) => asksFor(operation, event))) wrong(`no bundle of ${author} asks for it`);
+        const lease = run.changes.change(event.prevRevision)?.events[event.prevSub]?.kv.lease;
+        if (!own.some((operation) => asksFor(operation, event, lease)))
+          wrong(`no bundle of ${author} asks for it`);
       }
     }
   }
 }
 
-function asksFor(operation: Operation | RequestOp, event: WatchEvent): boolean {
+/** @param lease that the key had before; undefined where nobody was seen to write it */
+function asksFor(operation: Operation | RequestOp, event: WatchEvent, lease: bigint | undefined): boolean {
   const { key, value } = event.kv;
   switch (operation.type) {
     case "put": {
@@ -58,9 +61,9 @@ function asksFor(operation: Operation | RequestOp, event: WatchEvent): boolean {
       return event.type === "delete" && isInside;
     }
     case "txn":
-      return [...operation.txn.success, ...operation.txn.failure].some((op) => asksFor(op, event));
+      return [...operation.txn.success, ...operation.txn.failure].some((op) => asksFor(op, event, lease));
     case "leaseRevoke":
-      return event.type === "delete";
+      return event.type === "delete" && (lease === undefined || lease === operation.id);
     default:
       return false;
   }

@@ -7,7 +7,7 @@ import type { Membership } from "../../../src/consensus/membership.ts";
 import type { StoredRecord } from "../../../src/store/record.ts";
 import type { ClientRecord, Report } from "../history.ts";
 import type { Host } from "../host.ts";
-import { expectedRule, HOLD_MS, RULES_TEXT } from "../parties.ts";
+import { type ExpectedRules, HOLD_MS, VOTED_RULES } from "../parties.ts";
 import { type AuthoredRun, checkAuthors } from "./authors.ts";
 import type { Change } from "./changes.ts";
 import { describeRecord } from "./linearizability.ts";
@@ -20,6 +20,12 @@ interface Seen {
   readonly author: string | undefined;
   readonly atMs: number;
   readonly exists: boolean;
+}
+
+/** Rules, and the revision with which they came into force. */
+interface Period {
+  readonly revision: number;
+  readonly rules: ExpectedRules;
 }
 
 /** What of a cluster is looked at. */
@@ -37,8 +43,8 @@ export function judgeRules(cluster: JudgedCluster, run: AuthoredRun, report: Rep
     return known.map((permits) => permits.masterOf(author)?.name).find((name) => name !== undefined);
   };
   checkAuthors(run, masterOf, report);
-  checkRules(run.changes.all(), masterOf, membership.quorum, report);
-  checkDenials(records, report);
+  const periods = checkRules(run.changes.all(), masterOf, membership.quorum, report);
+  checkDenials(records, run, periods, report);
 }
 
 /** @param masterOf name of the member that records name by a number; undefined for nobody */
@@ -47,14 +53,15 @@ function checkRules(
   masterOf: (author: number) => string | undefined,
   quorum: number,
   report: Report,
-): void {
+): Period[] {
   const votes = new Map<string, string>();
   const keys = new Map<string, Seen>();
-  let isInForce = false;
+  const periods: Period[] = [];
   for (const { revision, events } of changes) {
     const wrong = (message: string) =>
       report({ checker: "rules", message: `revision ${revision}: ${message}` });
-    const before = new Map(keys);
+    const before = new Map(events.map(({ kv }) => [kv.key, keys.get(kv.key)]));
+    const inForce = periods.at(-1)?.rules;
     for (const event of events as readonly StoredRecord[]) {
       const { key } = event;
       const author = masterOf(event.author);
@@ -62,14 +69,16 @@ function checkRules(
         const text = toByteString(event.value);
         const count = [...votes.values()].filter((vote) => vote === text).length;
         if (count < quorum) wrong(`rules in force with ${count} votes`);
-        isInForce = text === RULES_TEXT;
+        const rules = VOTED_RULES.find((voted) => voted.text === text);
+        if (rules === undefined) wrong("rules in force that no correct member has voted for");
+        else periods.push({ revision, rules });
       } else if (key.startsWith(IN_FORCE)) {
         if (key !== `${IN_FORCE}/${author}`) wrong(`${author} has voted as ${key}`);
         votes.set(key, toByteString(event.value));
       } else if (
-        isInForce &&
+        inForce !== undefined &&
         author !== undefined &&
-        !mayChange(key, author, event.timeMs, before.get(key))
+        !mayChange(inForce, key, author, event.timeMs, before.get(key))
       ) {
         wrong(`${author} has changed ${key}`);
       }
@@ -78,10 +87,17 @@ function checkRules(
       keys.set(key, { owner: exists ? owner : author, author, atMs: event.timeMs, exists: isPut });
     }
   }
+  return periods;
 }
 
-function mayChange(key: string, author: string, atMs: number, before: Seen | undefined): boolean {
-  const rule = expectedRule(key);
+function mayChange(
+  rules: ExpectedRules,
+  key: string,
+  author: string,
+  atMs: number,
+  before: Seen | undefined,
+): boolean {
+  const rule = rules.ruleFor(key);
   switch (rule?.kind) {
     case "any":
       return true;
@@ -96,15 +112,24 @@ function mayChange(key: string, author: string, atMs: number, before: Seen | und
   }
 }
 
-/** Nobody is refused what he may always do. */
-function checkDenials(records: readonly ClientRecord[], report: Report): void {
+/** Nobody is refused what all rules allow him that were in force during its instance. */
+function checkDenials(
+  records: readonly ClientRecord[],
+  run: AuthoredRun,
+  periods: readonly Period[],
+  report: Report,
+): void {
   for (const record of records) {
     const { request, member } = record;
     if (!record.trusted || refusalOf(record) !== "permissionDenied" || request.type !== "write") continue;
     const { operation } = request;
-    const key = operation.type === "put" ? operation.put.key : undefined;
-    const rule = key === undefined ? undefined : expectedRule(key);
-    const isAllowed = rule?.kind === "any" || (rule?.kind === "only" && rule.parties!.includes(member));
+    if (operation.type !== "put") continue;
+    const revisions = record.executedIn === undefined ? undefined : run.revisionsOf(record.executedIn);
+    const [first, last] = revisions ?? [0, Number.POSITIVE_INFINITY];
+    const isAllowed = periods
+      .filter(({ revision }, i) => revision <= last && (periods[i + 1]?.revision ?? first) >= first)
+      .map(({ rules }) => rules.ruleFor(operation.put.key))
+      .every((rule) => rule?.kind === "any" || (rule?.kind === "only" && rule.parties!.includes(member)));
     if (isAllowed)
       report({ checker: "rules", message: `${describeRecord(record)}: refused, though it is allowed` });
   }
