@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, mkdtempSync, rmSync } from "node:fs";
+import { chmodSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { FolderError } from "./folder.ts";
-import { LockedError, lockFolder } from "./process-lock.ts";
+import { LOCK_FILE, LockedError, lockFolder } from "./process-lock.ts";
 
 const cwd = fileURLToPath(new URL("../..", import.meta.url));
 /** Its own network and its own process numbers, as containers have them. */
@@ -76,4 +76,11 @@ test("a folder that cannot be written says so", {
     lockFolder(folder, "m1"),
     (error) => error instanceof FolderError && /permission denied/.test(error.message),
   );
+});
+
+test("the lock is a file that no other user can open", async (context) => {
+  const folder = folderFor(context);
+  (await lockFolder(folder, "m1")).release();
+  // To read it is enough for a shared lock, which keeps the master out.
+  assert.equal(statSync(join(folder, LOCK_FILE)).mode & 0o077, 0);
 });

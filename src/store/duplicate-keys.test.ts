@@ -89,3 +89,25 @@ test("a transaction has a bound on all its operations, whatever levels they are 
   const twice = [...most, op.put("d77x", "")];
   assert.equal(checkTxn(txnOf({ success: nested(twice) })), "duplicateKey");
 });
+
+test("a delete is not looked at again for each put", () => {
+  const count = 300;
+  let looks = 0;
+  const deletes = Array.from(
+    { length: count },
+    (_, i): RequestOp => ({
+      type: "deleteRange",
+      deleteRange: {
+        get key() {
+          looks++;
+          return `d${i}`;
+        },
+        rangeEnd: "",
+        prevKv: false,
+      },
+    }),
+  );
+  const puts = Array.from({ length: count }, (_, i) => op.put(`p${i}`, ""));
+  assert.equal(checkTxn(txnOf({ success: nested([...deletes, ...puts]) })), undefined);
+  assert.ok(looks >= count && looks < 20 * count, `${looks} looks`);
+});

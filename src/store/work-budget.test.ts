@@ -234,3 +234,13 @@ test("what all masters read for an answer is work of all: one master's requests 
   assert.deepEqual(awaited, ahead);
   assert.deepEqual(awaited, [65, 2]);
 });
+
+test("no Map has an entry for each key: V8's throws at 2^24 of them", (context) => {
+  const store = newStore();
+  const puts = numbered("a", 1_000, (key) => op.put(key, ""));
+  const { mock } = context.mock.method(Map.prototype, "set");
+  for (let i = 0; i < puts.length; i += 100) run(store, 1, ...puts.slice(i, i + 100));
+  const maps = new Set(mock.calls.map((call) => call.this as Map<unknown, unknown>));
+  assert.equal(store.keyCount, puts.length);
+  for (const map of maps) assert.ok(!(map.has("a000000") && map.size >= puts.length));
+});

@@ -5,6 +5,7 @@ import { Metadata } from "@grpc/grpc-js";
 import { EngineCorruptError } from "../../store/engine.ts";
 import { KV, startGateway, WATCH } from "../testing/fixture.ts";
 import { brief, create, put } from "../testing/watching.ts";
+import { Watcher } from "./watcher.ts";
 
 test("a client that does not read is fed no more, and later gets everything once and in order", async (context) => {
   const { client, backend, gateway } = await startGateway(context, {
@@ -159,4 +160,21 @@ test("a large event for many watchers of a slow client is not copied for each of
     assert.deepEqual([events.length, events[0].kv.value.length], [1, value.length]);
     got.add(watch_id);
   }
+});
+
+test("to cancel a watcher takes no walk over the others", async (context) => {
+  const { client } = await startGateway(context);
+  const request = { key: "a", progress_notify: true };
+  const watch = create(client, request);
+  const total = 100;
+  for (let i = 1; i < total; i++) watch.send({ create_request: request });
+  for (let i = 0; i < total; i++) await watch.next();
+  // Counted, not timed: a slow machine changes nothing.
+  const { mock } = context.mock.method(Map.prototype, "values");
+  for (let i = 1; i < total; i++) watch.send({ cancel_request: { watch_id: i } });
+  for (let i = 1; i < total; i++) assert.ok((await watch.next()).canceled);
+  const walks = mock.calls.filter((call) =>
+    [...(call.this as Map<unknown, unknown>)].some(([, value]) => value instanceof Watcher),
+  );
+  assert.ok(walks.length < total / 2, `${walks.length} walks`);
 });

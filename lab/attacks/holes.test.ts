@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { BORNE_SCHEMES } from "../simulator/schemes/catalogue.ts";
+import { ATTACKS } from "./catalogue.ts";
+import { KNOWN } from "./known.ts";
+
+const read = (file: string) => readFileSync(join(import.meta.dirname, "..", "..", file), "utf8");
+
+test("each guard that docs/holes.md names exists", () => {
+  const page = read("docs/holes.md");
+  const rows = [...page.matchAll(/^\| (\w+) \| .+ \| (.+) \|$/gm)];
+  assert.ok(page.includes(`these ${rows.length} holes`), `there are ${rows.length} rows`);
+  // One whose harm is excused fails nothing, and so guards nothing.
+  const runs = new Set([
+    ...BORNE_SCHEMES.map((name) => `siege \`${name}\``),
+    ...ATTACKS.filter(({ name }) => !(name in KNOWN)).map(({ name }) => `attack \`${name}\``),
+  ]);
+  for (const [, hole, guards] of rows) {
+    for (const guard of guards!.split("; ").filter((each) => !runs.has(each))) {
+      const [, file, title] = /^`(.+)`: "(.+)"$/.exec(guard) ?? [];
+      const titles = file === undefined ? [] : read(`src/${file}`).match(/^ *(test|it)\(.*/gm);
+      assert.ok(
+        titles?.some((line) => line.includes(title!)),
+        `${hole}: ${guard} is gone; name what guards it now in docs/holes.md`,
+      );
+    }
+  }
+});
