@@ -1,18 +1,23 @@
 import { Command } from "commander";
 import { z } from "zod";
 import { fromByteString, fromHex, toHex } from "../base/bytes.ts";
-import { CallError, EtcdClient } from "../client/etcd-client.ts";
+import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
+import { CallError } from "../client/etcd-client.ts";
 import { faultsTolerated, type Membership } from "../consensus/membership.ts";
 import { type Attestation, decodeAttestation } from "../gateway/attestation.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { NodeHasher, NodeVerifier } from "../node/crypto.ts";
 import { type Genesis, GenesisError, parseGenesis, toMembership } from "../node/genesis.ts";
 import { proveViews } from "../node/view-chain.ts";
+import { askEach } from "./call-any.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
-import { provenViews, viewsSchema } from "./proven-views.ts";
+import { viewsSchema, viewsToldBy } from "./proven-views.ts";
 import { readAs } from "./read-as.ts";
-import { type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
+import { type TargetOptions, withTargetOptions } from "./target.ts";
+
+const ANY_AGE =
+  "\nThis was true once, and may be of any age: ask with a new --challenge to know that it is fresh.";
 
 const hex = z.string().regex(/^([0-9a-f]{2})+$/);
 /** What `--output json` prints, and `verify` reads. */
@@ -27,42 +32,68 @@ interface AttestOptions extends TargetOptions {
 const toBytes = (text: string): string => Buffer.from(text).toString("latin1");
 const toText = (bytes: string): string => Buffer.from(bytes, "latin1").toString();
 
-/** The statement that most masters make, with their signatures, and how many masters there are. */
-async function ask(key: string, options: AttestOptions): Promise<{ document: Document; count: number }> {
-  const { endpoints, tls, timeoutMs } = targetOf(options);
+/** What most say alike; there is at least one. */
+function commonest<Said>(all: readonly Said[]): Said {
+  const groups = Map.groupBy(all, (said) => JSON.stringify(said));
+  return [...groups.values()].reduce((a, b) => (b.length > a.length ? b : a))[0]!;
+}
+
+/**
+ * The statement that most masters make, with their signatures, and how many masters there are. Without the genesis nothing can be
+ * checked here, but more than f honest ones outnumber all liars.
+ */
+async function ask(key: string, options: AttestOptions) {
   const request = { key: toBytes(key), challenge: toBytes(options.challenge) };
-  const signatures = new Map<string, string[]>();
-  let count = 0;
-  const problems: string[] = [];
-  await Promise.all(
-    endpoints.map(async (endpoint) => {
-      const client = new EtcdClient(endpoint, tls, timeoutMs);
-      try {
-        const { statement = "", signature = "" } = await client.call(kmmrRpcs.attest, request);
-        const name = toHex(fromByteString(statement));
-        signatures.set(name, [...(signatures.get(name) ?? []), toHex(fromByteString(signature))]);
-        const voters = (await client.members()).filter(({ isLearner }) => !isLearner);
-        count = Math.max(count, voters.length);
-      } catch (error) {
-        if (!(error instanceof CallError)) throw error;
-        problems.push(`  ${endpoint}: ${error.message}`);
-      } finally {
-        client.close();
-      }
-    }),
-  );
-  const [most] = [...signatures].sort(([, a], [, b]) => b.length - a.length);
-  if (most === undefined) throw new CommandError(["no endpoint has signed it:", ...problems].join("\n"));
-  return { document: { statement: most[0], signatures: most[1] }, count };
+  const { answers, problems } = await askEach(options, async (client) => {
+    const { statement = "", signature = "" } = await client.call(kmmrRpcs.attest, request);
+    if (signature.length !== SIGNATURE_SIZE_BYTES) throw new CallError("what it sends is no signature");
+    return {
+      statement: toHex(fromByteString(statement)),
+      signature: toHex(fromByteString(signature)),
+      count: (await client.members()).filter(({ isLearner }) => !isLearner).length,
+      views: options.output === "json" ? await viewsToldBy(client) : undefined,
+    };
+  });
+  if (answers.size === 0) throw new CommandError(["no endpoint has signed it:", ...problems].join("\n"));
+  const all = [...answers.values()];
+  const statement = commonest(all.map((one) => one.statement));
+  const signatures = [
+    ...new Set(all.filter((one) => one.statement === statement).map((one) => one.signature)),
+  ];
+  const views = commonest(all.map((one) => one.views));
+  return { document: { statement, signatures, views }, count: commonest(all.map((one) => one.count)) };
+}
+
+/** In quotes unless it is one plain word: whoever chooses a key must not write the verdict with it. */
+function shown(bytes: string): string {
+  const escaped = bytes.replace(/[^ -~]|["\\]/g, (byte) => `\\x${toHex(fromByteString(byte))}`);
+  return /^[^ \\]+$/.test(escaped) ? escaped : `"${escaped}"`;
+}
+
+/** What is proven, for `--output json`. */
+function factsOf({ challenge, found }: Attestation): object {
+  const facts = { challenged: challenge !== "", exists: found !== undefined };
+  if (found === undefined) return facts;
+  const { valueHash, owner, author, createRevision, modRevision, changedAtMs } = found;
+  const changedAt = new Date(changedAtMs).toISOString();
+  return {
+    ...facts,
+    sha256: toHex(valueHash),
+    owner: owner || null,
+    author: author || null,
+    createRevision,
+    modRevision,
+    changedAt,
+  };
 }
 
 function describe({ key, found }: Attestation): string {
-  if (found === undefined) return `there is no key ${toText(key)}`;
+  if (found === undefined) return `there is no key ${shown(key)}`;
   const { owner, author, createRevision, modRevision, changedAtMs, valueHash } = found;
   return [
-    `${toText(key)} has a value with the SHA-256 ${toHex(valueHash)}`,
-    `created by ${owner || "all"} at revision ${createRevision}`,
-    `changed last by ${author || "all"} at revision ${modRevision}, ${new Date(changedAtMs).toISOString()}`,
+    `${shown(key)} has a value with the SHA-256 ${toHex(valueHash)}`,
+    `created by ${shown(owner || "all")} at revision ${createRevision}`,
+    `changed last by ${shown(author || "all")} at revision ${modRevision}, ${new Date(changedAtMs).toISOString()}`,
   ].join("\n  ");
 }
 
@@ -71,7 +102,7 @@ async function attest(key: string, options: AttestOptions): Promise<void> {
   const needed = faultsTolerated(count) + 1;
   const { length } = document.signatures;
   if (options.output === "json") {
-    console.log(JSON.stringify({ ...document, views: await provenViews(options) }));
+    console.log(JSON.stringify(document));
   } else {
     const statement = fromHex(document.statement)!;
     console.log(`${describe(decodeAttestation(statement))}\nsigned by ${length} masters of ${count}`);
@@ -129,10 +160,13 @@ function verify(file: string, { genesis, challenge, output }: VerifyOptions): vo
   const isAnswer = statement.clusterId === first.clusterId && statement.challenge === toBytes(challenge);
   const proven = problem === undefined && isAnswer && signers > f;
   if (output === "json") {
-    console.log(JSON.stringify({ proven, signers, view: viewId, key: toText(statement.key) }));
+    const facts = proven ? factsOf(statement) : {};
+    console.log(JSON.stringify({ proven, signers, view: viewId, key: toText(statement.key), ...facts }));
   } else if (proven) {
     const ofView = viewId === 1 ? "" : ` of view ${viewId}`;
-    console.log(`proven by ${signers} masters${ofView}: ${describe(statement)}`);
+    console.log(
+      `proven by ${signers} masters${ofView}: ${describe(statement)}${challenge === "" ? ANY_AGE : ""}`,
+    );
   } else if (problem !== undefined) console.log(`no proof: ${problem}`);
   else if (!isAnswer) console.log("no proof: it is of another cluster, or answers another challenge");
   else console.log(`no proof: ${signers} masters have signed it, and ${f} may lie`);

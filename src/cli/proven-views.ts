@@ -79,7 +79,12 @@ export async function provenViews(
   options: TargetOptions,
   isOld = false,
 ): Promise<z.input<typeof viewsSchema>> {
-  const changes = await callAny(options, "read", (client) => witnessedViews(client, isOld));
+  return callAny(options, "read", (client) => viewsToldBy(client, isOld));
+}
+
+/** The same of this master. */
+export async function viewsToldBy(client: EtcdClient, isOld = false): Promise<z.input<typeof viewsSchema>> {
+  const changes = await witnessedViews(client, isOld);
   return changes.length === 0 ? undefined : changes.map(documentOf);
 }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
@@ -85,6 +86,58 @@ test("masters vote for rules, which then hold for the others' clients; the log n
     const alone = fileOf(JSON.stringify({ ...rest, signatures: signatures.slice(0, 1) }), context);
     const tooFew = await kmmr("attest", "verify", alone, ...genesis, "--challenge", "7");
     assert.equal(tooFew.stdout, "no proof: 1 masters have signed it, and 1 may lie\n");
+  } finally {
+    child.stdin!.end();
+    await once(child, "close");
+  }
+});
+
+test("the commands of docs/clusters.md run, and what is attested is what was written", async (context) => {
+  const page = readFileSync(join(import.meta.dirname, "../../docs/clusters.md"), "utf8");
+  const { child, line } = await startDemo("--ephemeral", "--client-tls", "off");
+  try {
+    const urls = line.masters.map(({ clientUrl }) => clientUrl);
+    const given: Record<string, string> = {
+      "rules.txt": fileOf(/^```\n([^`]*)/m.exec(page)![1]!, context),
+      "leader.json": fileOf("", context),
+      "genesis.json": join(dirname(line.masters[0]!.dataDir), "genesis.json"),
+    };
+    await kmmr("put", "/leader", "first", "--endpoints", urls[0]!);
+    const fromMs = Date.now();
+    await kmmr("put", "/leader", "second", "--endpoints", urls[1]!);
+    const toMs = Date.now();
+    let words: string[] = [];
+    for (const [, command, file] of page.matchAll(/^kmmr ([^#>\n]+)(?:> (\S+))?/gm)) {
+      given["..."] = command!.startsWith("attest") ? urls.join() : urls[0]!;
+      words = command!
+        .trim()
+        .split(" ")
+        .map((word) => given[word] ?? word);
+      const { code, stdout, stderr } = await kmmr(...words);
+      assert.equal(code, 0, `${command}: ${stderr}`);
+      if (file !== undefined) writeFileSync(given[file]!, stdout);
+    }
+    // The last one verifies.
+    const { changedAt, ...verdict } = JSON.parse((await kmmr(...words, "--output", "json")).stdout);
+    assert.deepEqual(verdict, {
+      proven: true,
+      signers: 4,
+      view: 1,
+      key: "/leader",
+      challenged: true,
+      exists: true,
+      sha256: createHash("sha256").update("second").digest("hex"),
+      owner: "m1",
+      author: "m2",
+      createRevision: 2,
+      modRevision: 3,
+    });
+    // Agreed time is within 2 s of the clocks.
+    assert.ok(Date.parse(changedAt) >= fromMs - 2000 && Date.parse(changedAt) <= toMs + 2000, changedAt);
+    const log = await kmmr("log", "/leader", "--endpoints", urls[2]!, "--output", "json");
+    const [second, first] = JSON.parse(log.stdout).changes;
+    assert.equal(second.at, changedAt);
+    assert.ok(first.at < second.at);
   } finally {
     child.stdin!.end();
     await once(child, "close");
