@@ -156,9 +156,12 @@ export const CLIENT_ATTACKS: readonly ClientAttack[] = [
   ),
   client(
     "puts-and-deletes",
-    "one Txn of 20,000 deletes and 20,000 puts",
+    "one Txn of 1,950 deletes and 1,950 puts",
     repeated(() =>
-      txnOf([...numbered(20_000, (i) => deleteOp(`d${i}`)), ...numbered(20_000, (i) => putOp(`p${i}`, ""))]),
+      txnOf(
+        [...numbered(1_950, (i) => deleteOp(`d${i}`)), ...numbered(1_950, (i) => putOp(`p${i}`, ""))],
+        25,
+      ),
     ),
   ),
   client(

@@ -57,7 +57,7 @@ export interface Sighting {
   readonly failed: number;
   /** What makes the answers of all honest clients together not linearizable. */
   readonly wrongAnswer: string | undefined;
-  /** Honest masters that were convicted. */
+  /** Honest masters that were convicted, or put on record for a false result. */
   readonly framed: readonly string[];
   /** What the masters have a proof of since the attack began, and how soon they had it. */
   readonly caught: readonly { readonly name: string; readonly what: string; readonly afterMs: number }[];
@@ -169,8 +169,8 @@ async function caughtSince(cluster: Cluster, name: string, sinceMs: number): Pro
   const { clientUrl } = cluster.members.find((member) => member.name === name)!;
   const client = new EtcdClient(clientUrl, readTlsFiles(cluster.tls ?? {}), CAUGHT_TIMEOUT_MS);
   try {
-    const { convictions = [] } = await client.call(kmmrRpcs.convictions, {});
-    return convictions.map(({ member: name = "", what = "", atMs = 0 }) => ({
+    const { convictions = [], dissents = [] } = await client.call(kmmrRpcs.convictions, {});
+    return [...convictions, ...dissents].map(({ member: name = "", what = "", atMs = 0 }) => ({
       name,
       what,
       afterMs: atMs - sinceMs,

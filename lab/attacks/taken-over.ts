@@ -1,4 +1,5 @@
 /** Masters in an attacker's hands: real ones that lie by a scheme, and others' keys in a process that floods. */
+
 import type { ChildProcess } from "node:child_process";
 import { openSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -7,6 +8,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { askDemo } from "../../src/cli/demo-control.ts";
 import { readRunning } from "../../src/cli/demo-state.ts";
+import { readTlsFiles } from "../../src/cli/tls-files.ts";
+import { EtcdClient } from "../../src/client/etcd-client.ts";
+import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
 import { LIES, type LieName, PROVABLE } from "../../src/lies/lies.ts";
 import { CONFIG_FILE } from "../../src/node/deployment.ts";
 import { memberEnvironment, memberNodeFlags } from "../../src/node/v8-flags.ts";
@@ -90,14 +94,21 @@ export function demoLie(how: LieName): Attack {
     onEtcd: false,
     isFlood: how === "flood",
     leads: true,
-    isProvable: PROVABLE.includes(how),
-    async run({ target }) {
+    isProvable: PROVABLE.includes(how) || how === "false-state",
+    async run({ cluster, target }) {
       // Not by the command, whose start would count as time that the liar went unnoticed.
       const { controlSocket } = readRunning(join(target.dataDir, "..", ".."))!;
       const { ok, text } = await askDemo(controlSocket, { command: "lie", master: target.name, how });
       if (!ok) throw new Error(text);
+      if (how === "false-state") await haveStateSigned(cluster);
     },
   };
+}
+
+/** The next checkpoint may else come after the attack. */
+async function haveStateSigned({ members, tls }: Arena["cluster"]): Promise<void> {
+  const client = new EtcdClient(members[0]!.clientUrl, readTlsFiles(tls ?? {}), 10_000);
+  await client.call(kmmrRpcs.signState, {}).finally(() => client.close());
 }
 
 /** The index of a member is its place in the genesis, and in the demo. */
