@@ -1,12 +1,13 @@
 /**
- * `npm run fuzz`: damaged messages for every parser of the client port, and damaged HTTP/2 conversations for the port
- * itself, from seeds that are printed. Exits with 1 at the first fault of the door.
+ * `npm run fuzz`: damaged messages for every parser of the client port and for those of peers, and damaged HTTP/2
+ * conversations for the client port, from seeds that are printed. Exits with 1 at the first fault.
  */
 import { parseArgs } from "node:util";
 import { Prng } from "../../src/base/prng.ts";
 import { Gateway } from "../../src/gateway/gateway.ts";
 import { fuzzConnection, fuzzParsers } from "../../src/gateway/testing/fuzz.ts";
 import { LocalBackend } from "../../src/gateway/testing/local-backend.ts";
+import { fuzzPeerParsers } from "./peer-parsers.ts";
 
 const USAGE = `usage: npm run fuzz -- [options]
   --seconds N    how long (60)
@@ -23,11 +24,12 @@ async function fuzz(seconds: number, firstSeed: number): Promise<number> {
   });
   const { port } = await gateway.listen();
   const untilMs = performance.now() + seconds * 1000;
+  let inputs = 0;
   let seed = firstSeed;
   try {
     for (; performance.now() < untilMs && faults.length === 0; seed++) {
       const prng = new Prng(seed);
-      fuzzParsers(prng, PARSER_ROUNDS);
+      inputs += fuzzParsers(prng, PARSER_ROUNDS) + fuzzPeerParsers(prng, PARSER_ROUNDS);
       await Promise.all(Array.from({ length: CONNECTIONS }, () => fuzzConnection(prng, port)));
     }
   } catch (error) {
@@ -35,7 +37,7 @@ async function fuzz(seconds: number, firstSeed: number): Promise<number> {
   }
   await gateway.close();
   if (faults.length === 0) {
-    console.log(`no fault with the seeds ${firstSeed} to ${seed - 1}`);
+    console.log(`no fault in ${inputs} inputs, with the seeds ${firstSeed} to ${seed - 1}`);
     return 0;
   }
   console.error(`seed ${seed}, or the one before it:`, ...faults.slice(0, 3));

@@ -99,8 +99,8 @@ export function damaged(prng: Prng, bytes: Buffer): Buffer {
   return result;
 }
 
-/** Gives each parser so many damaged messages. Throws what is no refusal, with the bytes. */
-export function fuzzParsers(prng: Prng, rounds: number): void {
+/** Gives each parser so many damaged messages. Throws what is no refusal, with the bytes. Returns the number of inputs. */
+export function fuzzParsers(prng: Prng, rounds: number): number {
   const samples = [...SAMPLES, ...HEADERS, SETTINGS.subarray(9)];
   for (const [name, parse] of PARSERS) {
     for (let round = 0; round < rounds; round++) {
@@ -113,6 +113,7 @@ export function fuzzParsers(prng: Prng, rounds: number): void {
       }
     }
   }
+  return rounds * PARSERS.size;
 }
 
 /** A conversation that a client could have, as frames. */
