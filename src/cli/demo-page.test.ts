@@ -30,7 +30,7 @@ async function pageOf(folder: string, name: string): Promise<{ master: DemoMaste
   const page = new MasterPage({
     token: ensureToken(dataDir),
     backend,
-    overview: () => ({ electedBy: [], restraints: [], members: [SEEN] }),
+    overview: () => ({ electedBy: [], restraints: [], unlinked: [], members: [SEEN] }),
     takeLongestWaitMs: () => 0,
     onFault: () => {},
   });

@@ -15,8 +15,11 @@ import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
+import { EtcdClient } from "../client/etcd-client.ts";
+import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { readRunning } from "./demo-state.ts";
 import { type DemoLine, ended, KMMR, kmmr, startDemo } from "./testing/demo.ts";
+import { readTlsFiles } from "./tls-files.ts";
 
 function isAlive(pid: number): boolean {
   try {
@@ -67,6 +70,10 @@ test("an ephemeral demo with TLS: one line, reads and writes, kill and start, SI
   const second = await kmmr("put", "a", "2", ...flags(line));
   assert.equal(second.stdout, "OK (revision 3)\n", second.stderr);
   assert.equal((await kmmr("status", ...flags(line))).code, 1);
+  const other = line.endpoints[line.masters.findIndex(({ name }) => name !== leader)]!;
+  const client = new EtcdClient(other, readTlsFiles({ cacert: line.cacert!, cert: line.cert!, key: line.key! }), 10_000);
+  const { unlinked } = await client.call(kmmrRpcs.convictions, {}).finally(() => client.close());
+  assert.deepEqual(unlinked, [leader]);
 
   const started = await kmmr("demo", "start", leader, "--data-dir", folder, "--output", "json");
   assert.equal(started.code, 0, started.stderr);

@@ -29,6 +29,8 @@ export interface Answer {
   readonly barred?: ReadonlyMap<string, string>;
   /** Because of whom it has no fast instances. */
   readonly slow?: ReadonlyMap<string, string>;
+  /** To whom it has no link. */
+  readonly unlinked?: ReadonlyMap<string, string>;
   readonly healthy: boolean;
   /** Whether it answers reads, and so has heard of a quorum, healthy or not. */
   readonly serves?: boolean;
@@ -49,6 +51,7 @@ async function ask(endpoint: string, tls: TlsMaterial, timeoutMs: number): Promi
       complaints: said = [],
       dissents = [],
       restraints = [],
+      unlinked = [],
     } = await client.call(kmmrRpcs.convictions, {});
     const { version } = await client.call(kmmrRpcs.software, {}).catch(() => ({ version: undefined }));
     const present = convictions.filter(({ isMember }) => isMember === true);
@@ -64,6 +67,7 @@ async function ask(endpoint: string, tls: TlsMaterial, timeoutMs: number): Promi
       ),
       barred: keptFrom("leading"),
       slow: keptFrom("fast_path"),
+      unlinked: new Map(unlinked.map((name) => [name, "no answer to its peers"])),
     };
     const known = { ...(version && { version }), ...(members && { members }) };
     return { endpoint, status, healthy, serves, caught, complaints, ...lesser, ...known };

@@ -114,6 +114,15 @@ test("masters that answer on their own hosts only are not missed", () => {
   assert.match(statusText(summary), /1 of 1 masters healthy; the other 3 answer on their own hosts only/);
 });
 
+test("one of them that is down is told by the master of this host", () => {
+  const members = MEMBERS.map((member) => ({ ...member, clientUrls: ["https://127.0.0.1:2379"] }));
+  const summary = summarize([
+    { ...answer(1), serves: true, members, unlinked: new Map([["m3", "no answer"]]) },
+  ]);
+  assert.equal(summary.exitCode, ExitCode.failure);
+  assert.match(statusText(summary), /m3 .* no answer\n1 of 2 masters healthy; the other 2 /);
+});
+
 test("no answer at all is not a lost quorum: nothing is known", () => {
   const summary = summarize([silent(1), silent(2)]);
   assert.deepEqual([summary.exitCode, summary.quorum], [ExitCode.unknown, null]);

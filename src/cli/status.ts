@@ -78,7 +78,7 @@ function isAnswerOf(answers: readonly Answer[], { id }: ListedMember): boolean {
 /** What is said against masters, by the word of more than may lie, where so many answer: one alone could slander the others. */
 function heldAgainst(
   answers: readonly Answer[],
-  kind: "caught" | "complaints" | "dissents" | "barred",
+  kind: "caught" | "complaints" | "dissents" | "barred" | "unlinked",
   n: number,
 ): ReadonlyMap<string, string> {
   const lists = answers.flatMap((answer) => answer[kind] ?? []);
@@ -96,6 +96,7 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
   const complaints = heldAgainst(answers, "complaints", voters.length);
   const dissents = heldAgainst(answers, "dissents", voters.length);
   const barred = heldAgainst(answers, "barred", voters.length);
+  const unlinked = heldAgainst(answers, "unlinked", voters.length);
   const slow = answers.find(
     ({ status }) => status !== undefined && status.leaderId === status.memberId,
   )?.slow;
@@ -131,12 +132,19 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
     ),
   );
   // They answer on their own hosts only, or under the id of another.
-  const unseenLiars = members.filter((member) => caught.has(member.name) && !asked.includes(member));
+  const unseen = members.filter(
+    (member) => (caught.has(member.name) || unlinked.has(member.name)) && !asked.includes(member),
+  );
   const heard = answers.map((answer, i) => rowOf(answer, asked[i]));
-  const rows = [...heard, ...unseenLiars.map((member) => rowOf({ endpoint: "-", healthy: false }, member))];
+  const rows = [
+    ...heard,
+    ...unseen.map((member) =>
+      rowOf({ endpoint: "-", healthy: false, problem: unlinked.get(member.name) ?? "" }, member),
+    ),
+  ];
   rows.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
   const localOnly = members.filter(
-    (member) => !isAnswerOf(answers, member) && isOnOwnHost(members, member) && !unseenLiars.includes(member),
+    (member) => !isAnswerOf(answers, member) && isOnOwnHost(members, member) && !unseen.includes(member),
   ).length;
   if (answers.every((answer) => answer.status === undefined)) {
     const advice = answers.some((answer) => answer.tlsProblem === true)

@@ -25,6 +25,7 @@ describe("the page of a master", () => {
     overview: () => ({
       electedBy: [],
       restraints,
+      unlinked: [],
       members: [
         {
           linked: false,

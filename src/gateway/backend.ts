@@ -115,6 +115,8 @@ export interface Backend {
   readonly dissents: readonly ConvictionRecord[];
   /** What this master keeps others from at present. */
   readonly restraints: readonly Restraint[];
+  /** Numbers of the masters to which this one has no link. */
+  readonly unlinked: readonly number[];
   /** Orders this leader's wish that the master in this place lead after it. */
   moveLeader(target: number, done: (result: ClusterResult | BackendErrorCode) => void): void;
   /** Orders a change that the operator has signed; `done` as with `submit`. */

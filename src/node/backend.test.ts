@@ -62,6 +62,7 @@ function backendWith(options: Partial<ReplicaBackendOptions> = {}) {
       lastExecuted: () => 11,
       serving: () => state.serving,
       restraints: () => [],
+      unlinked: () => [],
       isRemoved: () => false,
       isWhole: () => state.isWhole,
       hasLostPromises: () => false,

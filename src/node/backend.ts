@@ -106,6 +106,10 @@ export class ReplicaBackend implements Backend {
     return this.#options.view.restraints();
   }
 
+  get unlinked(): readonly number[] {
+    return this.#options.view.unlinked();
+  }
+
   get cluster(): ClusterState {
     return this.#options.view.cluster();
   }

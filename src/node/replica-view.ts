@@ -38,6 +38,7 @@ export interface ReplicaView {
   /** What the others say of what was executed here last. */
   agreement(): Agreement | undefined;
   restraints(): readonly Restraint[];
+  unlinked(): readonly number[];
 }
 
 export function viewOf(succession: Succession): ReplicaView {
@@ -64,6 +65,7 @@ export function viewOf(succession: Succession): ReplicaView {
     divergence: () => replica().divergence,
     agreement: () => replica().agreement,
     restraints: () => replica().overview().restraints,
+    unlinked: () => replica().overview().unlinked,
     cluster: () => replica().cluster,
   };
 }

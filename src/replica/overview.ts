@@ -32,6 +32,8 @@ export interface Overview {
   /** By their places in the view. What stands at the own one says nothing. */
   readonly members: readonly MemberOverview[];
   readonly restraints: readonly Restraint[];
+  /** Numbers of the other members to which this one has no link. */
+  readonly unlinked: readonly number[];
 }
 
 function restraintsOf(core: Core): Restraint[] {
@@ -43,9 +45,17 @@ function restraintsOf(core: Core): Restraint[] {
   ];
 }
 
+function unlinkedOf({ peers, self, membership }: Core): number[] {
+  const places = membership.members.map((_, place) => place);
+  return places
+    .filter((place) => place !== self && !peers[place]!.linked)
+    .map((place) => membership.numberOf(place));
+}
+
 export function overviewOf(core: Core): Overview {
   return {
     restraints: restraintsOf(core),
+    unlinked: unlinkedOf(core),
     electedBy: core.authority?.stops.map(({ member }) => core.membership.numberOf(member)) ?? [],
     members: core.peers.map(({ linked, heardAtMs, decided, execution, suspect }, member) => {
       const own = execution && core.application.executionHash(execution.executedCid);

@@ -186,6 +186,8 @@ export const kmmrRpcs = {
       dissents: [4, () => conviction, "repeated"],
       /** What this master keeps others from at present: `leading` or `fast_path`. */
       restraints: [5, () => complaint, "repeated"],
+      /** Names of the masters to which this one has no link. */
+      unlinked: [6, "string", "repeated"],
     }),
   },
   settings: {

@@ -36,6 +36,7 @@ export function convictionMethods(
           header: context.responseHeader(context.revision),
           convictions: context.backend.convictions.map(told),
           complaints,
+          unlinked: context.backend.unlinked.map(nameOf),
           dissents: context.backend.dissents.map(told),
           restraints: context.backend.restraints.map(({ member, from }) => ({
             member: nameOf(member),

@@ -51,6 +51,7 @@ export class LocalBackend implements Backend {
   readonly convictions: ConvictionRecord[] = [];
   readonly dissents: ConvictionRecord[] = [];
   readonly restraints = [];
+  readonly unlinked = [];
   /** What the door is told; tests change these. */
   settingsRefusal: ClusterRefusal | undefined;
   leader = true;
