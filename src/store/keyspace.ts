@@ -145,7 +145,7 @@ export class Keyspace implements PreviousSource {
       );
       this.#append(fields, value);
       if (before.lease !== 0n && before.lease !== lease) this.leases.detach(before.lease, key);
-      this.sizes.supersede(before, modRevision, this.origin.author);
+      this.sizes.supersede(before, modRevision);
       this.#renew(before, fields, sizeBytes, this.origin.author);
     }
     // The string that the index holds: an equal one would take the memory of a long key once more.
@@ -174,8 +174,8 @@ export class Keyspace implements PreviousSource {
     this.#append(fields, NO_VALUE);
     if (entry.lease !== 0n) this.leases.detach(entry.lease, key);
     const sizeBytes = recordSizeBytes(key, NO_VALUE);
-    this.sizes.supersede(entry, modRevision, this.origin.author);
-    this.sizes.addDeletion(sizeBytes, entry, modRevision, this.origin.author);
+    this.sizes.supersede(entry, modRevision);
+    this.sizes.addDeletion(sizeBytes, entry, modRevision);
     this.permits.gone(entry);
     this.#renew(entry, fields, sizeBytes, this.origin.author);
   }
@@ -343,9 +343,9 @@ export class Keyspace implements PreviousSource {
     const sizeBytes = record.bytes.length;
     const entry = this.index.get(record.key);
     const { author } = record;
-    if (entry !== undefined && !entry.tombstone) this.sizes.supersede(entry, record.modRevision, author);
+    if (entry !== undefined && !entry.tombstone) this.sizes.supersede(entry, record.modRevision);
     if (put) this.sizes.addLive({ key: record.key, sizeBytes, author });
-    else this.sizes.addDeletion(sizeBytes, entry, record.modRevision, author);
+    else this.sizes.addDeletion(sizeBytes, entry, record.modRevision);
     const fields: RecordFields = {
       put,
       key: record.key,

@@ -69,9 +69,6 @@ test("nobody uses up the shares of others", () => {
     }
   }
   assert.ok(store.permits.shareOf("m1").usedBytes < 10_000);
-  store.permits.isStrict = false;
-  assert.equal(run(1, op.put("/leader", "m1")), "noSpace");
-  store.permits.isStrict = true;
   wait(19);
   assert.equal(run(1, op.put("/leader", "m1")), "ok");
 });

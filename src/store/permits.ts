@@ -259,8 +259,7 @@ export class Permits {
     let usedBytes = 0;
     for (let author = 1; author <= this.#authors.count; author++) {
       if (this.partyOf(author) !== party) continue;
-      usedBytes += this.isStrict ? sizes.bytesWrittenBy(author) : sizes.bytesOf(author);
-      usedBytes += leases.countOf(author) * LEASE_COST_BYTES;
+      usedBytes += sizes.bytesOf(author) + leases.countOf(author) * LEASE_COST_BYTES;
     }
     return { usedBytes, part: voters.filter((voter) => voter === party).length / voters.length };
   }

@@ -4,11 +4,12 @@
  * replica refuses the same writes: current records count, and those that a later change made history, until
  * compaction passes that change. What is on disk may lag behind.
  */
-import type { Reader, Writer } from "../base/codec.ts";
+import { DecodeError, type Reader, type Writer } from "../base/codec.ts";
 import type { KeyEntry } from "./key-index.ts";
 import { recordSizeBytes } from "./record.ts";
-import { Refunds } from "./refunds.ts";
 
+/** Changes with the way in which sizes are counted: what was kept of another one is counted anew. */
+const RECKONING = 2;
 /** What a key takes in the index beside its own bytes, also a deleted one until compaction passes it: 70 to 120 B. */
 const KEY_COST_BYTES = 128;
 /** What an older version takes there: 20 to 90 B. */
@@ -33,12 +34,11 @@ export class SizeBook {
   #historyBytes = 0;
   /** Bytes that became history at revision `#base + i`, at `#head + i`: for revisions above the last compaction. */
   #historyByRevision: number[] = [];
-  /** Whom those bytes count for; where a lease has ended, others have a part of them. */
+  /** Whom those bytes count for; where a revision has changed several keys, others may have a part of them. */
   #payers: number[] = [];
   readonly #otherPayers = new Map<number, Map<number, number>>();
-  /** What counts for each author: the newest versions that it wrote, and what its changes made history. */
+  /** What counts for each author: the versions that it wrote, and their deletions. */
   #byAuthor: number[] = [];
-  #refunds = new Refunds();
   #head = 0;
   #base = 0;
 
@@ -46,12 +46,7 @@ export class SizeBook {
     return this.#liveBytes + this.#historyBytes;
   }
 
-  /** Bytes of the versions that the member with this number wrote, and of their deletions: nobody else can make them more. */
-  bytesWrittenBy(author: number): number {
-    return this.bytesOf(author) - this.#refunds.bytesOf(author);
-  }
-
-  /** Bytes that count for it before rules 8. */
+  /** Bytes that count for the member with this number. */
   bytesOf(author: number): number {
     return this.#byAuthor[author] ?? 0;
   }
@@ -69,7 +64,6 @@ export class SizeBook {
     this.#payers = [];
     this.#otherPayers.clear();
     this.#byAuthor = [];
-    this.#refunds = new Refunds();
     this.#head = 0;
     this.#base = compactRevision + 1;
   }
@@ -81,26 +75,24 @@ export class SizeBook {
   }
 
   /**
-   * The newest record of a key that exists became an older one, by a change of `author` at `revision`. What nobody did counts for
-   * whoever wrote the key: leases that end would fill the store else.
+   * The newest record of a key that exists became an older one at `revision`. It goes on counting for who wrote it: else a party could
+   * use up the share of each one that writes over its large values.
    */
-  supersede(before: SizedVersion, revision: number, author: number): void {
+  supersede(before: SizedVersion, revision: number): void {
     const { sizeBytes } = before;
     this.#liveBytes -= sizeBytes + KEY_COST_BYTES;
     this.#count(before.author, -shareOf(before));
-    this.#addHistory(revision, author, before.author, sizeBytes + VERSION_COST_BYTES);
+    this.#addHistory(revision, before.author, sizeBytes + VERSION_COST_BYTES);
   }
 
   /** The record of a deletion at `revision`, and what it deleted where that is known. */
-  addDeletion(sizeBytes: number, before: SizedVersion | undefined, revision: number, author: number): void {
-    this.#addHistory(revision, author, before?.author ?? 0, sizeBytes + KEY_COST_BYTES);
+  addDeletion(sizeBytes: number, before: SizedVersion | undefined, revision: number): void {
+    this.#addHistory(revision, before?.author ?? 0, sizeBytes + KEY_COST_BYTES);
   }
 
   /** Bytes that compaction at `revision` or later will free. */
-  #addHistory(revision: number, changer: number, writer: number, sizeBytes: number): void {
+  #addHistory(revision: number, payer: number, sizeBytes: number): void {
     if (revision < this.#base) return;
-    const payer = changer || writer;
-    if (payer !== writer) this.#refunds.add(revision, payer, writer, sizeBytes);
     const index = this.#head + revision - this.#base;
     const list = this.#historyByRevision;
     while (list.length <= index) {
@@ -126,7 +118,7 @@ export class SizeBook {
       w.u53(revision).list([...others], ([payer, sizeBytes], each) => each.u32(payer).u53(sizeBytes));
     });
     writer.list(this.#byAuthor, (sizeBytes, w) => w.i64(BigInt(sizeBytes)));
-    this.#refunds.write(writer);
+    writer.u8(RECKONING);
   }
 
   /** Throws DecodeError. */
@@ -147,7 +139,7 @@ export class SizeBook {
       this.#otherPayers.set(revision, new Map(others));
     });
     this.#byAuthor = reader.list(anyCount, (from) => Number(from.i64()));
-    this.#refunds.read(reader);
+    if (reader.u8() !== RECKONING) throw new DecodeError("sizes that another version has counted");
   }
 
   #addOther(revision: number, payer: number, sizeBytes: number): void {
@@ -165,7 +157,6 @@ export class SizeBook {
       this.#count(this.#payers[i]!, -list[i]!);
       if (this.#otherPayers.size > 0) this.#settleOthers(this.#base + i - this.#head, this.#payers[i]!);
     }
-    this.#refunds.compact(revision);
     this.#base = revision + 1;
     this.#head = end;
     // Not each time: one batch can hold thousands of compactions, each a revision further.
