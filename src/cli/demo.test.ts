@@ -71,7 +71,11 @@ test("an ephemeral demo with TLS: one line, reads and writes, kill and start, SI
   assert.equal(second.stdout, "OK (revision 3)\n", second.stderr);
   assert.equal((await kmmr("status", ...flags(line))).code, 1);
   const other = line.endpoints[line.masters.findIndex(({ name }) => name !== leader)]!;
-  const client = new EtcdClient(other, readTlsFiles({ cacert: line.cacert!, cert: line.cert!, key: line.key! }), 10_000);
+  const client = new EtcdClient(
+    other,
+    readTlsFiles({ cacert: line.cacert!, cert: line.cert!, key: line.key! }),
+    10_000,
+  );
   const { unlinked } = await client.call(kmmrRpcs.convictions, {}).finally(() => client.close());
   assert.deepEqual(unlinked, [leader]);
 

@@ -120,7 +120,10 @@ test("one of them that is down is told by the master of this host", () => {
     { ...answer(1), serves: true, members, unlinked: new Map([["m3", "no answer"]]) },
   ]);
   assert.equal(summary.exitCode, ExitCode.failure);
-  assert.match(statusText(summary), /m3 .* no answer\n1 of 2 masters healthy; the other 2 /);
+  assert.match(
+    statusText(summary),
+    /m3 .* no answer\n+1 of 2 masters healthy, the quorum of 3 holds; the other 2 /,
+  );
 });
 
 test("no answer at all is not a lost quorum: nothing is known", () => {

@@ -224,7 +224,7 @@ export function statusText(status: ClusterStatus, isWide = false): string {
   const elsewhere =
     localOnly === 0 ? "" : `; the other ${localOnly} answer on their own hosts only: ask there for more`;
   const voting = status.rows.filter(({ learner }) => !learner);
-  const counted = `${healthyCount} of ${voting.length} masters healthy${elsewhere}`;
+  const counted = `${healthyCount} of ${voting.length} masters healthy`;
   const needed = quorum === 1 ? "1 is" : `${quorum} are`;
   const caught = status.rows.filter((row) => row.caught).map(({ name }) => name);
   const verdict =
@@ -233,8 +233,8 @@ export function statusText(status: ClusterStatus, isWide = false): string {
       : tolerated !== null && tolerated < 0
         ? `${caught.join(", ")} were caught lying, more than these masters bear: nothing they say is certain any more`
         : exitCode === ExitCode.severe
-          ? `${counted}: no quorum, ${needed} needed`
-          : `${counted}${exitCode === ExitCode.ok ? "" : `, the quorum of ${quorum} holds`}`;
+          ? `${counted}: no quorum, ${needed} needed${elsewhere}`
+          : `${counted}${exitCode === ExitCode.ok ? "" : `, the quorum of ${quorum} holds`}${elsewhere}`;
   const shutOut =
     caught.length === 0 || tolerated === null || tolerated < 0
       ? ""
