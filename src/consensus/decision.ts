@@ -119,6 +119,7 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   keepOtherVotes(core, digestKey);
   noteNeverCame(core, entry.bundles);
   for (const bundle of entry.bundles) {
+    core.peers[bundle.origin]!.decidedSizeBytes += bundle.encoded.length;
     const rival = core.pool.rivalOf(bundle);
     // Whoever sent the decision may have put another signature under the body.
     if (rival !== undefined && core.validBundle(bundle)) twoBundles(core, rival, bundle);

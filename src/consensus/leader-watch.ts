@@ -2,8 +2,9 @@
  * What the leader does with the requests that it is known to have. Another member's request counts from when the leader
  * says that it holds it, or was given it from here: else an origin that hides its bundles from the leader could depose it.
  */
+
 import { toByteString } from "../base/bytes.ts";
-import { VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
+import { RATION_BYTES_PER_SECOND, VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
 import { loadBytesOf } from "./bundle.ts";
 import type { Pooled } from "./bundle-pool.ts";
 import type { Core } from "./core.ts";
@@ -200,11 +201,15 @@ function handOver(core: Core, origin: number, afterMs: number): void {
     const { length } = bundle.encoded;
     if (core.monotonicMs - arrivedAtMs < afterMs + transferMs(length)) return;
     if (count === HAND_OVER_MAX || (count > 0 && sizeBytes + length > HAND_OVER_SIZE_BYTES)) return;
+    // An origin must not use up this member's ration with the leader (rations.ts).
+    const { handedOverBytes } = core.peers[origin]!;
+    if (handedOverBytes.at(core.monotonicMs) > RATION_BYTES_PER_SECOND / 2) return;
     if (!core.validBundle(bundle)) {
       if (core.direct.has(bundle)) core.suspect(origin, "bad signature on a bundle");
       return;
     }
     core.send(core.leader, { type: "bundle", bundle: bundle.encoded }, laneFor(bundle.encoded));
+    handedOverBytes.add(length, core.monotonicMs);
     sizeBytes += length;
     count += 1;
     pooled.handedAtMs = core.monotonicMs;

@@ -31,6 +31,10 @@ export class Peer {
   owesDecisions = false;
   /** Values that it had to ask this member for: with more of them the leader seems to leave it out (left-out.ts). */
   readonly valueRequests = new Fading(REQUESTS_HALVE_MS);
+  /** Bytes of its bundles that were decided since rations were last given (rations.ts). */
+  decidedSizeBytes = 0;
+  /** Bytes of its bundles that this member has handed over to leaders, in about the last second. */
+  readonly handedOverBytes = new Fading(1_000 * Math.LN2);
   /** Caught with a bad signature or with two votes: its signatures are checked before they count. */
   suspect = false;
   /** What it signed of the newest SYNC that was seen here. */

@@ -302,6 +302,7 @@ export class Member {
 
   #tick(monotonicMs: number): void {
     this.#backend.tick(monotonicMs);
+    this.#peerLinks.ration(this.#replica, monotonicMs);
     this.#traceLog.serving(this.#replica.serving, this.#replica.store.revision);
     const { outlivedBy } = this.#replica;
     if (outlivedBy !== undefined) this.#fatal(outlived(this.#config.dataDir, outlivedBy));

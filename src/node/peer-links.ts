@@ -1,5 +1,7 @@
 /** The links of a master to the others, which change with the members. */
+
 import type { ReplicaInput } from "../replica/contract.ts";
+import type { Replica } from "../replica/replica.ts";
 import { type LinkLogger, type LinkPeer, Links } from "../transport/links.ts";
 import type { LinkCredentials } from "../transport/tls.ts";
 import type { Logger } from "./logger.ts";
@@ -23,6 +25,7 @@ export class PeerLinks {
   readonly #options: PeerLinksOptions;
   /** The other members of the view in force. */
   #peers: readonly LinkPeer[];
+  #rationedAtMs = 0;
   #farewell: NodeJS.Timeout | undefined;
 
   constructor(options: PeerLinksOptions) {
@@ -62,6 +65,13 @@ export class PeerLinks {
     this.#peers = peers;
     clearTimeout(this.#farewell);
     this.#farewell = setTimeout(() => this.links.replacePeers(peers), FAREWELL_MS).unref();
+  }
+
+  /** On ticks: gives the others what they have earned. */
+  ration(replica: Pick<Replica, "takeRations">, monotonicMs: number): void {
+    for (const [peer, sizeBytes] of replica.takeRations(monotonicMs - this.#rationedAtMs))
+      this.links.allow(peer, sizeBytes);
+    this.#rationedAtMs = monotonicMs;
   }
 
   async close(): Promise<void> {

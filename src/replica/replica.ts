@@ -2,6 +2,7 @@
  * One voter as a pure state machine: agreement, execution on the store, reads, checkpoints and state transfer, put
  * together. Hosts: the process (node/) and the simulator.
  */
+
 import { DecodeError } from "../base/codec.ts";
 import { decidedByOthers } from "../consensus/catch-up.ts";
 import { Consensus, type CoreMessage } from "../consensus/consensus.ts";
@@ -21,6 +22,7 @@ import {
   onLearnerHeartbeat,
   regencyOfOthers,
 } from "../consensus/progress.ts";
+import { takeRations } from "../consensus/rations.ts";
 import { type AppliedPosition, announceStart, recover } from "../consensus/recovery.ts";
 import type { Difference } from "../store/differences.ts";
 import { EngineCorruptError } from "../store/engine.ts";
@@ -385,6 +387,11 @@ export class Replica {
   get serving(): boolean {
     const isRight = this.#divergence.isConfirmed && !this.#stateSync.active;
     return this.#reads.isCaughtUp && isRight && this.shutOutFor === undefined;
+  }
+
+  /** See consensus/rations.ts; `elapsedMs` since the last call. */
+  takeRations(elapsedMs: number): Map<number, number> {
+    return takeRations(this.#core, this.serving, elapsedMs);
   }
 
   /** Whether nothing happens and nothing waits: see ReplicaInput `tick`. */

@@ -4,7 +4,9 @@
  * All messages of one turn leave in one write. While the socket is full they wait in a bounded outbox, from
  * which the oldest are dropped: the protocol sends again what still matters.
  */
+
 import type { TLSSocket } from "node:tls";
+import { RATION_BYTES_PER_SECOND, RATION_SAVED_BYTES, RATIONED_SIZE_BYTES } from "../base/limits.ts";
 import { encodeFrameHeader, encodeFrames, FRAME_HEADER_SIZE_BYTES, FrameReader } from "./frame.ts";
 import { HELLO_SIZE_BYTES } from "./identity.ts";
 import { Outbox } from "./outbox.ts";
@@ -42,11 +44,17 @@ export interface LaneTerms {
   readonly limits: LaneLimits;
   /** What may still be received, in bytes. */
   readonly quota: Quota;
+  /** The same of large messages alone, which the peer earns by what is decided. */
+  readonly ration: Quota;
 }
 
 export function newTerms(limits: LaneLimits): LaneTerms {
   const perSecond = limits.maxReceivedBytesPerSecond;
-  return { limits, quota: new Quota(perSecond, perSecond * BURST_SHARE, performance.now()) };
+  return {
+    limits,
+    quota: new Quota(perSecond, perSecond * BURST_SHARE, performance.now()),
+    ration: new Quota(RATION_BYTES_PER_SECOND, RATION_SAVED_BYTES, performance.now()),
+  };
 }
 
 /** Why a connection ended; counted. */
@@ -115,6 +123,7 @@ export class Connection {
   #silentMs = 0;
   /** Undefined until the hello. */
   #quota: Quota | undefined;
+  #ration: Quota | undefined;
   #messageCostBytes = 0;
   #pause: NodeJS.Timeout | undefined;
   #throttled = 0;
@@ -228,7 +237,12 @@ export class Connection {
     if (this.counts.receivedMessages === before)
       this.#quota?.take(Math.max(0, this.#messageCostBytes - chunk.length));
     if (!isSound) this.close("malformed");
-    else if (this.#quota?.isSpent(performance.now()) && this.#pause === undefined) this.#wait();
+    else if (this.#isSpent() && this.#pause === undefined) this.#wait();
+  }
+
+  #isSpent(): boolean {
+    const nowMs = performance.now();
+    return this.#quota !== undefined && (this.#quota.isSpent(nowMs) || this.#ration!.isSpent(nowMs));
   }
 
   /** Leaves the socket unread until there is quota again. */
@@ -238,7 +252,7 @@ export class Connection {
     this.#pause = setInterval(() => {
       // A peer that is not listened to is not silent.
       this.#received = true;
-      if (this.#quota!.isSpent(performance.now())) return;
+      if (this.#isSpent()) return;
       clearInterval(this.#pause);
       this.#pause = undefined;
       this.#socket.resume();
@@ -250,14 +264,16 @@ export class Connection {
       this.counts.receivedMessages++;
       this.counts.receivedBytes += message.length;
       this.#quota!.take(this.#messageCostBytes);
+      if (message.length > RATIONED_SIZE_BYTES) this.#ration!.take(message.length);
       this.#handler.message(message);
     } else {
       const terms = this.#handler.hello(message);
       if (terms) {
-        const { limits, quota } = terms;
+        const { limits, quota, ration } = terms;
         this.#outbox = new Outbox(limits.maxQueueBytes);
         this.#reader.maxFrameBytes = limits.maxFrameBytes;
         this.#quota = quota;
+        this.#ration = ration;
         this.#messageCostBytes = limits.messageCostBytes;
         this.#handler.ready();
       } else {

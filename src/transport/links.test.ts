@@ -1,9 +1,11 @@
 /** Links over real sockets on loopback. */
+
 import assert from "node:assert/strict";
 import { connect as connectPlain, createServer, type Socket } from "node:net";
 import { after, before, describe, it } from "node:test";
 import { connect, type TLSSocket } from "node:tls";
 import { equalBytes } from "../base/bytes.ts";
+import { RATION_BYTES_PER_SECOND } from "../base/limits.ts";
 import type { Lane } from "../replica/contract.ts";
 import { makeLinkCredentials } from "./credentials.fixture.ts";
 import { encodeFrameHeader, encodeFrames } from "./frame.ts";
@@ -330,6 +332,25 @@ describe("links", { concurrency: false }, () => {
     assert.ok(performance.now() - startMs > 150, "the flood was slowed down");
     assert.ok(b.links.stats().peers[0]!.vote.throttled > 0);
     assert.deepEqual(b.events, ["up 0"]);
+    await Promise.all([stop(a), stop(b)]);
+  });
+
+  it("read large messages only as far as their sender has earned them", async () => {
+    const ports = [await freePort(), await freePort()];
+    const [a, b] = await Promise.all([start(0, ports), start(1, ports)]);
+    await until(() => a.links.isUp(1) && b.links.isUp(0), "both up");
+    // As if it had sent an hour's worth.
+    b.links.allow(0, -3_600 * RATION_BYTES_PER_SECOND);
+    a.links.send(1, "bulk", new Uint8Array(4 << 20));
+    const throttled = () => b.links.stats().peers[0]!.bulk.throttled;
+    await until(() => throttled() === 1, "made to wait");
+    assert.equal(b.received.length, 0);
+    b.links.allow(0, Number.POSITIVE_INFINITY);
+    for (let count = 1; throttled() === 1; count++) {
+      assert.ok(count < 20, "what it sends uses its ration up");
+      await until(() => b.received.length === count, "received");
+      a.links.send(1, "bulk", new Uint8Array(4 << 20));
+    }
     await Promise.all([stop(a), stop(b)]);
   });
 

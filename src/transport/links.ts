@@ -258,6 +258,11 @@ export class Links {
     this.#links.get(from)?.malformed();
   }
 
+  /** A peer may send so many bytes of large messages more, on each lane. */
+  allow(peer: MemberIndex, sizeBytes: number): void {
+    this.#links.get(peer)?.allow(sizeBytes);
+  }
+
   /** Whether both lanes to a peer are connected. */
   isUp(peer: MemberIndex): boolean {
     return this.#links.get(peer)?.isUp ?? false;

@@ -185,6 +185,12 @@ export class PeerLink {
     for (const lane of ["vote", "bulk"] as const) this.#lanes[lane].connection?.close("malformed");
   }
 
+  /** Adds to its rations. */
+  allow(sizeBytes: number): void {
+    this.#lanes.vote.terms.ration.give(sizeBytes);
+    this.#lanes.bulk.terms.ration.give(sizeBytes);
+  }
+
   send(lane: Lane, bytes: Uint8Array): void {
     const state = this.#lanes[lane];
     if (state.connection) state.connection.send(bytes);

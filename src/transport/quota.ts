@@ -17,6 +17,11 @@ export class Quota {
     this.#left -= units;
   }
 
+  /** Adds to what is left, as far as that may be had at once. */
+  give(units: number): void {
+    this.#left = Math.min(this.#most, this.#left + units);
+  }
+
   /** Whether nothing is left now. */
   isSpent(nowMs: number): boolean {
     this.#earn(nowMs);

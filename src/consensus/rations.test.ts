@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { RATION_BYTES_PER_SECOND } from "../base/limits.ts";
+import { put, TestCluster } from "../replica/testing/cluster.ts";
+import { Forge } from "../replica/testing/forge.ts";
+
+test("peers earn what is decided, once; a member that does not serve yet rations nobody", () => {
+  const cluster = new TestCluster();
+  const earned = () =>
+    [...cluster.nodes[0]!.replica.takeRations(20).values()].map((bytes) => Math.round(bytes / 10_000));
+  assert.equal(earned()[1], Number.POSITIVE_INFINITY);
+  cluster.run(200);
+  cluster.submit(1, put("k", "x".repeat(10_000)));
+  cluster.run(50);
+  assert.deepEqual(earned().slice(1), [1, 2, 2]);
+  assert.deepEqual(earned(), [0, 0, 0, 0]);
+});
+
+test("an origin cannot have a member hand over more than its ration", () => {
+  const cluster = new TestCluster();
+  const forge = new Forge(cluster.membership);
+  cluster.run(200);
+  let handedBytes = 0;
+  cluster.drop = (from, to, { length }) => {
+    if (from === 1 && to === 0) handedBytes += length;
+    return length > 10_000 && to === 0;
+  };
+  for (let seq = 1; seq <= 60; seq++) {
+    cluster.send(
+      3,
+      1,
+      forge.bundle(3, seq, { operations: [new Uint8Array(seq === 1 ? 1 : 200_000)] }).message,
+    );
+  }
+  cluster.run(2_000);
+  assert.ok(handedBytes > 2 << 20 && handedBytes < 2 * RATION_BYTES_PER_SECOND, `${handedBytes}`);
+});
