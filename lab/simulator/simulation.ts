@@ -22,7 +22,7 @@ import { checkPace, measurePace, type Pace } from "./checkers/pace.ts";
 import { checkRefusals } from "./checkers/refusals.ts";
 import { judgeRules } from "./checkers/rules.ts";
 import { ShutOutChecker } from "./checkers/shut-out.ts";
-import { checkValidity } from "./checkers/validity.ts";
+import { checkValidity, isMarked } from "./checkers/validity.ts";
 import { Wire } from "./checkers/wire.ts";
 import { Cluster } from "./cluster.ts";
 import { describeTrace, shortStack } from "./describe.ts";
@@ -204,8 +204,8 @@ export class Simulation implements HostObserver {
     const { records, byzantine } = this.#cluster;
     const model = new StoreModel(this.#changes, this.#report);
     const changes = this.#changes.all();
-    // Votes, and what comes of them, no client of a record has asked for.
-    const asked = changes.filter(({ events }) => !events[0]!.kv.key.startsWith(OWN_PREFIX));
+    // Votes, and what comes of them, no client of a record has asked for. A liar may change a bit of its own.
+    const asked = changes.filter(({ events }) => !isMarked(events[0]!.kv.key, OWN_PREFIX));
     checkValidity(asked, records, byzantine, this.#report);
     checkExactlyOnce(asked, records, this.#report);
     const run = {

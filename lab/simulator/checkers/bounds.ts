@@ -31,6 +31,8 @@ export interface Held extends Holdings {
    * the next checkpoint, and until then a member that is behind gets them all.
    */
   readonly recovered: number;
+  /** The most instances that it was behind. While it catches up it skips checkpoints, and holds what another one kept beside its own. */
+  readonly missed?: number;
   readonly queuedSizeBytes: { readonly vote: number; readonly bulk: number };
 }
 
@@ -38,14 +40,10 @@ export interface Held extends Holdings {
 export function beyondBounds(held: Held, options: ConsensusOptions): Map<string, string> {
   const { decisions, pooled, outbox, queuedSizeBytes: queued } = held;
   const interval = options.checkpointInstances + options.certifyInstances;
+  const kept = (options.keptCheckpoints + CHECKPOINTS_UNSTABLE) * interval + MAX_CLAIMS;
   const pooledSizeBytes = pooled.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   const rows: readonly (readonly [what: string, unit: string, is: number, most: number])[] = [
-    [
-      "decisions",
-      "",
-      decisions.count,
-      (options.keptCheckpoints + CHECKPOINTS_UNSTABLE) * interval + MAX_CLAIMS + held.recovered,
-    ],
+    ["decisions", "", decisions.count, kept + Math.min(held.missed ?? 0, kept) + held.recovered],
     [
       "the log",
       " bytes",
@@ -81,6 +79,7 @@ export class BoundsChecker {
   readonly #reported = new Set<string>();
   /** By member: its last start that was looked at. */
   readonly #incarnations = new Map<MemberIndex, number>();
+  readonly #missed = new Map<MemberIndex, number>();
   #recovered = 0;
   /** Of all correct members: the longest log when logs were measured, and the most in memory at any look. */
   readonly most = { logSizeBytes: 0, heldSizeBytes: 0 };
@@ -117,7 +116,11 @@ export class BoundsChecker {
     const { member } = host;
     const holdings = host.holdings();
     if (holdings === undefined) return;
+    const behind = this.#correct().map(({ lastExecuted }) => lastExecuted - host.lastExecuted);
+    const missed = Math.max(this.#missed.get(member) ?? 0, ...behind);
+    this.#missed.set(member, missed);
     const held = {
+      missed,
       ...holdings,
       recovered: this.#recovered,
       logSizeBytes: host.log.neededSizeBytes,

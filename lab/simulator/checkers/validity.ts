@@ -55,7 +55,7 @@ export function checkValidity(
 }
 
 /** Who changes one bit of what it signs may hit its own mark. Those of clients differ from it in more. */
-function isMarked(tag: string, mark: string): boolean {
+export function isMarked(tag: string, mark: string): boolean {
   let different = "";
   for (let i = 0; i < mark.length; i++) {
     different += (tag.charCodeAt(i) ^ mark.charCodeAt(i)).toString(2).replaceAll("0", "");
