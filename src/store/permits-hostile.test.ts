@@ -160,3 +160,15 @@ test("nobody writes under another's lease by keeping it", () => {
   store.permits.isStrict = false;
   assert.equal(run(4, op.put("/a", "m4", { ignoreLease: true })), "ok");
 });
+
+test("what a party has put before there were rules blocks no vote, and does not fill the store for good", () => {
+  const { run, vote, wait, store } = open(undefined, undefined, 32 << 20);
+  for (let i = 0; run(4, op.put(`/kmmr/a${i}/m4`, BIG)) === "ok"; i++);
+  for (let i = 0; run(4, op.txn({ success: [op.put(`/kmmr/b${i}/m4`, BIG)] })) === "ok"; i++);
+  for (let i = 0; run(4, op.put(`/junk/${i}`, BIG)) === "ok"; i++);
+  assert.deepEqual(vote("/ only m1 m2 m3"), ["ok", "ok", "ok"]);
+  assert.equal(run(1, op.delete("/junk/", "/junk0")), "ok");
+  wait(300);
+  run(1, op.compact(store.revision));
+  for (const party of [1, 2, 3]) assert.equal(run(party, op.put(`/${party}`, BIG)), "ok");
+});

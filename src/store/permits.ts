@@ -165,7 +165,7 @@ export class Permits {
 
   /** Whether this is a vote on the rules that needs no room: only other rules may let the party make some. */
   hasReserveFor({ key, value, ignoreValue }: PutRequest): boolean {
-    if (!this.isStrict || this.#rules === undefined || key !== `${RULES_KEY}/${this.#party}`) return false;
+    if (!this.isStrict || key !== `${RULES_KEY}/${this.#party}`) return false;
     if (ignoreValue || value.length > RULES_SIZE_MAX_BYTES) return false;
     // Two numbers for each version but the newest; the first is its revision.
     const oldest = this.#space.index.get(key)?.history?.at(-2 * (RESERVED_VOTES - 1));
@@ -244,9 +244,13 @@ export class Permits {
     return keptSinceMs <= origin.timeMs - HISTORY_KEPT_MS;
   }
 
-  /** Whether the party whose operation is executed has used up its share of the quota. */
+  /**
+   * Whether the party whose operation is executed has used up its share of the quota. That bounds its votes also while there are no rules:
+   * nobody else can ever delete them.
+   */
   hasUsedUp(quotaBytes: number): boolean {
-    const party = this.#rules === undefined ? undefined : this.#party;
+    const isBound = this.#rules !== undefined || (this.isStrict && this.hasVotes);
+    const party = isBound ? this.#party : undefined;
     if (party === undefined) return false;
     const { usedBytes, part } = this.shareOf(party);
     return usedBytes >= quotaBytes * part;
