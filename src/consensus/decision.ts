@@ -1,7 +1,6 @@
 /** What an instance comes to, and how that becomes part of what is decided: here, from a certificate, or from the log. */
 import { toByteString } from "../base/bytes.ts";
 import type { Bundle } from "./bundle.ts";
-import { twoBundles } from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import type { DecidedEntry } from "./decision-history.ts";
 import { decidedByAll, noteOutcome } from "./fast-path.ts";
@@ -120,9 +119,6 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   noteNeverCame(core, entry.bundles);
   for (const bundle of entry.bundles) {
     core.peers[bundle.origin]!.decidedSizeBytes += bundle.encoded.length;
-    const rival = core.pool.rivalOf(bundle);
-    // Whoever sent the decision may have put another signature under the body.
-    if (rival !== undefined && core.validBundle(bundle)) twoBundles(core, rival, bundle);
   }
   install(core, entry);
   core.effects.push({

@@ -76,18 +76,3 @@ test("a PROPOSE against the leader's own WRITE convicts where the value came fro
   cluster.send(0, 3, forge.propose(1, other));
   assertConvicted(cluster, 0);
 });
-
-test("a bundle in the pool convicts beside another one that comes with a run of decisions", () => {
-  const cluster = started();
-  cluster.send(3, 2, forge.bundle(3, 1, { content: "b", incarnation: 1 }).message);
-  cluster.run(1);
-  cluster.drop = (from, to) => from === 2 || to === 2;
-  for (let i = 0; i < 3; i++) {
-    cluster.submit(3, put("k", ""));
-    cluster.run(10);
-  }
-  cluster.drop = () => false;
-  cluster.run(500);
-  assert.equal(cluster.nodes[2]!.replica.lastDecided + 1, next(cluster));
-  assertConvicted(cluster, 3);
-});
