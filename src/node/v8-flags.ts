@@ -1,5 +1,5 @@
 /** What V8 does by itself is made for pages in a browser. These settings are for a master. */
-import { availableParallelism, totalmem } from "node:os";
+import { totalmem } from "node:os";
 import { setFlagsFromString } from "node:v8";
 
 const RUNTIME_FLAGS = [
@@ -44,9 +44,7 @@ export function heapLimitMib(machineBytes: number, containerBytes: number): numb
 /** What Node has to be told when a master's process starts. */
 export function memberNodeFlags(): string[] {
   const limitMib = heapLimitMib(totalmem(), process.constrainedMemory());
-  // Node's four threads that compile and collect would take a small machine from the one that votes.
-  const helpers = Math.max(1, Math.min(4, availableParallelism() - 1));
-  return [...YOUNG_GENERATION_FLAGS, `--v8-pool-size=${helpers}`, `--max-old-space-size=${limitMib}`];
+  return [...YOUNG_GENERATION_FLAGS, `--max-old-space-size=${limitMib}`];
 }
 
 /**
