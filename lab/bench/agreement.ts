@@ -15,6 +15,8 @@ import { SimulatedMasters } from "./simulated-masters.ts";
 const MASTERS = 4;
 const KEYS = 2_000;
 const RULES = 100;
+/** Beyond this ratio of a put with them to one without, the command exits with 3. */
+const RULES_COST_MAX = 1.05;
 const VALUE = "v".repeat(256);
 /** What things take in the simulated time, about as on one machine with a good disk. */
 const LINK_MS = 0.15;
@@ -134,5 +136,6 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? "").href) {
     process.stdout.write(`each put of ${clients} at a time, all ${MASTERS} masters: ${figures.join(", ")}\n`);
     const { without, withThem } = compareRules(clients, 1_000, 30, RULES);
     process.stdout.write(`  with ${RULES} rules ${withThem.toFixed(0)} us, without ${without.toFixed(0)}\n`);
+    if (withThem > RULES_COST_MAX * without) process.exitCode = 3;
   }
 }
