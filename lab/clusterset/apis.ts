@@ -59,7 +59,7 @@ export type Hub = Readonly<Record<Site, Api>>;
 async function startPlane(sites: Sites, store: Cluster, folder: string, options: readonly string[] = []) {
   const plane = new ControlPlane(kubernetesBinaries(), store, folder);
   sites.ending.defer(() => plane.stop());
-  await startReady(plane, ["--endpoint-reconciler-type=none", ...options]);
+  await startReady(plane, ["--endpoint-reconciler-type=none", "--etcd-compaction-interval=0", ...options]);
   await new Api(plane, 0).kubectl("create", "namespace", NAMESPACE);
   return plane;
 }

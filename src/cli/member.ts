@@ -2,6 +2,7 @@
  * `kmmr member`: who the masters are, and changing that while all goes on. Run where the folder of `kmmr init` is, which has the
  * operator's key.
  */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
@@ -23,6 +24,7 @@ import { type KnownView, signatoriesFor } from "../node/view-chain.ts";
 import type { SignedChange } from "../replica/signed-change.ts";
 import { encodeViewChange, type MemberCard, membershipOf } from "../replica/view-change.ts";
 import { callAny } from "./call-any.ts";
+import { checkParty } from "./card-party.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type NamedHost, parseMaster } from "./init.ts";
 import type { OperatorKey } from "./operator-key.ts";
@@ -157,10 +159,11 @@ async function bringIn(
     throw new CommandError(`there was a master "${name}": the new one needs another name`, ExitCode.usage);
   }
   const place = { number: current.nextNumber, ...(options.learner === true ? { isLearner: true } : {}) };
+  const before = current.members.find((member) => member.name === gone);
   if (!isHere) {
+    if (before !== undefined) checkParty(newcomer, before, staying);
     const signed = sign(signer, genesis, current, [...staying, { ...newcomer, ...place }]);
-    await order(options, current, signed, name, gone);
-    return;
+    return order(options, current, signed, name, gone);
   }
   if (current.operators.needed > 1) {
     throw new CommandError(
@@ -170,7 +173,6 @@ async function bringIn(
   }
   const like = current.members[0]!;
   // What a party has written stays its own when its master is replaced.
-  const before = current.members.find((member) => member.name === gone);
   const party = newcomer.party ?? (before && partyOf(before));
   const master = plan({ ...newcomer, party }, like, options);
   const clientTls = parseEndpoint(like.clientUrls[0]!)!.tls;

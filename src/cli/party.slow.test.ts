@@ -1,6 +1,6 @@
 /** A cluster that four parties run: each has its own folder, and none has the keys of another. */
 import assert from "node:assert/strict";
-import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -57,6 +57,10 @@ test("four parties make a cluster from their cards, and change its members when 
     const of = (party: number) => ["--cluster", folderOf(party)];
     const at = ["--endpoints", endpointOf(0), "--timeout", "30000"];
     const file = join(root, "members-2.change");
+    const forged = cardOf(4).replace(/m4(?=[^/]*$)/, "forged");
+    writeFileSync(forged, readFileSync(cardOf(4), "utf8").replace('"name":', '"party": "m1", "name":'));
+    const refused = await kmmr(["member", "replace", "m2", forged, ...of(0), ...at], root);
+    assert.match(refused.output, /says that m4 is of m1, and m2 was not/);
     assert.match(await run("member", "replace", "m2", cardOf(4), ...of(0), ...at), /1 of the 3 signatures/);
     // The others sign at the same time, each a copy.
     const copies = [1, 3].map((party) => `${file}.${party}`);

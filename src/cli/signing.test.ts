@@ -58,3 +58,12 @@ test("a rescue cannot paint one key on the terminal and hide the one that it nam
   const rescue = changeOf(begin, { members, operators: soleOperator(stranger.publicKey), isRescue: true });
   assert.doesNotMatch(shown(sign(stranger, rescue)), /[^\n -~]|^abab/m);
 });
+
+test("who signs sees that a master gets the rights of another party", () => {
+  const text = (members: ViewChange["members"]) => shown(sign(stolen, changeOf(begin, { members })));
+  const card = { ...begin.members[4]!, name: "m6", number: 5, id: 6n, publicKey: key().publicKey };
+  assert.doesNotMatch(text(begin.members.with(4, card)), /in the name of/);
+  assert.match(text(begin.members.with(4, { ...card, party: "m1" })), /m6 .* in the name of m1/);
+  const taken = begin.members.map((member) => ({ ...member, party: "m5" }));
+  assert.match(text(taken), /m1 .* in the name of m5/);
+});

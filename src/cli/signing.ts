@@ -28,6 +28,7 @@ import {
 } from "../replica/signed-change.ts";
 import { decodeViewChange, type MemberCard } from "../replica/view-change.ts";
 import { askEach, callAny } from "./call-any.ts";
+import { partiesTaken } from "./card-party.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OperatorKey, readOperatorKey } from "./operator-key.ts";
 import type { OutputFormat } from "./output-option.ts";
@@ -221,6 +222,10 @@ function readView(bytes: Uint8Array, before: Basis | undefined): ReadChange {
   if (haveMembersChanged || !haveOperatorsChanged) {
     says.push(`members from now on: ${members.map(nameOf).join(", ")}`);
     text += `members from now on:\n${formatTable(["NAME", "HOST", "FINGERPRINT"], rows)}`;
+    for (const line of partiesTaken(members, before?.members ?? [])) {
+      says.push(line);
+      text += `NOTE: ${printable(line)}\n`;
+    }
   }
   if (haveOperatorsChanged) {
     const { needed, publicKeys } = operators;

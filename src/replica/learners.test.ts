@@ -5,6 +5,7 @@ import { decodeMessage, encodeMessage, type Message } from "../consensus/message
 import type { AuthChange } from "../store/auth-change.ts";
 import type { Operation } from "../store/types.ts";
 import { BROADCAST_RULES, type BroadcastRequest, encodeBroadcast } from "./broadcast-request.ts";
+import { EXECUTION_RULES } from "./cluster-state.ts";
 import { unwrap, wrap } from "./envelope.ts";
 import type { SignedChange } from "./signed-change.ts";
 import { put, readKey, TestCluster } from "./testing/cluster.ts";
@@ -324,4 +325,24 @@ test("who has a vote is made no learner, and what a learner says of votes counts
     cluster.traces.filter(({ event }) => event.kind === "misbehaviour"),
     [],
   );
+});
+
+test("a learner casts no votes of the masters that it hands requests to", () => {
+  const cluster = new TestCluster(4, { certifyInstances: 8, checkpointInstances: 16 });
+  cluster.upgrade(EXECUTION_RULES);
+  write(cluster, [0, 1, 2, 3]);
+  cluster.join(change(cluster, 0, [0, 1, 2, 3], [4]));
+  write(cluster, [0, 1, 2, 3]);
+  cluster.run(1_000);
+  const { permits } = cluster.nodes[0]!.replica.store;
+  assert.ok(permits.isStrict);
+  const { voters } = permits.parties;
+  for (const master of [0, 1, 2]) {
+    cluster.drop = (from, to, bytes) => from === 4 && to !== master && typeOf(bytes) === "request";
+    const operation = put(`/kmmr/rules/${voters[master]}`, `/ only ${voters[3]}`);
+    const id = cluster.submit(4, { ...named(cluster, master + 1, ""), operation });
+    for (let waited = 0; waited < 60 && !cluster.results.has(id); waited++) cluster.run(50);
+    assert.equal(typeof cluster.results.get(id), "object");
+  }
+  assert.equal(permits.rules?.all[0]?.text, undefined);
 });

@@ -2,6 +2,7 @@
  * The chain of views: who the members and the operators are, and were. Each view but the first stands in a row of the replicated state, as the
  * operator signed it, with the instance that ended the one before.
  */
+
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import type { Hasher, Verifier } from "../base/crypto.ts";
@@ -143,7 +144,7 @@ export class Views {
     return { membership, startCid: 0, signed, members, operators };
   }
 
-  /** Who stays keeps number, vote, name, id and key; what belonged to any other member before never comes back. */
+  /** Who stays keeps number, vote, party, name, id and key; what belonged to any other member before never comes back. */
   #areKnownOrNew(members: readonly MemberCard[]): boolean {
     const { membership: current } = this.current;
     const known = this.#views.flatMap(
@@ -158,7 +159,11 @@ export class Views {
         const before = known.findLast((other) => other.number === number)!;
         const isSame = before.name === name && before.id === id && equalBytes(before.publicKey, publicKey);
         // Who has a vote keeps it, or goes.
-        return isSame && !(isLearner === true && current.placeOf(number) >= 0);
+        return (
+          isSame &&
+          partyOf(before) === partyOf(member) &&
+          !(isLearner === true && current.placeOf(number) >= 0)
+        );
       }
       const isNew = known.every(
         (other) => other.name !== name && other.id !== id && !equalBytes(other.publicKey, publicKey),

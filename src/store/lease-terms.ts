@@ -60,7 +60,7 @@ export class LeaseTerms {
    * @param beforeMs agreed time of the batch before
    */
   endDue(beforeMs: number): void {
-    const { work } = this.#space;
+    const { work, permits } = this.#space;
     let ended = 0;
     for (let isFirst = true; ; isFirst = false) {
       const lease = this.#book.first();
@@ -70,7 +70,9 @@ export class LeaseTerms {
       const fits = work.take(records, 0, lease.keysSizeBytes);
       if (!fits && !isFirst) return;
       const hadNoChance = endsAtMs > beforeMs && this.#nowMs - endsAtMs > OVERDUE_MAX_MS;
-      if (hadNoChance && !lease.extended) {
+      // Behind many others it is not reached in the first batch after a pause.
+      const wasPaused = permits.isStrict && permits.resumedAtMs - endsAtMs > OVERDUE_MAX_MS;
+      if ((hadNoChance || wasPaused) && !lease.extended) {
         this.#renew(lease, true);
         continue;
       }
@@ -122,7 +124,8 @@ export class LeaseTerms {
     const lease = this.#book.get(id);
     if (lease === undefined) return StoreErrorCode.leaseNotFound;
     const { work, permits } = this.#space;
-    if (!permits.mayUse(lease)) return StoreErrorCode.permissionDenied;
+    const mayEnd = permits.mayUse(lease) || permits.hasLeft(permits.partyOf(lease.owner));
+    if (!mayEnd) return StoreErrorCode.permissionDenied;
     if (!work.take(lease.keys.size, 0, lease.keysSizeBytes)) return work.refusal!;
     this.#remove(lease);
     return undefined;

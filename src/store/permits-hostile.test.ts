@@ -1,5 +1,6 @@
 /** m4 is hostile. Each test says what should hold. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
@@ -171,4 +172,51 @@ test("what a party has put before there were rules blocks no vote, and does not 
   wait(300);
   run(1, op.compact(store.revision));
   for (const party of [1, 2, 3]) assert.equal(run(party, op.put(`/${party}`, BIG)), "ok");
+});
+
+const HUB = readFileSync(new URL("../../lab/clusterset/rules.txt", import.meta.url), "latin1");
+
+test("hub: no site has the key by which apiservers compact, and each can compact alone", () => {
+  const { run, wait, store } = open(HUB, undefined, 32 << 20);
+  for (let i = 0; i < 12; i++) {
+    const party = 1 + (i % 4);
+    assert.equal(run(party, op.put("compact_rev_key", "0")), "permissionDenied");
+    assert.equal(run(1, op.put("/registry/configmaps/clusterset/a", BIG)), "ok");
+    wait(60, 5_000);
+    assert.equal(run(party, op.compact(store.revision)), "ok");
+  }
+});
+
+test("leases from before the rules do not fill the store for good", () => {
+  const { run, vote } = open(undefined, undefined, 1 << 20);
+  for (let id = 1n; run(4, op.grant(id, 9e9)) === "ok"; id++);
+  vote("/ any");
+  assert.equal(run(1, op.revoke(1n)), "permissionDenied");
+  assert.equal(run(1, op.put("/a", "")), "ok");
+});
+
+test("votes and leases of a party that has left can be cleared away", () => {
+  const { run, store } = open("/ any");
+  run(4, op.put("/kmmr/a/m4", BIG));
+  run(4, op.grant(4n, 9e9));
+  const clear = () => `${[op.delete("/kmmr/a/m4"), op.revoke(4n)].map((each) => run(1, each))}`;
+  assert.equal(clear(), "permissionDenied,permissionDenied");
+  store.permits.parties = { ...store.permits.parties, voters: ["m1", "m2", "m3", "m5"] };
+  assert.equal(clear(), "ok,ok");
+  assert.equal(run(1, op.put("/kmmr/a/m4", "")), "permissionDenied");
+});
+
+test("after a pause a lease has its whole time again, whatever is due before it", () => {
+  for (const count of [0, 6]) {
+    const { run, wait, get } = open("/locks/ claim 100");
+    run(1, op.grant(100n, 20));
+    run(1, op.put("/locks/a", "", { lease: 100n }));
+    for (let id = 1n; id <= count; id++) {
+      run(4, op.grant(id, 5));
+      assert.equal(run(4, op.put(`/locks/${id}`.padEnd(1_400_000, "x"), "", { lease: id })), "ok");
+    }
+    wait(1, 30_000);
+    wait(3, 1);
+    assert.ok(get("/locks/a"), `lost behind ${count} leases`);
+  }
 });

@@ -148,6 +148,16 @@ export class Permits {
     return rule !== undefined && this.#allows(rule, key);
   }
 
+  /** The same for a deletion: all may clear away the votes of a party that has left. */
+  mayDelete(key: string): boolean {
+    return this.mayChange(key) || this.hasLeft(DOCUMENT.exec(key)?.[2]);
+  }
+
+  /** Whether the party has no master any more: what only it may remove would take room for ever. */
+  hasLeft(party: string | undefined): boolean {
+    return this.isStrict && party !== undefined && !this.parties.voters.includes(party);
+  }
+
   /** Whether it may attach keys to the lease, keep it alive and end it. */
   mayUse({ owner }: Pick<Lease, "owner">): boolean {
     return this.#rules === undefined || this.#isOwn(owner);
@@ -185,6 +195,8 @@ export class Permits {
   #isOwnVote(key: string): boolean {
     const [, document, party] = DOCUMENT.exec(key) ?? [];
     if (document === undefined || party !== this.#party) return false;
+    // A learner chooses the master that hands its request in.
+    if (this.isStrict && this.#space.isReadByAll) return false;
     this.#voted.add(document);
     return true;
   }
@@ -254,6 +266,17 @@ export class Permits {
     if (party === undefined) return false;
     const { usedBytes, part } = this.shareOf(party);
     return usedBytes >= quotaBytes * part;
+  }
+
+  /** Whether its leases alone fill its share. Also without rules: once there are some, nobody else can end them. */
+  hasAllLeases(quotaBytes: number): boolean {
+    const party = this.#party;
+    if (!this.isStrict || party === undefined) return false;
+    let count = 0;
+    for (let author = 1; author <= this.#authors.count; author++) {
+      if (this.#isOwn(author)) count += this.#space.leases.countOf(author);
+    }
+    return count * LEASE_COST_BYTES >= quotaBytes * this.shareOf(party).part;
   }
 
   /** What a party's keys, leases and changes take, and the part of the quota that it may use: as many as it has votes. */

@@ -431,7 +431,8 @@ export class Store {
   // Leases
 
   #grant(wanted: bigint, ttlSeconds: number): OperationResult {
-    const lease = this.#terms.grant(wanted, ttlSeconds, !this.#hasNoRoom());
+    const hasRoom = !this.#hasNoRoom() && !this.permits.hasAllLeases(this.quotaBytes);
+    const lease = this.#terms.grant(wanted, ttlSeconds, hasRoom);
     if (typeof lease === "string") return refusal(lease);
     return { type: "leaseGrant", revision: this.revision, id: lease.id, ttlSeconds: lease.ttlSeconds };
   }

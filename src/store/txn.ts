@@ -165,14 +165,14 @@ export function checkDeleteState(
   }
   const { index, work, permits } = space;
   if (rangeEnd === "") {
-    if (space.live(key) !== undefined && !permits.mayChange(key)) return StoreErrorCode.permissionDenied;
+    if (space.live(key) !== undefined && !permits.mayDelete(key)) return StoreErrorCode.permissionDenied;
     if (!prevKv) return undefined;
   }
   if (rangeEnd !== "" && !work.take(index.countLive(key, scanEnd(rangeEnd)), 0)) return work.refusal;
   let readBytes = 0;
   let writtenBytes = 0;
   const entries = liveEntries(space, key, rangeEnd);
-  const isDenied = () => rangeEnd !== "" && entries.some((entry) => !permits.mayChange(entry.key));
+  const isDenied = () => rangeEnd !== "" && entries.some((entry) => !permits.mayDelete(entry.key));
   if (!permits.isStrict && isDenied()) return StoreErrorCode.permissionDenied;
   for (const entry of entries) {
     if (prevKv) readBytes += entry.sizeBytes;

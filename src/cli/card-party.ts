@@ -1,0 +1,26 @@
+/** A card names its party itself, and has all rights of that party then. */
+import { partyOf } from "../consensus/membership.ts";
+import type { Card } from "../node/cards.ts";
+import type { MemberCard } from "../replica/view-change.ts";
+import { CommandError, ExitCode } from "./exit-code.ts";
+
+/** A line for each of the members to come that takes a party's name, for those who sign. */
+export function partiesTaken(members: readonly MemberCard[], before: readonly MemberCard[]): string[] {
+  return members.flatMap((member) => {
+    const party = partyOf(member);
+    const known = before.find(({ number }) => number === member.number);
+    const isAlone = party === member.name && before.every((other) => partyOf(other) !== party);
+    const isPlain = known === undefined ? isAlone : partyOf(known) === party;
+    return isPlain ? [] : [`${member.name} writes and votes in the name of ${party} from now on`];
+  });
+}
+
+/** Throws CommandError where the master that takes the place of `gone` says that it is of another one's party. */
+export function checkParty(card: Card, gone: MemberCard, staying: readonly MemberCard[]): void {
+  const party = partyOf(card);
+  if (party === partyOf(gone) || staying.every((member) => partyOf(member) !== party)) return;
+  throw new CommandError(
+    `this card says that ${card.name} is of ${party}, and ${gone.name} was not: it would write and vote in that party's name. If that is meant, add it, and then remove ${gone.name}`,
+    ExitCode.usage,
+  );
+}
