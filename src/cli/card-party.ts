@@ -9,8 +9,8 @@ export function partiesTaken(members: readonly MemberCard[], before: readonly Me
   return members.flatMap((member) => {
     const party = partyOf(member);
     const known = before.find(({ number }) => number === member.number);
-    const isAlone = party === member.name && before.every((other) => partyOf(other) !== party);
-    const isPlain = known === undefined ? isAlone : partyOf(known) === party;
+    // Of each new one: rules and keys may name a party that has no master now.
+    const isPlain = known !== undefined && partyOf(known) === party;
     return isPlain ? [] : [`${member.name} writes and votes in the name of ${party} from now on`];
   });
 }

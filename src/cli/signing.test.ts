@@ -62,8 +62,17 @@ test("a rescue cannot paint one key on the terminal and hide the one that it nam
 test("who signs sees that a master gets the rights of another party", () => {
   const text = (members: ViewChange["members"]) => shown(sign(stolen, changeOf(begin, { members })));
   const card = { ...begin.members[4]!, name: "m6", number: 5, id: 6n, publicKey: key().publicKey };
-  assert.doesNotMatch(text(begin.members.with(4, card)), /in the name of/);
+  assert.match(text(begin.members.with(4, card)), /m6 .* in the name of m6/);
   assert.match(text(begin.members.with(4, { ...card, party: "m1" })), /m6 .* in the name of m1/);
   const taken = begin.members.map((member) => ({ ...member, party: "m5" }));
   assert.match(text(taken), /m1 .* in the name of m5/);
+});
+
+test("who signs sees that a master is named like a party that has left", () => {
+  const members = genesis.members.with(0, { ...genesis.members[0]!, party: "west" });
+  const first = followViews({ ...genesis, members }, []);
+  const second = { ...first, members: first.members.slice(1) };
+  const card = { ...begin.members[4]!, name: "west", number: 5, id: 6n, publicKey: key().publicKey };
+  const change = changeOf(second, { members: second.members.with(3, card) });
+  assert.match(readChange(change, second).text, /in the name of west/);
 });

@@ -192,6 +192,8 @@ export class Keyspace implements PreviousSource {
     const { key, createRevision, modRevision, sub, version, lease, owner } = fields;
     const history = before && withOlder(before);
     const tombstone = !fields.put;
+    if (before?.tombstone === false) this.permits.countVote(before, -1);
+    if (!tombstone) this.permits.countVote({ key, sizeBytes, author }, 1);
     this.index.set(
       { key, createRevision, modRevision, sub, version, lease, owner, author, tombstone, sizeBytes, history },
       before,

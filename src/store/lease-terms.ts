@@ -127,6 +127,10 @@ export class LeaseTerms {
     const mayEnd = permits.mayUse(lease) || permits.hasLeft(permits.partyOf(lease.owner));
     if (!mayEnd) return StoreErrorCode.permissionDenied;
     if (!work.take(lease.keys.size, 0, lease.keysSizeBytes)) return work.refusal!;
+    // Its client may still count on a lock: others end only what they could delete key by key.
+    if (!permits.mayUse(lease) && ![...lease.keys].sort().every((key) => permits.mayDelete(key))) {
+      return work.refusal ?? StoreErrorCode.permissionDenied;
+    }
     this.#remove(lease);
     return undefined;
   }

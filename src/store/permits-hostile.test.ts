@@ -220,3 +220,53 @@ test("after a pause a lease has its whole time again, whatever is due before it"
     assert.ok(get("/locks/a"), `lost behind ${count} leases`);
   }
 });
+
+test("the lock or lead of a party that has just left is not ended before its time", () => {
+  const answers = ["claim", "hold 20", "only m1 m2"].map((permission) => {
+    const { run, store, wait, get } = open(`/leader ${permission}`);
+    run(1, op.grant(1n, 20));
+    run(1, op.put("/leader", "m1", { lease: 1n }));
+    store.permits.parties = { ...store.permits.parties, voters: ["m5", "m2", "m3", "m4"] };
+    assert.equal(run(4, op.delete("/leader")), "permissionDenied");
+    run(4, op.revoke(1n));
+    const isKept = get("/leader") !== undefined;
+    wait(21);
+    assert.equal(get("/leader"), undefined);
+    return isKept;
+  });
+  assert.deepEqual(answers, [true, true, true]);
+});
+
+test("votes and leases from before the rules have one share together", () => {
+  const { run, vote, store } = open(undefined, undefined, 1 << 20);
+  const value = new Uint8Array(2_000);
+  for (let i = 0; run(4, op.put(`/kmmr/a${i}/m4`, value)) === "ok"; i++);
+  store.permits.load();
+  for (let id = 1n; run(4, op.grant(id, 9e9)) === "ok"; id++);
+  vote("/ only m1 m2 m3");
+  for (const party of [1, 2]) for (let i = 0; run(party, op.put(`/${party}/${i}`, value)) === "ok"; i++);
+  const part = store.permits.shareOf("m4").usedBytes / store.quotaBytes;
+  for (let i = 0; i < 80; i++)
+    assert.equal(run(3, op.put(`/3/${i}`, value)), "ok", `put ${i}; m4 has ${part}`);
+});
+
+test("passwords that the last voter has switched on are ended by another vote only", () => {
+  const { run, store } = open();
+  store.hasAuth = true;
+  const asRoot = (party: number, operation: Operation) =>
+    run(party, { type: "asUser", caller: { name: "root", authRevision: store.auth.revision }, operation });
+  for (const party of [1, 2]) run(party, op.put(`/kmmr/rules/m${party}`, HUB));
+  for (const change of [
+    { type: "addUser", name: "root", hasPassword: false, passwordHash: new Uint8Array(0) },
+    { type: "grantRole", name: "root", role: "root" },
+    { type: "enable" },
+  ] as const) {
+    assert.equal(run(4, { type: "auth", change }), "ok");
+  }
+  assert.equal(asRoot(4, op.put("/kmmr/rules/m4", HUB)), "ok");
+  const write = () => run(1, op.put("/registry/events/a", ""));
+  const disable = () => asRoot(1, { type: "auth", change: { type: "disable" } });
+  assert.equal(`${[write(), disable()]}`, "userEmpty,permissionDenied");
+  for (const party of [1, 2, 3]) asRoot(party, op.put(`/kmmr/rules/m${party}`, `${HUB}/etcd/users only m1`));
+  assert.equal(`${[disable(), write()]}`, "ok,ok");
+});

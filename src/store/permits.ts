@@ -12,7 +12,7 @@ import type { KeyEntry } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { Lease } from "./lease-book.ts";
 import { recordSizeBytes } from "./record.ts";
-import { LEASE_COST_BYTES } from "./size-book.ts";
+import { LEASE_COST_BYTES, shareOf } from "./size-book.ts";
 import type { PutRequest } from "./types.ts";
 import {
   HISTORY_KEPT_MS,
@@ -69,6 +69,8 @@ export class Permits {
   readonly #claimed = new Map<Rule, number>();
   /** How many keys there are under each of those, by who created them. */
   readonly #owned = new Map<Rule, Map<number, number>>();
+  /** Bytes of the votes that stand, by their author. */
+  readonly #voteBytes = new Map<number, number>();
   /** Operations of each party that were denied since this master started. No part of the state. */
   readonly #denied = new Map<string, number>();
 
@@ -86,6 +88,11 @@ export class Permits {
     const entry = this.#space.live(RULES_KEY);
     this.#rules = undefined;
     this.#countOwned();
+    this.#voteBytes.clear();
+    this.#space.index.scan(OWN_PREFIX, `${OWN_PREFIX.slice(0, -1)}0`, (vote) => {
+      this.countVote(vote, 1);
+      return true;
+    });
     // Only a text of rules was ever put there: this one is damaged, and the others have the right one.
     if (entry !== undefined && !this.#takeRules(this.#space.value(entry))) this.#space.damagedCount++;
   }
@@ -101,6 +108,13 @@ export class Permits {
       this.created(entry);
       return true;
     });
+  }
+
+  /** A version becomes the newest of a key that exists (1), or is that no longer (-1). */
+  countVote(version: Pick<KeyEntry, "key" | "sizeBytes" | "author">, sign: 1 | -1): void {
+    const { key, author } = version;
+    if (!key.startsWith(OWN_PREFIX)) return;
+    this.#voteBytes.set(author, (this.#voteBytes.get(author) ?? 0) + sign * shareOf(version));
   }
 
   /** There is a key that was not there. */
@@ -268,15 +282,16 @@ export class Permits {
     return usedBytes >= quotaBytes * part;
   }
 
-  /** Whether its leases alone fill its share. Also without rules: once there are some, nobody else can end them. */
+  /** Whether its leases and votes fill its share. Also without rules: once there are some, nobody else can end them. */
   hasAllLeases(quotaBytes: number): boolean {
     const party = this.#party;
     if (!this.isStrict || party === undefined) return false;
-    let count = 0;
+    let bytes = 0;
     for (let author = 1; author <= this.#authors.count; author++) {
-      if (this.#isOwn(author)) count += this.#space.leases.countOf(author);
+      if (!this.#isOwn(author)) continue;
+      bytes += this.#space.leases.countOf(author) * LEASE_COST_BYTES + (this.#voteBytes.get(author) ?? 0);
     }
-    return count * LEASE_COST_BYTES >= quotaBytes * this.shareOf(party).part;
+    return bytes >= quotaBytes * this.shareOf(party).part;
   }
 
   /** What a party's keys, leases and changes take, and the part of the quota that it may use: as many as it has votes. */

@@ -25,7 +25,7 @@ const NO_VALUE = new Uint8Array(0);
  * What counts for the author of a key's newest version: also what a deletion will add, which is never refused. Else a party could
  * fill its share and then twice as much, by deleting all of it.
  */
-function shareOf({ key, sizeBytes }: Pick<SizedVersion, "key" | "sizeBytes">): number {
+export function shareOf({ key, sizeBytes }: Pick<SizedVersion, "key" | "sizeBytes">): number {
   return sizeBytes + KEY_COST_BYTES + VERSION_COST_BYTES + recordSizeBytes(key, NO_VALUE);
 }
 
