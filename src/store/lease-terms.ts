@@ -139,7 +139,9 @@ export class LeaseTerms {
   keepAlive(id: bigint): { readonly ttlSeconds: number } | StoreErrorCode {
     const lease = this.#book.get(id);
     if (lease === undefined) return { ttlSeconds: 0 };
-    if (!this.#space.permits.mayUse(lease)) return StoreErrorCode.permissionDenied;
+    const { permits } = this.#space;
+    // Another party may have taken the id of one that has ended. Only this answer makes a client get a new one.
+    if (!permits.mayUse(lease)) return permits.isStrict ? { ttlSeconds: 0 } : StoreErrorCode.permissionDenied;
     this.#renew(lease, false);
     return lease;
   }

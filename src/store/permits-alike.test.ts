@@ -38,6 +38,9 @@ function operationOf(party: string, prng: Prng, revision: number): Operation {
     () => put,
     () => put,
     () => op.delete(key),
+    () => op.put(`/kmmr/d${prng.below(2)}/${party}`, "x".repeat(prng.pick([1, 900])), { lease }),
+    () => op.delete(`/kmmr/d${prng.below(2)}/${prng.pick(NAMES)}`),
+    () => op.revoke(lease),
     () => op.delete(key, "/u/2"),
     () => op.txn({ success: [op.put("/a/3", ""), op.put("/a/4", ""), op.delete("/h/1")] }),
     () => op.grant(lease, 2 + prng.below(9)),
@@ -70,15 +73,21 @@ test("masters that ran on, were started anew and took the state over execute ali
     });
     const outcomes = stores.map((store) => {
       store.permits.isStrict = batch > BATCHES / 4;
+      store.permits.parties = {
+        ...store.permits.parties,
+        voters: batch % 50 < 40 ? NAMES : NAMES.with(3, "m5"),
+      };
       store.beginBatch(timeMs);
+      const full: boolean[] = [];
       const results = operations.map((operation, i) => {
         store.setAuthor(BigInt(i + 1));
         const result = store.execute(operation, store === stores[0]);
+        full.push(...Array.from({ length: 40 }, (_, n) => store.permits.hasAllLeases(n * 400)));
         return result.type === "error" ? result.error : result.type;
       });
       store.endBatch();
       for (const result of results) seen.add(result);
-      return [results, store.takeBatchDigest(), countsOf(store)];
+      return [results, full, store.takeBatchDigest(), countsOf(store)];
     });
     for (const outcome of outcomes) assert.deepEqual(outcome, outcomes[0], `batch ${batch}`);
     if (batch % 10 > 0) continue;

@@ -270,3 +270,33 @@ test("passwords that the last voter has switched on are ended by another vote on
   for (const party of [1, 2, 3]) asRoot(party, op.put(`/kmmr/rules/m${party}`, `${HUB}/etcd/users only m1`));
   assert.equal(`${[disable(), write()]}`, "ok,ok");
 });
+
+test("a client learns that its lease has ended, though another party has taken the id", () => {
+  const { run, wait, store } = open("/service/ only m1 m2");
+  run(1, op.grant(0n, 20));
+  const id = store.leases()[0]!;
+  wait(21);
+  assert.equal(run(4, op.grant(id, 9e9)), "ok");
+  const { expiresAtMs } = store.leaseTimeToLive(id)!;
+  store.beginBatch(store.timeMs + 1);
+  store.setAuthor(1n);
+  const { revision } = store;
+  assert.deepEqual(store.execute(op.keepAlive(id)), { type: "leaseKeepAlive", revision, id, ttlSeconds: 0 });
+  assert.equal(store.leaseTimeToLive(id)!.expiresAtMs, expiresAtMs);
+});
+
+test("a restore gives no second share for votes", () => {
+  const value = new Uint8Array(2_000);
+  const old = open("/ only m1 m2 m3", undefined, 1 << 20);
+  for (let i = 0; old.run(4, op.put(`/kmmr/a${i}/m4`, value)) === "ok"; i++);
+  const engine = new MemoryEngine();
+  const writer = new StateWriter({ engine, hasher, compactRevision: -1 });
+  for (const { kv, sub } of old.store.events(1, 1_000, 1_000))
+    writer.add({ ...kv!, type: "put", revision: kv!.modRevision, sub });
+  writer.end();
+  engine.commit();
+  const { run } = open(undefined, engine, 1 << 20);
+  for (let i = 0; run(4, op.put(`/kmmr/b${i}/m4`, value)) === "ok"; i++);
+  for (const party of [1, 2]) for (let i = 0; run(party, op.put(`/${party}/${i}`, value)) === "ok"; i++);
+  for (let i = 0; i < 80; i++) assert.equal(run(3, op.put(`/3/${i}`, value)), "ok", `put ${i}`);
+});

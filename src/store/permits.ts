@@ -71,6 +71,8 @@ export class Permits {
   readonly #owned = new Map<Rule, Map<number, number>>();
   /** Bytes of the votes that stand, by their author. */
   readonly #voteBytes = new Map<number, number>();
+  /** Of those that a restore has left without an author, by the party that alone can delete them. */
+  readonly #restoredBytes = new Map<string, number>();
   /** Operations of each party that were denied since this master started. No part of the state. */
   readonly #denied = new Map<string, number>();
 
@@ -89,6 +91,7 @@ export class Permits {
     this.#rules = undefined;
     this.#countOwned();
     this.#voteBytes.clear();
+    this.#restoredBytes.clear();
     this.#space.index.scan(OWN_PREFIX, `${OWN_PREFIX.slice(0, -1)}0`, (vote) => {
       this.countVote(vote, 1);
       return true;
@@ -115,6 +118,9 @@ export class Permits {
     const { key, author } = version;
     if (!key.startsWith(OWN_PREFIX)) return;
     this.#voteBytes.set(author, (this.#voteBytes.get(author) ?? 0) + sign * shareOf(version));
+    const party = author === 0 ? DOCUMENT.exec(key)?.[2] : undefined;
+    if (party === undefined) return;
+    this.#restoredBytes.set(party, (this.#restoredBytes.get(party) ?? 0) + sign * shareOf(version));
   }
 
   /** There is a key that was not there. */
@@ -286,7 +292,7 @@ export class Permits {
   hasAllLeases(quotaBytes: number): boolean {
     const party = this.#party;
     if (!this.isStrict || party === undefined) return false;
-    let bytes = 0;
+    let bytes = this.#restoredBytes.get(party) ?? 0;
     for (let author = 1; author <= this.#authors.count; author++) {
       if (!this.#isOwn(author)) continue;
       bytes += this.#space.leases.countOf(author) * LEASE_COST_BYTES + (this.#voteBytes.get(author) ?? 0);
@@ -298,7 +304,7 @@ export class Permits {
   shareOf(party: string): { readonly usedBytes: number; readonly part: number } {
     const { sizes, leases } = this.#space;
     const { voters } = this.parties;
-    let usedBytes = 0;
+    let usedBytes = this.isStrict ? (this.#restoredBytes.get(party) ?? 0) : 0;
     for (let author = 1; author <= this.#authors.count; author++) {
       if (this.partyOf(author) !== party) continue;
       usedBytes += sizes.bytesOf(author) + leases.countOf(author) * LEASE_COST_BYTES;
