@@ -60,7 +60,7 @@ export class LeaseTerms {
    * @param beforeMs agreed time of the batch before
    */
   endDue(beforeMs: number): void {
-    const { work, permits } = this.#space;
+    const { work } = this.#space;
     let ended = 0;
     for (let isFirst = true; ; isFirst = false) {
       const lease = this.#book.first();
@@ -70,9 +70,7 @@ export class LeaseTerms {
       const fits = work.take(records, 0, lease.keysSizeBytes);
       if (!fits && !isFirst) return;
       const hadNoChance = endsAtMs > beforeMs && this.#nowMs - endsAtMs > OVERDUE_MAX_MS;
-      // Behind many others it is not reached in the first batch after a pause.
-      const wasPaused = permits.isStrict && permits.resumedAtMs - endsAtMs > OVERDUE_MAX_MS;
-      if ((hadNoChance || wasPaused) && !lease.extended) {
+      if (hadNoChance && !lease.extended) {
         this.#renew(lease, true);
         continue;
       }

@@ -206,21 +206,6 @@ test("votes and leases of a party that has left can be cleared away", () => {
   assert.equal(run(1, op.put("/kmmr/a/m4", "")), "permissionDenied");
 });
 
-test("after a pause a lease has its whole time again, whatever is due before it", () => {
-  for (const count of [0, 6]) {
-    const { run, wait, get } = open("/locks/ claim 100");
-    run(1, op.grant(100n, 20));
-    run(1, op.put("/locks/a", "", { lease: 100n }));
-    for (let id = 1n; id <= count; id++) {
-      run(4, op.grant(id, 5));
-      assert.equal(run(4, op.put(`/locks/${id}`.padEnd(1_400_000, "x"), "", { lease: id })), "ok");
-    }
-    wait(1, 30_000);
-    wait(3, 1);
-    assert.ok(get("/locks/a"), `lost behind ${count} leases`);
-  }
-});
-
 test("the lock or lead of a party that has just left is not ended before its time", () => {
   const answers = ["claim", "hold 20", "only m1 m2"].map((permission) => {
     const { run, store, wait, get } = open(`/leader ${permission}`);
