@@ -10,6 +10,7 @@ import { NodeHasher, NodeVerifier } from "../node/crypto.ts";
 import { type Genesis, GenesisError, parseGenesis, toMembership } from "../node/genesis.ts";
 import { proveViews } from "../node/view-chain.ts";
 import { askEach } from "./call-any.ts";
+import { commonest } from "./commonest.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { viewsSchema, viewsToldBy } from "./proven-views.ts";
@@ -32,12 +33,6 @@ interface AttestOptions extends TargetOptions {
 const toBytes = (text: string): string => Buffer.from(text).toString("latin1");
 const toText = (bytes: string): string => Buffer.from(bytes, "latin1").toString();
 
-/** What most say alike; there is at least one. */
-function commonest<Said>(all: readonly Said[]): Said {
-  const groups = Map.groupBy(all, (said) => JSON.stringify(said));
-  return [...groups.values()].reduce((a, b) => (b.length > a.length ? b : a))[0]!;
-}
-
 /**
  * The statement that most masters make, with their signatures, and how many masters there are. Without the genesis nothing can be
  * checked here, but more than f honest ones outnumber all liars.
@@ -56,12 +51,12 @@ async function ask(key: string, options: AttestOptions) {
   });
   if (answers.size === 0) throw new CommandError(["no endpoint has signed it:", ...problems].join("\n"));
   const all = [...answers.values()];
-  const statement = commonest(all.map((one) => one.statement));
+  const statement = commonest(all.map((one) => one.statement))!;
   const signatures = [
     ...new Set(all.filter((one) => one.statement === statement).map((one) => one.signature)),
   ];
   const views = commonest(all.map((one) => one.views));
-  return { document: { statement, signatures, views }, count: commonest(all.map((one) => one.count)) };
+  return { document: { statement, signatures, views }, count: commonest(all.map((one) => one.count))! };
 }
 
 /** In quotes unless it is one plain word: whoever chooses a key must not write the verdict with it. */

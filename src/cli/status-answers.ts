@@ -1,5 +1,4 @@
 /** What `kmmr status` and `kmmr doctor` hear from the masters, of which some may lie. */
-import { isDeepStrictEqual } from "node:util";
 import {
   CallError,
   EtcdClient,
@@ -9,6 +8,7 @@ import {
 } from "../client/etcd-client.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import type { Restraint } from "../replica/overview.ts";
+import { commonest } from "./commonest.ts";
 import { printable } from "./table.ts";
 import type { Target } from "./target.ts";
 
@@ -101,7 +101,5 @@ export function isOnOwnHost(members: readonly ListedMember[], { id, clientUrls }
 /** The list that most of them give: in its own a liar could have another name than the one that was caught. */
 export function membersOf(answers: readonly Answer[]): readonly ListedMember[] {
   const lists = answers.map(({ members }) => members).filter((list) => list !== undefined);
-  const votes = (list: readonly ListedMember[]) =>
-    lists.filter((other) => isDeepStrictEqual(list, other)).length;
-  return lists.toSorted((a, b) => votes(b) - votes(a))[0] ?? [];
+  return commonest(lists) ?? [];
 }
