@@ -89,6 +89,22 @@ export function writeU32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 3] = value;
 }
 
+/**
+ * The same for eight bytes; what is above 2^53-1 is not exact. Not by arithmetic where four bytes hold it: V8 would keep even a
+ * small result as a floating-point number, and then each field that it gets into in a box of its own.
+ */
+export function readU53(bytes: Uint8Array, at: number): number {
+  const high = readU32(bytes, at);
+  const low = readU32(bytes, at + 4);
+  return high === 0 ? low : high * 0x100000000 + low;
+}
+
+/** Puts a safe integer, a negative one in two's complement, big-endian into the eight bytes at `at`. */
+export function writeU53(bytes: Uint8Array, at: number, value: number): void {
+  writeU32(bytes, at, Math.floor(value / 0x100000000));
+  writeU32(bytes, at + 4, value);
+}
+
 /** One array of all parts, in order. */
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   let total = 0;

@@ -3,7 +3,7 @@
  * encoding. Layouts are fixed, integers big-endian, lengths explicit; a reader refuses what is short, too
  * long, out of bounds or followed by anything.
  */
-import { readU32, toByteString, writeU32 } from "./bytes.ts";
+import { readU32, readU53, toByteString, writeU32 } from "./bytes.ts";
 import { Slab } from "./slab.ts";
 
 /** Bytes from outside that are not an encoding of what was expected. Counted and dropped, never fatal. */
@@ -191,9 +191,8 @@ export class Reader {
 
   u53(): number {
     const at = this.#take(8);
-    const high = readU32(this.#bytes, at);
-    if (high > MAX_SAFE_HIGH) throw new DecodeError("integer above 2^53-1");
-    return high * 0x100000000 + readU32(this.#bytes, at + 4);
+    if (readU32(this.#bytes, at) > MAX_SAFE_HIGH) throw new DecodeError("integer above 2^53-1");
+    return readU53(this.#bytes, at);
   }
 
   i64(): bigint {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { Slab } from "./slab.ts";
+import { Slab, unshared } from "./slab.ts";
 
 test("slab: arrays of any sizes are zero at first and never overlap", () => {
   fc.assert(
@@ -16,4 +16,12 @@ test("slab: arrays of any sizes are zero at first and never overlap", () => {
       for (const [i, array] of arrays.entries()) assert.ok(array.every((byte) => byte === (i % 255) + 1));
     }),
   );
+});
+
+test("slab: what is unshared keeps no slab in memory, and what has its own array is not copied", () => {
+  const small = new Slab().allocate(3).fill(7);
+  assert.ok(small.buffer.byteLength > 3);
+  assert.deepEqual([unshared(small), unshared(small).buffer.byteLength], [small, 3]);
+  const own = new Uint8Array(3);
+  assert.equal(unshared(own), own);
 });

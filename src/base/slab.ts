@@ -24,3 +24,8 @@ export class Slab {
     return this.#bytes.subarray(start, this.#used);
   }
 }
+
+/** The same bytes in an array that keeps no others in memory. */
+export function unshared(bytes: Uint8Array): Uint8Array {
+  return bytes.length === bytes.buffer.byteLength ? bytes : bytes.slice();
+}

@@ -3,6 +3,7 @@
  * bundle is executed.
  */
 import { BUNDLE_SIZE_BYTES, MAX_OPERATION_SIZE_BYTES, MAX_OPERATIONS_PER_BUNDLE } from "../base/limits.ts";
+import { unshared } from "../base/slab.ts";
 import { OUTBOX_MAX } from "../consensus/outbox.ts";
 import type { BackendErrorCode, Operation } from "../store/types.ts";
 import { type AnyOperation, encodeAnyOperation } from "./cluster-operation.ts";
@@ -91,7 +92,9 @@ export class Bundling {
     const load = Math.max(bytes.length, partsLoadBytes(bytes)) + RECORD_LOAD_BYTES * recordsToRead;
     // A request within etcd's limit may be longer here: a transaction of very many small operations.
     if (bytes.length > MAX_OPERATION_SIZE_BYTES) this.#host.failed(id, "requestTooLarge");
-    else (load < HEAVY_LOAD_BYTES ? this.#waiting : this.#heavy.waiting).add(client, { id, bytes, load });
+    else if (load < HEAVY_LOAD_BYTES) this.#waiting.add(client, { id, bytes, load });
+    // It may wait for long, and must not keep the memory of those that pass it.
+    else this.#heavy.waiting.add(client, { id, bytes: unshared(bytes), load });
   }
 
   /**

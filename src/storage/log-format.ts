@@ -18,7 +18,7 @@
  *   durable. (Sectors are taken to be written whole.)
  */
 import { crc32 } from "node:zlib";
-import { readU32 } from "../base/bytes.ts";
+import { readU32, readU53, writeU53 } from "../base/bytes.ts";
 
 /** The unit that a disk writes whole or not at all. */
 export const SECTOR_SIZE_BYTES = 512;
@@ -97,8 +97,8 @@ export function encodeSegmentHeader(header: SegmentHeader): Buffer {
   const sector = Buffer.alloc(SECTOR_SIZE_BYTES);
   sector.writeUInt32BE(SEGMENT_MAGIC, 0);
   sector.writeUInt32BE(LOG_FORMAT_VERSION, 8);
-  writeU53(sector, header.number, 12);
-  writeU53(sector, header.sizeBytes, 20);
+  writeU53(sector, 12, header.number);
+  writeU53(sector, 20, header.sizeBytes);
   sector.set(header.logId, 28);
   sector.set(header.nonce, 44);
   sector.writeUInt32BE(header.owner.length, 52);
@@ -142,8 +142,8 @@ export function encodeBatch(into: Buffer, content: BatchContent): { sizeBytes: n
   into.fill(PADDING, at, sizeBytes);
   spread(into, sizeBytes, markOf(content.nonce));
   into.set(content.nonce, 8);
-  writeU53(into, content.firstSequence, 16);
-  writeU53(into, content.keptFrom, 24);
+  writeU53(into, 16, content.firstSequence);
+  writeU53(into, 24, content.keptFrom);
   into.writeUInt32BE(content.records.length, 32);
   into.writeUInt32BE(payloadSizeBytes, 36);
   into.writeUInt32BE(0, 40);
@@ -230,13 +230,4 @@ export function recordsFit(bytes: Buffer, at: number, header: BatchHeader): bool
     position += RECORD_HEADER_SIZE_BYTES + payload.readUInt32BE(position);
   }
   return position === payload.length;
-}
-
-function writeU53(bytes: Buffer, value: number, at: number): void {
-  bytes.writeUInt32BE(Math.floor(value / 0x100000000), at);
-  bytes.writeUInt32BE(value >>> 0, at + 4);
-}
-
-function readU53(bytes: Buffer, at: number): number {
-  return bytes.readUInt32BE(at) * 0x100000000 + bytes.readUInt32BE(at + 4);
 }

@@ -36,12 +36,17 @@ const HASHED_SIZE_BYTES = 64;
 
 type Versions = number[] | undefined;
 
+/** The same number. V8 takes all from a Float64Array for fractions, and keeps those in a box of their own in each object. */
+function asInteger(value: number): number {
+  return value <= 0x7fffffff ? value | 0 : value;
+}
+
 function hashOf(key: string): number {
   let hash = key.length;
   for (let i = Math.max(0, key.length - HASHED_SIZE_BYTES); i < key.length; i++) {
     hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
   }
-  return (hash ^ (hash >>> 15)) >>> 0;
+  return (hash ^ (hash >>> 16)) & 0xffff;
 }
 
 export class KeyBlock implements Block<KeyEntry> {
@@ -53,7 +58,7 @@ export class KeyBlock implements Block<KeyEntry> {
   #leases = new BigInt64Array(0);
   #short = new Uint32Array(0);
   /** One number for each key: they lie side by side, so that a key is found without looking at the others. */
-  #hashes = new Uint32Array(0);
+  #hashes = new Uint16Array(0);
   /** Keys in the order in which they came, with those removed since. */
   #text = new Uint8Array(0);
   #textEnd = 0;
@@ -103,10 +108,10 @@ export class KeyBlock implements Block<KeyEntry> {
     const short = at * Short.count;
     return {
       key: this.#unpacked?.[at] ?? key,
-      createRevision: this.#long[long + Long.createRevision]!,
-      modRevision: this.#long[long + Long.modRevision]!,
+      createRevision: asInteger(this.#long[long + Long.createRevision]!),
+      modRevision: asInteger(this.#long[long + Long.modRevision]!),
       sub: this.#short[short + Short.sub]!,
-      version: this.#long[long + Long.version]!,
+      version: asInteger(this.#long[long + Long.version]!),
       lease: this.hasLease(at) ? this.#leases[long + Long.lease]! : 0n,
       owner: this.#short[short + Short.owner]!,
       author: this.#short[short + Short.author]!,
@@ -268,7 +273,7 @@ export class KeyBlock implements Block<KeyEntry> {
     this.#long = long;
     this.#leases = new BigInt64Array(bytes);
     this.#short = new Uint32Array(bytes);
-    const hashes = new Uint32Array(count);
+    const hashes = new Uint16Array(count);
     hashes.set(this.#hashes.subarray(0, this.#size));
     this.#hashes = hashes;
   }

@@ -2,8 +2,9 @@
  * Canonical bytes of operations, as they stand in bundles: one tag byte, then the fields in the order of
  * types.ts. Decoding is strict: what it accepts encodes to the same bytes again.
  */
-import { toByteString } from "../base/bytes.ts";
+import { readU32, toByteString } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
+import { Slab } from "../base/slab.ts";
 import { readAuthChange, writeAuthChange } from "./auth-change.ts";
 import { isKnownCompare, TXN_OPS_MAX } from "./request-checks.ts";
 import {
@@ -43,13 +44,15 @@ const KEYS_ONLY = 2;
 const COUNT_ONLY = 4;
 const HIGH_UNIT = 0x100000000;
 
-/** The canonical bytes of an operation. Numbers beyond +-(2^53-1) are cut to that. */
+const scratch = new Writer(4096);
+const slab = new Slab();
+
+/** The canonical bytes of an operation, in an array that they may share with others. Numbers beyond +-(2^53-1) are cut to that. */
 export function encodeOperation(operation: Operation): Uint8Array {
-  const isPut = operation.type === "put";
-  const writer = new Writer(isPut ? sizeOfPut(operation.put) : 256);
-  writeOperation(writer, operation);
-  // A put is nearly as long as what was made for it, and nobody else writes there.
-  return isPut ? writer.view() : writer.finish();
+  // What threw may have left something.
+  scratch.view();
+  writeOperation(scratch, operation);
+  return scratch.finishIn(slab);
 }
 
 /**
@@ -73,9 +76,9 @@ export function decodeOperation(bytes: Uint8Array): Operation {
  */
 function decodePlainPut(bytes: Uint8Array): Operation | undefined {
   const { length } = bytes;
-  const valueLengthAt = 5 + lengthAt(bytes, 1);
+  const valueLengthAt = 5 + readU32(bytes, 1);
   const valueAt = valueLengthAt + 4;
-  const leaseAt = valueAt + (valueAt <= length ? lengthAt(bytes, valueLengthAt) : 0);
+  const leaseAt = valueAt + (valueAt <= length ? readU32(bytes, valueLengthAt) : 0);
   if (length !== leaseAt + 9) return undefined;
   for (let i = leaseAt; i < leaseAt + 8; i++) if (bytes[i] !== 0) return undefined;
   const flags = bytes[leaseAt + 8]!;
@@ -91,14 +94,6 @@ function decodePlainPut(bytes: Uint8Array): Operation | undefined {
       ignoreLease: false,
     },
   };
-}
-
-function lengthAt(bytes: Uint8Array, at: number): number {
-  return bytes[at]! * 0x1000000 + ((bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!);
-}
-
-function sizeOfPut(put: PutRequest): number {
-  return 32 + put.key.length + put.value.length;
 }
 
 function writeOperation(writer: Writer, operation: Operation): void {
@@ -175,7 +170,9 @@ function writeSigned(writer: Writer, value: number): void {
 }
 
 function readSigned(reader: Reader): number {
-  const value = (reader.u32() | 0) * HIGH_UNIT + reader.u32();
+  const [high, low] = [reader.u32() | 0, reader.u32()];
+  // As readU53, and for its reason.
+  const value = high === 0 ? low : high * HIGH_UNIT + low;
   if (!Number.isSafeInteger(value)) throw new DecodeError("integer beyond 2^53-1");
   return value;
 }

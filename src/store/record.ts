@@ -6,7 +6,7 @@
  * lease i64, revision and sub of the put before (u53, u32; zero when there is none), key length u32, agreed
  * time of the change in milliseconds u53, its author and the key's owner u32 each (authors.ts), key, value. A record is found under its revision (8 bytes) and sub (4 bytes).
  */
-import { readU32, toByteString } from "../base/bytes.ts";
+import { readU32, readU53, toByteString, writeU32, writeU53 } from "../base/bytes.ts";
 import { Slab } from "../base/slab.ts";
 import { EngineCorruptError } from "./engine.ts";
 import type { KeyValue, WatchEvent } from "./types.ts";
@@ -17,7 +17,6 @@ const AUTHOR_AT = 61;
 const OWNER_AT = 65;
 const KIND_PUT = 1;
 const KIND_DELETE = 2;
-const HIGH_UNIT = 0x100000000;
 
 /** Finds the version before a record, for watchers that want it. */
 export interface PreviousSource {
@@ -48,8 +47,7 @@ export interface ChangeOrigin {
 }
 
 /**
- * One record, in memory. It is the watch event of its change too, so that all watchers share one object with
- * its key-value pair and the version before.
+ * One record as it is read. It is the watch event of its change too, with its key-value pair and the version before.
  */
 export class StoredRecord implements WatchEvent {
   readonly type: "put" | "delete";
@@ -82,7 +80,7 @@ export class StoredRecord implements WatchEvent {
 
   /** Agreed time of the change. */
   get timeMs(): number {
-    return readU53(this.bytes, TIME_AT);
+    return timeOfRecord(this.bytes);
   }
 
   /** Number of the member whose bundle brought the change; 0 for nobody. */
@@ -128,9 +126,14 @@ export function valueOfRecord(bytes: Uint8Array, key: string): Uint8Array {
   return bytes.subarray(HEADER_SIZE_BYTES + key.length);
 }
 
+/** Agreed time of the change in a record. */
+export function timeOfRecord(bytes: Uint8Array): number {
+  return readNumber(bytes, TIME_AT);
+}
+
 /** Where a record belongs: its revision, and which change of that it is. */
 export function readPlace(record: Uint8Array): { readonly revision: number; readonly sub: number } {
-  return { revision: readU53(record, 1), sub: readU32(record, 9) };
+  return { revision: readNumber(record, 1), sub: readU32(record, 9) };
 }
 
 export const RECORD_KEY_SIZE_BYTES = 12;
@@ -189,12 +192,12 @@ export function decodeRecord(bytes: Uint8Array, source: PreviousSource): StoredR
   const fields: RecordFields = {
     put,
     key: toByteString(bytes, HEADER_SIZE_BYTES, end),
-    modRevision: readU53(bytes, 1),
+    modRevision: readNumber(bytes, 1),
     sub: readU32(bytes, 9),
-    createRevision: readU53(bytes, 13),
-    version: readU53(bytes, 21),
+    createRevision: readNumber(bytes, 13),
+    version: readNumber(bytes, 21),
     lease: readI64(bytes, 29),
-    prevRevision: readU53(bytes, 37),
+    prevRevision: readNumber(bytes, 37),
     prevSub: readU32(bytes, 45),
     owner: readU32(bytes, OWNER_AT),
   };
@@ -220,34 +223,22 @@ export function keyValueOfRecord(bytes: Uint8Array, key: string, revision: numbe
   const fits =
     bytes.length >= end &&
     bytes[0] === KIND_PUT &&
-    readU53(bytes, 1) === revision &&
+    readNumber(bytes, 1) === revision &&
     readU32(bytes, 9) === sub &&
     readU32(bytes, 49) === key.length;
   if (!fits) throw anotherRecord(revision, sub);
   return {
     key,
-    createRevision: readU53(bytes, 13),
+    createRevision: readNumber(bytes, 13),
     modRevision: revision,
-    version: readU53(bytes, 21),
+    version: readNumber(bytes, 21),
     value: bytes.subarray(end),
     lease: readI64(bytes, 29),
   };
 }
 
-function writeU32(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value >>> 24;
-  bytes[at + 1] = value >>> 16;
-  bytes[at + 2] = value >>> 8;
-  bytes[at + 3] = value;
-}
-
-function writeU53(bytes: Uint8Array, at: number, value: number): void {
-  writeU32(bytes, at, Math.floor(value / HIGH_UNIT));
-  writeU32(bytes, at + 4, value >>> 0);
-}
-
-function readU53(bytes: Uint8Array, at: number): number {
-  const value = readU32(bytes, at) * HIGH_UNIT + readU32(bytes, at + 4);
+function readNumber(bytes: Uint8Array, at: number): number {
+  const value = readU53(bytes, at);
   if (!Number.isSafeInteger(value)) throw new EngineCorruptError("a record has an impossible number");
   return value;
 }
