@@ -32,14 +32,15 @@ export function shareOf({ key, sizeBytes }: Pick<SizedVersion, "key" | "sizeByte
 export class SizeBook {
   #liveBytes = 0;
   #historyBytes = 0;
-  /** Bytes that became history at revision `#base + i`, at `#head + i`: for revisions above the last compaction. */
-  #historyByRevision: number[] = [];
+  /** Bytes that became history at revision `#base + i`, at `#head + i` and before `#end`: for revisions above the last compaction. */
+  #historyByRevision = new Float64Array(0);
   /** Whom those bytes count for; where a revision has changed several keys, others may have a part of them. */
-  #payers: number[] = [];
+  #payers = new Uint32Array(0);
   readonly #otherPayers = new Map<number, Map<number, number>>();
   /** What counts for each author: the versions that it wrote, and their deletions. */
   #byAuthor: number[] = [];
   #head = 0;
+  #end = 0;
   #base = 0;
 
   get totalBytes(): number {
@@ -60,11 +61,12 @@ export class SizeBook {
   reset(compactRevision: number): void {
     this.#liveBytes = 0;
     this.#historyBytes = 0;
-    this.#historyByRevision = [];
-    this.#payers = [];
+    this.#historyByRevision = new Float64Array(0);
+    this.#payers = new Uint32Array(0);
     this.#otherPayers.clear();
     this.#byAuthor = [];
     this.#head = 0;
+    this.#end = 0;
     this.#base = compactRevision + 1;
   }
 
@@ -93,12 +95,10 @@ export class SizeBook {
   /** Bytes that compaction at `revision` or later will free. */
   #addHistory(revision: number, payer: number, sizeBytes: number): void {
     if (revision < this.#base) return;
+    if (this.#head + revision - this.#base >= this.#payers.length) this.#moveUp(revision - this.#base + 1);
     const index = this.#head + revision - this.#base;
     const list = this.#historyByRevision;
-    while (list.length <= index) {
-      list.push(0);
-      this.#payers.push(0);
-    }
+    this.#end = Math.max(this.#end, index + 1);
     if (list[index] === 0) this.#payers[index] = payer;
     else if (this.#payers[index] !== payer) this.#addOther(revision, payer, sizeBytes);
     list[index]! += sizeBytes;
@@ -106,10 +106,22 @@ export class SizeBook {
     this.#count(payer, sizeBytes);
   }
 
+  /** Moves what is in use to the start of new arrays, with room for so many revisions and half as many again. */
+  #moveUp(count: number): void {
+    const [sizes, payers] = [this.#historyByRevision, this.#payers];
+    const capacity = count + (count >>> 1);
+    this.#historyByRevision = new Float64Array(capacity);
+    this.#historyByRevision.set(sizes.subarray(this.#head, this.#end));
+    this.#payers = new Uint32Array(capacity);
+    this.#payers.set(payers.subarray(this.#head, this.#end));
+    this.#end -= this.#head;
+    this.#head = 0;
+  }
+
   /** All of this, for `read`. */
   write(writer: Writer): void {
     writer.u53(this.#liveBytes).u53(this.#historyBytes).u53(this.#base);
-    const count = this.#historyByRevision.length - this.#head;
+    const count = this.#end - this.#head;
     writer.u32(count);
     for (let i = this.#head; i < this.#head + count; i++) {
       writer.u53(this.#historyByRevision[i]!).u32(this.#payers[i]!);
@@ -128,9 +140,12 @@ export class SizeBook {
     this.#liveBytes = liveBytes;
     this.#historyBytes = historyBytes;
     const count = reader.u32();
+    if (count > reader.remaining) throw new DecodeError("more revisions than there are bytes");
+    this.#moveUp(count);
+    this.#end = count;
     for (let i = 0; i < count; i++) {
-      this.#historyByRevision.push(reader.u53());
-      this.#payers.push(reader.u32());
+      this.#historyByRevision[i] = reader.u53();
+      this.#payers[i] = reader.u32();
     }
     const anyCount = reader.remaining;
     reader.list(anyCount, (from) => {
@@ -151,7 +166,7 @@ export class SizeBook {
   compact(revision: number): void {
     if (revision < this.#base) return;
     const list = this.#historyByRevision;
-    const end = Math.min(this.#head + revision + 1 - this.#base, list.length);
+    const end = Math.min(this.#head + revision + 1 - this.#base, this.#end);
     for (let i = this.#head; i < end; i++) {
       this.#historyBytes -= list[i]!;
       this.#count(this.#payers[i]!, -list[i]!);
@@ -160,10 +175,7 @@ export class SizeBook {
     this.#base = revision + 1;
     this.#head = end;
     // Not each time: one batch can hold thousands of compactions, each a revision further.
-    if (this.#head * 2 < list.length) return;
-    this.#historyByRevision = list.slice(end);
-    this.#payers = this.#payers.slice(end);
-    this.#head = 0;
+    if (this.#head * 2 >= this.#end) this.#moveUp(this.#end - this.#head);
   }
 
   /** Others have paid for a part of what was just taken from `payer`. */
