@@ -141,7 +141,7 @@ export class ChunkReader {
         records = [];
       }
       if (revision < recent.firstRevision) return revision;
-      for (const { bytes } of recent.recordsOf(revision)!) {
+      for (const bytes of recent.recordsOf(revision)!) {
         if (span === undefined || contains(span, keyOfRecord(bytes))) records.push(bytes);
       }
     }

@@ -27,7 +27,7 @@ export function readEvents(
   for (; revision <= to && events.length < countMax; revision++) {
     const records = space.recent.recordsOf(revision);
     if (records === undefined) throw new EngineCorruptError(`revision ${revision} is missing in memory`);
-    for (const record of records) events.push(record);
+    for (const bytes of records) events.push(decodeRecord(bytes, space));
   }
   return events;
 }

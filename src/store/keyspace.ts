@@ -21,9 +21,11 @@ import {
   type RecordFields,
   recordKey,
   recordSizeBytes,
-  StoredRecord,
+  type StoredRecord,
+  timeOfRecord,
   valueOfRecord,
 } from "./record.ts";
+import { keyOfRecord } from "./record-chunks.ts";
 import { SizeBook } from "./size-book.ts";
 import type { KeyValue } from "./types.ts";
 import { answerBudget, operationBudget, type WorkBudget } from "./work-budget.ts";
@@ -58,7 +60,7 @@ export class Keyspace implements PreviousSource {
   loadCount = 0;
   #revision = 1;
   #compactRevision = -1;
-  #changes: StoredRecord[] = [];
+  #changes: Uint8Array[] = [];
   #changing = false;
   /** Records that were no records when they were read. */
   damagedCount = 0;
@@ -182,8 +184,8 @@ export class Keyspace implements PreviousSource {
 
   #append(fields: RecordFields, value: Uint8Array): void {
     const bytes = this.#encoder.encode(fields, this.origin, value);
-    this.#engine.put(Table.record, recordKey(fields.modRevision, fields.sub), bytes);
-    this.#changes.push(new StoredRecord(fields, bytes, this));
+    this.#engine.put(Table.record, keyOfRecord(bytes), bytes);
+    this.#changes.push(bytes);
     this.#digest.addRecord(bytes);
   }
 
@@ -201,13 +203,13 @@ export class Keyspace implements PreviousSource {
   }
 
   /** A record of the group of changes in progress, or a recent one. */
-  #inMemory(revision: number, sub: number): StoredRecord | undefined {
+  #inMemory(revision: number, sub: number): Uint8Array | undefined {
     return revision > this.#revision ? this.#changes[sub]! : this.recent.get(revision, sub);
   }
 
-  /** Bytes of a record that is not in memory; its absence or damage is an EngineCorruptError. */
-  #engineBytes(revision: number, sub: number): Uint8Array {
-    const bytes = this.#engine.get(Table.record, recordKey(revision, sub));
+  /** Bytes of a record; its absence or damage is an EngineCorruptError. */
+  #bytesOf(revision: number, sub: number): Uint8Array {
+    const bytes = this.#inMemory(revision, sub) ?? this.#engine.get(Table.record, recordKey(revision, sub));
     if (bytes === undefined) {
       throw new EngineCorruptError(`the record of revision ${revision}.${sub} is missing; repair from peers`);
     }
@@ -216,9 +218,7 @@ export class Keyspace implements PreviousSource {
 
   /** The newest value of a key that exists. A view, not a copy. */
   value(entry: KeyEntry): Uint8Array {
-    const { key, modRevision, sub } = entry;
-    const bytes = this.#inMemory(modRevision, sub)?.bytes ?? this.#engineBytes(modRevision, sub);
-    return valueOfRecord(bytes, key);
+    return valueOfRecord(this.#bytesOf(entry.modRevision, entry.sub), entry.key);
   }
 
   keyValue(entry: KeyEntry): KeyValue {
@@ -235,9 +235,7 @@ export class Keyspace implements PreviousSource {
 
   /** The record at a position that the index or a newer record names. */
   record(revision: number, sub: number): StoredRecord {
-    const held = this.#inMemory(revision, sub);
-    if (held !== undefined) return held;
-    const record = decodeRecord(this.#engineBytes(revision, sub), this);
+    const record = decodeRecord(this.#bytesOf(revision, sub), this);
     if (record.modRevision !== revision || record.sub !== sub) throw anotherRecord(revision, sub);
     return record;
   }
@@ -245,7 +243,7 @@ export class Keyspace implements PreviousSource {
   /** Agreed time of a revision that is not compacted. A restored one has the time 0, and may have no record. */
   timeOf(revision: number): number {
     const held = this.#inMemory(revision, 0);
-    if (held !== undefined) return held.timeMs;
+    if (held !== undefined) return timeOfRecord(held);
     const { damagedCount } = this.#engine;
     const isAbsent = this.#engine.get(Table.record, recordKey(revision, 0)) === undefined;
     return isAbsent && this.#engine.damagedCount === damagedCount ? 0 : this.record(revision, 0).timeMs;
@@ -263,9 +261,7 @@ export class Keyspace implements PreviousSource {
       before = this.record(before.prevRevision, before.prevSub);
     const { prevRevision, prevSub } = before;
     if (prevRevision === 0) return undefined;
-    const held = this.#inMemory(prevRevision, prevSub);
-    if (held !== undefined) return held.kv;
-    return keyValueOfRecord(this.#engineBytes(prevRevision, prevSub), record.key, prevRevision, prevSub);
+    return keyValueOfRecord(this.#bytesOf(prevRevision, prevSub), record.key, prevRevision, prevSub);
   }
 
   /** Compacts logically: older revisions can not be read any more. The caller checked the revision. */

@@ -45,7 +45,7 @@ export class NewLeaves {
     }
     const leaves = this.#groups.get(group);
     if (leaves === undefined) return;
-    for (const { bytes } of recent.recordsOf(revision)!) leaves.add(bytes);
+    for (const bytes of recent.recordsOf(revision)!) leaves.add(bytes);
     if (leaves.isSplit || revision === last) leaves.finish();
   }
 

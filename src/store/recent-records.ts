@@ -1,13 +1,23 @@
 /**
  * The newest records, kept in memory up to a number of bytes: watchers and reads of what was just written
  * are served from here without touching the engine. Whole revisions come and go.
+ *
+ * Only where each lies is kept, and no object: V8 copies every young object that lives for a second twice, and for these that
+ * took longer than to execute their puts.
  */
-import type { StoredRecord } from "./record.ts";
+
+const GONE = new ArrayBuffer(0);
+/** So many records have gone before the others move up. */
+const PASSED_MIN = 1024;
 
 export class RecentRecords {
   readonly #sizeMaxBytes: number;
-  /** Records of revision `#first + i` at `#head + i`. */
-  #revisions: StoredRecord[][] = [];
+  /** Of each record, in order. */
+  #buffers: ArrayBufferLike[] = [];
+  #offsets: number[] = [];
+  #lengths: number[] = [];
+  /** Where among them revision `#first + i` begins, at `#head + i`; behind the last one, where the next will. */
+  #starts: number[] = [0];
   #head = 0;
   #first = 0;
   #sizeBytes = 0;
@@ -17,50 +27,80 @@ export class RecentRecords {
     this.#sizeMaxBytes = sizeMaxBytes;
   }
 
+  get #count(): number {
+    return this.#starts.length - 1 - this.#head;
+  }
+
   /** The oldest revision that is here; every later one is here too. Infinity when none is. */
   get firstRevision(): number {
-    return this.#head < this.#revisions.length ? this.#first : Number.POSITIVE_INFINITY;
+    return this.#count > 0 ? this.#first : Number.POSITIVE_INFINITY;
   }
 
   get sizeBytes(): number {
     return this.#sizeBytes;
   }
 
-  /** Adds the records of the revision that follows the newest one here. */
-  append(revision: number, records: StoredRecord[]): void {
-    if (this.#head === this.#revisions.length) {
-      this.#revisions.length = 0;
-      this.#head = 0;
-      this.#first = revision;
+  /** Adds the records of the revision that follows the newest one here. Their bytes must not change any more. */
+  append(revision: number, records: readonly Uint8Array[]): void {
+    if (this.#count === 0) this.#first = revision;
+    for (const { buffer, byteOffset, length } of records) {
+      this.#buffers.push(buffer);
+      this.#offsets.push(byteOffset);
+      this.#lengths.push(length);
+      this.#sizeBytes += length;
     }
-    this.#revisions.push(records);
-    for (const record of records) this.#sizeBytes += record.bytes.length;
+    this.#starts.push(this.#buffers.length);
     while (this.#sizeBytes > this.#sizeMaxBytes) this.#dropOldest();
   }
 
   #dropOldest(): void {
-    for (const record of this.#revisions[this.#head]!) this.#sizeBytes -= record.bytes.length;
-    // An empty list in its place lets the records go before the array is cut.
-    this.#revisions[this.#head] = [];
+    const end = this.#starts[this.#head + 1]!;
+    for (let at = this.#starts[this.#head]!; at < end; at++) {
+      this.#sizeBytes -= this.#lengths[at]!;
+      this.#buffers[at] = GONE;
+    }
     this.#head++;
     this.#first++;
-    if (this.#head >= 1024 && this.#head * 2 >= this.#revisions.length) {
-      this.#revisions = this.#revisions.slice(this.#head);
-      this.#head = 0;
-    }
+    if (end < PASSED_MIN || end * 2 < this.#buffers.length) return;
+    this.#buffers = this.#buffers.slice(end);
+    this.#offsets = this.#offsets.slice(end);
+    this.#lengths = this.#lengths.slice(end);
+    this.#starts = this.#starts.slice(this.#head).map((start) => start - end);
+    this.#head = 0;
   }
 
-  /** All records of one revision in order, or undefined when it is not here. */
-  recordsOf(revision: number): readonly StoredRecord[] | undefined {
-    return revision < this.#first ? undefined : this.#revisions[this.#head + revision - this.#first];
+  /** Its place in `#starts`, or -1. */
+  #placeOf(revision: number): number {
+    const index = revision - this.#first;
+    return index >= 0 && index < this.#count ? this.#head + index : -1;
   }
 
-  get(revision: number, sub: number): StoredRecord | undefined {
-    return this.recordsOf(revision)?.[sub];
+  #view(at: number): Uint8Array {
+    return new Uint8Array(this.#buffers[at]!, this.#offsets[at], this.#lengths[at]);
+  }
+
+  /** Views of all records of one revision in order, or undefined when it is not here. */
+  recordsOf(revision: number): Uint8Array[] | undefined {
+    const place = this.#placeOf(revision);
+    if (place < 0) return undefined;
+    const records: Uint8Array[] = [];
+    for (let at = this.#starts[place]!; at < this.#starts[place + 1]!; at++) records.push(this.#view(at));
+    return records;
+  }
+
+  /** A view of one record, or undefined when it is not here. */
+  get(revision: number, sub: number): Uint8Array | undefined {
+    const place = this.#placeOf(revision);
+    if (place < 0) return undefined;
+    const at = this.#starts[place]! + sub;
+    return at < this.#starts[place + 1]! ? this.#view(at) : undefined;
   }
 
   clear(): void {
-    this.#revisions = [];
+    this.#buffers = [];
+    this.#offsets = [];
+    this.#lengths = [];
+    this.#starts = [0];
     this.#head = 0;
     this.#sizeBytes = 0;
   }

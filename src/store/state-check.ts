@@ -204,7 +204,8 @@ export class StateCheck {
       let costBytes = ROW_COST_BYTES;
       // Some of it may have left memory, or been compacted, since the step before.
       const records = revision <= reader.collectedRevision ? [] : (space.recent.recordsOf(revision) ?? []);
-      for (const record of records) {
+      for (const bytes of records) {
+        const record = decodeRecord(bytes, space);
         const stored = engine.get(Table.record, recordKey(revision, record.sub));
         if (stored === undefined || !equalBytes(stored, record.bytes) || !fitsIndex(space, record)) {
           const found = stored && markOf(decodeRecord(stored, space), hasher);

@@ -91,11 +91,17 @@ export function leafOf(hasher: Hasher, chunk: number, bytes: Uint8Array): Child 
 /** Rows of this size on average are hashed where they lie; smaller ones are quicker copied together. */
 const LARGE_ROW_SIZE_BYTES = 4096;
 
+/** Up to so much they are copied into memory that is used again. */
+const JOINED_SIZE_BYTES = CHUNK_ROWS * LARGE_ROW_SIZE_BYTES;
+const joined = new Writer();
+
 /** The leaf of the chunk that these rows make. */
 export function leafOfRows(hasher: Hasher, chunk: number, rows: readonly Uint8Array[]): Child {
   const sizeBytes = rows.reduce((sum, row) => sum + 4 + row.length, 0);
   if (rows.length > CHUNK_ROWS || sizeBytes < rows.length * LARGE_ROW_SIZE_BYTES) {
-    return leafOf(hasher, chunk, chunkBytes(rows));
+    if (sizeBytes > JOINED_SIZE_BYTES) return leafOf(hasher, chunk, chunkBytes(rows));
+    for (const row of rows) joined.bytes(row);
+    return leafOf(hasher, chunk, joined.view());
   }
   const parts = rows.flatMap((row) => [new Writer(4).u32(row.length).finish(), row]);
   const hash = hasher.hash(LEAF_DOMAIN, new Writer(8).u53(chunk).finish(), ...parts);

@@ -219,12 +219,10 @@ test("a revision is never split among answers to watchers", () => {
   }
 });
 
-test("events of recent revisions are shared, with their previous version", () => {
+test("an event of a recent revision has its previous version", () => {
   const store = newStore();
   run(store, 1, op.put("a", "1"), op.put("a", "2"));
   const [event] = store.events(3, 3, 9);
-  assert.equal(store.events(3, 3, 9)[0], event);
-  assert.equal(event!.prevKv, event!.prevKv);
   assert.deepEqual(event!.prevKv!.value, fromByteString("1"));
 });
 
