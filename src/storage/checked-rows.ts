@@ -3,12 +3,17 @@
  * is as if it were not there, and counted.
  */
 import { crc32 } from "node:zlib";
-import { readU32, toByteString } from "../base/bytes.ts";
+import { readU32, toByteString, writeU32 } from "../base/bytes.ts";
 import { type Engine, EngineCorruptError, type Table } from "../store/engine.ts";
 
 export const CRC_SIZE_BYTES = 4;
 /** With more damaged rows than these the file is given up as a whole. */
 const DAMAGED_MAX = 10_000;
+
+/** Puts the checksum behind a key and its value that lie side by side from `start` to `end`. */
+export function putChecksum(bytes: Uint8Array, start: number, end: number): void {
+  writeU32(bytes, end, crc32(bytes.subarray(start, end)));
+}
 
 export class CheckedRows {
   /** Those that were found damaged, by table and key. */

@@ -160,3 +160,29 @@ test("lmdb engine: a file that grows lies in memory once", async () => {
   await engine.close();
   assert.equal(maps.filter((line) => line.endsWith("/growing/data.mdb")).length, 1);
 });
+
+test("lmdb engine: what was read from memory stays as it is when that memory takes other rows", async () => {
+  const engine = new LmdbEngine({ path: join(base, "buffers"), writeIntervalMs: 60_000 });
+  const read: { key: Uint8Array; value: Uint8Array }[][] = [];
+  // The largest is more than the memory of a generation holds at first.
+  const sizesBytes = [10, 10, 10, 5000, 7 * 2 ** 20, 10, 10];
+  const rowOf = (i: number) => ({ key: Uint8Array.of(i), value: new Uint8Array(sizesBytes[i]!).fill(i + 1) });
+  for (const i of sizesBytes.keys()) {
+    const { key, value } = rowOf(i);
+    engine.put(Table.row, key, value);
+    engine.put(Table.meta, key, value);
+    read.push([
+      { key, value: engine.get(Table.row, key)! },
+      ...engine.range(Table.meta, key, Uint8Array.of(9), 1),
+    ]);
+    engine.commit();
+    await engine.flushed();
+  }
+  for (const i of sizesBytes.keys()) {
+    const row = rowOf(i);
+    assert.deepEqual(read[i], [row, row]);
+    assert.deepEqual(engine.get(Table.row, row.key), row.value);
+  }
+  assert.equal(engine.damagedCount, 0);
+  await engine.close();
+});

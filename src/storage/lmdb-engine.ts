@@ -9,12 +9,11 @@
  * Each value carries a CRC-32 over its key and itself, checked whenever it is read. What does not fit its checksum is as if
  * it were not there, and counted, so that whoever reads can have it mended.
  */
-import { crc32 } from "node:zlib";
 import { type Database, open, type RootDatabase } from "lmdb";
 import { toByteString } from "../base/bytes.ts";
 import { Slab } from "../base/slab.ts";
-import { type Engine, EngineCorruptError, type EngineEntry, type Table } from "../store/engine.ts";
-import { CheckedRows, CRC_SIZE_BYTES } from "./checked-rows.ts";
+import { type Engine, EngineCorruptError, type EngineEntry, Table } from "../store/engine.ts";
+import { CheckedRows } from "./checked-rows.ts";
 import { causeOf, named } from "./lmdb-errors.ts";
 import { Generation, type Row, TABLE_NAMES } from "./lmdb-generation.ts";
 import { makeDirectory, syncDirectory } from "./log-segment.ts";
@@ -23,6 +22,10 @@ import { makeDirectory, syncDirectory } from "./log-segment.ts";
 const MAP_SIZE_BYTES = 4 * 2 ** 30;
 const WRITE_INTERVAL_MS = 1000;
 const WRITE_SIZE_BYTES = 4 * 1024 * 1024;
+/** A generation is handed over at WRITE_SIZE_BYTES, behind a unit that may have the largest value. */
+const BUFFER_SIZE_BYTES = WRITE_SIZE_BYTES + 2 * 1024 * 1024;
+/** So many buffers are kept for generations to come: the system takes longer to hand out new memory than we do to fill it. */
+const SPARE_BUFFERS_MAX = 2;
 /** Above this much in memory, each turn that commits waits a little for LMDB's writer thread to catch up. */
 const THROTTLE_SIZE_BYTES = 32 * 1024 * 1024;
 const THROTTLE_MS = 10;
@@ -56,7 +59,8 @@ export class LmdbEngine implements Engine {
   readonly #onError: (error: unknown) => void;
   /** Told how long each write to LMDB took. */
   onWritten: ((durationMs: number) => void) | undefined;
-  #open = new Generation();
+  readonly #spareBuffers: Uint8Array[] = [];
+  #open = this.#newGeneration();
   /** Handed to LMDB and not yet known to be committed; oldest first. */
   #writing: Generation[] = [];
   #uncommitted = false;
@@ -107,21 +111,30 @@ export class LmdbEngine implements Engine {
 
   #get(table: Table, key: Uint8Array): Uint8Array | undefined {
     const name = toByteString(key);
-    const row = this.#open.tables[table]!.get(name);
-    if (row !== undefined) return row.value;
-    if (this.#open.cleared) return undefined;
-    for (let i = this.#writing.length - 1; i >= 0; i--) {
-      const generation = this.#writing[i]!;
-      const older = generation.tables[table]!.get(name);
-      if (older !== undefined) return older.value;
+    for (let i = this.#writing.length; i >= 0; i--) {
+      const generation = i === this.#writing.length ? this.#open : this.#writing[i]!;
+      const row = generation.get(table, name);
+      if (row !== undefined) return row.value && this.#copyOf(row.value);
       if (generation.cleared) return undefined;
     }
     const stored = this.#databases[table]!.getBinaryFast(key);
     if (stored === undefined) return undefined;
     // LMDB reads into a buffer of its own that the next read overwrites; its length is that of this value.
-    const copy = this.#read.allocate(stored.length);
-    copy.set(stored.subarray(0, stored.length));
-    return this.#rows.value(table, key, copy);
+    return this.#rows.value(
+      table,
+      key,
+      this.#copyOf(new Uint8Array(stored.buffer, stored.byteOffset, stored.length)),
+    );
+  }
+
+  #copyOf(bytes: Uint8Array): Uint8Array {
+    const copy = this.#read.allocate(bytes.length);
+    copy.set(bytes);
+    return copy;
+  }
+
+  #newGeneration(): Generation {
+    return new Generation(this.#spareBuffers.pop() ?? new Uint8Array(BUFFER_SIZE_BYTES));
   }
 
   get damagedCount(): number {
@@ -162,7 +175,7 @@ export class LmdbEngine implements Engine {
   ): void {
     let at = 0;
     const takeBuffered = (row: Row) => {
-      if (row.value !== undefined) entries.push({ key: row.key, value: row.value });
+      if (row.value !== undefined) entries.push({ key: row.key.slice(), value: this.#copyOf(row.value) });
     };
     if (!cleared) {
       // Drained here and now: a range that stays open holds a snapshot and lets the file grow.
@@ -192,7 +205,7 @@ export class LmdbEngine implements Engine {
     let cleared = false;
     for (const generation of [this.#open, ...this.#writing.toReversed()]) {
       let count = 0;
-      generation.tables[table]!.scan(from, end, (row) => {
+      generation.scan(table, from, end, (row) => {
         if (count++ < rowsMax) {
           if (!newest.has(row.name)) newest.set(row.name, row);
           return true;
@@ -270,7 +283,7 @@ export class LmdbEngine implements Engine {
     this.#writeDue = false;
     const generation = this.#open;
     if (generation.isEmpty) return;
-    this.#open = new Generation();
+    this.#open = this.#newGeneration();
     this.#writing.push(generation);
     const startedMs = performance.now();
     const written = this.#root.batch(() => this.#enqueue(generation));
@@ -278,7 +291,9 @@ export class LmdbEngine implements Engine {
       () => {
         // LMDB commits in order, so the oldest one is the one that is done.
         this.#root.resetReadTxn();
-        this.#writing.shift();
+        const { buffer } = this.#writing.shift()!;
+        const isSpare = buffer.length === BUFFER_SIZE_BYTES && this.#spareBuffers.length < SPARE_BUFFERS_MAX;
+        if (isSpare) this.#spareBuffers.push(buffer);
         this.onWritten?.(performance.now() - startedMs);
       },
       async (error: unknown) => this.#fail(await causeOf(error)),
@@ -300,36 +315,12 @@ export class LmdbEngine implements Engine {
 
   #enqueue(generation: Generation): void {
     if (generation.cleared) for (const database of this.#databases) void database.clearAsync();
-    let sizeBytes = 0;
-    const add = (row: Row) => {
-      if (row.value !== undefined) sizeBytes += row.key.length + row.value.length + CRC_SIZE_BYTES;
-      return true;
-    };
-    for (const table of generation.tables) table.scan("", undefined, add);
-    // One buffer for all values, each behind its key: the checksum of both is then one call.
-    const buffer = new Uint8Array(sizeBytes);
-    let at = 0;
-    generation.tables.forEach((rows, table) => {
+    for (const table of Object.values(Table)) {
       const database = this.#databases[table]!;
-      rows.scan("", undefined, ({ key, value }) => {
-        if (value === undefined) {
-          void database.remove(key);
-          return true;
-        }
-        buffer.set(key, at);
-        const start = at + key.length;
-        const end = start + value.length;
-        buffer.set(value, start);
-        const sum = crc32(buffer.subarray(at, end));
-        buffer[end] = sum >>> 24;
-        buffer[end + 1] = sum >>> 16;
-        buffer[end + 2] = sum >>> 8;
-        buffer[end + 3] = sum;
-        at = end + CRC_SIZE_BYTES;
-        void database.put(key, buffer.subarray(start, at) as Buffer);
-        return true;
+      generation.seal(table, (key, value) => {
+        void (value === undefined ? database.remove(key) : database.put(key, value as Buffer));
       });
-    });
+    }
   }
 
   /**

@@ -1,14 +1,22 @@
-/** Changes that wait in memory until LMDB has them. */
-import { toByteString } from "../base/bytes.ts";
+/**
+ * Changes that wait in memory until LMDB has them. They lie in one buffer, as LMDB is to get them, and are no objects: those
+ * would live just long enough for V8 to copy each of them twice.
+ */
+import { readU32, toByteString, writeU32 } from "../base/bytes.ts";
 import type { Table } from "../store/engine.ts";
 import { type OrderedMap, orderedMap } from "../store/ordered-map.ts";
+import { CRC_SIZE_BYTES, putChecksum } from "./checked-rows.ts";
 
 /** LMDB's databases, by table. */
 export const TABLE_NAMES = ["record", "row", "meta"] as const;
 /** What a row costs beside its bytes, roughly, more in time than in memory: 4 MiB are then some 10 ms. */
 const ROW_OVERHEAD_BYTES = 512;
+/** A row in the buffer: the lengths of key and value in four bytes each, then both, then room for their checksum. */
+const HEADER_SIZE_BYTES = 8;
+/** Stands for the length of a value that is deleted. */
+const DELETED = 0xffffffff;
 
-/** What is named by its key as a byte string; without a value when it is deleted. */
+/** What is named by its key as a byte string; without a value when it is deleted. Views, good while their generation is. */
 export interface Row {
   readonly name: string;
   readonly key: Uint8Array;
@@ -17,23 +25,89 @@ export interface Row {
 
 /** Units that go to LMDB together. */
 export class Generation {
-  readonly tables: readonly OrderedMap<Row>[] = TABLE_NAMES.map(() => orderedMap<Row>());
+  /** Where in the buffer the newest row of each name begins. */
+  readonly #tables: readonly OrderedMap<number>[] = TABLE_NAMES.map(() => orderedMap<number>());
+  #buffer: Uint8Array;
+  #end = 0;
   /** Everything older is gone. */
   cleared = false;
   sizeBytes = 0;
 
+  /** Writes over what is in the buffer, and takes a larger one where it needs that. */
+  constructor(buffer: Uint8Array) {
+    this.#buffer = buffer;
+  }
+
+  /** Copies both. */
   set(table: Table, key: Uint8Array, value: Uint8Array | undefined): void {
-    const name = toByteString(key);
-    this.tables[table]!.set(name, { name, key, value });
-    this.sizeBytes += key.length + (value?.length ?? 0) + ROW_OVERHEAD_BYTES;
+    const sizeBytes = key.length + (value?.length ?? 0);
+    const at = this.#reserve(HEADER_SIZE_BYTES + sizeBytes + CRC_SIZE_BYTES);
+    const buffer = this.#buffer;
+    writeU32(buffer, at, key.length);
+    writeU32(buffer, at + 4, value?.length ?? DELETED);
+    buffer.set(key, at + HEADER_SIZE_BYTES);
+    if (value !== undefined) buffer.set(value, at + HEADER_SIZE_BYTES + key.length);
+    this.#tables[table]!.set(toByteString(key), at);
+    this.sizeBytes += sizeBytes + ROW_OVERHEAD_BYTES;
+  }
+
+  #reserve(sizeBytes: number): number {
+    const at = this.#end;
+    this.#end += sizeBytes;
+    if (this.#end > this.#buffer.length) {
+      const larger = new Uint8Array(Math.max(this.#end, 2 * this.#buffer.length));
+      larger.set(this.#buffer.subarray(0, at));
+      this.#buffer = larger;
+    }
+    return at;
+  }
+
+  get(table: Table, name: string): Row | undefined {
+    const at = this.#tables[table]!.get(name);
+    return at === undefined ? undefined : this.#rowAt(at, name);
+  }
+
+  /** Visits the rows with from <= name < to in order until `visit` returns false. */
+  scan(table: Table, from: string, to: string, visit: (row: Row) => boolean): void {
+    this.#tables[table]!.scan(from, to, (at) => visit(this.#rowAt(at)));
+  }
+
+  #rowAt(at: number, name?: string): Row {
+    const buffer = this.#buffer;
+    const start = at + HEADER_SIZE_BYTES + readU32(buffer, at);
+    const length = readU32(buffer, at + 4);
+    const key = buffer.subarray(at + HEADER_SIZE_BYTES, start);
+    const value = length === DELETED ? undefined : buffer.subarray(start, start + length);
+    return { name: name ?? toByteString(key), key, value };
+  }
+
+  /** Hands on all rows of a table in order, each value with its checksum behind it. Nothing is set any more after that. */
+  seal(table: Table, take: (key: Uint8Array, checkedValue: Uint8Array | undefined) => void): void {
+    const buffer = this.#buffer;
+    this.#tables[table]!.scan("", undefined, (at) => {
+      const keyAt = at + HEADER_SIZE_BYTES;
+      const start = keyAt + readU32(buffer, at);
+      const length = readU32(buffer, at + 4);
+      if (length !== DELETED) putChecksum(buffer, keyAt, start + length);
+      const checked =
+        length === DELETED ? undefined : buffer.subarray(start, start + length + CRC_SIZE_BYTES);
+      take(buffer.subarray(keyAt, start), checked);
+      return true;
+    });
   }
 
   clear(): void {
-    for (const table of this.tables) table.clear();
+    for (const table of this.#tables) table.clear();
+    this.#end = 0;
     this.cleared = true;
   }
 
   get isEmpty(): boolean {
-    return !this.cleared && this.tables.every((table) => table.size === 0);
+    return !this.cleared && this.#tables.every((table) => table.size === 0);
+  }
+
+  /** For another generation, once LMDB has all of this one. */
+  get buffer(): Uint8Array {
+    return this.#buffer;
   }
 }
