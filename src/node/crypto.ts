@@ -14,7 +14,7 @@ import { type Hasher, SIGNATURE_SIZE_BYTES, type Signer, type Verifier } from ".
 import { sodium } from "./sodium.ts";
 
 /** Up to this size several parts are put together and hashed in one call, which beats a hash object. */
-const JOIN_LIMIT_BYTES = 2048;
+const JOIN_LIMIT_BYTES = 32 * 1024;
 const joined = new Uint8Array(JOIN_LIMIT_BYTES);
 
 /** SHA-256. */

@@ -128,7 +128,6 @@ export class Connection {
   #pause: NodeJS.Timeout | undefined;
   #throttled = 0;
   #quietMs = 0;
-  readonly #flush = () => this.#flushNow();
 
   /** `noiseSizeBytesMax`: what may come beside data, in the connection's whole life. */
   constructor(socket: TLSSocket, noiseSizeBytesMax: number, handler: ConnectionHandler) {
@@ -194,7 +193,16 @@ export class Connection {
     if (this.#flushScheduled || this.#full) return;
     this.#flushScheduled = true;
     // After the code that runs now, before anything else is read: one write for all that it sends.
-    process.nextTick(this.#flush);
+    if (Connection.#due.push(this) === 1) process.nextTick(Connection.#flushDue);
+  }
+
+  /** Connections with something to write, in the order in which they got it: a broadcast takes one tick, and not one for each. */
+  static #due: Connection[] = [];
+
+  static #flushDue(): void {
+    const due = Connection.#due;
+    Connection.#due = [];
+    for (const connection of due) connection.#flushNow();
   }
 
   /** Called at least every second: shows life when nothing else was sent, and ends a connection that is dead. */
