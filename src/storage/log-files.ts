@@ -1,5 +1,6 @@
 /** The segments of an open log: the one in use, spare ones behind it, and those whose records nobody needs any more. */
 import { close, closeSync, unlink } from "node:fs";
+import { openForDirectWrites } from "./log-direct.ts";
 import { markOf, payloadSizeMaxBytes, SECTOR_SIZE_BYTES } from "./log-format.ts";
 import type { RecoveredSegment } from "./log-recovery.ts";
 import { newSegmentHeader, openForDurableWrites } from "./log-segment.ts";
@@ -19,6 +20,7 @@ export class LogFiles {
   /** In order; behind the active one stand the spare ones. */
   readonly #segments: RecoveredSegment[];
   #activeIndex: number;
+  #open = openForDirectWrites;
   #fd: number;
   /** Of the first spare segment. Opened ahead: when the active one is full there may be no descriptor left. */
   #spareFd: number | undefined;
@@ -43,7 +45,7 @@ export class LogFiles {
     this.#segmentSizeBytes = segmentSizeBytes;
     this.#segments = [...segments];
     this.#activeIndex = activeIndex;
-    this.#fd = openForDurableWrites(this.#active.path);
+    this.#fd = this.#open(this.#active.path);
     this.#offset = this.#active.endOffset;
     this.#openSpare();
     this.#prepareSpare();
@@ -96,6 +98,24 @@ export class LogFiles {
     this.#offset += sizeBytes;
   }
 
+  /** The system has refused a write past its cache: all go through it from now on. False if they did, or cannot. */
+  useCache(): boolean {
+    if (this.#open === openForDurableWrites) return false;
+    this.#open = openForDurableWrites;
+    // First, for there may be no other descriptor left.
+    if (this.#spareFd !== undefined) closeSync(this.#spareFd);
+    this.#spareFd = undefined;
+    const direct = this.#fd;
+    try {
+      this.#fd = this.#open(this.path);
+    } catch {
+      return false;
+    }
+    closeSync(direct);
+    this.#openSpare();
+    return true;
+  }
+
   /** Goes on to the spare segment; false when `whenReady` is called later, once there is one to try again. */
   rotate(whenReady: (error: NodeJS.ErrnoException | null) => void): boolean {
     const next = this.#segments[this.#activeIndex + 1];
@@ -106,7 +126,7 @@ export class LogFiles {
       return false;
     }
     const left = this.#fd;
-    this.#fd = this.#spareFd ?? openForDurableWrites(next.path);
+    this.#fd = this.#spareFd ?? this.#open(next.path);
     this.#spareFd = undefined;
     close(left, () => {});
     this.#segments[this.#activeIndex] = { ...this.#active, endOffset: this.#offset };
@@ -166,7 +186,7 @@ export class LogFiles {
     const spare = this.#segments[this.#activeIndex + 1];
     if (!spare) return;
     try {
-      this.#spareFd = openForDurableWrites(spare.path);
+      this.#spareFd = this.#open(spare.path);
     } catch {
       // Tried again when it is needed.
     }

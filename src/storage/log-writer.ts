@@ -8,6 +8,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { LOG_BUFFER_SIZE_BYTES } from "../base/limits.ts";
+import { pageAlignedBuffer, refusesDirect } from "./log-direct.ts";
 import { type LogError, LogLimitError, LogWriteError } from "./log-errors.ts";
 import { LogFiles } from "./log-files.ts";
 import { batchSizeBytes, encodeBatch, RECORD_HEADER_SIZE_BYTES } from "./log-format.ts";
@@ -83,7 +84,7 @@ export class Log {
   #writing = false;
   /** An inline write comes at the end of this turn. */
   #inlineDue = false;
-  #buffer = Buffer.allocUnsafeSlow(64 * 1024);
+  #buffer = pageAlignedBuffer(64 * 1024);
 
   #keptFrom: number;
   #durableKeptFrom: number;
@@ -268,7 +269,7 @@ export class Log {
     const sizeBytes = batchSizeBytes(payload);
     if (!this.#files.fits(sizeBytes) && !this.#rotate()) return;
     const records = this.#takePending(count);
-    if (this.#buffer.length < sizeBytes) this.#buffer = Buffer.allocUnsafeSlow(sizeBytes + (sizeBytes >>> 1));
+    if (this.#buffer.length < sizeBytes) this.#buffer = pageAlignedBuffer(sizeBytes + (sizeBytes >>> 1));
     const keptFrom = this.#keptFrom;
     const firstSequence = this.#durableSequence + 1;
     const { chain } = encodeBatch(this.#buffer, {
@@ -329,7 +330,9 @@ export class Log {
     write(fd, this.#buffer, done, sizeBytes - done, offset + done, (error, written) => {
       const failure =
         error ?? (written > 0 ? null : Object.assign(new Error("no byte written"), { code: "EIO" }));
-      if (failure) {
+      if (failure && refusesDirect(failure) && this.#files.useCache()) {
+        this.#writeFrom(write, done, sizeBytes, then);
+      } else if (failure) {
         this.#writing = false;
         this.#fail(failure);
       } else if (done + written < sizeBytes) {
