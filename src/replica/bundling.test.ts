@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { encodeOperation } from "../store/operation.ts";
 import { Bundling } from "./bundling.ts";
 import { put } from "./testing/cluster.ts";
 
@@ -125,4 +126,28 @@ test("after a pause of their making heavy operations go one at a time and rest i
   bundling.submit(8, put("small", ""));
   assert.deepEqual([sentAt(71), sentAt(219), sentAt(220)], [[8], [], [5]]);
   assert.deepEqual(sentAt(20_000), [6, 7]);
+});
+
+test("operations that wait behind a full bundle keep no memory of what was encoded between them", () => {
+  const sent: Uint8Array[] = [];
+  const bundling = new Bundling({
+    send: (operations) => sent.push(...operations),
+    failed: () => assert.fail("there is room"),
+    nowMs: () => 0,
+    pausesUntilMs: () => 0,
+    recordsToRead: () => 0,
+    historySizeBytes: () => 0,
+  });
+  const refused = put("refused", "x".repeat(8000));
+  for (let id = 1; id <= 1000; id++) {
+    bundling.submit(id, put("key", "x"));
+    for (let i = 0; i < 8; i++) encodeOperation(refused);
+  }
+  bundling.close();
+  assert.equal(sent.length, 1000);
+  const heldBytes = [...new Set(sent.map(({ buffer }) => buffer))].reduce(
+    (sum, each) => sum + each.byteLength,
+    0,
+  );
+  assert.ok(heldBytes < 20 << 20, `${heldBytes} bytes are held`);
 });

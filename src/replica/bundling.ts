@@ -91,10 +91,15 @@ export class Bundling {
     const bytes = encodeAnyOperation(operation);
     const load = Math.max(bytes.length, partsLoadBytes(bytes)) + RECORD_LOAD_BYTES * recordsToRead;
     // A request within etcd's limit may be longer here: a transaction of very many small operations.
-    if (bytes.length > MAX_OPERATION_SIZE_BYTES) this.#host.failed(id, "requestTooLarge");
-    else if (load < HEAVY_LOAD_BYTES) this.#waiting.add(client, { id, bytes, load });
-    // It may wait for long, and must not keep the memory of those that pass it.
-    else this.#heavy.waiting.add(client, { id, bytes: unshared(bytes), load });
+    if (bytes.length > MAX_OPERATION_SIZE_BYTES) {
+      this.#host.failed(id, "requestTooLarge");
+      return;
+    }
+    const isLight = load < HEAVY_LOAD_BYTES;
+    // What may wait for long must not keep the memory of what passes it, or is refused meanwhile.
+    const isNext = isLight && this.#waiting.count < MAX_OPERATIONS_PER_BUNDLE;
+    const waiting = isLight ? this.#waiting : this.#heavy.waiting;
+    waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load });
   }
 
   /**

@@ -11,7 +11,8 @@ export interface WaitingOperation {
 }
 
 interface Queue {
-  readonly operations: WaitingOperation[];
+  /** Undefined where one was taken: no bound counts its bytes any more. */
+  readonly operations: (WaitingOperation | undefined)[];
   /** Index of the one that comes next. */
   next: number;
   sizeBytes: number;
@@ -76,6 +77,7 @@ export class WaitingOperations {
       if (taken.length > 0 && isFull) break;
       taken.push(operation);
       load += operation.load;
+      queue.operations[queue.next] = undefined;
       queue.next += 1;
       queue.sizeBytes -= operation.bytes.length;
       this.#sizeBytes -= operation.bytes.length;
@@ -88,7 +90,7 @@ export class WaitingOperations {
   }
 }
 
-/** Lets go of what was taken, now and then: a queue may never be empty. */
+/** Lets go of the places of what was taken, now and then: a queue may never be empty. */
 function compacted(queue: Queue): Queue {
   if (queue.next >= 1024 && 2 * queue.next >= queue.operations.length) {
     queue.operations.splice(0, queue.next);
