@@ -84,7 +84,8 @@ export class Log {
   #writing = false;
   /** An inline write comes at the end of this turn. */
   #inlineDue = false;
-  #buffer = pageAlignedBuffer(64 * 1024);
+  /** As large as a batch can be; only what was written to takes memory. */
+  readonly #buffer: Buffer;
 
   #keptFrom: number;
   #durableKeptFrom: number;
@@ -117,6 +118,7 @@ export class Log {
     const { directory, segments, activeIndex } = start;
     this.#files = new LogFiles(directory, options.owner, segmentSizeBytes, segments, activeIndex);
     this.#maxPayloadBytes = this.#files.payloadMaxBytes;
+    this.#buffer = pageAlignedBuffer(batchSizeBytes(this.#maxPayloadBytes));
     this.#chain = start.chain;
     this.#nextSequence = start.nextSequence;
     this.#durableSequence = start.nextSequence - 1;
@@ -269,7 +271,6 @@ export class Log {
     const sizeBytes = batchSizeBytes(payload);
     if (!this.#files.fits(sizeBytes) && !this.#rotate()) return;
     const records = this.#takePending(count);
-    if (this.#buffer.length < sizeBytes) this.#buffer = pageAlignedBuffer(sizeBytes + (sizeBytes >>> 1));
     const keptFrom = this.#keptFrom;
     const firstSequence = this.#durableSequence + 1;
     const { chain } = encodeBatch(this.#buffer, {
