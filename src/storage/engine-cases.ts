@@ -144,6 +144,10 @@ function compare(engine: Engine, model: ReadonlyMap<string, Uint8Array>): void {
       part,
       inPart.slice(0, 3).map((entry) => entry.key),
     );
+    let sizeBytes = 0;
+    const reaching = expected.findIndex(({ value }) => (sizeBytes += value.length) >= 50);
+    const sized = engine.range(at, bytes(), END, Number.POSITIVE_INFINITY, 50);
+    assert.deepEqual(sized, reaching < 0 ? found : found.slice(0, reaching + 1));
     for (const entry of expected)
       assert.deepEqual(asArray(engine.get(at, Uint8Array.from(entry.key))), entry.value);
   }

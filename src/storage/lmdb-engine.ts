@@ -22,7 +22,7 @@ import { makeDirectory, syncDirectory } from "./log-segment.ts";
 const MAP_SIZE_BYTES = 4 * 2 ** 30;
 const WRITE_INTERVAL_MS = 1000;
 const WRITE_SIZE_BYTES = 4 * 1024 * 1024;
-/** A generation is handed over at WRITE_SIZE_BYTES, behind a unit that may have the largest value. */
+/** A generation is handed over at WRITE_SIZE_BYTES, behind a unit that may have the largest value. Larger units are rare. */
 const BUFFER_SIZE_BYTES = WRITE_SIZE_BYTES + 2 * 1024 * 1024;
 /** So many buffers are kept for generations to come: the system takes longer to hand out new memory than we do to fill it. */
 const SPARE_BUFFERS_MAX = 2;
@@ -145,53 +145,60 @@ export class LmdbEngine implements Engine {
     this.#rows.drop(this);
   }
 
-  range(table: Table, from: Uint8Array, to: Uint8Array, limit: number): EngineEntry[] {
+  range(
+    table: Table,
+    from: Uint8Array,
+    to: Uint8Array,
+    limit: number,
+    sizeMaxBytes: number = Number.POSITIVE_INFINITY,
+  ): EngineEntry[] {
     const entries: EngineEntry[] = [];
+    let sizeBytes = 0;
+    const take = (key: Uint8Array, value: Uint8Array): boolean => {
+      entries.push({ key, value });
+      sizeBytes += value.length;
+      return entries.length < limit && sizeBytes < sizeMaxBytes;
+    };
     const end = toByteString(to);
-    let start = from;
-    let rowsMax = limit + FIRST_ROWS_EXTRA;
-    while (entries.length < limit) {
+    let start: Uint8Array | undefined = limit > 0 ? from : undefined;
+    for (let rowsMax = limit + FIRST_ROWS_EXTRA; start !== undefined; rowsMax *= 2) {
       const buffered = this.#buffered(table, toByteString(start), end, rowsMax);
       try {
-        this.#merge(table, start, buffered.until ?? to, buffered, limit, entries);
+        if (!this.#merge(table, start, buffered.until ?? to, buffered, take)) break;
       } catch (error) {
         throw this.#found(error);
       }
-      if (buffered.until === undefined) break;
       start = buffered.until;
-      rowsMax *= 2;
     }
     return entries;
   }
 
-  /** Appends what lies in [from, to), of which memory holds the rows given. */
+  /** Hands on what lies in [from, to), of which memory holds the rows given; false as soon as `take` wants no more. */
   #merge(
     table: Table,
     from: Uint8Array,
     to: Uint8Array,
     { rows, cleared }: BufferedRows,
-    limit: number,
-    entries: EngineEntry[],
-  ): void {
+    take: (key: Uint8Array, value: Uint8Array) => boolean,
+  ): boolean {
     let at = 0;
-    const takeBuffered = (row: Row) => {
-      if (row.value !== undefined) entries.push({ key: row.key.slice(), value: this.#copyOf(row.value) });
+    const takeBuffered = (): boolean => {
+      const { key, value } = rows[at++]!;
+      return value === undefined || take(key.slice(), this.#copyOf(value));
     };
-    if (!cleared) {
-      // Drained here and now: a range that stays open holds a snapshot and lets the file grow.
-      for (const { key, value } of this.#databases[table]!.getRange({ start: from, end: to })) {
-        const name = toByteString(key);
-        while (at < rows.length && rows[at]!.name < name && entries.length < limit) takeBuffered(rows[at++]!);
-        if (entries.length >= limit) break;
-        if (rows[at]?.name === name) takeBuffered(rows[at++]!);
-        else {
-          const sound = this.#rows.value(table, key, value);
-          if (sound !== undefined) entries.push({ key, value: sound });
-        }
-        if (entries.length >= limit) break;
+    // Drained here and now: a range that stays open holds a snapshot and lets the file grow.
+    for (const { key, value } of cleared ? [] : this.#databases[table]!.getRange({ start: from, end: to })) {
+      const name = at < rows.length ? toByteString(key) : "";
+      while (at < rows.length && rows[at]!.name < name) if (!takeBuffered()) return false;
+      if (rows[at]?.name === name) {
+        if (!takeBuffered()) return false;
+        continue;
       }
+      const sound = this.#rows.value(table, key, value);
+      if (sound !== undefined && !take(key, sound)) return false;
     }
-    while (at < rows.length && entries.length < limit) takeBuffered(rows[at++]!);
+    while (at < rows.length) if (!takeBuffered()) return false;
+    return true;
   }
 
   /**

@@ -40,12 +40,20 @@ export class MemoryEngine implements Engine {
     return this.#tables[table]!.get(toByteString(key))?.value;
   }
 
-  range(table: Table, from: Uint8Array, to: Uint8Array, limit: number): EngineEntry[] {
+  range(
+    table: Table,
+    from: Uint8Array,
+    to: Uint8Array,
+    limit: number,
+    sizeMaxBytes: number = Number.POSITIVE_INFINITY,
+  ): EngineEntry[] {
     const entries: EngineEntry[] = [];
+    let sizeBytes = 0;
     if (limit <= 0) return entries;
     this.#tables[table]!.scan(toByteString(from), toByteString(to), (row) => {
       entries.push(row);
-      return entries.length < limit;
+      sizeBytes += row.value.length;
+      return entries.length < limit && sizeBytes < sizeMaxBytes;
     });
     return entries;
   }

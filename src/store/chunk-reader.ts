@@ -18,10 +18,9 @@ import { rowKey } from "./rows.ts";
 import { CHUNK_ROWS } from "./state-tree.ts";
 
 const KEYS_END = new Uint8Array(13).fill(255);
-/** Records read in one step: few at first, for each may have a megabyte, and more where they are small. */
-const LARGE_STEP_COUNT = 16;
-const SMALL_STEP_COUNT = 256;
-const SMALL_SIZE_BYTES = 16 * 1024;
+/** Records read in one step; it ends sooner behind the one with which they have so many bytes. */
+const STEP_COUNT = 256;
+const STEP_SIZE_BYTES = 4 * 1024 * 1024;
 /**
  * What `all` reads at most, with what is garbage: the largest chunk has 8 MiB and some thousand records (record-chunks.ts,
  * work-budget.ts).
@@ -71,18 +70,17 @@ export function* storedRecords(
   engine: Engine,
   from: Uint8Array,
   end: Uint8Array,
+  countMax: number = STEP_COUNT,
 ): Generator<readonly EngineEntry[], void> {
   let start = from;
-  let countMax = LARGE_STEP_COUNT;
   for (;;) {
-    const entries = engine.range(Table.record, start, end, countMax);
+    const entries = engine.range(Table.record, start, end, countMax, STEP_SIZE_BYTES);
+    const sizeBytes = entries.reduce((sum, { value }) => sum + value.length, 0);
     yield entries;
-    if (entries.length < countMax) return;
+    if (entries.length < countMax && sizeBytes < STEP_SIZE_BYTES) return;
     const { key } = entries[entries.length - 1]!;
     start = new Uint8Array(key.length + 1);
     start.set(key);
-    const isSmall = entries.every(({ value }) => value.length <= SMALL_SIZE_BYTES);
-    countMax = isSmall ? SMALL_STEP_COUNT : LARGE_STEP_COUNT;
   }
 }
 
@@ -136,7 +134,7 @@ export class ChunkReader {
     const end = Math.min(last, lastRevisionOf(chunk));
     let records: Uint8Array[] = [];
     for (let revision = first; revision <= end; revision++) {
-      if (records.length >= SMALL_STEP_COUNT) {
+      if (records.length >= STEP_COUNT) {
         yield records;
         records = [];
       }

@@ -18,8 +18,11 @@ export class EngineCorruptError extends Error {
 export interface Engine {
   /** The value as written last (also when not committed yet), or undefined. Callers do not modify it. */
   get(table: Table, key: Uint8Array): Uint8Array | undefined;
-  /** Entries with from <= key < to in ascending byte order, at most `limit`, all read before it returns. */
-  range(table: Table, from: Uint8Array, to: Uint8Array, limit: number): EngineEntry[];
+  /**
+   * Entries with from <= key < to in ascending byte order, all read before it returns: at most `limit`, and none behind the one
+   * with which their values have `sizeMaxBytes`.
+   */
+  range(table: Table, from: Uint8Array, to: Uint8Array, limit: number, sizeMaxBytes?: number): EngineEntry[];
   /** Both arrays belong to the engine from here on: the caller must not change them. */
   put(table: Table, key: Uint8Array, value: Uint8Array): void;
   delete(table: Table, key: Uint8Array): void;

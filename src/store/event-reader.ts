@@ -1,61 +1,56 @@
 /**
  * Reads changes in revision order, for watchers: from memory when they are recent, else from the engine.
  */
-import { type Engine, EngineCorruptError, Table } from "./engine.ts";
+import { storedRecords } from "./chunk-reader.ts";
+import { type Engine, EngineCorruptError } from "./engine.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { decodeRecord, recordKey, type StoredRecord } from "./record.ts";
 
-/**
- * The changes of the revisions from `from` to `to` (both included, both readable), whole revisions only: it
- * stops behind the first revision with which there are `countMax` of them or more.
- */
+/** Reading ends behind the first revision with which there are so many changes, or their records have so many bytes. */
+export interface EventBounds {
+  readonly countMax: number;
+  readonly sizeMaxBytes: number;
+}
+
+/** Whether reading has ended for its bounds, so that there may be more behind these events. */
+export function reachesBounds(events: readonly StoredRecord[], bounds: EventBounds): boolean {
+  const sizeBytes = events.reduce((sum, { bytes }) => sum + bytes.length, 0);
+  return events.length >= bounds.countMax || sizeBytes >= bounds.sizeMaxBytes;
+}
+
+/** The changes of the revisions from `from` to `to` (both included, both readable), whole revisions only. */
 export function readEvents(
   space: Keyspace,
   engine: Engine,
   from: number,
   to: number,
-  countMax: number,
+  { countMax, sizeMaxBytes }: EventBounds,
 ): StoredRecord[] {
   const events: StoredRecord[] = [];
+  let sizeBytes = 0;
+  const isFull = () => events.length >= countMax || sizeBytes >= sizeMaxBytes;
+  const add = (event: StoredRecord) => {
+    events.push(event);
+    sizeBytes += event.bytes.length;
+  };
   const firstRecent = space.recent.firstRevision;
-  let revision = from;
   if (from < firstRecent) {
-    readStored(space, engine, from, Math.min(to, firstRecent - 1), countMax, events);
-    if (events.length >= countMax) return events;
-    revision = firstRecent;
+    const damagedBefore = engine.damagedCount;
+    const end = recordKey(Math.min(to + 1, firstRecent), 0);
+    // One more than wanted shows whether the last revision goes on.
+    for (const entries of storedRecords(engine, recordKey(from, 0), end, countMax + 1)) {
+      if (engine.damagedCount !== damagedBefore) throw new EngineCorruptError("changes are missing");
+      for (const { value } of entries) {
+        const event = decodeRecord(value, space);
+        if (isFull() && events.at(-1)!.modRevision !== event.modRevision) return events;
+        add(event);
+      }
+    }
   }
-  for (; revision <= to && events.length < countMax; revision++) {
-    const records = space.recent.recordsOf(revision);
+  for (let revision = Math.max(from, firstRecent); revision <= to && !isFull(); revision++) {
+    const records = space.recent.eventsOf(revision, space);
     if (records === undefined) throw new EngineCorruptError(`revision ${revision} is missing in memory`);
-    for (const bytes of records) events.push(decodeRecord(bytes, space));
+    for (const record of records) add(record);
   }
   return events;
-}
-
-function readStored(
-  space: Keyspace,
-  engine: Engine,
-  from: number,
-  to: number,
-  countMax: number,
-  events: StoredRecord[],
-): void {
-  const end = recordKey(to + 1, 0);
-  let start = recordKey(from, 0);
-  for (;;) {
-    const wanted = Math.max(countMax - events.length, 1);
-    // One more than wanted shows whether the last revision goes on.
-    const damagedBefore = engine.damagedCount;
-    const entries = engine.range(Table.record, start, end, wanted + 1);
-    if (engine.damagedCount !== damagedBefore) throw new EngineCorruptError("changes are missing");
-    for (const { value } of entries) {
-      const record = decodeRecord(value, space);
-      const before = events[events.length - 1];
-      if (events.length >= countMax && before!.modRevision !== record.modRevision) return;
-      events.push(record);
-    }
-    if (entries.length <= wanted) return;
-    const last = events[events.length - 1]!;
-    start = recordKey(last.modRevision, last.sub + 1);
-  }
 }

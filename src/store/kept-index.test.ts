@@ -10,8 +10,14 @@ import { op, rangeOf, weakHasher } from "./test-kit.ts";
 class CountingEngine extends MemoryEngine {
   recordsRead = 0;
 
-  override range(table: Table, from: Uint8Array, to: Uint8Array, limit: number): EngineEntry[] {
-    const entries = super.range(table, from, to, limit);
+  override range(
+    table: Table,
+    from: Uint8Array,
+    to: Uint8Array,
+    limit: number,
+    sizeMaxBytes?: number,
+  ): EngineEntry[] {
+    const entries = super.range(table, from, to, limit, sizeMaxBytes);
     if (table === Table.record) this.recordsRead += entries.length;
     return entries;
   }

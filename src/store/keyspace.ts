@@ -230,7 +230,8 @@ export class Keyspace implements PreviousSource {
     if (entry.modRevision <= revision) return entry.tombstone ? undefined : this.keyValue(entry);
     const position = positionAt(entry, revision);
     if (position === undefined) return undefined;
-    return this.record(position.revision, position.sub).kv;
+    const bytes = this.#bytesOf(position.revision, position.sub);
+    return keyValueOfRecord(bytes, entry.key, position.revision, position.sub);
   }
 
   /** The record at a position that the index or a newer record names. */

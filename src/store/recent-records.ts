@@ -2,9 +2,10 @@
  * The newest records, kept in memory up to a number of bytes: watchers and reads of what was just written
  * are served from here without touching the engine. Whole revisions come and go.
  *
- * Only where each lies is kept, and no object: V8 copies every young object that lives for a second twice, and for these that
- * took longer than to execute their puts.
+ * Only where each lies is kept, and no object until a watcher asks: V8 copies every young object that lives for a second twice,
+ * and for these that took longer than to execute their puts.
  */
+import { decodeRecord, type PreviousSource, type StoredRecord } from "./record.ts";
 
 const GONE = new ArrayBuffer(0);
 /** So many records have gone before the others move up. */
@@ -18,6 +19,8 @@ export class RecentRecords {
   #lengths: number[] = [];
   /** Where among them revision `#first + i` begins, at `#head + i`; behind the last one, where the next will. */
   #starts: number[] = [0];
+  /** Of the revisions that somebody has asked for. */
+  readonly #events = new Map<number, readonly StoredRecord[]>();
   #head = 0;
   #first = 0;
   #sizeBytes = 0;
@@ -59,6 +62,7 @@ export class RecentRecords {
       this.#sizeBytes -= this.#lengths[at]!;
       this.#buffers[at] = GONE;
     }
+    this.#events.delete(this.#first);
     this.#head++;
     this.#first++;
     if (end < PASSED_MIN || end * 2 < this.#buffers.length) return;
@@ -88,6 +92,16 @@ export class RecentRecords {
     return records;
   }
 
+  /** The same as events. Decoded once for all who ask: that takes as long as the keys are, and any number of clients may watch. */
+  eventsOf(revision: number, source: PreviousSource): readonly StoredRecord[] | undefined {
+    let events = this.#events.get(revision);
+    if (events === undefined) {
+      events = this.recordsOf(revision)?.map((bytes) => decodeRecord(bytes, source));
+      if (events !== undefined) this.#events.set(revision, events);
+    }
+    return events;
+  }
+
   /** A view of one record, or undefined when it is not here. */
   get(revision: number, sub: number): Uint8Array | undefined {
     const place = this.#placeOf(revision);
@@ -101,6 +115,7 @@ export class RecentRecords {
     this.#offsets = [];
     this.#lengths = [];
     this.#starts = [0];
+    this.#events.clear();
     this.#head = 0;
     this.#sizeBytes = 0;
   }

@@ -47,7 +47,7 @@ export interface ChangeOrigin {
 }
 
 /**
- * One record as it is read. It is the watch event of its change too, with its key-value pair and the version before.
+ * One record as it is read. It is the watch event of its change too, which all watchers of a recent revision share.
  */
 export class StoredRecord implements WatchEvent {
   readonly type: "put" | "delete";

@@ -17,7 +17,7 @@ import { fitsLease, type LeaseBook } from "./lease-book.ts";
 import { decodeRecord, recordKey } from "./record.ts";
 import { revisionsOf } from "./record-chunks.ts";
 import { isRowChunk, type Rows, RowTable } from "./rows.ts";
-import { type Child, chunkBytes, leafOf, NODE_CHILDREN } from "./state-tree.ts";
+import { type Child, leafOf, leafOfRows, NODE_CHILDREN } from "./state-tree.ts";
 import { type Layer, newLayer } from "./tree-layers.ts";
 
 /** To look at a row takes as long as to read so many bytes. */
@@ -138,7 +138,7 @@ export class StateCheck {
       yield costBytes;
       if (isAnother()) return "again";
     }
-    const found = leafOf(hasher, leaf.number, chunkBytes(records));
+    const found = leafOfRows(hasher, leaf.number, records);
     return equalBytes(found.hash, leaf.hash) ? undefined : differs(leaf.number);
   }
 

@@ -219,10 +219,11 @@ test("a revision is never split among answers to watchers", () => {
   }
 });
 
-test("an event of a recent revision has its previous version", () => {
+test("events of recent revisions are shared, with their previous version", () => {
   const store = newStore();
   run(store, 1, op.put("a", "1"), op.put("a", "2"));
   const [event] = store.events(3, 3, 9);
+  assert.equal(store.events(3, 3, 9)[0], event, "else each client that watches spells out each key");
   assert.deepEqual(event!.prevKv!.value, fromByteString("1"));
 });
 
@@ -265,4 +266,14 @@ test("what a checkpoint's manifest holds does not grow with leases, keys or revi
   while (store.work(1_000_000));
   store.keepCheckpoint(1, new Uint8Array(0));
   assert.ok(store.manifest()!.length < 16 * 1024);
+});
+
+test("a read of an old revision does not spell out a key that the index has", (context) => {
+  const store = newStore();
+  const key = "k".repeat(100_000);
+  run(store, 1, op.put(key, "1"), op.put(key, "2"));
+  const spell = context.mock.method(String, "fromCharCode");
+  const { kvs } = store.range(rangeOf("k", "l", { revision: 2 }));
+  assert.deepEqual([kvs[0]!.key, kvs[0]!.value], [key, fromByteString("1")]);
+  assert.equal(spell.mock.callCount(), 0);
 });

@@ -577,25 +577,38 @@ export class Store {
   /**
    * The changes of the revisions from `fromRevision` to `toRevision` (both included; cut to the current one)
    * in order. A revision is never split: it stops behind the first one with which there are `countMax` events
-   * or more. Revisions made of nothing but compacted changes are left out.
-   * Throws StoreError `compacted`.
+   * or more, or records of `sizeMaxBytes`. Revisions made of nothing but compacted changes are left out. The event objects of recent
+   * revisions are shared by all callers. Throws StoreError `compacted`.
    */
-  events(fromRevision: number, toRevision: number, countMax: number): StoredRecord[] {
+  events(
+    fromRevision: number,
+    toRevision: number,
+    countMax: number,
+    sizeMaxBytes: number = Number.POSITIVE_INFINITY,
+  ): StoredRecord[] {
     if (fromRevision < this.compactRevision) throw new StoreError(StoreErrorCode.compacted);
     const from = Math.max(fromRevision, 1);
     const to = Math.min(toRevision, this.revision);
     if (from > to) return [];
-    return readEvents(this.#space, this.#engine, from, to, Math.max(countMax, 1));
+    return readEvents(this.#space, this.#engine, from, to, { countMax: Math.max(countMax, 1), sizeMaxBytes });
   }
 
   /**
    * The same for a watcher that keeps up: from memory, whatever was compacted since, so that a compaction in the
    * batch of the changes takes nothing from it. Undefined when the first revision is not in memory (any more).
    */
-  recentEvents(fromRevision: number, toRevision: number, countMax: number): StoredRecord[] | undefined {
+  recentEvents(
+    fromRevision: number,
+    toRevision: number,
+    countMax: number,
+    sizeMaxBytes: number = Number.POSITIVE_INFINITY,
+  ): StoredRecord[] | undefined {
     if (fromRevision < this.#space.recent.firstRevision) return undefined;
     const to = Math.min(toRevision, this.revision);
-    return readEvents(this.#space, this.#engine, fromRevision, to, Math.max(countMax, 1));
+    return readEvents(this.#space, this.#engine, fromRevision, to, {
+      countMax: Math.max(countMax, 1),
+      sizeMaxBytes,
+    });
   }
 
   // Digests

@@ -6,16 +6,33 @@ import { Store } from "../../store/store.ts";
 import { op } from "../../store/test-kit.ts";
 import { EventSlices } from "./event-slices.ts";
 
-test("slices grow for small events, and neither for large values nor for long keys", () => {
-  const secondCount = (key: string, value: string) => {
-    const store = new Store({ engine: new MemoryEngine(), hasher: new NodeHasher() });
-    store.beginBatch(1);
-    for (let i = 0; i < 32; i++) store.execute(op.put(key, value));
-    store.endBatch();
-    const slices = new EventSlices(store);
-    slices.read(2, store.revision);
-    return slices.read(2, store.revision)?.events.length;
-  };
-  const long = "x".repeat(150_000);
-  assert.deepEqual([secondCount("k", "v"), secondCount("k", long), secondCount(long, "v")], [32, 16, 16]);
-});
+const LONG = "x".repeat(300_000);
+
+for (const [what, large] of Object.entries({ values: op.put("k", LONG), keys: op.put(LONG, "v") })) {
+  for (const [where, recentSizeBytes] of Object.entries({ memory: 1 << 30, engine: 0 })) {
+    test(`slices from the ${where} have all events, and stay small where large ${what} follow small ones`, (context) => {
+      const engine = new MemoryEngine();
+      const store = new Store({ engine, hasher: new NodeHasher(), recentSizeBytes });
+      store.beginBatch(1);
+      for (let i = 0; i < 600; i++) store.execute(op.put("k", "v"));
+      for (let i = 0; i < 60; i++) store.execute(large);
+      store.endBatch();
+
+      const { mock } = context.mock.method(engine, "range");
+      const slices = new EventSlices(store);
+      const revisions: number[] = [];
+      const counts: number[] = [];
+      for (let from = 2; from <= store.revision; ) {
+        mock.resetCalls();
+        const { events, to } = slices.read(from, store.revision)!;
+        const read = mock.calls.flatMap(({ result }) => result!);
+        assert.ok(read.filter(({ value }) => value.length > LONG.length).length <= 30);
+        revisions.push(...events.map(({ revision }) => revision));
+        counts.push(events.length);
+        from = to + 1;
+      }
+      assert.deepEqual(counts, [256, 256, 88 + 14, 14, 14, 14, 4]);
+      assert.ok(revisions.every((revision, i) => revision === 2 + i));
+    });
+  }
+}
