@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { readU53, writeU53 } from "./bytes.ts";
+import { compareBytes, equalBytes, readU53, sharedLength, writeU53 } from "./bytes.ts";
 
 test("bytes: a safe integer is written as a DataView writes it, and read back", () => {
   const edges = fc.constantFrom(0, -1, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1, 2 ** 32, Number.MAX_SAFE_INTEGER);
@@ -14,4 +14,19 @@ test("bytes: a safe integer is written as a DataView writes it, and read back", 
       if (value >= 0) assert.equal(readU53(bytes, 1), value);
     }),
   );
+});
+
+test("bytes: long arrays compare as short ones do, wherever they differ or end", () => {
+  const a = Uint8Array.from({ length: 301 }, (_, i) => i * 7).subarray(1);
+  for (let at = 0; at < a.length; at++) {
+    const other = a.with(at, a[at]! ^ 0x80);
+    for (const b of [other, a.subarray(0, at)]) {
+      assert.equal(sharedLength(a, b), at);
+      assert.equal(Math.sign(compareBytes(a, b)), Buffer.compare(a, b));
+      assert.equal(Math.sign(compareBytes(b, a)), Buffer.compare(b, a));
+      assert.ok(!equalBytes(a, b));
+    }
+    assert.equal(compareBytes(a.subarray(0, at), other.subarray(0, at)), 0);
+    assert.ok(equalBytes(a.subarray(0, at), other.subarray(0, at)));
+  }
 });

@@ -61,19 +61,36 @@ export function fromHex(text: string): Uint8Array | undefined {
   return bytes;
 }
 
+/** From this length on it pays to make the views through which four bytes are compared at a time. */
+const VIEWED_LENGTH_MIN = 256;
+
+/** How many bytes at their beginning both have in common. */
+export function sharedLength(a: Uint8Array, b: Uint8Array): number {
+  const common = Math.min(a.length, b.length);
+  const near = Math.min(common, VIEWED_LENGTH_MIN);
+  let at = 0;
+  while (at < near && a[at] === b[at]) at++;
+  if (at < near || at === common) return at;
+  const first = new DataView(a.buffer, a.byteOffset, common);
+  const second = new DataView(b.buffer, b.byteOffset, common);
+  while (at + 4 <= common && first.getInt32(at, true) === second.getInt32(at, true)) at += 4;
+  while (at < common && a[at] === b[at]) at++;
+  return at;
+}
+
 /** Whether both hold the same bytes. */
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
-  if (a === b) return true;
-  if (a.length !== b.length) return false;
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
-  return true;
+  return a === b || (a.length === b.length && sharedLength(a, b) === a.length);
 }
 
 /** Byte order of two arrays: negative, zero or positive. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  const common = Math.min(a.length, b.length);
-  for (let i = 0; i < common; i++) if (a[i] !== b[i]) return a[i]! - b[i]!;
-  return a.length - b.length;
+  return compareBehind(a, b, sharedLength(a, b));
+}
+
+/** The same for whoever knows their `sharedLength`. */
+export function compareBehind(a: Uint8Array, b: Uint8Array, shared: number): number {
+  return shared < a.length && shared < b.length ? a[shared]! - b[shared]! : a.length - b.length;
 }
 
 /** The big-endian unsigned integer in the four bytes at `at`, which the caller knows to be there. */
