@@ -4,7 +4,7 @@
  * deleted key back.
  */
 import type { KeyEntry } from "./key-index.ts";
-import { lastVersionAt } from "./key-index.ts";
+import { lastVersionAt, weightOf } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { StoredRecord } from "./record.ts";
 import { partOf } from "./record-chunks.ts";
@@ -43,7 +43,7 @@ export class GarbageCollector {
     this.#split = split;
   }
 
-  /** Visits at most `countMax` changed keys and a bounded number of their versions; true when there are more. */
+  /** Visits at most `countMax` changed keys, fewer long ones, and a bounded number of their versions; true when there are more. */
   work(countMax: number): boolean {
     const gone: KeyEntry[] = [];
     const shortened: KeyEntry[] = [];
@@ -51,11 +51,12 @@ export class GarbageCollector {
     let more = false;
     const { index } = this.#space;
     index.scanChanged(this.#next, (entry) => {
-      if (this.#left-- <= 0) {
+      if (this.#left <= 0) {
         this.#next = entry.key;
         more = true;
         return false;
       }
+      this.#left -= weightOf(entry.key);
       const left = this.#collect(entry);
       if (left === undefined) gone.push(entry);
       else if (left !== entry) shortened.push(left);

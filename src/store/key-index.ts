@@ -33,6 +33,14 @@ export interface RecordPosition {
 
 type Visit = (entry: KeyEntry) => boolean;
 
+/** To compare so many bytes takes no longer than the rest of what is done with a key. */
+export const ORDINARY_SIZE_BYTES = 256;
+
+/** As how many ordinary ones a key counts where it is passed or looked up: it is compared with others, which may begin alike. */
+export function weightOf(key: string): number {
+  return 1 + Math.floor(key.length / ORDINARY_SIZE_BYTES);
+}
+
 /**
  * Keys that exist and deleted ones are ordered apart: what a request costs must follow from the keys that exist, the
  * same everywhere, and not from how much of what was deleted this member has cleared away.
@@ -80,16 +88,12 @@ export class KeyIndex {
     this.#live.scan(from, to, visit);
   }
 
-  /** Visits all keys that have a lease, in order. */
-  scanLeased(visit: (entry: KeyEntry) => void): void {
-    const each = (entry: KeyEntry): boolean => {
-      visit(entry);
-      return true;
-    };
-    this.#live.cursor("").visitUntil(undefined, each, (block, at) => block.hasLease(at));
+  /** The same from a key on, of those that have a lease. */
+  scanLeased(from: string, visit: Visit): void {
+    this.#live.cursor(from).visitUntil(undefined, visit, (block, at) => block.hasLease(at));
   }
 
-  /** The same with deleted keys among them. */
+  /** As `scan`, with deleted keys among them. */
   scanAll(from: string, to: string | undefined, visit: Visit): void {
     this.#merge(from, to, visit);
   }

@@ -5,9 +5,10 @@
 import { assert } from "../base/assert.ts";
 import type { Authors } from "./authors.ts";
 import type { ChangeDigest } from "./change-digest.ts";
+import { storedRecords } from "./chunk-reader.ts";
 import { type Engine, EngineCorruptError, Table } from "./engine.ts";
 import { takeIndex } from "./kept-index.ts";
-import { type KeyEntry, KeyIndex, positionAt, withOlder } from "./key-index.ts";
+import { type KeyEntry, KeyIndex, positionAt, weightOf, withOlder } from "./key-index.ts";
 import type { LeaseBook } from "./lease-book.ts";
 import { Permits } from "./permits.ts";
 import { RecentRecords } from "./recent-records.ts";
@@ -290,24 +291,18 @@ export class Keyspace implements PreviousSource {
       this.sizes.reset(compactRevision);
       yield* this.#readRecords();
     }
-    this.attachLeases();
+    yield* this.attachLeases();
   }
 
   *#readRecords(): Generator<void, void> {
-    let from = recordKey(0, 0);
     let count = 0;
     let sizeBytes = 0;
-    for (;;) {
-      const entries = this.#engine.range(Table.record, from, LAST_RECORD_KEY, LOAD_COUNT);
+    for (const entries of storedRecords(this.#engine, recordKey(0, 0), LAST_RECORD_KEY, LOAD_COUNT)) {
       for (const { key, value } of entries) {
         this.#loadEntry(key, value);
         sizeBytes += value.length;
       }
       count += entries.length;
-      if (entries.length < LOAD_COUNT) break;
-      const last = entries[entries.length - 1]!.key;
-      from = new Uint8Array(last.length + 1);
-      from.set(last);
       if (sizeBytes < LOAD_STEP_SIZE_BYTES && count < LOAD_STEP_COUNT) continue;
       count = 0;
       sizeBytes = 0;
@@ -315,9 +310,19 @@ export class Keyspace implements PreviousSource {
     }
   }
 
-  /** Tells all leases which keys they have. */
-  attachLeases(): void {
-    this.index.scanLeased(({ lease, key }) => this.leases.attach(lease, key));
+  /** Tells all leases which keys they have, some at each step. Nothing may change meanwhile. */
+  *attachLeases(): Generator<void, void> {
+    for (let from = ""; ; ) {
+      let left = LOAD_STEP_COUNT;
+      this.index.scanLeased(from, ({ lease, key }) => {
+        this.leases.attach(lease, key);
+        left -= weightOf(key);
+        if (left <= 0) from = `${key}\0`;
+        return left > 0;
+      });
+      if (left > 0) return;
+      yield;
+    }
   }
 
   /** What is no record is left out, and counted: the others have the one that belongs there. */

@@ -2,7 +2,7 @@
  * Range reads in parts, for callers that have other things to do between them: the answer is the one that
  * `readRange` gives at the start, whatever is written meanwhile.
  */
-import { existedAt, type KeyEntry } from "./key-index.ts";
+import { existedAt, type KeyEntry, weightOf } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { mergeRuns } from "./merge-runs.ts";
 import {
@@ -20,6 +20,7 @@ import { type KeyValue, type RangeRequest, type RangeResult, StoreError, StoreEr
 
 /** A part ends behind the first key with which it reaches one of these. */
 export interface PartLimits {
+  /** A long one counts as several. */
   readonly keysVisited: number;
   readonly keysRead: number;
   readonly sizeBytes: number;
@@ -27,8 +28,10 @@ export interface PartLimits {
 
 /** About a millisecond. */
 const PART_LIMITS: PartLimits = { keysVisited: 4096, keysRead: 256, sizeBytes: 256 * 1024 };
-/** Keys merged in one part: their values may be large, and equal nearly to the end. */
+/** Keys merged in one part. */
 const KEYS_MERGED = 64;
+/** For so many bytes a key counts once more there: keys and values may be large, and equal nearly to the end. */
+const MERGED_SIZE_BYTES = 4096;
 /** What the object of a key costs in memory beside its bytes. */
 const KEY_VALUE_SIZE_BYTES = 200;
 
@@ -105,16 +108,23 @@ function* sorted(walk: Walk, limit: number, fetchMax: number, compare: CompareKe
     if (walk.done || found >= fetchMax) break;
     yield { kvs: [], heldSizeBytes };
   }
-  const merging = mergeRuns(runs, limit, compare, KEYS_MERGED);
+  const merging = mergeRuns(
+    runs,
+    limit,
+    compare,
+    KEYS_MERGED,
+    (kv) => 1 + Math.floor(sizeBytesOf(kv) / MERGED_SIZE_BYTES),
+  );
   let next = merging.next();
   for (; !next.done; next = merging.next()) yield { kvs: [], heldSizeBytes };
   const all = next.value;
-  const { keysRead } = walk.limits;
-  let from = 0;
-  for (; from + keysRead < all.length; from += keysRead) {
-    yield { kvs: walk.asAsked(all.slice(from, from + keysRead)), heldSizeBytes };
+  for (let from = 0; ; ) {
+    const to = walk.endOfPart(all, from);
+    const kvs = walk.asAsked(all.slice(from, to));
+    if (to === all.length) return { kvs, found };
+    yield { kvs, heldSizeBytes };
+    from = to;
   }
-  return { kvs: walk.asAsked(all.slice(from)), found };
 }
 
 /** A way through the keys of a range as of one revision, with stops. */
@@ -155,7 +165,7 @@ class Walk {
     let left = this.limits.keysVisited;
     let last: string | undefined;
     const counted = (entry: KeyEntry): boolean => {
-      const more = visit(entry) && --left > 0;
+      const more = visit(entry) && (left -= weightOf(entry.key)) > 0;
       if (!more) last = entry.key;
       return more;
     };
@@ -196,6 +206,17 @@ class Walk {
       if (existedAt(entry, this.#revision)) this.existing++;
       return true;
     });
+  }
+
+  /** Where the part of keys that were read ends that begins at `from`. */
+  endOfPart(kvs: readonly KeyValue[], from: number): number {
+    const end = Math.min(kvs.length, from + this.limits.keysRead);
+    let sizeBytes = 0;
+    for (let at = from; at < end; at++) {
+      sizeBytes += this.#request.keysOnly ? kvs[at]!.key.length : sizeBytesOf(kvs[at]!);
+      if (sizeBytes >= this.limits.sizeBytes) return at + 1;
+    }
+    return end;
   }
 
   /** The keys as the request wants them. */

@@ -1,8 +1,8 @@
 /**
  * Range reads, with etcd's order of work: range, then revision filters, then sorting, then the limit.
  */
-import { compareBytes } from "../base/bytes.ts";
-import { existedAt, type KeyEntry } from "./key-index.ts";
+import { compareBehind, compareBytes, sharedLength } from "../base/bytes.ts";
+import { existedAt, type KeyEntry, ORDINARY_SIZE_BYTES } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import {
   type KeyValue,
@@ -91,7 +91,7 @@ function readCurrent(
     if (countOnly) return { revision, kvs: [], more: false, count: 1 };
     const kv = withValue ? space.keyValue(entry) : keyOfEntry(entry);
     answer?.take(1, sizeBytesOf(kv));
-    return finish(request, [kv], 1, revision);
+    return finish(request, [kv], 1, revision, answer);
   }
   const end = scanEnd(rangeEnd);
   const count = space.index.countLive(key, end);
@@ -104,7 +104,7 @@ function readCurrent(
     kvs.push(kv);
     return answer?.take(1, sizeBytesOf(kv)) !== false && kvs.length < limit;
   });
-  return finish(request, kvs, count, revision);
+  return finish(request, kvs, count, revision, answer);
 }
 
 function readHistoric(
@@ -126,7 +126,8 @@ function readHistoric(
     } else if (existedAt(entry, request.revision)) {
       count++;
     }
-    return answer?.take(1, kv === undefined ? 0 : sizeBytesOf(kv)) !== false;
+    // A key that is only passed is compared all the same, to bring deleted ones in order with the others.
+    return answer?.take(1, kv === undefined ? beyondOrdinary(entry.key.length) : sizeBytesOf(kv)) !== false;
   };
   if (rangeEnd === "") {
     const entry = space.index.get(key);
@@ -135,13 +136,24 @@ function readHistoric(
     space.index.scanAll(key, scanEnd(rangeEnd), visit);
   }
   if (countOnly) return { revision, kvs: [], more: false, count };
-  return finish(request, kvs, count, revision);
+  return finish(request, kvs, count, revision, answer);
+}
+
+/** Of so many bytes that are compared, those that counting a record does not pay for. */
+function beyondOrdinary(sizeBytes: number): number {
+  return Math.max(sizeBytes - ORDINARY_SIZE_BYTES, 0);
 }
 
 /** Filters, sorts and cuts what was fetched. */
-function finish(request: RangeRequest, fetched: KeyValue[], count: number, revision: number): RangeResult {
+function finish(
+  request: RangeRequest,
+  fetched: KeyValue[],
+  count: number,
+  revision: number,
+  answer: WorkBudget | undefined,
+): RangeResult {
   let kvs = hasFilters(request) ? fetched.filter((kv) => passes(request, kv)) : fetched;
-  sort(request, kvs);
+  sort(request, kvs, answer);
   const more = request.limit > 0 && kvs.length > request.limit;
   if (more) kvs = kvs.slice(0, request.limit);
   return { revision, kvs: asAsked(request, kvs), more, count };
@@ -175,8 +187,8 @@ export function passes(request: RangeRequest, kv: KeyValue): boolean {
   return minCreateRevision === 0 || kv.createRevision >= minCreateRevision;
 }
 
-function sort(request: RangeRequest, kvs: KeyValue[]): void {
-  const compare = comparisonOf(request);
+function sort(request: RangeRequest, kvs: KeyValue[], answer: WorkBudget | undefined): void {
+  const compare = comparisonOf(request, answer);
   if (request.sortTarget === SortTarget.key && compare !== undefined) kvs.reverse();
   else if (compare !== undefined) kvs.sort(compare);
 }
@@ -184,11 +196,25 @@ function sort(request: RangeRequest, kvs: KeyValue[]): void {
 export type CompareKeyValues = (a: KeyValue, b: KeyValue) => number;
 
 /** How the keys of an answer are ordered; undefined when they stay as they come, by key. */
-export function comparisonOf({ sortTarget, sortOrder }: RangeRequest): CompareKeyValues | undefined {
+export function comparisonOf(
+  { sortTarget, sortOrder }: RangeRequest,
+  answer?: WorkBudget,
+): CompareKeyValues | undefined {
   if (sortTarget === SortTarget.key && sortOrder !== SortOrder.descend) return undefined;
   // A target other than the key without an order is taken as ascending.
-  const compare = COMPARE_BY[sortTarget];
+  const isPaid = sortTarget === SortTarget.value && answer !== undefined;
+  const compare = isPaid ? byValuePaidFrom(answer) : COMPARE_BY[sortTarget];
   return sortOrder === SortOrder.descend ? (a, b) => compare(b, a) : compare;
+}
+
+/** Values that begin alike are read again for each comparison; once that is refused, their order is of no use. */
+function byValuePaidFrom(answer: WorkBudget): CompareKeyValues {
+  return (a, b) => {
+    if (answer.refusal !== undefined) return 0;
+    const shared = sharedLength(a.value, b.value);
+    if (shared > ORDINARY_SIZE_BYTES) answer.take(0, beyondOrdinary(shared));
+    return compareBehind(a.value, b.value, shared);
+  };
 }
 
 const COMPARE_BY: Record<SortTarget, CompareKeyValues> = {

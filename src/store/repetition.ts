@@ -30,7 +30,7 @@ export function repeatChanges(space: Keyspace, changes: readonly RestoredChange[
 
 /** Has all leases know their keys, which were put before them. Throws UnfitStateError. */
 export function attachKeys(space: Keyspace, leases: Iterable<bigint>): void {
-  space.attachLeases();
+  for (const _ of space.attachLeases());
   for (const id of leases) {
     const lease = space.leases.get(id);
     if (lease !== undefined) checkLeaseKeys(id, lease.keys.size, lease.keysSizeBytes);
