@@ -6,6 +6,7 @@ import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { LargeMap } from "./large-map.ts";
+import { LeaseKeys } from "./lease-keys.ts";
 import { mergeRuns } from "./merge-runs.ts";
 import { recordSizeBytes } from "./record.ts";
 import { TXN_OPS_TOTAL_MAX } from "./request-checks.ts";
@@ -37,7 +38,7 @@ export interface Lease {
   extended: boolean;
   /** When this master sent the last renewal of its own clients that is executed (Store.renewal). No part of the state. */
   sentAtMs: number;
-  readonly keys: Set<string>;
+  readonly keys: LeaseKeys;
   /** Size of the records that their deletions will write. */
   keysSizeBytes: number;
   /** Where it stands in the heap. */
@@ -96,7 +97,7 @@ export class LeaseBook {
 
   add({ id, row, owner, ttlSeconds, expiresAtMs, extended }: LeaseFields): Lease {
     assert(this.get(id) === undefined, "a lease is added once");
-    const keys = new Set<string>();
+    const keys = new LeaseKeys();
     const sentAtMs = Number.NEGATIVE_INFINITY;
     const own = { sentAtMs, keys, keysSizeBytes: 0, heapIndex: this.#heap.length };
     const lease = { id, row, owner, ttlSeconds, expiresAtMs, extended, ...own };

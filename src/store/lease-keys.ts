@@ -1,0 +1,58 @@
+/** The keys of a lease. Those that V8 would hash by their length alone are kept in order instead. */
+import { HASHED_LENGTH_MAX } from "../base/bytes.ts";
+import { type OrderedMap, orderedMap } from "./ordered-map.ts";
+
+export class LeaseKeys implements ReadonlySet<string> {
+  readonly #short = new Set<string>();
+  /** Undefined until there is one: there may be millions of leases. */
+  #long: OrderedMap<string> | undefined;
+
+  get size(): number {
+    return this.#short.size + (this.#long?.size ?? 0);
+  }
+
+  has(key: string): boolean {
+    return isShort(key) ? this.#short.has(key) : this.#long?.get(key) !== undefined;
+  }
+
+  add(key: string): void {
+    if (isShort(key)) this.#short.add(key);
+    else (this.#long ??= orderedMap()).set(key, key);
+  }
+
+  /** False when it was not there. */
+  delete(key: string): boolean {
+    return isShort(key) ? this.#short.delete(key) : this.#long?.delete(key) === true;
+  }
+
+  /** In no order that anything may depend on. */
+  values(): SetIterator<string> {
+    if (this.#long === undefined) return this.#short.values();
+    const all = [...this.#short];
+    this.#long.scan("", undefined, (key) => {
+      all.push(key);
+      return true;
+    });
+    return all.values();
+  }
+
+  [Symbol.iterator](): SetIterator<string> {
+    return this.values();
+  }
+
+  keys(): SetIterator<string> {
+    return this.values();
+  }
+
+  entries(): SetIterator<[string, string]> {
+    return Array.from(this, (key): [string, string] => [key, key]).values();
+  }
+
+  forEach(visit: (value: string, key: string, set: ReadonlySet<string>) => void): void {
+    for (const key of this) visit(key, key, this);
+  }
+}
+
+function isShort(key: string): boolean {
+  return key.length <= HASHED_LENGTH_MAX;
+}
