@@ -43,6 +43,7 @@ export class ChunkHashing {
 
   /** Begins with a group of records, or hashes a chunk of rows; gives how much work that was. */
   examineChunk(job: Job, chunk: number): number {
+    if (job.search !== undefined) return this.#searchParts(job, chunk);
     if (isRowChunk(chunk)) {
       putRows(job, chunk, this.#parts.rows.take(job.fixed, chunk), this.#parts.hasher, this.#parts.layers());
       return CHUNK_ROWS;
@@ -53,8 +54,21 @@ export class ChunkHashing {
       job.open = { group: chunk, parts: undefined, isAgain: false, steps: NO_STEPS, leaves };
       return 1;
     }
-    const parts = this.#parts.split.has(chunk) ? changedParts(this.#parts.engine, job, chunk) : undefined;
-    this.#open(job, chunk, parts, false);
+    if (this.#parts.split.has(chunk)) return this.#searchParts(job, chunk);
+    this.#open(job, chunk, undefined, false);
+    return 1;
+  }
+
+  /** Finds one more part of the group that is to be read, and has the group come next again; opens it when all are found. */
+  #searchParts(job: Job, group: number): number {
+    job.search ??= changedParts(this.#parts.engine, job, group);
+    const { done, value } = job.search.next();
+    if (done !== true) {
+      job.chunks.push(group);
+      return value / BYTES_PER_RECORD;
+    }
+    job.search = undefined;
+    this.#open(job, group, value, false);
     return 1;
   }
 

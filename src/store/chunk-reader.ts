@@ -28,8 +28,15 @@ const STEP_SIZE_BYTES = 4 * 1024 * 1024;
 const ALL_SIZE_MAX_BYTES = 16 * 1024 * 1024;
 export const ALL_COUNT_MAX = 32_768;
 
+/** A chunk of which the engine has something. */
+export interface FoundChunk {
+  readonly chunk: number;
+  /** What was read to find it: all of its first record, or row. */
+  readonly readBytes: number;
+}
+
 /**
- * Numbers of all groups of records, or chunks of rows, of which the engine has any, from the first to the last one. Compactions
+ * All groups of records, or chunks of rows, of which the engine has any, from the first to the last one. Compactions
  * and restored states leave out revisions by the billion.
  */
 export function* storedChunks(
@@ -37,7 +44,7 @@ export function* storedChunks(
   table: typeof Table.record | typeof Table.row,
   first = 0,
   last: number = Number.POSITIVE_INFINITY,
-): Generator<number, void> {
+): Generator<FoundChunk, void> {
   let from = rowKey(first * CHUNK_ROWS);
   for (;;) {
     const [entry] = engine.range(table, from, KEYS_END, 1);
@@ -45,13 +52,17 @@ export function* storedChunks(
     // Both tables have the number in front.
     const chunk = Math.floor(new Reader(entry.key).u53() / CHUNK_ROWS);
     if (chunk > last) return;
-    yield chunk;
+    yield { chunk, readBytes: entry.value.length };
     from = rowKey((chunk + 1) * CHUNK_ROWS);
   }
 }
 
 /** Parts of groups in which the engine has records, from a revision up to another. */
-export function* storedParts(engine: Engine, firstRevision: number, lastRevision: number) {
+export function* storedParts(
+  engine: Engine,
+  firstRevision: number,
+  lastRevision: number,
+): Generator<FoundChunk, void> {
   if (firstRevision > lastRevision) return;
   let from = recordKey(firstRevision, 0);
   const to = recordKey(lastRevision + 1, 0);
@@ -60,21 +71,32 @@ export function* storedParts(engine: Engine, firstRevision: number, lastRevision
     if (entry === undefined) return;
     const { revision, sub } = readPlace(entry.value);
     const part = partOf(revision, sub);
-    yield part;
+    yield { chunk: part, readBytes: entry.value.length };
     from = spanOf(part).to;
   }
 }
 
 /** What the engine has of the records from a key on and before another, in order, some at a time. */
-export function* storedRecords(
+export function storedRecords(
   engine: Engine,
+  from: Uint8Array,
+  end: Uint8Array,
+  countMax: number = STEP_COUNT,
+): Generator<readonly EngineEntry[], void> {
+  return storedEntries(engine, Table.record, from, end, countMax);
+}
+
+/** The same of any table. What was given may be removed meanwhile. */
+export function* storedEntries(
+  engine: Engine,
+  table: Table,
   from: Uint8Array,
   end: Uint8Array,
   countMax: number = STEP_COUNT,
 ): Generator<readonly EngineEntry[], void> {
   let start = from;
   for (;;) {
-    const entries = engine.range(Table.record, start, end, countMax, STEP_SIZE_BYTES);
+    const entries = engine.range(table, start, end, countMax, STEP_SIZE_BYTES);
     const sizeBytes = entries.reduce((sum, { value }) => sum + value.length, 0);
     yield entries;
     if (entries.length < countMax && sizeBytes < STEP_SIZE_BYTES) return;
@@ -133,14 +155,18 @@ export class ChunkReader {
     const span = isPart(chunk) ? spanOf(chunk) : undefined;
     const end = Math.min(last, lastRevisionOf(chunk));
     let records: Uint8Array[] = [];
+    let sizeBytes = 0;
     for (let revision = first; revision <= end; revision++) {
-      if (records.length >= STEP_COUNT) {
+      if (records.length >= STEP_COUNT || sizeBytes >= STEP_SIZE_BYTES) {
         yield records;
         records = [];
+        sizeBytes = 0;
       }
       if (revision < recent.firstRevision) return revision;
       for (const bytes of recent.recordsOf(revision)!) {
-        if (span === undefined || contains(span, keyOfRecord(bytes))) records.push(bytes);
+        if (span !== undefined && !contains(span, keyOfRecord(bytes))) continue;
+        records.push(bytes);
+        sizeBytes += bytes.length;
       }
     }
     yield records;

@@ -1,7 +1,7 @@
 /** What the state digest (state-digest.ts) works on: a checkpoint on its way, and those that are computed. */
 import { equalBytes } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
-import { storedParts } from "./chunk-reader.ts";
+import { type FoundChunk, storedParts } from "./chunk-reader.ts";
 import type { GarbageCollector } from "./compaction.ts";
 import type { Engine } from "./engine.ts";
 import type { ChunkGarbage } from "./garbage-removal.ts";
@@ -52,7 +52,9 @@ export interface Job extends Capture {
   /** Groups of records and chunks of rows to look at, last first. */
   chunks: number[];
   /** Then groups that no checkpoint before has had. */
-  newGroups: Iterator<number, void> | undefined;
+  newGroups: Iterator<FoundChunk, void> | undefined;
+  /** `changedParts` of the group that is looked at next, where that is begun. */
+  search: Iterator<number, number[]> | undefined;
   open: OpenGroup | undefined;
   readonly leaves: Map<number, Child | undefined>;
   readonly rows: Map<number, Uint8Array>;
@@ -68,6 +70,7 @@ export function newJob(type: Job["type"], of: Capture, collector: GarbageCollect
     hashedRevision: of.revision,
     chunks: [],
     newGroups: undefined,
+    search: undefined,
     open: undefined,
     leaves: new Map(),
     rows: new Map(),
@@ -81,11 +84,14 @@ export function mayLeaveGarbage(job: Job | undefined, computed: readonly Compute
   return hasFound || computed.some(({ garbage }) => garbage.length > 0);
 }
 
-/** Chunks of a group of several that are new since the checkpoint before, or have garbage. */
-export function changedParts(engine: Engine, job: Job, group: number): number[] {
+/** Chunks of a group of several that are new since the checkpoint before, or have garbage. Each step gives the bytes that it has read. */
+export function* changedParts(engine: Engine, job: Job, group: number): Generator<number, number[]> {
   const parts = new Set(job.collector.parts.get(group));
   const newest = Math.min(job.revision, lastRevisionOf(group));
-  for (const part of storedParts(engine, job.hashedRevision + 1, newest)) parts.add(part);
+  for (const { chunk, readBytes } of storedParts(engine, job.hashedRevision + 1, newest)) {
+    parts.add(chunk);
+    yield readBytes;
+  }
   return [...parts].sort((a, b) => a - b);
 }
 

@@ -7,7 +7,7 @@
  * after a crash; whoever opens the store does that first of all. Whoever moves them lets the engine write between
  * the units, for what it has not written it holds in memory.
  */
-import { concatBytes } from "../base/bytes.ts";
+import { storedEntries } from "./chunk-reader.ts";
 import { type Engine, Table } from "./engine.ts";
 import { putKeptRows } from "./kept-checkpoint.ts";
 import { metaKey, numberedMeta, numberedMetaKey } from "./meta-keys.ts";
@@ -72,8 +72,8 @@ export function* installStaged(engine: Engine): Generator<void, void> {
   for (const { number, row } of stagedRows(engine)) {
     // What compactions have removed elsewhere can be millions of records here. A crash in between has all of the chunk
     // done again.
-    for (const removed of clear(engine, number)) {
-      sizeBytes += removed * REMOVAL_SIZE_BYTES;
+    for (const costBytes of clear(engine, number)) {
+      sizeBytes += costBytes;
       if (sizeBytes < UNIT_SIZE_BYTES) continue;
       engine.commit();
       sizeBytes = 0;
@@ -102,19 +102,16 @@ function putRows(engine: Engine, chunk: number, bytes: Uint8Array): void {
   putKeptRows(engine, chunk, bytes);
 }
 
-/** Removes what a chunk has now, some of it at each step, which gives how much. */
+/** Removes what a chunk has now, some of it at each step, which gives what it cost, in bytes. */
 function* clear(engine: Engine, chunk: number): Generator<number, void> {
   const isRows = isRowChunk(chunk);
   const table = isRows ? Table.row : Table.record;
   const span = isRows
     ? { from: rowKey(chunk * CHUNK_ROWS), to: rowKey((chunk + 1) * CHUNK_ROWS) }
     : spanOf(chunk);
-  for (let { from } = span; ; ) {
-    const found = engine.range(table, from, span.to, REMOVED_AT_ONCE);
+  for (const found of storedEntries(engine, table, span.from, span.to, REMOVED_AT_ONCE)) {
     for (const { key } of found) engine.delete(table, key);
-    yield found.length;
-    if (found.length < REMOVED_AT_ONCE) return;
-    // The first key behind the last one.
-    from = concatBytes([found.at(-1)!.key, Uint8Array.of(0)]);
+    // The engine reads the values, too.
+    yield found.reduce((sum, { value }) => sum + Math.max(value.length, REMOVAL_SIZE_BYTES), 0);
   }
 }

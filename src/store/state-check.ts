@@ -178,19 +178,19 @@ export class StateCheck {
       const [leaves] = certified()?.tree ?? [];
       return leaves !== undefined && chunks.every((chunk) => !leaves.has(chunk));
     };
-    for (const group of storedChunks(engine, Table.record)) {
-      yield ROW_COST_BYTES;
+    for (const { chunk: group, readBytes } of storedChunks(engine, Table.record)) {
+      yield ROW_COST_BYTES + readBytes;
       if (!isFree(group)) continue;
-      for (const part of storedParts(engine, ...revisionsOf(group))) {
+      for (const { chunk: part, readBytes } of storedParts(engine, ...revisionsOf(group))) {
         const [first] = isFree(group, part) ? reader.stored(part, certified()!.kept.revision) : [];
         if (first !== undefined && first.length > 0) return differs(part);
-        yield ROW_COST_BYTES;
+        yield ROW_COST_BYTES + readBytes;
       }
     }
-    for (const chunk of storedChunks(engine, Table.row)) {
+    for (const { chunk, readBytes } of storedChunks(engine, Table.row)) {
       const wrong = isFree(chunk) ? this.#rowsNow(chunk, new Uint8Array(0)) : undefined;
       if (wrong !== undefined) return wrong;
-      yield ROW_COST_BYTES;
+      yield ROW_COST_BYTES + readBytes;
     }
     return undefined;
   }

@@ -9,7 +9,7 @@
  */
 import { assert } from "../base/assert.ts";
 import type { Hasher } from "../base/crypto.ts";
-import { ChunkHashing } from "./chunk-hashing.ts";
+import { BYTES_PER_RECORD, ChunkHashing } from "./chunk-hashing.ts";
 import { ChunkReader, storedChunks } from "./chunk-reader.ts";
 import { GarbageCollector } from "./compaction.ts";
 import {
@@ -185,7 +185,9 @@ export class StateDigest {
         left -= this.#hashing.readGroup(job, job.open);
         continue;
       }
-      const chunk = job.chunks.pop() ?? job.newGroups?.next().value;
+      const found = job.chunks.length === 0 ? job.newGroups?.next().value : undefined;
+      left -= (found?.readBytes ?? 0) / BYTES_PER_RECORD;
+      const chunk = found?.chunk ?? job.chunks.pop();
       if (chunk !== undefined) left -= this.#hashing.examineChunk(job, chunk);
       else {
         if (job.type === "checkpoint") this.#finish(job);
@@ -304,7 +306,7 @@ export class StateDigest {
     this.#split.clear();
     for (const chunk of this.#tree[0]!.keys()) if (isPart(chunk)) this.#split.add(groupOf(chunk));
     this.reader.collectedRevision = loadCleanRevision(this.#engine, this.#hasher);
-    const rowChunks = new Set(storedChunks(this.#engine, Table.row));
+    const rowChunks = new Set(Array.from(storedChunks(this.#engine, Table.row), ({ chunk }) => chunk));
     for (const chunk of this.#tree[0]!.keys()) if (isRowChunk(chunk)) rowChunks.add(chunk);
     this.#rows.reset(rowChunks);
     if (loaded === undefined) return;

@@ -10,7 +10,7 @@ import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
-import { storedChunks, storedParts } from "./chunk-reader.ts";
+import { type FoundChunk, storedChunks, storedParts } from "./chunk-reader.ts";
 import type { Difference, Differences } from "./differences.ts";
 import { type Engine, Table } from "./engine.ts";
 import { firstRevisionOf, groupOf, isPart, revisionsOf } from "./record-chunks.ts";
@@ -51,6 +51,8 @@ const WANTED_SIZE_MAX_BYTES = 64 * 1024 * 1024;
 
 /** Chunks of the local state that are held against the list of the new one's in one step. */
 const CHUNKS_AT_ONCE = 1024;
+/** For so many bytes that are read to find it, a chunk counts once more. */
+const BYTES_PER_CHUNK = 4096;
 /** Chunks of which some parts are here that are kept for the next transfer. */
 const BEGUN_MAX = 16;
 
@@ -323,8 +325,10 @@ export class StateInstaller {
       this.#leaves.filter(({ number }) => isPart(number)).map(({ number }) => groupOf(number)),
     );
     let looked = 0;
-    for (const chunk of this.#storedChunks(split)) {
-      if (++looked % CHUNKS_AT_ONCE === 0) {
+    for (const { chunk, readBytes } of this.#storedChunks(split)) {
+      looked += 1 + Math.floor(readBytes / BYTES_PER_CHUNK);
+      if (looked >= CHUNKS_AT_ONCE) {
+        looked = 0;
         this.#engine.commit();
         yield;
       }
@@ -335,10 +339,10 @@ export class StateInstaller {
   }
 
   /** Chunks of the local state, with groups in parts where the new one has them so. */
-  *#storedChunks(split: ReadonlySet<number>): Generator<number, void> {
+  *#storedChunks(split: ReadonlySet<number>): Generator<FoundChunk, void> {
     yield* storedChunks(this.#engine, Table.row);
     for (const group of storedChunks(this.#engine, Table.record)) {
-      if (split.has(group)) yield* storedParts(this.#engine, ...revisionsOf(group));
+      if (split.has(group.chunk)) yield* storedParts(this.#engine, ...revisionsOf(group.chunk));
       else yield group;
     }
   }
