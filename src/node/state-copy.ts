@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { compareBytes } from "../base/bytes.ts";
 import { LmdbEngine } from "../storage/lmdb-engine.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
+import { storedEntries } from "../store/chunk-reader.ts";
 import { EngineCorruptError, Table } from "../store/engine.ts";
 
 /** How the process that copies ends, unless by a signal. */
@@ -78,15 +79,13 @@ function runCopier(from: string, to: string, timeoutMs: number): Promise<CopyRes
   });
 }
 
-const ROWS_PER_STEP = 256;
 /** Behind all keys of a table. */
 const END = new Uint8Array(64).fill(255);
 
-async function copyTable(table: Table, from: LmdbEngine, to: LmdbEngine): Promise<void> {
+/** Copies all rows of a table, some at a time. */
+export async function copyTable(table: Table, from: LmdbEngine, to: LmdbEngine): Promise<void> {
   let start = new Uint8Array(0);
-  let isMore = true;
-  while (isMore) {
-    const rows = from.range(table, start, END, ROWS_PER_STEP);
+  for (const rows of storedEntries(from, table, start, END)) {
     for (const { key, value } of rows) {
       // A damaged tree may lead back to where it came from.
       if (compareBytes(key, start) < 0) throw new EngineCorruptError("the rows are not in order");
@@ -97,7 +96,6 @@ async function copyTable(table: Table, from: LmdbEngine, to: LmdbEngine): Promis
     }
     to.commit();
     if (to.isBehind) await to.flushed();
-    isMore = rows.length === ROWS_PER_STEP;
   }
 }
 
