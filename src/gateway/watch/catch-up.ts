@@ -12,6 +12,8 @@ import type { Watcher } from "./watcher.ts";
 
 /** A stream hands over to the next one after so long. */
 const STREAM_MS = 1;
+/** A watcher's turn ends behind the revision with which it gets so much: previous values do not count for the size of a slice. */
+const TURN_SIZE_BYTES = 4 * 1024 * 1024;
 
 export interface CatchUpOptions {
   readonly backend: Backend;
@@ -129,12 +131,12 @@ export class CatchUp {
       const events = slice.events.filter(
         ({ revision, key }) => revision >= watcher.nextRevision && watcher.watches(key),
       );
-      yield* encodeInParts(stream, watcher, events);
+      const count = yield* encodeInParts(stream, watcher, events);
       if (stream.isOver) return;
       if (watcher.state !== "behind") continue;
-      for (const event of events) stream.feed(watcher, event);
-      watcher.nextRevision = slice.to + 1;
-      if (slice.to === this.#options.delivered()) {
+      for (const event of events.slice(0, count)) stream.feed(watcher, event);
+      watcher.nextRevision = events[count]?.revision ?? slice.to + 1;
+      if (watcher.nextRevision - 1 === this.#options.delivered()) {
         this.remove(watcher);
         this.#options.caughtUp(watcher);
       }
@@ -146,27 +148,29 @@ export class CatchUp {
 }
 
 /**
- * Encodes what the watcher is about to get. The events of a revision go out together, and with what was there before
- * they can be as large as all the data: that takes time, and memory of whoever asked.
+ * Encodes what the watcher is about to get, and gives how many of the events that is. The events of a revision go out together,
+ * and with what was there before they can be as large as all the data: that takes time, and memory of whoever asked.
  */
 function* encodeInParts(
   stream: WatchStream,
   { prevKv }: Watcher,
   events: readonly SharedEvent[],
-): Generator<void, void, void> {
+): Generator<void, number, void> {
   let untilMs = performance.now() + STREAM_MS;
   let sizeBytes = 0;
   let heldBytes = 0;
   try {
-    for (const event of events) {
+    for (const [i, event] of events.entries()) {
+      if (sizeBytes >= TURN_SIZE_BYTES && event.revision !== events[i - 1]!.revision) return i;
       sizeBytes += event.bytes(prevKv).length;
       if (performance.now() < untilMs) continue;
       stream.hold(sizeBytes - heldBytes);
       heldBytes = sizeBytes;
       yield;
-      if (stream.isOver) return;
+      if (stream.isOver) return 0;
       untilMs = performance.now() + STREAM_MS;
     }
+    return events.length;
   } finally {
     stream.hold(-heldBytes);
   }

@@ -1,0 +1,56 @@
+/** Small events can have large previous values. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { startGateway } from "../testing/fixture.ts";
+import { brief, create, put, putAll } from "../testing/watching.ts";
+import { SharedEvent } from "./shared-event.ts";
+import { WatchStream } from "./watch-stream.ts";
+
+const VALUE_SIZE_BYTES = 512 * 1024;
+const REVISIONS = 12;
+/** An odd number, so that a bound of some MiB is reached in the middle of a revision. */
+const KEYS_PER_REVISION = 3;
+const ENCODED_MAX_BYTES = 6 * 1024 * 1024;
+
+for (const isFromPast of [true, false]) {
+  const who = isFromPast ? "starts in the past" : "keeps up";
+  test(`for a watcher that ${who} few previous values are encoded at once, and it gets whole revisions`, async (context) => {
+    const { client, backend } = await startGateway(context);
+    const revisions = Array.from({ length: REVISIONS }, (_, i) =>
+      Array.from({ length: KEYS_PER_REVISION }, (_, k) => `k${i}/${k}`),
+    );
+    for (const key of revisions.flat()) put(backend, key, "x".repeat(VALUE_SIZE_BYTES));
+    const first = backend.store.revision + 1;
+    const encoded = new Set<Buffer>();
+    let mostBytes = 0;
+    const { bytes } = SharedEvent.prototype;
+    const { flush } = WatchStream.prototype;
+    context.mock.method(SharedEvent.prototype, "bytes", function (this: SharedEvent, withPrevKv: boolean) {
+      const buffer = bytes.call(this, withPrevKv);
+      encoded.add(buffer);
+      mostBytes = Math.max(mostBytes, encoded.size * VALUE_SIZE_BYTES);
+      return buffer;
+    });
+    context.mock.method(WatchStream.prototype, "flush", function (this: WatchStream) {
+      encoded.clear();
+      flush.call(this);
+    });
+    const overwrite = () => {
+      for (const keys of revisions) putAll(backend, keys);
+    };
+    if (isFromPast) overwrite();
+    const watch = create(client, { key: "k", range_end: "l", prev_kv: true, start_revision: first });
+    await watch.next();
+    if (!isFromPast) overwrite();
+    const expected = revisions.flatMap((keys, i) => keys.map((key) => `PUT ${key} ${first + i}`));
+    const found: string[] = [];
+    while (found.length < expected.length) {
+      found.push(...brief(await watch.next()));
+      assert.equal(found.length % KEYS_PER_REVISION, 0);
+    }
+    assert.deepEqual(found, expected);
+    put(backend, "k");
+    assert.deepEqual(brief(await watch.next()), [`PUT k ${first + REVISIONS}`]);
+    assert.ok(mostBytes <= ENCODED_MAX_BYTES, `${mostBytes} bytes`);
+  });
+}
