@@ -16,3 +16,11 @@ test("a token ends with the master that has signed it, however often it is used"
   isMaster = false;
   assert.equal(tokens.callerOf(token, auth), undefined);
 });
+
+test("a token has one spelling, so that it is remembered once", () => {
+  const tokens = new SimpleTokens(new LocalBackend());
+  const auth = { revision: 7, isCurrent: () => true } as unknown as AuthBook;
+  const token = tokens.issue({ name: "root", authRevision: 7 });
+  assert.equal(tokens.callerOf(token, auth)?.name, "root");
+  assert.equal(tokens.callerOf(`${" ".repeat(1_000)}${token}`, auth), undefined);
+});

@@ -69,10 +69,13 @@ export class SimpleTokens implements TokenKind {
 
   #learn(token: string, now: number): KnownToken | undefined {
     if (token.length > LENGTH_MAX) return undefined;
-    const known = this.#read(Buffer.from(token, "base64url"), now);
+    const bytes = Buffer.from(token, "base64url");
+    // Else one token has thousands of spellings, each of which is kept, and with it the header that it was cut from.
+    const spelled = bytes.toString("base64url");
+    const known = spelled === token ? this.#read(bytes, now) : undefined;
     if (known === undefined) return undefined;
     if (this.#known.size >= this.#sweepAtCount) this.#sweep(now);
-    this.#known.set(token, known);
+    this.#known.set(spelled, known);
     return known;
   }
 
