@@ -6,6 +6,21 @@ const SIZE_BYTES_MIN = 256;
 /** Counts memory that is taken, or (negative) given back. */
 export type CountBytes = (sizeBytes: number) => void;
 
+/** What a buffer with memory of its own takes beside its bytes. */
+export const BUFFER_SIZE_BYTES = 256;
+
+/** A copy with memory of its own: `Buffer.from` takes from a pool, and keeps all of that. */
+export function ownCopy(bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
+}
+
+/** These bytes, or a copy where they would keep more than as many others. */
+export function fitted(bytes: Buffer): Buffer {
+  return bytes.buffer.byteLength > 2 * bytes.length ? ownCopy(bytes) : bytes;
+}
+
 /** Always a copy: a view of a few bytes keeps all that came with them, and a buffer for each piece takes a hundred times a byte. */
 export class HeldBytes {
   readonly #count: CountBytes;

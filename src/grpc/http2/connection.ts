@@ -62,7 +62,7 @@ export class Http2Connection {
     this.lane = new Lane(limits.memory.client);
     this.#readLane = new Lane(limits.memory.client);
     this.#gate = new ReadGate(socket);
-    this.sender = new FrameSender(socket, this.#gate, (error) => this.#fault(error));
+    this.sender = new FrameSender(socket, this.memory, this.#gate, (error) => this.#fault(error));
     this.#limits = limits;
     this.#events = events;
     this.#floods = new FloodGuard(limits.resetBurst, limits.resetRatePerSecond);

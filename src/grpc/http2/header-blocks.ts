@@ -1,4 +1,5 @@
 /** Puts header blocks together that come in several frames. */
+import { ownCopy } from "../held-bytes.ts";
 import { ErrorCode, Flag } from "./constants.ts";
 import { unpadded } from "./frame-reader.ts";
 import { ConnectionError } from "./protocol-error.ts";
@@ -38,7 +39,7 @@ export class HeaderBlocks {
     const endStream = (flags & Flag.endStream) !== 0;
     if ((flags & Flag.endHeaders) !== 0) return { streamId, endStream, bytes };
     // Copies: a view of a few bytes keeps all that came with them.
-    this.#parts = [Buffer.from(bytes)];
+    this.#parts = [ownCopy(bytes)];
     this.#sizeBytes = bytes.length;
     this.#streamId = streamId;
     this.#endStream = endStream;
@@ -50,7 +51,7 @@ export class HeaderBlocks {
     if (!this.pending || this.#streamId !== streamId) {
       throw new ConnectionError(ErrorCode.protocolError, "a continuation of nothing");
     }
-    this.#parts.push(Buffer.from(payload));
+    this.#parts.push(ownCopy(payload));
     this.#sizeBytes += payload.length;
     if (this.#parts.length > CONTINUATIONS_MAX || this.#sizeBytes > this.#sizeBytesMax) {
       throw new ConnectionError(ErrorCode.enhanceYourCalm, "headers too long");

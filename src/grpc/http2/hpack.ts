@@ -97,13 +97,15 @@ const STATIC_FIELDS: readonly Field[] = STATIC_TABLE.map(([name, value]) => fiel
 /** What clients may use of our dynamic table; HTTP/2's default. */
 export const HEADER_TABLE_SIZE_BYTES = 4096;
 
+const NO_BLOCK: Buffer = Buffer.alloc(0);
+
 export class HeaderDecoder {
   /** Newest last; those before `#oldest` are evicted. */
-  #entries: Field[] = [];
+  #entries: (Field | undefined)[] = [];
   #oldest = 0;
   #sizeBytes = 0;
   #sizeBytesMax = HEADER_TABLE_SIZE_BYTES;
-  #bytes: Buffer = Buffer.alloc(0);
+  #bytes = NO_BLOCK;
   #at = 0;
   #end = 0;
 
@@ -142,6 +144,7 @@ export class HeaderDecoder {
       else if ((seenBits & next.bit) !== 0) head.malformed = true;
       else seenBits |= next.bit;
     }
+    this.#bytes = NO_BLOCK;
     return head;
   }
 
@@ -160,10 +163,7 @@ export class HeaderDecoder {
       index <= STATIC_FIELDS.length
         ? STATIC_FIELDS[index - 1]
         : this.#entries[this.#entries.length - (index - STATIC_FIELDS.length)];
-    const evicted = this.#entries.length - (index - STATIC_FIELDS.length) < this.#oldest;
-    if (found === undefined || (index > STATIC_FIELDS.length && evicted)) {
-      throw new HeaderBlockError(`no field with index ${index}`);
-    }
+    if (found === undefined) throw new HeaderBlockError(`no field with index ${index}`);
     return found;
   }
 
@@ -180,7 +180,11 @@ export class HeaderDecoder {
   }
 
   #evict(): void {
-    while (this.#sizeBytes > this.#sizeBytesMax) this.#sizeBytes -= this.#entries[this.#oldest++]!.sizeBytes;
+    while (this.#sizeBytes > this.#sizeBytesMax) {
+      this.#sizeBytes -= this.#entries[this.#oldest]!.sizeBytes;
+      // At once: one that never fitted the table may be as long as a whole block.
+      this.#entries[this.#oldest++] = undefined;
+    }
     if (this.#oldest >= 64 && this.#oldest * 2 >= this.#entries.length) {
       this.#entries = this.#entries.slice(this.#oldest);
       this.#oldest = 0;

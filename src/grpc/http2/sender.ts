@@ -3,6 +3,7 @@
  * to the socket per turn.
  */
 import type { Socket } from "node:net";
+import type { ConnectionMemory } from "../memory.ts";
 import {
   ErrorCode,
   Flag,
@@ -40,12 +41,16 @@ export class FrameSender {
   #flushScheduled = false;
   #congested = false;
   #closed = false;
+  /** Counted for what the next flush, or one before it, hands to the socket. */
+  #lentBytes = 0;
+  readonly #memory: ConnectionMemory;
   readonly #gate: ReadGate;
   readonly #onFault: (error: unknown) => void;
 
   /** `onFault` is told what was thrown while nobody waited for it: by the users of streams, above all. */
-  constructor(socket: Socket, gate: ReadGate, onFault: (error: unknown) => void) {
+  constructor(socket: Socket, memory: ConnectionMemory, gate: ReadGate, onFault: (error: unknown) => void) {
     this.#socket = socket;
+    this.#memory = memory;
     this.#gate = gate;
     this.#onFault = onFault;
     socket.on("drain", () => {
@@ -228,6 +233,21 @@ export class FrameSender {
 
   // The socket
 
+  /** Counts so much until the socket has written all that was sent so far. */
+  countUntilWritten(sizeBytes: number): void {
+    if (this.#closed) return;
+    this.#lentBytes += sizeBytes;
+    this.#scheduleFlush();
+    this.#memory.add(sizeBytes);
+  }
+
+  #giveBackWhenWritten(): void {
+    const sizeBytes = this.#lentBytes;
+    this.#lentBytes = 0;
+    if (this.#socket.writableLength === 0) this.#memory.add(-sizeBytes);
+    else this.#socket.write(EMPTY, () => this.#memory.add(-sizeBytes));
+  }
+
   #scheduleFlush(): void {
     if (this.#flushScheduled) return;
     this.#flushScheduled = true;
@@ -248,6 +268,7 @@ export class FrameSender {
     this.#flushScheduled = false;
     if (this.#socket.destroyed) return;
     this.#output.flush(this.#socket);
+    if (this.#lentBytes > 0) this.#giveBackWhenWritten();
     const waiting = this.#socket.writableLength;
     if (waiting > SOCKET_BUFFER_BYTES) this.#congested = true;
     else if (this.#ready.size > 0) this.pump();

@@ -14,7 +14,7 @@ function openStream() {
         held.sizeBytes += sizeBytes;
       },
     },
-    sender: { wantsToSend: () => {}, windowUpdate: () => {} },
+    sender: { wantsToSend: () => {}, windowUpdate: () => {}, countUntilWritten: () => {} },
   };
   const stream = new Http2Stream(connection as unknown as Http2Connection, 1, WINDOW_BYTES, WINDOW_BYTES);
   return { stream, held };

@@ -1,4 +1,5 @@
 /** One HTTP/2 stream of the server side: a request as it comes in and the response to it. */
+import { BUFFER_SIZE_BYTES, fitted, ownCopy } from "../held-bytes.ts";
 import type { Http2Connection } from "./connection.ts";
 import { ErrorCode } from "./constants.ts";
 
@@ -19,11 +20,6 @@ export const WINDOW_UPDATE_BYTES: number = 512 * 1024;
 
 /** What an open stream takes, with the call on it. */
 const STREAM_SIZE_BYTES = 2048;
-
-/** What a chunk takes beside its bytes. */
-const HELD_CHUNK_SIZE_BYTES = 128;
-/** What payload that waits takes beside its bytes: of answers of 20 bytes this is nearly all. */
-const QUEUED_PIECE_SIZE_BYTES = 160;
 
 /** So many pieces have gone on before the others move up. */
 const PASSED_MIN = 64;
@@ -62,6 +58,8 @@ export class Http2Stream {
   #queue: Buffer[] = [];
   #queueHead = 0;
   #queuedBytes = 0;
+  /** Of the first piece, which is kept, and counts, as a whole until its last byte is taken. */
+  #takenBytes = 0;
   /** Header block that ends the stream, once all payload went out. */
   #trailers: Buffer | undefined;
 
@@ -88,8 +86,8 @@ export class Http2Stream {
     if (end) this.remoteEnded = true;
     if (this.#paused) {
       // A copy: a view of a few bytes keeps all that came with them.
-      this.#held.push(Buffer.from(chunk));
-      this.count(HELD_CHUNK_SIZE_BYTES + chunk.length);
+      this.#held.push(ownCopy(chunk));
+      this.count(BUFFER_SIZE_BYTES + chunk.length);
     } else this.#deliver(chunk);
     if (end) this.#deliverEnd();
   }
@@ -140,7 +138,7 @@ export class Http2Stream {
       this.#held = this.#held.slice(this.#heldHead);
       this.#heldHead = 0;
     }
-    this.count(-HELD_CHUNK_SIZE_BYTES - chunk.length);
+    this.count(-BUFFER_SIZE_BYTES - chunk.length);
     this.#deliver(chunk);
   }
 
@@ -163,9 +161,12 @@ export class Http2Stream {
     if (this.ended || this.closed || payload.length === 0) return;
     this.#queue.push(payload);
     this.#queuedBytes += payload.length;
-    this.count(QUEUED_PIECE_SIZE_BYTES + payload.length);
+    this.count(BUFFER_SIZE_BYTES + payload.length);
     if (this.closed) return;
     this.#connection.sender.wantsToSend(this);
+    // Short answers are made in a pool, and one that waits would keep all of it.
+    const last = this.#queue.length - 1;
+    if (last >= 0 && this.#queue[last] === payload) this.#queue[last] = fitted(payload);
   }
 
   /**
@@ -200,15 +201,17 @@ export class Http2Stream {
   /** The next piece of payload, at most so long. */
   takePayload(sizeBytesMax: number): Buffer {
     const first = this.#queue[this.#queueHead]!;
-    const size = Math.min(sizeBytesMax, first.length, this.sendWindowBytes);
+    const start = this.#takenBytes;
+    const size = Math.min(sizeBytesMax, first.length - start, this.sendWindowBytes);
     this.#queuedBytes -= size;
-    this.count(-size);
     this.sendWindowBytes -= size;
-    if (size < first.length) {
-      this.#queue[this.#queueHead] = first.subarray(size);
-      return first.subarray(0, size);
+    if (start + size < first.length) {
+      this.#takenBytes += size;
+      return first.subarray(start, start + size);
     }
-    this.count(-QUEUED_PIECE_SIZE_BYTES);
+    this.count(-BUFFER_SIZE_BYTES - first.length);
+    this.#leaveToSocket();
+    this.#queue[this.#queueHead] = NO_BLOCK;
     this.#queueHead++;
     if (this.#queueHead === this.#queue.length) {
       this.#queue.length = 0;
@@ -217,7 +220,14 @@ export class Http2Stream {
       this.#queue = this.#queue.slice(this.#queueHead);
       this.#queueHead = 0;
     }
-    return first;
+    return start === 0 ? first : first.subarray(start);
+  }
+
+  /** Parts of the first piece may still wait in the socket, and keep all of it. */
+  #leaveToSocket(): void {
+    if (this.#takenBytes === 0) return;
+    this.#takenBytes = 0;
+    this.#connection.sender.countUntilWritten(this.#queue[this.#queueHead]!.length);
   }
 
   /** All payload went out: what ends the stream may follow. */
@@ -251,12 +261,13 @@ export class Http2Stream {
   close(): void {
     if (this.closed) return;
     this.closed = true;
+    this.count(-this.#countedBytes);
+    this.#leaveToSocket();
     this.#queue = [];
     this.#queuedBytes = 0;
     this.#held = [];
     this.#heldHead = 0;
     this.#trailers = undefined;
-    this.count(-this.#countedBytes);
     this.events?.closed();
   }
 }
