@@ -111,6 +111,7 @@ export class Gateway {
       deadlines: this.#deadlines,
       traffic,
       turns,
+      noRoom: BACKEND_STATUS.tooManyRequests,
       statusOfThrown: (error, method) => this.#statusOfThrown(error, method),
     };
     const inner = new InnerCalls(etcdMethods, calls);

@@ -305,6 +305,9 @@ export class Listener {
       {
         request: (stream, head) => {
           const type = head.contentType;
+          // Token and path are kept as long as the stream is.
+          stream.count(Math.min(head.sizeBytes, HEADER_LIST_SIZE_BYTES_MAX));
+          if (stream.closed) return;
           if (head.sizeBytes > HEADER_LIST_SIZE_BYTES_MAX) refuse(stream, HEADERS_TOO_LONG, 431);
           else if (type === GRPC || isGrpc(type)) this.#options.onGrpc(connection, stream, head);
           else if (type.startsWith(GRPC)) refuse(stream, notGrpc(type), 415);

@@ -3,6 +3,9 @@
  * read, watches. It is counted for each connection, for each client (all its connections) and for all together. From
  * the first bound of one of them on long answers are made one after the other; at the second one the connection that
  * holds most is ended.
+ *
+ * Requests that are being worked on count for all together only, and have bounds of their own at which more are refused:
+ * to end a connection would not free those that wait for agreement, and an honest client may have many.
  */
 
 export interface MemoryBounds {
@@ -16,6 +19,12 @@ const CONNECTION_PART = 0.5;
 const GROW_PART = 0.25;
 /** Answers up to this size are made in any case: clients that list in pages do not wait for those that do not. */
 const SHORT_ANSWER_BYTES = 4 * 1024 * 1024;
+/** What requests may take, of one client and of all; from a part of that on they are copied out of what they came in. */
+const CLIENT_REQUESTS_PART = 0.25;
+const ALL_REQUESTS_PART = 0.5;
+const CROWDED_PART = 0.25;
+/** Requests up to this size are taken in any case: their number has a bound. */
+const SHORT_REQUEST_BYTES = 4096;
 const WAKE_INTERVAL_MS = 50;
 
 /** What services count for a client over all its connections. */
@@ -32,6 +41,7 @@ export interface ClientShare {
 
 class Account implements ClientShare {
   sizeBytes = 0;
+  requestsSizeBytes = 0;
   pendingRequests = 0;
   name = "";
   isOperator = false;
@@ -86,6 +96,21 @@ export class ConnectionMemory extends Account {
       each.sizeBytes += sizeBytes;
       if (sizeBytes > 0 && each.sizeBytes > each.bounds.endSizeBytes) this.#memory.relieve(each);
     }
+  }
+
+  /** Counts requests of its client, or (negative) gives them back, also when the connection is gone. */
+  addRequest(sizeBytes: number): void {
+    this.#memory.addRequest(this.parent!, sizeBytes);
+  }
+
+  /** Whether a request that takes so much is let in. */
+  hasRoomForRequest(sizeBytes: number): boolean {
+    return sizeBytes <= SHORT_REQUEST_BYTES || !this.#memory.requestsTake(this.parent!, 1);
+  }
+
+  /** Requests take so much that it is worth a copy to keep no more of the next one than its bytes. */
+  get hasManyRequests(): boolean {
+    return this.#memory.requestsTake(this.parent!, CROWDED_PART);
   }
 
   /** It holds so much that what can wait should. */
@@ -160,6 +185,22 @@ export class ClientMemory {
     return new ConnectionMemory(this, account, this.#totalSizeBytes, end);
   }
 
+  addRequest(client: Account, sizeBytes: number): void {
+    client.requestsSizeBytes += sizeBytes;
+    this.#all.requestsSizeBytes += sizeBytes;
+    this.#all.sizeBytes += sizeBytes;
+    if (sizeBytes > 0) this.relieve(this.#all);
+  }
+
+  /** Whether the requests of this client, or those of all, take this part of what they may. */
+  requestsTake(client: Account, part: number): boolean {
+    const sizeBytes = this.#totalSizeBytes * part;
+    return (
+      client.requestsSizeBytes >= sizeBytes * CLIENT_REQUESTS_PART ||
+      this.#all.requestsSizeBytes >= sizeBytes * ALL_REQUESTS_PART
+    );
+  }
+
   closed(connection: ConnectionMemory): void {
     const client = connection.parent!;
     client.parts.delete(connection);
@@ -179,7 +220,7 @@ export class ClientMemory {
           if (next === undefined || part.sizeBytes > next.sizeBytes) next = part;
         largest = next!;
       }
-      if (largest.sizeBytes === 0) return;
+      if (largest.sizeBytes === 0 || largest === this.#all) return;
       this.endedTotal++;
       largest.end();
     }

@@ -4,8 +4,7 @@ import type { Http2Connection } from "../../grpc/http2/connection.ts";
 import { ErrorCode } from "../../grpc/http2/constants.ts";
 import { bearerOf, encodeHeaders, type RequestHead } from "../../grpc/http2/hpack.ts";
 import type { Http2Stream, StreamEvents } from "../../grpc/http2/stream.ts";
-import type { Origin } from "../../grpc/server/inner-call.ts";
-import type { CallSeat } from "../../grpc/server/method.ts";
+import type { CallSeat, Origin } from "../../grpc/server/method.ts";
 
 type OnFault = (error: unknown) => void;
 
@@ -38,10 +37,19 @@ function headersOf(sizeBytes: number | undefined): Record<string, string> {
   };
 }
 
+/** What Node's objects for a request over HTTP/1.1 take, and those for each name and value of its headers. */
+export const HTTP1_REQUEST_SIZE_BYTES = 8192;
+const HEADER_TEXT_SIZE_BYTES = 48;
+
+export function headSizeBytesOf({ url = "", rawHeaders }: http.IncomingMessage): number {
+  return rawHeaders.reduce((sizeBytes, text) => sizeBytes + HEADER_TEXT_SIZE_BYTES + text.length, url.length);
+}
+
 export class Http2Exchange implements Exchange {
   readonly method: string;
   readonly path: string;
   readonly token: string | undefined;
+  readonly headSizeBytes: number;
   readonly seat: CallSeat;
   readonly #stream: Http2Stream;
   readonly #onFault: OnFault;
@@ -49,12 +57,13 @@ export class Http2Exchange implements Exchange {
   constructor(
     connection: Http2Connection,
     stream: Http2Stream,
-    { method, path, token }: RequestHead,
+    { method, path, token, sizeBytes }: RequestHead,
     onFault: OnFault,
   ) {
     this.method = method;
     this.path = path;
     this.token = token;
+    this.headSizeBytes = sizeBytes;
     this.seat = connection;
     this.#stream = stream;
     this.#onFault = onFault;
@@ -108,6 +117,7 @@ export class Http1Exchange implements Exchange {
   readonly method: string;
   readonly path: string;
   readonly token: string | undefined;
+  readonly headSizeBytes: number;
   readonly seat: CallSeat;
   events: StreamEvents | undefined;
   queuedBytes = 0;
@@ -129,6 +139,7 @@ export class Http1Exchange implements Exchange {
     this.method = method;
     this.path = url;
     this.token = token === undefined ? undefined : bearerOf(String(token));
+    this.headSizeBytes = headSizeBytesOf(request);
     this.seat = seat;
     this.#request = request;
     this.#response = response;
@@ -139,7 +150,12 @@ export class Http1Exchange implements Exchange {
       if (!response.writableEnded) request.socket.setTimeout(0);
       this.#tell((events) => events.end());
     });
-    response.on("close", () => this.#tell((events) => events.closed()));
+    const sizeBytes = HTTP1_REQUEST_SIZE_BYTES + this.headSizeBytes;
+    response.on("close", () => {
+      seat.memory.add(-sizeBytes);
+      this.#tell((events) => events.closed());
+    });
+    seat.memory.add(sizeBytes);
   }
 
   /** Nobody else would catch what is thrown here. */

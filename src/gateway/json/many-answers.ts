@@ -1,4 +1,5 @@
 /** A stream over the JSON gateway: any number of requests, one behind the other, and of answers, a line each. */
+import { BUFFER_SIZE_BYTES, fitted } from "../../grpc/held-bytes.ts";
 import type { StreamEvents } from "../../grpc/http2/stream.ts";
 import { jsonOf } from "../../grpc/protobuf/json-writer.ts";
 import type { InnerCalls, InnerReader, InnerStreamCall } from "../../grpc/server/inner-call.ts";
@@ -131,8 +132,9 @@ export class ManyAnswers implements StreamEvents, InnerReader {
 
   message(message: Buffer): void {
     if (this.#isOver) return;
-    this.#answers.push(message);
-    this.#wait(message.length);
+    // Short answers are made in a pool, and one that waits would keep all of it.
+    this.#answers.push(this.#text === undefined ? message : fitted(message));
+    this.#wait(BUFFER_SIZE_BYTES + message.length);
     this.#begin(200);
     if (this.#text !== undefined) return;
     // One answer can be as long as all that was ever deleted at once.
@@ -144,7 +146,9 @@ export class ManyAnswers implements StreamEvents, InnerReader {
     while (this.#answers.length > 0) {
       const answers = this.#answers;
       this.#answers = [];
-      for (const answer of answers) {
+      // Each is let go of when it counts no more.
+      answers.reverse();
+      for (let answer = answers.pop(); answer !== undefined; answer = answers.pop()) {
         let text = '{"result":';
         for (const part of jsonOf(this.#rpc.response, answer)) {
           if (text.length >= PART_LENGTH) {
@@ -153,7 +157,7 @@ export class ManyAnswers implements StreamEvents, InnerReader {
           }
           text += part;
         }
-        this.#wait(-answer.length);
+        this.#wait(-BUFFER_SIZE_BYTES - answer.length);
         yield `${text}}\n`;
       }
     }

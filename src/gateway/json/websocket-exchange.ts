@@ -2,10 +2,11 @@
 import { createHash } from "node:crypto";
 import type http from "node:http";
 import type { Duplex } from "node:stream";
+import { BUFFER_SIZE_BYTES, fitted } from "../../grpc/held-bytes.ts";
 import { bearerOf } from "../../grpc/http2/hpack.ts";
 import type { StreamEvents } from "../../grpc/http2/stream.ts";
 import type { CallSeat } from "../../grpc/server/method.ts";
-import type { Exchange } from "./exchange.ts";
+import { type Exchange, HTTP1_REQUEST_SIZE_BYTES, headSizeBytesOf } from "./exchange.ts";
 import { FrameReader, frameHead, Opcode, WebSocketError } from "./websocket-frames.ts";
 
 /** From RFC 6455: who answers with it has understood that a WebSocket was asked for. */
@@ -40,6 +41,7 @@ export class WebSocketExchange implements Exchange {
   readonly method = "POST";
   readonly path: string;
   readonly token: string | undefined;
+  readonly headSizeBytes: number;
   readonly seat: CallSeat;
   events: StreamEvents | undefined;
   queuedBytes = 0;
@@ -62,6 +64,7 @@ export class WebSocketExchange implements Exchange {
   ) {
     this.path = request.url ?? "";
     this.token = tokenOf(request);
+    this.headSizeBytes = headSizeBytesOf(request);
     this.seat = seat;
     this.#socket = socket;
     this.#idleMs = idleMs;
@@ -82,6 +85,7 @@ export class WebSocketExchange implements Exchange {
     socket.on("data", (chunk: Buffer) => this.#guard(() => reader.push(chunk)));
     socket.on("error", () => {});
     socket.on("close", () => this.#guard(() => this.events?.closed()));
+    seat.memory.add(HTTP1_REQUEST_SIZE_BYTES + this.headSizeBytes);
   }
 
   /** Nobody else would catch what is thrown here. */
@@ -122,10 +126,12 @@ export class WebSocketExchange implements Exchange {
 
   #send(opcode: number, isLast: boolean, payload: Buffer, sent?: () => void): void {
     if (this.#socket.writableEnded) return;
-    const bytes = Buffer.concat([frameHead(opcode, isLast, payload.length), payload]);
+    const frame = Buffer.concat([frameHead(opcode, isLast, payload.length), payload]);
+    // Short frames are made in a pool, and one that waits would keep all of it.
+    const bytes = this.queuedBytes === 0 ? frame : fitted(frame);
     if (this.queuedBytes === 0) this.#socket.setTimeout(this.#idleMs);
     this.queuedBytes += bytes.length;
-    this.seat.memory.add(bytes.length);
+    this.seat.memory.add(BUFFER_SIZE_BYTES + bytes.length);
     this.#socket.write(bytes, () => {
       this.#sent(bytes.length);
       sent?.();
@@ -134,7 +140,7 @@ export class WebSocketExchange implements Exchange {
 
   #sent(sizeBytes: number): void {
     this.queuedBytes -= sizeBytes;
-    this.seat.memory.add(-sizeBytes);
+    this.seat.memory.add(-BUFFER_SIZE_BYTES - sizeBytes);
     if (this.queuedBytes > 0 || this.#socket.writableEnded) return;
     this.#socket.setTimeout(0);
     this.#guard(() => this.events?.drained());

@@ -30,7 +30,7 @@ export class FrameReader {
   /** Of the payload that is still to come; undefined in the head. */
   #leftBytes: number | undefined;
   #maskAt = 0;
-  readonly #control: Buffer[] = [];
+  readonly #control = Buffer.alloc(CONTROL_SIZE_BYTES_MAX);
   /** A message has begun, and its last frame has not. */
   #inMessage = false;
 
@@ -99,8 +99,9 @@ export class FrameReader {
       if (part.length > 0) this.#events.data(part);
       return;
     }
-    this.#control.push(Buffer.from(part));
-    if (isWhole) this.#events.control(this.#opcode, Buffer.concat(this.#control.splice(0)));
+    const sizeBytes = this.#maskAt;
+    this.#control.set(part, sizeBytes - part.length);
+    if (isWhole) this.#events.control(this.#opcode, Buffer.from(this.#control.subarray(0, sizeBytes)));
   }
 }
 

@@ -25,8 +25,14 @@ export abstract class AnswerStream<Request> implements StreamHandler {
   protected abstract begin(request: Request): void;
 
   message(message: Buffer): void {
-    if (this.#request === undefined) this.#request = { content: this.read(message) };
-    else this.call.fail(violation("multiple request messages for"));
+    if (this.#request !== undefined) {
+      this.call.fail(violation("multiple request messages for"));
+      return;
+    }
+    this.#request = { content: this.read(message) };
+    // For the connection while the call is open, and as a request while a read waits, which may be longer.
+    this.call.keep(message.length);
+    this.call.count(message.length);
   }
 
   halfClose(): void {

@@ -196,13 +196,17 @@ export class AuthService {
   }
 
   #await<T>(call: UnaryCall, result: Promise<T>, goOn: (result: T) => void): void {
-    result.then(
-      (value) => call.attempt(() => call.finished || goOn(value)),
-      (error: unknown) =>
-        call.attempt(() => {
-          throw error;
-        }),
-    );
+    // A password waits for its turn even when the call is over.
+    const isRetained = call.retain();
+    result
+      .then(
+        (value) => call.attempt(() => call.finished || goOn(value)),
+        (error: unknown) =>
+          call.attempt(() => {
+            throw error;
+          }),
+      )
+      .finally(() => isRetained && call.release());
   }
 }
 

@@ -1,6 +1,5 @@
 /** What every service of the door shares. */
 
-import type { ClientShare } from "../../grpc/memory.ts";
 import type { MessageOf } from "../../grpc/protobuf/message-type.ts";
 import { varintSize } from "../../grpc/protobuf/proto-writer.ts";
 import type { Call, Method, StreamMethod, UnaryCall, UnaryMethod } from "../../grpc/server/method.ts";
@@ -77,15 +76,21 @@ export class ServiceContext {
     return true;
   }
 
-  /** Counts a request that waits for agreement, until `answered`; false when its client has too many. */
-  begin(client: ClientShare): boolean {
-    if (client.pendingRequests >= this.limits.pendingRequestsPerClientMax) return false;
+  /** Counts a request that waits for agreement, until `answered`; fails the call and returns false when its client has too many. */
+  begin(call: Call): boolean {
+    const { client } = call;
+    if (client.pendingRequests >= this.limits.pendingRequestsPerClientMax) {
+      call.fail(BACKEND_STATUS.tooManyRequests);
+      return false;
+    }
+    if (!call.retain()) return false;
     client.pendingRequests++;
     return true;
   }
 
-  answered(client: ClientShare): void {
-    client.pendingRequests--;
+  answered(call: Call): void {
+    call.client.pendingRequests--;
+    call.release();
   }
 
   /** Orders a write of so many bytes on the wire; `reply` gets a result that is no error. Throws StatusError. */
@@ -101,7 +106,7 @@ export class ServiceContext {
       return;
     }
     const name = nameOf(call, operation) ?? this.backend.nameRequest();
-    if (this.refused(call) || !this.#admitted(call)) return;
+    if (this.refused(call) || !this.begin(call)) return;
     this.#order(call, operation, asked, name, reply);
   }
 
@@ -128,7 +133,7 @@ export class ServiceContext {
         });
       }
       if (isAgain) return;
-      this.answered(client);
+      this.answered(call);
       if (call.finished) return;
       if (typeof result === "string") call.fail(BACKEND_STATUS[result]);
       else if (result.type === "error") call.fail(STORE_STATUS[result.error]);
@@ -163,12 +168,6 @@ export class ServiceContext {
     });
   }
 
-  #admitted(call: Call): boolean {
-    if (this.begin(call.client)) return true;
-    call.fail(BACKEND_STATUS.tooManyRequests);
-    return false;
-  }
-
   /** Calls back when a read may begin; what it throws fails the call. */
   whenReadable(call: Call, serializable: boolean, ready: () => void): void {
     if (this.refused(call, serializable)) return;
@@ -176,10 +175,9 @@ export class ServiceContext {
       ready();
       return;
     }
-    if (!this.#admitted(call)) return;
-    const { client } = call;
+    if (!this.begin(call)) return;
     this.backend.fence((error) => {
-      this.answered(client);
+      this.answered(call);
       if (call.finished) return;
       if (error === undefined) call.attempt(ready);
       else call.fail(BACKEND_STATUS[error]);

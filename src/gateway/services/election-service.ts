@@ -7,7 +7,7 @@ import { rpcs } from "../messages/etcd-api.ts";
 import { unary } from "./context.ts";
 import { answerWith, complaint, InnerClient } from "./inner-client.ts";
 import { observing } from "./observation.ts";
-import { first, isAsItWas, prefixOf, takePlace, waitForTurn } from "./queue.ts";
+import { first, isAsItWas, prefixOf, takePlace, waitForTurn, waitingSizeBytes } from "./queue.ts";
 
 const { campaign, proclaim, leader, resign } = electionRpcs;
 
@@ -19,6 +19,7 @@ export function electionMethods(calls: InnerCalls): readonly Method[] {
   return [
     unary(campaign.path, (message, call) => {
       const { name = "", lease = 0n, value = "" } = decodeMessage(campaign.request, message);
+      call.waitLong(waitingSizeBytes(message.length));
       answerWith(call, stand(new InnerClient(calls, call), name, lease, value));
     }),
     unary(proclaim.path, (message, call) => {

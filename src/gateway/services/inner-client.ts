@@ -78,6 +78,8 @@ export class InnerClient {
         stream.giveUp();
         resolve(undefined);
       };
+      // Whoever waits here keeps the range, beside the watcher's copy.
+      if (!stream.finished) stream.count((range.key?.length ?? 0) + (range.range_end?.length ?? 0));
       stream.message(encodeMessage(request, { create_request: range }));
     });
   }

@@ -34,6 +34,9 @@ import { type ServiceContext, streaming, unary } from "./context.ts";
 import { readRanges } from "./range-reads.ts";
 import { RangeStream } from "./range-stream.ts";
 
+/** What a condition or an operation takes once it is read; on the wire it may be five bytes. */
+const TXN_PART_SIZE_BYTES = 192;
+
 export class KvService {
   readonly methods: readonly Method[];
   readonly #context: ServiceContext;
@@ -108,6 +111,7 @@ export class KvService {
     }
     const { maxTxnOps } = this.#context.backend.store;
     if (failed(call, checkTxn(txn, maxTxnOps, clientOpsTotalMax(maxTxnOps)))) return;
+    if (!call.keep(TXN_PART_SIZE_BYTES * partsOf(txn))) return;
     // What is sent to all is ordered, so that all answer alike.
     if (isReadOnlyTxn(txn) && call.requestName === undefined) {
       this.#context.readInParts(call, isSerializableTxn(txn), () => this.#replyReadTxn(call, txn));
@@ -141,6 +145,13 @@ function readTxn(message: Buffer): TxnRequest | StoreErrorCode {
     checkTxn(readMessage(message, (reader, end) => readTxnRequest(reader, end, placeholder))),
   );
   return first === second && first !== undefined ? first : StoreErrorCode.keyNotFound;
+}
+
+function partsOf({ compare, success, failure }: TxnRequest): number {
+  let count = compare.length + success.length + failure.length;
+  for (const op of success) if (op.type === "txn") count += partsOf(op.txn);
+  for (const op of failure) if (op.type === "txn") count += partsOf(op.txn);
+  return count;
 }
 
 /** Whether no range of a read-only Txn asks for the newest state. One without operations does. */

@@ -147,14 +147,11 @@ class KeepAliveStream implements StreamHandler {
     }
     const { client } = this.#call;
     const operation = access.asked(this.#call, { type: "leaseKeepAlive", id });
-    if (!this.#context.begin(client)) {
-      this.#call.finish(BACKEND_STATUS.tooManyRequests);
-      return;
-    }
+    if (!this.#context.begin(this.#call)) return;
     const answer: { frame: Buffer | undefined } = { frame: undefined };
     this.#answers.push(answer);
     const done = (result: OperationResult | BackendErrorCode): void => {
-      this.#context.answered(client);
+      this.#context.answered(this.#call);
       this.#call.attempt(() => this.#answered(answer, result));
     };
     backend.submit(operation, done, client);

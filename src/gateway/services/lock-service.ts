@@ -6,13 +6,14 @@ import { lockRpcs } from "../messages/concurrency-api.ts";
 import { rpcs } from "../messages/etcd-api.ts";
 import { unary } from "./context.ts";
 import { answerWith, InnerClient } from "./inner-client.ts";
-import { takePlace, waitForTurn } from "./queue.ts";
+import { takePlace, waitForTurn, waitingSizeBytes } from "./queue.ts";
 
 export function lockMethods(calls: InnerCalls): readonly Method[] {
   const { lock, unlock } = lockRpcs;
   return [
     unary(lock.path, (message, call) => {
       const { name = "", lease = 0n } = decodeMessage(lock.request, message);
+      call.waitLong(waitingSizeBytes(message.length));
       answerWith(call, takeLock(new InnerClient(calls, call), name, lease));
     }),
     unary(unlock.path, (message, call) => {

@@ -6,7 +6,15 @@ import { electionRpcs } from "../messages/concurrency-api.ts";
 import { AnswerStream } from "./answer-stream.ts";
 import { streaming } from "./context.ts";
 import { InnerClient, raise } from "./inner-client.ts";
-import { EVENT_DELETE, first, type Header, type KeyValue, prefixOf, within } from "./queue.ts";
+import {
+  EVENT_DELETE,
+  first,
+  type Header,
+  type KeyValue,
+  prefixOf,
+  waitingSizeBytes,
+  within,
+} from "./queue.ts";
 
 const { observe } = electionRpcs;
 
@@ -27,21 +35,18 @@ class Observation extends AnswerStream<string> {
   }
 
   protected begin(name: string): void {
+    this.call.count(waitingSizeBytes(name.length));
     this.#observe(prefixOf(name)).catch((error: unknown) => this.call.attempt(() => raise(error)));
   }
 
   async #observe(prefix: string): Promise<void> {
     const client = this.#client;
     while (!client.isOver) {
-      const { header, kv } = await first(client, prefix);
-      const { revision = 0 } = header;
-      const leader = kv ?? (await this.#firstToCome(prefix, revision));
+      const leader = await this.#tellLeader(prefix);
       if (leader === undefined) return;
-      const seen = kv === undefined ? (leader.mod_revision ?? 0) : revision;
-      this.#tell({ ...header, revision: seen }, leader);
       // Until the leader is gone; then whoever has waited longest leads.
       await client.watch(
-        { key: leader.key ?? "", start_revision: seen + 1 },
+        { key: leader.key, start_revision: leader.seen + 1 },
         ({ header: later, events = [] }) => {
           for (const event of events) {
             if (event.type === EVENT_DELETE) return event;
@@ -51,6 +56,17 @@ class Observation extends AnswerStream<string> {
         },
       );
     }
+  }
+
+  /** A function of its own: one that waits keeps all its variables, and so would keep the leader's value. */
+  async #tellLeader(prefix: string): Promise<{ readonly key: string; readonly seen: number } | undefined> {
+    const { header, kv } = await first(this.#client, prefix);
+    const { revision = 0 } = header;
+    const leader = kv ?? (await this.#firstToCome(prefix, revision));
+    if (leader === undefined) return undefined;
+    const seen = kv === undefined ? (leader.mod_revision ?? 0) : revision;
+    this.#tell({ ...header, revision: seen }, leader);
+    return { key: leader.key ?? "", seen };
   }
 
   #firstToCome(prefix: string, revision: number): Promise<KeyValue | undefined> {

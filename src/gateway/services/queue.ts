@@ -9,6 +9,8 @@ import { complaint, type InnerClient } from "./inner-client.ts";
 
 /** Of the lease of somebody who brings none. */
 const LEASE_TTL_SECONDS = 60;
+/** Promises and the watch of one who waits. */
+const WAITING_SIZE_BYTES = 4096;
 const SORT_BY_CREATION = 2;
 const ASCENDING = 1;
 const DESCENDING = 2;
@@ -28,6 +30,11 @@ export interface Place {
   readonly revision: number;
   /** Of the change by which this call took it; a later one with the same lease takes it over. */
   readonly header: Header;
+}
+
+/** What a call takes that waits in a queue: its name is in the prefix and in the key, too. */
+export function waitingSizeBytes(requestSizeBytes: number): number {
+  return WAITING_SIZE_BYTES + 3 * requestSizeBytes;
 }
 
 export function prefixOf(name: string): string {
@@ -89,6 +96,7 @@ async function comeFirst(
     const { header, kvs = [] } = await client.ask(rpcs.range, {
       ...within(prefix),
       limit: 2,
+      keys_only: true,
       sort_target: SORT_BY_CREATION,
       sort_order: DESCENDING,
       max_create_revision: revision,

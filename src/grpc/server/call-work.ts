@@ -1,9 +1,10 @@
 /** What all calls have in common, wherever they come from: whose they are, their turns, their end. */
+import { fitted } from "../held-bytes.ts";
 import type { ClientShare } from "../memory.ts";
 import type { GrpcCode, GrpcStatus } from "../status.ts";
 import type { Turns } from "../turns.ts";
 import type { DeadlineQueue } from "./deadline.ts";
-import type { Call, CallSeat, Method } from "./method.ts";
+import type { Call, CallSeat, Method, Origin } from "./method.ts";
 
 /** What all calls of a server share. */
 export interface CallContext {
@@ -14,6 +15,8 @@ export interface CallContext {
   /** Bytes of gRPC messages, with their prefixes. */
   readonly traffic: Traffic;
   readonly turns: Turns;
+  /** What a request is refused with while others take too much memory. */
+  readonly noRoom: GrpcStatus;
   /** Turns what a handler threw into a status; errors of our own go to the log and end as Unknown. */
   readonly statusOfThrown: (error: unknown, method: Method) => GrpcStatus;
 }
@@ -29,17 +32,25 @@ export abstract class CallWork<M extends Method> implements Call {
   whenOver: (() => void) | undefined;
   readonly seat: CallSeat;
   readonly token: string | undefined;
+  readonly headSizeBytes: number;
   protected readonly method: M;
   protected readonly context: CallContext;
   /** What the answer takes so far. */
   protected heldBytes = 0;
   readonly #startedMs: number;
+  #requestSizeBytes: number;
+  /** The request counts while there are any. */
+  #retainers = 0;
+  /** The call itself is one of them. */
+  #isRetained = false;
 
-  constructor(method: M, context: CallContext, seat: CallSeat, token: string | undefined) {
+  constructor(method: M, context: CallContext, { seat, token, headSizeBytes }: Origin) {
     this.method = method;
     this.context = context;
     this.seat = seat;
     this.token = token;
+    this.headSizeBytes = headSizeBytes;
+    this.#requestSizeBytes = headSizeBytes;
     this.#startedMs = performance.now();
     method.stats.started++;
   }
@@ -53,6 +64,48 @@ export abstract class CallWork<M extends Method> implements Call {
   }
 
   abstract fail(status: GrpcStatus): void;
+
+  /** Counts the one request of a call until its end, and gives what is to be read; undefined when the call has failed. */
+  protected admit(message: Buffer): Buffer | undefined {
+    const kept = this.seat.memory.hasManyRequests ? fitted(message) : message;
+    // What is read of it is copies, and views that keep all that came with it.
+    this.#requestSizeBytes += kept.length + kept.buffer.byteLength;
+    this.#isRetained = this.retain();
+    if (!this.finished) return kept;
+    this.letGo();
+    return undefined;
+  }
+
+  /** Undoes `admit`. */
+  protected letGo(): void {
+    if (!this.#isRetained) return;
+    this.#isRetained = false;
+    this.release();
+  }
+
+  keep(sizeBytes: number): boolean {
+    const isCounted = this.#retainers > 0;
+    if (isCounted && !this.#hasRoomFor(this.#requestSizeBytes + sizeBytes)) return false;
+    this.#requestSizeBytes += sizeBytes;
+    if (isCounted) this.seat.memory.addRequest(sizeBytes);
+    return true;
+  }
+
+  retain(): boolean {
+    if (this.#retainers === 0 && !this.#hasRoomFor(this.#requestSizeBytes)) return false;
+    if (this.#retainers++ === 0) this.seat.memory.addRequest(this.#requestSizeBytes);
+    return true;
+  }
+
+  release(): void {
+    if (--this.#retainers === 0) this.seat.memory.addRequest(-this.#requestSizeBytes);
+  }
+
+  #hasRoomFor(sizeBytes: number): boolean {
+    if (this.seat.memory.hasRoomForRequest(sizeBytes)) return true;
+    this.fail(this.context.noRoom);
+    return false;
+  }
 
   inTurn(work: () => void): void {
     this.context.turns.run(this.seat.lane, () => {
@@ -87,6 +140,7 @@ export abstract class CallWork<M extends Method> implements Call {
   protected settle(code: GrpcCode): void {
     this.finished = true;
     this.method.stats.end(code, this.tookMs);
+    this.letGo();
     this.whenOver?.();
   }
 }

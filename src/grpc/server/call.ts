@@ -8,17 +8,24 @@ import { DEADLINE_EXCEEDED, encodeGrpcMessage, GrpcCode, type GrpcStatus, TOOK_T
 import { type CallContext, CallWork } from "./call-work.ts";
 import type { Expiring } from "./deadline.ts";
 import { ACCEPTED_ENCODINGS, MessageAssembler, PREFIX_SIZE_BYTES } from "./message-assembler.ts";
-import type { Method, StreamCall, StreamHandler, StreamMethod, UnaryCall, UnaryMethod } from "./method.ts";
+import type {
+  Method,
+  Origin,
+  StreamCall,
+  StreamHandler,
+  StreamMethod,
+  UnaryCall,
+  UnaryMethod,
+} from "./method.ts";
 import { Patience } from "./patience.ts";
 
 /** Where a call runs. */
-export interface CallPlace {
-  readonly connection: Http2Connection;
+export interface CallPlace extends Origin {
+  readonly seat: Http2Connection;
   readonly stream: Http2Stream;
   readonly context: CallContext;
   /** Compression that the client says it uses. */
   readonly encoding: string | undefined;
-  readonly token: string | undefined;
   readonly requestName: string | undefined;
 }
 
@@ -78,9 +85,9 @@ abstract class Http2Call<M extends Method> extends CallWork<M> implements Expiri
   #messagesTaken = 0;
 
   constructor(method: M, place: CallPlace) {
-    super(method, place.context, place.connection, place.token);
+    super(method, place.context, place);
     this.stream = place.stream;
-    this.connection = place.connection;
+    this.connection = place.seat;
     this.encoding = place.encoding;
     place.stream.events = this;
   }
@@ -196,8 +203,10 @@ export class UnaryHttp2Call extends Http2Call<UnaryMethod> implements UnaryCall 
   #dispatch(message: Buffer): void {
     if (this.#dispatched || this.finished) return;
     this.#dispatched = true;
+    const request = this.admit(message);
+    if (request === undefined) return;
     try {
-      this.method.handle(message, this);
+      this.method.handle(request, this);
     } catch (error) {
       this.fail(this.context.statusOfThrown(error, this.method));
     }
@@ -208,6 +217,11 @@ export class UnaryHttp2Call extends Http2Call<UnaryMethod> implements UnaryCall 
   }
 
   drained(): void {}
+
+  waitLong(sizeBytes: number): void {
+    this.letGo();
+    this.hold(sizeBytes);
+  }
 
   reply(frame: Buffer): void {
     if (this.finished) return;

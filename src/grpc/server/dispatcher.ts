@@ -73,7 +73,15 @@ export class Dispatcher {
       }
     }
     const { token, requestName } = head;
-    const place = { connection, stream, context: this.#context, encoding: grpcEncoding, token, requestName };
+    const place = {
+      seat: connection,
+      stream,
+      context: this.#context,
+      encoding: grpcEncoding,
+      token,
+      requestName,
+      headSizeBytes: head.sizeBytes,
+    };
     if (method.kind === "unary") {
       const call = new UnaryHttp2Call(method, place);
       if (timeoutMs !== undefined) call.expireAfter(timeoutMs);

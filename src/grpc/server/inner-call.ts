@@ -6,8 +6,8 @@ import { GrpcCode, type GrpcStatus } from "../status.ts";
 import { type CallContext, CallWork } from "./call-work.ts";
 import { MessageAssembler, PREFIX_SIZE_BYTES } from "./message-assembler.ts";
 import type {
-  CallSeat,
   Method,
+  Origin,
   StreamCall,
   StreamHandler,
   StreamMethod,
@@ -18,12 +18,6 @@ import { Patience } from "./patience.ts";
 
 /** So much JSON is read in about a millisecond. */
 const SHORT_TEXT_SIZE_BYTES = 32_768;
-
-/** Whose call it is. A call has all of it, so that what is called for it can be given the call itself. */
-export interface Origin {
-  readonly seat: CallSeat;
-  readonly token: string | undefined;
-}
 
 /** An answer: a message, perhaps in pieces, or why there is none. */
 export type InnerAnswer = readonly Buffer[] | GrpcStatus;
@@ -95,9 +89,10 @@ export class InnerUnaryCall extends CallWork<UnaryMethod> implements UnaryCall {
     message: Buffer,
     done: (answer: InnerAnswer) => void,
   ) {
-    super(method, context, origin.seat, origin.token);
+    super(method, context, origin);
     this.#done = done;
-    this.attempt(() => method.handle(message, this));
+    const request = this.admit(message);
+    if (request !== undefined) this.attempt(() => method.handle(request, this));
   }
 
   /** Nobody waits for the answer any more. */
@@ -122,6 +117,11 @@ export class InnerUnaryCall extends CallWork<UnaryMethod> implements UnaryCall {
     this.#done([first!.subarray(PREFIX_SIZE_BYTES), ...others]);
   }
 
+  waitLong(sizeBytes: number): void {
+    this.letGo();
+    this.hold(sizeBytes);
+  }
+
   hold(sizeBytes: number): void {
     this.seat.memory.add(sizeBytes - this.heldBytes);
     this.heldBytes = sizeBytes;
@@ -141,7 +141,7 @@ export class InnerStreamCall extends CallWork<StreamMethod> implements StreamCal
   #isClosed = false;
 
   constructor(method: StreamMethod, context: CallContext, origin: Origin, reader: InnerReader) {
-    super(method, context, origin.seat, origin.token);
+    super(method, context, origin);
     this.#reader = reader;
     let handler: StreamHandler | undefined;
     this.attempt(() => {

@@ -11,16 +11,27 @@ export interface CallSeat {
   readonly lane: Lane;
 }
 
-/** What every call offers to its service. */
-export interface Call {
-  /** Who calls. */
-  readonly client: ClientShare;
+/** Whose call it is. A call has all of it, so that what is called for it can be given the call itself. */
+export interface Origin {
   /** Where the call came in. */
   readonly seat: CallSeat;
   /** Metadata `token`, or what follows `Bearer` in `authorization`. */
   readonly token: string | undefined;
+  /** Of its headers, which whoever keeps the call may keep with it. */
+  readonly headSizeBytes: number;
+}
+
+/** What every call offers to its service. */
+export interface Call extends Origin {
+  /** Who calls. */
+  readonly client: ClientShare;
   /** Ends the call with an error. */
   fail(status: GrpcStatus): void;
+  /** Says that its request takes so much more. False, and the call has failed, when there is no room for that. */
+  keep(sizeBytes: number): boolean;
+  /** Has its request count until `release`, for work that goes on when the call ends. False as with `keep`. */
+  retain(): boolean;
+  release(): void;
   /** Runs long work in parts, each in this client's turn: `step` does one and returns whether more is left. */
   inTurns(step: () => boolean): void;
   /** Runs a later part of the handler: what it throws fails the call, and nothing else. */
@@ -41,6 +52,8 @@ export interface UnaryCall extends Call {
   replyInPieces(pieces: readonly Buffer[]): void;
   /** Says how much memory the answer takes so far. */
   hold(sizeBytes: number): void;
+  /** It may wait without end, and holds so much meanwhile: that counts for its connection instead of as a request. */
+  waitLong(sizeBytes: number): void;
   /** Runs a short later part of the handler as soon as it is this client's turn, if the call is not over by then. */
   inTurn(work: () => void): void;
 }

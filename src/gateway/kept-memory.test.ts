@@ -1,0 +1,272 @@
+/** What a client makes the door keep is counted, or is not kept: each way to do it against the memory of this process. */
+import assert from "node:assert/strict";
+import net from "node:net";
+import test, { type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { frameBytes } from "../grpc/testing/raw-client.ts";
+import type { GatewayOptions } from "./gateway.ts";
+import { KV, LEASE, startGateway, until, WATCH } from "./testing/fixture.ts";
+import { FrameCaller, field, headOf, plain, varint, zipped } from "./testing/frame-caller.ts";
+
+setFlagsFromString("--expose-gc");
+const collect = runInNewContext("gc") as () => void;
+
+const MB = 1_000_000;
+/** Each way kept 13 MB or more before it was closed. */
+const UNCOUNTED_BYTES_MAX = 8 * MB;
+const TIMEOUT_MS = 30_000;
+const COUNT = 24;
+const LONG = "a".repeat(MB);
+const LONG_TOKEN = [["token", "a".repeat(60_000)]] as const;
+const FROM_START = Buffer.from([0x18, 2]);
+const WITH_LEASE = Buffer.from([0x10, 7]);
+const LOCK = "/v3lockpb.Lock/Lock";
+const ELECTION = "/v3electionpb.Election";
+
+function usedBytes(): number {
+  // The second one waits until the buffers that the first one found are freed.
+  collect();
+  collect();
+  const { heapUsed, external } = process.memoryUsage();
+  return heapUsed + external;
+}
+
+/** Has the next buffer from Node's pool lie in another one, as the work for other clients does. */
+function useUpPool(): void {
+  for (let i = 0; i < 4; i++) Buffer.allocUnsafe(Buffer.poolSize / 4);
+}
+
+async function startScene(context: TestContext, options: Partial<GatewayOptions> = {}) {
+  const sockets: net.Socket[] = [];
+  const leave = (): void => {
+    for (const socket of sockets) socket.destroy();
+  };
+  context.after(leave);
+  const { port, backend, gateway } = await startGateway(context, options);
+  backend.execute({ type: "leaseGrant", id: 7n, ttlSeconds: 1_000 });
+  const metric = async (name: string): Promise<number> =>
+    Number(/ (\d+)$/.exec(await gateway.registry.getSingleMetricAsString(name))![1]);
+  const reaches = async (name: string, value: number): Promise<void> => {
+    const endMs = performance.now() + TIMEOUT_MS;
+    while ((await metric(name)) !== value && performance.now() < endMs) await sleep(5);
+    assert.equal(await metric(name), value, name);
+  };
+  const scene = {
+    backend,
+    leave,
+    beforeBytes: usedBytes(),
+    countedBytes: () => metric("kmmr_gateway_client_memory_bytes"),
+    nothingCounts: () => reaches("kmmr_gateway_client_memory_bytes", 0),
+    watchers: (count: number) => reaches("etcd_debugging_mvcc_watcher_total", count),
+    caller(windowBytes?: number): FrameCaller {
+      const caller = new FrameCaller(port, windowBytes);
+      sockets.push(caller.raw.socket);
+      return caller;
+    },
+    socket(): net.Socket {
+      sockets.push(net.connect(port, "127.0.0.1").on("error", () => {}));
+      return sockets.at(-1)!;
+    },
+    put(key: string, sizeBytes: number): void {
+      const put = { key, value: new Uint8Array(sizeBytes), lease: 0n };
+      backend.execute({
+        type: "put",
+        put: { ...put, prevKv: false, ignoreValue: false, ignoreLease: false },
+      });
+    },
+    /** So many times on one connection. */
+    async repeat(count: number, act: (caller: FrameCaller) => unknown): Promise<FrameCaller> {
+      const caller = scene.caller();
+      for (let i = 0; i < count; i++) await act(caller);
+      await caller.read();
+      return caller;
+    },
+  };
+  return scene;
+}
+
+type Scene = Awaited<ReturnType<typeof startScene>>;
+type Way = (scene: Scene) => Promise<unknown>;
+
+const open =
+  (path: string, message: Buffer): Way =>
+  (scene) =>
+    scene.repeat(COUNT, (caller) => caller.call(path, message, false));
+
+/** Calls that wait for a key, which is there before them. */
+const behind =
+  (path: string, message: Buffer, key: string, sizeBytes: number): Way =>
+  async (scene) => {
+    scene.put(key, sizeBytes);
+    await scene.repeat(COUNT, (caller) => caller.call(path, message));
+    await scene.watchers(COUNT);
+  };
+
+/** Calls that are given up while they wait for agreement. */
+const givenUp =
+  (path: string, message: Buffer, count = COUNT): Way =>
+  (scene) => {
+    scene.backend.held = true;
+    return scene.repeat(count, (caller) => caller.reset(caller.call(path, message)));
+  };
+
+/** Calls of whose answers all but the last byte is taken. */
+async function allButLastByte(
+  scene: Scene,
+  count: number,
+  call: (caller: FrameCaller) => void,
+): Promise<void> {
+  const probe = scene.caller();
+  call(probe);
+  await until(() => probe.ended === 1, TIMEOUT_MS);
+  const windowBytes = probe.receivedBytes - 1;
+  const caller = scene.caller(windowBytes);
+  scene.beforeBytes = usedBytes();
+  for (let i = 0; i < count; i++) call(caller);
+  await until(() => caller.receivedBytes === count * windowBytes, TIMEOUT_MS);
+}
+
+/** Short answers that are not read, each made in another pool. */
+const unreadEvents =
+  (path: string, request: Buffer): Way =>
+  async (scene) => {
+    scene.caller(0).call(path, request, false);
+    await scene.watchers(1);
+    scene.put("k", 300_000);
+    for (let i = 0; i < 200; i++) {
+      const countedBytes = await scene.countedBytes();
+      scene.put("k", 1);
+      while ((await scene.countedBytes()) === countedBytes) await new Promise(setImmediate);
+      useUpPool();
+    }
+  };
+
+const WAYS: Readonly<Record<string, Way>> = {
+  "the request of a RangeStream": open(`${KV}/RangeStream`, zipped(field(1, LONG))),
+  "the request of a watch of health": open("/grpc.health.v1.Health/Watch", zipped(field(1, LONG))),
+  "the value that a lock waits behind": behind(LOCK, plain(field(1, "e"), WITH_LEASE), "e/1", MB),
+  "the value of an observed leader": behind(`${ELECTION}/Observe`, plain(field(1, "e")), "e/1", MB),
+  "the value of a candidate": behind(
+    `${ELECTION}/Campaign`,
+    zipped(field(1, "e"), WITH_LEASE, field(3, LONG.slice(0, 700_000))),
+    "e/1",
+    1,
+  ),
+  "header fields that the table has evicted": async (scene) => {
+    // A literal that is to be remembered, with a value of more than 127 bytes.
+    const literal = Buffer.from("\x40\x01x\x7f", "latin1");
+    const head = Buffer.concat([headOf("/x/y"), literal, varint(60_000 - 127), Buffer.alloc(60_000, "a")]);
+    for (let i = 0; i < 6; i++) await scene.repeat(63, (caller) => caller.open(head));
+  },
+  "the token of a call": (scene) => scene.repeat(400, (caller) => caller.open(headOf(WATCH, LONG_TOKEN))),
+  "the token of a call in JSON": (scene) =>
+    scene.repeat(400, (caller) => caller.open(headOf("/v3/watch", LONG_TOKEN))),
+  "the headers of calls over HTTP/1.1": async (scene) => {
+    const body = '{"create_request":{"key":"YQ=="}}';
+    const headers = `Host: x\r\nAuthorization: ${"a".repeat(15_000)}\r\nContent-Length: ${body.length}`;
+    const request = Buffer.from(`POST /v3/watch HTTP/1.1\r\n${headers}\r\n\r\n${body}`.repeat(50));
+    for (let i = 0; i < 20; i++) scene.socket().write(request);
+    await scene.watchers(1_000);
+  },
+  "an answer but for its last byte": (scene) => {
+    scene.put("k", MB);
+    return allButLastByte(scene, COUNT, (caller) => caller.call(`${KV}/Range`, plain(field(1, "k"))));
+  },
+  "the pieces of an answer that were sent": (scene) => {
+    for (let i = 10; i < 20; i++) scene.put(`k${i}`, 300_000);
+    return allButLastByte(scene, 8, (caller) =>
+      caller.call(`${KV}/Range`, plain(field(1, "k"), field(2, "l"))),
+    );
+  },
+  "single bytes on a paused stream": async (scene) => {
+    scene.put("k", 1_200_000);
+    const caller = scene.caller(0);
+    const streamId = caller.call(WATCH, plain(field(1, Buffer.concat([field(1, "k"), FROM_START]))), false);
+    while ((await scene.countedBytes()) < 1_200_000) await sleep(5);
+    // The next request finds the stream full.
+    caller.data(streamId, plain(field(3, "")));
+    for (let i = 0; i < 400; i++) {
+      caller.data(streamId, Buffer.alloc(1));
+      await new Promise(setImmediate);
+      useUpPool();
+    }
+    await caller.read();
+  },
+  "short events that are not read": unreadEvents(WATCH, plain(field(1, field(1, "k")))),
+  "short events in JSON that are not read": unreadEvents(
+    "/v3/watch",
+    Buffer.from('{"create_request":{"key":"aw=="}}'),
+  ),
+  "the padding of a put that was given up": givenUp(
+    `${KV}/Put`,
+    zipped(field(1, "k"), field(2, "v"), field(15, LONG)),
+  ),
+  "the key of a read that was given up": givenUp(`${KV}/Range`, zipped(field(1, LONG))),
+  "the key of a RangeStream that was given up": givenUp(`${KV}/RangeStream`, zipped(field(1, LONG))),
+  "the operations of a transaction that was given up": givenUp(`${KV}/Txn`, txnOfManyReads(), 40),
+  "the token of a keep-alive that was given up": (scene) => {
+    scene.backend.held = true;
+    return scene.repeat(400, (caller) => {
+      const streamId = caller.open(headOf(`${LEASE}/LeaseKeepAlive`, LONG_TOKEN));
+      caller.data(streamId, plain());
+      caller.reset(streamId);
+    });
+  },
+  "what came together with a short put": (scene) => {
+    scene.backend.held = true;
+    const unknown = frameBytes(0xee, 0, 0, Buffer.alloc(15_000));
+    return scene.repeat(400, (caller) => {
+      caller.call(`${KV}/Put`, plain(field(1, "k"), field(2, "v")));
+      caller.raw.send(unknown, unknown, unknown, unknown);
+    });
+  },
+};
+
+function txnOfManyReads(): Buffer {
+  const reads = Buffer.concat(new Array(62).fill(field(2, field(1, field(1, "k")))));
+  return zipped(...new Array(62).fill(field(2, field(4, reads))));
+}
+
+for (const [name, way] of Object.entries(WAYS)) {
+  test(`not kept without being counted: ${name}`, { timeout: 2 * TIMEOUT_MS }, async (context) => {
+    const scene = await startScene(context);
+    await way(scene);
+    const uncountedBytes = usedBytes() - scene.beforeBytes - (await scene.countedBytes());
+    assert.ok(uncountedBytes < UNCOUNTED_BYTES_MAX, `${uncountedBytes} bytes`);
+    scene.leave();
+    scene.backend.release();
+    await scene.nothingCounts();
+  });
+}
+
+test("long requests beyond their bound are refused, also on a new connection; short ones are not, and nobody is ended", async (context) => {
+  const scene = await startScene(context, { limits: { clientMemorySizeBytesMax: 64 * MB } });
+  scene.backend.held = true;
+  const long = zipped(field(1, "k"), field(2, LONG));
+  const first = await scene.repeat(100, (caller) => caller.call(`${KV}/Put`, long));
+  const taken = scene.backend.waiting;
+  assert.ok(taken >= 4 && taken <= 16, `${taken}`);
+  assert.equal(first.refused, 100 - taken);
+  scene.leave();
+  const second = await scene.repeat(2_000, (caller) => caller.call(`${KV}/Put`, plain(field(1, "k"))));
+  second.call(`${KV}/Put`, long);
+  await second.read();
+  assert.deepEqual([second.refused, scene.backend.waiting], [1, taken + 2_000]);
+  scene.backend.release();
+  await until(() => second.ended === 2_001, TIMEOUT_MS);
+  // The connection itself.
+  assert.equal(await scene.countedBytes(), 64 * 1024);
+});
+
+test("thousands of requests that wait, some of a megabyte, are all taken at the default limits", async (context) => {
+  const scene = await startScene(context);
+  scene.backend.held = true;
+  const usual = plain(field(1, "k"), field(2, "v".repeat(5_000)));
+  const long = zipped(field(1, "k"), field(2, LONG));
+  const caller = await scene.repeat(4_000, (each) => each.call(`${KV}/Put`, usual));
+  for (let i = 0; i < 64; i++) caller.call(`${KV}/Put`, long);
+  await caller.read();
+  assert.deepEqual([caller.refused, scene.backend.waiting], [0, 4_064]);
+});
