@@ -40,6 +40,7 @@ export const ATTACKS: readonly Attack[] = [
   lyingMaster("unsignedBundles", "another bundle for each member, unsigned"),
   lyingMaster("hiddenBundles", "bundles that the leader alone does not have"),
   lyingMaster("bundlesToLeader", "bundles that the leader alone has"),
+  lyingMaster("askedBundles", "requests for the newest bundles of the others, a thousand a second"),
   lyingMaster("leftOut", "a leader leaves one master out"),
   lyingMaster("silentAfterRestart", "no votes while another master restarts"),
   lyingMaster("oneShort", "votes for the leader alone, so that others are one short"),

@@ -14,7 +14,7 @@ import type { ClockOptions } from "./clock.ts";
 import { drawConsensus } from "./consensus-options.ts";
 import type { DiskDamage, DiskOptions } from "./disk.ts";
 import { CALM_NETWORK, type NetworkOptions } from "./network.ts";
-import { BORNE_SCHEMES, type SchemeName } from "./schemes/catalogue.ts";
+import { ORDINARY_SCHEMES, type SchemeName } from "./schemes/catalogue.ts";
 import type { TwinRounds } from "./twins.ts";
 
 export const REQUEST_KINDS = [
@@ -203,9 +203,9 @@ export function optionsOfSeed(seed: number, limits: OptionLimits): SimulationOpt
 
 /** In some seeds the liars follow a scheme, beside whatever each of them does for itself. */
 function drawScheme(prng: Prng, safetyMs: number): Pick<SimulationOptions, "scheme"> {
-  if (!prng.chance(SCHEME_SHARE) || BORNE_SCHEMES.length === 0) return {};
+  if (!prng.chance(SCHEME_SHARE) || ORDINARY_SCHEMES.length === 0) return {};
   const fromMs = safetyMs * (0.1 + prng.below(60) / 100);
-  return { scheme: { name: prng.pick(BORNE_SCHEMES), fromMs, filledKeys: 0 } };
+  return { scheme: { name: prng.pick(ORDINARY_SCHEMES), fromMs, filledKeys: 0 } };
 }
 
 function drawSafetyMs(prng: Prng, focus: Focus | undefined, transfer: boolean): number {

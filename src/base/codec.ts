@@ -12,12 +12,9 @@ export class DecodeError extends Error {
 }
 
 const MAX_SAFE_HIGH = 0x1fffff;
-/** V8 keeps an array of up to this size in its heap; a longer one costs an allocation outside. */
-const HEAP_ARRAY_MAX_BYTES = 64;
 
-/** What soon dies and what lives on lie apart: a slab lives as long as the last array in it. */
+/** A slab lives as long as the last array in it: what is kept for long has to be `unshared`. */
 const shortLived = new Slab();
-const longLived = new Slab();
 
 /** Appends fields to a growing buffer. `finish` gives the bytes and leaves the writer empty. */
 export class Writer {
@@ -215,13 +212,10 @@ export class Reader {
     return this.#bytes.subarray(at, at + size);
   }
 
-  /** A copy of the next `size` bytes, for what outlives the message. */
+  /** A copy of the next `size` bytes, for what outlives the message. In no slab: the sender would choose what that keeps. */
   copy(size: number): Uint8Array {
     const at = this.#take(size);
-    if (size <= HEAP_ARRAY_MAX_BYTES) return this.#bytes.slice(at, at + size);
-    const copied = longLived.allocate(size);
-    copied.set(this.#bytes.subarray(at, at + size));
-    return copied;
+    return this.#bytes.slice(at, at + size);
   }
 
   /** `known` itself where the next bytes are the same, else a copy of them: for what comes often, and is never changed. */

@@ -19,9 +19,9 @@ test("slab: arrays of any sizes are zero at first and never overlap", () => {
 });
 
 test("slab: what is unshared keeps no slab in memory, and what has its own array is not copied", () => {
-  const small = new Slab().allocate(3).fill(7);
-  assert.ok(small.buffer.byteLength > 3);
-  assert.deepEqual([unshared(small), unshared(small).buffer.byteLength], [small, 3]);
-  const own = new Uint8Array(3);
+  const small = new Slab().allocate(300).fill(7);
+  assert.ok(small.buffer.byteLength > 300);
+  assert.deepEqual([unshared(small), unshared(small).buffer.byteLength], [small, 300]);
+  const own = new Uint8Array(10_000).subarray(1);
   assert.equal(unshared(own), own);
 });

@@ -3,6 +3,8 @@
 const SLAB_SIZE_BYTES = 65536;
 /** Larger ones get memory of their own, so that a slab is never mostly wasted. */
 const SLAB_ITEM_SIZE_MAX_BYTES = 8192;
+/** V8 keeps an array of up to this size in its heap; a longer one costs an allocation outside. */
+const HEAP_ARRAY_MAX_BYTES = 64;
 
 /**
  * Cuts arrays out of shared buffers: a buffer of its own costs an array more than all else that is done with it.
@@ -25,7 +27,10 @@ export class Slab {
   }
 }
 
-/** The same bytes in an array that keeps no others in memory. */
+/** The same bytes in an array that keeps next to no others in memory. */
 export function unshared(bytes: Uint8Array): Uint8Array {
-  return bytes.length === bytes.buffer.byteLength ? bytes : bytes.slice();
+  const { length } = bytes;
+  // A small one is copied unseen: to ask for its buffer would move it out of V8's heap.
+  const isAlone = length > HEAP_ARRAY_MAX_BYTES && bytes.buffer.byteLength - length <= length >>> 6;
+  return isAlone ? bytes : new Uint8Array(bytes);
 }

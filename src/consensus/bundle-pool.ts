@@ -32,6 +32,12 @@ const SEQS_AHEAD_MAX = 4096;
 /** What a bundle counts for at least where origins share a value, and what each round gives every origin. */
 const SHARE_SIZE_BYTES = 4 << 10;
 const NOWHERE = { regency: 0, sinceMs: 0 };
+/** What an operation takes in memory beside its bytes: it is an object. */
+const OPERATION_OVERHEAD_BYTES = 128;
+
+function heldBytesOf({ encoded, operations }: Bundle): number {
+  return encoded.length + OPERATION_OVERHEAD_BYTES * operations.length;
+}
 
 export class BundlePool {
   readonly #origins: OriginPool[];
@@ -102,7 +108,7 @@ export class BundlePool {
     }
     if (pool.bySeq.has(bundle.seq)) return false;
     if (bundle.seq > this.#firstSeq(bundle.origin, bundle.incarnation) + SEQS_AHEAD_MAX) return false;
-    const sizeBytes = bundle.encoded.length;
+    const sizeBytes = heldBytesOf(bundle);
     if (pool.sizeBytes + sizeBytes > this.#sizeBytesMax) {
       if (sizeBytes > this.#sizeBytesMax || !(isNext || pool.bySeq.has(bundle.seq - 1))) return false;
       if (pool.highestSeq > bundle.seq) this.keepOnly(bundle.origin, ({ seq }) => seq < bundle.seq);
@@ -145,7 +151,7 @@ export class BundlePool {
       const pooled = pool.bySeq.get(seq);
       if (pooled === undefined) continue;
       pool.bySeq.delete(seq);
-      pool.sizeBytes -= pooled.bundle.encoded.length;
+      pool.sizeBytes -= heldBytesOf(pooled.bundle);
       this.#byDigest.delete(toByteString(pooled.bundle.digest));
     }
   }
@@ -156,7 +162,7 @@ export class BundlePool {
     for (const [seq, { bundle }] of pool.bySeq) {
       if (passes(bundle)) continue;
       pool.bySeq.delete(seq);
-      pool.sizeBytes -= bundle.encoded.length;
+      pool.sizeBytes -= heldBytesOf(bundle);
       this.#byDigest.delete(toByteString(bundle.digest));
     }
   }
@@ -168,7 +174,7 @@ export class BundlePool {
       for (const [seq, { bundle }] of pool.bySeq) {
         if (!this.#table.isPast(origin, bundle.incarnation, seq)) continue;
         pool.bySeq.delete(seq);
-        pool.sizeBytes -= bundle.encoded.length;
+        pool.sizeBytes -= heldBytesOf(bundle);
         this.#byDigest.delete(toByteString(bundle.digest));
       }
     }

@@ -141,6 +141,8 @@ const ANSWER_UNITS: Partial<Record<Message["type"], number>> = {
 };
 /** Half: where a link is slow, all the bundles of a busy correct member have to be handed on, some thousand a second. */
 const BUNDLE_OF_ORIGIN_UNITS = 0.5;
+/** Each is looked for, and answered in a message of its own. */
+const ASKED_BUNDLE_UNITS = 1 / 16;
 /** An answer costs one unit more for so many bytes: a part of a state (256 KiB and a little) is one. */
 const ANSWER_BYTES_PER_UNIT = 300_000;
 
@@ -257,6 +259,8 @@ export class Core {
   readonly peers: Peer[];
   /** Bundles that came from their origin itself, so that a bad signature in one is its fault. */
   readonly direct = new WeakSet<Bundle>();
+  /** Bundles whose signatures were found right at their origins' cost. */
+  readonly #paidFor = new WeakSet<Bundle>();
   /** Digests of bodies that values at hand name and that are not here yet, with those values. */
   readonly wanted = new Map<string, Set<KeptValue>>();
 
@@ -463,10 +467,13 @@ export class Core {
 
   /**
    * The same for a bundle that another member hands on, or asks for, because it has to: its origin has caused that work. One
-   * that hides many small bundles from a member would else use up what the others may cause there.
+   * that hides many small bundles from a member would else use up what the others may cause there. Once only, for
+   * anybody can ask for the bundles of a correct member again and again.
    */
   validAtOriginsCost(bundle: Bundle): boolean {
+    if (this.#paidFor.has(bundle)) return true;
     if (!this.validBundle(bundle)) return false;
+    this.#paidFor.add(bundle);
     this.#checkedForOrigins += 1;
     this.originBudget.charge(bundle.origin, BUNDLE_OF_ORIGIN_UNITS);
     return true;
@@ -507,10 +514,11 @@ export class Core {
   }
 
   /** Notes what a message that was looked at has cost: signatures checked, and an answer of so many bytes. */
-  charge(from: number, { type }: Message, signatures: number, answeredSizeBytes: number): void {
-    const units = ANSWER_UNITS[type];
+  charge(from: number, message: Message, signatures: number, answeredSizeBytes: number): void {
+    const units = ANSWER_UNITS[message.type];
     const answer = units === undefined ? 0 : units + Math.floor(answeredSizeBytes / ANSWER_BYTES_PER_UNIT);
-    this.budget.charge(from, signatures + answer);
+    const asked = message.type === "bundleRequest" ? message.digests.length * ASKED_BUNDLE_UNITS : 0;
+    this.budget.charge(from, signatures + answer + asked);
   }
 
   // ---- voting rights

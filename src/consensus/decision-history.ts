@@ -6,7 +6,7 @@ import { assert } from "../base/assert.ts";
 import { equalBytes, toByteString } from "../base/bytes.ts";
 import { Reader, Writer } from "../base/codec.ts";
 import { MAX_MEMBERS } from "../base/limits.ts";
-import { Slab } from "../base/slab.ts";
+import { Slab, unshared } from "../base/slab.ts";
 import type { Bundle } from "./bundle.ts";
 import { type CertificateChecker, proveDecision } from "./certificates.ts";
 import type { Membership } from "./membership.ts";
@@ -69,8 +69,9 @@ export class KeptDecision {
     this.cid = entry.cid;
     this.regency = entry.regency;
     this.digest = entry.digest;
-    this.encodedValue = entry.encodedValue;
-    this.bodies = entry.bundles.map((bundle) => bundle.encoded);
+    // Own ones lie among other messages, of which a peer can have any number made.
+    this.encodedValue = unshared(entry.encodedValue);
+    this.bodies = entry.bundles.map((bundle) => unshared(bundle.encoded));
     this.claim = entry.claim;
     this.loggedIn = entry.loggedIn;
     this.certificate = entry.certificate;

@@ -7,6 +7,7 @@
 
 import type { TLSSocket } from "node:tls";
 import { RATION_BYTES_PER_SECOND, RATION_SAVED_BYTES, RATIONED_SIZE_BYTES } from "../base/limits.ts";
+import { unshared } from "../base/slab.ts";
 import { encodeFrameHeader, encodeFrames, FRAME_HEADER_SIZE_BYTES, FrameReader } from "./frame.ts";
 import { HELLO_SIZE_BYTES } from "./identity.ts";
 import { Outbox } from "./outbox.ts";
@@ -189,7 +190,8 @@ export class Connection {
    */
   send(message: Uint8Array): void {
     if (this.#closed || this.#outbox === undefined) return;
-    this.#outbox.push(message);
+    // The peer says how long it waits then, and only its own bytes are counted.
+    this.#outbox.push(this.#full ? unshared(message) : message);
     if (this.#flushScheduled || this.#full) return;
     this.#flushScheduled = true;
     // After the code that runs now, before anything else is read: one write for all that it sends.

@@ -1,6 +1,9 @@
 /** Messages that wait for a connection to take them: bounded, the oldest goes when there is no room. */
 import { FRAME_HEADER_SIZE_BYTES } from "./frame.ts";
 
+/** Stands where a message was: its bytes are not counted any more. */
+const GONE = new Uint8Array(0);
+
 /** A queue with a bound in bytes. */
 export class Outbox {
   readonly #maxBytes: number;
@@ -55,6 +58,7 @@ export class Outbox {
       return { messages, sizeBytes };
     }
     const messages = this.#messages.slice(start, end);
+    this.#messages.fill(GONE, start, end);
     this.#head = end;
     this.#compact();
     return { messages, sizeBytes };
@@ -62,11 +66,11 @@ export class Outbox {
 
   #takeFirst(): void {
     this.#bytes -= this.#messages[this.#head]!.length + FRAME_HEADER_SIZE_BYTES;
-    this.#head++;
+    this.#messages[this.#head++] = GONE;
     this.#compact();
   }
 
-  /** Lets go of taken messages once they are the larger part, so that each is moved at most once. */
+  /** Lets go of the places of taken messages once they are the larger part, so that each is moved at most once. */
   #compact(): void {
     if (2 * this.#head < this.#messages.length) return;
     this.#messages = this.#messages.slice(this.#head);

@@ -4,7 +4,7 @@ import { oldStops, silentAfterRestart, slowParts, withheldCheckpoints } from "./
 import { adaptive } from "./adaptive.ts";
 import { lostValue, privateCertificate, slowKnower } from "./decisions.ts";
 import { censor, lateToOne, leftOut, oneShort, twoValues } from "./leading.ts";
-import { bundlesToLeader, hiddenBundles, unsignedBundles } from "./origins.ts";
+import { askedBundles, bundlesToLeader, hiddenBundles, unsignedBundles } from "./origins.ts";
 import type { SchemeMaker } from "./scheme.ts";
 
 export interface SchemeEntry {
@@ -17,6 +17,8 @@ export interface SchemeEntry {
    * away with the mend; a siege says when it is out of date.
    */
   readonly open?: string;
+  /** It takes so many messages that it is in sieges only: an ordinary seed would take many times as long. */
+  readonly isFlood?: true;
   /** Keys that are there before the attack begins. */
   readonly filledKeys?: number;
   /** Whether the network, not the liars, keeps a correct member away for good. */
@@ -62,11 +64,14 @@ const ENTRIES = {
   lateToOne: { make: lateToOne, role: "leader" },
   twoValues: { make: twoValues, role: "leader" },
   adaptive: { make: adaptive, role: "leader" },
+  askedBundles: { make: askedBundles, role: "follower", isFlood: true },
 } satisfies Record<string, SchemeEntry>;
 
 export type SchemeName = keyof typeof ENTRIES;
 
 export const SCHEMES: Readonly<Record<SchemeName, SchemeEntry>> = ENTRIES;
 export const SCHEME_NAMES = Object.keys(ENTRIES) as readonly SchemeName[];
-/** Those that the cluster bears: they are in ordinary seeds, too. */
+/** Those that the cluster bears. */
 export const BORNE_SCHEMES = SCHEME_NAMES.filter((name) => SCHEMES[name].open === undefined);
+/** Those that are in ordinary seeds, too. */
+export const ORDINARY_SCHEMES = BORNE_SCHEMES.filter((name) => !SCHEMES[name].isFlood);

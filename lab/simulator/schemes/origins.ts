@@ -1,4 +1,5 @@
 /** Schemes of members that do not lead: whom an origin gives its bundles, and what is in them. */
+import { decodeBundle } from "../../../src/consensus/bundle.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
 import type { ForgedBundle } from "../../../src/replica/testing/forge.ts";
 import { byzantineMark } from "../checkers/validity.ts";
@@ -64,5 +65,27 @@ export function hiddenBundles(ring: Ring): Scheme {
 export function bundlesToLeader(ring: Ring): Scheme {
   return {
     bend: (_, { to, message }) => (message.type === "bundle" && to !== ring.leader ? [] : undefined),
+  };
+}
+
+/** They ask everybody, again and again, for the newest bundles of the correct members, whose signatures others check at their cost. */
+export function askedBundles(ring: Ring): Scheme {
+  // So many that the question is still too small to be rationed.
+  const countMax = 31;
+  const timesAtOnce = 5;
+  let digests: Uint8Array[] = [];
+  return {
+    overhear(from, to, message) {
+      if (message.type !== "bundle" || to !== ring.liars[0]) return;
+      const { origin, digest } = decodeBundle(ring.hasher, ring.membership.digest, message.bundle);
+      if (origin === from) digests = [...digests, digest].slice(-countMax);
+    },
+    act() {
+      for (const liar of ring.liars) {
+        for (const to of ring.correct) {
+          for (let i = 0; i < timesAtOnce; i++) ring.tell(liar, to, { type: "bundleRequest", digests });
+        }
+      }
+    },
   };
 }

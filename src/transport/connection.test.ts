@@ -1,0 +1,48 @@
+import assert from "node:assert/strict";
+import { Duplex } from "node:stream";
+import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { TLSSocket } from "node:tls";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { Connection, newTerms } from "./connection.ts";
+import { LINK_LIMITS } from "./links.ts";
+import { Outbox } from "./outbox.ts";
+
+setFlagsFromString("--expose-gc");
+const collect = runInNewContext("gc") as () => void;
+
+async function countKept(buffers: readonly WeakRef<ArrayBufferLike>[]): Promise<number> {
+  await nextTurn();
+  collect();
+  return buffers.filter((buffer) => buffer.deref() !== undefined).length;
+}
+
+test("small messages that wait for a peer that does not read keep nothing else in memory", async (context) => {
+  const socket = Object.assign(new Duplex({ read() {}, write() {} }), { setNoDelay() {}, bytesRead: 0 });
+  context.after(() => socket.destroy());
+  const handler = { hello: () => newTerms(LINK_LIMITS.vote), ready() {}, message() {}, closed() {} };
+  const connection = new Connection(socket as unknown as TLSSocket, 1 << 30, handler);
+  connection.receive(Uint8Array.of(0, 0, 0, 1, 0));
+  connection.send(new Uint8Array(300_000));
+  await nextTurn();
+  const before = connection.queuedBytes;
+  const slabs = Array.from({ length: 20 }, () => {
+    const slab = new Uint8Array(65_536);
+    connection.send(slab.subarray(0, 96));
+    return new WeakRef(slab.buffer);
+  });
+  assert.deepEqual([await countKept(slabs), connection.queuedBytes - before], [0, 2000]);
+});
+
+test("an outbox lets go of each message that is taken or dropped", async () => {
+  const outbox = new Outbox(3000);
+  const large = Array.from({ length: 2 }, () => {
+    const message = new Uint8Array(1000);
+    outbox.push(message);
+    return new WeakRef(message.buffer);
+  });
+  while (outbox.dropped === 0) outbox.push(new Uint8Array(1));
+  outbox.take(1);
+  assert.deepEqual([await countKept(large), outbox.isEmpty], [0, false]);
+});
