@@ -54,3 +54,36 @@ for (const isFromPast of [true, false]) {
     assert.ok(mostBytes <= ENCODED_MAX_BYTES, `${mostBytes} bytes`);
   });
 }
+
+for (const isOneRevision of [true, false]) {
+  const where = isOneRevision ? "in one revision" : "each in a revision";
+  test(`streams that watch a key each, changed ${where}, have few previous values encoded before any is sent`, async (context) => {
+    const { client, backend } = await startGateway(context);
+    const keys = Array.from({ length: 60 }, (_, i) => `k${i}`);
+    for (const key of keys) put(backend, key, "x".repeat(VALUE_SIZE_BYTES));
+    const watches = keys.map((key) => create(client, { key, prev_kv: true }));
+    for (const watch of watches) await watch.next();
+    let waiting = 0;
+    let most = 0;
+    const { feed, flush } = WatchStream.prototype;
+    context.mock.method(
+      WatchStream.prototype,
+      "feed",
+      function (this: WatchStream, ...args: Parameters<typeof feed>) {
+        most = Math.max(most, ++waiting);
+        return feed.apply(this, args);
+      },
+    );
+    context.mock.method(WatchStream.prototype, "flush", function (this: WatchStream) {
+      waiting = 0;
+      flush.call(this);
+    });
+    const first = backend.store.revision + 1;
+    if (isOneRevision) putAll(backend, keys);
+    else for (const key of keys) put(backend, key);
+    for (const [i, watch] of watches.entries()) {
+      assert.deepEqual(brief(await watch.next()), [`PUT k${i} ${isOneRevision ? first : first + i}`]);
+    }
+    assert.ok(most <= (isOneRevision ? 33 : 9), `${most} at once`);
+  });
+}

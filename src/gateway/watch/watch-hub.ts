@@ -28,13 +28,17 @@ const PUMP_MS = 2;
 const REMOVE_MS = 1;
 /** The clock is looked at behind so many watchers. */
 const WATCHERS_UNTIMED = 64;
-/** Events are sent behind the revision with which so many wait to be. */
+/** And behind an event of this size, as it may be with its previous value alone. */
+const LONG_EVENT_SIZE_BYTES = 32 * 1024;
+/** Events are sent behind the revision with which so many wait to be, or so many bytes, those of each event once. */
 const EVENTS_HELD = 4096;
+const HELD_SIZE_BYTES = 4 * 1024 * 1024;
 /**
  * A revision with more of them than this is read up by one stream after the other: it goes out as a whole, and waits in
  * memory until then.
  */
 const REVISION_EVENTS_HELD = 65_536;
+const REVISION_HELD_SIZE_BYTES = 4 * HELD_SIZE_BYTES;
 /** Room that etcd gives a message above the request limit, and fragments with it. */
 const RESPONSE_OVERHEAD_BYTES = 512 * 1024;
 const PROGRESS_JITTER = 0.1;
@@ -291,6 +295,7 @@ export class WatchHub {
   *#feedAll(events: readonly SharedEvent[]): Generator<void, void, void> {
     let held = 0;
     let heldOfRevision = 0;
+    let heldBytes = 0;
     for (const [i, event] of events.entries()) {
       const { key, revision } = event;
       // A list of its own: the index changes while it is worked through.
@@ -298,20 +303,25 @@ export class WatchHub {
       this.#synced.match(key, (group) => {
         for (const watcher of group) watchers.push(watcher);
       });
+      const isTooLong = heldBytes >= REVISION_HELD_SIZE_BYTES;
+      let sizeBytes = 0;
       for (const watcher of watchers) {
         if (++held % WATCHERS_UNTIMED === 0) yield;
         if (watcher.state !== "synced" || watcher.stream.isOver || revision < watcher.nextRevision) continue;
-        if (watcher.stream.blocked || ++heldOfRevision > REVISION_EVENTS_HELD) {
+        if (isTooLong || watcher.stream.blocked || ++heldOfRevision > REVISION_EVENTS_HELD) {
           watcher.dropFrom(revision);
           this.#synced.remove(watcher);
           this.#behind.add(watcher, revision);
-        } else watcher.stream.feed(watcher, event);
+        } else sizeBytes = Math.max(sizeBytes, watcher.stream.feed(watcher, event));
       }
+      heldBytes += sizeBytes;
+      if (sizeBytes >= LONG_EVENT_SIZE_BYTES) yield;
       // A revision is not divided.
       if (events[i + 1]?.revision === revision) continue;
       heldOfRevision = 0;
-      if (held < EVENTS_HELD) continue;
+      if (held < EVENTS_HELD && heldBytes < HELD_SIZE_BYTES) continue;
       held = 0;
+      heldBytes = 0;
       yield* this.#flush();
     }
   }

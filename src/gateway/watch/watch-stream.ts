@@ -138,16 +138,17 @@ export class WatchStream implements StreamHandler {
     }
   }
 
-  /** Gives an event to a watcher, for the next flush. */
-  feed(watcher: Watcher, event: SharedEvent): void {
+  /** Gives an event to a watcher, for the next flush; gives the bytes that wait for it. */
+  feed(watcher: Watcher, event: SharedEvent): number {
     const first = !watcher.hasPending;
     const sizeBytes = watcher.take(event);
-    if (sizeBytes === 0) return;
+    if (sizeBytes === 0) return 0;
     this.#hub.eventsTotal++;
     this.#pendingBytes += sizeBytes;
-    if (!first) return;
+    if (!first) return sizeBytes;
     if (this.#touched.length === 0) this.#hub.touch(this);
     this.#touched.push(watcher);
+    return sizeBytes;
   }
 
   /** Counts memory that is held for this stream beside what waits to be sent, or (negative) gives it back. */
