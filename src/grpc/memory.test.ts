@@ -52,3 +52,37 @@ test("where much is held only the oldest long answer grows, and the next one whe
   while (woken.length === 0) await new Promise((resolve) => setTimeout(resolve, 5));
   assert.ok(asks(a, second));
 });
+
+test("short requests of one client, which are always taken, use up nobody else's room", () => {
+  const { connect } = connections(100);
+  const [greedy, honest] = [connect("a", "a1"), connect("b", "b1")];
+  greedy.addRequest(60 * MIB);
+  honest.addRequest(20 * MIB);
+  assert.deepEqual([greedy.hasRoomForRequest(MIB), honest.hasRoomForRequest(MIB)], [false, true]);
+});
+
+test("where some clients hold all the room for requests, one that holds little still gets in, up to a bound for all", () => {
+  const { connect } = connections(100);
+  for (const name of ["a", "b"]) connect(name, name).addRequest(25 * MIB);
+  const honest = connect("c", "c1");
+  assert.ok(honest.hasRoomForRequest(MIB));
+  honest.addRequest(2 * MIB);
+  assert.ok(!honest.hasRoomForRequest(MIB));
+  const crowd = Array.from({ length: 100 }, (_, i) => connect(`${i}`, `${i}`));
+  let taken = 0;
+  for (; crowd[taken]!.hasRoomForRequest(MIB); taken++) crowd[taken]!.addRequest(MIB);
+  assert.equal(taken, 75 - 52);
+});
+
+test("a client that connects anew has its requests of before counted, until they are over", () => {
+  const { memory, connect } = connections(100);
+  const first = connect("a", "a1");
+  first.addRequest(25 * MIB);
+  first.close();
+  const second = connect("a", "a2");
+  assert.ok(!second.hasRoomForRequest(MIB));
+  second.close();
+  first.addRequest(-25 * MIB);
+  assert.equal(memory.sizeBytes, 0);
+  assert.notEqual(connect("a", "a3").client, first.client, "it was forgotten");
+});

@@ -23,7 +23,10 @@ const SHORT_ANSWER_BYTES = 4 * 1024 * 1024;
 const CLIENT_REQUESTS_PART = 0.25;
 const ALL_REQUESTS_PART = 0.5;
 const CROWDED_PART = 0.25;
-/** Requests up to this size are taken in any case: their number has a bound. */
+/** A client whose requests take less than this is not refused for those of others, until all of them take that. */
+const MODEST_REQUESTS_PART = 1 / 64;
+const ALL_REQUESTS_PART_MAX = 0.75;
+/** Requests that count up to so much are taken in any case: each has a stream, which counts for its connection. */
 const SHORT_REQUEST_BYTES = 4096;
 const WAKE_INTERVAL_MS = 50;
 
@@ -186,28 +189,36 @@ export class ClientMemory {
   }
 
   addRequest(client: Account, sizeBytes: number): void {
+    // Short ones go beyond the bound of their client: that must not use up the room of others.
+    const sizeBytesMax = this.#totalSizeBytes * CLIENT_REQUESTS_PART;
+    this.#all.requestsSizeBytes -= Math.min(client.requestsSizeBytes, sizeBytesMax);
     client.requestsSizeBytes += sizeBytes;
-    this.#all.requestsSizeBytes += sizeBytes;
+    this.#all.requestsSizeBytes += Math.min(client.requestsSizeBytes, sizeBytesMax);
     this.#all.sizeBytes += sizeBytes;
     if (sizeBytes > 0) this.relieve(this.#all);
+    else this.#forgetIfIdle(client);
   }
 
   /** Whether the requests of this client, or those of all, take this part of what they may. */
   requestsTake(client: Account, part: number): boolean {
     const sizeBytes = this.#totalSizeBytes * part;
+    const isModest = client.requestsSizeBytes < sizeBytes * MODEST_REQUESTS_PART;
     return (
       client.requestsSizeBytes >= sizeBytes * CLIENT_REQUESTS_PART ||
-      this.#all.requestsSizeBytes >= sizeBytes * ALL_REQUESTS_PART
+      this.#all.requestsSizeBytes >= sizeBytes * (isModest ? ALL_REQUESTS_PART_MAX : ALL_REQUESTS_PART)
     );
   }
 
   closed(connection: ConnectionMemory): void {
     const client = connection.parent!;
     client.parts.delete(connection);
+    this.#forgetIfIdle(client);
+  }
+
+  #forgetIfIdle(client: Account): void {
     // Who connects anew has not more than before.
-    if (client.parts.size > 0 || client.pendingRequests > 0) return;
-    this.#all.parts.delete(client);
-    this.#clients.delete(client.name);
+    if (client.parts.size > 0 || client.pendingRequests > 0 || client.requestsSizeBytes > 0) return;
+    if (this.#all.parts.delete(client)) this.#clients.delete(client.name);
   }
 
   /** Ends connections, of the client that holds most the one that holds most, until the account is within its bound. */
