@@ -506,11 +506,16 @@ export class Core {
    * never caught with a bad signature are always taken, for they cost next to nothing.
    */
   admits(from: number, { type }: Message): boolean {
-    if (COSTS_NOTHING.has(type) && !this.peers[from]!.suspect) return true;
+    if (this.#isAlwaysHeard(from, type)) return true;
     const allows = type !== "bundle" || this.originBudget.allows(from, this.monotonicMs);
     if (allows && this.budget.allows(from, this.monotonicMs)) return true;
     if (this.mayAnswer("overspent", from, 1000)) this.report("overspent", from, "causes too much work");
     return false;
+  }
+
+  #isAlwaysHeard(from: number, type: Message["type"]): boolean {
+    // A learner is no peer.
+    return COSTS_NOTHING.has(type) && this.peers[from]?.suspect === false;
   }
 
   /** Notes what a message that was looked at has cost: signatures checked, and an answer of so many bytes. */
@@ -518,7 +523,8 @@ export class Core {
     const units = ANSWER_UNITS[message.type];
     const answer = units === undefined ? 0 : units + Math.floor(answeredSizeBytes / ANSWER_BYTES_PER_UNIT);
     const asked = message.type === "bundleRequest" ? message.digests.length * ASKED_BUNDLE_UNITS : 0;
-    this.budget.charge(from, signatures + answer + asked);
+    if (this.#isAlwaysHeard(from, message.type)) this.budget.chargeWithoutDebt(from, signatures);
+    else this.budget.charge(from, signatures + answer + asked);
   }
 
   // ---- voting rights

@@ -118,7 +118,9 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   keepOtherVotes(core, digestKey);
   noteNeverCame(core, entry.bundles);
   for (const bundle of entry.bundles) {
-    core.peers[bundle.origin]!.decidedSizeBytes += bundle.encoded.length;
+    const peer = core.peers[bundle.origin]!;
+    peer.decidedSizeBytes += bundle.encoded.length;
+    peer.handedOnBytes.takeOff(bundle.encoded.length, core.monotonicMs);
   }
   install(core, entry);
   core.effects.push({

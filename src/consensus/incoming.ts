@@ -266,8 +266,10 @@ export function onBundle(core: Core, from: number, encoded: Uint8Array): boolean
   // The link proves who sent it; the signature counts where another member forwards the body.
   const direct = bundle.origin === from && !core.peers[from]!.suspect;
   if (direct) core.direct.add(bundle);
-  // What a value names had to be handed on, and the leader does so before it proposes it (late-bodies.ts).
-  const hadToCome = core.wanted.has(key) || from === core.leader;
+  // What a value names had to be handed on, and the leader does so before it proposes it (late-bodies.ts). Once: the pool may
+  // refuse a correct origin's bundle, which a leader could then send again and again at its cost.
+  const hadToCome =
+    (core.wanted.has(key) || from === core.leader) && core.lateBodies.ahead(key) === undefined;
   const isValid = () => (hadToCome ? core.validAtOriginsCost(bundle) : core.validBundle(bundle));
   if (!direct && !isValid()) {
     // That does not matter for a body that a correct member took from its origin, in the value that names it and no other.

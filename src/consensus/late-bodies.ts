@@ -3,7 +3,12 @@
  * instance wait until they have asked for the bodies; so they ask at once, and the leader then sends them ahead.
  */
 import { toByteString } from "../base/bytes.ts";
-import { MAX_BODIES_SIZE_BYTES, OPERATION_LOAD_BYTES, VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
+import {
+  MAX_BODIES_SIZE_BYTES,
+  OPERATION_LOAD_BYTES,
+  RATION_BYTES_PER_SECOND,
+  VOTE_LANE_SIZE_BYTES,
+} from "../base/limits.ts";
 import { type Bundle, loadBytesOf } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { laneFor, lateMs, transferMs } from "./outbox.ts";
@@ -121,11 +126,15 @@ export function spread(core: Core): void {
     const members = lacking(core, bundle).filter((member) => isLate || known.includes(member));
     if (members.length === 0 || (handedAtMs > 0 && now - handedAtMs < HAND_ON_AGAIN_MS + transferMs(length)))
       continue;
+    // An origin must not use up this member's ration with the others by what is never decided (rations.ts).
+    const { handedOnBytes } = core.peers[origin]!;
+    if (handedOnBytes.at(now) > RATION_BYTES_PER_SECOND / 2) continue;
     if (!core.validAtOriginsCost(bundle)) {
       if (core.direct.has(bundle)) core.suspect(origin, "bad signature on a bundle");
       continue;
     }
     next.handedAtMs = now;
+    handedOnBytes.add(length, now);
     for (const member of members) {
       core.lateBodies.noteRequest(origin, member, now);
       core.send(member, { type: "bundle", bundle: bundle.encoded }, "bulk");

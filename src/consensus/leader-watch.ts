@@ -22,6 +22,11 @@ const HAND_OVER_AGAIN_MS = 500;
 const HAND_OVER_SIZE_BYTES = 1 << 20;
 /** Bundles that are handed over at once: the leader checks a signature for each. */
 const HAND_OVER_MAX = 8;
+/**
+ * What one counts for at least, for each liar that there may be: all of theirs are then 256 a second, a quarter of what this
+ * member may make the leader check (work-budget.ts). An origin can bring about any number of heartbeats.
+ */
+const HANDED_OVER_SIZE_MIN_BYTES = 8 << 10;
 /** Full values that may leave out an origin's next bundle, for each member: the leader goes round (BundlePool.take). */
 const FULL_VALUES_PER_MEMBER = 2;
 /** What a leader may take to propose beside the time that the members take to agree. */
@@ -204,12 +209,13 @@ function handOver(core: Core, origin: number, afterMs: number): void {
     // An origin must not use up this member's ration with the leader (rations.ts).
     const { handedOverBytes } = core.peers[origin]!;
     if (handedOverBytes.at(core.monotonicMs) > RATION_BYTES_PER_SECOND / 2) return;
-    if (!core.validBundle(bundle)) {
+    // Else the leader would pay, whose heartbeat this is.
+    if (!core.validAtOriginsCost(bundle)) {
       if (core.direct.has(bundle)) core.suspect(origin, "bad signature on a bundle");
       return;
     }
     core.send(core.leader, { type: "bundle", bundle: bundle.encoded }, laneFor(bundle.encoded));
-    handedOverBytes.add(length, core.monotonicMs);
+    handedOverBytes.add(Math.max(length, core.membership.f * HANDED_OVER_SIZE_MIN_BYTES), core.monotonicMs);
     sizeBytes += length;
     count += 1;
     pooled.handedAtMs = core.monotonicMs;

@@ -28,6 +28,12 @@ export class Fading {
     this.#atMs = nowMs;
   }
 
+  /** No more than there is. */
+  takeOff(amount: number, nowMs: number): void {
+    this.#amount = Math.max(0, this.at(nowMs) - amount);
+    this.#atMs = nowMs;
+  }
+
   at(nowMs: number): number {
     return this.#amount === 0 ? 0 : this.#amount * 0.5 ** ((nowMs - this.#atMs) / this.#halvesMs);
   }

@@ -35,6 +35,8 @@ export class Peer {
   decidedSizeBytes = 0;
   /** Bytes of its bundles that this member has handed over to leaders, in about the last second. */
   readonly handedOverBytes = new Fading(1_000 * Math.LN2);
+  /** Those that it has handed on as leader, less what was decided since. */
+  readonly handedOnBytes = new Fading(1_000 * Math.LN2);
   /** Caught with a bad signature or with two votes: its signatures are checked before they count. */
   suspect = false;
   /** What it signed of the newest SYNC that was seen here. */

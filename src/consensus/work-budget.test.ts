@@ -30,3 +30,9 @@ test("what is spent comes back with time", () => {
   assert.equal(budget.allows(0, 500), false);
   assert.equal(budget.allows(0, 1000), true);
 });
+
+test("what is heard in any case uses up what a peer has, and runs up no debt", () => {
+  const budget = new WorkBudget(1);
+  for (let i = 0; i < 100_000; i++) budget.chargeWithoutDebt(0, 8);
+  assert.deepEqual([budget.allows(0, 0), budget.allows(0, 10)], [false, true]);
+});

@@ -41,4 +41,12 @@ export class WorkBudget {
   charge(peer: number, units: number): void {
     this.#left[peer]! -= units;
   }
+
+  /**
+   * The same for a message that is heard in any case, as far as anything is left. Such ones could else run up a debt without end,
+   * and a correct member that a liar has brought into it would not be heard for as long.
+   */
+  chargeWithoutDebt(peer: number, units: number): void {
+    this.charge(peer, Math.min(units, Math.max(this.#left[peer]!, 0)));
+  }
 }
