@@ -107,3 +107,61 @@ test("what is decided of an origin that reaches the leader alone is handed on be
   const tookMs = Array.from({ length: 20 }, write);
   assert.ok(Math.max(...tookMs.slice(6)) <= 50, `${tookMs}`);
 });
+
+test("a leader that sends no heartbeats does not keep an origin waiting whose bundles are all under way", () => {
+  const { cluster } = started();
+  cluster.drop = (from, to, bytes) =>
+    from === LEADER
+      ? decodeMessage(bytes).type === "heartbeat"
+      : from === FOLLOWER && to === LEADER && isBundle(bytes);
+  const id = cluster.submit(FOLLOWER, put("k", "v"));
+  for (let ms = 0; ms < 3_000 && !cluster.results.has(id); ms += 100) {
+    // Its proposals show that it lives.
+    cluster.submit(LEADER, put("own", "v"));
+    cluster.run(100);
+  }
+  assert.equal(typeof cluster.results.get(id), "object");
+});
+
+test("in a large cluster one origin alone has as many bundles handed over as in a small one", () => {
+  const cluster = new TestCluster(10);
+  cluster.run(300);
+  const forge = new Forge(cluster.membership);
+  let handedOver = 0;
+  cluster.drop = (from, to, bytes) => {
+    const isHandedOver = from === FOLLOWER && to === LEADER && isBundle(bytes);
+    if (isHandedOver) handedOver++;
+    return isHandedOver;
+  };
+  const countFor = (origins: number[]) => {
+    for (const origin of origins) {
+      for (let seq = 1; seq <= 400; seq++)
+        cluster.send(origin, FOLLOWER, forge.bundle(origin, seq, { operations: TINY }).message);
+    }
+    cluster.run(150);
+    handedOver = 0;
+    const [heartbeat] = heartbeats.slice(-1);
+    for (let i = 0; i < 100; i++) cluster.send(LEADER, FOLLOWER, heartbeat!);
+    cluster.run(3);
+    return handedOver;
+  };
+  const heartbeats: Uint8Array[] = [];
+  cluster.observe = (member, output) => {
+    if (member === LEADER && output.type === "send" && decodeMessage(output.bytes).type === "heartbeat")
+      heartbeats.push(output.bytes);
+  };
+  const alone = countFor([9]);
+  const three = countFor([6, 7, 8]);
+  assert.ok(alone > 200 && three < 300, `${alone} of one origin, ${three} of three`);
+});
+
+test("voters are not charged for the bundles of a leader that leaves a member out", () => {
+  const { cluster, forge } = started();
+  const leftOut = 3;
+  // As they come ahead of a vote: faster than this the leader cannot have them ordered.
+  for (let seq = 1; seq <= 9_000; seq++) {
+    cluster.send(FOLLOWER, leftOut, forge.bundle(LEADER, seq, { operations: TINY }).message);
+  }
+  cluster.run(2);
+  assert.deepEqual(blamedIn(cluster), []);
+});

@@ -50,6 +50,8 @@ export function onInstanceMessage(core: Core, from: number, message: InstanceMes
     if (!isNear(core, cid)) return;
     let waiting = core.future.get(cid);
     if (waiting === undefined) core.future.set(cid, (waiting = []));
+    // Anybody can show a member's vote, and must not fill its places with it.
+    if (isShown && waiting.some((kept) => kept.from === from && isSameVote(kept.message, message))) return;
     // Three messages a member and ballot, with room for one leader change: beyond that, resending helps. The
     // bound is each member's own, so that nobody takes the others' places.
     const own = waiting.reduce((count, kept) => (kept.from === from ? count + 1 : count), 0);
@@ -57,6 +59,12 @@ export function onInstanceMessage(core: Core, from: number, message: InstanceMes
     return;
   }
   record(core, from, message, isShown);
+}
+
+function isSameVote(a: Message, b: InstanceMessage): boolean {
+  if ((a.type !== "write" && a.type !== "accept") || (b.type !== "write" && b.type !== "accept"))
+    return false;
+  return equalBytes(a.signature, b.signature);
 }
 
 /** Where a state is on its way, what comes behind it is near, too: it would be missing once the state is here. */
@@ -266,10 +274,11 @@ export function onBundle(core: Core, from: number, encoded: Uint8Array): boolean
   // The link proves who sent it; the signature counts where another member forwards the body.
   const direct = bundle.origin === from && !core.peers[from]!.suspect;
   if (direct) core.direct.add(bundle);
-  // What a value names had to be handed on, and the leader does so before it proposes it (late-bodies.ts). Once: the pool may
-  // refuse a correct origin's bundle, which a leader could then send again and again at its cost.
-  const hadToCome =
-    (core.wanted.has(key) || from === core.leader) && core.lateBodies.ahead(key) === undefined;
+  // The leader hands bundles on before it proposes them (late-bodies.ts), and voters the leader's own (left-out.ts).
+  const isAhead = from !== bundle.origin && (from === core.leader || bundle.origin === core.leader);
+  // Those had to come, as has what a value names. Once: the pool may refuse a correct origin's bundle, which could then be sent
+  // again and again at its cost.
+  const hadToCome = (isAhead || core.wanted.has(key)) && core.lateBodies.ahead(key) === undefined;
   const isValid = () => (hadToCome ? core.validAtOriginsCost(bundle) : core.validBundle(bundle));
   if (!direct && !isValid()) {
     // That does not matter for a body that a correct member took from its origin, in the value that names it and no other.
@@ -278,7 +287,7 @@ export function onBundle(core: Core, from: number, encoded: Uint8Array): boolean
     else checkOwnCopy(core, bundle);
     return false;
   }
-  if (from === core.leader && from !== bundle.origin) core.lateBodies.keepAhead(bundle);
+  if (isAhead) core.lateBodies.keepAhead(bundle);
   const rival = core.pool.rivalOf(bundle);
   const isKept = core.keepBundle(bundle);
   // This may end the trust in their origin, and then all that was taken unchecked is checked: nothing may come after that.

@@ -23,7 +23,7 @@ const HAND_OVER_SIZE_BYTES = 1 << 20;
 /** Bundles that are handed over at once: the leader checks a signature for each. */
 const HAND_OVER_MAX = 8;
 /**
- * What one counts for at least, for each liar that there may be: all of theirs are then 256 a second, a quarter of what this
+ * What one counts for at least, for each origin that needs it: all of the liars' are then 256 a second, a quarter of what this
  * member may make the leader check (work-budget.ts). An origin can bring about any number of heartbeats.
  */
 const HANDED_OVER_SIZE_MIN_BYTES = 8 << 10;
@@ -215,12 +215,21 @@ function handOver(core: Core, origin: number, afterMs: number): void {
       return;
     }
     core.send(core.leader, { type: "bundle", bundle: bundle.encoded }, laneFor(bundle.encoded));
-    handedOverBytes.add(Math.max(length, core.membership.f * HANDED_OVER_SIZE_MIN_BYTES), core.monotonicMs);
+    handedOverBytes.add(Math.max(length, handedOverSizeMinBytes(core, origin)), core.monotonicMs);
     sizeBytes += length;
     count += 1;
     pooled.handedAtMs = core.monotonicMs;
     if (!isKnown) noteHas(core, pooled, core.monotonicMs + transferMs(sizeBytes));
   }
+}
+
+/** An origin that the leader alone ignores shares with nobody, and none with more than there may be liars. */
+function handedOverSizeMinBytes({ peers, membership, monotonicMs }: Core, origin: number): number {
+  const needy = peers.filter(
+    (peer, member) =>
+      member === origin || peer.handedOverBytes.at(monotonicMs) > HANDED_OVER_SIZE_MIN_BYTES / 2,
+  );
+  return Math.min(needy.length, membership.f) * HANDED_OVER_SIZE_MIN_BYTES;
 }
 
 /** How long the leader has owed an origin's next bundle a PROPOSE; 0 where it owes none. */

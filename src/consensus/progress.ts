@@ -7,7 +7,7 @@ import { medianAhead } from "./agreed-clock.ts";
 import { CAUGHT, type Core } from "./core.ts";
 import { spread } from "./late-bodies.ts";
 import { askNext, sendStopData } from "./leader-change.ts";
-import { complaint, onLeaderHolds } from "./leader-watch.ts";
+import { complaint, onLeaderHolds, witness } from "./leader-watch.ts";
 import type { Message } from "./messages.ts";
 import { memberInTurn } from "./missing-parts.ts";
 import { laneFor } from "./outbox.ts";
@@ -234,6 +234,8 @@ function watchLeader(core: Core): void {
   accuseWaiting(core, now, factor);
   relax(core, now);
   if (core.isLeader) return;
+  // The leader need send no heartbeat, and an origin whose bundles all wait sends no further one.
+  for (const origin of core.change.stops.keys()) if (origin !== core.self) witness(core, origin);
   const unlinked = !core.peers[core.leader]!.linked;
   const silentMs = now - core.leaderHeardAtMs;
   if (silentMs > options.leaderTimeoutMs * factor) core.accuse("the leader is silent");

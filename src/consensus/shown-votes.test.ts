@@ -105,3 +105,14 @@ test("who shows a vote that nobody gave is found out, and frames nobody", () => 
   assert.deepEqual(blamed, [3]);
   for (const { replica } of cluster.nodes) assert.deepEqual(replica.cluster.convictions.records, []);
 });
+
+test("a vote that is shown again and again takes one of its member's places for an instance to come", () => {
+  const cluster = new TestCluster();
+  cluster.run(200);
+  const { membership } = cluster;
+  const vote = encodeMessage(new Forge(membership).write(1, 1, 5, new Uint8Array(32)));
+  for (let i = 0; i < 8; i++)
+    cluster.send(3, 2, encodeMessage({ type: "shown", votes: [{ member: 1, vote }] }));
+  cluster.run(2);
+  assert.equal(cluster.nodes[2]!.replica.holdings().messagesAhead, 1);
+});

@@ -14,6 +14,7 @@ import { describeRecord } from "./linearizability.ts";
 import { refusalOf } from "./refusals.ts";
 
 const IN_FORCE = "/kmmr/rules";
+const VOTE = /^\/kmmr\/[\w.-]+\/[^/]+$/;
 
 interface Seen {
   readonly owner: string | undefined;
@@ -75,6 +76,9 @@ function checkRules(
       } else if (key.startsWith(IN_FORCE)) {
         if (key !== `${IN_FORCE}/${author}`) wrong(`${author} has voted as ${key}`);
         votes.set(key, toByteString(event.value));
+      } else if (VOTE.test(key)) {
+        // A liar that changes a bit of its vote's key votes on another document, as everybody may.
+        if (!key.endsWith(`/${author}`)) wrong(`${author} has voted as ${key}`);
       } else if (
         inForce !== undefined &&
         author !== undefined &&
