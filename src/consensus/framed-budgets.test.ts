@@ -5,6 +5,7 @@ import { RATION_BYTES_PER_SECOND } from "../base/limits.ts";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
 import { decodeMessage } from "./messages.ts";
+import { INCARNATION_AHEAD_MAX_MS } from "./origin-table.ts";
 
 const LEADER = 0;
 const FOLLOWER = 1;
@@ -164,4 +165,24 @@ test("voters are not charged for the bundles of a leader that leaves a member ou
   }
   cluster.run(2);
   assert.deepEqual(blamedIn(cluster), []);
+});
+
+test("a bundle that the leader may refuse by its clock is not handed over, and so not held against it", () => {
+  const handedOver = (belowEdgeMs: number) => {
+    const { cluster, forge } = started();
+    let count = 0;
+    let timeMs = 0;
+    cluster.drop = (from, to, bytes) => {
+      const message = decodeMessage(bytes);
+      if (from === FOLLOWER && message.type === "heartbeat") timeMs = message.timeMs;
+      if (from === FOLLOWER && to === LEADER && message.type === "bundle") count++;
+      return false;
+    };
+    while (timeMs === 0) cluster.run(1);
+    const incarnation = timeMs + INCARNATION_AHEAD_MAX_MS - belowEdgeMs;
+    cluster.send(LIAR, FOLLOWER, forge.bundle(LIAR, 1, { incarnation, operations: TINY }).message);
+    cluster.run(600);
+    return count;
+  };
+  assert.deepEqual([handedOver(0), handedOver(60_000)], [0, 1]);
 });

@@ -11,6 +11,7 @@ import type { Core } from "./core.ts";
 import type { DecidedEntry } from "./decision-history.ts";
 import { isSpread } from "./late-bodies.ts";
 import type { HeldRun } from "./messages.ts";
+import { INCARNATION_AHEAD_MAX_MS } from "./origin-table.ts";
 import { laneFor, lateMs, transferMs } from "./outbox.ts";
 import type { Value } from "./value.ts";
 
@@ -203,6 +204,8 @@ function handOver(core: Core, origin: number, afterMs: number): void {
     const { bundle, arrivedAtMs, leaderHas } = pooled;
     const isKnown = leaderHas.regency === core.regency;
     if (isKnown && !hasLost(core, pooled)) continue;
+    // The leader goes by its own clock, and would drop what is only just near enough by this one.
+    if (bundle.incarnation > core.timeMs + INCARNATION_AHEAD_MAX_MS - 2 * core.options.clockBoundMs) return;
     const { length } = bundle.encoded;
     if (core.monotonicMs - arrivedAtMs < afterMs + transferMs(length)) return;
     if (count === HAND_OVER_MAX || (count > 0 && sizeBytes + length > HAND_OVER_SIZE_BYTES)) return;
