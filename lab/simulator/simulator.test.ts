@@ -25,6 +25,11 @@ test(`${SEEDS} seeds, half of them with f Byzantine members, break no rule`, asy
   assert.ok(decided > 10 * SEEDS, `${decided} instances decided`);
 });
 
+test("a member that hears one other has checkpoints become stable, though a newer one comes before each answer", async () => {
+  const limits: OptionLimits = { byzantine: "on", mutant: "", rules: true };
+  assert.deepEqual((await runTask({ seed: 5_044_698, limits, twice: false })).violations, []);
+});
+
 test("one seed is always the same run, and another seed another one", () => {
   const fingerprints = [41, 42].map((seed) => {
     const options = optionsOfSeed(seed, ORDINARY);

@@ -363,7 +363,10 @@ export class Checkpoints {
       this.#askForCertificate();
       return;
     }
-    if (this.#uncertified !== 0) this.#considerStable(this.#uncertified);
+    // First the one whose ACCEPTs were asked for: where a newer one comes before each answer, none would ever be stable.
+    const uncertified = this.#uncertified;
+    if (uncertified > core.history.wanted) this.#considerStable(core.history.wanted);
+    if (uncertified !== 0) this.#considerStable(uncertified);
     if (this.#uncertified !== 0) this.#askForAccepts(this.#uncertified);
     if (core.monotonicMs - this.#sentAtMs < 10 * core.options.resendIntervalMs) return;
     this.#sentAtMs = core.monotonicMs;
