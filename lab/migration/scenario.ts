@@ -131,12 +131,19 @@ async function prepareMasters(etcd: Cluster, folder: string): Promise<PlannedMas
   return masters;
 }
 
-async function untilReady({ metricsPort, clientListenHost }: PlannedMaster): Promise<void> {
-  for (;;) {
-    const answer = await fetch(`http://${clientListenHost}:${metricsPort}/readyz`).catch(() => undefined);
+/** Throws with the end of the master's log, which is gone with its folder. */
+async function untilReady(
+  { name, metricsPort, clientListenHost }: PlannedMaster,
+  log: string,
+): Promise<void> {
+  const url = `http://${clientListenHost}:${metricsPort}/readyz`;
+  const untilMs = performance.now() + START_TIMEOUT_MS;
+  while (performance.now() < untilMs) {
+    const answer = await fetch(url, { signal: AbortSignal.timeout(CALL_TIMEOUT_MS) }).catch(() => undefined);
     if (answer?.ok === true) return;
     await sleep(LOOK_MS);
   }
+  assert.fail(`${name} does not become ready:\n${readFileSync(log, "utf8").slice(-4_000)}`);
 }
 
 /** A kube-apiserver whose store is the first member, and how often it has listed something to fill its caches. */
@@ -223,7 +230,7 @@ export async function runMigration(
       masters.map(async (master, i) => {
         await followers[i]!.finished;
         log(`${master.name} has its state after ${after()}`);
-        await untilReady(master);
+        await untilReady(master, logOf(master));
         log(`${master.name} is ready after ${after()}`);
         if (i < 3) etcd.kill(master.name);
       }),
