@@ -19,6 +19,8 @@ const INLINE_SIZE_BYTES = 4096;
 const INLINE_LIMIT_MS = 1;
 /** Weight of the newest write in the average. */
 const AVERAGE_WEIGHT = 1 / 8;
+/** A write counts for at most so many times the limit: a thread that lost its processor once says nothing of the disk. */
+const COUNTED_MAX = 2;
 /** Where the disk was too slow it is tried again after so many times what the last try took. */
 const RETRY_FACTOR = 100;
 
@@ -73,7 +75,7 @@ export class WriteThread {
     const isRetry = this.#averageMs >= this.#limitMs;
     this.#averageMs = isRetry
       ? durationMs
-      : this.#averageMs + AVERAGE_WEIGHT * (durationMs - this.#averageMs);
+      : this.#averageMs + AVERAGE_WEIGHT * (Math.min(durationMs, COUNTED_MAX * this.#limitMs) - this.#averageMs);
     this.#retryAtMs = nowMs + RETRY_FACTOR * durationMs;
   }
 }
