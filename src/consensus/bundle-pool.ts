@@ -1,7 +1,9 @@
 /**
  * Bundles that wait for their decision, bounded per origin.
  */
+
 import { equalBytes, toByteString } from "../base/bytes.ts";
+import { TransientMap } from "../base/transient-map.ts";
 import { type Bundle, loadBytesOf } from "./bundle.ts";
 import type { HeldRun } from "./messages.ts";
 import type { OriginTable } from "./origin-table.ts";
@@ -21,7 +23,7 @@ export interface Pooled {
 
 interface OriginPool {
   incarnation: number;
-  readonly bySeq: Map<number, Pooled>;
+  readonly bySeq: TransientMap<number, Pooled>;
   sizeBytes: number;
   /** None is later. So a full pool refuses what comes next without a look at all that it holds. */
   highestSeq: number;
@@ -41,7 +43,7 @@ function heldBytesOf({ encoded, operations }: Bundle): number {
 
 export class BundlePool {
   readonly #origins: OriginPool[];
-  readonly #byDigest = new Map<string, Bundle>();
+  readonly #byDigest = new TransientMap<string, Bundle>();
   readonly #table: OriginTable;
   readonly #sizeBytesMax: number;
   /** Where the round robin over origins starts next. */
@@ -54,7 +56,7 @@ export class BundlePool {
   constructor(n: number, table: OriginTable, sizeBytesMax: number) {
     this.#origins = Array.from({ length: n }, () => ({
       incarnation: 0,
-      bySeq: new Map(),
+      bySeq: new TransientMap(),
       sizeBytes: 0,
       highestSeq: 0,
     }));

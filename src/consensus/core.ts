@@ -3,10 +3,12 @@
  * The protocols themselves are functions over it: agreement.ts (normal case), leader-change.ts, catch-up.ts,
  * progress.ts (timers).
  */
+
 import { assert } from "../base/assert.ts";
 import { toByteString } from "../base/bytes.ts";
 import type { Hasher, Signer, Verifier } from "../base/crypto.ts";
 import { MAX_BODIES_SIZE_BYTES, MAX_CLAIMS } from "../base/limits.ts";
+import { TransientMap } from "../base/transient-map.ts";
 import { AgreedClock } from "./agreed-clock.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
 import { BundlePool } from "./bundle-pool.ts";
@@ -196,7 +198,7 @@ export class Core {
   instance: Instance;
   readonly archive = new VoteArchive();
   /** Messages for the instances after the one in progress. */
-  readonly future = new Map<number, { readonly from: number; readonly message: Message }[]>();
+  readonly future = new TransientMap<number, { readonly from: number; readonly message: Message }[]>();
   /** The instance up to which a state that is being fetched reaches; 0 when none is. */
   stateComing = 0;
 
@@ -747,7 +749,7 @@ export class Core {
     for (const member of this.archive.takeAbsent())
       this.complain(member, "voting", "its votes are missing, or late");
     this.instance = new Instance(this.lastDecided + 1, this.membership.n);
-    this.wanted.clear();
+    if (this.wanted.size > 0) this.wanted.clear();
     this.ownVotes = {};
     if (this.looseBodies.size === 0) return;
     for (const body of this.looseBodies.get(this.instance.cid) ?? []) this.restoreBody(body);

@@ -6,6 +6,7 @@
 
 import { equalBytes } from "../base/bytes.ts";
 import { VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
+import { TransientMap } from "../base/transient-map.ts";
 import type { HeldRun } from "./messages.ts";
 
 /** Own bundles that wait for their decision; beyond it the door is told to refuse. */
@@ -50,7 +51,7 @@ interface Receiver {
 export class Outbox {
   readonly #incarnation: number;
   readonly #waitMs: number;
-  readonly #sent = new Map<number, Sent>();
+  readonly #sent = new TransientMap<number, Sent>();
   readonly #receivers: Receiver[];
   #sizeBytes = 0;
 

@@ -4,6 +4,7 @@
  * read by then. Each lane (a connection) has its part in its turn, one of each client after the other, so that who wants
  * much waits for itself, over however many connections.
  */
+import { TransientMap } from "../base/transient-map.ts";
 
 /** Work for clients in one turn of the event loop, before the rest has to wait. */
 const TURN_MS = 4;
@@ -30,7 +31,7 @@ export class Lane {
 
 /** Lanes that wait, by their clients, whose turn is next first. */
 class LaneQueue {
-  readonly #clients = new Map<object, Set<Lane>>();
+  readonly #clients = new TransientMap<object, Set<Lane>>();
 
   get isEmpty(): boolean {
     return this.#clients.size === 0;

@@ -206,10 +206,6 @@ export class HostLoop {
       }
     }
     if (sync) this.#log.sync(this.#durable);
-    if (this.#out.length === 0) {
-      outputs.length = 0;
-      this.#out = outputs;
-    }
   }
 
   #tell(

@@ -2,7 +2,9 @@
  * Requests that wait for an answer, by id. Bounded; every one is answered exactly once: by its result, by a
  * time-out, or because the process stops.
  */
+
 import { assert } from "../base/assert.ts";
+import { TransientMap } from "../base/transient-map.ts";
 
 interface Waiting<Answer> {
   readonly done: (answer: Answer) => void;
@@ -11,7 +13,7 @@ interface Waiting<Answer> {
 
 /** All requests of one kind have the same time-out, so they end in the order in which they were added. */
 export class Pending<Answer> {
-  readonly #waiting = new Map<number, Waiting<Answer>>();
+  readonly #waiting = new TransientMap<number, Waiting<Answer>>();
   readonly #timeoutMs: number;
   readonly #limit: number;
   #nextId = 1;

@@ -11,6 +11,8 @@ const RUNTIME_FLAGS = [
   "--minimum-invocations-after-ic-update=100",
   // Without it V8 collects the whole heap for every 64 MiB of buffers, which is every 64 large values.
   "--external-memory-accounted-in-global-limit",
+  // After one burst in which requests wait for long V8 would make all later ones old at once, and with them all that they refer to.
+  "--no-allocation-site-pretenuring",
 ] as const;
 
 /**
@@ -19,6 +21,10 @@ const RUNTIME_FLAGS = [
  */
 export function setV8Flags(): void {
   for (const flag of RUNTIME_FLAGS) setFlagsFromString(flag);
+  // Node has these behind getters, which compiled code calls at each use: 1 % of a master's time.
+  for (const name of ["Buffer", "performance", "process"] as const) {
+    Object.defineProperty(globalThis, name, { value: globalThis[name], writable: true });
+  }
 }
 
 /**
@@ -44,7 +50,8 @@ export function heapLimitMib(machineBytes: number, containerBytes: number): numb
 /** What Node has to be told when a master's process starts. */
 export function memberNodeFlags(): string[] {
   const limitMib = heapLimitMib(totalmem(), process.constrainedMemory());
-  return [...YOUNG_GENERATION_FLAGS, `--max-old-space-size=${limitMib}`];
+  // Nothing here uses AsyncLocalStorage, for which Node would do some work at each callback.
+  return [...YOUNG_GENERATION_FLAGS, "--no-async-context-frame", `--max-old-space-size=${limitMib}`];
 }
 
 /**

@@ -2,8 +2,10 @@
  * Operations of this member on their way: they wait, are gathered into bundles, and are answered by their ids once the
  * bundle is executed.
  */
+
 import { BUNDLE_SIZE_BYTES, MAX_OPERATION_SIZE_BYTES, MAX_OPERATIONS_PER_BUNDLE } from "../base/limits.ts";
 import { unshared } from "../base/slab.ts";
+import { TransientMap } from "../base/transient-map.ts";
 import { OUTBOX_MAX } from "../consensus/outbox.ts";
 import type { BackendErrorCode, Operation } from "../store/types.ts";
 import { type AnyOperation, encodeAnyOperation } from "./cluster-operation.ts";
@@ -63,7 +65,7 @@ export class Bundling {
   readonly #waiting = new WaitingOperations(WAITING_BOUNDS);
   readonly #heavy = new HeavyOperations(WAITING_BOUNDS, IN_FLIGHT_LOAD_BYTES);
   /** Own bundles that are not executed, by seq. */
-  readonly #sent = new Map<number, SentBundle>();
+  readonly #sent = new TransientMap<number, SentBundle>();
   #sentLoad = 0;
   #waitsForVote = false;
 

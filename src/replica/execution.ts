@@ -169,7 +169,7 @@ export class Execution {
     store.beginBatch(value.timestampMs);
     this.#host.broadcasts.beginBatch();
     cluster.beginBatch();
-    this.#checked.clear();
+    if (this.#checked.size > 0) this.#checked.clear();
     // As the instance before left it, so that all judge alike, wherever in this one somebody is convicted.
     const { shutOut } = cluster.convictions;
     let sizeBytes = 0;

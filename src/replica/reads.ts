@@ -2,6 +2,7 @@
  * Linearizable reads: by fences (fences.ts), or behind an empty operation where an answer to a fence named an instance
  * that does not come. The member itself reads like that, too, to learn whether it is where the others are.
  */
+import { TransientMap } from "../base/transient-map.ts";
 import { decidedByOthers } from "../consensus/catch-up.ts";
 import type { Core } from "../consensus/core.ts";
 import type { Message } from "../consensus/messages.ts";
@@ -44,7 +45,7 @@ export class Reads {
   /** Whether the own read is under way. */
   #isAsking = false;
   /** By member, the nonce of the fence that is answered at the end of this turn. */
-  readonly #unanswered = new Map<number, number>();
+  readonly #unanswered = new TransientMap<number, number>();
 
   constructor(host: ReadsHost) {
     this.#host = host;

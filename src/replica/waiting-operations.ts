@@ -2,6 +2,7 @@
  * Operations that wait for a bundle, a queue for each client. They are taken one of each client after the other, so that
  * who asks for much at a time waits for itself, and nobody else does.
  */
+import { TransientMap } from "../base/transient-map.ts";
 
 export interface WaitingOperation {
   readonly id: number;
@@ -26,7 +27,7 @@ export interface WaitingBounds {
 export class WaitingOperations {
   readonly #bounds: WaitingBounds;
   /** By client, whose turn it is next first. None is empty. */
-  readonly #queues = new Map<object, Queue>();
+  readonly #queues = new TransientMap<object, Queue>();
   #count = 0;
   #sizeBytes = 0;
   #load = 0;
@@ -70,8 +71,8 @@ export class WaitingOperations {
   take(countMax: number, loadMax: number): WaitingOperation[] {
     const taken: WaitingOperation[] = [];
     let load = 0;
-    // An entry that is deleted and set again comes last, and the loop meets it there.
-    for (const [client, queue] of this.#queues) {
+    while (this.#queues.size > 0) {
+      const [client, queue] = this.#queues[Symbol.iterator]().next().value!;
       const operation = queue.operations[queue.next]!;
       const isFull = taken.length >= countMax || load + operation.load > loadMax;
       if (taken.length > 0 && isFull) break;
@@ -81,8 +82,10 @@ export class WaitingOperations {
       queue.next += 1;
       queue.sizeBytes -= operation.bytes.length;
       this.#sizeBytes -= operation.bytes.length;
-      this.#queues.delete(client);
-      if (queue.next < queue.operations.length) this.#queues.set(client, compacted(queue));
+      const hasMore = queue.next < queue.operations.length;
+      // One that is deleted and set again comes last.
+      if (!hasMore || this.#queues.size > 1) this.#queues.delete(client);
+      if (hasMore) this.#queues.set(client, compacted(queue));
     }
     this.#count -= taken.length;
     this.#load -= load;

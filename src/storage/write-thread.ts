@@ -75,7 +75,8 @@ export class WriteThread {
     const isRetry = this.#averageMs >= this.#limitMs;
     this.#averageMs = isRetry
       ? durationMs
-      : this.#averageMs + AVERAGE_WEIGHT * (Math.min(durationMs, COUNTED_MAX * this.#limitMs) - this.#averageMs);
+      : this.#averageMs +
+        AVERAGE_WEIGHT * (Math.min(durationMs, COUNTED_MAX * this.#limitMs) - this.#averageMs);
     this.#retryAtMs = nowMs + RETRY_FACTOR * durationMs;
   }
 }

@@ -10,6 +10,13 @@ import { decodeRecord, type PreviousSource, type StoredRecord } from "./record.t
 const GONE = new ArrayBuffer(0);
 /** So many records have gone before the others move up. */
 const PASSED_MIN = 1024;
+/** Watchers that keep up ask for a revision within so many of each other. As events it takes several times its bytes. */
+const DECODED_MAX = 256;
+
+interface Decoded {
+  readonly revision: number;
+  readonly events: readonly StoredRecord[];
+}
 
 export class RecentRecords {
   readonly #sizeMaxBytes: number;
@@ -19,8 +26,8 @@ export class RecentRecords {
   #lengths: number[] = [];
   /** Where among them revision `#first + i` begins, at `#head + i`; behind the last one, where the next will. */
   #starts: number[] = [0];
-  /** Of the revisions that somebody has asked for. */
-  readonly #events = new Map<number, readonly StoredRecord[]>();
+  /** Revisions that were asked for lately, each at its number modulo the length. */
+  readonly #decoded = new Array<Decoded | undefined>(DECODED_MAX).fill(undefined);
   #head = 0;
   #first = 0;
   #sizeBytes = 0;
@@ -62,7 +69,8 @@ export class RecentRecords {
       this.#sizeBytes -= this.#lengths[at]!;
       this.#buffers[at] = GONE;
     }
-    this.#events.delete(this.#first);
+    const slot = this.#first % DECODED_MAX;
+    if (this.#decoded[slot]?.revision === this.#first) this.#decoded[slot] = undefined;
     this.#head++;
     this.#first++;
     if (end < PASSED_MIN || end * 2 < this.#buffers.length) return;
@@ -94,11 +102,11 @@ export class RecentRecords {
 
   /** The same as events. Decoded once for all who ask: that takes as long as the keys are, and any number of clients may watch. */
   eventsOf(revision: number, source: PreviousSource): readonly StoredRecord[] | undefined {
-    let events = this.#events.get(revision);
-    if (events === undefined) {
-      events = this.recordsOf(revision)?.map((bytes) => decodeRecord(bytes, source));
-      if (events !== undefined) this.#events.set(revision, events);
-    }
+    const slot = revision % DECODED_MAX;
+    const known = this.#decoded[slot];
+    if (known?.revision === revision) return known.events;
+    const events = this.recordsOf(revision)?.map((bytes) => decodeRecord(bytes, source));
+    if (events !== undefined) this.#decoded[slot] = { revision, events };
     return events;
   }
 
@@ -115,7 +123,7 @@ export class RecentRecords {
     this.#offsets = [];
     this.#lengths = [];
     this.#starts = [0];
-    this.#events.clear();
+    this.#decoded.fill(undefined);
     this.#head = 0;
     this.#sizeBytes = 0;
   }

@@ -2,7 +2,9 @@
  * The server side of one HTTP/2 connection (RFC 9113), for gRPC and a few small pages: written for many small
  * responses, which go out in one write per turn, and for clients that do not behave.
  */
+
 import type { Socket } from "node:net";
+import { TransientMap } from "../../base/transient-map.ts";
 import type { ConnectionMemory } from "../memory.ts";
 import { Lane } from "../turns.ts";
 import type { ConnectionEvents, ConnectionOptions } from "./connection-options.ts";
@@ -27,7 +29,7 @@ export class Http2Connection {
   readonly #socket: Socket;
   readonly #limits: ConnectionOptions;
   readonly #events: ConnectionEvents;
-  readonly #streams = new Map<number, Http2Stream>();
+  readonly #streams = new TransientMap<number, Http2Stream>();
   readonly #decoder = new HeaderDecoder();
   readonly sender: FrameSender;
   readonly memory: ConnectionMemory;

@@ -1,4 +1,5 @@
 /** Deadlines of calls: one coarse timer for all of them instead of one each. */
+import { TransientMap } from "../../base/transient-map.ts";
 
 const UNIT_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
@@ -36,7 +37,7 @@ export interface Expiring {
 }
 
 export class DeadlineQueue {
-  readonly #slots = new Map<number, Set<Expiring>>();
+  readonly #slots = new TransientMap<number, Set<Expiring>>();
   #timer: NodeJS.Timeout | undefined;
   #swept = 0;
 
