@@ -205,7 +205,8 @@ test("a learner gives what masters are to order a name of its own, and a read th
     return operation.name;
   });
   assert.deepEqual([names.length, names[0]!.client.length], [2, 16]);
-  assert.notEqual(names[0]!.number, names[1]!.number);
+  // A master that has seen one must not know the next: it could have that done before it is asked for.
+  assert.notDeepEqual(names[0]!.client, names[1]!.client);
   // By the time that the masters agree on, or they would find it late.
   assert.ok(names[0]!.sentAtMs > Date.now() + 30_000);
   backend.result(3, { type: "noop", revision: 1 });

@@ -77,8 +77,6 @@ export class ReplicaBackend implements Backend {
   #orderedFences: ((error: BackendErrorCode | undefined) => void)[] = [];
   #orderedFenceScheduled = false;
   #checkpointAskedAtMs = Number.NEGATIVE_INFINITY;
-  /** What requests are called that a learner hands in: nobody can have one done before it is asked for. */
-  readonly #ownName = new Uint8Array(randomBytes(CLIENT_ID_SIZE_BYTES));
   #namedCount = 0;
   #stopped = false;
 
@@ -196,7 +194,9 @@ export class ReplicaBackend implements Backend {
     if (!view.isLearner()) return undefined;
     this.#namedCount += 1;
     const sentAtMs = Math.round(Date.now() + view.clockBehindMs());
-    return { client: this.#ownName, number: this.#namedCount, sentAtMs };
+    // Drawn for each: a master that could guess a name would have the request done before it is asked for.
+    const client = new Uint8Array(randomBytes(CLIENT_ID_SIZE_BYTES));
+    return { client, number: this.#namedCount, sentAtMs };
   }
 
   #named(operation: Operation): Operation | BroadcastRequest {

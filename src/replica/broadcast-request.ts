@@ -12,7 +12,7 @@ import type { Operation } from "../store/types.ts";
 
 /** The first rules of execution with such requests. */
 export const BROADCAST_RULES = 3;
-/** What clients draw at random for a name. */
+/** What clients draw at random for each name anew: who can guess one can have its request done beforehand. */
 export const CLIENT_ID_SIZE_BYTES = 16;
 
 /** What tells a request from others that ask for the same. */
