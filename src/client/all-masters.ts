@@ -10,7 +10,7 @@ import { encodeFrame, type MessageOf } from "../grpc/protobuf/message-type.ts";
 import { GrpcCode } from "../grpc/status.ts";
 import { CLIENT_ID_SIZE_BYTES } from "../replica/broadcast-request.ts";
 import { AnswerCount } from "./answer-count.ts";
-import { CallError, EtcdClient, type TlsMaterial } from "./etcd-client.ts";
+import { CallError, decodeAnswer, EtcdClient, type TlsMaterial } from "./etcd-client.ts";
 import { RequestError } from "./request-error.ts";
 
 export type TxnRequest = MessageOf<typeof rpcs.txn.request.specs>;
@@ -23,6 +23,8 @@ const CALL_TIMEOUT_MS = 2_000;
 const REST_MS = 50;
 /** Requests that one master has not answered, while the others go on. */
 const UNANSWERED_MAX = 1_000;
+/** The first byte of an answer that begins with its header. */
+const HEADER_TAG = 0x0a;
 
 export interface AllMastersOptions {
   /** Client endpoints, one of each master. */
@@ -60,7 +62,6 @@ export class AllMasters {
   readonly #masters: readonly Master[];
   readonly #faults: number;
   readonly #answered: AllMastersOptions["answered"];
-  readonly #id = randomBytes(CLIENT_ID_SIZE_BYTES);
   #number = 0;
   #isClosed = false;
 
@@ -86,7 +87,8 @@ export class AllMasters {
       this.#number += 1;
       const asked: Asked = {
         frame: encodeFrame(rpcs.txn.request, request),
-        name: { client: this.#id, number: this.#number, sentAtMs: Date.now() },
+        // Drawn for each: a master that could guess a name would have a read done early, and all would answer with that.
+        name: { client: randomBytes(CLIENT_ID_SIZE_BYTES), number: this.#number, sentAtMs: Date.now() },
         count: new AnswerCount(this.#faults),
         problems: [],
         answers: 0,
@@ -113,19 +115,24 @@ export class AllMasters {
       }
       master.unanswered += 1;
       try {
-        const { response, tookMs } = await master.client.callNamed(rpcs.txn, asked.frame, asked.name);
-        this.#answered?.(place, tookMs);
-        const answer = withoutOwnWords(response);
-        this.#take(asked, place, encodeFrame(rpcs.txn.response, answer).toString("latin1"), () =>
-          asked.resolve(answer),
+        const { frame, name } = asked;
+        const { message, tookMs } = await master.client.callNamed(
+          rpcs.txn.path,
+          frame,
+          name,
+          () => !asked.isOver,
         );
+        this.#answered?.(place, tookMs);
+        if (!asked.isOver) this.#take(asked, place, sharedWordsOf(message), () => believe(asked, message));
         return;
       } catch (error) {
         const { message, code, mayBeDone } = callErrorOf(error);
         asked.problems[place] = `${master.client.endpoint}: ${message}`;
-        if (isOfRequest(code, message)) {
+        // Its last word, and like no other: others may have the answer. A rest would give a liar all next requests first.
+        const isGone = message === BACKEND_STATUS.answerGone.message;
+        if (isGone || isOfRequest(code, message)) {
           const refuse = () => asked.reject(new RequestError(message, mayBeDone));
-          this.#take(asked, place, `${code} ${message}`, refuse);
+          this.#take(asked, place, isGone ? `gone at ${place}` : `${code} ${message}`, refuse);
           return;
         }
         // What is left of a connection that went wrong may keep the next request waiting.
@@ -155,9 +162,25 @@ export class AllMasters {
   }
 }
 
-/** Who answers, and in which regency, is a master's own affair. */
-function withoutOwnWords({ header, ...rest }: TxnResponse): TxnResponse {
-  return { header: { revision: header?.revision ?? 0 }, ...rest };
+/**
+ * What correct masters say alike in an answer: who answers, and in which regency, is a master's own affair. Only the header is
+ * decoded, for a liar's answer can have millions of parts. Throws CallError.
+ */
+function sharedWordsOf(message: Buffer): string {
+  const [tag, sizeBytes = 0] = message;
+  const end = tag === HEADER_TAG && sizeBytes < 0x80 ? 2 + sizeBytes : 0;
+  const { header } = decodeAnswer(rpcs.txn.response, message.subarray(0, end));
+  return `at ${header?.revision ?? 0} ${message.toString("latin1", end)}`;
+}
+
+/** Ends a request with what more than f have said. */
+function believe({ resolve, reject }: Asked, message: Buffer): void {
+  try {
+    const { header, ...rest } = decodeAnswer(rpcs.txn.response, message);
+    resolve({ header: { revision: header?.revision ?? 0 }, ...rest });
+  } catch (error) {
+    reject(new RequestError(callErrorOf(error).message, true));
+  }
 }
 
 function callErrorOf(error: unknown): CallError {

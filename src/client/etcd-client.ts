@@ -115,10 +115,12 @@ export class EtcdClient {
   #open(): Promise<ClientHttp2Session> {
     return new Promise((resolve, reject) => {
       const path = socketPathOf(this.endpoint);
+      // Nobody would listen to a stream that a liar pushes, and its error would end the process.
+      const settings = { enablePush: false };
       const session =
         path === undefined
-          ? connectHttp2(this.endpoint, { ...this.#tls })
-          : connectHttp2("http://localhost", { createConnection: () => connectSocket(path) });
+          ? connectHttp2(this.endpoint, { ...this.#tls, settings })
+          : connectHttp2("http://localhost", { settings, createConnection: () => connectSocket(path) });
       this.#next = session;
       const timer = setTimeout(() => session.destroy(new Error("no answer in time")), this.timeoutMs);
       // The server's first frame: before it nobody can tell whether a request would reach one.
@@ -182,15 +184,19 @@ export class EtcdClient {
     return decodeAnswer(rpc.response, message);
   }
 
-  /** The same with a name, for a request that goes to all masters; `request` has its prefix. Throws CallError. */
-  async callNamed<Response>(
-    rpc: Rpc<MessageType, MessageType<Response>>,
+  /**
+   * The same with a name, for a request that goes to all masters; `request` has its prefix. The answer is not decoded, and
+   * not whole if it came when it was not wanted any more. Throws CallError.
+   */
+  async callNamed(
+    path: string,
     request: Buffer,
     name: RequestName,
-  ): Promise<{ readonly response: MessageOf<Response>; readonly tookMs: number }> {
+    isWanted: () => boolean,
+  ): Promise<{ readonly message: Buffer; readonly tookMs: number }> {
     const metadata = { [REQUEST_NAME_HEADER]: formatRequestName(name) };
-    const { message, trailers } = await this.#exchange(rpc.path, request, metadata);
-    return { response: decodeAnswer(rpc.response, message), tookMs: Number(trailers[TOOK_TRAILER] ?? 0) };
+    const { message, trailers } = await this.#exchange(path, request, metadata, isWanted);
+    return { message, tookMs: Number(trailers[TOOK_TRAILER] ?? 0) };
   }
 
   /** One request, any number of answers, which are taken as they come. Throws CallError, and what `take` does. */
@@ -239,7 +245,12 @@ export class EtcdClient {
   }
 
   /** Sends a message with its prefix, gives the answer without. */
-  async #exchange(path: string, request: Buffer, metadata: Record<string, string>): Promise<Exchanged> {
+  async #exchange(
+    path: string,
+    request: Buffer,
+    metadata: Record<string, string>,
+    isWanted = () => true,
+  ): Promise<Exchanged> {
     const chunks: Buffer[] = [];
     let size = 0;
     let deadlineMs: number | undefined;
@@ -249,7 +260,7 @@ export class EtcdClient {
       if (performance.now() > deadlineMs) throw new CallError("no answer in time", SENT);
       size += chunk.length;
       if (size > RESPONSE_LIMIT_BYTES) throw new CallError("the answer is too large", SENT);
-      chunks.push(chunk);
+      if (isWanted()) chunks.push(chunk);
     };
     const trailers = await this.#receive(path, request, take, metadata);
     if (size < PREFIX_SIZE_BYTES) throw new CallError("no answer", SENT);
@@ -321,7 +332,7 @@ export class EtcdClient {
 }
 
 /** Throws CallError: who asks several masters goes on without this one. */
-function decodeAnswer<Response>(type: MessageType<Response>, bytes: Buffer): MessageOf<Response> {
+export function decodeAnswer<Response>(type: MessageType<Response>, bytes: Buffer): MessageOf<Response> {
   try {
     return decodeMessage(type, bytes);
   } catch (error) {

@@ -66,3 +66,10 @@ test("a request that all refuse is not done, and says why", async (context) => {
     return !error.mayBeDone;
   });
 });
+
+test("a master whose answer is gone is not asked for it again, which would hold back all other requests", async (context) => {
+  const { client, masters } = await start(context);
+  for (const { backend } of masters) backend.failWith = "answerGone";
+  await assert.rejects(client.get("key"), { mayBeDone: true, message: /its answer is not kept here/ });
+  for (const { backend } of masters) assert.equal(backend.broadcasts.length, 1);
+});
