@@ -738,7 +738,7 @@ return readRange(this.#space, request);`,
     patches: [
       {
         file: "src/replica/broadcasts.ts",
-        find: `for (const waiting of this.#takeWaiting(identity)) this.#answerLate(waiting, identity);
+        find: `for (const asker of this.#takeWaiting(identity)) this.#answerAgain(asker, this.#answers.get(identity));
       return;`,
         replace: "",
       },

@@ -173,9 +173,27 @@ test("a client that asks without end is refused, and another one is not", () => 
     const refused = out.find((output) => output.type === "failed");
     return refused?.type === "failed" ? refused.reason : undefined;
   };
-  const [greedy, modest] = [{}, {}];
+  const [greedy, modest] = [{ name: "greedy" }, { name: "modest" }];
   while (ask(greedy) === undefined);
   assert.ok(number > 10_000);
   assert.equal(ask(greedy), "tooManyRequests");
+  // The door makes another object for a client that was gone for a moment.
+  assert.equal(ask({ ...greedy }), "tooManyRequests");
   for (let i = 0; i < 1_000; i++) assert.equal(ask(modest), undefined);
+});
+
+test("a client that sends one request very often does not get a long answer as often", () => {
+  const cluster = upgraded();
+  const remove = { type: "deleteRange", deleteRange: { key: "none", rangeEnd: "", prevKv: false } } as const;
+  const inner = { compare: [], success: new Array(63).fill(remove), failure: [] };
+  const txn = { compare: [], success: new Array(64).fill({ type: "txn", txn: inner }), failure: [] };
+  const sent = request(cluster, 1, { type: "txn", txn });
+  const ask = (member: number) => Array.from({ length: 100 }, () => cluster.submit(member, sent));
+  const answered = (ids: number[]) => ids.filter((id) => typeof cluster.results.get(id) === "object").length;
+  const waiting = ask(0);
+  cluster.run(20);
+  for (const ids of [waiting, ask(1)]) {
+    assert.ok(answered(ids) > 3 && answered(ids) < 70, `${answered(ids)} answers`);
+    assert.equal(cluster.results.get(ids.at(-1)!), "answerGone");
+  }
 });

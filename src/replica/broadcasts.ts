@@ -33,6 +33,11 @@ const WAITING_MAX_MS = 15_000;
 /** Answers that are kept for copies that come to this master when the request is done. */
 const ANSWERS_SIZE_MAX_BYTES = 32 << 20;
 const ANSWERS_CUT_BYTES = 4 << 20;
+/**
+ * Answers that one client gets in `REQUEST_TIME_MS` beyond one for each execution. No budget of the store counts them, and the
+ * door encodes each anew.
+ */
+const REPEATED_SIZE_MAX_BYTES = 64 << 20;
 /** Each part of an answer without what it has read, and what may stay in memory with one that has read (base/slab.ts). */
 const PART_SIZE_BYTES = 256;
 const SLAB_SIZE_BYTES = 64 << 10;
@@ -65,14 +70,25 @@ export interface BroadcastsHost {
   failed(id: number, reason: BackendErrorCode): void;
 }
 
+/** A client by its name, where it has one: the door makes another object for one that was gone for a moment. */
+type Client = string | object;
+
+interface Asker {
+  readonly id: number;
+  readonly client: Client;
+}
+
 interface Waiting {
-  readonly ids: number[];
+  readonly askers: Asker[];
   readonly untilMs: number;
 }
 
 interface KeptAnswer {
   readonly result: OperationResult;
+  /** Of its parts, and what they have read. */
   readonly sizeBytes: number;
+  /** With what stays in memory for it. */
+  readonly heldSizeBytes: number;
 }
 
 export class Broadcasts {
@@ -83,7 +99,9 @@ export class Broadcasts {
   readonly #answers = new Map<string, KeptAnswer>();
   #answersSizeBytes = 0;
   /** What each client has asked for through this master lately, and all together. */
-  readonly #asked = new Map<object, number>();
+  readonly #asked = new Map<Client, number>();
+  /** Bytes of the answers that each has got in that time without an execution. */
+  readonly #repeated = new Map<Client, number>();
   /** What this one has masters order, where it has no vote. */
   readonly #handedIn: HandedIn;
   #askedCount = 0;
@@ -115,17 +133,18 @@ export class Broadcasts {
       return;
     }
     const identity = toByteString(hasher.hash(identityOf(encodeBroadcast(request))));
+    const asker = { id, client: "name" in client ? String(client.name) : client };
     if (this.#done.has(identity)) {
-      this.#answerLate(id, identity);
+      this.#answerAgain(asker, this.#answers.get(identity));
       return;
     }
-    if (!this.#hasRoomFor(client)) {
+    if (!this.#hasRoomFor(asker.client)) {
       failed(id, "tooManyRequests");
       return;
     }
     const waiting = this.#waiting.get(identity);
-    if (waiting !== undefined) waiting.ids.push(id);
-    else this.#waiting.set(identity, { ids: [id], untilMs: core.monotonicMs + WAITING_MAX_MS });
+    if (waiting !== undefined) waiting.askers.push(asker);
+    else this.#waiting.set(identity, { askers: [asker], untilMs: core.monotonicMs + WAITING_MAX_MS });
     if (!core.isLearner) bundling.submit(id, request, client);
     else if (waiting === undefined) {
       const refusal = this.#handedIn.add(identity, encodeBroadcast(request));
@@ -154,13 +173,7 @@ export class Broadcasts {
   }
 
   /** A client may ask for more as long as it has had less than there is room left, so that there always is some for others. */
-  #hasRoomFor(client: object): boolean {
-    const nowMs = this.#host.core.monotonicMs;
-    if (nowMs - this.#askedSinceMs > REQUEST_TIME_MS) {
-      this.#asked.clear();
-      this.#askedCount = 0;
-      this.#askedSinceMs = nowMs;
-    }
+  #hasRoomFor(client: Client): boolean {
     const count = this.#asked.get(client) ?? 0;
     // What was done in the time before this one still counts at all masters.
     if (count >= this.#done.shareMax / 2 - this.#askedCount) return false;
@@ -169,18 +182,28 @@ export class Broadcasts {
     return true;
   }
 
-  #answerLate(id: number, identity: string): void {
+  #answerAgain({ id, client }: Asker, kept: KeptAnswer | undefined): void {
     const { answer, failed } = this.#host;
-    const kept = this.#answers.get(identity);
-    if (kept === undefined) failed(id, "answerGone");
-    else answer(id, kept.result);
+    const sizeBytes = this.#repeated.get(client) ?? 0;
+    if (kept === undefined || sizeBytes >= REPEATED_SIZE_MAX_BYTES) {
+      failed(id, "answerGone");
+      return;
+    }
+    this.#repeated.set(client, sizeBytes + kept.sizeBytes);
+    answer(id, kept.result);
   }
 
   tick(): void {
     const { core, failed } = this.#host;
+    if (core.monotonicMs - this.#askedSinceMs > REQUEST_TIME_MS) {
+      this.#asked.clear();
+      this.#repeated.clear();
+      this.#askedCount = 0;
+      this.#askedSinceMs = core.monotonicMs;
+    }
     for (const [identity, { untilMs }] of this.#waiting) {
       if (untilMs > core.monotonicMs) break;
-      for (const id of this.#takeWaiting(identity)) failed(id, "timeout");
+      for (const { id } of this.#takeWaiting(identity)) failed(id, "timeout");
     }
     this.#handedIn.tick();
   }
@@ -188,7 +211,7 @@ export class Broadcasts {
   /** Those who wait in the view before wait here. */
   takeOver(before: Broadcasts): void {
     for (const [identity, waiting] of before.#waiting) this.#waiting.set(identity, waiting);
-    for (const [identity, { result, sizeBytes }] of before.#answers) this.#keep(identity, result, sizeBytes);
+    for (const [identity, kept] of before.#answers) this.#keep(identity, kept);
     this.#handedIn.takeOver(before.#handedIn);
   }
 
@@ -210,7 +233,7 @@ export class Broadcasts {
     const identity = toByteString(digest);
     if (this.#done.has(identity)) {
       // Only where a state of others took the place of the execution does anybody still wait.
-      for (const waiting of this.#takeWaiting(identity)) this.#answerLate(waiting, identity);
+      for (const asker of this.#takeWaiting(identity)) this.#answerAgain(asker, this.#answers.get(identity));
       return;
     }
     const master = core.membership.numberOf(origin);
@@ -228,19 +251,20 @@ export class Broadcasts {
       // copy of it, that is no answer.
       const isOfUser = result.error !== StoreErrorCode.tooManyRequests;
       if (isOfUser && this.#handedIn.isOwn(identity, bytes)) {
-        for (const asked of this.#takeWaiting(identity)) answer(asked, result);
+        for (const asked of this.#takeWaiting(identity)) answer(asked.id, result);
       }
       if (id !== undefined && this.#stopsWaiting(identity, id)) answer(id, result);
       return;
     }
     this.#done.add(digest, master, name.sentAtMs);
+    const readSizeBytes = store.readSizeBytes - readBefore;
+    const sizeBytes = PART_SIZE_BYTES * partsOf(result) + readSizeBytes;
+    const kept = { result, sizeBytes, heldSizeBytes: sizeBytes + (readSizeBytes > 0 ? SLAB_SIZE_BYTES : 0) };
     // That is said of this master's answer alone: others have a whole one.
-    if (result.type !== "error" || result.error !== StoreErrorCode.answerTooLarge) {
-      const readSizeBytes = store.readSizeBytes - readBefore;
-      const heldSizeBytes = readSizeBytes > 0 ? SLAB_SIZE_BYTES + readSizeBytes : 0;
-      this.#keep(identity, result, PART_SIZE_BYTES * partsOf(result) + heldSizeBytes);
-    }
-    for (const waiting of this.#takeWaiting(identity)) answer(waiting, result);
+    if (result.type !== "error" || result.error !== StoreErrorCode.answerTooLarge) this.#keep(identity, kept);
+    const [first, ...others] = this.#takeWaiting(identity);
+    if (first !== undefined) answer(first.id, result);
+    for (const asker of others) this.#answerAgain(asker, kept);
   }
 
   #read(bytes: Uint8Array): BroadcastRequest | undefined {
@@ -261,28 +285,28 @@ export class Broadcasts {
     return this.#done.hasRoomFor(master) ? undefined : "tooManyRequests";
   }
 
-  #takeWaiting(identity: string): readonly number[] {
-    const ids = this.#waiting.get(identity)?.ids ?? [];
+  #takeWaiting(identity: string): readonly Asker[] {
+    const askers = this.#waiting.get(identity)?.askers ?? [];
     this.#waiting.delete(identity);
     this.#handedIn.end(identity);
-    return ids;
+    return askers;
   }
 
   /** The copy of this one comes to nothing. False when it was answered with another one before. */
   #stopsWaiting(identity: string, id: number): boolean {
     const waiting = this.#waiting.get(identity);
-    const at = waiting?.ids.indexOf(id) ?? -1;
+    const at = waiting?.askers.findIndex((asker) => asker.id === id) ?? -1;
     if (waiting === undefined || at < 0) return false;
-    waiting.ids.splice(at, 1);
-    if (waiting.ids.length === 0) this.#waiting.delete(identity);
+    waiting.askers.splice(at, 1);
+    if (waiting.askers.length === 0) this.#waiting.delete(identity);
     return true;
   }
 
   // ---- answers that are kept
 
-  #keep(identity: string, result: OperationResult, sizeBytes: number): void {
-    this.#answers.set(identity, { result, sizeBytes });
-    this.#answersSizeBytes += sizeBytes;
+  #keep(identity: string, kept: KeptAnswer): void {
+    this.#answers.set(identity, kept);
+    this.#answersSizeBytes += kept.heldSizeBytes;
     if (this.#answersSizeBytes <= ANSWERS_SIZE_MAX_BYTES) return;
     // Many at a time: the way to the oldest one leads past all that were removed before it.
     for (const oldest of this.#answers.keys()) {
@@ -292,7 +316,7 @@ export class Broadcasts {
   }
 
   #forgetAnswer(identity: string): void {
-    this.#answersSizeBytes -= this.#answers.get(identity)?.sizeBytes ?? 0;
+    this.#answersSizeBytes -= this.#answers.get(identity)?.heldSizeBytes ?? 0;
     this.#answers.delete(identity);
   }
 }
