@@ -1,5 +1,7 @@
 /** etcd's plain HTTP paths on the client port: health, version and metrics. */
+import type { Duplex } from "node:stream";
 import type { Registry } from "prom-client";
+import type { BackendErrorCode } from "../store/types.ts";
 import { BACKEND_STATUS } from "./errors.ts";
 import { CLUSTER_VERSION, SERVER_VERSION, type ServiceContext, STORAGE_VERSION } from "./services/context.ts";
 
@@ -7,6 +9,8 @@ export interface HttpRequest {
   readonly method: string;
   /** Path and query. */
   readonly target: string;
+  /** The stream or connection that waits for the answer: see `giveUp`. */
+  readonly asker: object;
 }
 
 export interface HttpResponse {
@@ -25,12 +29,14 @@ const plain = (status: number, body: string): HttpResponse => ({ status, content
 const failure = (status: number, text: string): HttpResponse => plain(status, `${text}\n`);
 
 /** Finds out whether something holds: undefined if it does, else why not. */
-type Check = () => Promise<string | undefined>;
+type Check = (asker: object) => Promise<string | undefined>;
 
 export class HttpEndpoints {
   readonly #context: ServiceContext;
   readonly #registry: Registry;
-  #fence: Promise<string | undefined> | undefined;
+  /** Who waits for the read that is under way; undefined while none is. */
+  #waiting: Map<object, ((reason: string | undefined) => void)[]> | undefined;
+  readonly #sockets = new WeakSet<Duplex>();
   #page: Promise<HttpResponse> | undefined;
   readonly #livez: ReadonlyMap<string, Check>;
   readonly #readyz: ReadonlyMap<string, Check>;
@@ -38,17 +44,29 @@ export class HttpEndpoints {
   constructor(context: ServiceContext, registry: Registry) {
     this.#context = context;
     this.#registry = registry;
-    const serializable: Check = () => this.#checkRead(true);
+    const serializable: Check = (asker) => this.#checkRead(true, asker);
     // That the process answers is all: whoever asks ends it otherwise, and a restart brings back neither a quorum nor a
     // state that is on its way. The name is etcd's.
     this.#livez = new Map([["serializable_read", async () => undefined]]);
-    this.#readyz = new Map([
+    this.#readyz = new Map<string, Check>([
       ["data_corruption", async () => this.#checkState()],
       ["serializable_read", serializable],
-      ["linearizable_read", () => this.#checkRead(false)],
+      ["linearizable_read", (asker) => this.#checkRead(false, asker)],
       // etcd's learners serve nobody. These do.
       ["non_learner", async () => undefined],
     ]);
+  }
+
+  /** Nothing is kept any more of what this one has asked, and what waits for a read is never answered. */
+  giveUp(asker: object): void {
+    this.#waiting?.delete(asker);
+  }
+
+  /** The asker of all requests on a connection with HTTP/1.1, which gives them up when it closes. */
+  askerOn(socket: Duplex): object {
+    // Not each response: of those that wait behind another none is told.
+    if (!this.#sockets.has(socket)) this.#sockets.add(socket.once("close", () => this.giveUp(socket)));
+    return socket;
   }
 
   /** Answers a request; never rejects. */
@@ -56,7 +74,7 @@ export class HttpEndpoints {
     const url = URL.parse(request.target, "http://door");
     if (url === null) return failure(400, "400 Bad Request");
     const { pathname: path, searchParams: query } = url;
-    const handler = this.#handler(path, query);
+    const handler = this.#handler(path, query, request.asker);
     if (handler === undefined) return failure(404, "404 page not found");
     // Prometheus' handler takes every method.
     if (request.method !== "GET" && path !== "/metrics") {
@@ -69,18 +87,18 @@ export class HttpEndpoints {
     }
   }
 
-  #handler(path: string, query: URLSearchParams): (() => Promise<HttpResponse>) | undefined {
-    if (path === "/health") return () => this.#health(query);
+  #handler(path: string, query: URLSearchParams, asker: object): (() => Promise<HttpResponse>) | undefined {
+    if (path === "/health") return () => this.#health(query, asker);
     if (path === "/version") return async () => VERSION;
     if (path === "/metrics") return () => this.#metrics();
     for (const [root, checks] of [
       ["/livez", this.#livez],
       ["/readyz", this.#readyz],
     ] as const) {
-      if (path === root) return () => this.#run(checks, query, query.getAll("exclude"));
+      if (path === root) return () => this.#run(checks, query, query.getAll("exclude"), asker);
       const check = path.startsWith(`${root}/`) ? checks.get(path.slice(root.length + 1)) : undefined;
       if (check !== undefined)
-        return () => this.#run(new Map([[path.slice(root.length + 1), check]]), query, []);
+        return () => this.#run(new Map([[path.slice(root.length + 1), check]]), query, [], asker);
     }
     return undefined;
   }
@@ -89,9 +107,10 @@ export class HttpEndpoints {
     checks: ReadonlyMap<string, Check>,
     query: URLSearchParams,
     excluded: readonly string[],
+    asker: object,
   ): Promise<HttpResponse> {
     const names = [...checks.keys()].filter((name) => !excluded.includes(name));
-    const reasons = await Promise.all(names.map((name) => checks.get(name)!()));
+    const reasons = await Promise.all(names.map((name) => checks.get(name)!(asker)));
     const lines = names.map((name, i) =>
       reasons[i] === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${reasons[i]}\n`,
     );
@@ -99,37 +118,43 @@ export class HttpEndpoints {
     return plain(200, `${query.has("verbose") ? lines.join("") : ""}ok\n`);
   }
 
-  async #health(query: URLSearchParams): Promise<HttpResponse> {
-    const reason = await this.#healthReason(query);
+  async #health(query: URLSearchParams, asker: object): Promise<HttpResponse> {
+    const reason = await this.#healthReason(query, asker);
     const body = JSON.stringify({ health: reason === "" ? "true" : "false", reason });
     return reason === "" ? plain(200, body) : failure(503, body);
   }
 
-  async #healthReason(query: URLSearchParams): Promise<string> {
+  async #healthReason(query: URLSearchParams, asker: object): Promise<string> {
     const { backend } = this.#context;
     const serializable = query.get("serializable") === "true";
     if (backend.store.alarms().length > 0 && !query.getAll("exclude").includes("NOSPACE"))
       return "ALARM NOSPACE";
     if (!serializable && !backend.hasLeader()) return "RAFT NO LEADER";
-    const error = await this.#checkRead(serializable);
+    const error = await this.#checkRead(serializable, asker);
     return error === undefined ? "" : `RANGE ERROR:${error}`;
   }
 
   /** Why a read can not be served now. */
-  #checkRead(serializable: boolean): Promise<string | undefined> {
+  #checkRead(serializable: boolean, asker: object): Promise<string | undefined> {
     const { backend } = this.#context;
     const reason = backend.unavailable(serializable);
     if (reason !== undefined) return Promise.resolve(BACKEND_STATUS[reason].message);
     if (serializable) return Promise.resolve(undefined);
-    // One for all who ask in one turn of the event loop.
-    this.#fence ??= new Promise((resolve) => {
-      setImmediate(() => {
-        this.#fence = undefined;
-      });
-      backend.fence((error) => resolve(error === undefined ? undefined : BACKEND_STATUS[error].message));
+    // One read for all who ask until it ends: a read cannot be taken back, and nobody is shown what it finds.
+    return new Promise((resolve) => {
+      const isFirst = this.#waiting === undefined;
+      const waiting = (this.#waiting ??= new Map());
+      if (!waiting.has(asker)) waiting.set(asker, []);
+      waiting.get(asker)!.push(resolve);
+      if (isFirst) backend.fence(this.#onRead);
     });
-    return this.#fence;
   }
+
+  readonly #onRead = (error: BackendErrorCode | undefined): void => {
+    const answers = [...this.#waiting!.values()].flat();
+    this.#waiting = undefined;
+    for (const answer of answers) answer(error === undefined ? undefined : BACKEND_STATUS[error].message);
+  };
 
   /** A process that found its state to differ from the quorum's does not answer until it is repaired. */
   #checkState(): string | undefined {

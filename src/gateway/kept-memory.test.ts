@@ -1,10 +1,11 @@
 /** What a client makes the door keep is counted, or is not kept: each way to do it against the memory of this process. */
 import assert from "node:assert/strict";
 import net from "node:net";
-import test, { type TestContext } from "node:test";
+import test, { mock, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { encodeHeaders } from "../grpc/http2/hpack.ts";
 import { frameBytes } from "../grpc/testing/raw-client.ts";
 import type { GatewayOptions } from "./gateway.ts";
 import { KV, LEASE, startGateway, until, WATCH } from "./testing/fixture.ts";
@@ -214,6 +215,21 @@ const WAYS: Readonly<Record<string, Way>> = {
       caller.reset(streamId);
     });
   },
+  "a question for health that was given up": (scene) => {
+    scene.backend.held = true;
+    const head = encodeHeaders([
+      [":method", "GET"],
+      [":scheme", "http"],
+      [":path", `/health?${"a".repeat(60_000)}`],
+    ]);
+    return scene.repeat(400, (caller) => caller.reset(caller.open(head)));
+  },
+  "questions for health over HTTP/1.1": (scene) => askForHealth(scene),
+  "questions for health over HTTP/1.1 that were given up": async (scene) => {
+    await askForHealth(scene);
+    scene.leave();
+    await scene.nothingCounts();
+  },
   "what came together with a short put": (scene) => {
     scene.backend.held = true;
     const unknown = frameBytes(0xee, 0, 0, Buffer.alloc(15_000));
@@ -223,6 +239,22 @@ const WAYS: Readonly<Record<string, Way>> = {
     });
   },
 };
+
+/** Many on each connection, which all wait for a read. */
+async function askForHealth(scene: Scene): Promise<void> {
+  scene.backend.held = true;
+  const fences = mock.method(scene.backend, "fence").mock;
+  const request = `GET /readyz?${"a".repeat(15_000)} HTTP/1.1\r\nHost: x\r\n\r\n`;
+  // When the watch is there, all before it was read.
+  const body = '{"create_request":{"key":"YQ=="}}';
+  const watch = `POST /v3/watch HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
+  const bytes = Buffer.from(request.repeat(50) + watch);
+  for (let i = 0; i < 20; i++) scene.socket().write(bytes);
+  await scene.watchers(20);
+  assert.equal(fences.callCount(), 1, "one read serves them all");
+  // Its notes of calls keep their stacks.
+  fences.resetCalls();
+}
 
 function txnOfManyReads(): Buffer {
   const reads = Buffer.concat(new Array(62).fill(field(2, field(1, field(1, "k")))));

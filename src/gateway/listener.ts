@@ -21,7 +21,13 @@ import { BACKLOG, type EarlyPort } from "./early-port.ts";
 import { Handshakes } from "./handshakes.ts";
 import type { HttpEndpoints, HttpResponse } from "./http-endpoints.ts";
 import { Http1Socket } from "./http1-socket.ts";
-import { type Exchange, Http1Exchange, Http2Exchange } from "./json/exchange.ts";
+import {
+  type Exchange,
+  HTTP1_REQUEST_SIZE_BYTES,
+  Http1Exchange,
+  Http2Exchange,
+  headSizeBytesOf,
+} from "./json/exchange.ts";
 import { isJsonPath } from "./json/json-gateway.ts";
 import { asksForWebSocket, type Upgraded, WebSocketExchange } from "./json/websocket-exchange.ts";
 import type { GatewayLimits } from "./limits.ts";
@@ -67,6 +73,8 @@ const HTTP1_IDLE_MS = 30_000;
 const HTTP1_REQUESTS_MAX = 100;
 /** Connections whose TLS handshake is not finished, unless there is room for fewer. */
 const STRANGERS_MAX = 1024;
+/** The target of a request for health is kept so many times more while it waits: as a URL, and as its query. */
+const PARSED_TIMES = 2;
 const GRPC = "application/grpc";
 /** All that a request with plain metadata needs, many times over. */
 const HEADER_LIST_SIZE_BYTES_MAX = 64 * 1024;
@@ -221,7 +229,7 @@ export class Listener {
   }
 
   #createHttp1(): http.Server {
-    const { onFault, onJson, isJsonStream } = this.#options;
+    const { onFault, onJson, isJsonStream, endpoints } = this.#options;
     const settings: http.ServerOptions = {
       keepAlive: true,
       // Whoever asks for another change of protocol is answered as if it had not.
@@ -229,13 +237,17 @@ export class Listener {
     };
     const server = http.createServer(settings, (request, response) => {
       const { method = "GET", url = "/" } = request;
+      const seat = this.#seatOf((request.socket as unknown as Http1Socket).connection);
       if (isJsonPath(url)) {
-        const { connection } = request.socket as unknown as Http1Socket;
-        onJson(new Http1Exchange(request, response, this.#seatOf(connection), HTTP1_IDLE_MS, onFault));
+        onJson(new Http1Exchange(request, response, seat, HTTP1_IDLE_MS, onFault));
         return;
       }
       request.resume();
-      const answered = this.#options.endpoints.handle({ method, target: url }).then((answer) => {
+      const sizeBytes = HTTP1_REQUEST_SIZE_BYTES + headSizeBytesOf(request) + PARSED_TIMES * url.length;
+      response.on("close", () => seat.memory.add(-sizeBytes));
+      seat.memory.add(sizeBytes);
+      const asker = endpoints.askerOn(request.socket);
+      const answered = endpoints.handle({ method, target: url, asker }).then((answer) => {
         if (response.destroyed) return;
         response.writeHead(answer.status, httpHeaders(answer));
         response.end(method === "HEAD" ? undefined : answer.body);
@@ -324,7 +336,11 @@ export class Listener {
   }
 
   #answerHttp2(stream: Http2Stream, { method, path }: RequestHead): void {
-    const answered = this.#options.endpoints.handle({ method, target: path }).then((answer) => {
+    const { endpoints } = this.#options;
+    stream.count(PARSED_TIMES * path.length);
+    if (stream.closed) return;
+    stream.events = { data: ignore, end: ignore, drained: ignore, closed: () => endpoints.giveUp(stream) };
+    const answered = endpoints.handle({ method, target: path, asker: stream }).then((answer) => {
       const fields = Object.entries(httpHeaders(answer));
       const headers = encodeHeaders([[":status", String(answer.status)], ...fields]);
       if (method === "HEAD") {

@@ -13,7 +13,8 @@ const CONNECTIONS_MAX = 100;
 export function metricsListener(backend: Backend, registry: Registry): SmallListener {
   const endpoints = new HttpEndpoints(new ServiceContext(backend, DEFAULT_LIMITS), registry);
   return new SmallListener(CONNECTIONS_MAX, (request, response) => {
-    endpoints.handle({ method: request.method ?? "GET", target: request.url ?? "/" }).then((answer) => {
+    const { method = "GET", url: target = "/", socket } = request;
+    endpoints.handle({ method, target, asker: endpoints.askerOn(socket) }).then((answer) => {
       if (answer.allow !== undefined) response.setHeader("allow", answer.allow);
       response.writeHead(answer.status, { "content-type": answer.contentType });
       response.end(request.method === "HEAD" ? undefined : answer.body);
