@@ -5,6 +5,7 @@
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { DECISIONS_SIZE_BYTES, MAX_CLAIMS } from "../base/limits.ts";
+import { isFullAndAlone } from "./alone.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
 import { compareCertified } from "./contradictions.ts";
 import type { Core, Learner } from "./core.ts";
@@ -27,8 +28,8 @@ const CERTIFY_LAG = 40;
 const DECISIONS_INTERVAL_MS = 5;
 /** What is left of a member's cost each time that another one is asked. */
 const COST_KEPT = 0.8;
-/** What a run costs its sender that is none, in signature checks: to find that out may take 8 MiB of hashing. */
-const UNSOUND_RUN_UNITS = 128;
+/** What a run costs its sender that is not taken, in signature checks: to find that out may take 8 MiB of hashing. */
+const UNUSED_RUN_UNITS = 128;
 /** A member this far behind asks at once. */
 const FAR_BEHIND = 64;
 /** A learner is given decisions so often at most: for each time members sign, and one checks, a certificate. */
@@ -68,6 +69,8 @@ export function askForDecisions(core: Core): void {
   const waitMs = (isBehind ? 1 : 2) * options.catchUpDelayMs + lateMs(missingSizeBytes(core));
   const stalled = now - Math.max(core.behindSinceMs, core.lastDecidedAtMs) >= waitMs;
   if (!stalled && ahead - core.lastDecided < FAR_BEHIND) return;
+  // It still asks now and then: the answer may be a checkpoint.
+  if (isFullAndAlone(core) && now - core.decisionsAskedAtMs < DECISIONS_WAIT_MAX_MS) return;
   const hasAsked = core.decisionsAskedAtMs > 0 && now - core.decisionsAskedAtMs < core.decisionsWaitMs;
   // One that cannot prove the decision has said what it is: more than f that say so will do, and the next is asked at once.
   if (hasAsked && !core.peers.some((peer, member) => peer.owesDecisions && saysDecided(core, member))) return;
@@ -242,9 +245,9 @@ export function onDecisions(
   if (last <= core.lastDecided && isFollowed) askFor(core, from);
   if (last <= core.lastDecided || first > core.lastDecided + 1 || core.disk.isBehind) return;
   const run = checkRun(core, message);
-  if (run === undefined) {
-    core.report("unsound", from, "run of decisions that is none");
-    core.budget.charge(from, UNSOUND_RUN_UNITS);
+  if (run === undefined) core.report("unsound", from, "run of decisions that is none");
+  if (run === undefined || isFullAndAlone(core, core.application.mayEndView(run.at(-1)!.bundles))) {
+    core.budget.charge(from, UNUSED_RUN_UNITS);
     return;
   }
   core.peers[from]!.owesDecisions = false;

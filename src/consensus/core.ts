@@ -191,6 +191,8 @@ export class Core {
   viewStart = 0;
   /** Whether the last decided value ends the view, or may: nobody votes behind it, before it is executed or ever. */
   isEnding = false;
+  /** Whether a member has said that it is in a later view. */
+  isEndClaimed = false;
   /** The last decision that was put into the log with its certificate because of that, and its record. */
   endRecord: { readonly cid: number; readonly sequence: number } = { cid: 0, sequence: 0 };
   instance: Instance;

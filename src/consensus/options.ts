@@ -56,6 +56,11 @@ export interface ConsensusOptions {
    * when all have.
    */
   readonly keptCheckpoints: number;
+  /**
+   * A member that hears no quorum takes no decisions beyond so many bytes of them in memory (alone.ts). Twice this leaves room
+   * for some checkpoints below the size at which it would refuse its clients' writes (replica/bundling.ts).
+   */
+  readonly aloneHistorySizeBytes: number;
 }
 
 export const DEFAULT_OPTIONS: ConsensusOptions = {
@@ -79,4 +84,5 @@ export const DEFAULT_OPTIONS: ConsensusOptions = {
   checkpointInstances: 4096,
   checkpointSizeBytes: 16 << 20,
   keptCheckpoints: 4,
+  aloneHistorySizeBytes: 200 << 20,
 };

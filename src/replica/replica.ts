@@ -309,6 +309,7 @@ export class Replica {
   heardAhead(member: number, decided: number): void {
     const peer = this.#core.peers[member]!;
     peer.decided = Math.max(peer.decided, decided);
+    this.#core.isEndClaimed = true;
   }
 
   /** Whether decisions from this instance on can be had here. */
