@@ -4,9 +4,12 @@ import { type TestContext, test } from "node:test";
 import { put, TestCluster, testHasher, testVerifier } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
 import { decodeBundle } from "./bundle.ts";
+import { Core } from "./core.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
 
+const LEADER = 0;
 const ASKED = 1;
+const ORIGIN = 2;
 const LIAR = 3;
 
 /** Asks so often at once; gives the signatures that were checked for it, and who was blamed for too much work. */
@@ -54,4 +57,70 @@ test("who asks for many small bundles at a time pays for each", (context) => {
   cluster.drop = (_, to) => to === LIAR;
   const digests = bundles.map(({ reference }) => reference.digest);
   assert.deepEqual(ask(context, cluster, digests, 300).blamed, [LIAR]);
+});
+
+/**
+ * An origin that has little left to pay with sends 20,000 bundles a second. These members ask the leader for each, or for
+ * the first few, after which it sends them unasked. Gives who was blamed.
+ */
+function blamedFor(context: TestContext, askers: readonly number[], asksForEach: boolean): number[] {
+  const cluster = new TestCluster(4);
+  const { mock } = context.mock.method(Core.prototype, "admits");
+  cluster.run(300);
+  const leader = mock.calls.map((call) => call.this as Core).find(({ self }) => self === LEADER)!;
+  mock.restore();
+  leader.originBudget.allows(ORIGIN, cluster.now);
+  leader.originBudget.charge(ORIGIN, 8_000);
+  const forge = new Forge(cluster.membership);
+  // What is handed on would only make the test slow.
+  cluster.drop = (from, to, bytes) =>
+    from === LEADER && askers.includes(to) && decodeMessage(bytes).type === "bundle";
+  for (let seq = 1; seq <= 1_500; ) {
+    const isAsked = asksForEach || seq === 1;
+    const bundles = Array.from({ length: 100 }, () =>
+      forge.bundle(ORIGIN, seq++, { operations: [new Uint8Array(1)] }),
+    );
+    for (const { message } of bundles) {
+      const bytes = encodeMessage(message).slice();
+      for (let to = 0; to < 4; to++) cluster.send(to === ORIGIN ? LEADER : ORIGIN, to, bytes);
+    }
+    const digests = bundles.map(({ reference }) => reference.digest);
+    if (isAsked) for (const asker of askers) cluster.send(asker, LEADER, { type: "bundleRequest", digests });
+    cluster.run(5);
+  }
+  const blamed = cluster.traces.flatMap(({ member, event }) =>
+    member === LEADER && event.kind === "misbehaviour" ? [event.member] : [],
+  );
+  return [...new Set(blamed)];
+}
+
+test("who asks for each bundle of a busy member does not have that member charged", (context) => {
+  assert.deepEqual(blamedFor(context, [LIAR], true), []);
+});
+
+test("nor does one that has the leader send them ahead", (context) => {
+  assert.deepEqual(blamedFor(context, [LIAR], false), []);
+});
+
+test("an origin pays for bundles that more than f members lack", (context) => {
+  assert.deepEqual(blamedFor(context, [ASKED, LIAR], false), [ORIGIN]);
+});
+
+test("bundles that no value names are checked for who asks as far as a budget goes, and nobody is blamed", (context) => {
+  const cluster = new TestCluster(4);
+  cluster.run(300);
+  const forge = new Forge(cluster.membership);
+  const { mock } = context.mock.method(testVerifier, "verify");
+  for (let incarnation = 5; incarnation < 45; incarnation++) {
+    // Behind a gap none is ever proposed.
+    const bundles = Array.from({ length: 300 }, (_, i) => forge.bundle(ORIGIN, i + 2, { incarnation }));
+    for (const { message } of bundles) cluster.send(ORIGIN, ASKED, encodeMessage(message).slice());
+    const digests = bundles.map(({ reference }) => reference.digest);
+    cluster.send(LIAR, ASKED, { type: "bundleRequest", digests });
+    cluster.drop = (from) => from === ASKED;
+    cluster.run(1);
+  }
+  const checks = mock.callCount();
+  assert.ok(checks > 8_000 && checks < 9_000, `${checks} signatures were checked`);
+  assert.ok(!cluster.traces.some(({ event }) => event.kind === "misbehaviour"));
 });

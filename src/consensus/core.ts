@@ -168,6 +168,8 @@ export class Core {
    * fewer bundles: a leader could hand on a correct member's before they come from that.
    */
   readonly originBudget: WorkBudget;
+  /** Bundles that they may ask for and that no value here names. Apart, too: a correct member may be ahead of this one. */
+  readonly unnamedBudget: WorkBudget;
 
   /** Clocks of the step in progress. */
   monotonicMs = 0;
@@ -261,7 +263,7 @@ export class Core {
   readonly peers: Peer[];
   /** Bundles that came from their origin itself, so that a bad signature in one is its fault. */
   readonly direct = new WeakSet<Bundle>();
-  /** Bundles whose signatures were found right at their origins' cost. */
+  /** Bundles whose signatures were found right at no sender's cost. */
   readonly #paidFor = new WeakSet<Bundle>();
   /** Digests of bodies that values at hand name and that are not here yet, with those values. */
   readonly wanted = new Map<string, Set<KeptValue>>();
@@ -332,6 +334,7 @@ export class Core {
     });
     this.budget = new WorkBudget(seats);
     this.originBudget = new WorkBudget(n);
+    this.unnamedBudget = new WorkBudget(n);
     this.fastPolicy = new FastPolicy(n, config.options.fastWaitMs);
     this.watch = new LeaderWatch(n);
     this.pace = new Pace(n, this.membership.f, this.options.paceLoadBytes, this.application.effortBytesOf);
@@ -468,20 +471,33 @@ export class Core {
   }
 
   /**
-   * The same for a bundle that another member hands on, or asks for, because it has to: its origin has caused that work. One
+   * The same for a bundle that another member hands on because it has to: its origin has caused that work. One
    * that hides many small bundles from a member would else use up what the others may cause there. Once only, for
-   * anybody can ask for the bundles of a correct member again and again.
+   * anybody can come with the bundles of a correct member again and again.
    */
   validAtOriginsCost(bundle: Bundle): boolean {
+    return this.#validOnce(bundle, BUNDLE_OF_ORIGIN_UNITS);
+  }
+
+  /**
+   * The same for a bundle that members say they lack. Its origin pays only where more than f say so of its bundles: fewer may all
+   * lie, or all be right. Then nobody pays, and the caller sees to a bound: one check for each bundle that is ordered.
+   */
+  validForLacking(bundle: Bundle): boolean {
+    const isLacked = this.lateBodies.lackedBy(bundle.origin, this.monotonicMs).length > this.membership.f;
+    return this.#validOnce(bundle, isLacked ? BUNDLE_OF_ORIGIN_UNITS : 0);
+  }
+
+  #validOnce(bundle: Bundle, originsUnits: number): boolean {
     if (this.#paidFor.has(bundle)) return true;
     if (!this.validBundle(bundle)) return false;
     this.#paidFor.add(bundle);
     this.#checkedForOrigins += 1;
-    this.originBudget.charge(bundle.origin, BUNDLE_OF_ORIGIN_UNITS);
+    this.originBudget.charge(bundle.origin, originsUnits);
     return true;
   }
 
-  /** Signatures checked so far, but for those that origins of bundles have paid for. */
+  /** Signatures checked so far, but for those of bundles that had to be handed on. */
   get checkedForSenders(): number {
     return this.checker.checked - this.#checkedForOrigins;
   }

@@ -147,7 +147,7 @@ export function sendAhead(core: Core, bundles: readonly Bundle[]): void {
   for (const bundle of bundles) {
     if (bundle.origin === core.self) continue;
     const members = core.lateBodies.lackedBy(bundle.origin, core.monotonicMs);
-    if (members.length === 0 || !core.validAtOriginsCost(bundle)) continue;
+    if (members.length === 0 || !core.validForLacking(bundle)) continue;
     for (const member of members) {
       if (member === bundle.origin) continue;
       core.send(member, { type: "bundle", bundle: bundle.encoded }, laneFor(bundle.encoded));

@@ -108,18 +108,30 @@ export function onBundleRequest(
   for (const digest of message.digests) {
     const key = toByteString(digest);
     if (!asked.delete(key)) continue;
-    const bundle = core.instance.bodies.get(key) ?? core.pool.get(key) ?? core.history.recentBundle(key);
+    const bundle =
+      core.instance.bodies.get(key) ?? unnamedFor(core, from, key) ?? core.history.recentBundle(key);
     if (bundle === undefined || isUnderWay(core, bundle, from)) continue;
     // No more than a value may name: a small request must not make this member fill its memory with answers.
     if (sizeBytes > 0 && sizeBytes + bundle.encoded.length > MAX_BODIES_SIZE_BYTES) return;
     sizeBytes += bundle.encoded.length;
     core.lateBodies.noteRequest(bundle.origin, from, core.monotonicMs);
-    if (core.direct.has(bundle) && !core.validAtOriginsCost(bundle)) {
+    if (core.direct.has(bundle) && !core.validForLacking(bundle)) {
       // Taken unchecked over the origin's link. Whoever asks takes it only for a value that is endorsed.
       onUnsigned(core, bundle);
     }
     core.send(from, { type: "bundle", bundle: asHandedOn(core, bundle) }, "bulk");
   }
+}
+
+/**
+ * A bundle of the pool, while the member may ask for such ones. Two liars could else have any number checked: one sends them, and
+ * the other asks. What a correct member needs it gets from those that have the value.
+ */
+function unnamedFor(core: Core, member: number, digestKey: string): Bundle | undefined {
+  const bundle = core.pool.get(digestKey);
+  if (bundle === undefined || !core.unnamedBudget.allows(member, core.monotonicMs)) return undefined;
+  core.unnamedBudget.charge(member, 1);
+  return bundle;
 }
 
 function isUnderWay(core: Core, { origin, incarnation, seq }: Bundle, to: number): boolean {
