@@ -73,3 +73,11 @@ test("a master whose answer is gone is not asked for it again, which would hold 
   await assert.rejects(client.get("key"), { mayBeDone: true, message: /its answer is not kept here/ });
   for (const { backend } of masters) assert.equal(backend.broadcasts.length, 1);
 });
+
+test("masters are not named so that one of them alone is believed by mistake", () => {
+  const masters = [1, 2, 3, 4].map((number) => `https://10.0.0.${number}:2379`);
+  assert.throws(() => new KmmrClient({ masters: masters.slice(1) }), /four at least/);
+  assert.throws(() => new KmmrClient({ masters: [...masters, masters[0]!] }), /named twice/);
+  for (const faults of [-1, 0.5, 4]) assert.throws(() => new KmmrClient({ masters, faults }), /whole number/);
+  new KmmrClient({ masters: masters.slice(1), faults: 1 }).close();
+});

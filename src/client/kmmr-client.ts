@@ -42,7 +42,15 @@ type Compare = NonNullable<TxnRequest["compare"]>;
 export class KmmrClient {
   readonly #masters: AllMasters;
 
+  /** Throws RangeError where one master alone would be believed unasked, would count twice, or too few are named for `faults`. */
   constructor({ masters, faults, ca, cert, key }: KmmrClientOptions) {
+    if (new Set(masters).size < masters.length) throw new RangeError("a master is named twice: name each once");
+    if (faults === undefined && masters.length < 4) {
+      throw new RangeError("name all masters, four at least, or say with `faults` how many may lie");
+    }
+    if (faults !== undefined && !(Number.isInteger(faults) && faults >= 0 && faults < masters.length)) {
+      throw new RangeError("`faults` is a whole number, from 0 to one less than the masters that are named");
+    }
     const tls = { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };
     this.#masters = new AllMasters({ endpoints: masters, tls, faults });
   }
