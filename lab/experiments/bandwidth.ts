@@ -1,41 +1,55 @@
 /** What an attack leaves of a host's link, measured as in the paper: by iperf3. */
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
-import { z } from "zod";
-import { spawnBound, stopChild } from "../clusters/processes.ts";
-import type { NetworkHost } from "./network.ts";
+import { spawnSync } from "node:child_process";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { stopChild } from "../clusters/processes.ts";
+import { type NetworkHost, startOn } from "./network.ts";
 
-const run = promisify(execFile);
-const answerSchema = z.object({
-  end: z.object({ sum_received: z.object({ bits_per_second: z.number() }) }),
-});
-const CONNECT_TIMEOUT_MS = 1_500;
-const SECONDS = 1;
-const TIMEOUT_MS = 4_000;
+/** For the server to listen, and for a second of figures to come after the client's start. */
+const PATIENCE_MS = 2_000;
+const SECONDS_MAX = 600;
 
 /** Whether this machine has iperf3, which most systems have as a package. */
-export async function hasIperf(): Promise<boolean> {
-  return run("iperf3", ["--version"]).then(
-    () => true,
-    () => false,
-  );
+export function hasIperf(): boolean {
+  return spawnSync("iperf3", ["--version"]).status === 0;
 }
 
-/** What one more connection gets through to the host, in Mbit/s; 0 where there is none within a second and a half. */
-export async function bandwidthTo(host: NetworkHost, from: NetworkHost): Promise<number> {
-  const server = spawnBound(host.enter[0], [...host.enter.slice(1), "iperf3", "--server"], {
-    stdio: "ignore",
+/** One more connection to a host, which takes what it gets. */
+export interface Stream {
+  /** What arrived in each second so far, in Mbit/s. */
+  readonly mbits: readonly number[];
+  stop(): Promise<void>;
+}
+
+/** Returns when the first second is over, or when there was no connection in time. */
+export async function streamTo(host: NetworkHost, from: NetworkHost): Promise<Stream> {
+  // The server's own words: the client's would have to come through the flood.
+  const server = startOn(host, ["iperf3", "--server", "--forceflush", "--format", "m"], "pipe");
+  const mbits: number[] = [];
+  let listens = false;
+  createInterface({ input: server.stdout! }).on("line", (line) => {
+    listens ||= line.includes("listening");
+    const mbit = /([0-9.]+) Mbits\/sec\s*$/.exec(line)?.[1];
+    if (mbit !== undefined) mbits.push(Number(mbit));
   });
-  const [program, ...enter] = from.enter;
-  const flags = ["--json", "--time", String(SECONDS), "--connect-timeout", String(CONNECT_TIMEOUT_MS)];
-  try {
-    const client = run(program, [...enter, "iperf3", "--client", host.address, ...flags], {
-      timeout: TIMEOUT_MS,
-    });
-    return answerSchema.parse(JSON.parse((await client).stdout)).end.sum_received.bits_per_second / 1e6;
-  } catch {
-    return 0;
-  } finally {
-    await stopChild(server, 0);
-  }
+  await until(() => listens);
+  const client = startOn(from, ["iperf3", "--client", host.address, "--time", String(SECONDS_MAX)]);
+  await until(() => mbits.length > 0);
+  const stop = async () => {
+    await Promise.all([stopChild(client, 0), stopChild(server, 0)]);
+  };
+  return { mbits, stop };
+}
+
+/** What one more connection gets through to the host in a second, in Mbit/s; 0 where there is none within a second. */
+export async function bandwidthTo(host: NetworkHost, from: NetworkHost): Promise<number> {
+  const { mbits, stop } = await streamTo(host, from);
+  const mbit = mbits[0] ?? 0;
+  await stop();
+  return mbit;
+}
+
+async function until(isSo: () => boolean): Promise<void> {
+  const deadlineMs = performance.now() + PATIENCE_MS;
+  while (!isSo() && performance.now() < deadlineMs) await sleep(10);
 }

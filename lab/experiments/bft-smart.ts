@@ -22,7 +22,8 @@ import {
   type Host,
 } from "../clusters/cluster.ts";
 import { logTail, spawnBound, stopChild } from "../clusters/processes.ts";
-import type { Subject } from "./subject.ts";
+import type { Counts } from "./counts.ts";
+import type { MemberState, Subject } from "./subject.ts";
 
 const HOME_VARIABLE = "BFT_SMART_HOME";
 const PROGRAMS = fileURLToPath(new URL("./bft-smart/", import.meta.url));
@@ -34,6 +35,8 @@ const START_TIMEOUT_MS = 60_000;
 const STOP_PATIENCE_MS = 1_000;
 /** What it says when it has heard from the others. */
 const READY = "Ready to process operations";
+/** What BftSmartMaster.java prints. */
+const COUNTS = /^counts (-?[0-9]+) (-?[0-9]+) ([0-9]+) (\S+)$/;
 
 /** Why it cannot take part; undefined when it can. */
 export function missingForBftSmart(): string | undefined {
@@ -95,7 +98,7 @@ export async function startBftSmart({ members: n, folder, hosts = [] }: ClusterO
     closeSync(log);
     return child;
   };
-  const leaders = new Map<string, number>();
+  const said = new Map<string, MemberState & Counts>();
   const ready = new Set<string>();
   const children = new Map<string, ChildProcess>();
   const members = hosts.slice(0, n).map(({ address }, id): ClusterMember => {
@@ -103,8 +106,14 @@ export async function startBftSmart({ members: n, folder, hosts = [] }: ClusterO
     const child = java(hosts[id]!, "BftSmartMaster", id);
     children.set(name, child);
     createInterface({ input: child.stdout! }).on("line", (line) => {
-      const leader = /^leader ([0-9]+)$/.exec(line)?.[1];
-      if (leader !== undefined) leaders.set(name, Number(leader));
+      const [leader, executed, requests, tookMs] = COUNTS.exec(line)?.slice(1).map(Number) ?? [];
+      if (leader !== undefined)
+        said.set(name, {
+          leader: members[leader]?.name,
+          executed: executed!,
+          requests: requests!,
+          tookMs: tookMs!,
+        });
       else if (!ready.has(name)) appendFileSync(join(folder, `${id}.log`), `${line}\n`);
       if (line.includes(READY)) ready.add(name);
     });
@@ -134,7 +143,9 @@ export async function startBftSmart({ members: n, folder, hosts = [] }: ClusterO
       members.find((member) => member.name === name)!.pid = undefined;
     },
     stop,
-    leaderSaidBy: async ({ name }) => members[leaders.get(name) ?? -1]?.name,
+    restart: () => Promise.reject(new Error("BFT-SMaRt's masters are not started again here")),
+    stateOf: async ({ name }) => said.get(name),
+    countsOf: async ({ name }) => said.get(name),
     startWorkNode: (host, number) => java(host, "BftSmartWork", FIRST_CLIENT + number),
   };
 }

@@ -1,9 +1,12 @@
 /** Line charts as SVG for pages that run no script, in the reader's own colours. */
+import { escaped } from "./document.ts";
 
 export interface Line {
   readonly name: string;
   /** One for each label below; undefined where nothing was measured. */
   readonly values: readonly (number | undefined)[];
+  /** The least and the greatest of what each value is the middle of. */
+  readonly spreads?: readonly (readonly [number, number] | undefined)[];
 }
 
 export interface Panel {
@@ -33,9 +36,6 @@ const STYLE = `
     .first { stroke: #6ea0f5 } .second { stroke: #f0a35e } circle.first { fill: #6ea0f5 } circle.second { fill: #f0a35e }
     .third { stroke: #6fcf97 } circle.third { fill: #6fcf97 }
   }`;
-
-const escaped = (text: string): string =>
-  text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
 
 /** Panels side by side, two in a row, under a legend. `below` says what the labels are. */
 export function chart(panels: readonly Panel[], below: string): string {
@@ -68,7 +68,9 @@ function drawn({ title, labels, lines, isLogarithmic }: Panel, below: string): s
   const width = WIDTH / COLUMNS - MARGIN.left - MARGIN.right;
   const height = PANEL_HEIGHT - MARGIN.top - MARGIN.bottom;
   const ticks = ticksOf(
-    lines.flatMap(({ values }) => values).filter((value) => value !== undefined),
+    lines
+      .flatMap(({ values, spreads = [] }) => [...values, ...spreads.flat()])
+      .filter((value) => value !== undefined),
     isLogarithmic,
   );
   const scaled = isLogarithmic ? Math.log10 : (value: number) => value;
@@ -85,12 +87,17 @@ function drawn({ title, labels, lines, isLogarithmic }: Panel, below: string): s
     (label, at) =>
       `<text class="dim" x="${xOf(at).toFixed(1)}" y="${MARGIN.top + height + 16}" text-anchor="middle">${escaped(label)}</text>`,
   );
-  const drawnLines = lines.map(({ values }, index) => {
+  const drawnLines = lines.map(({ values, spreads = [] }, index) => {
     const points = values.flatMap((value, at) =>
       value === undefined ? [] : [[xOf(at).toFixed(1), yOf(Math.max(value, ticks[0]!)).toFixed(1)] as const],
     );
+    const bars = spreads.map((spread, at) => {
+      if (spread === undefined || spread[0] === spread[1]) return "";
+      const [from, to] = spread.map((value) => yOf(Math.max(value, ticks[0]!)).toFixed(1));
+      return `<path class="${KINDS[index]}" d="M${xOf(at).toFixed(1)} ${from}V${to}"/>`;
+    });
     const dots = points.map(([x, y]) => `<circle class="${KINDS[index]}" cx="${x}" cy="${y}" r="2.6"/>`);
-    return `<polyline class="${KINDS[index]}" points="${points.map((point) => point.join(",")).join(" ")}"/>${dots.join("")}`;
+    return `<polyline class="${KINDS[index]}" points="${points.map((point) => point.join(",")).join(" ")}"/>${bars.join("")}${dots.join("")}`;
   });
   return [
     `<text class="title" x="${MARGIN.left}" y="20">${escaped(title)}</text>`,
@@ -105,7 +112,7 @@ function drawn({ title, labels, lines, isLogarithmic }: Panel, below: string): s
 function ticksOf(values: readonly number[], isLogarithmic: boolean): number[] {
   const high = Math.max(...values, 0);
   if (isLogarithmic) {
-    const first = Math.floor(Math.log10(Math.max(Math.min(...values), 0.1)));
+    const first = Math.floor(Math.log10(Math.max(Math.min(...values, high), 0.1)));
     const last = Math.max(Math.ceil(Math.log10(Math.max(high, 0.1))), first + 1);
     return Array.from({ length: last - first + 1 }, (_, i) => Number((10 ** (first + i)).toPrecision(1)));
   }

@@ -1,5 +1,6 @@
 /** Parts of KmMR that can be left out, to see what each is worth: defences against the flood that each is for, and the two-step way. */
 import type { Patch } from "../mutants/catalogue.ts";
+import type { Scenario } from "./results.ts";
 
 export interface Part {
   readonly name: string;
@@ -11,6 +12,8 @@ export interface Defence extends Part {
   readonly rule: string;
   /** Of floods.ts. */
   readonly flood: string;
+  /** Where it shows with a flooded leader: in the first the others soon do without a victim that is slow. */
+  readonly scenario: Scenario;
 }
 
 const ADMISSION = "src/transport/admission.ts";
@@ -21,6 +24,7 @@ export const DEFENCES: readonly Defence[] = [
     name: "slow-leader",
     rule: "a leader that keeps requests waiting is replaced within a few of them",
     flood: "datagrams",
+    scenario: 1,
     patches: [
       {
         file: "src/consensus/leader-watch.ts",
@@ -33,6 +37,7 @@ export const DEFENCES: readonly Defence[] = [
     name: "handshakes-in-turns",
     rule: "handshakes of clients are made a few at a time, between votes",
     flood: "handshakes",
+    scenario: 2,
     patches: [
       {
         file: "src/gateway/handshakes.ts",
@@ -45,7 +50,10 @@ export const DEFENCES: readonly Defence[] = [
     name: "strangers-at-peer-port",
     rule: "strangers get few handshakes at the port for the other masters",
     flood: "peer-handshakes",
+    scenario: 2,
     patches: [
+      { file: ADMISSION, find: "maxUnproven: 64,", replace: "maxUnproven: 1e9," },
+      { file: ADMISSION, find: "maxUnprovenPerSource: 32,", replace: "maxUnprovenPerSource: 1e9," },
       { file: ADMISSION, find: "ratePerSource: 50,", replace: "ratePerSource: 1e9," },
       { file: ADMISSION, find: "burstPerSource: 100,", replace: "burstPerSource: 1e9," },
       { file: ADMISSION, find: "rateOfStrangers: 100,", replace: "rateOfStrangers: 1e9," },
@@ -55,7 +63,8 @@ export const DEFENCES: readonly Defence[] = [
   {
     name: "resets",
     rule: "a connection that asks and takes it back too often is closed",
-    flood: "ranges-reset",
+    flood: "resets",
+    scenario: 2,
     patches: [
       {
         file: GUARD,
@@ -68,6 +77,7 @@ export const DEFENCES: readonly Defence[] = [
     name: "empty-frames",
     rule: "a connection that sends frames without end that do nothing is closed",
     flood: "settings",
+    scenario: 2,
     patches: [
       {
         file: GUARD,

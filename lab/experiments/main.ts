@@ -1,176 +1,202 @@
 /** `npm run experiments`: the experiments of the paper, made again on this machine. */
 import { loadavg } from "node:os";
-import { join } from "node:path";
-import { Prng } from "../../src/base/prng.ts";
 import { etcdBinaries, etcdMissingHint } from "../../src/cli/etcd-binaries.ts";
 import { machineAt } from "../bench/machine.ts";
 import { UsageError } from "../bench/options.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
 import { hasIperf } from "./bandwidth.ts";
 import { missingForBftSmart } from "./bft-smart.ts";
-import { type Flood, hasHping } from "./floods.ts";
-import { measure, type Point, type Site, type Step, VICTIMS } from "./measure.ts";
+import { allowanceMs } from "./budget.ts";
+import { DELAY_HINT, delayMeans, Wires } from "./delay.ts";
+import { hasHping } from "./floods.ts";
+import { jobsOf } from "./jobs.ts";
 import { enterOwnNetwork, missingForNetwork, Network, type NetworkHost } from "./network.ts";
 import { type ExperimentOptions, HELP, parseOptions } from "./options.ts";
-import { formatPoint, writeResults } from "./report.ts";
-import { membersOf, type Results, TITLES } from "./results.ts";
+import { Progress } from "./progress.ts";
+import { formatPoint, printed, readResults, writeResults } from "./report.ts";
+import { type PartName, type PartResults, type Point, type Results, TITLES } from "./results.ts";
+import { Shares } from "./shares.ts";
+import type { Site } from "./stage.ts";
 import type { System } from "./subject.ts";
 import { sharedNowMs } from "./work-node.ts";
-import { followCourses, tryDefences } from "./worth.ts";
 
 const Exit = { measured: 0, failure: 1, usage: 2 } as const;
 const WORK_NODES = 2;
-/** The part of the time that is for comparing systems, where there is more to be tried. */
-const COMPARISON_SHARE = 0.75;
+/** From host to host in the part "steps": far more than the masters compute for a request. */
+const STEPS_DELAY_MS = 10;
+/** A job that takes so much longer than it may, and as long again as doing it once should, has gone wrong. */
+const OVERDUE_MS = 60_000;
 
-function progress(line: string): void {
+function say(line: string): void {
   process.stderr.write(`${line}\n`);
 }
 
-/** What can take part here; says what cannot. */
-function present(options: ExperimentOptions): { systems: System[]; floods: Flood[] } {
+const messageOf = (error: unknown) => (error instanceof Error ? error.message : String(error));
+
+/** The options without what cannot take part here; says what that is. */
+function possible(options: ExperimentOptions): ExperimentOptions {
   const missing: Readonly<Partial<Record<System, string | undefined>>> = {
     etcd: etcdBinaries().etcd === undefined ? etcdMissingHint : undefined,
     "bft-smart": missingForBftSmart(),
   };
-  const isThere = !options.floods.some(({ byHping }) => byHping) || hasHping();
   for (const system of options.systems) {
-    if (missing[system] !== undefined) progress(`without ${TITLES[system]}: ${missing[system]}`);
+    if (missing[system] !== undefined) say(`without ${TITLES[system]}: ${missing[system]}`);
   }
-  if (!isThere) progress("without the floods of hping3: install it (apt-get install hping3)");
+  const isThere = hasHping();
+  if (!isThere) say("without the floods of hping3: install it (apt-get install hping3)");
+  if (!hasIperf()) say("without the bandwidth that is left: install iperf3 (apt-get install iperf3)");
+  if (delayMeans() === undefined) say(`without a delay between hosts: ${DELAY_HINT}`);
   return {
+    ...options,
     systems: options.systems.filter((system) => missing[system] === undefined),
-    floods: options.floods.filter(({ byHping }) => !byHping || isThere),
+    floods: options.floods.filter(({ by }) => by !== "hping3" || isThere),
   };
 }
 
-/** Calm first, then all floods in an order of chance: what the machine does meanwhile is not to look like an effect. */
-function stepsOf(floods: readonly Flood[], { ratesMbit, isWhole }: ExperimentOptions, prng: Prng): Step[] {
-  const highest = Math.max(...ratesMbit);
-  const steps = floods.flatMap((flood, index) =>
-    (index === 0 ? ratesMbit : [highest]).map(
-      (mbit): Step => ({ flood, mbit, hasLane: false, isSwept: index === 0 }),
-    ),
-  );
-  if (isWhole && floods[0] !== undefined)
-    steps.push({ flood: floods[0], mbit: highest, hasLane: true, isSwept: false });
-  const drawn: Step[] = [];
-  while (steps.length > 0) drawn.push(...steps.splice(prng.below(steps.length), 1));
-  return [{ flood: undefined, mbit: 0, hasLane: false, isSwept: true }, ...drawn];
-}
-
-async function makeSite(options: ExperimentOptions): Promise<Site> {
+async function makeSite(options: ExperimentOptions): Promise<Site & { readonly hasShares: boolean }> {
+  const folder = temporaryFolder();
   const network = new Network(options.linkMbit);
-  const masters: NetworkHost[] = [];
-  const workNodes: NetworkHost[] = [];
-  for (let i = 1; i <= Math.max(...options.masters); i++) masters.push(await network.add(`m${i}`, true));
-  for (let i = 1; i <= WORK_NODES; i++) workNodes.push(await network.add(`w${i}`, false));
-  const attacker = await network.add("a1", false);
-  return { network, masters, workNodes, attacker, folder: temporaryFolder(), hasIperf: await hasIperf() };
+  const shares = Shares.open();
+  const add = async (letter: string, count: number) => {
+    const hosts: NetworkHost[] = [];
+    for (let i = 1; i <= count; i++) {
+      const host = await network.add(`${letter}${i}`, letter === "m");
+      hosts.push(shares?.give(host) ?? host);
+    }
+    return hosts;
+  };
+  const means = delayMeans();
+  return {
+    network,
+    // Two clusters of the first size take turns.
+    masters: await add("m", Math.max(...options.masters, 2 * options.masters[0]!)),
+    workNodes: await add("w", WORK_NODES),
+    attacker: (await add("a", 1))[0]!,
+    folder,
+    hasIperf: hasIperf(),
+    hasShares: shares !== undefined,
+    wires: means && new Wires(means, options.delayMs || STEPS_DELAY_MS, folder),
+    isDelayed: options.delayMs > 0,
+    warmUpMaxMs: options.warmUpMaxMs,
+    described: new Set(),
+  };
 }
 
-async function run(options: ExperimentOptions): Promise<Results> {
-  const startedAtMs = Date.now();
-  const loadBefore = loadavg()[0]!;
-  const { systems, floods } = present(options);
-  const site = await makeSite(options);
-  const prng = new Prng(options.seed);
+function newPart({ seed }: ExperimentOptions): PartResults {
+  // Where the files are is nobody else's business.
+  const command = ["npm run experiments --", ...process.argv.slice(2)]
+    .join(" ")
+    .replace(/ --(out|from)[ =]\S+/g, "")
+    .replace(/ --$/, "");
+  const nothing = { points: [], courses: [], calms: [], problems: [] };
+  return { startedAt: new Date().toISOString(), command, seed, durationS: 0, ...nothing };
+}
+
+/** Does all jobs, and writes what there is after each. */
+async function run(options: ExperimentOptions, earlier: Results | undefined) {
   const endMs = sharedNowMs() + options.budgetMs;
-  const hasMore = options.isWhole && systems.includes("kmmr");
-  const deadlineMs = sharedNowMs() + options.budgetMs * (hasMore ? COMPARISON_SHARE : 1);
-  let left = options.repeat * options.masters.length * systems.length;
-  const points: Point[] = [];
-  const described = new Set<string>();
-  const onPoint = (point: Point) => {
-    points.push(point);
-    progress(formatPoint(point));
-  };
-  for (let round = 1; round <= options.repeat; round++) {
-    for (const masters of options.masters) {
-      const steps = stepsOf(floods, options, prng);
-      // Who comes first alternates, so that drift of the machine hits both.
-      for (const system of round % 2 === 1 ? systems : [...systems].reverse()) {
-        const folder = join(site.folder, `${system}-${masters}-${round}`);
-        const members = membersOf(system, masters);
-        progress(`round ${round} of ${options.repeat}: ${members} members of ${system}`);
-        const { scenarios, windowMs } = options;
-        const nowMs = sharedNowMs();
-        const untilMs = nowMs + (deadlineMs - nowMs) / left--;
-        const plan = {
-          system,
-          masters,
-          members,
-          without: null,
-          scenarios,
-          victims: VICTIMS,
-          steps: steps.filter(({ flood }) => system !== "bft-smart" || flood?.isOfClient !== true),
-          windowMs,
-          untilMs,
-        };
-        try {
-          described.add(await measure({ ...site, folder }, plan, onPoint));
-        } catch (error) {
-          // That another system does not get up again is a result, too.
-          if (system === "kmmr") throw error;
-          progress(`${TITLES[system]} is left out from here on: ${(error as Error).message}`);
-        }
-      }
+  const loadBefore = Math.max(loadavg()[0]!, earlier?.loadBefore ?? 0);
+  const site = await makeSite(options);
+  const fresh: Partial<Record<PartName, PartResults>> = {};
+  const resultsNow = (): Results => ({
+    machine: machineAt(site.folder),
+    systems: [...new Set([...(earlier?.systems ?? []), ...site.described])],
+    linkMbit: options.linkMbit,
+    delayMs: options.delayMs,
+    delayMeans: site.wires?.means ?? null,
+    hasShares: site.hasShares,
+    loadBefore,
+    parts: { ...earlier?.parts, ...fresh },
+  });
+  const progress = new Progress();
+  const jobs = jobsOf(options);
+  let hasFailed = false;
+  for (const [index, job] of jobs.entries()) {
+    const own = fresh[job.part] ?? newPart(options);
+    fresh[job.part] = own;
+    const fromMs = sharedNowMs();
+    const left = jobs.slice(index);
+    const untilMs = fromMs + allowanceMs(left, endMs - fromMs);
+    const onceMs = left.reduce((sum, each) => sum + each.onceMs, 0);
+    const wantedMs = left.reduce((sum, each) => sum + each.moreMs, onceMs);
+    progress.expect(Math.max(onceMs, Math.min(wantedMs, endMs - fromMs)));
+    progress.say(`${job.part}: ${job.title}`);
+    const fail = (problem: string, counts: boolean) => {
+      own.problems.push(`${job.title}: ${problem.split("\n")[0]!.replaceAll(site.folder, "")}`);
+      progress.say(`${job.title}: ${problem}`);
+      // That another system does not get up again is a result, too.
+      hasFailed ||= counts && job.system === "kmmr";
+    };
+    const onPoint = (point: Point) => {
+      own.points.push(point);
+      progress.say(formatPoint(point));
+      if (point.settledMs !== null) return;
+      const what = point.recoveryMs === null ? "it did not serve" : "not all masters had caught up";
+      const where = `scenario ${point.scenario}, ${point.victim}, ${point.flood ?? "calm"}`;
+      fail(`${what} in time after a flood (${where}), and was started anew`, point.without === null);
+    };
+    const check = () => {
+      if (sharedNowMs() > untilMs + job.onceMs + OVERDUE_MS) throw new Error("it took far too long");
+    };
+    try {
+      await job.run({ site, untilMs, results: resultsNow(), own, onPoint, check });
+    } catch (error) {
+      fail(`not all was measured: ${messageOf(error)}`, true);
+    }
+    const tookS = Math.round((sharedNowMs() - fromMs) / 1_000);
+    own.durationS += tookS;
+    progress.say(`${job.part}: ${job.title} took ${tookS} s`);
+    try {
+      if (options.out !== undefined) writeResults(resultsNow(), options.out);
+    } catch (error) {
+      // The last time it counts.
+      progress.say(`could not write the results so far: ${messageOf(error)}`);
     }
   }
-  const budget = { untilMs: endMs, progress };
-  const courses = hasMore ? await followCourses(site, options, systems, budget) : [];
-  if (hasMore) await tryDefences(site, options, floods, budget, onPoint);
-  return {
-    startedAt: new Date(startedAtMs).toISOString(),
-    durationS: Math.round((Date.now() - startedAtMs) / 1_000),
-    // Where the results went is nobody else's business.
-    command: ["npm run experiments --", ...process.argv.slice(2)]
-      .join(" ")
-      .replace(/ --out[ =]\S+/, "")
-      .replace(/ --$/, ""),
-    machine: machineAt(site.folder),
-    systems: [...described],
-    linkMbit: options.linkMbit,
-    windowMs: options.windowMs,
-    repeat: options.repeat,
-    seed: options.seed,
-    loadBefore,
-    points,
-    courses,
-  };
+  progress.end();
+  return { results: resultsNow(), hasFailed };
 }
 
 async function main(): Promise<number> {
-  let options: ExperimentOptions;
-  try {
-    options = parseOptions(process.argv.slice(2));
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    progress(`${error.message}\nnpm run experiments -- --help shows what there is`);
-    return Exit.usage;
-  }
+  const options = parseOptions(process.argv.slice(2));
   if (options.help) {
     process.stdout.write(HELP);
     return Exit.measured;
   }
-  const missing = missingForNetwork();
-  if (missing !== undefined) {
-    progress(`no experiments here: ${missing}`);
-    return Exit.usage;
+  const earlier = options.from === undefined ? undefined : readResults(options.from);
+  let outcome = earlier && { results: earlier, hasFailed: false };
+  if (outcome === undefined || options.parts.length > 0) {
+    if (
+      earlier !== undefined &&
+      (earlier.linkMbit !== options.linkMbit || earlier.delayMs !== options.delayMs)
+    )
+      throw new UsageError(`those results are of --link ${earlier.linkMbit} --delay ${earlier.delayMs}`);
+    const lacksDelay = () => options.delayMs > 0 && delayMeans() === undefined;
+    const missing = missingForNetwork() ?? (lacksDelay() ? DELAY_HINT : undefined);
+    if (missing !== undefined) {
+      say(`no experiments here: ${missing}`);
+      return Exit.usage;
+    }
+    enterOwnNetwork();
+    outcome = await run(possible(options), earlier);
   }
-  enterOwnNetwork();
-  const results = await run(options);
-  if (options.out !== undefined) progress(`results: ${writeResults(results, options.out).join(", ")}`);
-  const lost = results.points.filter(({ system, recoveryMs }) => system === "kmmr" && recoveryMs === null);
-  for (const point of lost) progress(`KmMR did not serve again: ${formatPoint(point)}`);
-  return lost.length === 0 ? Exit.measured : Exit.failure;
+  const { results, hasFailed } = outcome;
+  if (options.out !== undefined) say(`results: ${writeResults(results, options.out).join(", ")}`);
+  // A pipe takes a long text bit by bit, and the process is about to end.
+  await new Promise((resolve) => process.stdout.write(printed(results, options.output), resolve));
+  return hasFailed ? Exit.failure : Exit.measured;
 }
 
 try {
   process.exitCode = await main();
 } catch (error) {
-  progress(`experiments failed: ${error instanceof Error ? error.message : String(error)}`);
-  process.exitCode = Exit.failure;
+  const isUsage = error instanceof UsageError;
+  say(
+    isUsage
+      ? `${error.message}\nnpm run experiments -- --help shows what there is`
+      : `experiments failed: ${messageOf(error)}`,
+  );
+  process.exitCode = isUsage ? Exit.usage : Exit.failure;
 }
 // A connection or timer that is left must not keep it alive.
 process.exit();

@@ -2,13 +2,14 @@
  * Hosts that this machine makes of itself: network namespaces on one switch, each behind a link of limited rate. They
  * have no names and belong to processes of ours, so the kernel removes them, links and all, with the last of those.
  */
-import { execFileSync } from "node:child_process";
-import { readlinkSync } from "node:fs";
+import { type ChildProcess, execFileSync } from "node:child_process";
+import { readFileSync, readlinkSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Host } from "../clusters/cluster.ts";
 import { spawnBound } from "../clusters/processes.ts";
 
-const SWITCH = "switch";
+/** The bridge's name. */
+export const SWITCH = "switch";
 /** Set in the process that is in the switch's own namespace. */
 const INSIDE_VARIABLE = "KMMR_EXPERIMENTS_INSIDE";
 /** What may burst at once. */
@@ -62,6 +63,15 @@ export interface NetworkHost extends Host {
   readonly name: string;
   /** Its port at the switch. */
   readonly port: string;
+}
+
+/** Starts a program on a host; it does not outlive this process. */
+export function startOn(
+  { enter }: Host,
+  command: readonly string[],
+  output: "ignore" | "pipe" = "ignore",
+): ChildProcess {
+  return spawnBound(enter[0], [...enter.slice(1), ...command], { stdio: ["ignore", output, "ignore"] });
 }
 
 /** What a host has sent since it was made. */
@@ -158,9 +168,9 @@ export class Network {
 
   /** What came from the host. */
   trafficFrom({ port }: NetworkHost): Traffic {
-    const text = execFileSync("ip", ["-s", "-j", "link", "show", "dev", port], { encoding: "utf8" });
-    const [link] = JSON.parse(text) as [{ stats64: { rx: Traffic } }];
-    return link.stats64.rx;
+    const line = new RegExp(`^ *${port}: *([0-9]+) +([0-9]+)`, "m");
+    const [, bytes, packets] = line.exec(readFileSync("/proc/self/net/dev", "latin1"))!;
+    return { bytes: Number(bytes), packets: Number(packets) };
   }
 }
 

@@ -1,77 +1,80 @@
 /** What the paper says, beside what was measured here. */
 import { formatMs } from "../bench/report.ts";
-import { type Cell, type Results, type Row, SYSTEMS, TITLES } from "./results.ts";
+import type { Block } from "./document.ts";
+import { median, type Results, type Role, rowsOf, type Scenario, SYSTEMS, TITLES } from "./results.ts";
 import type { System } from "./subject.ts";
+import { floodedRows, gainOf } from "./verdict.ts";
+import { listed, NOT_MEASURED, placeText, timesText } from "./words.ts";
 
-/** How many times shorter KmMR's consensus time is, and where; of all floods where both were measured. */
-function greatestGain(rows: readonly Row[]): { readonly ratio: number; readonly row: Row } | undefined {
-  const gains = rows.flatMap((row) => {
-    const { etcd, kmmr } = row.cells;
-    return etcd === undefined || kmmr === undefined ? [] : [{ ratio: etcd.meanMs / kmmr.meanMs, row }];
+/** Such as "1.4x (etcd) and 1.5x (KmMR)", of those that have a figure. */
+function each(figureOf: (system: System) => string | undefined): string {
+  const figures = SYSTEMS.flatMap((system) => {
+    const figure = figureOf(system);
+    return figure === undefined ? [] : `${figure} (${TITLES[system]})`;
   });
-  return gains.toSorted((a, b) => b.ratio - a.ratio)[0];
+  return figures.length === 0 ? NOT_MEASURED : listed(figures);
 }
 
-/** The longest time under attack as a multiple of the calm one. */
-function growth(rows: readonly Row[], system: System): string {
-  const ratios = rows.flatMap((row) => {
-    const cell = row.cells[system];
-    const calm = rows.find(
-      ({ flood, masters, scenario, victim }) =>
-        flood === null && masters === row.masters && scenario === row.scenario && victim === row.victim,
-    )?.cells[system];
-    return cell === undefined || calm === undefined || row.flood === null
-      ? []
-      : [{ ratio: cell.meanMs / calm.meanMs, cell }];
+/** The section. */
+export function comparedWithPaper(results: Results): Block[] {
+  const swept = rowsOf(results, "sweep", "bft-smart");
+  const calm = each((system) => {
+    const means = swept.flatMap(({ flood, scenario, cells }) =>
+      flood === null && scenario === 1 ? (cells[system]?.meanMs ?? []) : [],
+    );
+    return means.length === 0 ? undefined : `${formatMs(median(means))} ms`;
   });
-  const most = ratios.toSorted((a, b) => b.ratio - a.ratio)[0];
-  return most === undefined ? "not measured" : `${most.cell.isAtLeast ? "over " : ""}${times(most.ratio)}`;
-}
-
-const times = (ratio: number) => (ratio >= 10 ? ratio.toFixed(0) : ratio.toFixed(1));
-
-function calm(rows: readonly Row[], system: System): string {
-  const cells = rows.flatMap((row): Cell[] => (row.flood === null ? [row.cells[system] ?? []].flat() : []));
-  return cells.length === 0
-    ? "not measured"
-    : `${formatMs(Math.min(...cells.map((cell) => cell.meanMs)))} ms`;
-}
-
-export function comparedWithPaper(rows: readonly Row[], { linkMbit }: Results): string {
-  const of = (scenario: number, victim?: string) =>
-    rows.filter((row) => row.scenario === scenario && (victim === undefined || row.victim === victim));
-  const led = (system: System) => {
-    const cells = of(1, "leader").flatMap((row) => (row.flood === null ? [] : (row.cells[system] ?? [])));
-    return `${cells.filter((cell) => cell.hasNewLeader).length} of ${cells.length}`;
+  const datagrams = (system: System, scenario: Scenario, victim?: Role) =>
+    floodedRows(results, system, scenario)
+      .filter((row) => row.flood === "datagrams" && row.victim === (victim ?? row.victim))
+      .map(({ cells }) => cells[system]!);
+  const growth = (scenario: Scenario, victim?: Role) =>
+    each((system) => {
+      const most = datagrams(system, scenario, victim).toSorted((a, b) => b.growth - a.growth)[0];
+      return most && `${most.isAtLeast ? "over " : ""}${timesText(most.growth)}`;
+    });
+  const replaced = each((system) => {
+    const full = datagrams(system, 1, "leader").filter(({ attackMbit }) => attackMbit > results.linkMbit);
+    return full.length === 0
+      ? undefined
+      : `${full.filter((cell) => cell.hasNewLeader).length} of ${full.length}`;
+  });
+  const gain = (scenario: Scenario) => {
+    const best = [...floodedRows(results, "kmmr"), ...rowsOf(results, "long")]
+      .filter(
+        (row) => row.scenario === scenario && row.cells.etcd !== undefined && row.cells.kmmr !== undefined,
+      )
+      .toSorted((a, b) => gainOf(b) - gainOf(a))[0];
+    if (best === undefined) return NOT_MEASURED;
+    return `at most ${timesText(gainOf(best))} (${placeText(best)}, ${best.windowMs / 1_000} s)`;
   };
-  const took = SYSTEMS.filter(
-    (system) => system !== "bft-smart" || rows.some(({ cells }) => cells[system] !== undefined),
-  );
-  /** Such as "1.4 (etcd) and 1.5 (KmMR)". */
-  const each = (own: readonly Row[]) =>
-    new Intl.ListFormat("en").format(took.map((system) => `${growth(own, system)} (${TITLES[system]})`));
-  const gain = greatestGain(rows);
-  const gained =
-    gain === undefined
-      ? "not measured"
-      : gain.ratio < 1
-        ? "nowhere shorter than etcd's"
-        : `at most ${times(gain.ratio)} times shorter (scenario ${gain.row.scenario}, ${gain.row.victim}, ${gain.row.flood ?? "calm"}, ${gain.row.allowedMbit} Mbit/s)`;
-  return `## Beside the paper
-
-| the paper | here |
-|---|---|
-| without an attack Raft agrees sooner | ${took.map((system) => `${TITLES[system]} ${calm(rows, system)}`).join(", ")} |
-| scenario 1: both times grow slightly with the attack | a flooded follower makes them at most ${each(of(1, "follower"))} times as long, a flooded leader ${each(of(1, "leader"))} |
-| scenario 2: Raft comes to a standstill, KmMR does not | at most ${each(of(2))} times as long |
-| KmMR's time is 1000 times shorter then | ${gained} |
-
-**Where it differs, and why.** In scenario 2 a quorum needs the victim, in Raft and in Mod-SMaRt alike. An attack that fills its link
-(${linkMbit} Mbit/s here) throws away its votes as it throws away Raft's, and no protocol counts a vote that does not arrive. The rows
-*with a lane* say what it is worth when the switch, or a second network card, keeps room for what the masters send each other.
-
-A flooded leader can still send, only not hear. etcd's followers hear its heartbeats and elect nobody else while it hears some answers;
-KmMR's ask for another leader once requests wait for too long. In scenario 1 another master led after ${led("kmmr")} floods of KmMR's leader,
-and after ${led("etcd")} of etcd's.
-`;
+  const own = rowsOf(results, "floods").filter(({ flood }) => flood === "fragments");
+  const ownMbit = median(own.flatMap(({ cells }) => Object.values(cells).map((cell) => cell.attackMbit)));
+  const table = [
+    ["the paper", "here"],
+    ["without an attack Raft agrees sooner", calm],
+    [
+      "scenario 1: both times grow slightly with the attack",
+      `datagrams at a follower make them at most ${growth(1, "follower")} as long, at the leader ${growth(1, "leader")}`,
+    ],
+    ["scenario 2: Raft comes to a standstill, KmMR does not", `at most ${growth(2)} as long`],
+    ["KmMR's time is 1000 times shorter then", `in scenario 2 ${gain(2)}; in scenario 1 ${gain(1)}`],
+  ];
+  const reasons = [
+    `**In scenario 2 a quorum needs the victim**, in Raft and in Mod-SMaRt alike. A flood that fills its link throws away what it is to vote on, whatever the protocol, and TCP waits ever longer before it tries again. So the paper's main result cannot come from the protocol where the link is what gives way. What helps is a lane: a switch, or a second network card, that keeps room for what masters send each other.`,
+    `**A flooded leader can still send, only not hear.** etcd's followers hear its heartbeats and elect nobody else while it hears some answers; KmMR's ask for another leader once requests wait for too long, and until then those wait. In scenario 1, with more datagrams than the leader's link carries, another master led afterwards in so many cells: ${replaced}. The paper does not say which role its victim had.`,
+    "**A ratio to a standstill says how long one waited.** A system that answers nothing has the window as its time, and one that answers now and then far less. The paper does not say how long its floods lasted.",
+    `**All hosts share ${results.machine.processors} processors**, the attacker too, where the paper's had two each. A flood that takes a processor makes every master slower, also one that it does not reach, and those most that compute most.`,
+  ];
+  if (own.length > 0) {
+    reasons.push(
+      `**The paper's own command** (hping3 with fragments) got ${ownMbit.toFixed(0)} Mbit/s out of one attacker here, so the rates are made with datagrams of the same size.`,
+    );
+  }
+  return [
+    { heading: "Beside the paper", level: 2 },
+    { table, wordColumns: 2 },
+    { text: "Where it differs, and why:" },
+    { list: reasons },
+  ];
 }

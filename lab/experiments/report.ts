@@ -1,9 +1,10 @@
 /** Results for people: a line for each point, and a page with tables and pictures. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Point } from "./measure.ts";
+import { UsageError } from "../bench/options.ts";
 import { pageOf } from "./page.ts";
-import type { Results } from "./results.ts";
+import type { Point, Results } from "./results.ts";
+import { verdictOf } from "./verdict.ts";
 
 /** One point as a line. */
 export function formatPoint(point: Point): string {
@@ -17,22 +18,51 @@ export function formatPoint(point: Point): string {
     `${point.attackMbit.toFixed(0).padStart(4)} Mbit/s`,
     `${point.attackPacketsPerSecond.toFixed(0).padStart(6)} packets/s`,
     `mean ${times.isAtLeast ? "over " : ""}${times.meanMs.toFixed(1)} ms`,
-    `median ${times.medianMs.toFixed(1)}`,
+    `calm ${point.calmMs.toFixed(1)}`,
+    `master ${point.masterMs?.toFixed(1) ?? "none"}`,
     `longest ${times.longestMs.toFixed(0)}`,
     `${times.answered} answered`,
     ...(point.hasNewLeader ? ["another leader"] : []),
     ...(point.isAttacked ? [] : ["the attacker did not get going, or ended"]),
     point.recoveryMs === null ? "no answer afterwards" : `again after ${point.recoveryMs.toFixed(0)} ms`,
+    point.settledMs === null ? "not at rest" : `at rest after ${point.settledMs.toFixed(0)}`,
   ].join("  ");
 }
 
-/** Returns what it wrote. */
+/** Returns what it wrote. The figures first: the page can be made from them again. */
 export function writeResults(results: Results, folder: string): string[] {
   mkdirSync(folder, { recursive: true });
-  const json = { name: "results.json", text: `${JSON.stringify(results, undefined, 1)}\n` };
-  return [...pageOf(results), json].map(({ name, text }) => {
+  const write = ({ name, text }: { readonly name: string; readonly text: string }) => {
     const path = join(folder, name);
     writeFileSync(path, text);
     return path;
-  });
+  };
+  const json = write({ name: "results.json", text: `${JSON.stringify(results, rounded)}\n` });
+  return [...pageOf(results).map(write), json];
+}
+
+function rounded(_: string, value: unknown): unknown {
+  return typeof value === "number" ? Math.round(value * 1_000) / 1_000 : value;
+}
+
+/** What `writeResults` wrote. @throws UsageError */
+export function readResults(path: string): Results {
+  try {
+    const results = JSON.parse(readFileSync(path, "utf8")) as Results;
+    if (typeof results.parts !== "object") throw new Error("it has no parts");
+    return results;
+  } catch (error) {
+    throw new UsageError(`--from ${path}: no results of this command: ${(error as Error).message}`);
+  }
+}
+
+/** For the standard output. */
+export function printed(results: Results, format: "text" | "json"): string {
+  const verdict = verdictOf(results);
+  if (format === "json") return `${JSON.stringify({ verdict, ...results }, rounded)}\n`;
+  const lines = verdict.flatMap(({ goal, outcome, findings }) => [
+    `${goal}: ${outcome}`,
+    ...findings.map((finding) => `  ${finding}`),
+  ]);
+  return `${lines.join("\n")}\n`;
 }

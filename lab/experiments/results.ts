@@ -1,35 +1,136 @@
 /** All that was measured, and what it comes to when it was done several times. */
 import type { Machine } from "../bench/machine.ts";
-import type { Point, Role, Scenario } from "./measure.ts";
+import type { DelayMeans } from "./delay.ts";
+import type { Cast } from "./stage.ts";
 import type { System } from "./subject.ts";
-import type { Course } from "./surroundings.ts";
+import type { ConsensusTimes } from "./work.ts";
+
+/** 1: nobody is down, and the victim is not needed. 2: so many are down that nothing goes without the victim. */
+export type Scenario = 1 | 2;
+export type Role = "follower" | "leader";
+
+/** In the order in which they are measured: the one with most repetitions has the time that the others leave. */
+export const PART_NAMES = [
+  "floods",
+  "defences",
+  "steps",
+  "victim",
+  "sizes",
+  "bft-smart",
+  "sweep",
+  "long",
+] as const;
+export type PartName = (typeof PART_NAMES)[number];
+
+/** One flood, once. */
+export interface Point extends Cast {
+  readonly scenario: Scenario;
+  readonly victim: Role;
+  readonly flood: string | null;
+  readonly hasLane: boolean;
+  readonly windowMs: number;
+  /** What the attacker was allowed to send, and what it did send. */
+  readonly allowedMbit: number;
+  readonly attackMbit: number;
+  readonly attackPacketsPerSecond: number;
+  /** False where the attacker's program did not begin, or ended by itself: the point says nothing then. */
+  readonly isAttacked: boolean;
+  readonly times: ConsensusTimes;
+  /** The mean by the clock of a master that is not the victim; null where it finished no request. */
+  readonly masterMs: number | null;
+  /** The work nodes' mean in the quiet stretches just before. */
+  readonly calmMs: number;
+  /** Processors that the victim's process kept busy, and the memory it held. */
+  readonly victimProcessors: number;
+  readonly victimMemoryBytes: number;
+  /** What iperf3 still gets through to the victim, in Mbit/s; null where it was not tried. */
+  readonly bandwidthLeftMbit: number | null;
+  /** How long after the flood until work nodes had answers again; null when they had none in time. */
+  readonly recoveryMs: number | null;
+  /** How long until all masters had caught up, too; null where they had not in time, and the next point had a new cluster. */
+  readonly settledMs: number | null;
+  /** Whether another one led afterwards. */
+  readonly hasNewLeader: boolean;
+}
+
+/** Seconds before, in and after a flood. */
+export interface Stretches {
+  readonly before: number;
+  readonly flooded: number;
+  readonly after: number;
+}
+
+/** One second. */
+export interface Sample
+  extends Pick<Point, "times" | "victimProcessors" | "victimMemoryBytes" | "bandwidthLeftMbit"> {
+  /** Of the instances that were decided meanwhile, how many took two steps; null where there were none, or is no such way. */
+  readonly fastShare: number | null;
+  /** Who led at its end. */
+  readonly leader: string | null;
+}
+
+/** A flood in a quiet time. */
+export interface Course extends Cast {
+  /** Its name. */
+  readonly victim: string;
+  readonly seconds: Stretches;
+  readonly mbit: number;
+  readonly samples: readonly Sample[];
+}
+
+/** A quiet stretch. */
+export interface Calm extends Cast, Pick<Point, "masterMs">, Pick<Sample, "fastShare"> {
+  /** From one host to another. */
+  readonly delayMs: number;
+  readonly meanMs: number;
+  /** Between masters; null where they do not count them. */
+  readonly messagesPerRequest: number | null;
+  /** All that masters send, to work nodes too, and TCP's own. */
+  readonly packetsPerRequest: number | null;
+}
+
+/** What one part has brought. */
+export interface PartResults {
+  readonly startedAt: string;
+  readonly command: string;
+  readonly seed: number;
+  durationS: number;
+  readonly points: Point[];
+  readonly courses: Course[];
+  readonly calms: Calm[];
+  /** What could not be measured, and why. */
+  readonly problems: string[];
+}
 
 export interface Results {
-  readonly startedAt: string;
-  readonly durationS: number;
-  readonly command: string;
   readonly machine: Machine;
   /** Such as "etcd 3.7.4". */
   readonly systems: readonly string[];
   readonly linkMbit: number;
-  readonly windowMs: number;
-  readonly repeat: number;
-  readonly seed: number;
+  /** Between hosts, in all parts. */
+  readonly delayMs: number;
+  readonly delayMeans: DelayMeans | null;
+  /** Whether each host had a control group. */
+  readonly hasShares: boolean;
   /** Processes that wanted a processor in the minute before. */
   readonly loadBefore: number;
-  readonly points: readonly Point[];
-  /** What became of consensus times when a quiet time was interrupted. */
-  readonly courses: readonly Course[];
+  readonly parts: Readonly<Partial<Record<PartName, PartResults>>>;
 }
 
 /** One system at one rate of one flood: medians of the repetitions. */
 export interface Cell {
+  readonly runs: number;
   /** Mean consensus time, and the least and greatest mean of a repetition. */
   readonly meanMs: number;
   readonly lowMs: number;
   readonly highMs: number;
+  /** How many times as long as in the calm just before. */
+  readonly growth: number;
+  /** The same of the request in the middle, which a single stall does not move. */
+  readonly middleGrowth: number;
+  readonly masterMs: number | undefined;
   readonly longestMs: number;
-  /** Whether somebody still waited at the end: the time is then longer than said. */
+  /** Whether somebody still waited at the end, mostly: the time is then longer than said. */
   readonly isAtLeast: boolean;
   /** Whether another master led afterwards, mostly. */
   readonly hasNewLeader: boolean;
@@ -40,15 +141,9 @@ export interface Cell {
   readonly bandwidthLeftMbit: number | undefined;
 }
 
-/** The same flood on both systems. */
-export interface Row {
-  /** Masters of KmMR. */
-  readonly masters: number;
-  readonly scenario: Scenario;
-  readonly victim: Role;
-  readonly flood: string | null;
-  readonly hasLane: boolean;
-  readonly allowedMbit: number;
+/** The same flood on all systems. */
+export interface Row
+  extends Pick<Point, "masters" | "scenario" | "victim" | "flood" | "hasLane" | "allowedMbit" | "windowMs"> {
   readonly cells: Readonly<Partial<Record<System, Cell>>>;
 }
 
@@ -59,45 +154,60 @@ export const TITLES: Readonly<Record<System, string>> = {
   kmmr: "KmMR",
   "bft-smart": "BFT-SMaRt",
 };
+/** An attacker that may send so much sends what the machine gives. */
+export const UNLIMITED_MBIT = 100_000;
 
 /** etcd's members beside so many masters of KmMR: three do what four do, and five and seven are what the paper had. */
 export function membersOf(system: System, masters: number): number {
   return system === "etcd" && masters === 4 ? 3 : masters;
 }
 
-/** Rows in the order in which they were planned, calm ones first. */
-export function rowsOf(points: readonly Point[]): Row[] {
-  const valid = points.filter((point) => point.isAttacked && point.without === null);
-  const groups = Map.groupBy(valid, ({ masters, scenario, victim, flood, hasLane, allowedMbit }) =>
+/** Between the two in the middle where there are two; NaN of none. */
+export function median(values: readonly number[]): number {
+  const sorted = values.toSorted((a, b) => a - b);
+  return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2;
+}
+
+/** The same of those that are there; undefined of none. */
+export function medianOfKnown(values: readonly (number | null)[]): number | undefined {
+  const known = values.filter((value) => value !== null);
+  return known.length === 0 ? undefined : median(known);
+}
+
+/** The rows of these parts, by size, scenario, victim and rate. */
+export function rowsOf({ parts }: Pick<Results, "parts">, ...names: readonly PartName[]): Row[] {
+  const points = names.flatMap((name) => parts[name]?.points ?? []).filter((point) => point.isAttacked);
+  const groups = Map.groupBy(points, ({ masters, scenario, victim, flood, hasLane, allowedMbit }) =>
     JSON.stringify([masters, scenario, victim, flood, hasLane, allowedMbit]),
   );
   const rows = [...groups.values()].map((group): Row => {
-    const { masters, scenario, victim, flood, hasLane, allowedMbit } = group[0]!;
-    const of = (system: System) => cellOf(group.filter((point) => point.system === system));
-    const cells = Object.fromEntries(
-      SYSTEMS.flatMap((system) => {
-        const cell = of(system);
-        return cell === undefined ? [] : [[system, cell]];
-      }),
-    );
-    return { masters, scenario, victim, flood, hasLane, allowedMbit, cells };
+    const { masters, scenario, victim, flood, hasLane, allowedMbit, windowMs } = group[0]!;
+    const bySystem = [...Map.groupBy(group, ({ system }) => system)];
+    const cells = Object.fromEntries(bySystem.map(([system, own]) => [system, cellOf(own)]));
+    return { masters, scenario, victim, flood, hasLane, allowedMbit, windowMs, cells };
   });
-  return rows.sort((a, b) => a.allowedMbit - b.allowedMbit);
+  return rows.sort(
+    (a, b) =>
+      a.masters - b.masters ||
+      a.scenario - b.scenario ||
+      a.victim.localeCompare(b.victim) ||
+      a.allowedMbit - b.allowedMbit,
+  );
 }
 
-function cellOf(points: readonly Point[]): Cell | undefined {
-  if (points.length === 0) return undefined;
-  const middle = (pick: (point: Point) => number) => {
-    const values = points.map(pick).sort((a, b) => a - b);
-    return values[(values.length - 1) >> 1]!;
-  };
+/** Repetitions of one point, at least one. */
+export function cellOf(points: readonly Point[]): Cell {
+  const middle = (pick: (point: Point) => number) => median(points.map(pick));
   const mostly = (is: (point: Point) => boolean) => points.filter(is).length * 2 > points.length;
-  const isTried = points.some((point) => point.bandwidthLeftMbit !== null);
   const means = points.map(({ times }) => times.meanMs);
   return {
-    meanMs: middle(({ times }) => times.meanMs),
+    runs: points.length,
+    meanMs: median(means),
     lowMs: Math.min(...means),
     highMs: Math.max(...means),
+    growth: middle(({ times, calmMs }) => times.meanMs / calmMs),
+    middleGrowth: middle(({ times, calmMs }) => times.medianMs / calmMs),
+    masterMs: medianOfKnown(points.map((point) => point.masterMs)),
     longestMs: middle(({ times }) => times.longestMs),
     isAtLeast: mostly(({ times }) => times.isAtLeast),
     hasNewLeader: mostly((point) => point.hasNewLeader),
@@ -105,6 +215,6 @@ function cellOf(points: readonly Point[]): Cell | undefined {
     attackPacketsPerSecond: middle((point) => point.attackPacketsPerSecond),
     victimProcessors: middle((point) => point.victimProcessors),
     victimMemoryBytes: middle((point) => point.victimMemoryBytes),
-    bandwidthLeftMbit: isTried ? middle((point) => point.bandwidthLeftMbit ?? 0) : undefined,
+    bandwidthLeftMbit: medianOfKnown(points.map((point) => point.bandwidthLeftMbit)),
   };
 }

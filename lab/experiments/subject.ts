@@ -1,5 +1,7 @@
 /** What is flooded: a cluster of one of the systems, and how work nodes ask it. */
 import type { ChildProcess } from "node:child_process";
+import { Agent, get } from "node:https";
+import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
@@ -7,14 +9,26 @@ import type { Cluster, ClusterMember, ClusterOptions } from "../clusters/cluster
 import { spawnBound } from "../clusters/processes.ts";
 import { startCluster } from "../clusters/start.ts";
 import { startBftSmart } from "./bft-smart.ts";
+import { type Counts, countsIn } from "./counts.ts";
 import type { NetworkHost } from "./network.ts";
 import type { WorkOrder } from "./work-node.ts";
 
 export type System = "etcd" | "kmmr" | "bft-smart";
 
-export interface Subject extends Pick<Cluster, "description" | "members" | "tls" | "kill" | "stop"> {
-  /** The name of the member that leads by the word of this one; undefined where it does not answer or knows of none. */
-  leaderSaidBy(member: ClusterMember): Promise<string | undefined>;
+/** How a member is, by its own word. */
+export interface MemberState {
+  /** The name of the one that leads; undefined where it knows of none. */
+  readonly leader: string | undefined;
+  /** The number of the last instance, or entry, that it has done. */
+  readonly executed: number;
+}
+
+export interface Subject
+  extends Pick<Cluster, "description" | "members" | "tls" | "kill" | "restart" | "stop"> {
+  /** Undefined where it does not answer. */
+  stateOf(member: ClusterMember): Promise<MemberState | undefined>;
+  /** The same. */
+  countsOf(member: ClusterMember): Promise<Counts | undefined>;
   /** Starts a work node on a host; on its standard output each line is a WorkReport. */
   startWorkNode(host: NetworkHost, number: number): ChildProcess;
 }
@@ -48,13 +62,30 @@ export async function startSubject(system: System, { without, ...others }: Subje
   const faults = system === "kmmr" ? tolerated(system, options.members) : 0;
   /** By their ids, as far as they have answered. */
   const names = new Map<bigint, string>();
+  // Connections stay: a handshake for each question would be a flood of its own.
+  const tls = readTlsFiles(cluster.tls!);
+  const clients = new Map(
+    cluster.members.map(({ name, clientUrl }) => [name, new EtcdClient(clientUrl, tls, CALL_TIMEOUT_MS)]),
+  );
+  const agent = new Agent({ ...tls, keepAlive: true });
   return {
     ...cluster,
-    leaderSaidBy: async (member) => {
-      const status = await statusOf(member, cluster);
+    stateOf: async ({ name }) => {
+      const client = clients.get(name)!;
+      const status = await client.status().catch(() => client.close());
       if (status === undefined) return undefined;
-      names.set(status.memberId, member.name);
-      return names.get(status.leaderId);
+      names.set(status.memberId, name);
+      return { leader: names.get(status.leaderId), executed: status.lastExecuted };
+    },
+    countsOf: (member) =>
+      metricsOf(member, agent).then(
+        (page) => countsIn(page, system),
+        () => undefined,
+      ),
+    stop: () => {
+      agent.destroy();
+      for (const client of clients.values()) client.close();
+      return cluster.stop();
     },
     startWorkNode: ({ name, enter }) => {
       const urls = cluster.members.map((member) => member.clientUrl);
@@ -65,13 +96,11 @@ export async function startSubject(system: System, { without, ...others }: Subje
   };
 }
 
-async function statusOf({ clientUrl }: ClusterMember, { tls }: Cluster) {
-  const client = new EtcdClient(clientUrl, readTlsFiles(tls ?? {}), CALL_TIMEOUT_MS);
-  try {
-    return await client.status();
-  } catch {
-    return undefined;
-  } finally {
-    client.close();
-  }
+function metricsOf({ clientUrl }: ClusterMember, agent: Agent): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const signal = AbortSignal.timeout(CALL_TIMEOUT_MS);
+    get(new URL("/metrics", clientUrl), { agent, signal }, (response) =>
+      text(response).then(resolve, reject),
+    ).on("error", reject);
+  });
 }

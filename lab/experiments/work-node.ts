@@ -16,15 +16,17 @@ export interface WorkOrder {
   readonly faults: number;
 }
 
-/** What it prints ten times a second, a line of JSON each. Times are of the machine's monotonic clock. */
+/** What it prints twenty times a second, a line of JSON each. Times are of the machine's monotonic clock. */
 export interface WorkReport {
   /** When each request was sent, and how long it took. */
   readonly answered: readonly (readonly [sentAtMs: number, tookMs: number])[];
   /** When the one was sent that waits. */
   readonly waitingSinceMs: number;
+  /** When each master last answered; left out by a client that does not tell. */
+  readonly heardAtMs?: readonly number[];
 }
 
-export const REPORT_INTERVAL_MS = 100;
+export const REPORT_INTERVAL_MS = 50;
 const EQUAL = 0;
 const VERSION = 0;
 
@@ -36,19 +38,24 @@ export function sharedNowMs(): number {
 class WorkNode {
   readonly #key: string;
   readonly #masters: AllMasters;
+  readonly #heardAtMs: number[];
   #sentAtMs = 0;
   #answered: [number, number][] = [];
 
   constructor({ name, urls, tls, faults }: WorkOrder) {
     this.#key = `work/${name}`;
-    this.#masters = new AllMasters({ endpoints: urls, tls: readTlsFiles(tls), faults });
+    this.#heardAtMs = urls.map(() => 0);
+    const answered = (master: number) => {
+      this.#heardAtMs[master] = sharedNowMs();
+    };
+    this.#masters = new AllMasters({ endpoints: urls, tls: readTlsFiles(tls), faults, answered });
   }
 
   /** What was answered since the last report. */
   report(): WorkReport {
     const answered = this.#answered;
     this.#answered = [];
-    return { answered, waitingSinceMs: this.#sentAtMs };
+    return { answered, waitingSinceMs: this.#sentAtMs, heardAtMs: this.#heardAtMs };
   }
 
   async run(): Promise<never> {

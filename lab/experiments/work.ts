@@ -4,9 +4,10 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { REPORT_INTERVAL_MS, sharedNowMs, type WorkReport } from "./work-node.ts";
 
-/** KmMR's code is compiled while it runs, after so many calls: they come before the figures, as far as that takes no longer. */
-const WARMUP_REQUESTS = 4_000;
-const WARMUP_MAX_MS = 20_000;
+/** Times that are kept, at least: more than the longest window brings. */
+const KEPT_MIN = 200_000;
+/** A request of which nothing was heard for less than this may have been answered since the last report. */
+const UNHEARD_MS = 300;
 
 /** Consensus times: from the moment a request is sent until enough masters have answered it. */
 export interface ConsensusTimes {
@@ -22,25 +23,35 @@ export class WorkNodes {
   readonly #children: readonly ChildProcess[];
   readonly #answered: (readonly [sentAtMs: number, tookMs: number])[] = [];
   readonly #waitingSinceMs: number[] = [];
+  readonly #heardAtMs: WorkReport["heardAtMs"][] = [];
+  #count = 0;
 
   /** @param children on the standard output of each every line that begins with a brace is a WorkReport */
   constructor(children: readonly ChildProcess[]) {
     this.#children = children;
     for (const [index, child] of children.entries()) {
       createInterface({ input: child.stdout! }).on("line", (line) => {
-        if (!line.startsWith("{")) return;
-        const { answered, waitingSinceMs } = JSON.parse(line) as WorkReport;
+        // One that is killed may leave half a line.
+        if (!line.startsWith("{") || !line.endsWith("}")) return;
+        const { answered, waitingSinceMs, heardAtMs } = JSON.parse(line) as WorkReport;
         for (const entry of answered) this.#answered.push(entry);
+        if (this.#answered.length > 2 * KEPT_MIN) this.#answered.splice(0, KEPT_MIN);
+        this.#count += answered.length;
+        this.#heardAtMs[index] = heardAtMs;
         this.#waitingSinceMs[index] = waitingSinceMs;
       });
     }
   }
 
-  /** Resolves when enough was answered for figures to count. */
-  async warmUp(): Promise<void> {
-    const deadlineMs = sharedNowMs() + WARMUP_MAX_MS;
-    while (this.#answered.length < WARMUP_REQUESTS && sharedNowMs() < deadlineMs)
-      await sleep(REPORT_INTERVAL_MS);
+  /** Resolves when so many more requests were answered, or after that time. */
+  async untilAnswered(count: number, maxMs: number): Promise<void> {
+    const [enough, deadlineMs] = [this.#count + count, sharedNowMs() + maxMs];
+    while (this.#count < enough && sharedNowMs() < deadlineMs) await sleep(REPORT_INTERVAL_MS);
+  }
+
+  /** Whether each of them has heard from all masters at these places after that time, as far as they tell. */
+  heardSince(atMs: number, places: readonly number[]): boolean {
+    return this.#heardAtMs.every((heard) => places.every((place) => (heard?.[place] ?? atMs) >= atMs));
   }
 
   /** Whether each of them had an answer after that time. */
@@ -52,11 +63,10 @@ export class WorkNodes {
   timesSince(fromMs: number): ConsensusTimes {
     const nowMs = sharedNowMs();
     const took = this.#answered.filter(([sentAtMs, ms]) => sentAtMs + ms >= fromMs).map(([, ms]) => ms);
-    const longestAnsweredMs = Math.max(0, ...took);
-    // What was sent since the last report may have been answered.
+    const longestAnsweredMs = took.reduce((longest, ms) => Math.max(longest, ms), 0);
     const waiting = this.#waitingSinceMs
       .map((sinceMs) => nowMs - sinceMs)
-      .filter((ms) => ms > Math.max(longestAnsweredMs, 3 * REPORT_INTERVAL_MS));
+      .filter((ms) => took.length === 0 || ms > Math.max(longestAnsweredMs, UNHEARD_MS));
     const all = [...took, ...waiting].sort((a, b) => a - b);
     return {
       answered: took.length,
@@ -67,7 +77,12 @@ export class WorkNodes {
     };
   }
 
+  /** Holds them where they are, or lets them go on. */
+  pause(isPaused: boolean): void {
+    for (const child of this.#children) child.kill(isPaused ? "SIGSTOP" : "SIGCONT");
+  }
+
   stop(): void {
-    for (const child of this.#children) child.kill();
+    for (const child of this.#children) child.kill("SIGKILL");
   }
 }

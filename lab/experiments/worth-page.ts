@@ -1,87 +1,212 @@
-/** What parts of KmMR are worth, as sections of the page. */
+/** What parts of KmMR are worth, and what becomes of a victim over time, as sections of the page. */
 import { formatMs } from "../bench/report.ts";
-import { chart } from "./chart.ts";
+import { chart, type Panel } from "./chart.ts";
 import { DEFENCES } from "./defences.ts";
-import type { PageFile } from "./page.ts";
-import { type Results, rowsOf, TITLES } from "./results.ts";
-import { type Course, SAMPLE_S, SECONDS } from "./surroundings.ts";
+import type { Block } from "./document.ts";
+import { LINES } from "./floods-page.ts";
+import {
+  type Calm,
+  type Course,
+  cellOf,
+  median,
+  medianOfKnown,
+  type Results,
+  type Sample,
+  TITLES,
+} from "./results.ts";
+import type { Cast } from "./stage.ts";
+import { NOT_MEASURED, rateText, spreadText, timesText } from "./words.ts";
 
-/** Consensus times under each defence's flood, with it and without it; empty where none was tried. */
-export function defencesSection({ points }: Results): string {
-  const lines = DEFENCES.flatMap(({ name, rule, flood }) => {
-    const isTried = points.some((point) => point.without === name && point.flood === flood);
-    if (!isTried) return [];
-    const timesOf = (without: string | null) => {
-      // The same place as with all of them: rows are made of points that have all.
-      const own = points.filter((point) => point.system === "kmmr" && point.without === without);
-      const rows = rowsOf(own.map((point) => ({ ...point, without: null }))).filter(
-        (row) => row.scenario === 1 && row.victim === "leader" && !row.hasLane,
-      );
-      const calm = rows.find((row) => row.flood === null)?.cells.kmmr;
-      const flooded = rows.findLast((row) => row.flood === flood)?.cells.kmmr;
-      return [calm, flooded].map((cell) =>
-        cell === undefined ? "" : `${cell.isAtLeast ? "> " : ""}${formatMs(cell.meanMs)}`,
-      );
-    };
-    const [[, withIt], [calm, without]] = [timesOf(null), timesOf(name)];
-    return [`| ${rule} | ${flood} | ${withIt} | ${without} | ${calm} |`];
+/** Consensus times under each defence's flood, with it and without it. */
+export function defencesSection({ parts }: Results): Block[] {
+  const points = parts.defences?.points.filter((point) => point.isAttacked) ?? [];
+  const rows = DEFENCES.flatMap(({ name, rule, flood, scenario }) => {
+    const pointsOf = (without: string | null) =>
+      points.filter((point) => point.without === without && point.flood === flood);
+    if (pointsOf(name).length === 0 || pointsOf(null).length === 0) return [];
+    const cells = [cellOf(pointsOf(null)), cellOf(pointsOf(name))] as const;
+    const figures = cells.flatMap((cell) => [
+      spreadText(cell),
+      timesText(cell.growth),
+      cell.victimProcessors.toFixed(2),
+    ]);
+    const where = `${flood} at ${rateText(pointsOf(name)[0]!.allowedMbit)}`;
+    return [
+      [
+        rule,
+        where,
+        String(scenario),
+        ...figures,
+        timesText(cells[1].meanMs / cells[0].meanMs),
+        String(cells[1].runs),
+      ],
+    ];
   });
-  if (lines.length === 0) return "";
-  return `## What each defence is worth
-
-The leader is flooded, nobody else is down. Mean consensus times in ms with all defences, and with all but this one.
-
-| defence | flood | with it | without it | without it, calm |
-| --- | --- | ---: | ---: | ---: |
-${lines.join("\n")}
-`;
+  if (rows.length === 0) return [];
+  const header = ["with it, ms", "without it, ms"].flatMap((title) => [
+    title,
+    "of calm",
+    "victim's processors",
+  ]);
+  return [
+    { heading: "What each defence is worth", level: 2 },
+    {
+      text: "The leader is flooded. Two clusters take turns, one with all defences and one with all but this one. Near 1x, the defence is worth nothing against this one attacker: other bounds hold it back, or it is too weak.",
+    },
+    { table: [["defence", "flood", "scenario", ...header, "worth", "runs"], ...rows], wordColumns: 2 },
+  ];
 }
 
-const nameOf = ({ system, without }: Course) =>
+const nameOf = ({ system, without }: Cast) =>
   without === null ? TITLES[system] : `${TITLES[system]}, three steps`;
 
-function mean(values: readonly number[]): number {
-  return values.reduce((sum, value) => sum + value, 0) / values.length;
-}
-
-/** How the way to a decision follows the surroundings; undefined where that was not followed. */
-export function coursesSection({ courses }: Results): { text: string; picture: PageFile } | undefined {
-  if (courses.length === 0) return undefined;
-  const labels = courses[0]!.samples.map((_, index) => (index % 4 === 0 ? String(index * SAMPLE_S) : ""));
+function panel(
+  title: string,
+  courses: readonly Course[],
+  pick: (sample: Sample) => number | null,
+  isLogarithmic = false,
+): Panel {
+  const labels = courses[0]!.samples.map((_, at) => String(at + 1));
   const lines = courses.map((course) => ({
     name: nameOf(course),
-    values: course.samples.map(({ meanMs }) => (Number.isFinite(meanMs) ? meanMs : undefined)),
+    values: course.samples.map((sample) => pick(sample) ?? undefined),
   }));
-  const shares = courses
-    .filter(({ samples }) => samples.some(({ fastShare }) => fastShare !== null))
-    .map((course) => ({
-      name: nameOf(course),
-      values: course.samples.map(({ fastShare }) => (fastShare === null ? undefined : 100 * fastShare)),
-    }));
-  const panels = [
-    { title: "Consensus time, ms", labels, lines, isLogarithmic: true },
-    { title: "Instances decided in two steps, %", labels, lines: shares, isLogarithmic: false },
-  ];
-  const picture = { name: "surroundings.svg", text: chart(panels, "seconds") };
-  const floodEnds = SECONDS.calm + SECONDS.flooded;
-  const part = (course: Course, from: number, to?: number) =>
-    formatMs(mean(course.samples.slice(from, to).flatMap(({ meanMs }) => (meanMs > 0 ? meanMs : []))));
-  const rows = courses.map(
-    (course) =>
-      `| ${nameOf(course)} | ${part(course, 0, SECONDS.calm)} | ${part(course, SECONDS.calm, floodEnds)} | ${part(course, floodEnds)} |`,
+  return { title, labels, lines, isLogarithmic };
+}
+
+const timePanel = (courses: readonly Course[]) =>
+  panel("Consensus time, ms", courses, ({ times }) => times.meanMs, true);
+
+function floodText({ seconds: { before, flooded }, mbit }: Course): string {
+  return `A follower gets ${mbit} Mbit/s of datagrams in seconds ${before + 1} to ${before + flooded}.`;
+}
+
+/** The victim's processor, memory and bandwidth over time. */
+export function victimSection({ parts }: Results): Block[] {
+  const courses = LINES.flatMap(
+    (system) => parts.victim?.courses.filter((course) => course.system === system) ?? [],
   );
-  const text = `## Two steps or three, as the surroundings are
+  if (courses.length === 0) return [];
+  const panels = [
+    panel("Processors in use", courses, (sample) => sample.victimProcessors),
+    panel("Memory, MiB", courses, (sample) => sample.victimMemoryBytes / 2 ** 20),
+    panel("Bandwidth left, Mbit/s", courses, (sample) => sample.bandwidthLeftMbit),
+    timePanel(courses),
+  ];
+  return [
+    { heading: "The victim over time", level: 2 },
+    {
+      text: `Scenario 2, n = ${courses[0]!.masters}. ${floodText(courses[0]!)} One connection of iperf3 takes what is left of its link all the time, which makes consensus slower than elsewhere on this page.`,
+    },
+    { picture: "The victim before, in and after a flood", file: "victim.svg", svg: chart(panels, "second") },
+  ];
+}
 
-In quiet times all masters take part, and KmMR decides by the votes of all in two steps. As soon as one keeps the others waiting it
-goes over to three steps, for which a quorum is enough, and tries the short way again from time to time. Where all masters share a few
-processors, as here, one of them is late also in quiet times, and to wait for it would take longer than the third step. A follower's link is
-flooded from second ${SECONDS.calm} to ${floodEnds}.
+/** The mean of all requests, not of seconds: a second with one slow request is not to count as much as one with a hundred. */
+function stretchText(samples: readonly Sample[]): string {
+  const answered = samples.reduce((sum, { times }) => sum + times.answered, 0);
+  const tookMs = samples.reduce((sum, { times }) => sum + times.answered * times.meanMs, 0);
+  return answered === 0 ? "no answer" : formatMs(tookMs / answered);
+}
 
-![Consensus times, and how many instances took two steps](${picture.name})
+function courseRow(course: Course): string[] {
+  const { samples, seconds, victim } = course;
+  const ends = seconds.before + seconds.flooded;
+  const leaders = samples
+    .flatMap(({ leader }) => leader ?? [])
+    .filter((leader, at, all) => leader !== all[at - 1]);
+  return [
+    nameOf(course),
+    leaders.map((leader) => (leader === victim ? "the victim" : leader)).join(", then "),
+    ...[samples.slice(0, seconds.before), samples.slice(seconds.before, ends), samples.slice(ends)].map(
+      stretchText,
+    ),
+    formatMs(Math.max(...samples.map(({ times }) => times.longestMs))),
+  ];
+}
 
-| mean consensus time, ms | before | flooded | afterwards |
-| --- | ---: | ---: | ---: |
-${rows.join("\n")}
-`;
-  return { text, picture };
+function calmRow(calms: readonly Calm[]): string[] {
+  const means = calms.map(({ meanMs }) => meanMs);
+  const spread =
+    calms.length > 1 ? ` (${formatMs(Math.min(...means))} to ${formatMs(Math.max(...means))})` : "";
+  const known = (pick: (calm: Calm) => number | null, text: (value: number) => string, otherwise: string) => {
+    const value = medianOfKnown(calms.map(pick));
+    return value === undefined ? otherwise : text(value);
+  };
+  return [
+    nameOf(calms[0]!),
+    String(calms[0]!.delayMs),
+    `${formatMs(median(means))}${spread}`,
+    known((calm) => calm.masterMs, formatMs, NOT_MEASURED),
+    known(
+      (calm) => calm.fastShare,
+      (share) => `${(100 * share).toFixed(0)} %`,
+      "does not apply",
+    ),
+    known(
+      (calm) => calm.messagesPerRequest,
+      (count) => count.toFixed(1),
+      "not counted",
+    ),
+    known(
+      (calm) => calm.packetsPerRequest,
+      (count) => count.toFixed(1),
+      NOT_MEASURED,
+    ),
+    String(calms.length),
+  ];
+}
+
+/** What the two-step way is worth in calm, and how the way to a decision follows the surroundings. */
+export function stepsSection({ parts, delayMeans }: Results): Block[] {
+  const { calms = [], courses = [] } = parts.steps ?? {};
+  if (calms.length === 0) return [];
+  const groups = Map.groupBy(
+    calms.toSorted((a, b) => b.delayMs - a.delayMs),
+    (calm) => `${nameOf(calm)} ${calm.delayMs}`,
+  );
+  const delayMs = Math.max(...calms.map((calm) => calm.delayMs));
+  const apart =
+    delayMs === 0
+      ? "This machine could not delay packets, so the shared processors count here, and not the trips."
+      : `With hosts ${delayMs} ms apart (by ${delayMeans}) the trips count, and not the shared processors; two of them are the work node's own, there and back. There is only one here, so that no request waits for another.${delayMeans === "wirefilter" ? " Its programs need processors, too, and add a few ms to each trip." : ""}`;
+  const header = [
+    "system",
+    "ms apart",
+    "calm, ms",
+    "at a master",
+    "in two steps",
+    "messages a request",
+    "packets a request",
+    "runs",
+  ];
+  const blocks: Block[] = [
+    { heading: "Two steps or three, as the surroundings are", level: 2 },
+    {
+      text: `In quiet times all masters take part, and KmMR decides by the votes of all in two steps. As soon as one keeps the others waiting it goes over to three steps, for which a quorum is enough, and tries the short way again from time to time. ${apart} Messages are those between masters; packets are all that masters send.`,
+    },
+    { table: [header, ...[...groups.values()].map(calmRow)], wordColumns: 1 },
+  ];
+  if (courses.length === 0) return blocks;
+  const shares = panel(
+    "Instances decided in two steps, %",
+    courses,
+    ({ fastShare }) => fastShare && 100 * fastShare,
+  );
+  return [
+    ...blocks,
+    { text: `Then, with hosts ${delayMs} ms apart: ${floodText(courses[0]!).replace("A", "a")}` },
+    {
+      picture: "Consensus times, and how many instances took two steps",
+      file: "surroundings.svg",
+      svg: chart([timePanel(courses), shares], "second"),
+    },
+    {
+      table: [
+        ["system", "who led", "before, ms", "flooded", "afterwards", "longest request"],
+        ...courses.map(courseRow),
+      ],
+      wordColumns: 2,
+    },
+  ];
 }

@@ -4,10 +4,10 @@ import java.util.List;
 
 /**
  * A work node of the paper for BFT-SMaRt: {@code java BftSmartWork ID FOLDER}. Its client sends each empty request to all masters and
- * takes the answer that more than f give alike. It prints what ../work-node.ts reports, a line ten times a second.
+ * takes the answer that more than f give alike. It prints what ../work-node.ts reports, a line twenty times a second.
  */
 public final class BftSmartWork {
-    private static final long REPORT_INTERVAL_MS = 100;
+    private static final long REPORT_INTERVAL_MS = 50;
     private static final byte[] NOTHING = new byte[0];
 
     private static List<String> answered = new ArrayList<>();

@@ -1,0 +1,182 @@
+/** Consensus times under floods, as sections of the page. */
+import { formatMs, formatRate } from "../bench/report.ts";
+import { chart, type Panel } from "./chart.ts";
+import type { Block } from "./document.ts";
+import { appliesTo, DATAGRAMS, FLOODS } from "./floods.ts";
+import {
+  type Cell,
+  median,
+  membersOf,
+  type Results,
+  type Row,
+  rowsOf,
+  SYSTEMS,
+  TITLES,
+  UNLIMITED_MBIT,
+} from "./results.ts";
+import type { System } from "./subject.ts";
+import { NOT_MEASURED, rateText, spreadText, timesText } from "./words.ts";
+
+/** In the order of the pictures' colours. */
+export const LINES: readonly System[] = ["kmmr", "etcd", "bft-smart"];
+/** The paper's figures of consensus times in scenario 2, by the number of masters. Its Table 2 is of the same sizes. */
+const PAPER_FIGURES: Readonly<Record<number, number>> = { 5: 7, 7: 8 };
+const AXIS = "attack, Mbit/s";
+
+const measuredIn = (rows: readonly Row[], order = SYSTEMS) =>
+  order.filter((system) => rows.some(({ cells }) => cells[system] !== undefined));
+
+/** What attackers did send: a busy machine lets them send less than they may. */
+function sent({ cells }: Row, pick: (cell: Cell) => number): string {
+  return formatRate(median(Object.values(cells).map(pick)));
+}
+
+/** One line for each row, which begins with what `first` says of it. */
+function table(rows: readonly Row[], header: readonly string[], first: (row: Row) => string[]): Block {
+  const systems = measuredIn(rows);
+  const lines = rows.map((row) => {
+    const flood = FLOODS.find(({ name }) => name === row.flood);
+    const figures = systems.flatMap((system) => {
+      const cell = row.cells[system];
+      if (cell === undefined) {
+        const applies = flood === undefined || appliesTo(flood, system, row.scenario);
+        return [applies ? NOT_MEASURED : "does not apply", "-", "-"];
+      }
+      return [
+        spreadText(cell),
+        timesText(cell.growth),
+        cell.masterMs === undefined ? "none" : formatMs(cell.masterMs),
+      ];
+    });
+    return [...first(row), ...figures, systems.map((system) => row.cells[system]?.runs ?? 0).join(", ")];
+  });
+  const columns = systems.flatMap((system) => [`${TITLES[system]}, ms`, "of calm", "at a master"]);
+  return { table: [[...header, ...columns, "runs"], ...lines], wordColumns: header.length };
+}
+
+function attackText(row: Row): string {
+  if (row.flood === null) return "none";
+  const mbit = `${sent(row, (cell) => cell.attackMbit)} Mbit/s`;
+  return row.allowedMbit === UNLIMITED_MBIT ? `${rateText(row.allowedMbit)}: ${mbit}` : mbit;
+}
+
+/** One panel over the rates of these rows. */
+function panel(
+  title: string,
+  rows: readonly Row[],
+  pick: (cell: Cell) => number | undefined,
+  isTime = false,
+): Panel {
+  const lines = measuredIn(rows, LINES).map((system) => {
+    const cells = rows.map((row) => row.cells[system]);
+    const spreads = cells.map((cell) =>
+      isTime && cell !== undefined ? ([cell.lowMs, cell.highMs] as const) : undefined,
+    );
+    return { name: TITLES[system], values: cells.map((cell) => cell && pick(cell)), spreads };
+  });
+  const labels = rows.map(({ allowedMbit }) =>
+    allowedMbit === UNLIMITED_MBIT ? "full" : String(allowedMbit),
+  );
+  return { title, labels, lines, isLogarithmic: isTime };
+}
+
+/** What the victim used and had left, where that was tried. */
+function resources(masters: number, rows: readonly Row[]): Block[] {
+  const tried = rows.filter(({ cells }) =>
+    Object.values(cells).some((cell) => cell.bandwidthLeftMbit !== undefined),
+  );
+  if (tried.length === 0) return [];
+  const panels = [
+    panel("Processors in use", tried, (cell) => cell.victimProcessors),
+    panel("Memory, MiB", tried, (cell) => cell.victimMemoryBytes / 2 ** 20),
+    panel("Bandwidth left, Mbit/s", tried, (cell) => cell.bandwidthLeftMbit),
+  ];
+  return [
+    {
+      heading: `The victim in scenario 2, n = ${masters}${masters === 7 ? ": the paper's figures 9, 10 and 11" : ""}`,
+      level: 3,
+    },
+    {
+      text: `The process of a ${tried[0]!.victim}: what the kernel does with the packets is not in it. Bandwidth is what a new connection of iperf3 gets through in a second, 0 where there is none by then.`,
+    },
+    {
+      picture: "The victim's processor, memory and bandwidth",
+      file: `victim-${masters}.svg`,
+      svg: chart(panels, AXIS),
+    },
+  ];
+}
+
+/** Datagrams at every rate: a section for each size. */
+export function sweepSections(results: Results): Block[] {
+  const isSwept = ({ flood, hasLane }: Row) => flood === null || (flood === DATAGRAMS.name && !hasLane);
+  const rows = rowsOf(results, "sweep", "sizes", "bft-smart").filter(isSwept);
+  return [...Map.groupBy(rows, (row) => row.masters)].flatMap(([masters, own]): Block[] => {
+    const figure = PAPER_FIGURES[masters];
+    const scenarios = [...Map.groupBy(own, (row) => row.scenario)].flatMap(([scenario, same]): Block[] => {
+      const inPaper =
+        figure === undefined ? "" : `: the paper's ${scenario === 1 ? "Table 2" : `figure ${figure}`}`;
+      const panels = [...Map.groupBy(same, (row) => row.victim)].map(([victim, rates]) =>
+        panel(
+          `Victim is ${victim === "leader" ? "the" : "a"} ${victim}: consensus time, ms`,
+          rates,
+          (cell) => cell.meanMs,
+          true,
+        ),
+      );
+      return [
+        { heading: `Scenario ${scenario}, n = ${masters}${inPaper}`, level: 3 },
+        { picture: "Consensus times", file: `times-${masters}-${scenario}.svg`, svg: chart(panels, AXIS) },
+        table(same, ["victim", "attack"], (row) => [row.victim, attackText(row)]),
+      ];
+    });
+    const heading = `Datagrams at every rate: ${masters} masters beside ${membersOf("etcd", masters)} of etcd`;
+    return [{ heading, level: 2 }, ...scenarios, ...resources(masters, own)];
+  });
+}
+
+/** All other floods. */
+export function floodsSection(results: Results): Block[] {
+  const placeOf = (row: Row) => FLOODS.findIndex(({ name }) => name === row.flood);
+  const rows = rowsOf(results, "floods", "bft-smart")
+    .filter(({ flood, hasLane }) => flood !== null && (flood !== DATAGRAMS.name || hasLane))
+    .sort((a, b) => a.scenario - b.scenario || placeOf(a) - placeOf(b));
+  if (rows.length === 0) return [];
+  const tried = FLOODS.filter(({ name }) => rows.some(({ flood }) => flood === name));
+  const lane = ", with a lane: the switch keeps a tenth of the victim's link for the other masters";
+  const first = (row: Row) => [
+    `${row.flood}${row.hasLane ? ", with a lane" : ""}`,
+    row.victim,
+    sent(row, (cell) => cell.attackPacketsPerSecond),
+  ];
+  return [
+    { heading: `Other floods, n = ${rows[0]!.masters}`, level: 2 },
+    { text: `One attacker, at ${rateText(rows[0]!.allowedMbit)}:` },
+    { list: tried.map((flood) => `\`${flood.name}\`: ${flood.what}${flood === DATAGRAMS ? lane : ""}.`) },
+    {
+      text: "A master that is taken over is the one fault that may be, so there is no scenario 2 for it, and etcd makes no such promise. It is killed, and the window begins when the attacker sends in its name through its link: another may lead by then. BFT-SMaRt has no HTTP/2.",
+    },
+    ...[...Map.groupBy(rows, (row) => row.scenario)].flatMap(([scenario, own]): Block[] => [
+      { heading: `Other floods in scenario ${scenario}`, level: 3 },
+      table(own, ["flood", "victim", "packets/s"], first),
+    ]),
+  ];
+}
+
+/** The long floods. */
+export function longSection(results: Results): Block[] {
+  const rows = rowsOf(results, "long");
+  if (rows.length === 0) return [];
+  return [
+    { heading: `Floods of ${rows[0]!.windowMs / 1_000} s`, level: 2 },
+    {
+      text: `In each scenario the flood under which etcd was slowest with n = ${rows[0]!.masters}, once more and for longer.`,
+    },
+    table(rows, ["scenario", "victim", "flood", "attack"], (row) => [
+      String(row.scenario),
+      row.victim,
+      `${row.flood}`,
+      attackText(row),
+    ]),
+  ];
+}

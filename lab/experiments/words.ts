@@ -1,0 +1,37 @@
+/** Figures of the experiments as the page says them. */
+import { formatMs } from "../bench/report.ts";
+import { type Cell, type Row, UNLIMITED_MBIT } from "./results.ts";
+
+export const NOT_MEASURED = "not measured";
+
+/** Such as "a, b, and c". */
+export function listed(names: readonly string[]): string {
+  return new Intl.ListFormat("en").format(names);
+}
+
+/** Such as "1.4x" and "1,200x". */
+export function timesText(ratio: number): string {
+  const digits = ratio < 0.1 ? 2 : ratio < 10 ? 1 : 0;
+  return `${ratio.toLocaleString("en-US", { minimumFractionDigits: digits, maximumFractionDigits: digits })}x`;
+}
+
+/** The mean in ms. */
+export function meanText({ meanMs, isAtLeast }: Cell): string {
+  return `${isAtLeast ? "over " : ""}${formatMs(meanMs)}`;
+}
+
+/** The same with the spread of its repetitions. */
+export function spreadText(cell: Cell): string {
+  const spread = cell.runs > 1 ? ` (${formatMs(cell.lowMs)} to ${formatMs(cell.highMs)})` : "";
+  return `${meanText(cell)}${spread}${cell.hasNewLeader ? " †" : ""}`;
+}
+
+/** What an attacker may send. */
+export function rateText(allowedMbit: number): string {
+  return allowedMbit === UNLIMITED_MBIT ? "full rate" : `${allowedMbit} Mbit/s`;
+}
+
+/** Such as "n = 4, leader, datagrams at 100 Mbit/s". */
+export function placeText({ masters, victim, flood, allowedMbit }: Row): string {
+  return `n = ${masters}, ${victim}, ${flood} at ${rateText(allowedMbit)}`;
+}
