@@ -1,11 +1,13 @@
 /** Takes connections from peers: admits, checks the key against the pinned ones, reads the hello. */
-import { createServer, type Server, type Socket } from "node:net";
-import { createServer as createTlsServer, type TLSSocket, type Server as TlsServer } from "node:tls";
+import { createServer, type LookupFunction, type Server, type Socket } from "node:net";
+import { createSecureContext, type SecureContext, TLSSocket } from "node:tls";
 import type { Lane } from "../replica/contract.ts";
 import { Admission, type AdmissionLimits } from "./admission.ts";
 import { type CloseReason, Connection, type LaneTerms } from "./connection.ts";
+import { Gate } from "./gate.ts";
 import { encodeHello, parseHello, peerFingerprint } from "./identity.ts";
 import { PeerAddresses } from "./peer-addresses.ts";
+import type { Quota } from "./quota.ts";
 import { type LinkCredentials, tlsOptions } from "./tls.ts";
 
 /** What an acceptor needs to know, and whom it tells. */
@@ -46,7 +48,7 @@ export class Acceptor {
   readonly #admission: Admission;
   readonly #peerAddresses: PeerAddresses;
   readonly #server: Server;
-  readonly #tls: TlsServer;
+  readonly #secureContext: SecureContext;
   readonly #sockets = new Set<Socket>();
   /** Connections that have not said their hello, by their source, the oldest first. */
   readonly #unproven = new Map<string, Unproven>();
@@ -57,18 +59,7 @@ export class Acceptor {
     this.#options = options;
     this.#peerAddresses = new PeerAddresses(options.peerHosts);
     this.#admission = new Admission(options.admission, (address) => this.#peerAddresses.has(address));
-    this.#tls = createTlsServer({
-      ...tlsOptions(options.tls),
-      requestCert: true,
-      // The key is compared with the pinned ones instead: no authority, no name, no date.
-      rejectUnauthorized: false,
-      handshakeTimeout: options.handshakeTimeoutMs,
-    });
-    this.#tls.on("tlsClientError", (_error, socket) => {
-      this.#failedHandshakes++;
-      socket.destroy();
-    });
-    this.#tls.on("secureConnection", (socket) => this.#greet(socket));
+    this.#secureContext = createSecureContext(tlsOptions(options.tls));
     this.#server = createServer({ noDelay: true }, (socket) => this.#admit(socket));
   }
 
@@ -81,6 +72,11 @@ export class Acceptor {
   get port(): number {
     const address = this.#server.address();
     return typeof address === "object" && address !== null ? address.port : this.#options.port;
+  }
+
+  /** Finds the other members for those that dial them. */
+  get lookup(): LookupFunction {
+    return this.#peerAddresses.lookup;
   }
 
   /** Hosts of the other members, where these have changed. */
@@ -130,7 +126,30 @@ export class Acceptor {
       leave();
     });
     this.#unproven.set(source, { address, socket, leave });
-    this.#tls.emit("connection", socket);
+    this.#shakeHands(socket, this.#admission.timeOf(address, performance.now()));
+  }
+
+  /** Without a server of Node's, which shows its socket only when the handshake is over. */
+  #shakeHands(plain: Socket, timeMs: Quota): void {
+    const socket = new TLSSocket(plain, {
+      isServer: true,
+      secureContext: this.#secureContext,
+      requestCert: true,
+      // The key is compared with the pinned ones instead: no authority, no name, no date.
+      rejectUnauthorized: false,
+    });
+    let isSecure = false;
+    let connection: Connection | undefined;
+    const gate = new Gate(socket, timeMs, () => connection?.close("noisy"));
+    // Node names the errors of TLS so, where no server of its own has made the socket.
+    for (const event of ["error", "_tlsError"]) socket.on(event, () => socket.destroy());
+    socket.once("close", () => {
+      if (!isSecure) this.#failedHandshakes++;
+    });
+    socket.once("secure", () => {
+      isSecure = true;
+      if (!socket.destroyed) connection = this.#greet(socket, gate);
+    });
   }
 
   /** Ends the oldest connection without a hello from this address, or of a stranger where it is undefined. */
@@ -145,7 +164,7 @@ export class Acceptor {
     return false;
   }
 
-  #greet(socket: TLSSocket): void {
+  #greet(socket: TLSSocket, gate: Gate): Connection | undefined {
     const source = sourceOf(socket);
     const { memberOf, admit, termsOf, onConnected, onMessage, onClosed } = this.#options;
     const fingerprint = peerFingerprint(socket);
@@ -153,11 +172,11 @@ export class Acceptor {
     if (member === undefined) {
       this.#unknownKeys++;
       socket.destroy();
-      return;
+      return undefined;
     }
     if (!admit(member)) {
       socket.destroy();
-      return;
+      return undefined;
     }
     let lane: Lane | undefined;
     const connection: Connection = new Connection(socket, this.#options.noiseSizeBytesMax, {
@@ -166,6 +185,7 @@ export class Acceptor {
         return lane && termsOf(member, lane);
       },
       ready: () => {
+        gate.open();
         this.#unproven.get(source)?.leave();
         this.#unproven.delete(source);
         connection.greet(encodeHello(lane!));
@@ -178,6 +198,7 @@ export class Acceptor {
       },
     });
     socket.on("data", (chunk: Buffer) => connection.receive(chunk));
+    return connection;
   }
 }
 

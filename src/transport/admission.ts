@@ -31,12 +31,22 @@ export const ADMISSION_LIMITS: AdmissionLimits = {
 
 const MAX_SOURCES = 4096;
 
+/** Of the thread, what handshakes from a member's address may take, and those of all strangers together. Ours take 1 ms. */
+const HANDSHAKE_MS_PER_SECOND = 50;
+const HANDSHAKE_MS_AT_ONCE = 150;
+
+function newHandshakeTime(nowMs: number): Quota {
+  return new Quota(HANDSHAKE_MS_PER_SECOND, HANDSHAKE_MS_AT_ONCE, nowMs);
+}
+
 interface Source {
   unproven: number;
   /** Of `unproven`, those let in as strangers. */
   strangers: number;
   tokens: number;
   refilledMs: number;
+  /** Only of a member's address. */
+  timeMs?: Quota;
 }
 
 /** Decides about each connection that comes in. */
@@ -45,6 +55,7 @@ export class Admission {
   readonly #sources = new Map<string, Source>();
   readonly #isMember: (address: string) => boolean;
   readonly #strangerQuota: Quota;
+  readonly #strangerTimeMs = newHandshakeTime(0);
   #unproven = 0;
   /** Those of them that are not from a member's address. */
   #strangers = 0;
@@ -108,6 +119,14 @@ export class Admission {
       this.#strangers++;
     }
     return true;
+  }
+
+  /** What the handshake of a connection that was just let in is charged to. */
+  timeOf(address: string, nowMs: number): Quota {
+    if (!this.#isMember(address)) return this.#strangerTimeMs;
+    const source = this.#sources.get(address)!;
+    source.timeMs ??= newHandshakeTime(nowMs);
+    return source.timeMs;
   }
 
   leave(address: string): void {

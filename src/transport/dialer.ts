@@ -1,10 +1,12 @@
 /** Keeps one lane to one peer connected from this side: dials, checks the peer's key, tries again. */
-import type { OnReadOpts } from "node:net";
+import type { LookupFunction, OnReadOpts } from "node:net";
 import { type ConnectionOptions, connect, type SecureContext, type TLSSocket } from "node:tls";
 import type { Lane } from "../replica/contract.ts";
 import { Backoff } from "./backoff.ts";
 import { type CloseReason, Connection, type LaneTerms } from "./connection.ts";
+import { Gate } from "./gate.ts";
 import { encodeHello, parseHello, peerFingerprint } from "./identity.ts";
+import { Quota } from "./quota.ts";
 
 /** A restarted peer is found again within this time. Cheap: a refused connection costs some 50 us. */
 const MAX_DELAY_MS = 150;
@@ -13,6 +15,9 @@ const MAX_DELAY_AFTER_REFUSAL_MS = 5000;
 const FIRST_DELAY_MS = 10;
 /** A connection that lasted this long was a good one. */
 const PROVEN_AFTER_MS = 2000;
+/** Of the thread, what the handshakes of one lane may take. With a correct peer one takes 1 ms. */
+const HANDSHAKE_MS_PER_SECOND = 10;
+const HANDSHAKE_MS_AT_ONCE = 50;
 /**
  * All dialed connections are read into this, without an allocation for each read, for what is read is taken in before
  * the next one. (Accepted ones offer no such choice.)
@@ -23,6 +28,7 @@ const readBuffer = Buffer.allocUnsafeSlow(64 * 1024);
 export interface DialerOptions {
   readonly host: string;
   readonly port: number;
+  readonly lookup: LookupFunction;
   readonly fingerprint: string;
   readonly lane: Lane;
   readonly terms: LaneTerms;
@@ -47,6 +53,7 @@ export class Dialer {
   readonly #options: DialerOptions;
   readonly #unreachable = new Backoff(FIRST_DELAY_MS, MAX_DELAY_MS);
   readonly #refused = new Backoff(FIRST_DELAY_MS, MAX_DELAY_AFTER_REFUSAL_MS);
+  readonly #timeMs = new Quota(HANDSHAKE_MS_PER_SECOND, HANDSHAKE_MS_AT_ONCE, performance.now());
   #socket: TLSSocket | undefined;
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
@@ -63,8 +70,8 @@ export class Dialer {
   }
 
   #dial(): void {
-    const { host, port, secureContext, handshakeTimeoutMs } = this.#options;
-    const attempt: Attempt = { isSecure: false, connection: undefined, connectedMs: undefined };
+    const { host, port, lookup, secureContext, handshakeTimeoutMs } = this.#options;
+    const attempt: Attempt = { gate: undefined, isSecure: false, connection: undefined, connectedMs: undefined };
     const onread = {
       buffer: readBuffer,
       callback: (sizeBytes: number) => {
@@ -75,6 +82,7 @@ export class Dialer {
     const options: ConnectionOptions & { onread: OnReadOpts } = {
       host,
       port,
+      lookup,
       secureContext,
       rejectUnauthorized: false,
       onread,
@@ -84,6 +92,9 @@ export class Dialer {
     socket.setNoDelay(true);
     this.#timer = setTimeout(() => socket.destroy(), handshakeTimeoutMs);
     socket.on("error", () => socket.destroy());
+    socket.once("connect", () => {
+      attempt.gate = new Gate(socket, this.#timeMs, () => attempt.connection?.close("noisy"));
+    });
     socket.once("secureConnect", () => {
       attempt.isSecure = true;
       this.#greet(socket, attempt);
@@ -115,6 +126,7 @@ export class Dialer {
     const connection: Connection = new Connection(socket, this.#options.noiseSizeBytesMax, {
       hello: (bytes) => (parseHello(bytes) === lane ? terms : undefined),
       ready: () => {
+        attempt.gate!.open();
         clearTimeout(this.#timer);
         attempt.connectedMs = performance.now();
         onConnected(connection);
@@ -131,6 +143,8 @@ export class Dialer {
 
 /** What became of one attempt to connect. */
 interface Attempt {
+  /** Once it is connected. */
+  gate: Gate | undefined;
   isSecure: boolean;
   /** Once the peer has proved its key. */
   connection: Connection | undefined;

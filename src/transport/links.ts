@@ -219,6 +219,7 @@ export class Links {
         new Dialer({
           host: peer.host,
           port: peer.port,
+          lookup: this.#acceptor.lookup,
           fingerprint: peer.tlsKeyFingerprint.toLowerCase(),
           lane,
           terms: link.termsOf(lane),

@@ -1,0 +1,94 @@
+/**
+ * What the other end may cost before its hello. OpenSSL takes 100 KB of certificates from anybody and checks every signature
+ * in them, with keys of the sender's choice: most of a second, in which the thread does nothing else. Node has no bound for
+ * that, and does not say what it reads for TLS. So until the hello the connection is read here, and TLS is handed what came.
+ * After it nothing of this is in the way.
+ */
+import { readSync } from "node:fs";
+import type { TLSSocket } from "node:tls";
+import type { Quota } from "./quota.ts";
+
+/** What may come up to the hello. Ours send some two thousand. */
+export const GREETING_SIZE_BYTES_MAX: number = 16 * 1024;
+
+/** Node tells nobody that a connection can be read. One that is silent is tried less and less often. */
+const POLL_MS_MAX = 50;
+
+const buffer = Buffer.allocUnsafeSlow(GREETING_SIZE_BYTES_MAX);
+
+/** Node's side of a TLS socket, and the connection below it. */
+interface Handle {
+  receive(bytes: Buffer): void;
+  readonly _parent: { readonly fd: number; reading: boolean; readStart(): void; readStop(): void };
+}
+
+/** Stands before one connection until it is opened, or the connection ends. */
+export class Gate {
+  readonly #socket: TLSSocket;
+  readonly #handle: Handle;
+  readonly #timeMs: Quota;
+  readonly #onExcess: () => void;
+  #leftBytes = GREETING_SIZE_BYTES_MAX;
+  #heardMs = performance.now();
+  /** Undefined once it is open. */
+  #timer: NodeJS.Timeout | undefined;
+
+  /**
+   * To be made in the turn in which `socket` is connected. What TLS takes of the thread is charged to `timeMs`, and nothing is
+   * read while that is spent. `onExcess` is told of more bytes than may come, before the socket is ended.
+   */
+  constructor(socket: TLSSocket, timeMs: Quota, onExcess: () => void) {
+    this.#socket = socket;
+    this.#handle = (socket as unknown as { _handle: Handle })._handle;
+    this.#timeMs = timeMs;
+    this.#onExcess = onExcess;
+    const wire = this.#handle._parent;
+    // Windows has no descriptor for it.
+    if (wire.fd < 0) return;
+    wire.readStop();
+    // Node starts no reading that it believes to be going on.
+    wire.reading = true;
+    this.#timer = setTimeout(() => this.#poll(), 1);
+  }
+
+  /** From now on Node reads. */
+  open(): void {
+    if (this.#timer === undefined || this.#socket.destroyed) return;
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    this.#handle._parent.readStart();
+  }
+
+  #poll(): void {
+    if (this.#socket.destroyed) return;
+    if (this.#leftBytes === 0) {
+      this.#onExcess();
+      this.#socket.destroy();
+      return;
+    }
+    if (!this.#timeMs.isSpent(performance.now())) this.#pass();
+    if (this.#timer === undefined) return;
+    const delayMs = Math.min(POLL_MS_MAX, Math.floor((performance.now() - this.#heardMs) / 2));
+    this.#timer = setTimeout(() => this.#poll(), delayMs);
+  }
+
+  #pass(): void {
+    let sizeBytes = 0;
+    try {
+      sizeBytes = readSync(this.#handle._parent.fd, buffer, 0, this.#leftBytes, null);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "EAGAIN") return;
+    }
+    if (sizeBytes === 0) {
+      this.#socket.destroy();
+      return;
+    }
+    this.#leftBytes -= sizeBytes;
+    // Not by the clock: it is not the peer's fault if this process is kept waiting.
+    const before = process.threadCpuUsage();
+    this.#handle.receive(buffer.subarray(0, sizeBytes));
+    const { user, system } = process.threadCpuUsage(before);
+    this.#timeMs.take((user + system) / 1000);
+    this.#heardMs = performance.now();
+  }
+}
