@@ -71,7 +71,12 @@ export class Dialer {
 
   #dial(): void {
     const { host, port, lookup, secureContext, handshakeTimeoutMs } = this.#options;
-    const attempt: Attempt = { gate: undefined, isSecure: false, connection: undefined, connectedMs: undefined };
+    const attempt: Attempt = {
+      gate: undefined,
+      isSecure: false,
+      connection: undefined,
+      connectedMs: undefined,
+    };
     const onread = {
       buffer: readBuffer,
       callback: (sizeBytes: number) => {
