@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
+import { FLAW_RULES } from "../replica/cluster-state.ts";
 import { unwrap, wrap } from "../replica/envelope.ts";
 import { put, TestCluster, testHasher, testSigner } from "../replica/testing/cluster.ts";
 import { changeTo } from "../replica/testing/operator.ts";
@@ -19,7 +20,8 @@ const JOURNEYS = {
 };
 
 function withLiar(name: LieName): TestCluster {
-  const cluster = new TestCluster(4, { certifyInstances: 8, checkpointInstances: 16 });
+  const options = { certifyInstances: 8, checkpointInstances: 16 };
+  const cluster = new TestCluster(4, options, [], undefined, PROVABLE.includes(name) ? FLAW_RULES : 1);
   const bends = new Map<number, Bend>();
   cluster.alter = (from, to, bytes) => {
     if (from !== LIAR) return undefined;
@@ -79,7 +81,9 @@ for (const [journey, views] of Object.entries(JOURNEYS)) {
       for (const replica of last) {
         const convicted = replica.cluster.convictions.records.map(({ member }) => member);
         for (const member of convicted) assert.equal(member, LIAR);
-        if (PROVABLE.includes(name)) assert.notDeepEqual(convicted, [], "newcomers hold the proof, too");
+        // It leads each view from its beginning, and never takes over.
+        if (PROVABLE.includes(name) && LIES[name].needs !== "newLead")
+          assert.notDeepEqual(convicted, [], "newcomers hold the proof, too");
       }
     });
   }

@@ -47,6 +47,7 @@ const REMEMBERED_MAX = 64;
 
 export const twoProposals: Lie = {
   about: 'tells some "replicas: 3" and another "replicas: 0", and proposes both when it leads; it signs all',
+  needs: "lead",
   make(liar) {
     const { membership, self, hasher } = liar;
     /** Digest of the second story by that of the first. */

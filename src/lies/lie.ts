@@ -4,7 +4,7 @@ import type { Hasher, Signer } from "../base/crypto.ts";
 import { type Bundle, bundleDigest, encodeBundleBody } from "../consensus/bundle.ts";
 import type { Membership } from "../consensus/membership.ts";
 import type { Message } from "../consensus/messages.ts";
-import { bundleStatement, writeStatement } from "../consensus/statements.ts";
+import { bundleStatement, stopStatement, writeStatement } from "../consensus/statements.ts";
 import { decodeValue, encodeValue, type Value, valueDigest } from "../consensus/value.ts";
 
 /** What the liar has. */
@@ -27,6 +27,8 @@ export type Bend = (
 export interface Lie {
   /** The end of a sentence that begins with the master's name. */
   readonly about: string;
+  /** What it cannot be told without: the lead, or a leader change that gives it the lead. */
+  readonly needs?: "lead" | "newLead";
   readonly make: (self: LiarSelf) => Bend;
 }
 
@@ -43,6 +45,15 @@ export function isMisled(
 /** Other bytes of the same length. */
 export function spoilt(bytes: Uint8Array): Uint8Array {
   return bytes.map((byte, at) => (at === bytes.length - 1 ? byte ^ 1 : byte));
+}
+
+/** Asks for the regency after that of its heartbeat. */
+export function stopAfter(
+  { membership, signer }: LiarSelf,
+  { regency, decided }: Extract<Message, { type: "heartbeat" }>,
+): Message {
+  const signature = signer.sign(stopStatement(membership.digest, regency + 1, decided)).slice();
+  return { type: "stop", regency: regency + 1, decided, mayNotVote: true, signature };
 }
 
 /** A bundle with this content, signed by the liar in whoever's name it is. */

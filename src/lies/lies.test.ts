@@ -2,15 +2,25 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { equalBytes } from "../base/bytes.ts";
+import type { Offence } from "../consensus/evidence.ts";
 import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
-import { DISSENT_RULES } from "../replica/cluster-state.ts";
+import { DISSENT_RULES, FLAW_RULES } from "../replica/cluster-state.ts";
 import { put, TestCluster, testHasher, testSigner } from "../replica/testing/cluster.ts";
 import { decodeOperation } from "../store/operation.ts";
 import { replicas } from "./contradictions.ts";
 import { LIE_NAMES, LIES, type LieName, PROVABLE } from "./lies.ts";
 
+/** What these are convicted of, and of nothing that their liar does beside. */
+const OFFENCES: Partial<Record<LieName, Offence>> = {
+  "two-beginnings": "sync",
+  "false-proposal": "falseValue",
+  "false-report": "falseReport",
+  "hidden-vote": "hidden",
+};
+
 function told(name: LieName, liar: number, onLie = () => {}): TestCluster {
-  const cluster = new TestCluster(4, { certifyInstances: 16, checkpointInstances: 16 });
+  const options = { certifyInstances: 16, checkpointInstances: 16 };
+  const cluster = new TestCluster(4, options, [], undefined, name in OFFENCES ? FLAW_RULES : 1);
   if (name === "false-state") cluster.upgrade(DISSENT_RULES);
   cluster.run(200);
   const { membership } = cluster;
@@ -32,6 +42,9 @@ for (const name of LIE_NAMES) {
         lies += 1;
       });
       const correct = [0, 1, 2, 3].filter((member) => member !== liar);
+      const { needs } = LIES[name];
+      if (needs === "newLead" && liar !== 0)
+        cluster.submit(0, { type: "moveLeader", regency: 1, target: liar });
       let done = 0;
       for (let round = 0; round < 40; round++) {
         cluster.submit(liar, decodeOperation(replicas("3")));
@@ -44,18 +57,21 @@ for (const name of LIE_NAMES) {
         done += ids.filter((id) => cluster.results.has(id)).length;
       }
       assert.equal(done, 40 * (correct.length + 1), `as member ${liar}`);
+      // Some lies wait for a heartbeat.
+      cluster.run(500);
       const states = correct.map((member) => cluster.nodes[member]!.replica);
       const caught = states.map(({ cluster: { convictions } }) =>
         convictions.records.map(({ member }) => member),
       );
       for (const members of caught) for (const member of members) assert.equal(member, liar);
-      // Only a leader proposes.
-      const isTold = name !== "two-proposals" || liar === 0;
+      const isTold = needs === undefined || (needs === "lead") === (liar === 0);
       if (PROVABLE.includes(name) && isTold)
         assert.ok(
           caught.every((members) => members.length > 0),
           `member ${liar} is convicted`,
         );
+      for (const { offence } of states[0]!.cluster.convictions.records)
+        assert.equal(offence, OFFENCES[name] ?? offence);
       const wrong = cluster.traces.filter(
         ({ member, event }) => member !== liar && event.kind === "diverged",
       );

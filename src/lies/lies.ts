@@ -1,17 +1,24 @@
 /** What a master of the demo can be made to do that no correct one does, by name, as the demo's command takes it. */
 import { twoAccepts, twoDecisions, twoProposals, twoStories, twoVotes } from "./contradictions.ts";
+import { falseProposal, falseReport, hiddenVote, twoBeginnings } from "./leading.ts";
 import type { Lie } from "./lie.ts";
 import { UNTRUTHS } from "./untruths.ts";
 
-export const LIES = {
+const CONVICTING = {
   "two-stories": twoStories,
   "two-proposals": twoProposals,
   "two-votes": twoVotes,
   "two-accepts": twoAccepts,
   "two-decisions": twoDecisions,
-  ...UNTRUTHS,
-} satisfies Readonly<Record<string, Lie>>;
-export type LieName = keyof typeof LIES;
+  "two-beginnings": twoBeginnings,
+  "false-proposal": falseProposal,
+  "false-report": falseReport,
+  "hidden-vote": hiddenVote,
+};
+
+const BY_NAME = { ...CONVICTING, ...UNTRUTHS };
+export type LieName = keyof typeof BY_NAME;
+export const LIES: Readonly<Record<LieName, Lie>> = BY_NAME;
 export const LIE_NAMES: readonly LieName[] = Object.keys(LIES) as LieName[];
 /** Those whose liar is convicted by what it signs. */
-export const PROVABLE: readonly LieName[] = LIE_NAMES.filter((name) => name.startsWith("two-"));
+export const PROVABLE: readonly LieName[] = Object.keys(CONVICTING) as LieName[];

@@ -1,9 +1,10 @@
 /** Lies that convict nobody, though a false state comes on record: the others go on in spite of them. */
 import { decodeBundle } from "../consensus/bundle.ts";
 import type { Message, MessageType } from "../consensus/messages.ts";
-import { checkpointStatement, stopStatement } from "../consensus/statements.ts";
+import { checkpointStatement } from "../consensus/statements.ts";
 import type { Value } from "../consensus/value.ts";
-import { forgedBundle, isMisled, type Lie, otherProposal, spoilt } from "./lie.ts";
+import { replicas } from "./contradictions.ts";
+import { forgedBundle, isMisled, type Lie, otherProposal, spoilt, stopAfter } from "./lie.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -71,14 +72,17 @@ const falseName: Lie = {
 
 const rebellion: Lie = {
   about: "asks for another leader all the time",
-  make({ membership, signer }) {
-    return (message) => {
-      if (message.type !== "heartbeat") return undefined;
-      const { decided } = message;
-      const regency = message.regency + 1;
-      const signature = signer.sign(stopStatement(membership.digest, regency, decided)).slice();
-      return [message, { type: "stop", regency, decided, mayNotVote: true, signature }];
-    };
+  make: (liar) => (message) =>
+    message.type === "heartbeat" ? [message, stopAfter(liar, message)] : undefined,
+};
+
+/** Once a bundle with it is decided no later start of this master could write. */
+const lastNumber: Lie = {
+  about: "writes under the highest number that a start of a master can have, too",
+  make(liar) {
+    const first = { origin: liar.self, incarnation: Number.MAX_SAFE_INTEGER, seq: 1 };
+    const last = forgedBundle(liar, { ...first, operations: [replicas("0")] });
+    return (message) => (message.type === "bundle" ? [message, last] : undefined);
   },
 };
 
@@ -125,6 +129,7 @@ export const UNTRUTHS = {
   "one-ear": oneEar,
   "hidden-writes": hiddenWrites,
   "false-name": falseName,
+  "last-number": lastNumber,
   rebellion,
   "false-state": falseState,
   flood,
