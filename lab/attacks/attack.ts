@@ -11,6 +11,12 @@ export interface Arena {
   readonly restarts: Restarts;
   /** True as long as the attack is to go on. */
   readonly going: () => boolean;
+  /** For what the attack has got and must never get, however slow the machine is; in words. */
+  readonly breaches: Set<string>;
+  /** For what it has kept waiting for too long, of which honest clients see nothing; in words. */
+  readonly delays: Set<string>;
+  /** For what has to be ended before the cluster is. */
+  readonly atEnd: (() => Promise<void>)[];
 }
 
 export interface Attack {
@@ -19,7 +25,7 @@ export interface Attack {
   readonly by: "client" | "master";
   /** In a few words. */
   readonly what: string;
-  /** Whether a client can do the same to etcd. */
+  /** Whether the same can be done to etcd. */
   readonly onEtcd: boolean;
   /** Whether it takes what the cluster can do, so that half of the calm rate is enough. */
   readonly isFlood: boolean;
@@ -27,6 +33,8 @@ export interface Attack {
   readonly leads?: boolean;
   /** Whether the target signs what convicts it, so that it has to be caught. */
   readonly isProvable?: boolean;
+  /** How long it takes to show anything, where that is more than the shortest run. */
+  readonly leastMs?: number;
   /** Makes ready, before the calm time is measured. */
   readonly prepare?: (arena: Arena) => Promise<void>;
   /** Attacks until `going` says that it is over. */

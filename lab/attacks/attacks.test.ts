@@ -6,9 +6,9 @@ import { decodeMessage, type Message } from "../../src/gateway/testing/client.ts
 import { encodeMessage } from "../../src/grpc/protobuf/message-type.ts";
 import { SCHEME_NAMES } from "../simulator/schemes/catalogue.ts";
 import type { Attack } from "./attack.ts";
-import { ATTACKS } from "./catalogue.ts";
+import { ATTACKS, SHORT_SET } from "./catalogue.ts";
 import { KNOWN } from "./known.ts";
-import { harmOf, isOutage, type Sighting } from "./measure.ts";
+import { harmOf, isOutage, isUnsafe, type Sighting } from "./measure.ts";
 import { type Tried, withResults } from "./page.ts";
 import { cancelFrame, deleteOp, putOp, txnOf } from "./requests.ts";
 
@@ -27,6 +27,8 @@ const BORNE: Sighting = {
   failed: 0,
   wrongAnswer: undefined,
   framed: [],
+  breaches: [],
+  delays: [],
   caught: [{ name: "m2", what: "two votes", afterMs: 30 }],
 };
 
@@ -64,9 +66,17 @@ test("harm is what is more than the attacker may do, and more than the machine d
   assert.match(harmOf(client, { ...BORNE, failed: 2 }).join(), /2 calls failed/);
   const provable = ATTACKS.find(({ isProvable }) => isProvable)!;
   assert.deepEqual(harmOf(provable, { ...BORNE, caught: [] }), ["the liar was not caught"]);
-  for (const unsafe of [{ wrongAnswer: "a stale read" }, { framed: ["m1"] }]) {
+  assert.deepEqual(harmOf(client, { ...BORNE, delays: ["a probe failed"] }), ["a probe failed"]);
+  for (const unsafe of [
+    { wrongAnswer: "a stale read" },
+    { framed: ["m1"] },
+    { breaches: ["a stranger got in"] },
+    { ended: ["m1"] },
+    { largestSizeBytes: 4 * 2 ** 30 },
+  ]) {
     assert.equal(harmOf(liar, { ...BORNE, ...unsafe }).length, 1);
-    assert.equal(isOutage({ ...BORNE, ...unsafe }), true);
+    assert.equal(isUnsafe({ ...BORNE, ...unsafe }), true);
+    assert.equal(isOutage(liar, { ...BORNE, ...unsafe }), true);
   }
 });
 
@@ -86,21 +96,26 @@ test("an outage is what no busy machine does by itself", () => {
     largestSizeBytes: 0,
     ended: [],
     lost: [],
+    delays: ["a probe failed"],
     caught: [],
   };
-  assert.equal(isOutage(slow), false);
-  assert.equal(isOutage({ ...slow, gapMs: 7_000 }), true);
-  assert.equal(isOutage({ ...slow, ended: ["m1"] }), true);
-  assert.equal(isOutage({ ...slow, lost: ["m1"] }), true);
+  const named = (wanted: string) => ATTACKS.find(({ name }) => name === wanted)!;
+  const censor = named("censor");
+  assert.equal(isOutage(censor, slow), false);
+  assert.equal(isOutage(censor, { ...slow, gapMs: 7_000 }), true);
+  assert.equal(isOutage(censor, { ...slow, ended: ["m1"] }), true);
+  assert.equal(isOutage(censor, { ...slow, lost: ["m1"] }), true);
+  for (const provable of ["twoValues", "lie-hidden-vote"])
+    assert.equal(isOutage(named(provable), slow), true);
 });
 
-test("names are names of one attack, and known ones exist", () => {
+test("names are names of one attack, and those that are listed exist", () => {
   const names = ATTACKS.map(({ name }) => name);
   assert.equal(new Set(names).size, names.length);
-  for (const known of Object.keys(KNOWN)) assert.ok(names.includes(known), known);
+  for (const known of [...Object.keys(KNOWN), ...SHORT_SET]) assert.ok(names.includes(known), known);
   const schemes = ATTACKS.filter(({ by, isFlood }) => by === "master" && !isFlood)
     .map(({ name }) => name)
-    .filter((name) => !name.startsWith("lie-"));
+    .filter((name) => !name.includes("-"));
   for (const scheme of schemes) assert.ok((SCHEME_NAMES as readonly string[]).includes(scheme), scheme);
 });
 

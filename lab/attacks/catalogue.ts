@@ -3,7 +3,12 @@ import { Worker } from "node:worker_threads";
 import { LIE_NAMES } from "../../src/lies/lies.ts";
 import type { Arena, Attack } from "./attack.ts";
 import { CLIENT_ATTACKS, type ClientAttack, type Door } from "./client-attacks.ts";
-import { demoLie, lyingMaster, peerFlood } from "./taken-over.ts";
+import { KEY_ATTACKS } from "./key-attacks.ts";
+import { swingingTime } from "./leases.ts";
+import { heavyState, slowParts, withheldCheckpoints } from "./states.ts";
+import { PORT_ATTACKS } from "./strangers.ts";
+import { demoLie, leaderStays, lyingMaster, peerFlood } from "./taken-over.ts";
+import { twoStories } from "./two-stories.ts";
 
 /** A client's attack, in a thread of its own. */
 function byClient({ name, what, prepare }: ClientAttack): Attack {
@@ -29,13 +34,34 @@ function byClient({ name, what, prepare }: ClientAttack): Attack {
   };
 }
 
-/** All attacks; the ones that tell most come first, for whoever has little time. */
+/** For whoever has little time: one of each kind of attacker, and of what it goes for. */
+export const SHORT_SET: readonly string[] = [
+  "privateCertificate",
+  "lie-two-proposals",
+  "peer-heartbeats",
+  "many-deletes",
+  "settings",
+  "unread-answers",
+];
+
+/** All attacks. */
 export const ATTACKS: readonly Attack[] = [
   lyingMaster("privateCertificate", "a leader alone can prove a decision"),
   lyingMaster("censor", "a leader hears of others' requests late"),
-  demoLie("two-proposals"),
   peerFlood("heartbeats", "the smallest messages, as many as fit"),
   ...CLIENT_ATTACKS.map(byClient),
+  ...KEY_ATTACKS.map(byClient),
+  ...PORT_ATTACKS,
+  heavyState,
+  lyingMaster("slowKnower", "a leader lets one master alone know a decision"),
+  lyingMaster("oldStops", "a wish for another leader, added to one that a master had seconds ago", {
+    cutsLinks: true,
+    leastMs: 8_000,
+    beside: leaderStays,
+  }),
+  withheldCheckpoints,
+  slowParts,
+  swingingTime(),
   lyingMaster("lostValue", "a leader claims what nobody has any more"),
   lyingMaster("unsignedBundles", "another bundle for each member, unsigned"),
   lyingMaster("hiddenBundles", "bundles that the leader alone does not have"),
@@ -45,8 +71,8 @@ export const ATTACKS: readonly Attack[] = [
   lyingMaster("silentAfterRestart", "no votes while another master restarts"),
   lyingMaster("oneShort", "votes for the leader alone, so that others are one short"),
   lyingMaster("lateToOne", "a leader is late to one master, for which all have to wait"),
-  lyingMaster("twoValues", "a leader proposes two values, and votes late"),
-  ...LIE_NAMES.filter((name) => name !== "two-proposals").map(demoLie),
+  lyingMaster("twoValues", "a leader proposes two values, and votes late", { isProvable: true }),
+  ...LIE_NAMES.map((name) => (name === "two-stories" ? twoStories() : demoLie(name))),
   peerFlood("reconnects", "small messages, by connections of a moment"),
   peerFlood("garbage", "bytes that are no message"),
   peerFlood("fences", "questions how far reads may go"),

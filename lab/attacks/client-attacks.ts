@@ -41,7 +41,7 @@ const LIST = encodeFrame(rpcs.range.request, EVERYTHING);
 const JSON_TXN = `{"success":[${Array(4_900).fill(`{"request_put":{"key":"${"A".repeat(360)}"}}`)}]}`;
 
 /** In groups of 25 they are nearly as many operations as a client may have in one transaction. */
-const PUTS_MAX = 3_925;
+export const PUTS_MAX = 3_925;
 
 type Run = ClientAttack["run"];
 
@@ -52,7 +52,8 @@ const client = (
   more: Pick<ClientAttack, "prepare"> = {},
 ): ClientAttack => ({ name, what, run, ...more });
 
-function connected({ url, tls }: Door): EtcdClient {
+/** A client of the attacker. */
+export function connected({ url, tls }: Door): EtcdClient {
   return new EtcdClient(url, readTlsFiles(tls ?? {}), ANSWER_TIMEOUT_MS);
 }
 
@@ -101,7 +102,7 @@ function framed(use: (connection: RawConnection) => Promise<void>, reads = true)
 }
 
 /** The same with Node's client, which heeds the windows that it is given. */
-function streaming(use: (session: ClientHttp2Session) => Promise<void>): Run {
+export function streaming(use: (session: ClientHttp2Session) => Promise<void>): Run {
   return async ({ url, tls }) => {
     for (;;) {
       const session = connectHttp2(url, { ...readTlsFiles(tls ?? {}) });
@@ -133,13 +134,14 @@ function posted(connections: number, path: string, header: string, body: string)
   };
 }
 
-function open(session: ClientHttp2Session, path: string): ClientHttp2Stream {
+/** Begins a call whose answers are dropped. */
+export function open(session: ClientHttp2Session, path: string): ClientHttp2Stream {
   const stream = session.request({ ":method": "POST", ":path": path, "content-type": "application/grpc" });
   return stream.on("error", () => {}).resume();
 }
 
 /** Resolves when the bytes are on their way, or never will be. */
-function written(stream: Writable, bytes: Buffer): Promise<void> {
+export function written(stream: Writable, bytes: Buffer): Promise<void> {
   return new Promise((resolve) => {
     stream.write(bytes, () => resolve());
   });

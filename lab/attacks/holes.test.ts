@@ -8,16 +8,27 @@ import { KNOWN } from "./known.ts";
 
 const read = (file: string) => readFileSync(join(import.meta.dirname, "..", "..", file), "utf8");
 
+const page = read("docs/holes.md");
+const rows = [...page.matchAll(/^\| (\w+ \| .+) \|$/gm)].map(([, cells]) => cells!.split(" | "));
+
+test("each hole of the first list names its attacks on a real cluster, or why there is none", () => {
+  const attacks = new Set(ATTACKS.map(({ name }) => `attack \`${name}\``));
+  const first = rows.filter(([hole]) => /^[AFC]/.test(hole!));
+  assert.ok(page.includes(`the first ${first.length} `), `there are ${first.length} of them`);
+  for (const [hole, , , tried = ""] of first) {
+    if (/^none: \w+ \w+/.test(tried)) continue;
+    for (const one of tried.split("; ")) assert.ok(attacks.has(one), `${hole}: "${one}" is no attack`);
+  }
+});
+
 test("each guard that docs/holes.md names exists", () => {
-  const page = read("docs/holes.md");
-  const rows = [...page.matchAll(/^\| (\w+) \| .+ \| (.+) \|$/gm)];
   assert.ok(page.includes(`these ${rows.length} holes`), `there are ${rows.length} rows`);
   // One whose harm is excused fails nothing, and so guards nothing.
   const runs = new Set([
     ...BORNE_SCHEMES.map((name) => `siege \`${name}\``),
     ...ATTACKS.filter(({ name }) => !(name in KNOWN)).map(({ name }) => `attack \`${name}\``),
   ]);
-  for (const [, hole, guards] of rows) {
+  for (const [hole, , guards] of rows) {
     for (const guard of guards!.split("; ").filter((each) => !runs.has(each))) {
       const [, file, title] = /^`(.+)`: "(.+)"$/.exec(guard) ?? [];
       const titles = file === undefined ? [] : read(`src/${file}`).match(/^ *(test|it)\(.*/gm);

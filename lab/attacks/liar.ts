@@ -27,10 +27,20 @@ const VOTE_SIZE_BYTES_MAX = 1 << 18;
 
 type Step = (input: ReplicaInput, now: Now, out: ReplicaOutput[]) => void;
 
-/** What a liar asks for: another master's restart. */
-export interface RestartRequest {
-  readonly member: MemberIndex;
-  readonly downMs: number;
+/** What a liar asks for: another master's restart, or that one direction of a link fails. */
+export type Mishap =
+  | { readonly type: "restart"; readonly member: MemberIndex; readonly downMs: number }
+  | CutRequest;
+
+export interface CutRequest {
+  readonly type: "cut";
+  readonly from: MemberIndex;
+  readonly to: MemberIndex;
+  readonly durationMs: number;
+}
+
+function ask(mishap: Mishap): void {
+  writeSync(REQUESTS_FD, `${JSON.stringify(mishap)}\n`);
 }
 
 class Liar implements Ring {
@@ -90,11 +100,11 @@ class Liar implements Ring {
   }
 
   restart(member: MemberIndex, downMs: number): void {
-    writeSync(REQUESTS_FD, `${JSON.stringify({ member, downMs } satisfies RestartRequest)}\n`);
+    ask({ type: "restart", member, downMs });
   }
 
-  cut(): void {
-    throw new Error("links of real masters do not fail on command");
+  cut(from: MemberIndex, to: MemberIndex, durationMs: number): void {
+    ask({ type: "cut", from, to, durationMs });
   }
 
   step(honest: Step, input: ReplicaInput, now: Now, out: ReplicaOutput[]): void {

@@ -1,26 +1,25 @@
 /**
  * `npm run attacks`: real clusters, each attacked in another way, with honest clients beside it. Exits with 1 when an
- * attack stops the service, 2 for bad arguments, 3 when one does more harm than it may. What is known counts for neither.
+ * attack does what no busy machine can, 2 for bad arguments, 3 when one does more harm than it may. What is known counts
+ * for neither.
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { etcdBinaries } from "../../src/cli/etcd-binaries.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
 import type { Attack } from "./attack.ts";
-import { ATTACKS } from "./catalogue.ts";
+import { ATTACKS, SHORT_SET } from "./catalogue.ts";
 import { KNOWN } from "./known.ts";
 import { harmOf, isOutage, isUnsafe, measure, type Sighting } from "./measure.ts";
 import { type Tried, writePage } from "./page.ts";
 
 const USAGE = `usage: npm run attacks -- [options] [ATTACK...]
-  --short              the first few attacks, each for a short time (about five minutes)
+  --short              one attack of each kind, each for a short time (about five minutes)
   --seconds N          how long each attack lasts (15; 8 with --short)
   --no-etcd            no real etcd beside it, where there is one
   --write              put the results into docs/attacks.md, too
   --list               what there is
   --output json        one line of JSON for each attack`;
-
-const SHORT_COUNT = 6;
 
 /** As the benches have them: 3 says that all was measured and a limit was missed, which a busy machine may do. */
 const AttacksExit = { borne: 0, outage: 1, harm: 3 } as const;
@@ -56,9 +55,9 @@ function readArguments(argv: readonly string[]): Arguments | string {
   const short = values.short ?? false;
   const seconds = Number(values.seconds ?? (short ? 8 : 15));
   if (!(seconds >= 5 && seconds <= 600)) return "--seconds wants a number from 5 to 600";
-  const named = ATTACKS.filter(({ name }) => positionals.includes(name));
+  const names = positionals.length === 0 && short ? SHORT_SET : positionals;
   return {
-    attacks: named.length > 0 ? named : short ? ATTACKS.slice(0, SHORT_COUNT) : ATTACKS,
+    attacks: ATTACKS.filter(({ name }) => names.length === 0 || names.includes(name)),
     attackMs: seconds * 1000,
     besideEtcd: (values.etcd ?? true) && !short && etcdBinaries().etcd !== undefined,
     list: values.list ?? false,
@@ -97,9 +96,10 @@ async function tryAttack(
   tried: Tried[],
 ): Promise<AttacksExit> {
   const kinds = ["kmmr", ...(args.besideEtcd && attack.onEtcd ? ["etcd"] : [])] as ("kmmr" | "etcd")[];
+  const attackMs = Math.max(args.attackMs, attack.leastMs ?? 0);
   let exit: AttacksExit = AttacksExit.borne;
   for (const kind of kinds) {
-    const attempt = (name: string) => measure(attack, kind, join(folder, attack.name, name), args.attackMs);
+    const attempt = (name: string) => measure(attack, kind, join(folder, attack.name, name), attackMs);
     let seen = await attempt("first");
     // What a busy machine did once it does not do twice; an attack does.
     if (harmOf(attack, seen).length > 0 && !isUnsafe(seen)) seen = await attempt("second");
@@ -107,7 +107,7 @@ async function tryAttack(
     tried.push({ attack, kind, seen, harm });
     const known = KNOWN[attack.name];
     if (kind === "kmmr" && harm.length > 0 && known === undefined) {
-      exit = isOutage(seen) ? AttacksExit.outage : AttacksExit.harm;
+      exit = isOutage(attack, seen) ? AttacksExit.outage : AttacksExit.harm;
     }
     if (args.json) {
       process.stdout.write(`${JSON.stringify({ attack: attack.name, on: kind, ...seen, harm, known })}\n`);
@@ -134,9 +134,11 @@ async function main(): Promise<number> {
   const folder = temporaryFolder();
   if (!args.json) print(COLUMNS, "");
   const exits = new Set<number>();
-  const tried: Tried[] = [];
-  for (const attack of args.attacks) exits.add(await tryAttack(attack, args, folder, tried));
-  if (args.write) writePage(tried);
+  for (const attack of args.attacks) {
+    const tried: Tried[] = [];
+    exits.add(await tryAttack(attack, args, folder, tried));
+    if (args.write) writePage(tried);
+  }
   return [AttacksExit.outage, AttacksExit.harm].find((code) => exits.has(code)) ?? AttacksExit.borne;
 }
 

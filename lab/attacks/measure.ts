@@ -8,11 +8,14 @@ import type { Cluster } from "../clusters/cluster.ts";
 import { leaderOf } from "../clusters/leader.ts";
 import { startCluster } from "../clusters/start.ts";
 import type { Arena, Attack } from "./attack.ts";
+import { moveLead } from "./calls.ts";
 import { wrongAnswerIn } from "./history.ts";
 import { Restarts } from "./restarts.ts";
 import { heldSizeBytes, Witness } from "./witness.ts";
 
 const MEMBERS = { kmmr: 4, etcd: 3 };
+/** The next to lead where the first one does: schemes of leaders need that. */
+const TARGET = 1;
 /** Of each client. Masters that are not compiled yet are half as fast, and any attack would look harmless beside that. */
 const WARM_UP_WRITES = 1_500;
 const WARM_UP_MAX_MS = 12_000;
@@ -59,6 +62,9 @@ export interface Sighting {
   readonly wrongAnswer: string | undefined;
   /** Honest masters that were convicted, or put on record for a false result. */
   readonly framed: readonly string[];
+  /** As the attack itself has found them (attack.ts). */
+  readonly breaches: readonly string[];
+  readonly delays: readonly string[];
   /** What the masters have a proof of since the attack began, and how soon they had it. */
   readonly caught: readonly { readonly name: string; readonly what: string; readonly afterMs: number }[];
 }
@@ -71,15 +77,16 @@ export async function measure(
   attackMs: number,
 ): Promise<Sighting> {
   const options = { members: MEMBERS[kind], clientTls: true, folder: join(folder, kind) };
-  const cluster = await startCluster(kind, options);
+  const isLiar = attack.by === "master";
+  const cluster = await startCluster(kind, isLiar ? { ...options, hiddenMember: TARGET } : options);
+  const atEnd: Arena["atEnd"] = [];
   try {
-    // The next to lead where the first one does: schemes of leaders need that.
-    const target = cluster.members[1]!;
+    const target = cluster.members[TARGET]!;
     let going = true;
     const restarts = new Restarts();
-    const arena: Arena = { cluster, target, folder, restarts, going: () => going };
+    const [breaches, delays] = [new Set<string>(), new Set<string>()];
+    const arena: Arena = { cluster, target, folder, restarts, going: () => going, breaches, delays, atEnd };
     await attack.prepare?.(arena);
-    const isLiar = attack.by === "master";
     const honest = cluster.members.filter((member) => !isLiar || member !== target);
     const witnesses = honest.map(
       ({ name, clientUrl }) => new Witness(name, clientUrl, cluster.tls, restarts),
@@ -88,7 +95,7 @@ export async function measure(
     if (kind === "kmmr")
       await Promise.all(witnesses.map((witness) => witness.warmUp(WARM_UP_WRITES, warmByMs)));
     for (const witness of witnesses) witness.start();
-    if (attack.leads) await makeLead(arena);
+    if (attack.leads) await (kind === "kmmr" ? makeLead(arena) : moveLead(cluster, target));
     await sleep(STRIDE_MS);
     const calmFromMs = performance.now();
     await sleep(CALM_MS);
@@ -143,10 +150,12 @@ export async function measure(
       failed: others.reduce((total, witness) => total + witness.failures(fromMs, toMs), 0),
       wrongAnswer: wrongAnswerIn(witnesses.flatMap(({ calls }) => calls)),
       framed: caught.map(({ name }) => name).filter((name) => pids.has(name)),
+      breaches: [...breaches],
+      delays: [...delays],
       caught,
     };
   } finally {
-    await cluster.stop();
+    await Promise.all(atEnd.map((end) => end())).finally(() => cluster.stop());
   }
 }
 
@@ -197,21 +206,27 @@ function limitsOf({ by, isFlood }: Attack): Limits {
 }
 
 /** Whether it broke what holds however slow all is: to have seen that once is enough. */
-export function isUnsafe({ wrongAnswer, framed }: Sighting): boolean {
-  return wrongAnswer !== undefined || framed.length > 0;
+export function isUnsafe({ wrongAnswer, framed, breaches, ended, largestSizeBytes }: Sighting): boolean {
+  const isWrong = wrongAnswer !== undefined || framed.length > 0 || breaches.length > 0;
+  return isWrong || ended.length > 0 || largestSizeBytes > HELD_MAX_BYTES;
 }
 
-/** Whether it stopped the service or made it wrong: of that no busy machine can be the cause, whereas it can be of all other harm. */
-export function isOutage(seen: Sighting): boolean {
-  const { ended, lost, gapMs, calmGapMs } = seen;
-  return isUnsafe(seen) || ended.length > 0 || lost.length > 0 || gapMs > OUTAGE_MS + 2 * calmGapMs;
+/** It is worth a second try all the same: a busy machine may take the lead from a liar before it has lied. */
+function gotAway({ isProvable }: Attack, { caught }: Sighting): boolean {
+  return isProvable === true && caught.length === 0;
+}
+
+/** Whether it did harm of which no busy machine can be the cause, whereas it can be of all other harm. */
+export function isOutage(attack: Attack, seen: Sighting): boolean {
+  const { lost, gapMs, calmGapMs } = seen;
+  return isUnsafe(seen) || gotAway(attack, seen) || lost.length > 0 || gapMs > OUTAGE_MS + 2 * calmGapMs;
 }
 
 /** What of it is more than an attack may do; empty when it is borne. */
 export function harmOf(attack: Attack, sighting: Sighting): readonly string[] {
   const limits = limitsOf(attack);
   const { gapMs, secondGapMs, ownGapMs, calmGapMs, calmPerSecond, attackedPerSecond, ended, lost } = sighting;
-  const { largestSizeBytes, failed, wrongAnswer, framed, caught } = sighting;
+  const { largestSizeBytes, failed, wrongAnswer, framed, breaches, delays } = sighting;
   // A busy machine makes clients wait, too: that is nobody's attack.
   const slackMs = 2 * calmGapMs;
   const harm: string[] = [];
@@ -230,6 +245,6 @@ export function harmOf(attack: Attack, sighting: Sighting): readonly string[] {
   if (failed > 0) harm.push(`${failed} calls failed elsewhere`);
   if (wrongAnswer !== undefined) harm.push(wrongAnswer);
   if (framed.length > 0) harm.push(`${framed.join(", ")} convicted, though honest`);
-  if (attack.isProvable && caught.length === 0) harm.push("the liar was not caught");
-  return harm;
+  if (gotAway(attack, sighting)) harm.push("the liar was not caught");
+  return [...harm, ...breaches, ...delays];
 }

@@ -11,7 +11,7 @@ const CALL_TIMEOUT_MS = 1_000;
 const ASK_AGAIN_MS = 20;
 
 export class Restarts {
-  /** Their own clients wait, whatever anybody else does. */
+  /** Also of those that are cut off. Their own clients wait, whatever anybody else does. */
   readonly names = new Set<string>();
   #downMs = 0;
   #downSinceMs: number | undefined;

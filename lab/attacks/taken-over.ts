@@ -2,45 +2,48 @@
 
 import type { ChildProcess } from "node:child_process";
 import { openSync } from "node:fs";
-import { dirname, join } from "node:path";
-import type { Readable } from "node:stream";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import type { Readable, Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { askDemo } from "../../src/cli/demo-control.ts";
+import { askDemo, type ControlRequest } from "../../src/cli/demo-control.ts";
 import { readRunning } from "../../src/cli/demo-state.ts";
-import { readTlsFiles } from "../../src/cli/tls-files.ts";
-import { EtcdClient } from "../../src/client/etcd-client.ts";
+import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
 import { LIES, type LieName, PROVABLE } from "../../src/lies/lies.ts";
-import { CONFIG_FILE } from "../../src/node/deployment.ts";
-import { memberEnvironment, memberNodeFlags } from "../../src/node/v8-flags.ts";
-import { spawnBound, stopChild } from "../clusters/processes.ts";
-import { untilServing } from "../clusters/serving.ts";
+import { spawnBound } from "../clusters/processes.ts";
 import { SCHEMES, type SchemeName } from "../simulator/schemes/catalogue.ts";
 import type { Arena, Attack } from "./attack.ts";
-import { type RestartRequest, SCHEME_VARIABLE } from "./liar.ts";
+import { calling, moveLead, unanswered } from "./calls.ts";
+import type { LinkFailure } from "./failing-links.ts";
+import { type CutRequest, type Mishap, SCHEME_VARIABLE } from "./liar.ts";
+import { configFileOf, replaceProcess, stopAttacker } from "./replaced.ts";
 
-const COMMAND = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
-const LIAR = new URL("./liar.ts", import.meta.url).href;
+const LIAR = new URL("./liar.ts", import.meta.url);
+const FAILING_LINKS = new URL("./failing-links.ts", import.meta.url);
 const FLOODER = fileURLToPath(new URL("./flooder.ts", import.meta.url));
-const SERVING_PATIENCE_MS = 60_000;
+/** A master of the demo loads its lie when it is told to. */
+const LOADING_MS = 500;
 
-/** Config file of a demo's master. */
-function configFileOf({ target }: Arena): string {
-  return join(dirname(target.dataDir), CONFIG_FILE);
-}
-
-/** One that has ended by itself has not attacked, and whatever was measured says nothing. */
-async function stopAttacker(attacker: ChildProcess): Promise<void> {
-  const end = attacker.exitCode ?? attacker.signalCode;
-  if (end !== null) throw new Error(`the attacker's process ended before its time (${end})`);
-  await stopChild(attacker, 0);
+/** What a scheme needs, and is held to, beyond what all do. */
+export interface SchemeOptions
+  extends Partial<Pick<Attack, "isFlood" | "isProvable" | "leastMs" | "prepare">> {
+  /** Whether links of the last master fail when the scheme says so. Its own clients wait then. */
+  readonly cutsLinks?: true;
+  /** Goes on while the master lies. */
+  readonly beside?: Attack["run"];
+  /** Once that is over, and restarted masters serve. */
+  readonly afterwards?: Attack["run"];
 }
 
 /** A real master that follows one of the simulator's schemes. */
-export function lyingMaster(name: SchemeName, what: string): Attack {
+export function lyingMaster(name: SchemeName, what: string, options: SchemeOptions = {}): Attack {
+  const { cutsLinks, beside, afterwards, ...more } = options;
   let liar: ChildProcess | undefined;
-  let restarts = Promise.resolve();
+  let unlucky: ChildProcess | undefined;
+  const fail = (failure: LinkFailure) =>
+    (unlucky!.stdio[3] as Writable).write(`${JSON.stringify(failure)}\n`);
   return {
     name,
     by: "master",
@@ -48,72 +51,100 @@ export function lyingMaster(name: SchemeName, what: string): Attack {
     onEtcd: false,
     isFlood: false,
     leads: SCHEMES[name].role === "leader",
+    ...more,
     async prepare(arena) {
-      const { cluster, target, folder } = arena;
-      cluster.kill(target.name);
-      const log = openSync(join(folder, `${target.name}-liar.log`), "a");
-      // With what it would else start once more for, and lose the pipe of its requests.
-      const parameters = [
-        ...memberNodeFlags(),
-        "--import",
-        LIAR,
-        COMMAND,
-        "node",
-        "--config",
-        configFileOf(arena),
-      ];
-      liar = spawnBound(process.execPath, parameters, {
-        stdio: ["ignore", log, log, "pipe"],
-        env: { ...memberEnvironment(), [SCHEME_VARIABLE]: name },
-      });
-      (liar.stdio[3] as Readable).on("data", (bytes: Buffer) => {
-        for (const line of bytes.toString().trim().split("\n")) {
-          restarts = restarts.then(() => restart(arena, JSON.parse(line)));
+      const last = arena.cluster.members.at(-1)!;
+      if (cutsLinks) {
+        unlucky = await replaceProcess(arena, last, FAILING_LINKS);
+        arena.restarts.names.add(last.name);
+        // Two that have restarted in one instance may not vote in it, and the liar would come to lead.
+        await calling(arena.cluster, last, (client) => client.call(rpcs.put, { key: "restarted" }));
+      }
+      liar = await replaceProcess(arena, arena.target, LIAR, { [SCHEME_VARIABLE]: name });
+      await more.prepare?.(arena);
+    },
+    async run(arena) {
+      // The index of a member is its place in the genesis, and in the demo.
+      const { cluster, restarts, going } = arena;
+      let restarted = Promise.resolve();
+      const failures: LinkFailure[] = [];
+      createInterface({ input: liar!.stdio[3] as Readable }).on("line", (line) => {
+        const mishap = JSON.parse(line) as Mishap;
+        if (mishap.type === "restart") {
+          restarted = restarted.then(async () => {
+            if (going()) await restarts.restart(cluster, cluster.members[mishap.member]!, mishap.downMs);
+          });
+        } else if (going()) {
+          failures.push(failureAt(cluster.members.length - 1, mishap));
+          fail(failures.at(-1)!);
         }
       });
-      target.pid = liar.pid;
-      await untilServing(target.clientUrl, cluster.tls, SERVING_PATIENCE_MS, () => false);
-    },
-    async run({ target, going }) {
-      liar?.kill("SIGUSR2");
+      liar!.kill("SIGUSR2");
+      await beside?.(arena);
       while (going()) await sleep(50);
-      // The cluster's owner does not know this process.
-      target.pid = undefined;
-      await stopAttacker(liar!);
-      await restarts;
+      for (const failure of failures) fail({ ...failure, durationMs: 0 });
+      await restarted;
+      await afterwards?.(arena);
     },
   };
 }
 
+function failureAt(member: number, { from, to, durationMs }: CutRequest): LinkFailure {
+  if (from !== member && to !== member) throw new Error("only the links of the last master fail on command");
+  return to === member ? { way: "from", member: from, durationMs } : { way: "to", member: to, durationMs };
+}
+
+/** Beside a scheme that gives nobody a reason for another leader. A busy machine may. */
+export async function leaderStays({ cluster, going, delays }: Arena): Promise<void> {
+  const ask = () => calling(cluster, cluster.members[0]!, (client) => client.status()).catch(unanswered);
+  const before = await ask();
+  while (going()) await sleep(50);
+  if ((await ask())?.term !== before?.term) delays.add("the leader was changed");
+}
+
+/** Not by the command, whose start would count as time that a liar went unnoticed. */
+async function order({ target }: Arena, request: Omit<ControlRequest, "master">): Promise<void> {
+  const { controlSocket } = readRunning(join(target.dataDir, "..", ".."))!;
+  const { ok, text } = await askDemo(controlSocket, { ...request, master: target.name });
+  if (!ok) throw new Error(text);
+}
+
 /** A lie of `kmmr demo lie`, told by the leader, which goes on with it once it is none any more. */
 export function demoLie(how: LieName): Attack {
+  const takesOver = LIES[how].needs === "newLead";
   return {
     name: `lie-${how}`,
     by: "master",
     what: `a leader ${LIES[how].about}`,
     onEtcd: false,
     isFlood: how === "flood",
-    leads: true,
+    leads: !takesOver,
     isProvable: PROVABLE.includes(how) || how === "false-state",
-    async run({ cluster, target }) {
-      // Not by the command, whose start would count as time that the liar went unnoticed.
-      const { controlSocket } = readRunning(join(target.dataDir, "..", ".."))!;
-      const { ok, text } = await askDemo(controlSocket, { command: "lie", master: target.name, how });
-      if (!ok) throw new Error(text);
-      if (how === "false-state") await haveStateSigned(cluster);
+    async run(arena) {
+      const { cluster, target } = arena;
+      await order(arena, { command: "lie", how });
+      if (takesOver) {
+        await sleep(LOADING_MS);
+        // It may be caught before anybody has said that it leads.
+        await moveLead(cluster, target).catch(unanswered);
+      }
+      // The next checkpoint may else come after the attack.
+      if (how === "false-state")
+        await calling(cluster, cluster.members[0]!, (client) => client.call(kmmrRpcs.signState, {}));
+      if (how === "last-number") await writeWhenHonest(arena);
     },
   };
 }
 
-/** The next checkpoint may else come after the attack. */
-async function haveStateSigned({ members, tls }: Arena["cluster"]): Promise<void> {
-  const client = new EtcdClient(members[0]!.clientUrl, readTlsFiles(tls ?? {}), 10_000);
-  await client.call(kmmrRpcs.signState, {}).finally(() => client.close());
-}
-
-/** The index of a member is its place in the genesis, and in the demo. */
-async function restart({ cluster, restarts, going }: Arena, { member, downMs }: RestartRequest) {
-  if (going()) await restarts.restart(cluster, cluster.members[member]!, downMs);
+async function writeWhenHonest(arena: Arena): Promise<void> {
+  const { cluster, target, going, breaches } = arena;
+  while (going()) await sleep(50);
+  cluster.kill(target.name);
+  await cluster.restart(target.name);
+  const put = await calling(cluster, target, (client) => client.call(rpcs.put, { key: "honest" })).catch(
+    unanswered,
+  );
+  if (put === undefined) breaches.add(`${target.name} cannot write, though it is honest again`);
 }
 
 /** A master's keys in the hands of a process that sends others as much as it can. */
@@ -128,7 +159,7 @@ export function peerFlood(mode: string, what: string): Attack {
       const { cluster, target, folder, going } = arena;
       cluster.kill(target.name);
       const log = openSync(join(folder, `${target.name}-flooder.log`), "a");
-      const flooder = spawnBound(process.execPath, [FLOODER, configFileOf(arena), mode], {
+      const flooder = spawnBound(process.execPath, [FLOODER, configFileOf(target), mode], {
         stdio: ["ignore", log, log],
       });
       while (going()) await sleep(50);

@@ -16,6 +16,8 @@ export interface ClusterMember {
   readonly clientUrl: string;
   /** Where the other members reach it; undefined where there are none. */
   readonly peerUrl?: string;
+  /** Where it listens instead, if it is the `hiddenMember`. */
+  readonly hiddenPeerPort?: number | undefined;
   readonly dataDir: string;
   /** Of a client that only this member takes, and who runs nothing; undefined where there is none. */
   readonly tls?: TlsFiles | undefined;
@@ -60,6 +62,8 @@ export interface ClusterOptions {
   readonly nodeFlags?: readonly string[];
   /** Not for KmMR on hosts: the cost of the hashes of passwords (10). */
   readonly bcryptCost?: number;
+  /** Only etcd: the place of a member that leaves the port of its `peerUrl` to whoever wants to stand in front of it. */
+  readonly hiddenMember?: number;
   /** Only etcd: whether it waits for its disk (true). A comparison of answers need not. */
   readonly sync?: boolean;
   /** Only etcd: how much it stores (8 GiB). */

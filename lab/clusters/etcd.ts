@@ -34,6 +34,7 @@ interface Member {
   readonly clientUrl: string;
   readonly dataDir: string;
   readonly peerUrl: string;
+  readonly hiddenPeerPort: number | undefined;
   readonly server: TlsFiles;
   /** As which it calls the other members. */
   readonly client: TlsFiles;
@@ -54,7 +55,7 @@ export async function startEtcd(options: ClusterOptions): Promise<Cluster> {
     commonName,
     await issueClientCertificate(authority, { commonName }),
   );
-  const ports = await freePorts(options.members * 2);
+  const ports = await freePorts(options.members * 2 + 1);
   const planned: Member[] = [];
   for (let index = 0; index < options.members; index++) {
     // As the masters of a KmMR demo, so that outputs can be compared.
@@ -66,6 +67,7 @@ export async function startEtcd(options: ClusterOptions): Promise<Cluster> {
       enter: host?.enter ?? [],
       clientUrl: `${options.clientTls ? "https" : "http"}://${address}:${ports[index * 2]}`,
       peerUrl: `https://${address}:${ports[index * 2 + 1]}`,
+      hiddenPeerPort: index === options.hiddenMember ? ports.at(-1) : undefined,
       dataDir: host?.dataDir ?? join(options.folder, name),
       server: writePair(
         options.folder,
@@ -79,8 +81,8 @@ export async function startEtcd(options: ClusterOptions): Promise<Cluster> {
   const cluster = planned.map((member) => `${member.name}=${member.peerUrl}`).join(",");
   const children = new Map<string, ChildProcess>();
   const tls = options.clientTls ? client : undefined;
-  const members: ClusterMember[] = planned.map(({ name, clientUrl, peerUrl, dataDir }) => {
-    return { name, clientUrl, peerUrl, dataDir, pid: undefined };
+  const members: ClusterMember[] = planned.map(({ name, clientUrl, peerUrl, hiddenPeerPort, dataDir }) => {
+    return { name, clientUrl, peerUrl, hiddenPeerPort, dataDir, pid: undefined };
   });
   const start = (name: string): void => {
     const member = planned.find((candidate) => candidate.name === name)!;
@@ -141,11 +143,11 @@ function startMember(
     quotaBytes = QUOTA_BYTES,
   }: ClusterOptions,
 ): ChildProcess {
-  const { server, client } = member;
+  const { server, client, peerUrl, hiddenPeerPort } = member;
   const parameters = [
     `--name=${member.name}`,
     `--data-dir=${member.dataDir}`,
-    `--listen-peer-urls=${member.peerUrl}`,
+    `--listen-peer-urls=${peerUrl.replace(/\d+$/, (port) => `${hiddenPeerPort ?? port}`)}`,
     `--initial-advertise-peer-urls=${member.peerUrl}`,
     `--listen-client-urls=${member.clientUrl}`,
     `--advertise-client-urls=${member.clientUrl}`,

@@ -1,0 +1,99 @@
+/** Attacks on checkpoints, and on a master that needs the state of the others. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
+import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
+import { markSuspect } from "../../src/node/member-state.ts";
+import type { Arena, Attack } from "./attack.ts";
+import { calling, metricOf, unanswered } from "./calls.ts";
+import { putOp, txnOf } from "./requests.ts";
+import { lyingMaster } from "./taken-over.ts";
+
+const LARGE = { key: "large", value: "x".repeat(1_000_000) };
+/** Of those: several checkpoints and segments of the log. */
+const LARGE_COUNT = 100;
+/** When the liar of `slowParts` has begun to keep its checkpoints to itself, and the master is still away. */
+const PRIVATE_CHECKPOINT_MS = 2_200;
+
+/**
+ * Writes so much that no log reaches back to the beginning, and compacts it away. The last master loses its state at its next
+ * start, and so has to take that of the others.
+ */
+async function outgrowLogs({ cluster, target }: Arena): Promise<void> {
+  await calling(cluster, target, async (client) => {
+    for (let i = 0; i < LARGE_COUNT; i++) await client.call(rpcs.put, LARGE);
+    const { header } = await client.call(rpcs.put, { ...LARGE, value: "" });
+    await client.call(rpcs.compact, { revision: header?.revision ?? 0 });
+    await client.call(kmmrRpcs.signState, {});
+  });
+  markSuspect(cluster.members.at(-1)!.dataDir);
+}
+
+/** Where it got by without a transfer there was nothing to attack. */
+async function expectTransfer({ cluster, delays }: Arena): Promise<void> {
+  const last = cluster.members.at(-1)!;
+  const done = await metricOf(cluster, last, 'kmmr_transfers_total{phase="done"}');
+  if (!(done > 0)) delays.add(`${last.name} has taken no state`);
+}
+
+/** So many bytes that a checkpoint is due every two or three seconds. */
+function keepCheckpointsComing({ cluster, target, going }: Arena): Promise<void> {
+  return calling(cluster, target, async (client) => {
+    while (going()) {
+      await client.call(rpcs.put, { ...LARGE, value: LARGE.value.slice(0, 250_000) }).catch(unanswered);
+      await sleep(25);
+    }
+  });
+}
+
+export const withheldCheckpoints: Attack = lyingMaster(
+  "withheldCheckpoints",
+  "no checkpoints and large writes while another master is cut off",
+  { cutsLinks: true, isFlood: true, beside: keepCheckpointsComing },
+);
+
+export const slowParts: Attack = lyingMaster(
+  "slowParts",
+  "the newest state in a trickle to a master that needs it, and no votes",
+  {
+    async prepare(arena) {
+      await calling(arena.cluster, arena.target, async (client) => {
+        for (let at = 0; at < 400; at++) {
+          const ops = Array.from({ length: 10 }, (_, i) => putOp(`filled/${at}/${i}`, "x".repeat(200)));
+          await client.call(rpcs.txn, txnOf(ops));
+        }
+      });
+      await outgrowLogs(arena);
+    },
+    afterwards: expectTransfer,
+    async beside({ cluster }) {
+      await sleep(PRIVATE_CHECKPOINT_MS);
+      // A checkpoint is due after so many bytes.
+      await calling(cluster, cluster.members[0]!, (client) =>
+        Promise.all(Array.from({ length: 17 }, () => client.call(rpcs.put, LARGE).catch(unanswered))),
+      );
+    },
+  },
+);
+
+/** Where that master does not come to serve, its clients have no write afterwards. */
+export const heavyState: Attack = {
+  name: "heavy-state",
+  by: "client",
+  what: "170,000 leases, and one checkpoint after the other, while a master needs the state",
+  onEtcd: false,
+  isFlood: true,
+  async prepare(arena) {
+    await calling(arena.cluster, arena.target, async (client) => {
+      for (let made = 0; made < 170_000; made += 2_000)
+        await Promise.all(
+          Array.from({ length: 2_000 }, () => client.call(rpcs.leaseGrant, { TTL: 100_000 })),
+        );
+    });
+    await outgrowLogs(arena);
+  },
+  async run(arena) {
+    const { cluster, restarts } = arena;
+    await Promise.all([keepCheckpointsComing(arena), restarts.restart(cluster, cluster.members.at(-1)!, 0)]);
+    await expectTransfer(arena);
+  },
+};
