@@ -7,6 +7,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
 import { DemoLoad } from "../../src/cli/demo-load.ts";
@@ -15,12 +16,16 @@ import { EtcdClient } from "../../src/client/etcd-client.ts";
 import { pageUrl, readToken } from "../../src/console/token.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { loadConfig } from "../../src/node/config.ts";
+import { metricOf } from "../attacks/calls.ts";
 import { startKmmr } from "../clusters/kmmr.ts";
+import { leaderOf } from "../clusters/leader.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
 import { findChromium, launchChromium } from "./browser.ts";
 
 /** The machine may be busy: a page that is slow is not wrong. */
 const PATIENCE_MS = 60_000;
+/** In a second: a flood has 10,000 questions, the load 20 writes. */
+const FLOOD_SIZE_BYTES = 50_000;
 const DESKTOP: BrowserContextOptions = { viewport: { width: 1280, height: 900 } };
 const PHONE: BrowserContextOptions = { viewport: { width: 390, height: 844 }, deviceScaleFactor: 2 };
 /** Looks for what keeps people from using a page: contrast, names, roles, order. */
@@ -57,10 +62,26 @@ describe("the page in a browser", () => {
     await of.locator("#headline", { hasText: text }).waitFor();
   }
 
+  /** Waits until the demo has answered a button so. */
+  const said = (text: string) => page.locator("#said", { hasText: text }).waitFor();
+
   /** The master's place on the page, by its name. */
   const card = (name: string) =>
     page.locator("#masters > li", { has: page.getByRole("heading", { name, exact: true }) });
   const button = (master: string, name: string) => card(master).getByRole("button", { name, exact: true });
+
+  /** Waits for a second in which m1 sends m2 more than the demo's load makes anybody send, or no more. */
+  async function untilFlooding(is: boolean): Promise<void> {
+    const received = () =>
+      metricOf(cluster, cluster.members[1]!, 'etcd_network_peer_received_bytes_total{From="m1"}');
+    for (const endMs = performance.now() + PATIENCE_MS; ; ) {
+      const before = await received();
+      await sleep(1_000);
+      const sizeBytes = (await received()) - before;
+      if (is ? sizeBytes > FLOOD_SIZE_BYTES : sizeBytes < FLOOD_SIZE_BYTES) return;
+      assert.ok(performance.now() < endMs, `m1 sends ${sizeBytes} bytes a second`);
+    }
+  }
 
   /** In light and dark: nothing keeps people from using it, and nothing is wider than the screen. */
   async function judge(name: string): Promise<void> {
@@ -128,6 +149,44 @@ describe("the page in a browser", () => {
       .waitFor();
     await judge("killed");
     await button(seenBy, "Start").click();
+    await headline(page, "All four masters agree.");
+  });
+
+  test("a new leader leads by the votes of the three that are left", async () => {
+    const elected = page.locator("#elected");
+    const before = (await leaderOf(cluster))!.name;
+    await button(before, "Kill").click();
+    await headline(page, "Three of four masters agree.");
+    const voters = cluster.members.map(({ name }) => name).filter((name) => name !== before);
+    const votes = `leads by the signed votes of ${voters[0]}, ${voters[1]} and ${voters[2]} (regency`;
+    await elected.filter({ hasText: votes }).waitFor();
+    const leader = (await leaderOf(cluster))!.name;
+    await elected.filter({ hasText: `${leader} ${votes}` }).waitFor();
+    for (const name of voters)
+      await card(name)
+        .getByText(name === leader ? "leads" : `voted for ${leader}`, { exact: true })
+        .waitFor();
+    assert.equal(await card(before).getByText("voted for").count(), 0);
+    await button(before, "Start").click();
+    await headline(page, "All four masters agree.");
+  });
+
+  test("a master whose database is changed under it says that it has mended it", async () => {
+    await page.getByLabel("as seen by").selectOption("m4");
+    await button("m4", "Corrupt").click();
+    await said("m4 has another value on its disk");
+    await page.locator("#happenings li", { hasText: /m4 has mended its data: .*demo\/replicas/ }).waitFor();
+    await headline(page, "All four masters agree.");
+  });
+
+  test("a master that floods is made honest again by healing it", async () => {
+    await untilFlooding(false);
+    await button("m1", "Flood").click();
+    await said("m1 lies from now on: it floods");
+    await untilFlooding(true);
+    await button("m1", "Heal").click();
+    await said("m1 serves after");
+    await untilFlooding(false);
     await headline(page, "All four masters agree.");
   });
 
