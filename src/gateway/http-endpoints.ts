@@ -91,7 +91,8 @@ export class HttpEndpoints {
     excluded: readonly string[],
   ): Promise<HttpResponse> {
     const names = [...checks.keys()].filter((name) => !excluded.includes(name));
-    const reasons = await Promise.all(names.map((name) => checks.get(name)!()));
+    // Async: else a check that throws leaves the rejection of one before it to nobody, which ends the process.
+    const reasons = await Promise.all(names.map(async (name) => checks.get(name)!()));
     const lines = names.map((name, i) =>
       reasons[i] === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${reasons[i]}\n`,
     );

@@ -1,0 +1,104 @@
+/** No exception in the door ends a process: whatever of the backend throws, wherever a client came in. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import http2 from "node:http2";
+import test from "node:test";
+import type { EtcdClient } from "./testing/client.ts";
+import { type Fixture, KV, LEASE, startGateway, WATCH } from "./testing/fixture.ts";
+
+const TIMEOUT_MS = 3_000;
+/** More than any request here asks of the backend. */
+const USES_MAX = 60;
+
+/** Each resolves once its client has heard something, or that its connection is gone. */
+type Way = (fixture: Fixture) => Promise<unknown>;
+
+const unary =
+  (path: string, request: object = {}): Way =>
+  ({ client }) =>
+    client.unary(path, request).catch(() => {});
+
+function streamed(open: (client: EtcdClient) => ReturnType<EtcdClient["duplex"]>, request?: object): Way {
+  return async ({ client }) => {
+    const conversation = open(client);
+    if (request !== undefined) conversation.send(request);
+    await conversation.next(2 * TIMEOUT_MS).catch(() => {});
+    conversation.cancel();
+  };
+}
+
+const overHttp1 =
+  (path: string, body?: object): Way =>
+  ({ port }) =>
+    fetch(`http://127.0.0.1:${port}${path}`, body && { method: "POST", body: JSON.stringify(body) }).then(
+      (response) => response.body?.cancel(),
+      () => {},
+    );
+
+const overHttp2 =
+  (path: string, body?: object): Way =>
+  async ({ port }) => {
+    const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
+    const request = session.request({ ":path": path, ":method": body ? "POST" : "GET" });
+    if (body) request.end(JSON.stringify(body));
+    await new Promise((resolve) => request.on("response", resolve).on("close", resolve).on("error", resolve));
+    session.destroy();
+  };
+
+const overWebSocket =
+  (path: string, request: object): Way =>
+  async ({ port }) => {
+    const socket = new WebSocket(`ws://127.0.0.1:${port}${path}`);
+    socket.onopen = () => socket.send(JSON.stringify(request));
+    await Promise.race([once(socket, "message"), once(socket, "close")]).catch(() => {});
+    socket.close();
+  };
+
+const KEY = { key: "YQ==" };
+const WAYS: Readonly<Record<string, Way>> = {
+  put: unary(`${KV}/Put`, { key: "a" }),
+  range: unary(`${KV}/Range`, { key: "a", range_end: "z" }),
+  "a transaction that reads": unary(`${KV}/Txn`, { success: [{ request_range: { key: "a" } }] }),
+  "a lease's time": unary(`${LEASE}/LeaseTimeToLive`, { ID: 7 }),
+  status: unary("/etcdserverpb.Maintenance/Status"),
+  members: unary("/etcdserverpb.Cluster/MemberList", { linearizable: true }),
+  "stream of a watch": streamed((client) => client.duplex(WATCH), { create_request: { key: "a" } }),
+  "stream of keep-alives": streamed((client) => client.duplex(`${LEASE}/LeaseKeepAlive`), { ID: 7 }),
+  "stream of a range": streamed((client) => client.serverStream(`${KV}/RangeStream`, { key: "a" })),
+  "stream of health": streamed((client) => client.serverStream("/grpc.health.v1.Health/Watch", {})),
+  "JSON put": overHttp1("/v3/kv/put", KEY),
+  "JSON range over HTTP/2": overHttp2("/v3/kv/range", KEY),
+  "JSON watch": overHttp1("/v3/watch", { create_request: KEY }),
+  "WebSocket watch": overWebSocket("/v3/watch", { create_request: KEY }),
+  "WebSocket keep-alive": overWebSocket("/v3/lease/keepalive", { ID: "7" }),
+  "/health": overHttp1("/health"),
+  "/readyz over HTTP/2": overHttp2("/readyz"),
+  "/metrics": overHttp1("/metrics"),
+};
+
+for (const [name, ask] of Object.entries(WAYS)) {
+  test(`${name}: the client hears of it, wherever the backend begins to throw`, async (context) => {
+    const { backend } = await startGateway(context);
+    backend.execute({ type: "leaseGrant", id: 7n, ttlSeconds: 1_000 });
+    let usesLeft = Number.POSITIVE_INFINITY;
+    const failing = new Proxy(backend, {
+      get(target, property) {
+        if (usesLeft-- <= 0) throw new Error("planted");
+        const found = Reflect.get(target, property);
+        return typeof found === "function" ? found.bind(target) : found;
+      },
+    });
+    const fixture = await startGateway(context, { backend: failing });
+    let uses = 0;
+    for (let hasThrown = true; hasThrown && uses < USES_MAX; uses++) {
+      usesLeft = uses;
+      const late = once(AbortSignal.timeout(TIMEOUT_MS), "abort").then(() => "late");
+      const outcome = await Promise.race([ask(fixture), late]);
+      hasThrown = usesLeft < 0;
+      usesLeft = Number.POSITIVE_INFINITY;
+      assert.notEqual(outcome, "late", `no answer where use ${uses} throws`);
+    }
+    assert.ok(uses > 1, "nothing has thrown");
+    await fixture.client.unary(`${KV}/Put`, { key: "b" });
+  });
+}
