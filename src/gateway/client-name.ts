@@ -4,8 +4,13 @@ import tls from "node:tls";
 
 /** The same for all connections of one place that show the same certificate. */
 export function clientOf(socket: net.Socket): string {
-  const certificate = socket instanceof tls.TLSSocket ? socket.getPeerX509Certificate() : undefined;
-  return `${placeOf(socket.remoteAddress ?? "")} ${certificate?.fingerprint256 ?? ""}`;
+  return `${placeOf(socket.remoteAddress ?? "")} ${fingerprintOf(socket)}`;
+}
+
+/** Of the client's certificate. Empty for none, and for one that no authority of ours has signed: anybody can make those. */
+export function fingerprintOf(socket: net.Socket): string {
+  if (!(socket instanceof tls.TLSSocket) || !socket.authorized) return "";
+  return socket.getPeerX509Certificate()?.fingerprint256 ?? "";
 }
 
 /** In the subject of an operator's certificate, as its organization. */

@@ -1,10 +1,11 @@
 /**
  * TLS handshakes, a few in each turn of the event loop: one costs us a hundred times what it costs a stranger to ask for
- * it, and a thousand may ask at once. Strangers have places of their own, of which the oldest makes room: they keep
- * nobody out who goes on.
+ * it, and a thousand may ask at once. Strangers have places of their own, and the oldest from the address that has
+ * most makes room: they keep nobody out who goes on.
  */
 import type net from "node:net";
 import type tls from "node:tls";
+import { Places } from "./places.ts";
 
 /** About two milliseconds. */
 const BEGUN_IN_A_TURN = 4;
@@ -12,9 +13,10 @@ const BEGUN_IN_A_TURN = 4;
 export class Handshakes {
   readonly #server: tls.Server;
   readonly #timeoutMs: number;
-  readonly #strangersMax: number;
-  /** Connections without a finished handshake by their far ends, the oldest first. */
+  readonly #strangersMax: () => number;
+  /** Connections without a finished handshake by their far ends. */
   readonly #strangers = new Map<string, net.Socket>();
+  readonly #places = new Places("oldest");
   /** Connections whose first bytes are here. */
   #waiting: net.Socket[] = [];
   /** Those that are accepted and not closed: the server of TLS does not know them all. */
@@ -22,11 +24,16 @@ export class Handshakes {
   #scheduled = false;
 
   /** `server` makes the handshakes; it does not listen itself. */
-  constructor(server: tls.Server, timeoutMs: number, strangersMax: number) {
+  constructor(server: tls.Server, timeoutMs: number, strangersMax: () => number) {
     this.#server = server;
     this.#timeoutMs = timeoutMs;
     this.#strangersMax = strangersMax;
-    server.on("secureConnection", (socket) => this.#strangers.delete(farEndOf(socket)));
+    // First: once the socket is destroyed it does not know its far end.
+    server.prependListener("secureConnection", (socket) => {
+      const stranger = this.#strangers.get(farEndOf(socket));
+      if (stranger !== undefined) this.#places.release(stranger);
+      this.#strangers.delete(farEndOf(socket));
+    });
   }
 
   /** Takes a connection that was just accepted. */
@@ -34,11 +41,8 @@ export class Handshakes {
     const farEnd = farEndOf(socket);
     this.#sockets.add(socket);
     this.#strangers.set(farEnd, socket);
-    if (this.#strangers.size > this.#strangersMax) {
-      const [place, oldest] = this.#strangers.entries().next().value!;
-      this.#strangers.delete(place);
-      oldest.destroy();
-    }
+    this.#places.add(socket);
+    this.#places.trimTo(this.#strangersMax());
     const timer = setTimeout(() => socket.destroy(), this.#timeoutMs).unref();
     socket.on("error", () => {});
     socket.on("close", () => {

@@ -9,7 +9,7 @@ export interface GatewayLimits {
   readonly messageSizeBytesMax: number;
   /** Open calls of one connection; a client that wants more waits (HTTP/2 MAX_CONCURRENT_STREAMS). */
   readonly streamsPerConnectionMax: number;
-  /** Connections; more are closed at once. */
+  /** Connections, with those in their handshakes; for one more the client that has most loses one (places.ts). */
   readonly connectionsMax: number;
   /** Requests of one client that wait for agreement; more are refused, so that others find room. */
   readonly pendingRequestsPerClientMax: number;

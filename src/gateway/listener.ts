@@ -26,6 +26,7 @@ import { isJsonPath } from "./json/json-gateway.ts";
 import { asksForWebSocket, type Upgraded, WebSocketExchange } from "./json/websocket-exchange.ts";
 import type { GatewayLimits } from "./limits.ts";
 import { NoisyClients } from "./noisy-clients.ts";
+import { Places } from "./places.ts";
 
 /** TLS of the client port. */
 export interface GatewayTls {
@@ -67,6 +68,12 @@ const HTTP1_IDLE_MS = 30_000;
 const HTTP1_REQUESTS_MAX = 100;
 /** Connections whose TLS handshake is not finished, unless there is room for fewer. */
 const STRANGERS_MAX = 1024;
+/** This part of all connections is kept for them, so that they end none of those who are known. */
+const STRANGERS_PART = 1 / 8;
+/** Beyond the bound: a newcomer is accepted before another one can make room. */
+const SPARE_CONNECTIONS = 16;
+/** What a connection with HTTP/1.1 takes while it asks nothing, with TLS. */
+const HTTP1_CONNECTION_SIZE_BYTES = 64 * 1024;
 const GRPC = "application/grpc";
 /** All that a request with plain metadata needs, many times over. */
 const HEADER_LIST_SIZE_BYTES_MAX = 64 * 1024;
@@ -84,19 +91,23 @@ export class Listener {
   #handshakes: Handshakes | undefined;
   readonly #noisy: NoisyClients;
   readonly #sockets = new Set<net.Socket>();
+  /** The newest yields: who cannot be told from a flood keeps what it had before. */
+  readonly #places = new Places("newest");
   readonly #connections = new Set<Http2Connection>();
   readonly #seats = new WeakMap<net.Socket, CallSeat>();
   /** HTTP/2 connections that have not been greeted yet; undefined while none is kept waiting. */
   #held: Set<net.Socket> | undefined;
   connectionsTotal = 0;
   handshakesFailed = 0;
+  /** Connections that were ended because the port was full. */
+  displacedTotal = 0;
 
   constructor(options: ListenerOptions) {
     this.#options = options;
     this.#noisy = new NoisyClients(options.limits.noise);
     this.#http1 = this.#createHttp1();
     this.#server = options.tls === undefined ? this.#createPlain() : this.#createTls(options.tls);
-    this.#server.maxConnections = options.limits.connectionsMax;
+    this.#server.maxConnections = options.limits.connectionsMax + SPARE_CONNECTIONS;
   }
 
   get connections(): number {
@@ -157,12 +168,20 @@ export class Listener {
   #createPlain(): net.Server {
     return net.createServer((socket) => {
       this.#track(socket);
-      this.#detect(socket);
+      if (this.#findPlace(socket, this.#options.limits.connectionsMax)) this.#detect(socket);
     });
+  }
+
+  /** False where the port is full, and its own client has most: then it is ended. */
+  #findPlace(socket: net.Socket, placesMax: number): boolean {
+    this.#places.add(socket);
+    this.displacedTotal += this.#places.trimTo(placesMax);
+    return !socket.destroyed;
   }
 
   #createTls(settings: GatewayTls): net.Server {
     const { handshakeTimeoutMs, connectionsMax } = this.#options.limits;
+    const knownMax = connectionsMax - Math.min(STRANGERS_MAX, Math.ceil(connectionsMax * STRANGERS_PART));
     const secure = tls.createServer(
       {
         ...secureOptions(settings),
@@ -173,7 +192,7 @@ export class Listener {
       },
       (socket) => {
         this.#track(socket);
-        if (!this.#noisy.admit(socket)) {
+        if (!this.#noisy.admit(socket) || !this.#findPlace(socket, knownMax)) {
           socket.destroy();
           return;
         }
@@ -186,10 +205,8 @@ export class Listener {
       this.handshakesFailed++;
       socket.destroy();
     });
-    const handshakes = new Handshakes(
-      secure,
-      handshakeTimeoutMs,
-      Math.min(STRANGERS_MAX, Math.ceil(connectionsMax / 2)),
+    const handshakes = new Handshakes(secure, handshakeTimeoutMs, () =>
+      Math.min(STRANGERS_MAX, Math.ceil(connectionsMax / 2), connectionsMax - this.#places.size),
     );
     this.#secure = secure;
     this.#handshakes = handshakes;
@@ -277,6 +294,7 @@ export class Listener {
       seat = { memory, lane: new Lane(memory.client) };
       this.#seats.set(socket, seat);
       socket.once("close", () => memory.close());
+      memory.add(HTTP1_CONNECTION_SIZE_BYTES);
     }
     return seat;
   }

@@ -233,6 +233,12 @@ function registerConnections(registry: Registry, sources: GatewayMetricsSources)
     "Client connections ended since start because they made this process hold too much.",
     () => memory.endedTotal,
   );
+  counter(
+    registry,
+    "kmmr_gateway_connections_displaced_total",
+    "Client connections ended since start because the port was full and their client had most.",
+    () => listener.displacedTotal,
+  );
   gauge(registry, "kmmr_gateway_connections", "Open client connections.", () => listener.connections);
   counter(
     registry,
