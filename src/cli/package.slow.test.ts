@@ -115,3 +115,9 @@ test("the package holds all that it needs: init, node --check, status and the li
   const asked = times.masters.map(({ endpoint }) => endpoint);
   assert.deepEqual(asked, line.endpoints);
 });
+
+test("a plain npm pack, which would build nothing, fails and says what to use", async () => {
+  const packed = await run("npm", ["pack"], root);
+  assert.notEqual(packed.code, 0);
+  assert.match(packed.output, /use-npm-run-package/);
+});
