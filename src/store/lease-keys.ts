@@ -2,33 +2,36 @@
 import { HASHED_LENGTH_MAX } from "../base/bytes.ts";
 import { type OrderedMap, orderedMap } from "./ordered-map.ts";
 
+const NONE: ReadonlySet<string> = new Set();
+
 export class LeaseKeys implements ReadonlySet<string> {
-  readonly #short = new Set<string>();
-  /** Undefined until there is one: there may be millions of leases. */
+  /** Both undefined until there is one: there may be millions of leases, and the quota counts no set for them. */
+  #short: Set<string> | undefined;
   #long: OrderedMap<string> | undefined;
 
   get size(): number {
-    return this.#short.size + (this.#long?.size ?? 0);
+    return (this.#short?.size ?? 0) + (this.#long?.size ?? 0);
   }
 
   has(key: string): boolean {
-    return isShort(key) ? this.#short.has(key) : this.#long?.get(key) !== undefined;
+    return isShort(key) ? this.#short?.has(key) === true : this.#long?.get(key) !== undefined;
   }
 
   add(key: string): void {
-    if (isShort(key)) this.#short.add(key);
+    if (isShort(key)) (this.#short ??= new Set()).add(key);
     else (this.#long ??= orderedMap()).set(key, key);
   }
 
   /** False when it was not there. */
   delete(key: string): boolean {
-    return isShort(key) ? this.#short.delete(key) : this.#long?.delete(key) === true;
+    return isShort(key) ? this.#short?.delete(key) === true : this.#long?.delete(key) === true;
   }
 
   /** In no order that anything may depend on. */
   values(): SetIterator<string> {
-    if (this.#long === undefined) return this.#short.values();
-    const all = [...this.#short];
+    const short = this.#short ?? NONE;
+    if (this.#long === undefined) return short.values();
+    const all = [...short];
     this.#long.scan("", undefined, (key) => {
       all.push(key);
       return true;

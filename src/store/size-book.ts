@@ -14,7 +14,7 @@ const RECKONING = 2;
 const KEY_COST_BYTES = 128;
 /** What an older version takes there: 20 to 90 B. */
 const VERSION_COST_BYTES = 96;
-/** What a lease takes: 300 to 400 B. */
+/** What a lease takes; with the set for its keys, a first key pays the rest (size-book.test.ts). */
 export const LEASE_COST_BYTES = 448;
 
 type SizedVersion = Pick<KeyEntry, "key" | "sizeBytes" | "author">;
