@@ -248,7 +248,7 @@ export const LOG_LINES: readonly Explanation[] = [
   },
   {
     name: "the quota in the genesis changes nothing any more",
-    means: "somebody edited genesis.json after the first start",
+    means: "somebody edited genesis.json after the first start, or has set another quota since",
     action: "kmmr settings set quota=...",
   },
   {

@@ -195,7 +195,8 @@ export function isQuorumLost(lostCount: number, n: number, isServing: boolean): 
 function lossOf(count: number, n: number): string {
   return (
     `no quorum, and none by itself any more: ${count} masters have lost their data, and ${faultsTolerated(n)} of ${n} may. ` +
-    "If an old disk can be had, put it back; else kmmr recover goes on with what one of the others has"
+    "If a master's original disk can be had, put it back, but never a copy or a snapshot of it; " +
+    "else kmmr recover goes on with what one of the others has"
   );
 }
 

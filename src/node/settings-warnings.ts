@@ -7,19 +7,23 @@ import type { Logger } from "./logger.ts";
 
 /** Says what an operator would otherwise learn too late. */
 export function warnOfSettings(
-  cluster: ClusterState,
+  cluster: Pick<ClusterState, "settings" | "version">,
   genesis: Genesis,
-  config: Config,
+  config: Pick<Config, "genesisFile">,
   logger: Logger,
 ): void {
   const { quotaBytes } = cluster.settings;
   const written = beginningOf(genesis).settings.quotaBytes;
-  if (cluster.version === 0 && written !== quotaBytes) {
-    logger.warn("the quota in the genesis changes nothing any more: use kmmr settings set", {
-      genesisFile: config.genesisFile,
-      quotaBytes: written,
-      inForceBytes: quotaBytes,
-    });
+  if (written !== quotaBytes) {
+    // After `kmmr settings set` it is as it should be, but whoever reads or edits the file has to know.
+    logger[cluster.version === 0 ? "warn" : "info"](
+      "the quota in the genesis changes nothing any more: use kmmr settings set",
+      {
+        genesisFile: config.genesisFile,
+        quotaBytes: written,
+        inForceBytes: quotaBytes,
+      },
+    );
   }
   const heapMib = heapLimitNeededMib(quotaBytes);
   if (heapMib !== undefined) {
