@@ -14,6 +14,7 @@ import {
   decidedStatement,
   stopDataStatement,
   stopStatement,
+  successorStatement,
   syncStatement,
   writeStatement,
 } from "./statements.ts";
@@ -224,9 +225,9 @@ export class Pen {
     return this.#signer.sign(bundleStatement(this.#membership, bundle));
   }
 
-  /** That a view in which this member had a vote was followed by the next one. */
-  successor(statement: Uint8Array): Uint8Array {
-    return this.#signer.sign(statement);
+  /** That a view in which this member had a vote was followed by the next one; both by their digests. */
+  successor(view: Uint8Array, next: Uint8Array): Uint8Array {
+    return this.#signer.sign(successorStatement(view, next));
   }
 
   #refuse(what: string): undefined {

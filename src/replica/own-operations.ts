@@ -56,11 +56,11 @@ export class OwnOperations {
     const { core, cluster } = this.#host;
     const wanted = cluster.witnesses.wantedOf(core.membership.numberOf(core.self));
     if (wanted === undefined) return;
-    const { viewId, statement } = wanted;
+    const { viewId, digests } = wanted;
     const isAgain = viewId === this.#witnessed.viewId;
     if (isAgain && core.monotonicMs - this.#witnessed.atMs < TELL_INTERVAL_MS) return;
     this.#witnessed = { viewId, atMs: core.monotonicMs };
-    this.#order({ type: "witness", viewId, ownSignature: core.pen.successor(statement()) });
+    this.#order({ type: "witness", viewId, ownSignature: core.pen.successor(...digests) });
   }
 
   /** A crash may take the first checkpoints of a view before they are stable, and new members have nothing to begin with. */

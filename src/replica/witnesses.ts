@@ -13,6 +13,8 @@ import type { Views } from "./views.ts";
 /** Views behind the newest one for which members that are still there say it. */
 const ASKED_VIEWS = 8;
 
+type Succession = readonly [before: Uint8Array, after: Uint8Array];
+
 export interface Witness {
   /** Its place in the view before. */
   readonly member: number;
@@ -40,13 +42,13 @@ export class Witnesses {
     return this.#byView.get(viewId) ?? [];
   }
 
-  /** The id of a view for which the word of this member, by its number, is wanted, with what it signs; undefined for none. */
-  wantedOf(number: number): { readonly viewId: number; readonly statement: () => Uint8Array } | undefined {
+  /** The id of a view for which the word of this member, by its number, is wanted, with the digests that it signs; undefined for none. */
+  wantedOf(number: number): { readonly viewId: number; readonly digests: Succession } | undefined {
     const { views } = this.#options;
     const newest = views.current.membership.viewId;
     for (let viewId = newest; viewId > Math.max(1, newest - ASKED_VIEWS); viewId--) {
       const place = this.#placeOf(number, viewId);
-      if (place >= 0) return { viewId, statement: () => this.#statement(viewId) };
+      if (place >= 0) return { viewId, digests: this.#digests(viewId) };
     }
     return undefined;
   }
@@ -60,9 +62,9 @@ export class Witnesses {
     return known.some(({ member }) => member === place) ? -1 : place;
   }
 
-  #statement(viewId: number): Uint8Array {
+  #digests(viewId: number): Succession {
     const { views } = this.#options;
-    return successorStatement(views.withId(viewId - 1)!.digest, views.withId(viewId)!.digest);
+    return [views.withId(viewId - 1)!.digest, views.withId(viewId)!.digest];
   }
 
   /** Executes what a member, by its number, says of a view; returns why it changes nothing, if so. */
@@ -72,7 +74,8 @@ export class Witnesses {
     const member = this.#placeOf(number, viewId);
     if (member < 0) return "known";
     const { publicKey } = views.withId(viewId - 1)!.members[member]!;
-    if (!verifier.verify(publicKey, this.#statement(viewId), signature)) return "badSignature";
+    const statement = successorStatement(...this.#digests(viewId));
+    if (!verifier.verify(publicKey, statement, signature)) return "badSignature";
     store.addRow("witness", new Writer(96).u53(viewId).u8(member).raw(signature).finish());
     this.#add(viewId, { member, signature });
     return undefined;
