@@ -12,6 +12,7 @@ import { Forge, type ForgedBundle, type ForgedValue, type MessageOf } from "../r
 import { Solo } from "../replica/testing/solo.ts";
 import { encodeLogEntry } from "./log-records.ts";
 import { decodeMessage, decodeStopDataBody, encodeMessage, type MessageType } from "./messages.ts";
+import { WorkBudget } from "./work-budget.ts";
 
 const replicas = await replicasWith(
   "ballotNotBurned",
@@ -242,6 +243,21 @@ test("who sends runs of decisions that are none is soon not listened to", () => 
   assert.ok(solo.replica.overview().members[1]!.refusedWork > 0);
   solo.receive(2, answer);
   assert.equal(solo.replica.lastDecided, 2, "others are");
+});
+
+test("bundles that are refused for their origin's budget count as refused work", (context) => {
+  const solo = new Solo();
+  // One bundle in place of twenty thousand.
+  const { charge } = WorkBudget.prototype;
+  context.mock.method(
+    WorkBudget.prototype,
+    "charge",
+    function (this: WorkBudget, peer: number, units: number) {
+      charge.call(this, peer, 20_000 * units);
+    },
+  );
+  for (const seq of [1, 2]) solo.receive(1, { type: "bundle", bundle: solo.forge.bundle(1, seq).encoded });
+  assert.equal(solo.replica.overview().members[1]!.refusedWork, 1);
 });
 
 test("W13: a run of decisions that differs in any part from what was decided is thrown away", () => {

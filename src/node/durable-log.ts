@@ -33,6 +33,10 @@ export class DurableLog implements HostLog {
     return this.#log.bufferedBytes;
   }
 
+  get isDirect(): boolean {
+    return this.#log.isDirect;
+  }
+
   get overloaded(): boolean {
     return this.#log.bufferedBytes > LOG_OVERLOAD_SIZE_BYTES;
   }

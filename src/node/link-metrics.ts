@@ -36,6 +36,11 @@ const PORT_COUNTERS: readonly Figure<LinksStats>[] = [
     (stats) => stats.unknownKeys,
   ],
   [
+    "kmmr_peer_malformed_frames_total",
+    "Connections of masters that were closed because their frames, or too many of their messages, could not be read.",
+    (stats) => stats.malformedFrames,
+  ],
+  [
     "kmmr_peer_oversized_messages_total",
     "Own messages that were not sent because no lane takes their size: a fault of this program.",
     (stats) => stats.oversizedMessages,

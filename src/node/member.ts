@@ -249,6 +249,7 @@ export class Member {
       restraints: () => this.#backend.restraints,
       progress: () => this.#replica,
       pending: () => this.#backend.pendingCount,
+      isLogDirect: () => this.#log.isDirect,
       logBufferedBytes: () => this.#log.bufferedBytes,
     });
   }

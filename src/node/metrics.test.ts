@@ -32,6 +32,7 @@ test("every series is there before anything has happened, and shows what the lin
     progress: () => ({ lastDecided: 0, lastExecuted: 0, behind: 0 }),
     pending: zero,
     logBufferedBytes: zero,
+    isLogDirect: () => true,
   });
   let stats: LinksStats = {
     peers: [{ index: 1, isUp: false, vote: LANE, bulk: LANE, malformedMessages: 0 }],
@@ -58,6 +59,8 @@ test("every series is there before anything has happened, and shows what the lin
     'kmmr_restrained{member="m2",from="fast_path"} 0',
     "kmmr_faults_tolerated 0",
     "kmmr_peer_unknown_keys_total 0",
+    "kmmr_peer_malformed_frames_total 0",
+    "kmmr_log_direct_writes 1",
     'kmmr_link_throttled_total{member="m2",lane="vote"} 0',
     'kmmr_link_dropped_messages_total{member="m2",lane="bulk"} 0',
     'kmmr_link_refused_work_total{member="m2"} 3',
@@ -68,6 +71,7 @@ test("every series is there before anything has happened, and shows what the lin
   stats = {
     ...stats,
     unknownKeys: 5,
+    malformedFrames: 6,
     peers: [
       {
         index: 1,
@@ -86,6 +90,7 @@ test("every series is there before anything has happened, and shows what the lin
   context.mock.method(performance, "now", () => laterMs);
   assert.deepEqual(metrics.complaints.recent(), []);
   assert.match(text, /^kmmr_peer_unknown_keys_total 5$/m);
+  assert.match(text, /^kmmr_peer_malformed_frames_total 6$/m);
   assert.match(text, /^kmmr_link_throttled_total\{member="m2",lane="bulk"\} 1$/m);
   assert.match(text, /^etcd_network_peer_sent_bytes_total\{To="m2"\} 42$/m);
   assert.match(text, /^kmmr_link_up\{member="m2"\} 1$/m);

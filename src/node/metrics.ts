@@ -39,6 +39,7 @@ export interface MetricsSource {
   restraints(): readonly Restraint[];
   /** Bytes of records that are not durable yet. */
   logBufferedBytes(): number;
+  isLogDirect(): boolean;
 }
 
 /** etcd's buckets of the log sync: 1 ms doubling to 8 s, and three finer ones for fast disks. */
@@ -177,6 +178,9 @@ export class Metrics {
     );
     this.#gauge("etcd_server_proposals_pending", "Requests that wait for agreement.", () => source.pending());
     this.#gauge("kmmr_regency", "Number of the present leader's regency.", () => source.regency());
+    this.#gauge("kmmr_log_direct_writes", "1 while the log is written past the page cache (O_DIRECT).", () =>
+      Number(source.isLogDirect()),
+    );
     this.#gauge("kmmr_log_buffered_bytes", "Bytes of the log that are not durable yet.", () =>
       source.logBufferedBytes(),
     );

@@ -22,7 +22,7 @@ export interface MemberOverview {
   readonly agrees: boolean | undefined;
   /** It was caught with a bad signature or with two votes: what it signs is checked before it counts. */
   readonly isSuspect: boolean;
-  /** Its messages that were not looked at because it had caused too much work. */
+  /** Its messages that were not looked at because it had caused too much work, by them or by its bundles. */
   readonly refusedWork: number;
 }
 
@@ -65,7 +65,7 @@ export function overviewOf(core: Core): Overview {
         decided,
         agrees: own && execution && equalBytes(own, execution.executionHash),
         isSuspect: suspect,
-        refusedWork: core.budget.refused(member),
+        refusedWork: core.budget.refused(member) + core.originBudget.refused(member),
       };
     }),
   };

@@ -20,15 +20,15 @@ const skip = (() => {
   if (process.platform !== "linux") return "needs Linux";
   writeFileSync(join(root, "probe"), "");
   const fd = openForDirectWrites(join(root, "probe"));
-  const has = isDirect(fd);
+  if (fd === undefined) return "the file system of TMPDIR has no O_DIRECT";
   closeSync(fd);
-  return has ? false : "the file system of TMPDIR has no O_DIRECT";
+  return false;
 })();
 
 const refusal = Object.assign(new Error("invalid argument"), { code: "EINVAL" });
 
-/** Writes 40 records over several segments, and opens the log again; throws the log's failure. */
-async function writeAndRead(name: string, write: WriteFunction): Promise<void> {
+/** Writes 40 records over several segments, and opens the log again; throws the log's failure. Gives its `isDirect`. */
+async function writeAndRead(name: string, write: WriteFunction): Promise<boolean> {
   const directory = join(root, name);
   markFresh(directory);
   const failed = Promise.withResolvers<never>();
@@ -46,20 +46,22 @@ async function writeAndRead(name: string, write: WriteFunction): Promise<void> {
     records,
   );
   await again.log.close();
+  return log.isDirect;
 }
 
 test("log: batches go past the page cache, durably", { skip }, async () => {
   const flags: number[] = [];
-  await writeAndRead("direct", (fd, ...rest) => {
+  const saysDirect = await writeAndRead("direct", (fd, ...rest) => {
     flags.push(flagsOf(fd));
     write(fd, ...rest);
   });
+  assert.ok(saysDirect);
   assert.ok(flags[0]! & constants.O_DIRECT);
   assert.ok(flags.every((each) => each & constants.O_DSYNC));
 });
 
 test("log: the system takes a page of our buffer past its cache", { skip }, async () => {
-  const fd = openForDirectWrites(join(root, "probe"));
+  const fd = openForDirectWrites(join(root, "probe"))!;
   const error = await new Promise((resolve) => write(fd, pageAlignedBuffer(5000), 4096, 4096, 0, resolve));
   closeSync(fd);
   assert.equal(error, null);
@@ -67,13 +69,14 @@ test("log: the system takes a page of our buffer past its cache", { skip }, asyn
 
 test("log: a disk that refuses that is asked once, and loses nothing", { skip }, async () => {
   let refusals = 0;
-  await writeAndRead("large-sectors", (fd, bytes, offset, sizeBytes, position, done) => {
+  const saysDirect = await writeAndRead("large-sectors", (fd, bytes, offset, sizeBytes, position, done) => {
     assert.ok(flagsOf(fd) & constants.O_DSYNC);
     if (!isDirect(fd)) return write(fd, bytes, offset, sizeBytes, position, done);
     refusals++;
     setImmediate(done, refusal, 0);
   });
   assert.equal(refusals, 1);
+  assert.equal(saysDirect, false);
 });
 
 test("log: a disk that refuses writes through the cache, too, ends it", async () => {

@@ -3,7 +3,6 @@
  * and through the cache a batch of one sector costs the disk a whole page, and often the inode, too.
  */
 import { constants, openSync } from "node:fs";
-import { openForDurableWrites } from "./log-segment.ts";
 
 const WASM_PAGE_SIZE_BYTES = 64 * 1024;
 declare const WebAssembly: { Memory: new (pages: { initial: number }) => { buffer: ArrayBuffer } };
@@ -13,13 +12,13 @@ export function refusesDirect(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).code === "EINVAL";
 }
 
-/** As `openForDurableWrites`, for whole sectors from a `pageAlignedBuffer`. */
-export function openForDirectWrites(path: string): number {
+/** As `openForDurableWrites`, for whole sectors from a `pageAlignedBuffer`. Undefined where the file system refuses. */
+export function openForDirectWrites(path: string): number | undefined {
   try {
     return openSync(path, constants.O_RDWR | constants.O_DSYNC | constants.O_DIRECT);
   } catch (error) {
     if (!refusesDirect(error)) throw error;
-    return openForDurableWrites(path);
+    return undefined;
   }
 }
 

@@ -20,7 +20,7 @@ export class LogFiles {
   /** In order; behind the active one stand the spare ones. */
   readonly #segments: RecoveredSegment[];
   #activeIndex: number;
-  #open = openForDirectWrites;
+  #isDirect = true;
   #fd: number;
   /** Of the first spare segment. Opened ahead: when the active one is full there may be no descriptor left. */
   #spareFd: number | undefined;
@@ -53,6 +53,17 @@ export class LogFiles {
 
   get #active(): RecoveredSegment {
     return this.#segments[this.#activeIndex]!;
+  }
+
+  #open(path: string): number {
+    const direct = this.#isDirect ? openForDirectWrites(path) : undefined;
+    this.#isDirect = direct !== undefined;
+    return direct ?? openForDurableWrites(path);
+  }
+
+  /** Whether writes go past the page cache. */
+  get isDirect(): boolean {
+    return this.#isDirect;
   }
 
   get count(): number {
@@ -100,8 +111,8 @@ export class LogFiles {
 
   /** The system has refused a write past its cache: all go through it from now on. False if they did, or cannot. */
   useCache(): boolean {
-    if (this.#open === openForDurableWrites) return false;
-    this.#open = openForDurableWrites;
+    if (!this.#isDirect) return false;
+    this.#isDirect = false;
     // First, for there may be no other descriptor left.
     if (this.#spareFd !== undefined) closeSync(this.#spareFd);
     this.#spareFd = undefined;

@@ -133,6 +133,11 @@ export class Log {
     return this.#bufferedBytes;
   }
 
+  /** Whether batches go past the page cache (log-direct.ts): until the system refuses that. */
+  get isDirect(): boolean {
+    return this.#files.isDirect;
+  }
+
   /** Last sequence that is durable. */
   get durableSequence(): number {
     return this.#durableSequence;
