@@ -1,15 +1,18 @@
 /** Proofs are checked with the genesis alone, by the command that people run. */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
+import { execFile, spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { promisify } from "node:util";
 import { toHex } from "../base/bytes.ts";
 import { againstQuorum, encodeEvidence } from "../consensus/evidence.ts";
 import { checkpointStatement, writeStatement } from "../consensus/statements.ts";
+import { startGateway } from "../gateway/testing/fixture.ts";
 import { NodeHasher, NodeSigner } from "../node/crypto.ts";
 import { parseGenesis, toMembership } from "../node/genesis.ts";
+import type { ConvictionRecord } from "../replica/convictions.ts";
 
 const KMMR = join(import.meta.dirname, "../../bin/kmmr.js");
 
@@ -66,4 +69,35 @@ test("kmmr evidence verify tells a proof from a slander, without any master", ()
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
+});
+
+test("kmmr evidence show prints what one master signed, and fails where there is no proof", async (context) => {
+  const { port, backend } = await startGateway(context);
+  const vote = (value: number) => ({
+    statement: writeStatement(new Uint8Array(32), 1, 7, new Uint8Array(32).fill(value)).slice(),
+    signature: new Uint8Array(64).fill(value),
+  });
+  const [first, second] = [vote(1), vote(2)];
+  backend.nameOf = (member?: number) => `m${member}`;
+  for (const member of [1, 2]) {
+    const record = { member, what: "voted twice", atMs: 1_000, by: 0, evidence: { member, first, second } };
+    backend.convictions.push(record as ConvictionRecord);
+  }
+  const show = (master: string) =>
+    promisify(execFile)(process.execPath, [
+      KMMR,
+      "evidence",
+      "show",
+      master,
+      "--endpoints",
+      `http://127.0.0.1:${port}`,
+    ]);
+  assert.deepEqual((await show("m2")).stdout.trimEnd().split("\n"), [
+    "1970-01-01T00:00:01.000Z  m2 voted twice; found by m0. It signed both of these:",
+    ...[first, second].flatMap(({ statement, signature }) => [
+      `  statement ${toHex(statement)}`,
+      `  signature ${toHex(signature)}`,
+    ]),
+  ]);
+  await assert.rejects(show("m3"), { code: 1, stderr: /there is no proof against m3/ });
 });
