@@ -3,13 +3,14 @@
  * batches. One answers, keeps all in memory and is slow to clear away; the other answers nobody, keeps nothing, clears
  * at once and restarts now and then. Neither may throw, and both must change the same.
  */
+
 import { toHex } from "../../src/base/bytes.ts";
+import { OPERATION_RECORDS_MAX } from "../../src/base/limits.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { NodeHasher } from "../../src/node/crypto.ts";
 import { MemoryEngine } from "../../src/storage/memory-engine.ts";
 import { encodeOperation } from "../../src/store/operation.ts";
 import { Store } from "../../src/store/store.ts";
-import { OPERATION_RECORDS_MAX } from "../../src/store/work-budget.ts";
 import { CROWD, Operations } from "./operations.ts";
 
 /** Some more than one operation may touch. */

@@ -289,11 +289,7 @@ export class Simulation implements HostObserver {
     if (store === undefined || !this.#isTrusted(member)) return;
     const from = Math.max(this.#readUpTo[member]! + 1, store.compactRevision + 1);
     if (from > store.revision) return;
-    this.#changes.observe(
-      member,
-      store.events(from, store.revision, Number.MAX_SAFE_INTEGER),
-      this.#cluster.scheduler.nowMs,
-    );
+    this.#changes.observe(member, store.events(from, store.revision), this.#cluster.scheduler.nowMs);
     this.#readUpTo[member] = store.revision;
   }
 

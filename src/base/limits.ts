@@ -39,6 +39,48 @@ export const MAX_BUNDLES_PER_VALUE = 512;
 /** Bytes of one encoded value (consensus/value.ts), which nobody may outdo: values are kept before they are checked. */
 export const MAX_VALUE_SIZE_BYTES: number = 52 + 53 * MAX_BUNDLES_PER_VALUE;
 
+// ---- what one operation may do (store/work-budget.ts, request-checks.ts), and the state
+
+/**
+ * Keys that one operation may touch by ranges, or by the end of a lease. All masters stand for 0.2 s while they delete
+ * so many.
+ */
+export const OPERATION_RECORDS_MAX = 32_768;
+/** Bytes of existing records that one operation may read: previous values, kept ones, compared ones. */
+export const OPERATION_READ_MAX_BYTES: number = 64 * MIB;
+/**
+ * Bytes that one operation may write beside its own: values that it keeps, and records of deletions, which have their
+ * keys. A chunk of the state digest is hashed and sent as a whole, and has the records of 64 revisions.
+ */
+export const OPERATION_WRITTEN_MAX_BYTES: number = 6 * MIB;
+/**
+ * Operations and compares of a transaction in all branches and levels together. etcd counts level by level alone,
+ * so that one request of 1.5 MB can hold a hundred thousand; every master would stand while it executes them.
+ */
+export const TXN_OPS_TOTAL_MAX = 16_384;
+/** Changes that one revision has room for in the state digest (store/record-chunks.ts). Part of its format. */
+export const CHANGES_PER_REVISION_MAX = 65_536;
+/** Records of one revision are hashed and sent together: a snapshot with a larger one is refused. */
+export const REVISION_SIZE_MAX_BYTES: number = 8 * MIB;
+/**
+ * Nodes in the manifest of a state (store/state-tree.ts). One of the highest level covers 2^26 revisions or more: so many are
+ * there for a million a second over fifty days.
+ */
+export const TOP_NODES_MAX = 65_536;
+
+// ---- operations of the cluster itself
+
+/** One statement in evidence; most are short. */
+export const STATEMENT_SIZE_MAX_BYTES: number = 256 * KIB;
+/** The most keys that a cluster has for its operators. */
+export const OPERATORS_MAX: number = MAX_MEMBERS;
+/** The most bytes that the signatures of one change have: all operators may be replaced by others. */
+export const JOINT_SIGNATURE_MAX_BYTES: number = 2 * OPERATORS_MAX * SIGNATURE_SIZE_BYTES;
+/** The most bytes that a change of members has. */
+export const VIEW_CHANGE_SIZE_MAX_BYTES: number = 64 * KIB;
+/** Views that an announcement leads through: who was away for more is replaced. */
+export const ANNOUNCED_VIEWS_MAX = 64;
+
 // ---- messages
 
 /**
@@ -95,6 +137,10 @@ const VOTES_SIZE_BYTES = MAX_MEMBERS * VOTE_SIZE_BYTES;
 const INSTANCE_SIZE_BYTES = MAX_VALUE_SIZE_BYTES + MAX_BODIES_SIZE_BYTES + 4 * MAX_BUNDLES_PER_VALUE;
 const CLAIM_SIZE_BYTES = 2 * (DIGEST_SIZE_BYTES + 16) + VOTES_SIZE_BYTES;
 const STOP_DATA_SIZE_BYTES = MAX_CLAIMS * CLAIM_SIZE_BYTES + VOTES_SIZE_BYTES + SIGNATURE_SIZE_BYTES;
+/** With its signatures, each part behind its length. */
+const SIGNED_VIEW_SIZE_BYTES = VIEW_CHANGE_SIZE_MAX_BYTES + JOINT_SIGNATURE_MAX_BYTES + 8;
+/** Number, size, count of rows, hash. */
+const NODE_SIZE_BYTES = 24 + DIGEST_SIZE_BYTES;
 
 /** Inner size, outer size, and what it means. */
 const FITS: readonly (readonly [number, number, string])[] = [
@@ -123,6 +169,37 @@ const FITS: readonly (readonly [number, number, string])[] = [
     "a SYNC with the largest STOPDATA of every member fits a message",
   ],
   [STATE_PART_SIZE_BYTES + ENVELOPE_BYTES, FRAME_SIZE_BYTES_MAX.bulk, "a part of a state fits a message"],
+  [
+    TOP_NODES_MAX * NODE_SIZE_BYTES + INSTANCE_SIZE_BYTES + 2 * VOTES_SIZE_BYTES + ENVELOPE_BYTES,
+    FRAME_SIZE_BYTES_MAX.bulk,
+    "the nodes of a manifest fit a message, beside an instance and certificates",
+  ],
+  [
+    OPERATION_RECORDS_MAX + TXN_OPS_TOTAL_MAX,
+    CHANGES_PER_REVISION_MAX,
+    "all that an operation deletes and puts fits a revision",
+  ],
+  [TXN_OPS_TOTAL_MAX, OPERATION_RECORDS_MAX / 2, "a lease has room for all keys of a transaction"],
+  [
+    OPERATION_WRITTEN_MAX_BYTES + MAX_OPERATION_SIZE_BYTES,
+    REVISION_SIZE_MAX_BYTES,
+    "what an operation brings and what it writes beside fit a revision",
+  ],
+  [MAX_OPERATION_SIZE_BYTES, OPERATION_WRITTEN_MAX_BYTES, "any one key can be deleted, or its value kept"],
+  [OPERATION_WRITTEN_MAX_BYTES, OPERATION_READ_MAX_BYTES, "values that an operation may keep it may read"],
+  [STOP_DATA_SIZE_BYTES + ENVELOPE_BYTES, STATEMENT_SIZE_MAX_BYTES, "any STOPDATA can be evidence"],
+  [MAX_VALUE_SIZE_BYTES + ENVELOPE_BYTES, STATEMENT_SIZE_MAX_BYTES, "any value can be an exhibit"],
+  [2 * STATEMENT_SIZE_MAX_BYTES + ENVELOPE_BYTES, MAX_OPERATION_SIZE_BYTES, "evidence fits an operation"],
+  [
+    SIGNED_VIEW_SIZE_BYTES + ENVELOPE_BYTES,
+    MAX_OPERATION_SIZE_BYTES,
+    "a change of members fits an operation",
+  ],
+  [
+    ANNOUNCED_VIEWS_MAX * SIGNED_VIEW_SIZE_BYTES + ENVELOPE_BYTES,
+    FRAME_SIZE_BYTES_MAX.bulk,
+    "the longest announcement of views fits a message",
+  ],
   [SYNC_AMONG_VOTES_SIZE_BYTES, FRAME_SIZE_BYTES_MAX.vote, "a SYNC among votes fits their lane"],
   [VOTE_LANE_SIZE_BYTES, FRAME_SIZE_BYTES_MAX.vote, "a bundle among votes fits their lane"],
   [FRAME_SIZE_BYTES_MAX.vote, QUEUE_SIZE_BYTES_MAX.vote, "a vote can wait for a slow peer"],
@@ -136,4 +213,4 @@ const FITS: readonly (readonly [number, number, string])[] = [
   [UNDURABLE_SIZE_BYTES_MAX, LOG_OVERLOAD_SIZE_BYTES, "catching up alone refuses no requests"],
   [2 * LOG_OVERLOAD_SIZE_BYTES, LOG_BUFFER_SIZE_BYTES, "requests are refused long before the log gives up"],
 ];
-for (const [inner, outer, meaning] of FITS) assert(inner <= outer, `${meaning}: ${inner} of ${outer} bytes`);
+for (const [inner, outer, meaning] of FITS) assert(inner <= outer, `${meaning}: ${inner} of ${outer}`);

@@ -12,7 +12,7 @@ import { memberEnvironment, memberNodeFlags } from "../node/v8-flags.ts";
 const STOP_TIMEOUT_MS = 3_000;
 
 /** What a supervised master says of itself, at each change. */
-export const masterReportSchema = z.object({
+const masterReportSchema = z.object({
   serving: z.boolean(),
   /** Name of the leader, null while none is known. */
   leader: z.string().nullable(),

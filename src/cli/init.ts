@@ -1,10 +1,12 @@
 /**
  * `kmmr init`: keys, certificates and config files for the masters of a real cluster.
  */
+
 import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { isIP } from "node:net";
 import { basename, dirname, join, resolve } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
+import { OPERATORS_MAX } from "../base/limits.ts";
 import { faultsTolerated } from "../consensus/membership.ts";
 import { formatEndpoint, isLoopback, parseAddress } from "../node/address.ts";
 import {
@@ -17,7 +19,6 @@ import {
 import { FolderError, folderProblem, makeFolder } from "../node/folder.ts";
 import { CLOCK_BOUND_MS, type Genesis, GenesisError } from "../node/genesis.ts";
 import { HOST_FOLDER, type ServiceKind } from "../node/services.ts";
-import { OPERATORS_MAX } from "../replica/signed-change.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { initFromCards } from "./init-cards.ts";
 import { FORMS, FORMS_FOLDER, type Form, formText, isForm, writeForm } from "./init-forms.ts";

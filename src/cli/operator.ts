@@ -2,14 +2,16 @@
  * `kmmr operator`: whose signatures change the cluster, and changing that. Enough of those in force have to sign it, and enough of
  * those that there are from then on: so the cluster always has somebody who can change it.
  */
+
 import { existsSync } from "node:fs";
 import { Command, InvalidArgumentError } from "commander";
 import { equalBytes, fromByteString, fromHex, toHex } from "../base/bytes.ts";
+import { OPERATORS_MAX } from "../base/limits.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { CARD_ENDING, parseCard } from "../node/cards.ts";
 import { HOST_FOLDER } from "../node/services.ts";
 import { followViews, signatoriesFor } from "../node/view-chain.ts";
-import { indexOfKey, OPERATORS_MAX, type Operators, soleOperator } from "../replica/signed-change.ts";
+import { indexOfKey, type Operators, soleOperator } from "../replica/signed-change.ts";
 import { encodeViewChange } from "../replica/view-change.ts";
 import { callAny } from "./call-any.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";

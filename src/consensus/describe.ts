@@ -29,7 +29,7 @@ export function shortDigest(digest: Uint8Array): string {
 }
 
 /** A message with its ballot, instance and digest, as far as it has them. */
-export function describeMessage(message: Message): string {
+function describeMessage(message: Message): string {
   switch (message.type) {
     case "propose":
       return `propose${message.fast ? " fast" : ""} r${message.regency} c${message.cid} ${describeValue(message.value)}`;

@@ -4,10 +4,11 @@
  * And what is put on record and convicts nobody: a result against that of a quorum (dissent.ts).
  * Anybody who has the genesis can check it, without having been there.
  */
+
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { type Hasher, SIGNATURE_SIZE_BYTES, type Verifier } from "../base/crypto.ts";
-import { MAX_CLAIMS, MAX_MEMBERS } from "../base/limits.ts";
+import { MAX_CLAIMS, MAX_MEMBERS, STATEMENT_SIZE_MAX_BYTES } from "../base/limits.ts";
 import { CertificateChecker } from "./certificates.ts";
 import type { SignedStatement } from "./fault.ts";
 import { flawOfValue, isFalsePart, nameOfPart } from "./flaws.ts";
@@ -15,8 +16,6 @@ import type { Membership } from "./membership.ts";
 import { decodeStopDataBody, type StopDataBody } from "./messages.ts";
 import { valueDigest } from "./value.ts";
 
-/** Most are short. The longest report for a leader change that can be decoded fits. */
-const STATEMENT_SIZE_MAX_BYTES: number = 256 << 10;
 const DIGEST_SIZE_BYTES = 32;
 const KIND_SIZE_MAX_BYTES = 32;
 /** Kinds of statements that end with how far their signer had executed. */

@@ -41,11 +41,6 @@ function mayBeFast(core: Core): boolean {
   return core.options.certifyInstances > 1;
 }
 
-/** Whether all members sign ACCEPTs for this instance, also where it was decided without (catch-up.ts). */
-export function isCertifying(core: Core, cid: number): boolean {
-  return mayBeFast(core) && cid % core.options.certifyInstances === 0;
-}
-
 /**
  * Appends the own WRITE with value and bodies, and sends it when that is on disk. From here on it is reported in
  * every leader change until a certificate covers the instance.

@@ -144,7 +144,7 @@ function resend(core: Core): void {
 }
 
 /** Sends the own messages (`Core.ownVotes`) again, to all or to one member. */
-export function resendVotes(core: Core, to?: number): void {
+function resendVotes(core: Core, to?: number): void {
   const { propose, write, accept } = core.ownVotes;
   const behind = core.peers.some(({ decided }, member) => member !== core.self && decided < core.lastDecided);
   const again = behind ? (core.ownVotes.again ?? []) : [];

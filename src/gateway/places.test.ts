@@ -35,7 +35,9 @@ async function dial(context: TestContext, port: number, host: number): Promise<n
 function isServed(socket: net.Socket): Promise<boolean> {
   if (socket.destroyed) return Promise.resolve(false);
   socket.write("GET /version HTTP/1.1\r\nHost: x\r\n\r\n");
-  return new Promise((resolve) => socket.once("data", () => resolve(true)).once("close", () => resolve(false)));
+  return new Promise((resolve) =>
+    socket.once("data", () => resolve(true)).once("close", () => resolve(false)),
+  );
 }
 
 async function countServed(sockets: readonly net.Socket[]): Promise<number> {

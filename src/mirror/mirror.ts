@@ -206,7 +206,10 @@ export class Mirror {
   async #copy(client: EtcdClient, store: Store): Promise<void> {
     let events: readonly WatchEvent[];
     try {
-      events = store.events(this.#revision + 1, store.revision, EVENTS_AT_ONCE);
+      events = store.events(this.#revision + 1, store.revision, {
+        countMax: EVENTS_AT_ONCE,
+        sizeMaxBytes: Number.POSITIVE_INFINITY,
+      });
     } catch (error) {
       if (error instanceof StoreError) throw new MadeAnew("what it lacks was compacted meanwhile");
       throw error;

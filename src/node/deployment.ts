@@ -30,7 +30,7 @@ import { SERVICE_FILES, type Services, serviceText } from "./services.ts";
 export const CONFIG_FILE = "kmmr.yaml";
 export const GENESIS_FILE = "genesis.json";
 /** What a master that comes later begins with beside the genesis. */
-export const VIEW_FILE = "view.json";
+const VIEW_FILE = "view.json";
 /** Folder with what etcdctl needs. */
 export const ADMIN_FOLDER = "admin";
 /** Folders of what is kept offline. */

@@ -2,14 +2,16 @@
  * The genesis document: which cluster this is, its first members with their keys and addresses, and the keys
  * of the operators who may change them. The same on every master, written once by `kmmr init`, never changed.
  */
+
 import { randomBytes } from "node:crypto";
 import { parse } from "yaml";
 import { z } from "zod";
 import { fromHex, toHex } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
+import { OPERATORS_MAX } from "../base/limits.ts";
 import { Membership, MembershipError } from "../consensus/membership.ts";
 import { INITIAL_SETTINGS } from "../replica/settings.ts";
-import { OPERATORS_MAX, type Operators } from "../replica/signed-change.ts";
+import type { Operators } from "../replica/signed-change.ts";
 
 /** A genesis that cannot be used: `problems` holds one line for each thing to correct. */
 export class GenesisError extends Error {

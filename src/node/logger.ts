@@ -42,7 +42,7 @@ export function readableLine(line: string, colour: boolean): string {
 }
 
 /** The sink of a process: JSON lines, or readable ones when standard error is a terminal. */
-export function standardErrorSink(): LogSink {
+function standardErrorSink(): LogSink {
   // Synchronous writes: the last lines before a crash are the ones that matter.
   const output = pino.destination({ fd: 2, sync: true });
   if (process.stderr.isTTY !== true) return output;

@@ -2,14 +2,15 @@
  * Operations of the cluster itself, ordered among those of clients. The upper half of an operation's first byte says of
  * which kind it is: 0 for the store's (store/operation.ts), which are nearly all and carry nothing more for it.
  */
+
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
+import { VIEW_CHANGE_SIZE_MAX_BYTES } from "../base/limits.ts";
 import { type Evidence, readEvidenceBytes, writeEvidence } from "../consensus/evidence.ts";
 import { encodeOperation } from "../store/operation.ts";
 import type { Operation } from "../store/types.ts";
 import { type BroadcastRequest, encodeBroadcast } from "./broadcast-request.ts";
 import { readSigned, type SignedChange, writeSigned } from "./signed-change.ts";
-import { VIEW_CHANGE_SIZE_MAX_BYTES } from "./view-change.ts";
 
 export type ClusterOperation =
   /** A member needs a state from after now: the next instance that may have a checkpoint behind it has one. */

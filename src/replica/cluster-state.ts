@@ -41,7 +41,7 @@ import { type Witness, Witnesses } from "./witnesses.ts";
  */
 export const EXECUTION_RULES = 8;
 /** The first rules with users and roles. */
-export const AUTH_RULES = 2;
+const AUTH_RULES = 2;
 /** The first rules by which a lease ends a moment after its time. */
 export const LEASE_GRACE_RULES = 4;
 /** The first rules by which one statement convicts that is wrong in itself. */

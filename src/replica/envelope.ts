@@ -2,17 +2,16 @@
  * Messages and log records of one view among those of others. What belongs to the first view stands as it is. The rest is
  * behind a mark with which no message and no record begins.
  */
+
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
+import { ANNOUNCED_VIEWS_MAX, VIEW_CHANGE_SIZE_MAX_BYTES } from "../base/limits.ts";
 import { encodeLogEntry } from "../consensus/log-records.ts";
 import { decodeMessage, type Message } from "../consensus/messages.ts";
 import { valueDigest } from "../consensus/value.ts";
 import { readSigned, type SignedChange, writeSigned } from "./signed-change.ts";
-import { VIEW_CHANGE_SIZE_MAX_BYTES } from "./view-change.ts";
 
 const FIRST_VIEW = 1;
-/** Views that an announcement leads through: who was away for more is replaced. */
-export const ANNOUNCED_VIEWS_MAX = 64;
 const Mark = { later: 0xff, announcement: 0xfe, ending: 0xfd } as const;
 const scratch = new Writer(1024);
 

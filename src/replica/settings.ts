@@ -2,8 +2,10 @@
  * Settings of the cluster: limits that decide how an operation is executed. They are part of the replicated state, and
  * the operator changes them with a signed operation that all members execute at the same place.
  */
+
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
-import { TXN_OPS_MAX, TXN_OPS_TOTAL_MAX } from "../store/request-checks.ts";
+import { TXN_OPS_TOTAL_MAX } from "../base/limits.ts";
+import { TXN_OPS_MAX } from "../store/request-checks.ts";
 import { QUOTA_DEFAULT_BYTES } from "../store/store.ts";
 
 /** The settings in the order in which they are written, each with the bounds of its value. */

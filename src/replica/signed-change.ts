@@ -2,10 +2,11 @@
  * What only the operators may do: a change with their signatures. One key is enough where one party runs the cluster. Where
  * several do, each view names the keys of all, and how many of them have to sign.
  */
+
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, type Reader, type Writer } from "../base/codec.ts";
 import { SIGNATURE_SIZE_BYTES, type Verifier } from "../base/crypto.ts";
-import { MAX_MEMBERS } from "../base/limits.ts";
+import { JOINT_SIGNATURE_MAX_BYTES, OPERATORS_MAX } from "../base/limits.ts";
 
 export interface Operators {
   /** So many of them have to sign. */
@@ -28,11 +29,7 @@ export interface Signatories {
   readonly groups: readonly Operators[];
 }
 
-/** The most keys that a cluster has for its operators. */
-export const OPERATORS_MAX: number = MAX_MEMBERS;
 const PUBLIC_KEY_SIZE_BYTES = 32;
-/** The most bytes that the signatures of one change have: all operators may be replaced by others. */
-export const JOINT_SIGNATURE_MAX_BYTES: number = 2 * OPERATORS_MAX * SIGNATURE_SIZE_BYTES;
 
 export function soleOperator(publicKey: Uint8Array): Operators {
   return { needed: 1, publicKeys: [publicKey] };

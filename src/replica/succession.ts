@@ -5,8 +5,10 @@
  * To the host members have numbers that stay; inside a view they have places. Whoever is late learns how its view ended by
  * decisions of that view, which the others keep for a while, or else takes the state of the newest view.
  */
+
 import { assert } from "../base/assert.ts";
 import { DecodeError } from "../base/codec.ts";
+import { ANNOUNCED_VIEWS_MAX } from "../base/limits.ts";
 import type { Membership } from "../consensus/membership.ts";
 import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
 import { laneFor } from "../consensus/outbox.ts";
@@ -20,7 +22,7 @@ import type {
   ReplicaInput,
   ReplicaOutput,
 } from "./contract.ts";
-import { ANNOUNCED_VIEWS_MAX, type Envelope, isPlain, unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
+import { type Envelope, isPlain, unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
 import { outward } from "./outward.ts";
 import { type Ending, Replica } from "./replica.ts";
 import type { Operators, SignedChange } from "./signed-change.ts";

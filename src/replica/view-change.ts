@@ -46,8 +46,6 @@ const RESCUE_DOMAIN = "kmmr/rescue/1";
 const PUBLIC_KEY_SIZE_BYTES = 32;
 const TEXT_SIZE_MAX_BYTES = 256;
 const CLIENT_URLS_MAX = 16;
-/** The most bytes that a change has. */
-export const VIEW_CHANGE_SIZE_MAX_BYTES: number = 64 << 10;
 
 /** The bytes to sign. */
 export function encodeViewChange({

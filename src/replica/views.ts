@@ -6,6 +6,7 @@
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import type { Hasher, Verifier } from "../base/crypto.ts";
+import { VIEW_CHANGE_SIZE_MAX_BYTES } from "../base/limits.ts";
 import { type Member, type Membership, MembershipError, partyOf } from "../consensus/membership.ts";
 import type { Master } from "../store/permits.ts";
 import type { Store } from "../store/store.ts";
@@ -16,7 +17,6 @@ import {
   type MemberCard,
   membershipOf,
   signatoriesOfView,
-  VIEW_CHANGE_SIZE_MAX_BYTES,
   type ViewChange,
 } from "./view-change.ts";
 

@@ -72,26 +72,34 @@ export class Generation {
     this.#tables[table]!.scan(from, to, (at) => visit(this.#rowAt(at)));
   }
 
+  #keyAt(at: number): Uint8Array {
+    return this.#buffer.subarray(at + HEADER_SIZE_BYTES, this.#keyEnd(at));
+  }
+
+  #keyEnd(at: number): number {
+    return at + HEADER_SIZE_BYTES + readU32(this.#buffer, at);
+  }
+
+  /** With so many bytes behind it; undefined where it is deleted. */
+  #valueAt(at: number, behindBytes: number): Uint8Array | undefined {
+    const start = this.#keyEnd(at);
+    const length = readU32(this.#buffer, at + 4);
+    return length === DELETED ? undefined : this.#buffer.subarray(start, start + length + behindBytes);
+  }
+
   #rowAt(at: number, name?: string): Row {
-    const buffer = this.#buffer;
-    const start = at + HEADER_SIZE_BYTES + readU32(buffer, at);
-    const length = readU32(buffer, at + 4);
-    const key = buffer.subarray(at + HEADER_SIZE_BYTES, start);
-    const value = length === DELETED ? undefined : buffer.subarray(start, start + length);
-    return { name: name ?? toByteString(key), key, value };
+    const key = this.#keyAt(at);
+    return { name: name ?? toByteString(key), key, value: this.#valueAt(at, 0) };
   }
 
   /** Hands on all rows of a table in order, each value with its checksum behind it. Nothing is set any more after that. */
   seal(table: Table, take: (key: Uint8Array, checkedValue: Uint8Array | undefined) => void): void {
-    const buffer = this.#buffer;
     this.#tables[table]!.scan("", undefined, (at) => {
-      const keyAt = at + HEADER_SIZE_BYTES;
-      const start = keyAt + readU32(buffer, at);
-      const length = readU32(buffer, at + 4);
-      if (length !== DELETED) putChecksum(buffer, keyAt, start + length);
-      const checked =
-        length === DELETED ? undefined : buffer.subarray(start, start + length + CRC_SIZE_BYTES);
-      take(buffer.subarray(keyAt, start), checked);
+      const checked = this.#valueAt(at, CRC_SIZE_BYTES);
+      if (checked !== undefined) {
+        putChecksum(this.#buffer, at + HEADER_SIZE_BYTES, this.#keyEnd(at) + checked.length - CRC_SIZE_BYTES);
+      }
+      take(this.#keyAt(at), checked);
       return true;
     });
   }

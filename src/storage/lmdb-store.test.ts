@@ -65,9 +65,7 @@ test("the store on LMDB, with restarts, is the store in memory", async () => {
   }
   const from = Math.max(inMemory.compactRevision, 1);
   const eventsOf = (store: Store) =>
-    store
-      .events(from, store.revision, Number.POSITIVE_INFINITY)
-      .map(({ type, kv, prevKv }) => ({ type, kv, prevKv }));
+    store.events(from, store.revision).map(({ type, kv, prevKv }) => ({ type, kv, prevKv }));
   assert.deepEqual(eventsOf(onDisk), eventsOf(inMemory));
   await engine.close();
 });

@@ -85,9 +85,15 @@ const past = store.revision - Math.floor(putCount / 2);
 read("lists of 500, in the past", 100, () =>
   store.range(rangeOf("/registry/pods/", "/registry/pods0", { limit: 500, revision: past })),
 );
-read("1000 events from the engine", 50, (i) => store.events(10 + i * 1000, store.revision, 1000));
+read("1000 events from the engine", 50, (i) =>
+  store.events(10 + i * 1000, store.revision, { countMax: 1000, sizeMaxBytes: Number.POSITIVE_INFINITY }),
+);
 read("1000 recent events with previous", 20, (i) => {
-  for (const event of store.events(store.revision - 1000 - i * 1000, store.revision, 1000)) event.prevKv;
+  for (const event of store.events(store.revision - 1000 - i * 1000, store.revision, {
+    countMax: 1000,
+    sizeMaxBytes: Number.POSITIVE_INFINITY,
+  }))
+    event.prevKv;
 });
 
 const records = store.revision;

@@ -20,7 +20,7 @@ const MASTERS = new Map([70n, -5n].map((id) => [id, { name: String(id), party: S
 function changesOf(store: Store): string[] {
   const { permits } = store;
   permits.parties = { ...permits.parties, masters: MASTERS };
-  return store.events(1, store.revision, 99).map((record) => {
+  return store.events(1, store.revision).map((record) => {
     const [author, owner] = [record.author, record.owner].map((number) => permits.masterOf(number)?.name);
     return `${record.type} ${record.key} by ${author} at ${record.timeMs}, owner ${owner}`;
   });

@@ -27,7 +27,7 @@ export interface Difference {
 }
 
 /** So many are named; the others are as wrong. */
-export const DIFFERENCES_MAX = 100;
+const DIFFERENCES_MAX = 100;
 
 export class Differences {
   readonly #space: Keyspace;

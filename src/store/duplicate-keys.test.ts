@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { TXN_OPS_TOTAL_MAX } from "../base/limits.ts";
 import { hasDuplicateKeys } from "./duplicate-keys.ts";
 import { decodeOperation, encodeOperation } from "./operation.ts";
-import { checkTxn, TXN_OPS_TOTAL_MAX } from "./request-checks.ts";
+import { checkTxn } from "./request-checks.ts";
 import { op, txnOf } from "./test-kit.ts";
 import type { DeleteRangeRequest, RequestOp } from "./types.ts";
 

@@ -8,9 +8,16 @@ import { decodeRecord, recordKey, type StoredRecord } from "./record.ts";
 
 /** Reading ends behind the first revision with which there are so many changes, or their records have so many bytes. */
 export interface EventBounds {
+  /** At least 1. */
   readonly countMax: number;
   readonly sizeMaxBytes: number;
 }
+
+/** All that there is. */
+export const NO_BOUNDS: EventBounds = {
+  countMax: Number.POSITIVE_INFINITY,
+  sizeMaxBytes: Number.POSITIVE_INFINITY,
+};
 
 /** Whether reading has ended for its bounds, so that there may be more behind these events. */
 export function reachesBounds(events: readonly StoredRecord[], bounds: EventBounds): boolean {

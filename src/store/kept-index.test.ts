@@ -54,7 +54,7 @@ function seen(store: Store): unknown {
     all(1_500),
     store.quotaUsedBytes,
     store.leaseTimeToLive(7n),
-    store.events(1_200, store.revision, 10_000).map(({ kv, prevKv }) => [kv, prevKv]),
+    store.events(1_200, store.revision).map(({ kv, prevKv }) => [kv, prevKv]),
   ];
 }
 

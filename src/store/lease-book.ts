@@ -2,15 +2,15 @@
  * Leases by agreed time: which exist, when each is due, and which keys hang on it. The next due one is on top
  * of a heap ordered by (expiry, id), so that every replica expires the same leases in the same order.
  */
+
 import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
+import { OPERATION_RECORDS_MAX, OPERATION_WRITTEN_MAX_BYTES, TXN_OPS_TOTAL_MAX } from "../base/limits.ts";
 import { LargeMap } from "./large-map.ts";
 import { LeaseKeys } from "./lease-keys.ts";
 import { mergeRuns } from "./merge-runs.ts";
 import { recordSizeBytes } from "./record.ts";
-import { TXN_OPS_TOTAL_MAX } from "./request-checks.ts";
-import { OPERATION_RECORDS_MAX, OPERATION_WRITTEN_MAX_BYTES } from "./work-budget.ts";
 
 /**
  * Keys that a lease may have before a transaction attaches more. They all go in one revision when it ends, and that
@@ -97,10 +97,19 @@ export class LeaseBook {
 
   add({ id, row, owner, ttlSeconds, expiresAtMs, extended }: LeaseFields): Lease {
     assert(this.get(id) === undefined, "a lease is added once");
-    const keys = new LeaseKeys();
-    const sentAtMs = Number.NEGATIVE_INFINITY;
-    const own = { sentAtMs, keys, keysSizeBytes: 0, heapIndex: this.#heap.length };
-    const lease = { id, row, owner, ttlSeconds, expiresAtMs, extended, ...own };
+    // No spread: V8 would keep those fields in an array of their own, which takes more memory.
+    const lease: Lease = {
+      id,
+      row,
+      owner,
+      ttlSeconds,
+      expiresAtMs,
+      extended,
+      sentAtMs: Number.NEGATIVE_INFINITY,
+      keys: new LeaseKeys(),
+      keysSizeBytes: 0,
+      heapIndex: this.#heap.length,
+    };
     this.#leases.add(nameOf(id), lease);
     this.#counts.set(owner, this.countOf(owner) + 1);
     this.#heap.push(lease);

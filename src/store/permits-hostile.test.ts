@@ -119,7 +119,7 @@ test("after a restore held keys are free, and claimed ones frozen until a vote",
   for (const key of ["/names/a", "/leader"]) old.run(1, op.put(key, "m1"));
   const engine = new MemoryEngine();
   const writer = new StateWriter({ engine, hasher, compactRevision: -1 });
-  for (const { kv, sub } of old.store.events(1, 100, 100))
+  for (const { kv, sub } of old.store.events(1, 100))
     writer.add({ ...kv!, type: "put", revision: kv!.modRevision, sub });
   writer.end();
   engine.commit();
@@ -276,7 +276,7 @@ test("a restore gives no second share for votes", () => {
   for (let i = 0; old.run(4, op.put(`/kmmr/a${i}/m4`, value)) === "ok"; i++);
   const engine = new MemoryEngine();
   const writer = new StateWriter({ engine, hasher, compactRevision: -1 });
-  for (const { kv, sub } of old.store.events(1, 1_000, 1_000))
+  for (const { kv, sub } of old.store.events(1, 1_000))
     writer.add({ ...kv!, type: "put", revision: kv!.modRevision, sub });
   writer.end();
   engine.commit();

@@ -4,15 +4,15 @@
  * chunk grows with what clients put into a revision, and a compaction that removes one record of a chunk has few others read
  * again. Which ones there are follows from the records alone.
  */
+
 import { compareBytes } from "../base/bytes.ts";
+import { CHANGES_PER_REVISION_MAX } from "../base/limits.ts";
 import { recordKey } from "./record.ts";
 import { CHUNK_ROWS } from "./state-tree.ts";
 
 const CHUNK_RECORDS_MAX = 1024;
-/** More changes than one revision can have (work-budget.ts, request-checks.ts) fit into so many parts. */
-const PARTS_PER_REVISION = 64;
-/** Further ones would all be in the last part. */
-export const CHANGES_PER_REVISION_MAX: number = PARTS_PER_REVISION * CHUNK_RECORDS_MAX;
+/** Further changes would all be in the last part. */
+const PARTS_PER_REVISION = CHANGES_PER_REVISION_MAX / CHUNK_RECORDS_MAX;
 /** Numbers of parts are above those of all other chunks. */
 export const FIRST_PART: number = 2 ** 52;
 /** The largest group that is one chunk. */

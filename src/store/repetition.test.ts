@@ -29,7 +29,7 @@ function history(seed: number, operations: number): RestoredChange[][] {
     else store.execute(op.put(key(), `${i}`, { lease }));
   }
   store.endBatch();
-  const changes = store.events(2, store.revision, Number.POSITIVE_INFINITY).map((record): RestoredChange => {
+  const changes = store.events(2, store.revision).map((record): RestoredChange => {
     const { type, modRevision: revision, sub, ...of } = record;
     const { key: name, createRevision, version, lease, value } = { ...of, ...record.kv };
     return type === "delete"

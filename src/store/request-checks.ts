@@ -2,6 +2,7 @@
  * What can be said of a request without the state: etcd's static checks, in its order. The door runs them
  * before an operation is ordered, every replica runs them again when it executes one.
  */
+import { TXN_OPS_TOTAL_MAX } from "../base/limits.ts";
 import { hasDuplicateKeys } from "./duplicate-keys.ts";
 import {
   CompareResult,
@@ -18,11 +19,6 @@ import {
 
 /** Default of etcd's --max-txn-ops: compares, or operations of one branch, nested ones added level by level. */
 export const TXN_OPS_MAX = 128;
-/**
- * Operations and compares of a transaction in all branches and levels together. etcd counts level by level alone,
- * so that one request of 1.5 MB can hold a hundred thousand; every master would stand while it executes them.
- */
-export const TXN_OPS_TOTAL_MAX = 16_384;
 
 export function checkRange(request: RangeRequest): StoreErrorCode | undefined {
   if (request.key === "") return StoreErrorCode.emptyKey;

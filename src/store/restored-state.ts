@@ -1,8 +1,12 @@
 /** What comes of another store, such as an etcd, in the terms of this one, and what of it this one cannot have. */
-import { REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
+import {
+  CHANGES_PER_REVISION_MAX,
+  OPERATION_RECORDS_MAX,
+  OPERATION_WRITTEN_MAX_BYTES,
+  REQUEST_SIZE_BYTES_MAX,
+  REVISION_SIZE_MAX_BYTES,
+} from "../base/limits.ts";
 import { recordSizeBytes } from "./record.ts";
-import { CHANGES_PER_REVISION_MAX } from "./record-chunks.ts";
-import { OPERATION_RECORDS_MAX, OPERATION_WRITTEN_MAX_BYTES } from "./work-budget.ts";
 
 /** One change of the history; `none` says that there was such a revision, of which nothing is left. */
 export type RestoredChange =
@@ -29,9 +33,6 @@ export interface RestoredLease {
 export class UnfitStateError extends Error {
   override name = "UnfitStateError";
 }
-
-/** Records of one revision are hashed and sent together (record-chunks.ts). */
-const REVISION_SIZE_MAX_BYTES: number = 8 * 1024 * 1024;
 
 /** How much the changes of a revision are. */
 export class RevisionSize {

@@ -74,7 +74,7 @@ function assertSameState(a: Store, b: Store): void {
   }
   const eventsOf = (store: Store) =>
     store
-      .events(Math.max(store.compactRevision, 1), store.revision, Number.POSITIVE_INFINITY)
+      .events(Math.max(store.compactRevision, 1), store.revision)
       .map(({ type, kv, prevKv }) => ({ type, kv, prevKv }));
   assert.deepEqual(plain(eventsOf(a)), plain(eventsOf(b)));
 }

@@ -8,9 +8,11 @@
  * message may have. Chunks and nodes without rows do not occur. Every hash names what it is of and its number, so that
  * no part passes for another.
  */
+
 import { concatBytes, fromByteString, readU32 } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { DIGEST_SIZE_BYTES, type Hasher } from "../base/crypto.ts";
+import { TOP_NODES_MAX } from "../base/limits.ts";
 
 export const CHUNK_ROWS = 64;
 export const NODE_CHILDREN = 256;
@@ -21,8 +23,6 @@ const LEAF_DOMAIN = fromByteString("kmmr/state/leaf/2");
 const NODE_DOMAIN = fromByteString("kmmr/state/node/2");
 const MISC_DOMAIN = fromByteString("kmmr/state/misc/2");
 const ROOT_DOMAIN = fromByteString("kmmr/state/root/2");
-/** A node of the highest level covers 2^26 revisions or more: so many are there for a million a second over fifty days. */
-const TOP_NODES_MAX = 1 << 16;
 
 /** Digest of a chunk, or of a node above it. */
 export interface Child {

@@ -108,7 +108,10 @@ class Pair {
   #events(from: number, countMax: number): void {
     const { store, model } = this;
     if (from < model.compactRevision) {
-      assert.throws(() => store.events(from, store.revision, countMax), StoreError);
+      assert.throws(
+        () => store.events(from, store.revision, { countMax, sizeMaxBytes: Number.POSITIVE_INFINITY }),
+        StoreError,
+      );
       return;
     }
     const all = model.events(from);
@@ -117,7 +120,7 @@ class Pair {
     );
     const expected = whole < 0 ? all : all.slice(0, whole);
     // Revisions at or above the compaction may still be partly there; those below may be gone.
-    const found = store.events(from, store.revision, countMax);
+    const found = store.events(from, store.revision, { countMax, sizeMaxBytes: Number.POSITIVE_INFINITY });
     const events = found.map(({ type, kv, prevKv }) => ({ type, kv, prevKv }));
     assert.deepEqual(plain(events), plain(expected));
   }

@@ -60,9 +60,7 @@ test("leases expire by agreed time, never early, in order, one revision each", (
   assert.equal(store.leaseTimeToLive(4n)!.expiresAtMs, 14499);
   run(store, 6500);
   assert.equal(keysOf(store), "d,e");
-  const events = store
-    .events(7, store.revision, 99)
-    .map((event) => `${event.kv.modRevision} ${event.kv.key}`);
+  const events = store.events(7, store.revision).map((event) => `${event.kv.modRevision} ${event.kv.key}`);
   assert.deepEqual(events, ["7 c", "8 a", "8 b"], "by expiry, then id; keys sorted");
   assert.equal(store.nextExpiryMs(), 14999);
   assert.deepEqual(run(store, 1, op.keepAlive(9n)), [
@@ -151,7 +149,7 @@ test("compaction: bounds, what stays readable, deleted keys", () => {
   assert.throws(() => store.range(rangeOf("a", "", { revision: 4 })), StoreError);
   assert.equal(store.range(rangeOf("a", "\0", { revision: 5 })).count, 1);
   assert.deepEqual(
-    store.events(5, 9, 99).map((event) => [event.type, event.kv.key, event.prevKv]),
+    store.events(5, 9).map((event) => [event.type, event.kv.key, event.prevKv]),
     [
       ["delete", "b", undefined],
       ["put", "c", undefined],
@@ -208,22 +206,23 @@ test("a revision is never split among answers to watchers", () => {
     const success = Array.from({ length: 5 }, (_, i) => op.put(`k${i}`, ""));
     run(store, 1, op.txn({ success }), op.put("x", ""), op.txn({ success }), op.put("y", ""));
     if (recentSizeBytes === 0) store = new Store({ engine, hasher: weakHasher });
-    const lengths = (from: number, countMax: number) => store.events(from, 9, countMax).length;
+    const lengths = (from: number, countMax: number) =>
+      store.events(from, 9, { countMax, sizeMaxBytes: Number.POSITIVE_INFINITY }).length;
     assert.deepEqual(
       [lengths(2, 1), lengths(2, 5), lengths(2, 6), lengths(2, 7), lengths(2, 99)],
       [5, 5, 6, 11, 12],
     );
     assert.equal(lengths(3, 1), 1);
     assert.equal(lengths(6, 9), 0);
-    assert.equal(store.events(2, 3, 99).length, 6);
+    assert.equal(store.events(2, 3).length, 6);
   }
 });
 
 test("events of recent revisions are shared, with their previous version", () => {
   const store = newStore();
   run(store, 1, op.put("a", "1"), op.put("a", "2"));
-  const [event] = store.events(3, 3, 9);
-  assert.equal(store.events(3, 3, 9)[0], event, "else each client that watches spells out each key");
+  const [event] = store.events(3, 3);
+  assert.equal(store.events(3, 3)[0], event, "else each client that watches spells out each key");
   assert.deepEqual(event!.prevKv!.value, fromByteString("1"));
 });
 

@@ -15,7 +15,7 @@ import { Authors } from "./authors.ts";
 import { ChangeDigest } from "./change-digest.ts";
 import { Differences } from "./differences.ts";
 import { type Engine, EngineCorruptError, Table } from "./engine.ts";
-import { readEvents } from "./event-reader.ts";
+import { type EventBounds, NO_BOUNDS, readEvents } from "./event-reader.ts";
 import { FixedHistory, hashedHistory } from "./history.ts";
 import {
   type Checkpoint,
@@ -70,7 +70,7 @@ import {
 /** etcd's --quota-backend-bytes default. */
 export const QUOTA_DEFAULT_BYTES: number = 2 * 1024 * 1024 * 1024;
 /** Record bytes kept in memory for watchers and fresh reads. */
-export const RECENT_DEFAULT_BYTES: number = 8 * 1024 * 1024;
+const RECENT_DEFAULT_BYTES: number = 8 * 1024 * 1024;
 /** Where keys are held for a time, agreed time goes on at least so often. */
 const TIME_STEP_MAX_MS = 2500;
 /**
@@ -576,39 +576,26 @@ export class Store {
 
   /**
    * The changes of the revisions from `fromRevision` to `toRevision` (both included; cut to the current one)
-   * in order. A revision is never split: it stops behind the first one with which there are `countMax` events
-   * or more, or records of `sizeMaxBytes`. Revisions made of nothing but compacted changes are left out. The event objects of recent
+   * in order. A revision is never split: it stops behind the first one with which it reaches the
+   * bounds. Revisions made of nothing but compacted changes are left out. The event objects of recent
    * revisions are shared by all callers. Throws StoreError `compacted`.
    */
-  events(
-    fromRevision: number,
-    toRevision: number,
-    countMax: number,
-    sizeMaxBytes: number = Number.POSITIVE_INFINITY,
-  ): StoredRecord[] {
+  events(fromRevision: number, toRevision: number, bounds: EventBounds = NO_BOUNDS): StoredRecord[] {
     if (fromRevision < this.compactRevision) throw new StoreError(StoreErrorCode.compacted);
     const from = Math.max(fromRevision, 1);
     const to = Math.min(toRevision, this.revision);
     if (from > to) return [];
-    return readEvents(this.#space, this.#engine, from, to, { countMax: Math.max(countMax, 1), sizeMaxBytes });
+    return readEvents(this.#space, this.#engine, from, to, bounds);
   }
 
   /**
    * The same for a watcher that keeps up: from memory, whatever was compacted since, so that a compaction in the
    * batch of the changes takes nothing from it. Undefined when the first revision is not in memory (any more).
    */
-  recentEvents(
-    fromRevision: number,
-    toRevision: number,
-    countMax: number,
-    sizeMaxBytes: number = Number.POSITIVE_INFINITY,
-  ): StoredRecord[] | undefined {
+  recentEvents(fromRevision: number, toRevision: number, bounds: EventBounds): StoredRecord[] | undefined {
     if (fromRevision < this.#space.recent.firstRevision) return undefined;
     const to = Math.min(toRevision, this.revision);
-    return readEvents(this.#space, this.#engine, fromRevision, to, {
-      countMax: Math.max(countMax, 1),
-      sizeMaxBytes,
-    });
+    return readEvents(this.#space, this.#engine, fromRevision, to, bounds);
   }
 
   // Digests

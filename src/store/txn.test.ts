@@ -63,14 +63,14 @@ test("what etcd does not see as duplicate runs in order, in one revision", () =>
     kvs.map((kv) => [kv.key, kv.createRevision, kv.version]),
     [["a", 4, 1]],
   );
-  const events = store.events(4, 4, 10).map((event) => [event.type, event.kv.key, event.prevKv?.modRevision]);
+  const events = store.events(4, 4).map((event) => [event.type, event.kv.key, event.prevKv?.modRevision]);
   assert.deepEqual(events, [
     ["delete", "a", 2],
     ["delete", "b", 3],
     ["put", "a", undefined],
   ]);
   run(store, op.txn({ success: [nest(op.put("a", "2")), nest(deleteA)] }));
-  const last = store.events(5, 5, 10).map((event) => [event.type, event.prevKv?.modRevision]);
+  const last = store.events(5, 5).map((event) => [event.type, event.prevKv?.modRevision]);
   assert.deepEqual(last, [
     ["put", 4],
     ["delete", 4],

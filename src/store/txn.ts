@@ -3,8 +3,9 @@
  * evaluated up front against the state before, then every chosen operation is checked against that state, and
  * only then anything is changed. A refused transaction has no effect at all, on any replica.
  */
+
 import { compareBytes } from "../base/bytes.ts";
-import { REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
+import { OPERATION_RECORDS_MAX, REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { recordsOfRange } from "./answer-load.ts";
 import type { KeyEntry } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
@@ -26,7 +27,7 @@ import {
   type TxnRequest,
   type TxnResult,
 } from "./types.ts";
-import { OPERATION_RECORDS_MAX, type WorkBudget } from "./work-budget.ts";
+import type { WorkBudget } from "./work-budget.ts";
 
 const NO_VALUE = new Uint8Array(0);
 /**

@@ -4,20 +4,13 @@
  * Every master counts the same: keys that exist, and the sizes of their records, never time or memory, nor what is
  * left of deleted keys. So all refuse the same requests, before anything is changed.
  */
+import {
+  OPERATION_READ_MAX_BYTES,
+  OPERATION_RECORDS_MAX,
+  OPERATION_WRITTEN_MAX_BYTES,
+} from "../base/limits.ts";
 import { StoreErrorCode } from "./types.ts";
 
-/**
- * Keys that one operation may touch by ranges, or by the end of a lease. All masters stand for 0.2 s while they delete
- * so many.
- */
-export const OPERATION_RECORDS_MAX = 32_768;
-/** Bytes of existing records that one operation may read: previous values, kept ones, compared ones. */
-export const OPERATION_READ_MAX_BYTES: number = 64 * 1024 * 1024;
-/**
- * Bytes that one operation may write beside its own: values that it keeps, and records of deletions, which have their
- * keys. A chunk of the state digest is hashed and sent as a whole, and has the records of 64 revisions.
- */
-export const OPERATION_WRITTEN_MAX_BYTES: number = 6 * 1024 * 1024;
 /**
  * So many of the largest operations of one master's clients fit into a batch; further ones are refused until the next.
  * Each master has its own share, so that nobody at one of them can have the requests at the others refused.

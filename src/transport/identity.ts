@@ -7,7 +7,7 @@ import type { TLSSocket } from "node:tls";
 import type { Lane } from "../replica/contract.ts";
 
 /** SHA-256 over a key's SubjectPublicKeyInfo, in lower-case hexadecimal. */
-export function keyFingerprint(publicKey: KeyObject): string {
+function keyFingerprint(publicKey: KeyObject): string {
   return createHash("sha256")
     .update(publicKey.export({ type: "spki", format: "der" }))
     .digest("hex");

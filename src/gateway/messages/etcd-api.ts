@@ -338,5 +338,3 @@ export const rpcs = {
   memberPromote: rpc("Cluster/MemberPromote", ofMember("MemberPromoteRequest"), memberListResponse),
   watch: rpc("Watch/Watch", watchRequest, watchResponse),
 } satisfies { readonly [name: string]: Rpc };
-
-export type RpcName = keyof typeof rpcs;

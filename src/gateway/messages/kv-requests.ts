@@ -24,7 +24,7 @@ import {
 const NO_BYTES = Buffer.alloc(0);
 
 /** Operations nest at most as deep as a Txn has operations; what is deeper is refused as too many. */
-export const TXN_DEPTH_MAX = 128;
+const TXN_DEPTH_MAX = 128;
 
 /** A Txn that nests deeper than any that could be executed. */
 export class TxnTooDeepError extends Error {

@@ -2,14 +2,16 @@
  * The settings of the cluster, and the chain of its views: anybody who may read the data sees them, and the signatures of the
  * operators change them.
  */
+
 import { fromByteString, toByteString } from "../../base/bytes.ts";
 import { SIGNATURE_SIZE_BYTES } from "../../base/crypto.ts";
+import { JOINT_SIGNATURE_MAX_BYTES } from "../../base/limits.ts";
 import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
 import type { Method, UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import type { ClusterRefusal, ClusterResult } from "../../replica/cluster-operation.ts";
 import { SETTING_NAMES } from "../../replica/settings.ts";
-import { JOINT_SIGNATURE_MAX_BYTES, type SignedChange } from "../../replica/signed-change.ts";
+import type { SignedChange } from "../../replica/signed-change.ts";
 import type { BackendErrorCode } from "../backend.ts";
 import { BACKEND_STATUS } from "../errors.ts";
 import { kmmrRpcs } from "../messages/kmmr-api.ts";

@@ -73,7 +73,7 @@ test("a store that begins with the snapshot of another one has all that it had, 
         const all = rangeOf("\0", "\0", { revision });
         assert.deepEqual(second.range(all), first.range(all));
         const events = (store: Store) =>
-          store.events(revision, revision, 1).map(({ type, key, kv, prevKv }) => ({ type, key, kv, prevKv }));
+          store.events(revision, revision).map(({ type, key, kv, prevKv }) => ({ type, key, kv, prevKv }));
         assert.deepEqual(events(second), events(first));
       }
       // Leases have their whole time again, so only what does not depend on time.
@@ -119,7 +119,7 @@ test("with higher revisions there is no history, and the keys are as they were",
   assert.equal(second.revision, 1_000_000_005);
   assert.equal(second.compactRevision, 1_000_000_005);
   assert.deepEqual(second.range(rangeOf("\0", "\0")).kvs, first.range(rangeOf("\0", "\0")).kvs);
-  assert.throws(() => second.events(5, 5, 1), /compacted/);
+  assert.throws(() => second.events(5, 5), /compacted/);
   assert.deepEqual([...second.versions("b")], []);
 });
 

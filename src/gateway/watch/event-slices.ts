@@ -23,7 +23,7 @@ export class EventSlices {
 
   /** For watchers that keep up: a compaction takes nothing from them that is still in memory. */
   readRecent(from: number, to: number): Slice | undefined {
-    const events = this.#store.recentEvents(from, to, SLICE.countMax, SLICE.sizeMaxBytes);
+    const events = this.#store.recentEvents(from, to, SLICE);
     return events === undefined ? this.read(from, to) : this.#slice(events, to);
   }
 
@@ -31,7 +31,7 @@ export class EventSlices {
   read(from: number, to: number): Slice | undefined {
     assert(from <= to, "events are read forwards");
     try {
-      return this.#slice(this.#store.events(from, to, SLICE.countMax, SLICE.sizeMaxBytes), to);
+      return this.#slice(this.#store.events(from, to, SLICE), to);
     } catch (error) {
       if (error instanceof StoreError) return undefined;
       throw error;
