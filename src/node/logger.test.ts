@@ -29,6 +29,7 @@ test("metrics have etcd's names, and count leader changes but not the first lead
     progress: () => ({ lastDecided: 10, lastExecuted: 9, behind: 1 }),
     pending: () => 3,
     logBufferedBytes: () => 0,
+    isLogDirect: () => true,
   });
   metrics.trace({ kind: "regency", regency: 1, leader: 0 });
   metrics.trace({ kind: "regency", regency: 2, leader: 1 });
