@@ -15,8 +15,8 @@ export interface StoreView {
   readonly compactRevision: number;
   /** Throws StoreError. */
   range(request: RangeRequest): RangeResult;
-  /** Events of the revisions from `from` to `to`, in order, about `countMax` of them. Throws StoreError. */
-  events(fromRevision: number, toRevision: number, countMax: number): readonly WatchEvent[];
+  /** Events of the revisions from `from` to `to`, in order. Throws StoreError. */
+  events(fromRevision: number, toRevision: number): readonly WatchEvent[];
   /** The checkpoint that it keeps. Of a Byzantine member nobody asks. */
   checkpoint?(): { readonly revision: number } | undefined;
   /** Who may change what, and who did. */

@@ -256,8 +256,10 @@ test("bundles that are refused for their origin's budget count as refused work",
       charge.call(this, peer, 20_000 * units);
     },
   );
-  for (const seq of [1, 2]) solo.receive(1, { type: "bundle", bundle: solo.forge.bundle(1, seq).encoded });
-  assert.equal(solo.replica.overview().members[1]!.refusedWork, 1);
+  // The leader hands one on, at its origin's cost.
+  solo.receive(0, { type: "bundle", bundle: solo.forge.bundle(2, 1).encoded });
+  solo.receive(2, { type: "bundle", bundle: solo.forge.bundle(2, 2).encoded });
+  assert.equal(solo.replica.overview().members[2]!.refusedWork, 1);
 });
 
 test("W13: a run of decisions that differs in any part from what was decided is thrown away", () => {
