@@ -110,7 +110,8 @@ export class HttpEndpoints {
     asker: object,
   ): Promise<HttpResponse> {
     const names = [...checks.keys()].filter((name) => !excluded.includes(name));
-    const reasons = await Promise.all(names.map((name) => checks.get(name)!(asker)));
+    // Async: else a check that throws leaves the rejection of one before it to nobody, which ends the process.
+    const reasons = await Promise.all(names.map(async (name) => checks.get(name)!(asker)));
     const lines = names.map((name, i) =>
       reasons[i] === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${reasons[i]}\n`,
     );
@@ -146,7 +147,13 @@ export class HttpEndpoints {
       const waiting = (this.#waiting ??= new Map());
       if (!waiting.has(asker)) waiting.set(asker, []);
       waiting.get(asker)!.push(resolve);
-      if (isFirst) backend.fence(this.#onRead);
+      try {
+        if (isFirst) backend.fence(this.#onRead);
+      } catch (error) {
+        // Else all who come would wait for a read that never began.
+        this.#waiting = undefined;
+        throw error;
+      }
     });
   }
 
