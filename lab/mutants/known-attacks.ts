@@ -125,9 +125,9 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
     file: `${CONSENSUS}/weaknesses-votes.test.ts`,
     test: "W10: of two WRITEs of a member",
     without: patch(
-      `${CONSENSUS}/instance.ts`,
-      "if (before !== undefined) return before.digestKey === digestKey ? undefined : before;",
-      "",
+      `${CONSENSUS}/second-votes.ts`,
+      'if (core.contradiction(what, one, other)) return "first";',
+      'if (member >= 0) return "second";',
     ),
   },
   {

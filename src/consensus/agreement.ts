@@ -5,11 +5,11 @@
  * arrival does not matter.
  */
 import type { Bundle } from "./bundle.ts";
-import { falseProposal } from "./contradictions.ts";
+import { falseProposal, type Proposed, unsoundProposal } from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import { completeValue, considerDecision } from "./decision.ts";
 import { isFast, logWrite, mayOfferFast, waitsForAll } from "./fast-path.ts";
-import type { KeptValue, OwnAccept } from "./instance.ts";
+import type { KeptValue, OwnAccept, Proposal } from "./instance.ts";
 import { isSpread, sendAhead } from "./late-bodies.ts";
 import { followVoters, showLeftOut } from "./left-out.ts";
 import { doubtAbout, faultOf, faultOfBodies, isLeap, noteTime } from "./proposal-check.ts";
@@ -110,7 +110,7 @@ function considerWrite(core: Core): void {
     proposal.verdict = fault !== undefined ? "invalid" : doubt !== undefined ? "doubtful" : "valid";
     if (fault !== undefined) {
       core.accuse(`invalid PROPOSE: ${fault}`);
-      falseProposal(core, proposal);
+      falseProposal(core, asProposed(core, proposal));
     }
     if (doubt === undefined) noteTime(core, proposal);
   }
@@ -126,7 +126,7 @@ function considerWrite(core: Core): void {
   const fault = faultOfBodies(kept, bodies);
   if (fault !== undefined) {
     proposal.verdict = "invalid";
-    core.report("unsound", core.leader, `PROPOSE ${fault}`);
+    unsoundProposal(core, core.leader, `PROPOSE ${fault}`, asProposed(core, proposal));
     core.accuse(`invalid PROPOSE: ${fault}`);
     return;
   }
@@ -152,6 +152,10 @@ function considerWrite(core: Core): void {
     logged: undefined,
   });
   ballot.writes.add(proposal.digest, { member: core.self, signature, logged: undefined });
+}
+
+function asProposed({ instance, regency }: Core, { encoded, signature }: Proposal): Proposed {
+  return { cid: instance.cid, regency, value: encoded, signature };
 }
 
 // ---- ACCEPT

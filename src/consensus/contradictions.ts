@@ -8,23 +8,17 @@ import type { Core } from "./core.ts";
 import { hides, withExhibit } from "./evidence.ts";
 import type { SignedStatement } from "./fault.ts";
 import { flawOfValue } from "./flaws.ts";
-import type { Proposal } from "./instance.ts";
 import {
   type AcceptClaim,
-  type AcceptSignature,
   type Collect,
   type DecisionCertificate,
   encodeSyncContent,
   type Message,
   type StopDataBody,
   type SyncBody,
-  type WriteSignature,
 } from "./messages.ts";
 import { bundleStatement, stopDataStatement, syncStatement, writeStatement } from "./statements.ts";
 import { valueDigest } from "./value.ts";
-
-/** Of each member; a correct one gives one in 32 instances, and when it is asked. */
-const DECIDEDS_KEPT = 16;
 
 /** A vote with the value that it is for. */
 export interface VoteFor<T> {
@@ -47,59 +41,6 @@ export function signedVote(core: Core, member: number, vote: VoteMessage): Signe
       ? writeStatement(core.membership.digest, vote.regency, vote.cid, vote.digest, vote.logged)
       : core.checker.statementOf({ regency: 0, ...vote }, { ...vote, member, late: vote.type === "decided" });
   return { member, statement: statement.slice(), signature: vote.signature };
-}
-
-export function twoWrites(
-  core: Core,
-  { cid, regency }: BallotName,
-  first: VoteFor<WriteSignature>,
-  second: VoteFor<WriteSignature>,
-  what = "WRITE",
-): void {
-  const signed = ({ digest, vote }: VoteFor<WriteSignature>): SignedStatement => ({
-    member: vote.member,
-    statement: writeStatement(core.membership.digest, regency, cid, digest, vote.logged).slice(),
-    signature: vote.signature,
-  });
-  core.contradiction(`two ${what}s in ballot (${cid}, ${regency})`, signed(first), signed(second));
-}
-
-export function twoAccepts(
-  core: Core,
-  ballot: BallotName,
-  first: VoteFor<AcceptSignature>,
-  second: VoteFor<AcceptSignature>,
-): void {
-  const what = `two ACCEPTs in ballot (${ballot.cid}, ${ballot.regency})`;
-  core.contradiction(what, signedAccept(core, ballot, first), signedAccept(core, ballot, second));
-}
-
-/** A DECIDED beside the newest ones of its member, whether its instance is decided here or not. */
-export function compareDecided(
-  core: Core,
-  member: number,
-  vote: Extract<Message, { type: "decided" }>,
-): void {
-  const { lastDecideds } = core.peers[member]!;
-  const before = lastDecideds.find(({ cid }) => cid === vote.cid);
-  if (before === undefined) {
-    if (lastDecideds.push(vote) > DECIDEDS_KEPT) lastDecideds.shift();
-  } else if (!equalBytes(before.digest, vote.digest)) {
-    core.contradiction(
-      `two DECIDEDs for instance ${vote.cid}`,
-      signedVote(core, member, before),
-      signedVote(core, member, vote),
-    );
-  }
-}
-
-function signedAccept(
-  { checker }: Core,
-  { cid, regency }: BallotName,
-  { digest, vote }: VoteFor<AcceptSignature>,
-): SignedStatement {
-  const statement = checker.statementOf({ cid, regency, digest }, vote).slice();
-  return { member: vote.member, statement, signature: vote.signature };
 }
 
 export function twoBundles(core: Core, first: Bundle, second: Bundle): void {
@@ -141,29 +82,48 @@ export function checkSync(core: Core, from: number, sync: SyncBody): boolean {
   return true;
 }
 
-/** ACCEPTs inside a certificate, be it true or not, beside those that their members gave to this one. */
+/** Votes inside a certificate, be it true or not, beside those that their members gave to this one. */
 export function compareCertified(core: Core, certificate: DecisionCertificate): void {
-  const { digest } = certificate;
+  const { cid, regency, digest } = certificate;
   const given = ballotOf(core, certificate)?.accepts.votes;
   for (const vote of certificate.accepts) {
-    const before = given?.[vote.member];
-    if (vote.late || vote.member === core.self || before === undefined || equalBytes(before.digest, digest))
-      continue;
-    // Anybody may have made it up: a bad signature says nothing of its member.
-    if (core.checker.accept(certificate, vote)) twoAccepts(core, certificate, before, { digest, vote });
-    return;
+    const { member } = vote;
+    if (vote.late) {
+      const before = core.peers[member]?.lastDecideds.find((decided) => decided.cid === cid);
+      if (before !== undefined) comparePassedOn(core, member, before, { ...before, ...vote, digest });
+    } else if (given?.[member] !== undefined) {
+      const before = { type: "accept", cid, regency, digest: given[member].digest, ...given[member].vote } as const;
+      comparePassedOn(core, member, before, { ...before, ...vote, digest });
+    }
   }
 }
 
 /** The same for the WRITEs behind a claim. */
-function compareClaimed(core: Core, claim: AcceptClaim): void {
-  const { digest } = claim;
-  const given = ballotOf(core, claim)?.writes.votes;
-  for (const vote of claim.writes) {
-    const before = given?.[vote.member];
-    if (vote.member === core.self || before === undefined || equalBytes(before.digest, digest)) continue;
-    if (core.checker.write(claim, vote)) twoWrites(core, claim, before, { digest, vote });
+function compareClaimed(core: Core, { cid, regency, digest, writes }: AcceptClaim): void {
+  const ballot = ballotOf(core, { cid, regency });
+  for (const vote of writes) {
+    const { member } = vote;
+    for (const given of [ballot?.writes.votes[member], ballot?.logged.votes[member]]) {
+      if (given === undefined) continue;
+      const before = { type: "write", cid, regency, digest: given.digest, ...given.vote } as const;
+      if (comparePassedOn(core, member, before, { ...before, ...vote, digest })) break;
+    }
   }
+}
+
+/** Returns whether the two convict. */
+function comparePassedOn(core: Core, member: number, given: VoteMessage, passedOn: VoteMessage): boolean {
+  if (member === core.self || equalBytes(given.digest, passedOn.digest)) return false;
+  const second = signedVote(core, member, passedOn);
+  // Anybody may have made it up: a bad signature says nothing of its member.
+  if (!core.checker.signedBy(member, second.statement, second.signature)) return false;
+  return core.contradiction(nameOfTwo(given), signedVote(core, member, given), second);
+}
+
+/** For people: two votes like this one. */
+export function nameOfTwo(vote: VoteMessage, kind: string = vote.type.toUpperCase()): string {
+  if (vote.type === "decided") return `two ${kind}s for instance ${vote.cid}`;
+  return `two ${kind}s in ballot (${vote.cid}, ${vote.regency})`;
 }
 
 function ballotOf({ instance, archive }: Core, { cid, regency }: BallotName) {
@@ -181,16 +141,50 @@ export function compareReports(core: Core, regency: number, first: Collect, seco
   core.contradiction(`two STOPDATAs for regency ${regency}`, one, other);
 }
 
-/** What a member reports for a leader change, beside the newest votes that it gave to this one. */
+/** A signed and sound report for a leader change, beside what its member has said to this one, and will. */
 export function compareWithVotes(core: Core, collect: Collect, report: StopDataBody): void {
   const { member } = collect;
   if (member === core.self) return;
+  const peer = core.peers[member]!;
+  const { lastReport: before } = peer;
+  if (before?.report.regency === report.regency) compareReports(core, report.regency, before.collect, collect);
+  else if (report.regency > (before?.report.regency ?? 0)) peer.lastReport = { collect, report };
+  if (report.decided !== undefined) compareCertified(core, report.decided);
   for (const claim of report.claims) compareClaimed(core, claim);
-  for (const vote of core.archive.newestOf(member, core.instance)) {
-    if (!hides(report, vote)) continue;
-    const what = `STOPDATA for regency ${report.regency} that hides a vote`;
-    core.contradiction(what, signedReport(core, collect), signedVote(core, member, vote));
+  for (const vote of votesOf(core, member, report.decided?.cid ?? 0)) {
+    if (!isHidden(report, vote)) continue;
+    const signed = signedVote(core, member, vote);
+    // A liar may have left hundreds that it did not sign, and a correct leader brings its report.
+    const isSigned = core.signedAtOwnCost(signed);
+    if (isSigned === true) core.contradiction(nameOfHiding(report), signedReport(core, collect), signed);
+    if (isSigned !== false) return;
+    if (!peer.suspect) core.suspect(member, "bad signature on a vote that its STOPDATA hides");
   }
+}
+
+function* votesOf(core: Core, member: number, certified: number): Iterable<VoteMessage> {
+  yield* core.archive.votesOf(member, core.instance, certified);
+  for (const waiting of core.future.values()) {
+    for (const { from, message } of waiting)
+      if (from === member && (message.type === "accept" || message.type === "write")) yield message;
+  }
+}
+
+/** A vote beside the newest report of its member, whatever becomes of the vote. */
+export function compareWithReport(core: Core, member: number, vote: VoteMessage): void {
+  const { lastReport: last } = core.peers[member]!;
+  if (last === undefined || !isHidden(last.report, vote)) return;
+  const { collect, report } = last;
+  core.contradiction(nameOfHiding(report), signedReport(core, collect), signedVote(core, member, vote));
+}
+
+function isHidden(report: StopDataBody, vote: VoteMessage): boolean {
+  if (vote.type === "decided" || (vote.type === "write" && vote.logged === undefined)) return false;
+  return hides(report, vote);
+}
+
+function nameOfHiding({ regency }: StopDataBody): string {
+  return `STOPDATA for regency ${regency} that hides a vote`;
 }
 
 /** A report whose signature was checked has a part that no correct member makes. */
@@ -198,24 +192,47 @@ export function falseReport(core: Core, collect: Collect, part: number): void {
   caughtAt(core, "STOPDATA that no correct member sends", signedReport(core, collect), Uint8Array.of(part));
 }
 
-/** Convicts the leader of the invalid PROPOSE of the ballot in progress, where that shows without knowing what was decided. */
-export function falseProposal(core: Core, { encoded, signature }: Proposal): void {
-  const { leader: member, regency, instance, membership, hasher } = core;
-  const flaw = flawOfValue(encoded, instance.cid);
-  if (flaw === undefined || signature === undefined) return;
-  const statement = writeStatement(
-    membership.digest,
-    regency,
-    instance.cid,
-    valueDigest(hasher, encoded),
-  ).slice();
-  if (!core.checker.signedBy(member, statement, signature))
-    core.suspect(member, "bad signature on a PROPOSE");
-  else caughtAt(core, `PROPOSE of ${flaw}`, { member, statement, signature }, encoded);
+/** A PROPOSE, as far as it is signed. */
+export type Proposed = BallotName & { readonly value: Uint8Array; readonly signature: Uint8Array | undefined };
+
+function signedProposal(
+  { membership, hasher }: Core,
+  member: number,
+  { cid, regency, value, signature }: Proposed,
+): SignedStatement | undefined {
+  if (signature === undefined) return undefined;
+  const statement = writeStatement(membership.digest, regency, cid, valueDigest(hasher, value)).slice();
+  return { member, statement, signature };
+}
+
+/** Convicts the leader of a PROPOSE that is invalid, where that shows without knowing what was decided. */
+export function falseProposal(core: Core, proposed: Proposed): void {
+  const flaw = flawOfValue(proposed.value, proposed.cid);
+  const member = core.membership.leaderOf(proposed.regency);
+  const signed = flaw === undefined ? undefined : signedProposal(core, member, proposed);
+  if (signed === undefined) return;
+  const isSigned = core.checker.signedBy(member, signed.statement, signed.signature);
+  if (isSigned) caughtAt(core, `PROPOSE of ${flaw}`, signed, proposed.value);
+  // It pays for more of them.
+  core.suspect(member, isSigned ? undefined : "bad signature on a PROPOSE");
+}
+
+/** Tells of a PROPOSE that convicts nobody, with its statement where that is signed. */
+export function unsoundProposal(core: Core, member: number, what: string, proposed: Proposed): void {
+  const signed = signedProposal(core, member, proposed);
+  core.report("unsound", member, what, signed !== undefined && core.signedAtOwnCost(signed) ? [signed] : []);
+}
+
+/** The same for a SYNC whose signature was checked. */
+export function unsoundSync(core: Core, what: string, sync: SyncBody): void {
+  const member = core.membership.leaderOf(sync.authority.regency);
+  const statement = syncStatementOf(core, sync).slice();
+  core.report("unsound", member, what, [{ member, statement, signature: sync.signature }]);
 }
 
 function caughtAt(core: Core, what: string, signed: SignedStatement, exhibit: Uint8Array): void {
-  core.report("unsound", signed.member, what, [signed]);
+  const fault = { fault: "unsound", member: signed.member, what, proof: [signed], isFlaw: true } as const;
+  core.effects.push({ type: "trace", event: { kind: "misbehaviour", ...fault } });
   core.application.caught(withExhibit(signed, exhibit));
 }
 

@@ -5,6 +5,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { toByteString } from "../base/bytes.ts";
+import { DecodeError } from "../base/codec.ts";
 import type { Hasher, Signer, Verifier } from "../base/crypto.ts";
 import { MAX_BODIES_SIZE_BYTES, MAX_CLAIMS } from "../base/limits.ts";
 import { AgreedClock } from "./agreed-clock.ts";
@@ -305,7 +306,7 @@ export class Core {
   catchUpTurn = 0;
   certificateAskedAtMs = 0;
   readonly #answeredAtMs = new Map<string, number>();
-  #checkedForOrigins = 0;
+  #checkedForOthers = 0;
 
   constructor(config: CoreConfig) {
     this.membership = config.membership;
@@ -433,8 +434,8 @@ export class Core {
     this.effects.push({ type: "trace", event: { kind: "complaint", member, duty, what } });
   }
 
-  /** One member sent both of these statements, and a correct one signs no two of the kind under one name. */
-  contradiction(what: string, first: SignedStatement, second: SignedStatement): void {
+  /** One member sent both of these statements, and a correct one signs no two of the kind under one name. Returns whether both are signed. */
+  contradiction(what: string, first: SignedStatement, second: SignedStatement): boolean {
     const { member } = first;
     const proof = [first, second];
     const areSigned = proof.every((signed) =>
@@ -446,6 +447,21 @@ export class Core {
     }
     this.suspect(member, areSigned ? undefined : `bad signature on one of ${what}`);
     if (member === this.leader) this.accuse(CAUGHT);
+    return areSigned;
+  }
+
+  /**
+   * Whether its member signed what came over its own link. It pays for the check, whoever's message brings that about; undefined
+   * where it has nothing left to pay with.
+   */
+  signedAtOwnCost({ member, statement, signature }: SignedStatement): boolean | undefined {
+    if (!this.budget.allows(member, this.monotonicMs)) {
+      this.#overspent(member);
+      return undefined;
+    }
+    this.budget.charge(member, 1);
+    this.#checkedForOthers += 1;
+    return this.checker.signedBy(member, statement, signature);
   }
 
   /**
@@ -474,14 +490,14 @@ export class Core {
     if (this.#paidFor.has(bundle)) return true;
     if (!this.validBundle(bundle)) return false;
     this.#paidFor.add(bundle);
-    this.#checkedForOrigins += 1;
+    this.#checkedForOthers += 1;
     this.originBudget.charge(bundle.origin, BUNDLE_OF_ORIGIN_UNITS);
     return true;
   }
 
-  /** Signatures checked so far, but for those that origins of bundles have paid for. */
+  /** Signatures checked so far, but for those that their signers have paid for. */
   get checkedForSenders(): number {
-    return this.checker.checked - this.#checkedForOrigins;
+    return this.checker.checked - this.#checkedForOthers;
   }
 
   /** Asks for another leader at the end of this step. */
@@ -509,8 +525,12 @@ export class Core {
     if (this.#isAlwaysHeard(from, type)) return true;
     const allows = type !== "bundle" || this.originBudget.allows(from, this.monotonicMs);
     if (allows && this.budget.allows(from, this.monotonicMs)) return true;
-    if (this.mayAnswer("overspent", from, 1000)) this.report("overspent", from, "causes too much work");
+    this.#overspent(from);
     return false;
+  }
+
+  #overspent(member: number): void {
+    if (this.mayAnswer("overspent", member, 1000)) this.report("overspent", member, "causes too much work");
   }
 
   #isAlwaysHeard(from: number, type: Message["type"]): boolean {
@@ -599,7 +619,8 @@ export class Core {
     let value: Value;
     try {
       value = decodeValue(encoded);
-    } catch {
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
       return undefined;
     }
     return this.keepValue(encoded, value);

@@ -43,4 +43,6 @@ export interface Fault {
   readonly what: string;
   /** What shows it to others; empty where only this member can know. */
   readonly proof: readonly SignedStatement[];
+  /** Where its one statement is wrong in itself, and so convicts (flaws.ts). */
+  readonly isFlaw?: true;
 }

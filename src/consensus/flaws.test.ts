@@ -1,7 +1,7 @@
 /** One signed statement that is wrong in itself convicts, and one that is not cannot be made to. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MAX_CLAIMS, MAX_MEMBERS } from "../base/limits.ts";
+import { MAX_BODIES_SIZE_BYTES, MAX_CLAIMS, MAX_MEMBERS } from "../base/limits.ts";
 import { DISSENT_RULES, FLAW_RULES } from "../replica/cluster-state.ts";
 import { TestCluster, testHasher, testVerifier } from "../replica/testing/cluster.ts";
 import { Forge, type MessageOf } from "../replica/testing/forge.ts";
@@ -14,6 +14,7 @@ import {
   readEvidence,
   withExhibit,
 } from "./evidence.ts";
+import { flawOfValue } from "./flaws.ts";
 import { stopDataStatement, writeStatement } from "./statements.ts";
 import { valueDigest } from "./value.ts";
 
@@ -53,6 +54,10 @@ for (const [flaw, encode] of Object.entries<(cid: number) => Uint8Array>({
   "a value of another instance": (cid) => forge.value([], { cid: cid + 1 }).encoded,
   "a value that repeats or skips bundles": (cid) =>
     forge.value([forge.bundle(1, 1), forge.bundle(1, 1)], { cid }).encoded,
+  "a value of more bytes than one may have": (cid) => {
+    const { reference } = forge.bundle(1, 1);
+    return forge.value([], { cid, bundles: [{ ...reference, sizeBytes: MAX_BODIES_SIZE_BYTES + 1 }] }).encoded;
+  },
 })) {
   test(`one false PROPOSE to one member convicts the leader: ${flaw}`, () => {
     const cluster = started();
@@ -63,9 +68,11 @@ for (const [flaw, encode] of Object.entries<(cid: number) => Uint8Array>({
     const value = { ...forge.value([], { cid }), encoded, digest: valueDigest(testHasher, encoded) };
     cluster.send(leader, (leader + 2) % 4, forge.propose(regency, value));
     cluster.run(50);
-    assert.deepEqual(verdicts(cluster, (leader + 3) % 4), [
+    // The leader itself knows nothing of it, and its own PROPOSE is a second lie.
+    assert.equal(
+      verdicts(cluster, (leader + 3) % 4)[0],
       `${leader} signed ${flaw} in instance ${cid}, regency ${regency}`,
-    ]);
+    );
   });
 }
 
@@ -94,6 +101,8 @@ test("no exhibit turns what a correct member signs against it", () => {
     assert.equal(refusalOf(cluster, againstReport(sound, part)), "badSignature");
   const ofAnother = forge.stopData(3, 2, { claims: [forge.claim([], 1, 2, digest)] });
   assert.equal(refusalOf(cluster, againstReport(ofAnother, 2)), "badSignature");
+  const full = { ...forge.bundle(1, 1).reference, sizeBytes: MAX_BODIES_SIZE_BYTES };
+  assert.equal(flawOfValue(forge.value([], { bundles: [full] }).encoded, 1), undefined);
   // Of a larger view before, and of an origin that has restarted.
   const value = forge.value([forge.bundle(6, 7), forge.bundle(6, 8), forge.bundle(6, 1, { incarnation: 2 })]);
   const statement = writeStatement(membership.digest, 1, 1, value.digest).slice();

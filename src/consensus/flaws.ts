@@ -3,6 +3,7 @@
  * under it convicts (evidence.ts).
  */
 import { DecodeError } from "../base/codec.ts";
+import { MAX_BODIES_SIZE_BYTES } from "../base/limits.ts";
 import type { CertificateChecker } from "./certificates.ts";
 import type { LoggedWrite, StopDataBody } from "./messages.ts";
 import { type BundleReference, decodeValue, type Value } from "./value.ts";
@@ -20,6 +21,7 @@ export function flawOfValue(encoded: Uint8Array, cid: number): string | undefine
     throw error;
   }
   if (value.cid !== cid) return "a value of another instance";
+  if (isOversized(value)) return "a value of more bytes than one may have";
   const last = new Map<number, BundleReference>();
   for (const bundle of value.bundles) {
     const before = last.get(bundle.origin);
@@ -27,6 +29,13 @@ export function flawOfValue(encoded: Uint8Array, cid: number): string | undefine
     last.set(bundle.origin, bundle);
   }
   return undefined;
+}
+
+/** By the sizes that it names. No correct member votes for it: either they are true, or they are not. */
+export function isOversized({ bundles }: Value): boolean {
+  let sizeBytes = 0;
+  for (const bundle of bundles) sizeBytes += bundle.sizeBytes;
+  return sizeBytes > MAX_BODIES_SIZE_BYTES;
 }
 
 function follows({ incarnation, seq }: BundleReference, before: BundleReference): boolean {

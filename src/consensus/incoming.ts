@@ -4,15 +4,16 @@
  */
 import { equalBytes, toByteString } from "../base/bytes.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
-import { compareDecided, twoAccepts, twoBundles, twoWrites, type VoteMessage } from "./contradictions.ts";
+import { compareWithReport, falseProposal, twoBundles, unsoundProposal, type VoteMessage } from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import { compareExecution } from "./dissent.ts";
 import { helpLate } from "./fast-path.ts";
-import type { Ballot, VoteSet } from "./instance.ts";
+import type { Ballot } from "./instance.ts";
 import { noteProposal } from "./leader-watch.ts";
 import { noteLateProposal, onValue } from "./left-out.ts";
-import type { AcceptSignature, Message, WriteSignature } from "./messages.ts";
+import type { AcceptSignature, Message } from "./messages.ts";
 import { INCARNATION_AHEAD_MAX_MS } from "./origin-table.ts";
+import { compareDecided, keepAccept, keepWrite } from "./second-votes.ts";
 import { readShown, showOther } from "./shown-votes.ts";
 import { valueDigest } from "./value.ts";
 import { voteForDecided } from "./vote-again.ts";
@@ -25,6 +26,8 @@ const KEPT_PER_MEMBER_AHEAD = 8;
 const REGENCIES_AHEAD = 3;
 const NO_HASH = new Uint8Array(32);
 
+type Propose = Extract<Message, { type: "propose" }>;
+type Votes = Pick<Ballot, "regency" | "writes" | "logged" | "accepts">;
 type InstanceMessage = Extract<Message, { type: "propose" | "write" | "accept" | "decided" | "value" }>;
 
 /**
@@ -40,8 +43,9 @@ export function onInstanceMessage(core: Core, from: number, message: InstanceMes
   if (decided > core.peers[from]!.decided) core.peers[from]!.decided = decided;
   if (message.type !== "propose" && message.type !== "value") reportExecution(core, from, message);
   if (message.type === "decided" && !core.isLearner) compareDecided(core, from, message);
+  if (message.type === "write" || message.type === "accept") compareWithReport(core, from, message);
   if (cid < core.instance.cid) {
-    if (message.type === "write" || message.type === "accept") compareLate(core, from, message, isShown);
+    if (message.type !== "decided" && message.type !== "value") compareLate(core, from, message, isShown);
     if (message.type === "accept" || message.type === "decided") lateAccept(core, from, message);
     if (message.type === "propose") voteForDecided(core, from, message);
     return;
@@ -91,107 +95,96 @@ function record(core: Core, from: number, message: InstanceMessage, isShown: boo
   }
   const { regency } = message;
   if (regency < 1 || regency > core.regency + REGENCIES_AHEAD) return;
-  // Votes of an older ballot can still decide, and then its value is asked for; its proposal leads to nothing.
-  if (message.type === "propose" && regency < core.regency) return;
   const ballot = core.instance.ballot(regency);
-  switch (message.type) {
-    case "propose":
-      recordProposal(core, from, message, ballot);
-      break;
-    case "write": {
-      const digestKey = toByteString(message.digest);
-      const { logged, signature } = message;
-      const write = { member: from, signature, logged };
-      const isFirst = recordWrite(core, message, message.digest, digestKey, write, ballot.writes);
-      if (logged !== undefined) ballot.logged.add(message.digest, write, digestKey);
-      if (isFirst && !isShown) showOther(core, from, message, ballot);
-      break;
-    }
-    case "accept": {
-      const accept = acceptOf(from, message);
-      if (core.peers[from]!.suspect && !core.checker.accept(message, accept)) return;
-      if (recordAccept(core, message, accept, ballot.accepts) && !isShown)
-        showOther(core, from, message, ballot);
-      break;
-    }
+  if (message.type === "propose") {
+    // Votes of an older ballot can still decide, and then its value is asked for; its proposal is a WRITE and no more.
+    if (regency < core.regency) compareProposal(core, from, message, ballot);
+    else recordProposal(core, from, message, ballot);
+    return;
   }
+  const isChecked = message.type === "accept" && core.peers[from]!.suspect;
+  if (isChecked && !core.checker.accept(message, acceptOf(from, message))) return;
+  recordVote(core, from, message, ballot, isShown);
 }
 
-/** Returns false where its sender gave one for another value before. */
-function recordWrite(
+function recordVote(
   core: Core,
-  message: Extract<Message, { type: "propose" | "write" }>,
-  digest: Uint8Array,
-  digestKey: string,
-  write: WriteSignature,
-  writes: VoteSet<WriteSignature>,
-): boolean {
-  const before = writes.add(digest, write, digestKey);
-  if (before !== undefined) twoWrites(core, message, before, { digest, vote: write });
-  return before === undefined;
+  from: number,
+  message: Extract<Message, { type: "write" | "accept" }>,
+  ballot: Votes,
+  isShown: boolean,
+): void {
+  const way = isShown ? "shown" : "link";
+  const counts =
+    message.type === "write"
+      ? keepWrite(core, from, message, toByteString(message.digest), ballot, way)
+      : keepAccept(core, acceptOf(from, message), message, ballot, way);
+  if (counts && !isShown) showOther(core, from, message, ballot);
 }
 
 /** A vote for a decided instance is looked at for what it may contradict: one that is shown nearly always comes so late. */
 function compareLate(
   core: Core,
   from: number,
-  message: Extract<Message, { type: "write" | "accept" }>,
+  message: Extract<Message, { type: "propose" | "write" | "accept" }>,
   isShown: boolean,
 ): void {
-  const ballot = core.archive.ballot(message.cid, message.regency);
+  const ballot = message.regency < 1 ? undefined : core.archive.open(message.cid, message.regency);
   if (ballot === undefined) return;
-  const { digest, signature } = message;
-  if (message.type === "write") {
-    const write = { member: from, signature, logged: message.logged };
-    if (!recordWrite(core, message, digest, toByteString(digest), write, ballot.writes)) return;
-  } else if (!recordAccept(core, message, acceptOf(from, message), ballot.accepts)) return;
-  if (!isShown) showOther(core, from, message, ballot);
+  if (message.type === "propose") compareProposal(core, from, message, ballot);
+  else recordVote(core, from, message, ballot, isShown);
 }
 
-/** Returns false where its sender gave one for another value before. */
-function recordAccept(
+/** A PROPOSE that nobody will vote for here: it comes late, or is not the first. */
+function compareProposal(core: Core, from: number, message: Propose, ballot: Votes): void {
+  if (from !== core.membership.leaderOf(message.regency)) return;
+  const digest = valueDigest(core.hasher, message.value);
+  recordLeadersWrite(core, from, message, digest, toByteString(digest), ballot);
+  falseProposal(core, message);
+}
+
+function recordLeadersWrite(
   core: Core,
-  message: Extract<Message, { type: "accept" }>,
-  accept: AcceptSignature,
-  accepts: VoteSet<AcceptSignature>,
-): boolean {
-  const before = accepts.add(message.digest, accept);
-  if (before !== undefined) twoAccepts(core, message, before, { digest: message.digest, vote: accept });
-  return before === undefined;
+  leader: number,
+  { cid, regency, signature }: Propose,
+  digest: Uint8Array,
+  digestKey: string,
+  ballot: Votes,
+): void {
+  const write = { type: "write", regency, cid, digest, signature, logged: undefined } as const;
+  if (!keepWrite(core, leader, write, digestKey, ballot, "proposal")) return;
+  // The others' votes may have been faster.
+  for (const vote of ballot.writes.votes) {
+    if (vote === undefined || vote.digestKey === digestKey) continue;
+    const { member, ...signed } = vote.vote;
+    showOther(core, member, { type: "write", regency, cid, digest: vote.digest, ...signed }, ballot);
+  }
 }
 
 function recordProposal(
   core: Core,
   from: number,
-  message: Extract<Message, { type: "propose" }>,
+  message: Propose,
   ballot: Ballot,
 ): void {
   if (from !== core.membership.leaderOf(message.regency)) {
-    core.report("unsound", from, `PROPOSE in regency ${message.regency}, which it does not lead`);
+    unsoundProposal(core, from, `PROPOSE in regency ${message.regency}, which it does not lead`, message);
     return;
   }
-  const write = { member: from, signature: message.signature, logged: undefined };
   if (core.peers[from]!.suspect) {
+    const write = { member: from, signature: message.signature, logged: undefined };
     const digest = valueDigest(core.hasher, message.value);
     if (!core.checker.write({ ...message, digest }, write)) return;
   }
   if (ballot.proposal !== undefined) {
-    const { encoded, digest, digestKey, signature } = ballot.proposal;
-    if (equalBytes(encoded, message.value)) {
-      // The others' votes may have been faster, and it is its WRITE, too.
-      if (signature === undefined) recordWrite(core, message, digest, digestKey, write, ballot.writes);
-      return;
-    }
-    if (signature === undefined) {
-      core.report("unsound", from, "PROPOSE for another value than the one that others voted for");
-      const other = valueDigest(core.hasher, message.value);
-      recordWrite(core, message, other, toByteString(other), write, ballot.writes);
-    } else {
-      const first = { digest: valueDigest(core.hasher, encoded), vote: { ...write, signature } };
-      const second = { digest: valueDigest(core.hasher, message.value), vote: write };
-      twoWrites(core, message, first, second, "PROPOSE");
-    }
-    if (message.regency === core.regency) core.accuse("the leader proposed two values");
+    const { encoded, signature } = ballot.proposal;
+    const isSame = equalBytes(encoded, message.value);
+    if (isSame && signature !== undefined && equalBytes(signature, message.signature)) return;
+    if (!isSame && signature === undefined)
+      unsoundProposal(core, from, "PROPOSE for another value than the one that others voted for", message);
+    // Also where the others' votes were faster: it is its WRITE, too.
+    compareProposal(core, from, message, ballot);
+    if (!isSame && message.regency === core.regency) core.accuse("the leader proposed two values");
     return;
   }
   // One value a ballot is kept: a leader that proposes without end fills nobody's memory.
@@ -211,16 +204,12 @@ function recordProposal(
     noteLateProposal(core, ballot);
     core.instance.proposalSeenAtMs = core.monotonicMs;
   }
-  if (kept === undefined) return;
-  if (message.regency === core.regency) noteProposal(core, kept.value);
-  recordWrite(core, message, kept.digest, kept.digestKey, write, ballot.writes);
-  // The others' votes may have been faster.
-  const { cid, regency } = message;
-  for (const vote of ballot.writes.votes) {
-    if (vote === undefined || vote.digestKey === kept.digestKey) continue;
-    const { member, ...signed } = vote.vote;
-    showOther(core, member, { type: "write", regency, cid, digest: vote.digest, ...signed }, ballot);
+  if (kept === undefined) {
+    compareProposal(core, from, message, ballot);
+    return;
   }
+  if (message.regency === core.regency) noteProposal(core, kept.value);
+  recordLeadersWrite(core, from, message, kept.digest, kept.digestKey, ballot);
 }
 
 /** Another member shows votes that it got and that are not for the same value. Throws DecodeError. */
@@ -265,7 +254,13 @@ export function onBundle(core: Core, from: number, encoded: Uint8Array): boolean
   if (bundle.origin >= core.membership.n) return false;
   if (core.table.isPast(bundle.origin, bundle.incarnation, bundle.seq)) return false;
   const key = toByteString(bundle.digest);
-  if (core.pool.get(key) !== undefined) return false;
+  const held = core.pool.get(key);
+  if (held !== undefined) {
+    if (from !== bundle.origin || equalBytes(held.signature, bundle.signature)) return false;
+    // One that is not signed would keep the signed one from meeting a rival.
+    if (core.validBundle(held)) return false;
+    core.suspect(from, "bad signature on a bundle");
+  }
   // No correct member may propose it; where one's clock is ahead of this one's, or one does not know yet that its origin is
   // shut out, its value asks for it.
   const isProposable =
@@ -290,9 +285,11 @@ export function onBundle(core: Core, from: number, encoded: Uint8Array): boolean
   if (isAhead) core.lateBodies.keepAhead(bundle);
   const rival = core.pool.rivalOf(bundle);
   const isKept = core.keepBundle(bundle);
-  // This may end the trust in their origin, and then all that was taken unchecked is checked: nothing may come after that.
-  if (rival !== undefined) twoBundles(core, rival, bundle);
-  return isKept;
+  if (rival === undefined) return isKept;
+  // This may end the trust in their origin, and then all that was taken unchecked is checked: nothing unchecked may come after that.
+  twoBundles(core, rival, bundle);
+  const hasGivenWay = core.pool.rivalOf(bundle) === undefined;
+  return (hasGivenWay && core.validBundle(bundle) && core.keepBundle(bundle)) || isKept;
 }
 
 /**

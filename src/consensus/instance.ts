@@ -71,12 +71,23 @@ export class VoteSet<T extends MemberSignature> {
     const counted = { digest, digestKey, vote };
     this.votes[vote.member] = counted;
     this.#newest = vote.member;
-    const count = this.count(digestKey);
-    if (count > this.#leadingCount) {
-      this.#leading = counted;
-      this.#leadingCount = count;
-    }
+    this.#noteCount(counted);
     return undefined;
+  }
+
+  /** Takes a member's vote out: see second-votes.ts. */
+  remove(member: number): void {
+    this.votes[member] = undefined;
+    this.#leading = undefined;
+    this.#leadingCount = 0;
+    for (const vote of this.votes) if (vote !== undefined) this.#noteCount(vote);
+  }
+
+  #noteCount(vote: Vote<T>): void {
+    const count = this.count(vote.digestKey);
+    if (count <= this.#leadingCount) return;
+    this.#leading = vote;
+    this.#leadingCount = count;
   }
 
   /** A member whose vote is missing, or else the one that gave it last. */

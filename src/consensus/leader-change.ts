@@ -6,7 +6,7 @@ import { toByteString } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { SYNC_AMONG_VOTES_SIZE_BYTES } from "../base/limits.ts";
 import type { CheckedCollect } from "./change.ts";
-import { checkSync, compareReports, compareWithVotes, falseReport } from "./contradictions.ts";
+import { checkSync, compareReports, compareWithVotes, falseReport, unsoundSync } from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import { falsePartOf, nameOfPart } from "./flaws.ts";
 import {
@@ -200,7 +200,8 @@ function checkCollect(core: Core, collect: Collect, regency: number): StopDataBo
   let body: StopDataBody;
   try {
     body = decodeStopDataBody(collect.body);
-  } catch {
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
     return undefined;
   }
   // Bound to this regency: a report of another one says nothing about this one (W2).
@@ -323,9 +324,8 @@ export function onSync(core: Core, from: number, sync: SyncBody): void {
   // Regency 0 has no leader.
   if (regency < 1 || !checkSync(core, from, sync)) return;
   if (core.regency > regency || (regency === core.regency && core.phase === "normal")) return;
-  const leader = core.membership.leaderOf(regency);
   if (!core.checker.authority(sync.authority)) {
-    core.report("unsound", leader, "SYNC without authority");
+    unsoundSync(core, "SYNC without authority", sync);
     return;
   }
   if (regency > core.regency) installRegency(core, sync.authority);
@@ -335,7 +335,7 @@ export function onSync(core: Core, from: number, sync: SyncBody): void {
   );
   const sound = members.size === sync.collects.length && members.size >= core.membership.quorum;
   if (!sound || reports.includes(undefined)) {
-    core.report("unsound", leader, "SYNC that no correct leader sends");
+    unsoundSync(core, "SYNC that no correct leader sends", sync);
     core.accuse("unsound SYNC");
     return;
   }
@@ -356,7 +356,7 @@ function passOn(core: Core, sync: Uint8Array): void {
 function acceptSync(core: Core, sync: SyncBody, reports: readonly StopDataBody[], message: Uint8Array): void {
   const derived = derive(core, reports);
   if (derived === undefined) {
-    core.report("unsound", core.leader, "SYNC that leaves an instance open");
+    unsoundSync(core, "SYNC that leaves an instance open", sync);
     core.accuse("SYNC leaves an instance open");
     return;
   }

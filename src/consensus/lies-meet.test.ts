@@ -30,12 +30,6 @@ function assertConvicted(cluster: TestCluster, liar: number): void {
   assert.deepEqual([...cluster.nodes[1]!.replica.cluster.convictions.shutOut], [liar]);
 }
 
-/** What is not signed proves nothing to others; who got it knows whose link it came by. */
-function assertNamed(cluster: TestCluster, liar: number): void {
-  cluster.run(50);
-  assert.ok(cluster.traces.some(({ event }) => event.kind === "misbehaviour" && event.member === liar));
-}
-
 for (const isShielded of [false, true]) {
   for (const [kind, make] of Object.entries({
     WRITE: (cid: number, i: number) => forge.write(0, 1, cid, digest(i)),
@@ -44,23 +38,23 @@ for (const isShielded of [false, true]) {
     PROPOSE: (cid: number, i: number) =>
       forge.propose(1, forge.value([forge.bundle(0, 1, { content: `${i}` })], { cid })),
   })) {
-    test(`two ${kind}s ${isShielded ? "behind an unsigned one are noticed" : "convict"}`, () => {
+    test(`two ${kind}s ${isShielded ? "behind an unsigned one convict" : "convict"}`, () => {
       const cluster = started();
       const cid = next(cluster);
       if (isShielded) tellAll(cluster, 0, { ...make(cid, 1), signature });
       tellAll(cluster, 0, make(cid, 1), make(cid, 2));
-      (isShielded ? assertNamed : assertConvicted)(cluster, 0);
+      assertConvicted(cluster, 0);
     });
   }
 
-  test(`a leader that splits the others ${isShielded ? "behind an unsigned WRITE is noticed" : "is convicted"}`, () => {
+  test(`a leader that splits the others ${isShielded ? "behind an unsigned WRITE is convicted" : "is convicted"}`, () => {
     const cluster = started();
     for (const to of [1, 2, 3]) {
       const value = forge.value([], { timestampMs: forge.value([]).value.timestampMs + to });
       if (isShielded) cluster.send(0, to, { ...forge.write(0, 1, 1, value.digest), signature });
       cluster.send(0, to, forge.propose(1, value));
     }
-    (isShielded ? assertNamed : assertConvicted)(cluster, 0);
+    assertConvicted(cluster, 0);
   });
 }
 

@@ -1,4 +1,5 @@
 /** What this member knows of another one. */
+import type { CheckedCollect } from "./change.ts";
 import type { Doubt } from "./dissent.ts";
 import type { SignedStatement } from "./fault.ts";
 import type { ExecutionReport, HeldRun, Message } from "./messages.ts";
@@ -41,6 +42,8 @@ export class Peer {
   suspect = false;
   /** What it signed of the newest SYNC that was seen here. */
   lastSync: (SignedStatement & { readonly regency: number }) | undefined;
+  /** Its newest sound report for a leader change that was seen here: a vote that it hides may come after it. */
+  lastReport: CheckedCollect | undefined;
   /** Its newest DECIDEDs, one for each instance; unchecked. */
   readonly lastDecideds: Extract<Message, { type: "decided" }>[] = [];
   /** A vote of it that is looked into. */

@@ -3,6 +3,7 @@ import { equalBytes } from "../base/bytes.ts";
 import { MAX_BODIES_SIZE_BYTES } from "../base/limits.ts";
 import { type Bundle, loadBytesOf } from "./bundle.ts";
 import type { Core } from "./core.ts";
+import { isOversized } from "./flaws.ts";
 import type { KeptValue, Proposal } from "./instance.ts";
 
 /** Why a correct leader cannot have sent this proposal, or undefined. */
@@ -10,6 +11,7 @@ export function faultOf(core: Core, proposal: Proposal): string | undefined {
   const { value } = proposal;
   if (value === undefined) return "not a value";
   if (value.cid !== core.instance.cid) return "value of another instance";
+  if (isOversized(value)) return "of more bytes than a value may have";
   const binding = core.sync?.bindings.get(value.cid);
   if (binding !== undefined) {
     return binding.digestKey === proposal.digestKey ? undefined : "the leader change bound another value";

@@ -5,6 +5,7 @@
  * after the lie.
  */
 import { equalBytes } from "../base/bytes.ts";
+import { signedVote } from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import type { Ballot } from "./instance.ts";
 import { decodeMessage, encodeMessage, type Message, type ShownVote } from "./messages.ts";
@@ -21,7 +22,6 @@ export function showOther(
   const leader = core.membership.leaderOf(regency);
   const proposed = writes.votes[leader];
   if (proposed === undefined || equalBytes(proposed.digest, vote.digest)) return;
-  if (!core.mayAnswer("show", member)) return;
   const { signature, logged } = proposed.vote;
   const { digest } = proposed;
   const own = { type: "write", regency, cid: vote.cid, digest, signature, logged } as const;
@@ -29,6 +29,10 @@ export function showOther(
     { member: leader, vote: own },
     { member, vote },
   ];
+  // What is not signed uses up a show only once: its member is a suspect then, whose votes are checked first and have their own turn.
+  const suspects = shown.filter((one) => core.peers[one.member]!.suspect);
+  if (!suspects.every((one) => core.signedAtOwnCost(signedVote(core, one.member, one.vote)))) return;
+  if (!core.mayAnswer(`show${suspects.length}`, member)) return;
   // Both were taken unchecked over their senders' links. What is not signed proves nothing to the others.
   const unsigned = shown.find((one) => one.member !== core.self && !isSigned(core, one.member, one.vote));
   if (unsigned === undefined) {

@@ -31,12 +31,16 @@ const ABSENT_BALLOTS = 64;
 
 type Kept = Pick<Ballot, "regency" | "writes" | "logged" | "accepts">;
 
+type Promised = Extract<Message, { type: "accept" | "write" }>;
+
 const scratch = new Writer(4096);
 const packed = new Slab();
 
 export class VoteArchive {
   /** By instance, oldest first. */
   readonly #ballots = new Map<number, readonly Kept[] | Uint8Array>();
+  /** The packed instance that got a late vote last: it is packed again when another one does. */
+  #opened = 0;
   /** By member: such ballots since its last WRITE. */
   readonly #missed: number[] = [];
   readonly #absent: number[] = [];
@@ -46,7 +50,7 @@ export class VoteArchive {
     this.#ballots.set(cid, instance.ballots());
     const before = this.#ballots.get(cid - UNPACKED);
     if (before !== undefined && !(before instanceof Uint8Array)) {
-      this.#ballots.set(cid - UNPACKED, pack(before));
+      this.#ballots.set(cid - UNPACKED, pack(before).finishIn(packed));
       // Not ballots that a few have made up.
       for (const { writes } of before) if (writes.winner(writes.votes.length / 2)) this.#countMissed(writes);
     }
@@ -81,8 +85,35 @@ export class VoteArchive {
     return this.ballotsOf(cid).find((ballot) => ballot.regency === regency);
   }
 
+  /** The same for a late vote to be added. */
+  open(cid: number, regency: number): Kept | undefined {
+    const kept = this.#ballots.get(cid);
+    if (kept instanceof Uint8Array) {
+      const before = this.#ballots.get(this.#opened);
+      // Not into the slab, of which each old instance would hold on to another one.
+      if (before !== undefined && !(before instanceof Uint8Array))
+        this.#ballots.set(this.#opened, pack(before).finish());
+      this.#ballots.set(cid, unpack(kept));
+      this.#opened = cid;
+    }
+    return this.ballot(cid, regency);
+  }
+
+  /** All ACCEPTs and logged WRITEs of the member in instances after `certified`, newest instance first. */
+  *votesOf(member: number, instance: Instance, certified: number): Iterable<Promised> {
+    for (const cid of [instance.cid, ...[...this.#ballots.keys()].reverse()]) {
+      if (cid <= certified) continue;
+      for (const ballot of cid === instance.cid ? instance.ballots() : this.ballotsOf(cid)) {
+        for (const type of ["accept", "write"] as const) {
+          const vote = newestVote(type, cid, [ballot], member);
+          if (vote !== undefined) yield vote;
+        }
+      }
+    }
+  }
+
   /** The member's newest ACCEPT and logged WRITE, in the instance in progress or before it. */
-  *newestOf(member: number, instance: Instance): Iterable<Extract<Message, { type: "accept" | "write" }>> {
+  *newestOf(member: number, instance: Instance): Iterable<Promised> {
     const newestFirst = [instance.cid, ...[...this.#ballots.keys()].reverse()];
     for (const type of ["accept", "write"] as const) {
       for (const cid of newestFirst) {
@@ -101,19 +132,16 @@ function newestVote(
   cid: number,
   ballots: readonly Kept[],
   member: number,
-): Extract<Message, { type: "accept" | "write" }> | undefined {
+): Promised | undefined {
   const votesOf = ({ logged, accepts }: Kept) => (type === "accept" ? accepts : logged).votes[member];
   const [newest] = ballots.filter(votesOf).sort((a, b) => b.regency - a.regency);
   const found = newest && votesOf(newest);
   if (newest === undefined || found === undefined) return undefined;
   const { member: _, ...vote } = found.vote;
-  return { type, regency: newest.regency, cid, digest: found.digest, ...vote } as Extract<
-    Message,
-    { type: "accept" | "write" }
-  >;
+  return { type, regency: newest.regency, cid, digest: found.digest, ...vote } as Promised;
 }
 
-function pack(ballots: readonly Kept[]): Uint8Array {
+function pack(ballots: readonly Kept[]): Writer {
   const w = scratch.u32(ballots.length);
   for (const { regency, writes, logged, accepts } of ballots) {
     w.u8(writes.votes.length).u53(regency);
@@ -124,7 +152,7 @@ function pack(ballots: readonly Kept[]): Uint8Array {
     w.u8(given.length);
     for (const { digest, vote } of given) writeAcceptSignature(vote, w.raw(digest));
   }
-  return w.finishIn(packed);
+  return w;
 }
 
 /** What a WRITE has in common with the one before it: nearly always all but its signature. */
