@@ -289,6 +289,11 @@ sendLogged(core, cid, logged);`,
     rule: "a value has no more bytes than a log record and a message can hold",
     patches: [
       {
+        file: "src/consensus/flaws.ts",
+        find: "return sizeBytes > MAX_BODIES_SIZE_BYTES;",
+        replace: "return false;",
+      },
+      {
         file: "src/consensus/proposal-check.ts",
         find: "if (sizeBytes > MAX_BODIES_SIZE_BYTES) return",
         replace: "if (false) return",
@@ -505,6 +510,30 @@ return readRange(this.#space, request);`,
       },
     ],
     focus: { behaviours: ["doubleVote"], ambushes: [] },
+  },
+  {
+    name: "unsignedVoteShields",
+    rule: "a vote that is not signed gives way to one that is",
+    patches: [
+      {
+        file: "src/consensus/second-votes.ts",
+        find: 'if (outcome === "second" || outcome === "none") votes.remove(vote.member);',
+        replace: 'if (outcome === "second") return false;',
+      },
+    ],
+    focus: { behaviours: ["shield"], ambushes: [] },
+  },
+  {
+    name: "hiddenVoteMissed",
+    rule: "a report is compared with the votes of its member",
+    patches: [
+      {
+        file: "src/consensus/contradictions.ts",
+        find: "return hides(report, vote);",
+        replace: "return false;",
+      },
+    ],
+    focus: { behaviours: ["hideHistory", "slowLeader"], ambushes: [] },
   },
   {
     name: "flawNotProof",

@@ -13,6 +13,7 @@ import { BentReplica } from "./byzantine/bent-replica.ts";
 import { ByzantineReplica } from "./byzantine/byzantine-replica.ts";
 import { type Guilty, Judge } from "./checkers/judge.ts";
 import { byzantineMark } from "./checkers/validity.ts";
+import { type Position, Witness } from "./checkers/witness.ts";
 import { Client } from "./client.ts";
 import { SimulatedClock } from "./clock.ts";
 import { makeSigners, SimulatedHasher, type SimulatedSigner, SimulatedVerifier } from "./crypto.ts";
@@ -58,6 +59,8 @@ export class Cluster {
   /** Where members change. */
   readonly operator: Operator | undefined;
   readonly #successions = new Map<MemberIndex, Succession>();
+  /** Where they do not. */
+  readonly #replicas = new Map<MemberIndex, Replica>();
   /** Where the Byzantine members follow one scheme. */
   readonly ring: SimulatedRing | undefined;
   readonly #options: SimulationOptions;
@@ -165,6 +168,18 @@ export class Cluster {
     return new Judge(view, this.#hasher, this.#verifier, guilty);
   }
 
+  /** A witness of what is delivered to a member. */
+  makeWitness(view: Membership, member: MemberIndex): Witness {
+    return new Witness(view, view.placeOf(member), this.#hasher, this.#verifier);
+  }
+
+  /** Where a member that is no liar stands; undefined where it does not read at once what comes now in this view. */
+  positionOf(member: MemberIndex, viewId: number): Position | undefined {
+    const host = this.hosts[member]!;
+    if (!host.running || host.isPaused() || this.viewIdOf(member) !== viewId) return undefined;
+    return this.#successions.get(member)?.replica ?? this.#replicas.get(member);
+  }
+
   /** Members vote for rules, where the seed has some. */
   planVotes(): void {
     if (!this.#options.rules) return;
@@ -259,8 +274,10 @@ export class Cluster {
       const bent = faulty?.kind === "byzantine" ? this.#bent(faulty) : undefined;
       return this.#makeSuccession(member, bent, engine, recovery, incarnation);
     }
-    if (faulty?.kind !== "byzantine") return this.#makeReal(member, engine, recovery, incarnation);
-    return this.#makeByzantine(member, faulty, engine, recovery, incarnation);
+    if (faulty?.kind === "byzantine") return this.#makeByzantine(member, faulty, engine, recovery, incarnation);
+    const replica = this.#makeReal(member, engine, recovery, incarnation);
+    this.#replicas.set(member, replica);
+    return replica;
   }
 
   #makeReal(member: MemberIndex, engine: MemoryEngine, recovery: LogRecovery, incarnation: number): Replica {

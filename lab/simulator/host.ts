@@ -140,6 +140,7 @@ export class Host {
   /** What a running member holds for others. */
   readonly holdings = (): Holdings | undefined => this.#replica?.holdings?.();
 
+  readonly isPaused = (): boolean => this.#parts.scheduler.nowMs < this.#pausedUntilMs;
   /** What the disk has beside the log. */
   readonly state = (): MemoryEngine => this.#engine;
   /** A running member looks at all that it holds. */
@@ -269,7 +270,7 @@ export class Host {
     const replica = this.#replica;
     if (replica === undefined) return;
     const { scheduler, clock, observer, member } = this.#parts;
-    if (scheduler.nowMs < this.#pausedUntilMs) {
+    if (this.isPaused()) {
       if (this.#paused.length < PAUSED_INPUTS_MAX) this.#paused.push(input);
       return;
     }

@@ -191,8 +191,12 @@ interface Totals {
   answered: number;
   virtualMs: number;
   transfers: number;
-  /** Byzantine members that signed what could convict them, whether it reached anybody or not; and those that it did convict. */
+  /**
+   * Byzantine members that signed what could convict them, whether it reached anybody or not; those of them against which a
+   * correct member held a proof, if only until it restarted; and those that were convicted.
+   */
   liars: number;
+  witnessed: number;
   convicted: number;
   /** How often each behaviour of Byzantine members did something, in all seeds together. */
   readonly acted: Record<string, number>;
@@ -209,6 +213,7 @@ async function runSeeds(args: Arguments): Promise<number> {
     virtualMs: 0,
     transfers: 0,
     liars: 0,
+    witnessed: 0,
     convicted: 0,
     acted: {},
   };
@@ -222,8 +227,9 @@ async function runSeeds(args: Arguments): Promise<number> {
     totals.answered += result.counts?.answered ?? 0;
     totals.virtualMs += result.counts?.virtualMs ?? 0;
     totals.transfers += result.counts?.transfers ?? 0;
-    for (const { isolatedAfterMs } of result.counts?.liars ?? []) {
+    for (const { isWitnessed, isolatedAfterMs } of result.counts?.liars ?? []) {
       totals.liars++;
+      if (isWitnessed) totals.witnessed++;
       if (isolatedAfterMs !== undefined) totals.convicted++;
     }
     for (const [name, times] of Object.entries(result.counts?.acted ?? {})) {
@@ -254,7 +260,7 @@ async function runSeeds(args: Arguments): Promise<number> {
     print(
       `${totals.seeds} seeds (${totals.byzantineSeeds} with f Byzantine members), ${totals.failed} failed; ` +
         `${totals.decided} instances decided, ${totals.answered} requests answered, ${totals.transfers} states transferred, ` +
-        `${totals.convicted} of ${totals.liars} that signed a lie convicted, ` +
+        `${totals.liars} signed a lie, against ${totals.witnessed} a correct member held a proof, ${totals.convicted} convicted, ` +
         `${Math.round(totals.virtualMs / 60_000)} virtual minutes in ${summary.elapsedSeconds} s, ` +
         `${summary.seedsPerMinute} seeds a minute`,
     );

@@ -79,9 +79,10 @@ export class Simulation implements HostObserver {
     this.#options = options;
     this.#hooks = hooks;
     const prng = new Prng(options.seed + 0x5eed);
-    this.#cluster = new Cluster(options, prng, this, (to, from, bytes) =>
-      this.#fingerprint.delivered(this.#cluster.scheduler.nowMs, to, from, bytes),
-    );
+    this.#cluster = new Cluster(options, prng, this, (to, from, bytes) => {
+      this.#fingerprint.delivered(this.#cluster.scheduler.nowMs, to, from, bytes);
+      if (this.#isTrusted(to)) this.#court.delivered(to, from, bytes);
+    });
     // A member whose clock is beyond every bound may propose times that no correct member proposes, and one with an
     // older disk may vote against its own votes.
     const liars = options.faulty.filter(mayBeBlamed).map(({ member }) => member);

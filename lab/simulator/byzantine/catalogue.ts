@@ -44,6 +44,7 @@ import {
   eagerVote,
   falseExecution,
   falseLogging,
+  shield,
   silent,
   stopSpam,
 } from "./voting.ts";
@@ -58,6 +59,7 @@ const MAKERS = {
   slowLeader,
   wrongSync,
   doubleVote,
+  shield,
   eagerVote,
   badSignature,
   falseExecution,

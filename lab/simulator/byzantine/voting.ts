@@ -26,6 +26,20 @@ export function doubleVote(): Behaviour {
   };
 }
 
+/** Votes twice behind a vote that it has not signed, for one of the two values or for a third. */
+export function shield(): Behaviour {
+  return {
+    bend(sending, mind) {
+      const { message } = sending;
+      if ((message.type !== "write" && message.type !== "accept") || !mind.tempted()) return undefined;
+      const other = mind.voteFor(message, otherDigest(message, mind));
+      const digest = mind.prng.pick([message.digest, message.digest, mind.randomBytes(32)]);
+      const decoy = { ...message, digest, signature: flipped(message.signature, mind.prng) };
+      return [{ ...sending, message: decoy }, sending, { ...sending, message: other }];
+    },
+  };
+}
+
 /** Says of a WRITE that it is on its disk though it is not, or the other way round, or says it to some only. */
 export function falseLogging(): Behaviour {
   return {

@@ -1,26 +1,32 @@
 /**
  * Who is convicted, in all views: no correct member, neither by the members nor by a judge who reads all that was sent (judge.ts);
- * and everybody against whom a correct member holds a proof. It also takes the time from a lie to the isolation of the liar.
+ * and everybody against whom a correct member holds a proof, or was given one (witness.ts).
+ * It also takes the time from a lie to the isolation of the liar.
  */
 import type { Membership } from "../../../src/consensus/membership.ts";
 import { FLAW_RULES } from "../../../src/replica/cluster-state.ts";
 import type { MemberIndex, TraceEvent } from "../../../src/replica/contract.ts";
 import type { Cluster } from "../cluster.ts";
-import type { Report } from "../history.ts";
-import { ofView } from "../message-kinds.ts";
+import type { Report, Violation } from "../history.ts";
+import { kindOf, ofView } from "../message-kinds.ts";
 import type { FaultyMember } from "../options.ts";
 import { mayBeBlamed } from "./blame.ts";
 import type { Judge } from "./judge.ts";
+import type { Witness } from "./witness.ts";
 
 /** A Byzantine member that has sent what convicts it, if it all comes together. */
 export interface Liar {
   /** Its first such lie. */
   readonly what: string;
+  /** Whether a correct member was given what proves a lie of it, or has found that. */
+  readonly isWitnessed: boolean;
   /** From then until the last member that executed its conviction had done so; undefined where none did. */
   readonly isolatedAfterMs: number | undefined;
 }
 
-type World = Pick<Cluster, "viewOf" | "makeJudge" | "scheduler">;
+type World = Pick<Cluster, "viewOf" | "makeJudge" | "makeWitness" | "positionOf" | "scheduler">;
+
+const WITNESSED: ReadonlySet<string | undefined> = new Set(["propose", "write", "accept", "stopData"]);
 
 export class Court {
   readonly #world: World;
@@ -31,6 +37,12 @@ export class Court {
   readonly #lies = new Map<MemberIndex, { readonly what: string; readonly atMs: number }>();
   /** Against whom each member has found a proof in its present life, and of what. */
   readonly #found = new Map<MemberIndex, Map<MemberIndex, string>>();
+  /** The same for proofs that each was given, whether it has noticed or not. */
+  readonly #given = new Map<MemberIndex, Map<MemberIndex, string>>();
+  readonly #witnesses = new Map<MemberIndex, { readonly viewId: number; readonly witness: Witness }>();
+  readonly #witnessed = new Set<MemberIndex>();
+  /** Who has caused somebody more work than it may: not all that it says is read. */
+  readonly #overspent = new Set<MemberIndex>();
   /** When each member first executed the conviction of another, by the convicted one. */
   readonly #convictedAtMs = new Map<MemberIndex, Map<MemberIndex, number>>();
   #rules = 1;
@@ -45,7 +57,8 @@ export class Court {
   get liars(): Liar[] {
     return [...this.#lies].map(([member, { what, atMs }]) => {
       const times = this.#convictedAtMs.get(member);
-      return { what, isolatedAfterMs: times && Math.max(...times.values()) - atMs };
+      const isWitnessed = this.#witnessed.has(member);
+      return { what, isWitnessed, isolatedAfterMs: times && Math.max(...times.values()) - atMs };
     });
   }
 
@@ -58,6 +71,24 @@ export class Court {
     if (message === undefined) return;
     const known = this.#views.get(message.viewId) ?? this.#open(message.viewId);
     known?.judge.sent(known.view.placeOf(from), message.bytes);
+  }
+
+  /** This comes to a member that is believed. */
+  delivered(to: MemberIndex, from: MemberIndex, bytes: Uint8Array): void {
+    if (this.#excused.get(from)?.kind !== "byzantine" || this.#convictedAtMs.has(from)) return;
+    const message = WITNESSED.has(kindOf(bytes)) ? ofView(bytes) : undefined;
+    if (message === undefined) return;
+    const { viewId } = message;
+    const view = this.#views.get(viewId)?.view;
+    const position = this.#world.positionOf(to, viewId);
+    if (view === undefined || position === undefined) return;
+    if ([to, from].some((member) => view.placeOf(member) < 0 || view.placeOf(member) >= view.n)) return;
+    if (this.#witnesses.get(to)?.viewId !== viewId)
+      this.#witnesses.set(to, { viewId, witness: this.#world.makeWitness(view, to) });
+    const lie = this.#witnesses.get(to)!.witness.delivered(view.placeOf(from), message.bytes, position);
+    if (lie === undefined) return;
+    this.#witnessed.add(from);
+    this.#given.set(to, (this.#given.get(to) ?? new Map()).set(from, lie));
   }
 
   #open(viewId: number) {
@@ -85,8 +116,15 @@ export class Court {
         this.#rules = Math.max(this.#rules, event.rules);
         break;
       case "misbehaviour":
-        if (event.proof.length < (this.#rules >= FLAW_RULES ? 1 : 2)) break;
+        if (event.fault === "overspent") this.#overspent.add(event.member);
+        if (event.fault !== "contradiction" && !(event.isFlaw && this.#rules >= FLAW_RULES)) break;
+        this.#witnessed.add(event.member);
         this.#found.set(by, (this.#found.get(by) ?? new Map()).set(event.member, event.what));
+        break;
+      case "transfer":
+      case "mended":
+        // The votes of the instance in progress go with the state.
+        this.#witnesses.delete(by);
         break;
       case "convicted":
         this.#convicted(by, event.member, event.what);
@@ -122,10 +160,25 @@ export class Court {
   /** Proofs are in memory until they are ordered. */
   restarted(member: MemberIndex): void {
     this.#found.delete(member);
+    this.#given.delete(member);
+    this.#witnesses.delete(member);
   }
 
-  #unpunished(by: MemberIndex): [MemberIndex, string][] {
-    return [...(this.#found.get(by) ?? [])].filter(([member]) => !this.#convictedAtMs.has(member));
+  /** The proofs of this member against those that are not convicted. */
+  #unpunished(by: MemberIndex): Violation[] {
+    const open = (proofs: ReadonlyMap<MemberIndex, string> | undefined) =>
+      [...(proofs ?? [])].filter(([member]) => !this.#convictedAtMs.has(member));
+    const found = open(this.#found.get(by)).map(([member, what]) => ({
+      checker: "court",
+      message: `member ${by} has a proof against ${member}, which is not convicted: ${what}`,
+    }));
+    const given = open(this.#given.get(by))
+      .filter(([member]) => !this.#overspent.has(member))
+      .map(([member, what]) => ({
+        checker: "witness",
+        message: `member ${by} got from ${member}, which is not convicted, ${what}`,
+      }));
+    return [...found, ...given];
   }
 
   /** Whether this member holds a proof against one that is not convicted yet. */
@@ -135,11 +188,6 @@ export class Court {
 
   /** These members have had the time to order all that they have found. */
   close(members: readonly { readonly member: MemberIndex }[]): void {
-    for (const { member: by } of members) {
-      for (const [member, what] of this.#unpunished(by)) {
-        const message = `member ${by} has a proof against ${member}, which is not convicted: ${what}`;
-        this.#report({ checker: "court", message });
-      }
-    }
+    for (const { member } of members) for (const violation of this.#unpunished(member)) this.#report(violation);
   }
 }

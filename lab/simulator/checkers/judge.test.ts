@@ -27,6 +27,8 @@ function judged(
     scheduler: new Scheduler(),
     viewOf: () => membership,
     makeJudge: (view: Membership, guilty: Guilty) => new Judge(view, testHasher, testVerifier, guilty),
+    makeWitness: () => assert.fail("nothing is delivered"),
+    positionOf: () => undefined,
   };
   const faulty = excused.map((member) => ({ member, kind: "byzantine", behaviours: [], zeal: 1 }) as const);
   const court = new Court(world, faulty, report);
