@@ -274,7 +274,8 @@ export class Cluster {
       const bent = faulty?.kind === "byzantine" ? this.#bent(faulty) : undefined;
       return this.#makeSuccession(member, bent, engine, recovery, incarnation);
     }
-    if (faulty?.kind === "byzantine") return this.#makeByzantine(member, faulty, engine, recovery, incarnation);
+    if (faulty?.kind === "byzantine")
+      return this.#makeByzantine(member, faulty, engine, recovery, incarnation);
     const replica = this.#makeReal(member, engine, recovery, incarnation);
     this.#replicas.set(member, replica);
     return replica;

@@ -92,7 +92,13 @@ export function compareCertified(core: Core, certificate: DecisionCertificate): 
       const before = core.peers[member]?.lastDecideds.find((decided) => decided.cid === cid);
       if (before !== undefined) comparePassedOn(core, member, before, { ...before, ...vote, digest });
     } else if (given?.[member] !== undefined) {
-      const before = { type: "accept", cid, regency, digest: given[member].digest, ...given[member].vote } as const;
+      const before = {
+        type: "accept",
+        cid,
+        regency,
+        digest: given[member].digest,
+        ...given[member].vote,
+      } as const;
       comparePassedOn(core, member, before, { ...before, ...vote, digest });
     }
   }
@@ -147,7 +153,8 @@ export function compareWithVotes(core: Core, collect: Collect, report: StopDataB
   if (member === core.self) return;
   const peer = core.peers[member]!;
   const { lastReport: before } = peer;
-  if (before?.report.regency === report.regency) compareReports(core, report.regency, before.collect, collect);
+  if (before?.report.regency === report.regency)
+    compareReports(core, report.regency, before.collect, collect);
   else if (report.regency > (before?.report.regency ?? 0)) peer.lastReport = { collect, report };
   if (report.decided !== undefined) compareCertified(core, report.decided);
   for (const claim of report.claims) compareClaimed(core, claim);
@@ -193,7 +200,10 @@ export function falseReport(core: Core, collect: Collect, part: number): void {
 }
 
 /** A PROPOSE, as far as it is signed. */
-export type Proposed = BallotName & { readonly value: Uint8Array; readonly signature: Uint8Array | undefined };
+export type Proposed = BallotName & {
+  readonly value: Uint8Array;
+  readonly signature: Uint8Array | undefined;
+};
 
 function signedProposal(
   { membership, hasher }: Core,

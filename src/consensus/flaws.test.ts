@@ -56,7 +56,8 @@ for (const [flaw, encode] of Object.entries<(cid: number) => Uint8Array>({
     forge.value([forge.bundle(1, 1), forge.bundle(1, 1)], { cid }).encoded,
   "a value of more bytes than one may have": (cid) => {
     const { reference } = forge.bundle(1, 1);
-    return forge.value([], { cid, bundles: [{ ...reference, sizeBytes: MAX_BODIES_SIZE_BYTES + 1 }] }).encoded;
+    return forge.value([], { cid, bundles: [{ ...reference, sizeBytes: MAX_BODIES_SIZE_BYTES + 1 }] })
+      .encoded;
   },
 })) {
   test(`one false PROPOSE to one member convicts the leader: ${flaw}`, () => {

@@ -4,7 +4,13 @@
  */
 import { equalBytes, toByteString } from "../base/bytes.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
-import { compareWithReport, falseProposal, twoBundles, unsoundProposal, type VoteMessage } from "./contradictions.ts";
+import {
+  compareWithReport,
+  falseProposal,
+  twoBundles,
+  unsoundProposal,
+  type VoteMessage,
+} from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import { compareExecution } from "./dissent.ts";
 import { helpLate } from "./fast-path.ts";
@@ -161,12 +167,7 @@ function recordLeadersWrite(
   }
 }
 
-function recordProposal(
-  core: Core,
-  from: number,
-  message: Propose,
-  ballot: Ballot,
-): void {
+function recordProposal(core: Core, from: number, message: Propose, ballot: Ballot): void {
   if (from !== core.membership.leaderOf(message.regency)) {
     unsoundProposal(core, from, `PROPOSE in regency ${message.regency}, which it does not lead`, message);
     return;

@@ -152,7 +152,10 @@ test("what convicts nobody is told with its signed statement all the same", () =
   const misnamed = { ...bundle, reference: { ...bundle.reference, sizeBytes: 1 } };
   const reports = [0, 1, 2].map((member) => [member, forge.stopData(member, 2)] as const);
   for (const [from, ...messages] of [
-    [1, { ...proposal(0, 1, 2), regency: 1, signature: forge.write(1, 1, 1, forge.value([]).digest).signature }],
+    [
+      1,
+      { ...proposal(0, 1, 2), regency: 1, signature: forge.write(1, 1, 1, forge.value([]).digest).signature },
+    ],
     [0, bundle.message, forge.propose(1, forge.value([misnamed]))],
     [1, forge.sync(forge.authority(2, [0]), reports)],
     [1, forge.sync(forge.authority(2, [0, 1, 2]), reports.slice(1))],

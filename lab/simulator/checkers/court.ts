@@ -188,6 +188,7 @@ export class Court {
 
   /** These members have had the time to order all that they have found. */
   close(members: readonly { readonly member: MemberIndex }[]): void {
-    for (const { member } of members) for (const violation of this.#unpunished(member)) this.#report(violation);
+    for (const { member } of members)
+      for (const violation of this.#unpunished(member)) this.#report(violation);
   }
 }

@@ -62,7 +62,8 @@ export class Witness {
     if (dossier === undefined) this.#dossiers.set(from, (dossier = { signed: new Map(), promises: [] }));
     try {
       const message = decodeMessage(bytes);
-      if (message.type === "write" || message.type === "accept") return this.#vote(from, dossier, message, at);
+      if (message.type === "write" || message.type === "accept")
+        return this.#vote(from, dossier, message, at);
       if (message.type === "stopData") return this.#report(from, dossier, message, at);
       if (message.type !== "propose" || message.regency < 1) return undefined;
       if (this.#view.leaderOf(message.regency) !== from) return undefined;
@@ -84,7 +85,8 @@ export class Witness {
     const isPromise = vote.type === "accept" || vote.logged !== undefined;
     // A newer one may have come in a SYNC since.
     const report = dossier.report?.regency === at.regency ? dossier.report : undefined;
-    if (isPromise && report !== undefined && hides(report, vote)) return `a vote in ${ballot} after a STOPDATA that hides it`;
+    if (isPromise && report !== undefined && hides(report, vote))
+      return `a vote in ${ballot} after a STOPDATA that hides it`;
     if (vote.cid === at.lastDecided + 1 && vote.regency === at.regency) this.#ballots.add(ballot);
     if (!this.#ballots.has(ballot) || !isKept(vote, at)) return undefined;
     if (isPromise) dossier.promises.push(vote);
@@ -101,11 +103,13 @@ export class Witness {
     const { regency } = report;
     const isAwaited = regency === at.regency && this.#view.leaderOf(regency) === this.#self;
     if (!isAwaited && regency >= at.regency) return undefined;
-    if (!this.#checker.signedBy(member, stopDataStatement(this.#view.digest, body), signature)) return undefined;
+    if (!this.#checker.signedBy(member, stopDataStatement(this.#view.digest, body), signature))
+      return undefined;
     // Whether that convicts depends on the rules in force.
     if (falsePartOf(report, this.#checker) !== undefined) return undefined;
     const hidden = dossier.promises.find((vote) => isKept(vote, at) && hides(report, vote));
-    if (hidden !== undefined) return `a STOPDATA that hides its vote in ballot (${hidden.cid}, ${hidden.regency})`;
+    if (hidden !== undefined)
+      return `a STOPDATA that hides its vote in ballot (${hidden.cid}, ${hidden.regency})`;
     if (!isAwaited) return undefined;
     dossier.report = report;
     return once(dossier, `STOPDATA of regency ${regency}`, body);
