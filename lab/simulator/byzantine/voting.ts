@@ -31,7 +31,8 @@ export function shield(): Behaviour {
   return {
     bend(sending, mind) {
       const { message } = sending;
-      if ((message.type !== "write" && message.type !== "accept") || !mind.tempted()) return undefined;
+      // A suspect's ACCEPTs are checked as they come: it would be convicted by those in any case.
+      if (message.type !== "write" || !mind.tempted()) return undefined;
       const other = mind.voteFor(message, otherDigest(message, mind));
       const digest = mind.prng.pick([message.digest, message.digest, mind.randomBytes(32)]);
       const decoy = { ...message, digest, signature: flipped(message.signature, mind.prng) };
