@@ -1,7 +1,26 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fuzzExecution } from "./execution-fuzzer.ts";
+import { fuzzInstances } from "./instance-fuzzer.ts";
 
 test("any bytes can be executed, and two members that execute them agree", () => {
   for (const seed of [1, 2]) assert.equal(fuzzExecution(seed, 10_000), undefined);
+});
+
+test("so can whole instances, in which each kind of operation of the cluster gets through", () => {
+  const done = new Set<string>();
+  assert.equal(
+    fuzzInstances(1, 10_000, (type) => done.add(type)),
+    undefined,
+  );
+  assert.deepEqual([...done].sort(), [
+    "askCheckpoint",
+    "changeMembers",
+    "changeSettings",
+    "chooseExecution",
+    "convict",
+    "knowRules",
+    "moveLeader",
+    "witness",
+  ]);
 });

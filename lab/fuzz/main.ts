@@ -6,6 +6,7 @@ import { parseArgs } from "node:util";
 import { Prng } from "../../src/base/prng.ts";
 import { Gateway } from "../../src/gateway/gateway.ts";
 import { fuzzConnection, fuzzParsers } from "../../src/gateway/testing/fuzz.ts";
+import { fuzzTexts } from "../../src/gateway/testing/fuzz-text.ts";
 import { LocalBackend } from "../../src/gateway/testing/local-backend.ts";
 import { fuzzPeerParsers } from "./peer-parsers.ts";
 
@@ -29,7 +30,7 @@ async function fuzz(seconds: number, firstSeed: number): Promise<number> {
   try {
     for (; performance.now() < untilMs && faults.length === 0; seed++) {
       const prng = new Prng(seed);
-      inputs += fuzzParsers(prng, PARSER_ROUNDS) + fuzzPeerParsers(prng, PARSER_ROUNDS);
+      for (const fuzzer of [fuzzParsers, fuzzPeerParsers, fuzzTexts]) inputs += fuzzer(prng, PARSER_ROUNDS);
       await Promise.all(Array.from({ length: CONNECTIONS }, () => fuzzConnection(prng, port)));
     }
   } catch (error) {

@@ -17,9 +17,24 @@ import {
 import * as arbitrary from "../../src/consensus/test-arbitraries.test.ts";
 import { decodeValue, encodeValue } from "../../src/consensus/value.ts";
 import { damaged } from "../../src/gateway/testing/fuzz.ts";
+import { decodeBroadcast, encodeBroadcast, isBroadcast } from "../../src/replica/broadcast-request.ts";
+import { decodeCertified, encodeCertified } from "../../src/replica/checkpoint-proof.ts";
 import { decodeClusterOperation, encodeAnyOperation } from "../../src/replica/cluster-operation.ts";
+import { type Envelope, unwrap, wrap, wrapAnnouncement, wrapEnding } from "../../src/replica/envelope.ts";
+import { decodeExecutionChoice, encodeExecutionChoice } from "../../src/replica/execution-choice.ts";
+import { decodeSettingsChange, encodeSettingsChange, SETTINGS } from "../../src/replica/settings.ts";
 import { decodeRequest, encodeRequest } from "../../src/replica/state-requests.ts";
-import { decodeManifest, encodeManifest, type Manifest } from "../../src/store/state-tree.ts";
+import { put, testMembership } from "../../src/replica/testing/cluster.ts";
+import { operatorsOf, viewChange } from "../../src/replica/testing/operator.ts";
+import { decodeViewChange, encodeViewChange } from "../../src/replica/view-change.ts";
+import {
+  decodeManifest,
+  decodeNode,
+  encodeManifest,
+  encodeNode,
+  type Manifest,
+  NODE_CHILDREN,
+} from "../../src/store/state-tree.ts";
 
 const SAMPLES = 200;
 
@@ -66,6 +81,72 @@ const manifest: fc.Arbitrary<Manifest> = fc.record({
   top: fc.record({ level: fc.nat(3), nodes: fc.array(child, { maxLength: 3 }) }),
 });
 
+const clusterId = fc.bigInt(-9n, 9n);
+const signedChange = fc.record({ change: fc.uint8Array(), signature: arbitrary.signature });
+const envelope: fc.Arbitrary<Envelope> = fc.oneof(
+  fc.record({
+    type: fc.constantFrom("ofView" as const, "ending" as const),
+    viewId: fc.integer({ min: 2, max: 300 }),
+    bytes: fc.uint8Array(),
+  }),
+  fc.record({
+    type: fc.constant("announcement" as const),
+    changes: fc.array(signedChange, { maxLength: 3 }),
+  }),
+);
+
+function wrapped(read: Envelope): Uint8Array {
+  if (read.type === "announcement") return wrapAnnouncement(read.changes);
+  return (read.type === "ending" ? wrapEnding : wrap)(read.viewId, read.bytes);
+}
+
+const operation = fc.constantFrom(
+  put("key", "value"),
+  { type: "noop" } as const,
+  { type: "leaseRevoke", id: 7n } as const,
+);
+const broadcast = fc.record({
+  type: fc.constant("broadcast" as const),
+  name: fc.record({
+    client: fc.uint8Array({ minLength: 16, maxLength: 16 }),
+    number: arbitrary.number53,
+    sentAtMs: arbitrary.number53,
+  }),
+  operation: fc.oneof(
+    operation,
+    fc.record({
+      type: fc.constant("asUser" as const),
+      caller: fc.record({ name: fc.string(), authRevision: fc.nat(9) }),
+      operation,
+    }),
+  ),
+});
+const numbers = (maxLength: number) => fc.uniqueArray(fc.nat(9), { minLength: 1, maxLength });
+const changeOfView = fc
+  .tuple(numbers(4), numbers(3), numbers(2), fc.boolean())
+  .map(([members, keys, learners, isRescue]) => ({
+    ...decodeViewChange(viewChange(testMembership(4), members, operatorsOf(1, keys), learners)),
+    isRescue,
+  }));
+const changeOfSettings = fc.record({
+  clusterId,
+  version: arbitrary.number53,
+  values: fc.record(
+    { quotaBytes: fc.constant(SETTINGS.quotaBytes.max), maxTxnOps: fc.constant(SETTINGS.maxTxnOps.min) },
+    { requiredKeys: ["maxTxnOps"] },
+  ),
+});
+const choice = fc.record({ clusterId, cid: arbitrary.number53, executionHash: arbitrary.digest });
+/** Those of the second node of its level. */
+const children = fc
+  .uniqueArray(child, { minLength: 1, maxLength: 3, selector: ({ number }) => number })
+  .map((all) =>
+    all.map((one) => ({ ...one, number: NODE_CHILDREN + one.number })).sort((a, b) => a.number - b.number),
+  );
+const certified = arbitrary.messageOfType.checkpointCertificate.map(
+  (message) => decodeCertified(encodeMessage(message))!,
+);
+
 const PARSERS: Readonly<Record<string, Parser>> = {
   message: parser(decodeMessage, encodeMessage, arbitrary.message),
   report: parser(decodeStopDataBody, encodeStopDataBody, arbitrary.stopDataBody),
@@ -79,6 +160,21 @@ const PARSERS: Readonly<Record<string, Parser>> = {
   "operation on the cluster": parser(decodeClusterOperation, encodeAnyOperation),
   "request for a state": parser(decodeRequest, encodeRequest),
   manifest: parser(decodeManifest, encodeManifest, manifest),
+  "node of a state": parser(
+    (bytes) => decodeNode(1, 1, bytes),
+    (read) => encodeNode(1, 1, read),
+    children,
+  ),
+  "certified checkpoint": parser(decodeCertified, encodeCertified, certified),
+  envelope: parser(unwrap, wrapped, envelope),
+  "request to all": parser(
+    (bytes) => (isBroadcast(bytes) ? decodeBroadcast(bytes) : undefined),
+    encodeBroadcast,
+    broadcast,
+  ),
+  "change of members": parser(decodeViewChange, encodeViewChange, changeOfView),
+  "change of settings": parser(decodeSettingsChange, encodeSettingsChange, changeOfSettings),
+  "choice of an execution": parser(decodeExecutionChoice, encodeExecutionChoice, choice),
 };
 
 /** Gives each parser so many inputs, and returns how many those were in all. Throws with the input at the first fault. */

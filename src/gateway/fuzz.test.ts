@@ -4,9 +4,14 @@ import test from "node:test";
 import { Prng } from "../base/prng.ts";
 import { KV, startGateway } from "./testing/fixture.ts";
 import { fuzzConnection, fuzzParsers } from "./testing/fuzz.ts";
+import { fuzzTexts } from "./testing/fuzz-text.ts";
 
 test("damaged messages are refused by every parser, with an error of its own", () => {
   fuzzParsers(new Prng(20261217), 2_000);
+});
+
+test("so are damaged JSON, frames of WebSockets and tokens, however they are cut", () => {
+  fuzzTexts(new Prng(20261225), 2_000);
 });
 
 test("damaged conversations end their connection at most, and leave nothing", async (context) => {
