@@ -22,13 +22,14 @@ const COLUMNS = [
   "least",
   "gap ms",
   "again",
-  "median ms",
+  "latency",
   "wait ms",
+  "again",
   "log KB",
   "held KB",
   "regency",
 ] as const;
-const WIDTHS = [20, 3, 7, 9, 6, 7, 6, 10, 8, 8, 8, 8];
+const WIDTHS = [20, 3, 7, 9, 6, 7, 6, 8, 8, 6, 8, 8, 8];
 
 /** Exit code: 1 when a scheme does harm that is not known. */
 export async function runSieges(args: SiegeArguments): Promise<number> {
@@ -68,9 +69,12 @@ function printSiege({ task, pace, counts, violations }: TaskResult, print: (text
     const [gapMs = 0, againMs = 0] = pace.gapsMs;
     const attacked = `${Math.round((100 * pace.attackedPerSecond) / pace.calmPerSecond)} %`;
     const least = `${Math.round(100 * pace.worstMemberShare)} %`;
-    const numbers = [gapMs, againMs, pace.attackedMedianMs, pace.longestWaitMs].map((ms) =>
-      ms < 1e9 ? String(Math.round(ms)) : "-",
-    );
+    const latency = pace.attackedMedianMs / pace.calmMedianMs;
+    const numbers = [
+      ...[gapMs, againMs].map((ms) => ms.toFixed(0)),
+      Number.isFinite(latency) ? `${Math.round(100 * latency)} %` : "-",
+      ...[pace.longestWaitMs, pace.nextWaitMs].map((ms) => ms.toFixed(0)),
+    ];
     print(
       row([
         scheme,

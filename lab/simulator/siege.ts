@@ -25,6 +25,8 @@ function limitsFor(f: number, role: "leader" | "follower"): PaceLimits {
     againMs: 500,
     rateShare: 0.8,
     memberRateShare: 0.5,
+    // Slower by no more than half: a client that writes without a pause keeps that much of its rate.
+    medianFactor: 2,
     leaderChanges,
     logSizeBytes: Number.POSITIVE_INFINITY,
   };
@@ -52,6 +54,7 @@ export function siegeOptions(name: SchemeName, n: number, seed: number): Simulat
       calmFromMs: STRIDE_MS,
       attackFromMs: fromMs,
       toMs,
+      ...(cutsOneOff ? { away: n - f - 1 } : {}),
       limits: {
         ...limits,
         ...(cutsOneOff ? { rateShare: limits.rateShare * others, memberRateShare: 0 } : {}),

@@ -9,6 +9,7 @@ const LIMITS: PaceLimits = {
   againMs: 500,
   rateShare: 0.8,
   memberRateShare: 0.5,
+  medianFactor: 2,
   leaderChanges: 1,
   logSizeBytes: 1_000,
 };
@@ -56,6 +57,26 @@ test("writes that become fewer, of all clients or of those of one member", () =>
     judge([...writes(0), ...writes(1), ...writes(2, thinned), ...writes(3)]),
     /^clients of one correct member keep 33 %/,
   );
+});
+
+/** One more write of member 1, beside those that go on. */
+function waiting(invokedMs: number, forMs: number): ClientRecord {
+  return { ...writes(1)[0]!, invokedMs, returnedMs: invokedMs + forMs };
+}
+
+test("a write that waits while all others are served: too long, or at a second time", () => {
+  const served = [...writes(0), ...writes(1)];
+  assert.equal(judge([...served, waiting(1_500, 2_900), waiting(1_600, 2_850), waiting(6_000, 490)]), "");
+  assert.match(judge([...served, waiting(1_500, 3_100)]), /^a write waits for 3100 ms/);
+  assert.match(judge([...served, waiting(1_500, 2_900), waiting(6_000, 510)]), /^again one waits for 510 ms/);
+  assert.equal(measurePace([...served, waiting(1_500, 3_100)], { ...WINDOW, away: 1 }).longestWaitMs, 9);
+});
+
+test("as many writes as before, each of which takes longer", () => {
+  const taking = (ms: number) =>
+    writes(0).map((one) => (one.invokedMs < 1_000 ? one : { ...one, returnedMs: one.invokedMs + ms }));
+  assert.equal(judge(taking(18)), "");
+  assert.match(judge(taking(19)), /^writes take 2.1 times as long as in calm/);
 });
 
 test("what clients of Byzantine members are told does not count, nor what died with its process", () => {

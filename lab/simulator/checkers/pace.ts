@@ -12,6 +12,8 @@ export interface PaceLimits {
   /** Writes a second against the calm time, after `onceMs`: of all, and of the member that fares worst. */
   readonly rateShare: number;
   readonly memberRateShare: number;
+  /** The median wait for a write, after `onceMs`, in those of the calm time. */
+  readonly medianFactor: number;
   /** Regencies installed because of the attack. */
   readonly leaderChanges: number;
   /** What a member's log may grow to, where checkpoints come often. */
@@ -26,6 +28,8 @@ export interface PaceWindow {
   readonly calmFromMs: number;
   readonly attackFromMs: number;
   readonly toMs: number;
+  /** A correct member that the network keeps away: its clients wait for that, and not for the liars. */
+  readonly away?: number;
 }
 
 export interface Pace {
@@ -35,17 +39,19 @@ export interface Pace {
   readonly worstMemberShare: number;
   /** Longest times without any acknowledged write, longest first. */
   readonly gapsMs: readonly number[];
-  /** The longest waits for one write, at most one for each client, longest first. */
   readonly calmMedianMs: number;
   readonly attackedMedianMs: number;
+  /** The longest wait for one write. */
   readonly longestWaitMs: number;
+  /** The longest one at another time: waits that overlap that one are of the same disturbance. */
+  readonly nextWaitMs: number;
 }
 
 const GAPS_KEPT = 3;
 
 /** @param records of all clients; those of Byzantine members are left out */
 export function measurePace(records: readonly ClientRecord[], window: PaceWindow): Pace {
-  const { calmFromMs, attackFromMs, toMs } = window;
+  const { calmFromMs, attackFromMs, toMs, away } = window;
   const writes = records.filter(({ trusted, request }) => trusted && request.type === "write");
   const done = (fromMs: number, untilMs: number) =>
     writes.filter(({ outcome, returnedMs }) => outcome && returnedMs >= fromMs && returnedMs < untilMs);
@@ -67,7 +73,10 @@ export function measurePace(records: readonly ClientRecord[], window: PaceWindow
     .filter(
       ({ invokedMs, returnedMs, orphaned }) => !orphaned && invokedMs < toMs && returnedMs >= attackFromMs,
     )
-    .map(({ invokedMs, returnedMs }) => Math.min(returnedMs, toMs) - invokedMs);
+    .filter(({ member }) => member !== away)
+    .map(({ invokedMs, returnedMs }) => ({ fromMs: invokedMs, toMs: Math.min(returnedMs, toMs) }));
+  const longest = longestOf(waits);
+  const next = longestOf(waits.filter((wait) => wait.toMs <= longest.fromMs || wait.fromMs >= longest.toMs));
   return {
     calmPerSecond: perSecond(calm.length, calmMs),
     attackedPerSecond: perSecond(settled.length, settledLengthMs),
@@ -75,8 +84,20 @@ export function measurePace(records: readonly ClientRecord[], window: PaceWindow
     gapsMs: gaps.sort((a, b) => b - a).slice(0, GAPS_KEPT),
     calmMedianMs: medianWaitMs(calm),
     attackedMedianMs: medianWaitMs(settled),
-    longestWaitMs: waits.reduce((longest, ms) => Math.max(longest, ms), 0),
+    longestWaitMs: lengthMs(longest),
+    nextWaitMs: lengthMs(next),
   };
+}
+
+interface Wait {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+const lengthMs = ({ fromMs, toMs }: Wait): number => toMs - fromMs;
+
+function longestOf(waits: readonly Wait[]): Wait {
+  return waits.reduce((a, b) => (lengthMs(b) > lengthMs(a) ? b : a), { fromMs: 0, toMs: 0 });
 }
 
 /** The rate under attack is measured from here on: before, a leader may have to be replaced. */
@@ -93,6 +114,17 @@ export function checkPace(pace: Pace, wear: Wear, limits: PaceLimits, report: Re
   const ms = (value: number) => `${Math.round(value)} ms`;
   if (first > limits.onceMs) slow.push(`no write for ${ms(first)}, at most ${ms(limits.onceMs)} once`);
   if (second > limits.againMs) slow.push(`again none for ${ms(second)}, at most ${ms(limits.againMs)}`);
+  // Others may be served meanwhile, so that no silence shows it.
+  if (pace.longestWaitMs > limits.onceMs) {
+    slow.push(`a write waits for ${ms(pace.longestWaitMs)}, at most ${ms(limits.onceMs)} once`);
+  }
+  if (pace.nextWaitMs > limits.againMs) {
+    slow.push(`again one waits for ${ms(pace.nextWaitMs)}, at most ${ms(limits.againMs)}`);
+  }
+  const factor = pace.attackedMedianMs / pace.calmMedianMs;
+  if (!(factor <= limits.medianFactor)) {
+    slow.push(`writes take ${factor.toFixed(1)} times as long as in calm, at most ${limits.medianFactor}`);
+  }
   const share = pace.attackedPerSecond / pace.calmPerSecond;
   if (!(share >= limits.rateShare)) {
     slow.push(`${percent(share)} of the calm rate, at least ${percent(limits.rateShare)}`);
