@@ -97,6 +97,10 @@ class Liar implements Ring {
     throw new Error("links of real masters do not fail on command");
   }
 
+  look(): undefined {
+    throw new Error("nobody looks into the memory of real masters");
+  }
+
   step(honest: Step, input: ReplicaInput, now: Now, out: ReplicaOutput[]): void {
     const outputs: ReplicaOutput[] = [];
     if (input.type !== "message" || !this.#hear(input)) honest(input, now, outputs);

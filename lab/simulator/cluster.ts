@@ -27,7 +27,7 @@ import { Doubts } from "./rot.ts";
 import { Scheduler } from "./scheduler.ts";
 import { SCHEMES, type SchemeName } from "./schemes/catalogue.ts";
 import { SimulatedRing } from "./schemes/ring.ts";
-import { areParted, facesOf } from "./twins.ts";
+import { TwinStage } from "./twin-stage.ts";
 
 /** By then links are up. */
 const FILL_AT_MS = 100;
@@ -60,6 +60,8 @@ export class Cluster {
   readonly #successions = new Map<MemberIndex, Succession>();
   /** Where the Byzantine members follow one scheme. */
   readonly ring: SimulatedRing | undefined;
+  /** Where a scenario says who is with whom, and who leads. */
+  readonly twins: TwinStage | undefined;
   readonly #options: SimulationOptions;
   readonly #hasher = new SimulatedHasher();
   readonly #signers: readonly SimulatedSigner[];
@@ -74,7 +76,9 @@ export class Cluster {
     this.#signers = makeSigners(options.views === undefined ? count : count + OPERATOR_KEYS, prng.fork());
     this.#verifier = new SimulatedVerifier(this.#signers);
     const members = this.#signers.slice(0, count).map(({ publicKey }, index) => identityOf(index, publicKey));
-    this.membership = new Membership(7n, 1, members.slice(0, options.n), this.#hasher);
+    this.twins = options.twins && new TwinStage(options.twins, this.scheduler);
+    const first = [7n, 1, members.slice(0, options.n), this.#hasher] as const;
+    this.membership = this.twins?.membership(...first) ?? new Membership(...first);
     this.byzantine = new Set(
       options.faulty.filter(({ kind }) => kind === "byzantine").map(({ member }) => member),
     );
@@ -93,10 +97,8 @@ export class Cluster {
     this.hosts = members.map((_, member) => this.#makeHost(member, prng.fork(), observer));
     this.ring = this.#makeRing(options.scheme?.name);
     this.operator = this.#makeOperator(prng);
-    const { twins } = options;
-    if (twins !== undefined) {
-      this.network.filters.add((from, to) => areParted(twins, from, to, this.scheduler.nowMs));
-    }
+    const { twins } = this;
+    if (twins !== undefined) this.network.filters.add((from, to) => twins.areParted(from, to));
     this.clients = this.hosts.flatMap((host) => this.#makeClients(host, prng.fork()));
     this.broadcasters = Array.from({ length: options.workload.broadcasters }, (_, index) =>
       this.#makeBroadcaster(index, prng.fork()),
@@ -345,8 +347,6 @@ export class Cluster {
       faces.push(this.#makeReal(member, new MemoryEngine(), forgotten, incarnation));
     }
     const acted = (name: string) => this.acted.set(name, (this.acted.get(name) ?? 0) + 1);
-    const { twins } = this.#options;
-    const facesFor = (peer: MemberIndex) => twins && facesOf(twins, peer, this.scheduler.nowMs);
-    return new ByzantineReplica(mind, behaviours, faces, acted, { plan: this.ring, facesOf: facesFor });
+    return new ByzantineReplica(mind, behaviours, faces, acted, { plan: this.ring, twins: this.twins });
   }
 }

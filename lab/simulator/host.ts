@@ -4,6 +4,7 @@
  */
 import { InvariantError } from "../../src/base/assert.ts";
 import type { Prng } from "../../src/base/prng.ts";
+import type { BallotView } from "../../src/replica/ballot-view.ts";
 import type { BroadcastRequest } from "../../src/replica/broadcast-request.ts";
 import type {
   LogRecovery,
@@ -37,6 +38,7 @@ export interface SimulatedReplica {
   readonly serving: boolean;
   /** Of a Byzantine member nobody asks. */
   readonly holdings?: () => Holdings;
+  readonly ballotView?: () => BallotView;
   readonly inspection?: Pick<Inspection, "ask">;
 }
 
@@ -139,7 +141,7 @@ export class Host {
 
   /** What a running member holds for others. */
   readonly holdings = (): Holdings | undefined => this.#replica?.holdings?.();
-
+  readonly ballotView = (): BallotView | undefined => this.#replica?.ballotView?.();
   /** What the disk has beside the log. */
   readonly state = (): MemoryEngine => this.#engine;
   /** A running member looks at all that it holds. */

@@ -22,8 +22,8 @@ const USAGE = `usage: npm run simulate -- [options]
   --mutants            plant each bug in turn and report the seed that finds it (of 400 at most)
   --count              with --mutants: run all seeds and report how many find it
   --siege NAME|all     a scheme of rushing liars against a quiet cluster: what do clients notice of it?
-  --members N          with --siege: the size of the cluster (4 and 7)
-  --twins              seeds are scenarios with two processes of one member, all of them in turn
+  --members N          with --siege: the size of the cluster (4 and 7); with --twins, too (4)
+  --twins              seeds are the numbers of scenarios in which f members run as two processes each
   --views              members change in every seed
   --rules              rules say who may change what, in every seed
   --doublecheck        run each seed twice and compare the runs
@@ -108,7 +108,7 @@ function readArguments(argv: readonly string[]): Arguments {
     limits: {
       byzantine,
       mutant,
-      twins: values.twins ?? false,
+      twins: values.twins === true ? (members ?? 4) : undefined,
       views: values.views ?? false,
       rules: values.rules ?? false,
     },
@@ -126,7 +126,8 @@ function readArguments(argv: readonly string[]): Arguments {
 function replayCommand(seed: number, limits: OptionLimits): string {
   const byzantine = limits.byzantine === "mixed" ? "" : ` --byzantine ${limits.byzantine}`;
   const mutant = limits.mutant === "" ? "" : ` --mutant ${limits.mutant}`;
-  const kind = limits.twins ? " --twins" : limits.views ? " --views" : limits.rules ? " --rules" : "";
+  const twins = ` --twins --members ${limits.twins}`;
+  const kind = limits.twins ? twins : limits.views ? " --views" : limits.rules ? " --rules" : "";
   return `npm run simulate -- --seed ${seed}${kind}${byzantine}${mutant} --trace`;
 }
 
@@ -137,7 +138,7 @@ function repeatCommand(args: Arguments): string {
     ...(siege.length === 0 ? [] : ["--siege", siege.length === 1 ? siege[0] : "all"]),
     ...(siege.length > 0 && members.length === 1 ? ["--members", members[0]] : []),
     ...(single ? ["--seed", start] : ["--start", start, "--seeds", seeds]),
-    ...(limits.twins ? ["--twins"] : []),
+    ...(limits.twins ? ["--twins", "--members", limits.twins] : []),
     ...(limits.views ? ["--views"] : []),
     ...(limits.rules ? ["--rules"] : []),
     ...(limits.byzantine === "mixed" ? [] : ["--byzantine", limits.byzantine]),
@@ -252,7 +253,7 @@ async function runSeeds(args: Arguments): Promise<number> {
   if (args.json) print(JSON.stringify(summary));
   else {
     print(
-      `${totals.seeds} seeds (${totals.byzantineSeeds} with f Byzantine members), ${totals.failed} failed; ` +
+      `${totals.seeds} seeds (${totals.byzantineSeeds} with Byzantine members), ${totals.failed} failed; ` +
         `${totals.decided} instances decided, ${totals.answered} requests answered, ${totals.transfers} states transferred, ` +
         `${totals.convicted} of ${totals.liars} that signed a lie convicted, ` +
         `${Math.round(totals.virtualMs / 60_000)} virtual minutes in ${summary.elapsedSeconds} s, ` +

@@ -14,7 +14,7 @@ import type { ClockOptions } from "./clock.ts";
 import { drawConsensus } from "./consensus-options.ts";
 import type { DiskDamage, DiskOptions } from "./disk.ts";
 import { CALM_NETWORK, type NetworkOptions } from "./network.ts";
-import { ORDINARY_SCHEMES, type SchemeName } from "./schemes/catalogue.ts";
+import { drawScheme, type SchemeName } from "./schemes/catalogue.ts";
 import type { TwinRounds } from "./twins.ts";
 
 export const REQUEST_KINDS = [
@@ -99,7 +99,7 @@ export interface SimulationOptions {
   readonly views?: { readonly meanMs: number; readonly spares: number };
   /** Whether rules say who may change what (parties.ts). */
   readonly rules?: true;
-  /** Two processes of one member, and who is in touch with which. */
+  /** Two processes of each liar, and who is in touch with which. */
   readonly twins?: TwinRounds;
   /** When clients are watched for their pace, and how much of it they may lose. */
   readonly pace?: PaceWindow & { readonly limits: PaceLimits };
@@ -118,8 +118,8 @@ export interface SimulationOptions {
 }
 
 export interface OptionLimits {
-  /** Seeds are the numbers of scenarios with twins (twins.ts). */
-  readonly twins?: boolean;
+  /** Seeds are the numbers of scenarios with twins (twins.ts), in a cluster of this size. */
+  readonly twins?: number | undefined;
   /** Members change in every seed. */
   readonly views?: boolean;
   readonly rules?: boolean;
@@ -133,8 +133,6 @@ export interface OptionLimits {
  * where it was: chance alone makes that, and with it state transfer, rare.
  */
 const TRANSFER_SHARE = 0.15;
-/** Part of the seeds with Byzantine members in which these have a common plan. */
-const SCHEME_SHARE = 0.3;
 /** What is told to members that come back. */
 const TRANSFER_LIES = [
   "forgedCheckpoint",
@@ -168,7 +166,7 @@ export function optionsOfSeed(seed: number, limits: OptionLimits): SimulationOpt
   const focus = focusOf(limits.mutant);
   const n = drawSize(shape, focus);
   const transfer = focus === undefined ? shape.chance(TRANSFER_SHARE) : focus.transfer === true;
-  const faultyMembers = drawFaulty(faulty, n, seed, limits, focus, transfer);
+  const faultyMembers = withOlderDisk(prng.fork(), drawFaulty(faulty, n, seed, limits, focus, transfer));
   const members = Array.from({ length: n }, (_, member) => member);
   const correct = members.filter((member) => !faultyMembers.some((f) => f.member === member));
   const spare = faultsTolerated(n) - faultyMembers.length;
@@ -201,11 +199,11 @@ export function optionsOfSeed(seed: number, limits: OptionLimits): SimulationOpt
   };
 }
 
-/** In some seeds the liars follow a scheme, beside whatever each of them does for itself. */
-function drawScheme(prng: Prng, safetyMs: number): Pick<SimulationOptions, "scheme"> {
-  if (!prng.chance(SCHEME_SHARE) || ORDINARY_SCHEMES.length === 0) return {};
-  const fromMs = safetyMs * (0.1 + prng.below(60) / 100);
-  return { scheme: { name: prng.pick(ORDINARY_SCHEMES), fromMs, filledKeys: 0 } };
+/** Now and then the last of several liars is none: an older copy of its disk is put back while the others lie. */
+function withOlderDisk(prng: Prng, faulty: FaultyMember[]): FaultyMember[] {
+  const last = faulty.at(-1);
+  if (faulty.length < 2 || last?.kind !== "byzantine" || !prng.chance(0.4)) return faulty;
+  return faulty.with(-1, { member: last.member, kind: "disk", damage: "older" });
 }
 
 function drawSafetyMs(prng: Prng, focus: Focus | undefined, transfer: boolean): number {

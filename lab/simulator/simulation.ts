@@ -16,7 +16,7 @@ import { ExecutionChecker } from "./checkers/execution.ts";
 import { LeaseNotes } from "./checkers/lease-notes.ts";
 import { checkLeases } from "./checkers/leases.ts";
 import { checkLinearizability } from "./checkers/linearizability.ts";
-import { awaitExpiry, checkCalm, checkLiveness, keepsLeaders } from "./checkers/liveness.ts";
+import { awaitExpiry, checkCalm, checkLiveness, keepsLeaders, Leaders } from "./checkers/liveness.ts";
 import { StoreModel } from "./checkers/model.ts";
 import { checkPace, measurePace, type Pace } from "./checkers/pace.ts";
 import { checkRefusals } from "./checkers/refusals.ts";
@@ -72,12 +72,14 @@ export class Simulation implements HostObserver {
   #transfers = 0;
   readonly #fingerprint = new Fingerprint();
   readonly #bounds: BoundsChecker;
+  readonly #leaders: Leaders;
   #healedMs = -1;
   #pace: Pace | undefined;
 
   constructor(options: SimulationOptions, hooks: SimulationHooks = {}) {
     this.#options = options;
     this.#hooks = hooks;
+    this.#leaders = new Leaders(options);
     const prng = new Prng(options.seed + 0x5eed);
     this.#cluster = new Cluster(options, prng, this, (to, from, bytes) =>
       this.#fingerprint.delivered(this.#cluster.scheduler.nowMs, to, from, bytes),
@@ -115,6 +117,7 @@ export class Simulation implements HostObserver {
     this.#cluster.operator?.start();
     this.#cluster.planScheme();
     this.#cluster.planVotes();
+    this.#cluster.twins?.plan(hosts);
     this.#bounds.watch();
     scheduler.run(this.#options.safetyMs, this.#stop);
     this.#bounds.measureLogs();
@@ -154,6 +157,7 @@ export class Simulation implements HostObserver {
     if (delayTailChance > 0) scheduler.run(startMs + delayTailMs, this.#stop);
     if (keepsLeaders(this.#options)) scheduler.run(stopsHeardMs, this.#stop);
     const healedRegency = this.#regency;
+    this.#leaders.healed(healedRegency);
     const waiting = waits();
     const core = [...this.#core(), ...this.#cluster.learners];
     for (const client of [...clients, ...this.#cluster.broadcasters]) client.stop();
@@ -183,6 +187,7 @@ export class Simulation implements HostObserver {
     );
     if (!this.#stop()) awaitExpiry(core, scheduler, this.#options, this.#report);
     if (keepsLeaders(this.#options)) checkCalm(healedRegency, this.#regency, this.#report);
+    else this.#leaders.check(this.#regency, this.#report);
   }
 
   /** No client of a core member waits any more, and no proof. */
@@ -264,6 +269,7 @@ export class Simulation implements HostObserver {
 
   started(member: MemberIndex, incarnation: number): void {
     this.#starts++;
+    this.#leaders.restarted();
     this.#wire.entered(member, this.#cluster.viewIdOf(member));
     this.#cluster.doubts.looks(member);
     this.#cluster.answered[member]!.length = 0;
@@ -308,6 +314,7 @@ export class Simulation implements HostObserver {
         this.#agreement.decided(member, event.cid, event.regency, event.digest);
         this.#wire.decided(member, event.cid, event.digest);
         this.#faults.decided(member);
+        this.#leaders.decidedIn(event.regency);
         break;
       case "executed":
         this.#execution.executed(member, event.cid, event.revision, event.executionHash);
@@ -333,6 +340,7 @@ export class Simulation implements HostObserver {
         if (this.#cluster.hosts[member]!.lastExecuted === 0) this.#shutOut.restarted(member);
         break;
       case "regency":
+        this.#leaders.installed(event.regency, event.leader);
         if (event.regency >= this.#regency) this.#leader = event.leader;
         this.#regency = Math.max(this.#regency, event.regency);
         break;

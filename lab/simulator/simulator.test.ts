@@ -60,19 +60,27 @@ for (const mutant of ["quorumOneTooSmall", "acceptNotSynced"]) {
   });
 }
 
-test("at most f members are faulty in any seed, and about every second seed has f Byzantine ones", () => {
+test("at most f members are faulty in any seed, and every second seed has f liars, or a disk put back in the place of one", () => {
   const seen = new Set<string>();
+  const schemes = new Set<string>();
   for (let seed = 0; seed < 2_000; seed++) {
-    const { n, faulty, leftDead } = optionsOfSeed(seed, ORDINARY);
+    const { n, faulty, leftDead, scheme } = optionsOfSeed(seed, ORDINARY);
     const f = Math.floor((n - 1) / 3);
     const members = new Set([...faulty.map(({ member }) => member), ...leftDead]);
     assert.equal(members.size, faulty.length + leftDead.length);
     assert.ok(members.size <= f, `seed ${seed}`);
-    if (seed % 2 === 1) assert.equal(faulty.filter(({ kind }) => kind === "byzantine").length, f);
+    if (seed % 2 === 1) {
+      const others = faulty.filter(({ kind }) => kind !== "byzantine");
+      assert.equal(faulty.length, f);
+      assert.ok(others.length < Math.min(2, f), `seed ${seed}`);
+      for (const other of others) if (other.kind === "disk") seen.add(`${other.damage} disk of ${n}`);
+      if (scheme !== undefined) schemes.add(scheme.name);
+    }
     for (const member of faulty)
       if (member.kind === "byzantine") for (const b of member.behaviours) seen.add(b);
   }
-  assert.deepEqual([...seen].sort(), [...BEHAVIOURS].sort());
+  assert.deepEqual([...seen].sort(), [...BEHAVIOURS, "older disk of 7", "older disk of 10"].sort());
+  assert.ok(schemes.has("delaying") && schemes.has("splitting"));
 });
 
 test("what a mutant's seeds look for exists", () => {

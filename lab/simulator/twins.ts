@@ -1,46 +1,89 @@
 /**
- * Twins by enumeration: one member runs as two processes with one key, and in each of a few rounds the five processes
- * are parted into two groups. Every scenario has a number, so that none is left out and none tried twice. Regencies
- * follow one after another as groups lose their leaders; which member has the twin decides which of them it leads.
+ * Twins by enumeration: f members run as two processes with one key each. For each of a few rounds a scenario says how the
+ * processes are parted into two groups, who leads, and who restarts. Every scenario has a number, so that none is left out and
+ * none tried twice. twin-stage.ts plays them.
  */
+import { faultsTolerated } from "../../src/consensus/membership.ts";
 import { DEFAULT_OPTIONS } from "../../src/consensus/options.ts";
 import type { MemberIndex } from "../../src/replica/contract.ts";
 import type { SimulationOptions } from "./options.ts";
 import { quietOptions } from "./siege.ts";
 
-const MEMBERS = 4;
 const ROUNDS = 4;
 /** Long enough for a leader change, or for a good many decisions. */
 const ROUND_MS = 350;
-/** Ways to part the twin's second process and the other members into those with its first one, and the rest. */
-const PARTINGS = 2 ** MEMBERS;
-export const TWIN_SCENARIOS = MEMBERS * PARTINGS ** ROUNDS;
 
-/** Who is with whom, round by round. */
-export interface TwinRounds {
-  readonly member: MemberIndex;
-  readonly roundMs: number;
-  /** One bit for each member: whether it is apart from the first process; the twin's own bit is its second one's. */
-  readonly apart: readonly number[];
+export interface TwinRound {
+  /** Whether the second processes are apart from the first ones. */
+  readonly areTwinsApart: boolean;
+  /** The correct members that are apart from the first ones. */
+  readonly apart: readonly MemberIndex[];
+  readonly leader: MemberIndex;
+  /** Who restarts in the middle of the round. */
+  readonly restarts: MemberIndex | undefined;
 }
 
-/** @param number from 0 to TWIN_SCENARIOS - 1; larger ones begin again */
-export function twinOptions(number: number): SimulationOptions {
-  const member = number % MEMBERS;
-  const apart: number[] = [];
-  for (let round = 0, rest = Math.floor(number / MEMBERS); round < ROUNDS; round++) {
-    apart.push(rest % PARTINGS);
-    rest = Math.floor(rest / PARTINGS);
-  }
-  const quiet = quietOptions(MEMBERS, number);
+export interface TwinRounds {
+  /** The first so many members have twins: any other choice is the same with other leaders. */
+  readonly twins: number;
+  readonly roundMs: number;
+  readonly rounds: readonly TwinRound[];
+}
+
+/** How many scenarios there are for so many members. */
+export function twinScenarios(n: number, rounds: number = ROUNDS): bigint {
+  const partings = 2n ** BigInt(n - faultsTolerated(n) + 1);
+  return (partings * BigInt(n) * BigInt(n + 1)) ** BigInt(rounds);
+}
+
+/** A step that comes by every scenario once, and far from the one before: numbers in a row differ in all rounds. */
+function strideFor(count: bigint): bigint {
+  const divisorOf = (a: bigint, b: bigint): bigint => (b === 0n ? a : divisorOf(b, a % b));
+  let stride = (count * 6_180_339_887_498_948_482n) / 10n ** 19n;
+  while (divisorOf(count, stride) !== 1n) stride++;
+  return stride;
+}
+
+/** @param number from 0 to `twinScenarios` - 1; larger ones begin again */
+export function twinRounds(number: number, n: number, rounds: number = ROUNDS): TwinRounds {
+  const twins = faultsTolerated(n);
+  const count = twinScenarios(n, rounds);
+  let rest = (BigInt(number) * strideFor(count)) % count;
+  const digit = (base: number): number => {
+    const value = Number(rest % BigInt(base));
+    rest /= BigInt(base);
+    return value;
+  };
+  const correct = Array.from({ length: n - twins }, (_, i) => twins + i);
+  const round = (): TwinRound => {
+    const [leader, restarts] = [digit(n), digit(n + 1)];
+    return {
+      areTwinsApart: digit(2) === 1,
+      apart: correct.filter(() => digit(2) === 1),
+      leader,
+      restarts: restarts < n ? restarts : undefined,
+    };
+  };
+  return { twins, roundMs: ROUND_MS, rounds: Array.from({ length: rounds }, round) };
+}
+
+/** The run of the scenario with this number. */
+export function twinOptions(number: number, n: number): SimulationOptions {
+  const twins = twinRounds(number, n);
+  const quiet = quietOptions(n, number);
   // Less patience: a round is to see a leader fall.
   const patience = 0.2;
   return {
     ...quiet,
-    faulty: [{ member, kind: "byzantine", behaviours: ["twins"], zeal: 1 }],
-    twins: { member, roundMs: ROUND_MS, apart },
+    faulty: Array.from({ length: twins.twins }, (_, member) => ({
+      member,
+      kind: "byzantine",
+      behaviours: ["twins"],
+      zeal: 1,
+    })),
+    twins,
     safetyMs: ROUNDS * ROUND_MS,
-    workload: { ...quiet.workload, clientsPerMember: 1, thinkMeanMs: 25 },
+    workload: { ...quiet.workload, clientsPerMember: 1, thinkMeanMs: 25 * (n / 4) ** 2 },
     consensus: {
       ...DEFAULT_OPTIONS,
       heartbeatIntervalMs: 40,
@@ -50,25 +93,4 @@ export function twinOptions(number: number): SimulationOptions {
       resendIntervalMs: 50,
     },
   };
-}
-
-/** The groups of a time, undefined once the rounds are over. */
-function apartAt({ roundMs, apart }: TwinRounds, nowMs: number): number | undefined {
-  return apart[Math.floor(nowMs / roundMs)];
-}
-
-/** Which of its two processes a member is in touch with, a bit for each; undefined once the rounds are over. */
-export function facesOf(twins: TwinRounds, peer: MemberIndex, nowMs: number): number | undefined {
-  const apart = apartAt(twins, nowMs);
-  if (apart === undefined) return undefined;
-  const group = (apart >> peer) & 1;
-  const secondGroup = (apart >> twins.member) & 1;
-  return (group === 0 ? 1 : 0) | (group === secondGroup ? 2 : 0);
-}
-
-/** Whether two other members are in different groups. */
-export function areParted(twins: TwinRounds, a: MemberIndex, b: MemberIndex, nowMs: number): boolean {
-  const apart = apartAt(twins, nowMs);
-  if (apart === undefined || a === twins.member || b === twins.member) return false;
-  return ((apart >> a) & 1) !== ((apart >> b) & 1);
 }

@@ -31,7 +31,7 @@ export function optionsOf({
   siege,
 }: Pick<Task, "seed" | "limits" | "siege">): SimulationOptions {
   if (siege !== undefined) return siegeOptions(siege.scheme, siege.n, seed);
-  if (limits.twins) return twinOptions(seed);
+  if (limits.twins !== undefined) return twinOptions(seed, limits.twins);
   const options = optionsOfSeed(seed, limits);
   const focus = focusOf(limits.mutant);
   if (limits.rules || focus?.rules) return withRules(options);

@@ -27,6 +27,7 @@ import { type AppliedPosition, announceStart, recover } from "../consensus/recov
 import type { Difference } from "../store/differences.ts";
 import { EngineCorruptError } from "../store/engine.ts";
 import { Store } from "../store/store.ts";
+import { type BallotView, ballotViewOf } from "./ballot-view.ts";
 import { Broadcasts } from "./broadcasts.ts";
 import { Bundling } from "./bundling.ts";
 import { Checkpoints } from "./checkpoints.ts";
@@ -94,6 +95,7 @@ export class Replica {
   /** Looks at what lies here, and at once where it is asked to. */
   readonly inspection: Inspection;
   readonly holdings = (): Holdings => holdingsOf(this.#core);
+  readonly ballotView = (): BallotView => ballotViewOf(this.#core);
   readonly overview = (): Overview => overviewOf(this.#core);
   readonly #mayExecute = () =>
     this.cluster.nextView === undefined &&

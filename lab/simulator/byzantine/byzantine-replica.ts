@@ -7,6 +7,7 @@ import { decodeMessage, type Message } from "../../../src/consensus/messages.ts"
 import type { Now, ReplicaInput, ReplicaOutput } from "../../../src/replica/contract.ts";
 import type { SimulatedReplica } from "../host.ts";
 import type { StoreView } from "../store-view.ts";
+import type { TwinStage } from "../twin-stage.ts";
 import { type Behaviour, type ByzantineMind, type Sending, toOutput } from "./behaviour.ts";
 import { type BehaviourName, makeBehaviour } from "./catalogue.ts";
 import { garbage } from "./noise.ts";
@@ -22,8 +23,8 @@ export interface Plan {
 export interface Together {
   /** Goes before the member's own behaviours. */
   readonly plan?: Plan | undefined;
-  /** The faces that a member sees, a bit for each; undefined leaves it to chance. */
-  readonly facesOf?: (peer: number) => number | undefined;
+  /** Without it chance says which face a member sees. */
+  readonly twins?: Pick<TwinStage, "facesOf" | "saidBySecond"> | undefined;
 }
 
 export class ByzantineReplica implements SimulatedReplica {
@@ -73,8 +74,8 @@ export class ByzantineReplica implements SimulatedReplica {
     return this.#faces[0]!.serving;
   }
 
-  #sees(peer: number, face: number): boolean {
-    const faces = this.#together.facesOf?.(peer);
+  #sees(peer: number, face: number, heard?: Uint8Array): boolean {
+    const faces = this.#together.twins?.facesOf(peer, heard);
     return faces === undefined ? this.#faceOf[peer] === face : ((faces >> face) & 1) === 1;
   }
 
@@ -104,10 +105,10 @@ export class ByzantineReplica implements SimulatedReplica {
   #meets(face: number, input: ReplicaInput): boolean {
     if (input.type === "message" || input.type === "linkUp" || input.type === "linkDown") {
       const peer = input.type === "message" ? input.from : input.peer;
-      return input.type !== "message" || this.#sees(peer, face);
+      return input.type !== "message" || this.#sees(peer, face, input.bytes);
     }
     // The second face has clients of its own imagination and a disk that is always ready.
-    return face === 0 || input.type === "tick" || input.type === "work";
+    return face === 0 || input.type === "tick" || input.type === "work" || input.type === "handOver";
   }
 
   #stepFace(
@@ -154,6 +155,7 @@ export class ByzantineReplica implements SimulatedReplica {
       return;
     }
     if (!this.#sees(output.to, face)) return;
+    if (face > 0) this.#together.twins?.saidBySecond(output.bytes);
     let message: Message;
     try {
       message = decodeMessage(output.bytes);

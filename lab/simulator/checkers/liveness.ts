@@ -2,6 +2,7 @@
  * Checks that a healed cluster serves: every client of a correct, running member gets its writes and its
  * fenced reads within the bound, no read is left without an answer, and all of these members reach the last instance.
  */
+import { faultsTolerated } from "../../../src/consensus/membership.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
 import type { Report } from "../history.ts";
 import type { Host } from "../host.ts";
@@ -48,10 +49,74 @@ export function checkLiveness(findings: LivenessFindings, report: Report): void 
 }
 
 /** Where nobody lies and clocks agree well enough, a leader that serves everyone stays one. */
-export function keepsLeaders({ clock, consensus, faulty }: SimulationOptions): boolean {
-  const isHonest = faulty.every(({ kind }) => kind === "disk");
-  // Who sees a lease's end long before the leader does takes the leader for slow.
-  return isHonest && 4 * clock.skewMaxMs < consensus.requestTimeoutMs;
+export function keepsLeaders(options: SimulationOptions): boolean {
+  return options.faulty.every(({ kind }) => kind === "disk") && clocksAgree(options);
+}
+
+/** Who sees a lease's end long before the leader does takes the leader for slow. */
+function clocksAgree({ clock, consensus }: SimulationOptions): boolean {
+  return 4 * clock.skewMaxMs < consensus.requestTimeoutMs;
+}
+
+/** Who led a healed cluster in which some lie, from when everybody was served. */
+export class Leaders {
+  readonly #options: SimulationOptions;
+  /** By regency. */
+  readonly #leaders = new Map<number, MemberIndex>();
+  /** Regencies in which something was decided. */
+  readonly #worked = new Set<number>();
+  #healed = Number.POSITIVE_INFINITY;
+  #restarts = 0;
+
+  constructor(options: SimulationOptions) {
+    this.#options = options;
+    this.#leaders.set(1, 0);
+  }
+
+  /** A correct member enters a regency. */
+  installed(regency: number, leader: MemberIndex): void {
+    this.#leaders.set(regency, leader);
+  }
+
+  decidedIn(regency: number): void {
+    this.#worked.add(regency);
+  }
+
+  /** Schemes go on restarting members. */
+  restarted(): void {
+    this.#restarts++;
+  }
+
+  /** Everybody was served, and this is the newest regency. */
+  healed(regency: number): void {
+    this.#healed = regency;
+    this.#restarts = 0;
+  }
+
+  /**
+   * Liars may give up their own turns, and join a correct member that still asks for another leader from before, or has
+   * restarted. That is all: each such fall has f turns at most passed over behind it (consensus/turns.ts).
+   */
+  check(lastRegency: number, report: Report): void {
+    const { n, faulty, views } = this.#options;
+    // Each view counts its regencies anew.
+    if (views !== undefined || !clocksAgree(this.#options)) return;
+    const f = faultsTolerated(n);
+    const isCorrect = (regency: number) =>
+      !faulty.some(({ member }) => member === this.#leaders.get(regency));
+    const fallen = [...this.#worked].filter(
+      (one) => one >= this.#healed && one < lastRegency && isCorrect(one),
+    );
+    const fallenMax = 1 + this.#restarts;
+    const changesMax = (fallenMax + f) * (1 + f);
+    if (fallen.length <= fallenMax && lastRegency - this.#healed <= changesMax) return;
+    report({
+      checker: "liveness",
+      message:
+        `the healed cluster goes on from regency ${this.#healed} to ${lastRegency} (at most ${changesMax} changes), ` +
+        `and ${fallen.length} correct leaders fall at work (at most ${fallenMax})`,
+    });
+  }
 }
 
 /** A cluster in which everybody was served, and to which nothing happens any more, keeps its leader. */

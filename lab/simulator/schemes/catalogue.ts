@@ -1,7 +1,10 @@
 /** All schemes, by name, each with the place in the cluster and the circumstances in which it does most. */
+import type { Prng } from "../../../src/base/prng.ts";
 import type { ConsensusOptions } from "../../../src/consensus/options.ts";
+import type { SimulationOptions } from "../options.ts";
 import { oldStops, silentAfterRestart, slowParts, withheldCheckpoints } from "./absences.ts";
 import { adaptive } from "./adaptive.ts";
+import { delaying, splitting } from "./calculating.ts";
 import { lostValue, privateCertificate, slowKnower } from "./decisions.ts";
 import { censor, lateToOne, leftOut, oneShort, twoValues } from "./leading.ts";
 import { askedBundles, bundlesToLeader, hiddenBundles, unsignedBundles } from "./origins.ts";
@@ -64,6 +67,8 @@ const ENTRIES = {
   lateToOne: { make: lateToOne, role: "leader" },
   twoValues: { make: twoValues, role: "leader" },
   adaptive: { make: adaptive, role: "leader" },
+  delaying: { make: delaying, role: "leader" },
+  splitting: { make: splitting, role: "leader" },
   askedBundles: { make: askedBundles, role: "follower", isFlood: true },
 } satisfies Record<string, SchemeEntry>;
 
@@ -74,4 +79,19 @@ export const SCHEME_NAMES = Object.keys(ENTRIES) as readonly SchemeName[];
 /** Those that the cluster bears. */
 export const BORNE_SCHEMES = SCHEME_NAMES.filter((name) => SCHEMES[name].open === undefined);
 /** Those that are in ordinary seeds, too. */
-export const ORDINARY_SCHEMES = BORNE_SCHEMES.filter((name) => !SCHEMES[name].isFlood);
+const ORDINARY_SCHEMES = BORNE_SCHEMES.filter((name) => !SCHEMES[name].isFlood);
+
+/** Part of the seeds with Byzantine members in which these have a common plan. */
+const SCHEME_SHARE = 0.3;
+/** Those that make up their lies anew for each state are drawn apart, and get more of these seeds than any other. */
+const CALCULATING: readonly SchemeName[] = ["delaying", "splitting"];
+const CALCULATING_SHARE = 0.25;
+
+/** In some seeds the liars follow a scheme, beside whatever each of them does for itself. */
+export function drawScheme(prng: Prng, safetyMs: number): Pick<SimulationOptions, "scheme"> {
+  if (!prng.chance(SCHEME_SHARE)) return {};
+  const fromMs = safetyMs * (0.1 + prng.below(60) / 100);
+  const scripted = prng.pick(ORDINARY_SCHEMES.filter((name) => !CALCULATING.includes(name)));
+  const name = prng.chance(CALCULATING_SHARE) ? prng.pick(CALCULATING) : scripted;
+  return { scheme: { name, fromMs, filledKeys: 0 } };
+}

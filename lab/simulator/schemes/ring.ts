@@ -4,6 +4,7 @@ import type { Hasher, Signer } from "../../../src/base/crypto.ts";
 import type { Prng } from "../../../src/base/prng.ts";
 import type { Membership } from "../../../src/consensus/membership.ts";
 import { decodeMessage, encodeMessage, type Message } from "../../../src/consensus/messages.ts";
+import type { BallotView } from "../../../src/replica/ballot-view.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
 import { Forge } from "../../../src/replica/testing/forge.ts";
 import type { Sending } from "../byzantine/behaviour.ts";
@@ -94,6 +95,10 @@ export class SimulatedRing implements Ring {
 
   get leader(): MemberIndex {
     return this.membership.leaderOf(this.regency);
+  }
+
+  look(member: MemberIndex): BallotView | undefined {
+    return this.#parts.hosts[member]!.ballotView();
   }
 
   tell(from: MemberIndex, to: MemberIndex, message: Message, afterMs = 0): void {

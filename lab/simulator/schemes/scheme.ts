@@ -8,6 +8,7 @@ import type { Hasher } from "../../../src/base/crypto.ts";
 import type { Prng } from "../../../src/base/prng.ts";
 import type { Membership } from "../../../src/consensus/membership.ts";
 import { decodeStopDataBody, type Message } from "../../../src/consensus/messages.ts";
+import type { BallotView } from "../../../src/replica/ballot-view.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
 import type { Forge } from "../../../src/replica/testing/forge.ts";
 import type { Sending } from "../byzantine/behaviour.ts";
@@ -53,6 +54,8 @@ export interface Ring {
   readonly regency: number;
   readonly leader: MemberIndex;
   readonly standings: ReadonlyMap<MemberIndex, Standing>;
+  /** What a correct member has in its memory; undefined while it is down. */
+  look(member: MemberIndex): BallotView | undefined;
   /** A liar says something of its own, now or later. */
   tell(from: MemberIndex, to: MemberIndex, message: Message, afterMs?: number): void;
   later(afterMs: number, run: () => void): void;

@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { siegeOptions } from "../siege.ts";
+import { Leaders } from "./liveness.ts";
+
+/** Member 0 of four lies, and leads regencies 1, 5, 9. */
+function judge(healed: number, last: number, worked: readonly number[], restarts = 0): string {
+  const leaders = new Leaders(siegeOptions("censor", 4, 1));
+  leaders.restarted();
+  leaders.healed(healed);
+  for (let regency = 1; regency <= last; regency++) leaders.installed(regency, (regency - 1) % 4);
+  for (const regency of worked) leaders.decidedIn(regency);
+  for (let i = 0; i < restarts; i++) leaders.restarted();
+  const found: string[] = [];
+  leaders.check(last, ({ message }) => found.push(message));
+  return found.join();
+}
+
+test("among liars a healed cluster may lose one correct leader, and one for each restart", () => {
+  assert.equal(judge(4, 7, [1, 2, 3, 4, 5, 7]), "");
+  assert.match(judge(4, 7, [4, 6, 7]), /2 correct leaders fall at work \(at most 1\)/);
+  assert.equal(judge(4, 7, [4, 6, 7], 1), "");
+});
+
+test("turns in which nothing is decided come to an end, too", () => {
+  assert.equal(judge(4, 8, [4]), "");
+  assert.match(judge(4, 9, [4]), /from regency 4 to 9 \(at most 4 changes\)/);
+});
