@@ -53,7 +53,7 @@ export function unwrap(bytes: Uint8Array): Envelope {
     return { type: "announcement", changes };
   }
   const viewId = r.u32();
-  if (mark === Mark.later && viewId <= FIRST_VIEW) throw new DecodeError("no later view behind the mark of one");
+  if (mark === Mark.later && viewId <= FIRST_VIEW) throw new DecodeError("no later view");
   return { type: mark === Mark.later ? "ofView" : "ending", viewId, bytes: bytes.subarray(r.position) };
 }
 
