@@ -107,6 +107,10 @@ class Liar implements Ring {
     ask({ type: "cut", from, to, durationMs });
   }
 
+  look(): undefined {
+    throw new Error("nobody looks into the memory of real masters");
+  }
+
   step(honest: Step, input: ReplicaInput, now: Now, out: ReplicaOutput[]): void {
     const outputs: ReplicaOutput[] = [];
     if (input.type !== "message" || !this.#hear(input)) honest(input, now, outputs);
