@@ -317,6 +317,11 @@ export class Replica {
     return cid > viewStart && cid >= history.first && cid <= history.last;
   }
 
+  /** Whether it has a certified state of this view for members that need one. */
+  get offersState(): boolean {
+    return this.#core.offered !== undefined;
+  }
+
   // ---- what the host and the door look at
 
   /** Whether this one follows without a vote. */

@@ -254,3 +254,40 @@ test("the one member that has the first state of a view hands it out once the ne
   cluster.run(5000);
   write(cluster, [1, 2, 5]);
 });
+
+/** The liar helps to end the view while member 2 is away, and signs nothing in the next: only member 1 has the state of that. */
+function endViewWithoutState(writesMissed: number): TestCluster {
+  const { cluster, silence } = newCluster();
+  cluster.kill(2);
+  for (let i = 0; i < writesMissed; i++) write(cluster, [0, 1, 3]);
+  cluster.alter = (from, _to, bytes) => (from === LIAR && !isPlain(bytes) ? [] : undefined);
+  cluster.join(replace(cluster));
+  cluster.run(200);
+  silence();
+  cluster.kill(3);
+  return cluster;
+}
+
+for (const restarts of [false, true]) {
+  const where = restarts ? "in the log" : "in memory";
+  test(`decisions of the view before are kept ${where} for as long as the next one has no state to hand out`, () => {
+    const cluster = endViewWithoutState(1);
+    if (restarts) {
+      cluster.kill(1);
+      cluster.start(1);
+      cluster.run(100);
+    }
+    cluster.now += 120_000;
+    cluster.run(100);
+    cluster.start(2);
+    cluster.run(10_000);
+    write(cluster, [1, 2, 4]);
+  });
+}
+
+test("who is too late for decisions gets the state of the view before, for as long as the next one has none", () => {
+  const cluster = endViewWithoutState(20);
+  cluster.start(2);
+  cluster.run(10_000);
+  write(cluster, [1, 2, 4]);
+});

@@ -236,10 +236,11 @@ export class Succession {
     }
   }
 
-  /** Who is late for longer takes the state of this view. */
+  /** Who is late for longer takes the state of this view, once there is one: it may take that member's signature. */
   #forget({ monotonicMs }: Now): void {
-    if (this.#past !== undefined && monotonicMs > this.#past.untilMs) this.#past = undefined;
     this.#startedAtMs ??= monotonicMs;
+    if (!this.#isRemoved && !this.replica.offersState) return;
+    if (this.#past !== undefined && monotonicMs > this.#past.untilMs) this.#past = undefined;
     if (monotonicMs > this.#startedAtMs + KEPT_MS) this.#log.forgetDecisions();
   }
 
@@ -330,7 +331,8 @@ export class Succession {
     const isKnown = first === undefined || past?.replica.hasDecisionsFrom(first) === true;
     // One that is shut out gets no data. It is led to this view, and told why there.
     const isServed = !this.#isShutOut(from);
-    if (isServed && !isLast && past !== undefined && place >= 0 && isKnown) {
+    // Until this view has a state to hand out the store keeps that of the one before.
+    if (isServed && !isLast && past !== undefined && place >= 0 && (isKnown || !this.replica.offersState)) {
       this.#runPast(past, { type: "message", from: place, bytes }, now, out);
       return;
     }
