@@ -330,10 +330,11 @@ export function onSync(core: Core, from: number, sync: SyncBody): void {
   }
   if (regency > core.regency) installRegency(core, sync.authority);
   const members = new Set(sync.collects.map((collect) => collect.member));
-  const reports = sync.collects.map((collect) =>
+  const sound = members.size === sync.collects.length && members.size >= core.membership.quorum;
+  // Else one long report, repeated, would have thousands of signatures checked in one step.
+  const reports = (sound ? sync.collects : []).map((collect) =>
     isSigned(core, collect) ? checkCollect(core, collect, regency) : undefined,
   );
-  const sound = members.size === sync.collects.length && members.size >= core.membership.quorum;
   if (!sound || reports.includes(undefined)) {
     core.report("unsound", leader, "SYNC that no correct leader sends");
     core.accuse("unsound SYNC");

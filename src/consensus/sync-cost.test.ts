@@ -1,0 +1,22 @@
+/** What a lying leader can make the others check with one SYNC. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MAX_CLAIMS, MAX_MEMBERS } from "../base/limits.ts";
+import { testVerifier } from "../replica/testing/cluster.ts";
+import { Solo } from "../replica/testing/solo.ts";
+
+test("a SYNC that repeats one long report is refused before any report is checked", (t) => {
+  const solo = new Solo();
+  const { forge } = solo;
+  const leader = forge.membership.leaderOf(2);
+  // Old WRITEs of a correct member, which anybody may keep, make true claims.
+  const claims = Array.from({ length: MAX_CLAIMS }, (_, i) =>
+    forge.claim([0, leader], 1, i + 1, new Uint8Array(32)),
+  );
+  const report = [leader, forge.stopData(leader, 2, { claims })] as const;
+  const sync = forge.sync(forge.authority(2, [0, 1, 2]), new Array(MAX_MEMBERS).fill(report));
+  const verify = t.mock.method(testVerifier, "verify");
+  solo.receive(leader, sync);
+  assert.ok(solo.traces.some((event) => event.kind === "stop" && event.reason === "unsound SYNC"));
+  assert.ok(verify.mock.callCount() < MAX_CLAIMS, `${verify.mock.callCount()} signatures were checked`);
+});
