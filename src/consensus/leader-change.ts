@@ -320,6 +320,7 @@ function claimFor(claims: readonly LoggedWrite[], cid: number): BallotClaim | un
 
 export function onSync(core: Core, from: number, sync: SyncBody): void {
   const { regency } = sync.authority;
+  const checkedBefore = core.checkedForSenders;
   // Regency 0 has no leader.
   if (regency < 1 || !checkSync(core, from, sync)) return;
   if (core.regency > regency || (regency === core.regency && core.phase === "normal")) return;
@@ -343,7 +344,10 @@ export function onSync(core: Core, from: number, sync: SyncBody): void {
   for (const [i, collect] of sync.collects.entries()) compareWithVotes(core, collect, reports[i]!);
   const message = encodeMessage({ type: "sync", sync });
   acceptSync(core, sync, reports as StopDataBody[], message);
-  if (core.sync !== undefined) passOn(core, message);
+  if (core.sync === undefined) return;
+  // One is taken in a regency, and what it costs is up to those who reported: liars could use up a correct sender's budget.
+  core.budget.refund(from, core.checkedForSenders - checkedBefore);
+  passOn(core, message);
 }
 
 /** To the next f followers: where the leader lies, a correct one is among them, so that two SYNCs meet. */

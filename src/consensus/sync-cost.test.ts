@@ -20,3 +20,28 @@ test("a SYNC that repeats one long report is refused before any report is checke
   assert.ok(solo.traces.some((event) => event.kind === "stop" && event.reason === "unsound SYNC"));
   assert.ok(verify.mock.callCount() < MAX_CLAIMS, `${verify.mock.callCount()} signatures were checked`);
 });
+
+test("a SYNC that is taken costs its sender nothing, however liars have padded their reports", () => {
+  const n = 25;
+  const solo = new Solo({ n, self: n - 1 });
+  const { forge } = solo;
+  const { f, quorum } = forge.membership;
+  const leader = forge.membership.leaderOf(2);
+  const all = Array.from({ length: n }, (_, member) => member);
+  // Signatures that are none come first, so that all have to be checked.
+  const claims = Array.from({ length: MAX_CLAIMS }, (_, i) => {
+    const claim = forge.claim(all, 1, i + 1, new Uint8Array(32));
+    const writes = claim.writes.map((write, at) =>
+      at < n - f - 1 ? { ...write, signature: new Uint8Array(64) } : write,
+    );
+    return { ...claim, writes };
+  });
+  const isLiar = (member: number) => member > leader && member <= leader + f;
+  const reports = all.map(
+    (member) => [member, forge.stopData(member, 2, isLiar(member) ? { claims } : {})] as const,
+  );
+  solo.receive(leader, forge.sync(forge.authority(2, all.slice(0, quorum)), reports));
+  solo.forget();
+  solo.receive(leader, { type: "authorityRequest", regency: 2 });
+  assert.ok(solo.sent.some(({ to, message }) => to === leader && message.type === "sync"));
+});

@@ -49,4 +49,9 @@ export class WorkBudget {
   chargeWithoutDebt(peer: number, units: number): void {
     this.charge(peer, Math.min(units, Math.max(this.#left[peer]!, 0)));
   }
+
+  /** Makes up for what the message in hand is about to be charged. */
+  refund(peer: number, units: number): void {
+    this.#left[peer]! += units;
+  }
 }
