@@ -4,6 +4,9 @@ import { STATE_PART_SIZE_BYTES } from "../base/limits.ts";
 import type { StateInstaller, TransferRequest } from "../store/state-transfer.ts";
 import type { Store } from "../store/store.ts";
 
+/** Records that are read in the time of one unit of work (consensus/work-budget.ts). */
+export const SERVED_RECORDS_PER_UNIT = 100;
+
 const KINDS = ["manifest", "node", "chunkPart"] as const;
 
 /** A request by which its answer is known. */

@@ -16,7 +16,14 @@ import { StateInstaller, TransferError, type TransferRequest } from "../store/st
 import type { Store } from "../store/store.ts";
 import { CheckpointOffers, type Choice, isSame, type Offer } from "./checkpoint-offers.ts";
 import { encodeCertified } from "./checkpoint-proof.ts";
-import { decodeRequest, encodeRequest, keyOf, replyTo, takeReply } from "./state-requests.ts";
+import {
+  decodeRequest,
+  encodeRequest,
+  keyOf,
+  replyTo,
+  SERVED_RECORDS_PER_UNIT,
+  takeReply,
+} from "./state-requests.ts";
 import { noteSupplier, noteWait, slowest, type Transfer, waitsAfter } from "./transfer.ts";
 
 /** Requests under way at once. */
@@ -34,9 +41,6 @@ const STALL_MS = 10_000;
  * of parts keeps none going.
  */
 const PART_BUYS_MS = 50;
-
-/** Records that are read in the time of one unit of work (consensus/work-budget.ts). */
-const SERVED_RECORDS_PER_UNIT = 100;
 
 export interface StateSyncHost {
   readonly core: Core;

@@ -12,18 +12,12 @@ import { decodeMessage, encodeMessage, type Message } from "../consensus/message
 import { laneFor } from "../consensus/outbox.ts";
 import { Store } from "../store/store.ts";
 import { Announcements } from "./announcements.ts";
-import type {
-  LogRecovery,
-  MemberIndex,
-  Now,
-  ReplicaConfig,
-  ReplicaInput,
-  ReplicaOutput,
-} from "./contract.ts";
+import type { LogRecovery, MemberIndex, Now, ReplicaInput, ReplicaOutput } from "./contract.ts";
 import { ANNOUNCED_VIEWS_MAX, type Envelope, isPlain, unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
 import { outward } from "./outward.ts";
 import { type Ending, Replica } from "./replica.ts";
 import type { Operators, SignedChange } from "./signed-change.ts";
+import type { SuccessionConfig } from "./succession-config.ts";
 import { decodeViewChange, type MemberCard, membershipOf } from "./view-change.ts";
 import { ViewLog } from "./view-log.ts";
 import { Views } from "./views.ts";
@@ -34,17 +28,6 @@ const KEPT_MS = 60_000;
 const ANNOUNCE_INTERVAL_MS = 100;
 /** A member that was removed tells the others so often how its view ended. */
 const TELL_ENDING_MS = 1_000;
-
-export interface SuccessionConfig extends Omit<ReplicaConfig, "membership" | "genesis" | "store"> {
-  /** The first view. */
-  readonly genesis: Membership;
-  /** Number of this member. */
-  readonly self: MemberIndex;
-  /** The view in which a new member begins, as the operator gave it to it. */
-  readonly told?: SignedChange | undefined;
-  /** Makes what runs in each view, where that is not the real one: a liar, or one with a planted bug. */
-  readonly makeReplica?: ((config: ReplicaConfig) => Replica) | undefined;
-}
 
 /** A view in which this master takes part, or took. */
 interface Seat {
@@ -83,7 +66,7 @@ export class Succession {
     this.#announcements = new Announcements(config);
     this.store = new Store({ engine, hasher });
     const views = new Views({ genesis, store: this.store, hasher, verifier });
-    this.#log = new ViewLog(config, (viewId) => views.startOf(viewId));
+    this.#log = new ViewLog(config, this.store, views);
     const { viewId } = views.current.membership;
     const change = told && decodeViewChange(told.change);
     const isNews = change !== undefined && change.viewId > viewId;
@@ -241,7 +224,7 @@ export class Succession {
     this.#startedAtMs ??= monotonicMs;
     if (!this.#isRemoved && !this.replica.offersState) return;
     if (this.#past !== undefined && monotonicMs > this.#past.untilMs) this.#past = undefined;
-    if (monotonicMs > this.#startedAtMs + KEPT_MS) this.#log.forgetDecisions();
+    if (monotonicMs > this.#startedAtMs + KEPT_MS) this.#log.forgetPast();
   }
 
   /** Perhaps nobody else that is correct has seen its last view end: then the others wait for this one. */
@@ -336,17 +319,23 @@ export class Succession {
       this.#runPast(past, { type: "message", from: place, bytes }, now, out);
       return;
     }
-    if (!this.#mayTell(from, now)) return;
-    const decisions = isServed ? this.#log.decisionsFrom(viewId, asked) : undefined;
-    if (decisions !== undefined) {
-      out.push({ type: "send", to: from, lane: "bulk", bytes: wrap(viewId, decisions) });
-      return;
-    }
-    const { views } = this.replica.cluster;
-    const changes = views.changesBehind(viewId);
-    if (!this.#isInForce || changes.length === 0 || changes.length > ANNOUNCED_VIEWS_MAX) return;
+    const send = (answer: Uint8Array) =>
+      out.push({ type: "send", to: from, lane: "bulk", bytes: wrap(viewId, answer) });
+    const answers =
+      (isServed && !isLast && this.#log.past(viewId)?.answer(from, message, now.monotonicMs)) || [];
+    for (const answer of answers) send(answer);
+    if (answers.length > 0 || !this.#mayTell(from, now)) return;
+    if (isServed && isLast) send(this.#log.ending!.message);
+    else this.#announce(from, viewId, out);
+  }
+
+  /** Who believes it leaves its view for good: so there has to be a state for it, or its signature for one would never come. */
+  #announce(to: MemberIndex, viewId: number, out: ReplicaOutput[]): void {
+    if (!this.#isRemoved && !this.replica.offersState) return;
+    const changes = this.replica.cluster.views.changesBehind(viewId);
+    if (changes.length === 0 || changes.length > ANNOUNCED_VIEWS_MAX) return;
     const announcement = wrapAnnouncement(changes);
-    out.push({ type: "send", to: from, lane: laneFor(announcement), bytes: announcement });
+    out.push({ type: "send", to, lane: laneFor(announcement), bytes: announcement });
   }
 
   /** Who signs what follows the view of this member. */
@@ -355,11 +344,6 @@ export class Succession {
     return signed === undefined
       ? this.#config.beginning.operators
       : decodeViewChange(signed.change).operators;
-  }
-
-  /** Whether this member has seen in the state that its view was ordered: a new one has the operator's word alone at first. */
-  get #isInForce(): boolean {
-    return this.replica.cluster.views.current.membership.viewId >= this.membership.viewId;
   }
 
   /** An ended view only answers: nothing else that its replica might want is done. */

@@ -1,29 +1,30 @@
 /** The log of one master through all its views: what each of them wrote, and how the view before the newest one ended. */
 import { assert } from "../base/assert.ts";
-import type { Hasher } from "../base/crypto.ts";
-import type { LogRecord, LogRecovery, ReplicaConfig } from "./contract.ts";
+import type { Store } from "../store/store.ts";
+import type { LogRecord, ReplicaConfig } from "./contract.ts";
 import { certifiedEnd, unsignedEnd, unwrap, wrapEnding } from "./envelope.ts";
 import { PastDecisions } from "./past-decisions.ts";
+import { PastView } from "./past-view.ts";
+import type { Views } from "./views.ts";
+
+type LogConfig = Pick<ReplicaConfig, "hasher" | "verifier" | "recovery">;
 
 export class ViewLog {
-  readonly #hasher: Hasher;
-  readonly #recovery: LogRecovery;
-  readonly #startOf: (viewId: number) => number;
+  readonly #config: LogConfig;
+  readonly #store: Store;
+  readonly #views: Views;
   /** Newest view of which there are records from before this start. */
   newestView = 1;
   /** How a view ended, as a message of it. */
   #ending: { readonly viewId: number; readonly cid: number; readonly message: Uint8Array } | undefined;
-  /** Of that view, where this master has restarted since. */
-  #decisions: PastDecisions | undefined;
+  /** That view, where this master has restarted since. */
+  #past: PastView | undefined;
 
-  /** @param startOf the instance that ended the view before this one, as the state has it; 0 where that does not know of it */
-  constructor(
-    { hasher, recovery }: Pick<ReplicaConfig, "hasher" | "recovery">,
-    startOf: (viewId: number) => number,
-  ) {
-    this.#hasher = hasher;
-    this.#recovery = recovery;
-    this.#startOf = startOf;
+  /** @param views as the state has them at the start */
+  constructor(config: LogConfig, store: Store, views: Views) {
+    this.#config = config;
+    this.#store = store;
+    this.#views = views;
   }
 
   /** Records of a view, as its replica wrote them. They are read each time that they are gone through. */
@@ -34,8 +35,7 @@ export class ViewLog {
   /** Notes on the way which view is the newest one, and what is known of the one before. */
   *#read(viewId: number): Generator<LogRecord> {
     const decisions = new PastDecisions();
-    this.#decisions = decisions;
-    for (const { sequence, record } of this.#recovery.records) {
+    for (const { sequence, record } of this.#config.recovery.records) {
       const envelope = unwrap(record);
       if (envelope.type === "announcement") continue;
       this.newestView = Math.max(this.newestView, envelope.viewId);
@@ -48,10 +48,26 @@ export class ViewLog {
       if (envelope.type === "ending") yield { sequence, record: this.#noteEnding(viewId, envelope.bytes) };
       else yield { sequence, record: envelope.bytes };
     }
-    if (this.#ending?.viewId === viewId - 1) return;
-    // A crash took the record of how the view before ended, and not the state: what proves that end came to the disk before.
-    const ending = decisions.end(this.#startOf(viewId));
-    if (ending !== undefined) yield { sequence: 0, record: this.#noteEnding(viewId, ending) };
+    if (this.#ending?.viewId !== viewId - 1) {
+      // A crash took the record of how the view before ended, and not the state: what proves that end came to the disk before.
+      const ending = decisions.end(this.#views.startOf(viewId));
+      if (ending !== undefined) yield { sequence: 0, record: this.#noteEnding(viewId, ending) };
+    }
+    this.#past = this.#pastOf(viewId - 1, decisions);
+  }
+
+  #pastOf(viewId: number, decisions: PastDecisions): PastView | undefined {
+    const membership = this.#views.withId(viewId);
+    if (membership === undefined || this.#ending?.viewId !== viewId) return undefined;
+    decisions.take(certifiedEnd(this.#ending.message));
+    const cids = { startCid: this.#views.startOf(viewId), endCid: this.#ending.cid };
+    return new PastView({
+      membership,
+      ...cids,
+      decisions,
+      store: this.#store,
+      verifier: this.#config.verifier,
+    });
   }
 
   /** Reads how the view ended that was this master's last one. */
@@ -61,7 +77,7 @@ export class ViewLog {
 
   /** Notes how the view before this one ended; gives the record of its last instance for this one, which nobody has signed yet. */
   #noteEnding(viewId: number, bytes: Uint8Array): Uint8Array {
-    const { cid, record } = unsignedEnd(this.#hasher, bytes);
+    const { cid, record } = unsignedEnd(this.#config.hasher, bytes);
     this.#ending = { viewId: viewId - 1, cid, message: bytes.slice() };
     return record;
   }
@@ -69,7 +85,7 @@ export class ViewLog {
   /** Begins a view that the log does not know with how the one before ended: the record to append, and the one to start from. */
   begin(viewId: number, ending: Uint8Array): { readonly appended: Uint8Array; readonly first: Uint8Array } {
     assert(viewId > this.newestView, "a view begins once");
-    this.#decisions = undefined;
+    this.#past = undefined;
     return { appended: wrapEnding(viewId, ending), first: this.#noteEnding(viewId, ending) };
   }
 
@@ -83,15 +99,13 @@ export class ViewLog {
     return this.#ending?.viewId === viewId && this.#ending.cid === cid;
   }
 
-  /** A message for who has yet to leave the view, with what was decided there from `first` on. */
-  decisionsFrom(viewId: number, first: number | undefined): Uint8Array | undefined {
-    if (this.#ending?.viewId !== viewId || first === undefined) return undefined;
-    if (this.#ending.cid === first) return this.#ending.message;
-    return this.#decisions?.from(first, this.#ending.message);
+  /** What answers for this view, where it has ended before this start and is not forgotten. */
+  past(viewId: number): PastView | undefined {
+    return this.#ending?.viewId === viewId ? this.#past : undefined;
   }
 
   /** Who is late for longer takes the state of the newest view. */
-  forgetDecisions(): void {
-    this.#decisions = undefined;
+  forgetPast(): void {
+    this.#past = undefined;
   }
 }

@@ -1,0 +1,91 @@
+/**
+ * Answers for the view before after a restart, when no replica of it is left: decisions from the log, and for who is too late for
+ * those the checkpoint, which the store keeps until the next view has one. That may take the signature of the member that asks.
+ */
+import type { Verifier } from "../base/crypto.ts";
+import { CertificateChecker } from "../consensus/certificates.ts";
+import type { Membership } from "../consensus/membership.ts";
+import { encodeMessage, type Message } from "../consensus/messages.ts";
+import { WorkBudget } from "../consensus/work-budget.ts";
+import { EngineCorruptError } from "../store/engine.ts";
+import type { KeptCheckpoint } from "../store/kept-checkpoint.ts";
+import type { Store } from "../store/store.ts";
+import type { MemberIndex } from "./contract.ts";
+import type { PastDecisions } from "./past-decisions.ts";
+import { decodeRequest, replyTo, SERVED_RECORDS_PER_UNIT } from "./state-requests.ts";
+
+/** An answer costs a unit of work, and one more for so many bytes. */
+const ANSWER_BYTES_PER_UNIT = 16_384;
+
+export interface PastViewOptions {
+  readonly membership: Membership;
+  /** The instances that ended the view before it, and itself. */
+  readonly startCid: number;
+  readonly endCid: number;
+  readonly decisions: PastDecisions;
+  readonly store: Store;
+  readonly verifier: Verifier;
+}
+
+export class PastView {
+  readonly #options: PastViewOptions;
+  readonly #checker: CertificateChecker;
+  readonly #budget: WorkBudget;
+
+  constructor(options: PastViewOptions) {
+    const { membership, verifier } = options;
+    this.#options = options;
+    this.#checker = new CertificateChecker(membership, verifier);
+    this.#budget = new WorkBudget(membership.n + membership.learners.length);
+  }
+
+  /** Messages of that view for a member, by its number; none where nothing here helps it. */
+  answer(from: MemberIndex, question: Message, monotonicMs: number): Uint8Array[] {
+    const { membership, store } = this.#options;
+    const seat = membership.seatOf(from);
+    if (seat < 0 || !this.#budget.allows(seat, monotonicMs)) return [];
+    const workBefore = store.servingWork;
+    let answers: Uint8Array[] = [];
+    if (question.type === "stateRequest") answers = this.#state(question);
+    else if (question.type === "decisionsRequest") answers = this.#decisions(question.from);
+    else if (question.type === "acceptRequest") answers = this.#decisions(question.cid);
+    const sizeBytes = answers.reduce((sum, { length }) => sum + length, 0);
+    const read = (store.servingWork - workBefore) / SERVED_RECORDS_PER_UNIT;
+    this.#budget.charge(seat, 1 + read + sizeBytes / ANSWER_BYTES_PER_UNIT);
+    return answers;
+  }
+
+  /** Its `proof` is the message that offers it. */
+  get #checkpoint(): KeptCheckpoint | undefined {
+    const { store, startCid, endCid } = this.#options;
+    const kept = store.checkpoint();
+    return kept !== undefined && kept.cid >= startCid && kept.cid < endCid ? kept : undefined;
+  }
+
+  #decisions(first: number): Uint8Array[] {
+    const { decisions, endCid } = this.#options;
+    const run = decisions.from(first, endCid, this.#checker);
+    if (run !== undefined) return [run];
+    const kept = this.#checkpoint;
+    return kept !== undefined && kept.cid >= first ? [kept.proof] : [];
+  }
+
+  #state({ cid, request }: Extract<Message, { type: "stateRequest" }>): Uint8Array[] {
+    const kept = this.#checkpoint;
+    if (kept === undefined) return [];
+    const part = kept.cid === cid ? this.#part(request) : undefined;
+    const reply = encodeMessage({ type: "stateReply", cid, request, reply: part ?? new Uint8Array(0) });
+    return kept.cid > cid ? [reply, kept.proof] : [reply];
+  }
+
+  #part(bytes: Uint8Array): Uint8Array | undefined {
+    const request = decodeRequest(bytes);
+    try {
+      return request && replyTo(this.#options.store, request);
+    } catch (error) {
+      // The replica finds damage when it looks at the state, and mends it.
+      if (error instanceof EngineCorruptError) return undefined;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,95 @@
+/**
+ * The liar helps to end a view while member 2 is away, and signs nothing in the next. Only member 1 has the first state of that, and
+ * the newcomer takes none with one signature: member 2 has to finish the view before, with what member 1 alone can give it.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { isPlain, wrapAnnouncement } from "./envelope.ts";
+import type { SignedChange } from "./signed-change.ts";
+import { encodeRequest } from "./state-requests.ts";
+import { put, TestCluster } from "./testing/cluster.ts";
+import { changeTo } from "./testing/operator.ts";
+
+const LIAR = 0;
+
+interface Missed {
+  /** Each is an instance. */
+  readonly writes: number;
+  readonly sizeBytes?: number;
+  readonly checkpointInstances?: number;
+}
+
+function endView(missed: Missed): { cluster: TestCluster; signed: SignedChange } {
+  const { writes, sizeBytes = 1, checkpointInstances = 8 } = missed;
+  const cluster = new TestCluster(4, { certifyInstances: 4, checkpointInstances });
+  cluster.run(300);
+  cluster.kill(2);
+  for (let i = 0; i < writes; i++) {
+    const id = cluster.submit(1, put(`k${i}`, "v".repeat(sizeBytes)));
+    while (!cluster.results.has(id)) cluster.run(1);
+  }
+  cluster.alter = (from, _to, bytes) => (from === LIAR && !isPlain(bytes) ? [] : undefined);
+  const signed = changeTo(cluster.membership, [0, 1, 2, 4]);
+  cluster.submit(1, { type: "changeMembers", ...signed });
+  cluster.run(200);
+  assert.equal(cluster.nodes[1]!.succession.membership.viewId, 2);
+  cluster.join(signed);
+  cluster.kill(3);
+  cluster.alter = (from) => (from === LIAR ? [] : undefined);
+  return { cluster, signed };
+}
+
+function restart(cluster: TestCluster): void {
+  cluster.crash(1);
+  cluster.start(1);
+  cluster.run(100);
+}
+
+function assertGoesOn(cluster: TestCluster): void {
+  const id = cluster.submit(1, put("after", "v"));
+  for (let waited = 0; waited < 150 && !cluster.results.has(id); waited++) cluster.run(100);
+  assert.equal(typeof cluster.results.get(id), "object");
+}
+
+const CASES: Record<string, Missed> = {
+  "a few decisions": { writes: 2 },
+  "more decisions than are kept": { writes: 100 },
+  "more decisions than a message holds": { writes: 170, sizeBytes: 12_000, checkpointInstances: 1024 },
+};
+
+for (const [what, missed] of Object.entries(CASES)) {
+  for (const restarts of [false, true]) {
+    test(`who has missed ${what} finishes the view, however late${restarts ? ", after a restart of the other" : ""}`, () => {
+      const { cluster } = endView(missed);
+      if (restarts) restart(cluster);
+      cluster.now += 120_000;
+      cluster.run(100);
+      cluster.start(2);
+      assertGoesOn(cluster);
+    });
+  }
+}
+
+test("nobody is led into a view of which there is no state to take", () => {
+  const { cluster, signed } = endView({ writes: 2 });
+  restart(cluster);
+  cluster.start(2);
+  // The liar's word, and a question that member 1 cannot answer from its log.
+  cluster.send(LIAR, 2, wrapAnnouncement([signed]));
+  cluster.send(2, 1, { type: "acceptRequest", cid: 1_000 });
+  assertGoesOn(cluster);
+});
+
+test("questions for the state of the view before are answered within a budget", () => {
+  const { cluster } = endView({ writes: 100 });
+  restart(cluster);
+  const { cid } = cluster.nodes[1]!.succession.store.checkpoint()!;
+  const request = encodeRequest({ type: "manifest" });
+  let answers = 0;
+  cluster.observe = (member, output) => {
+    if (member === 1 && output.type === "send" && isPlain(output.bytes)) answers += 1;
+  };
+  for (let i = 0; i < 10_000; i++) cluster.send(LIAR, 1, { type: "stateRequest", cid, request });
+  cluster.run(1);
+  assert.ok(answers > 0 && answers < 10_000, `${answers} answers`);
+});
