@@ -44,7 +44,8 @@ export class KmmrClient {
 
   /** Throws RangeError where one master alone would be believed unasked, would count twice, or too few are named for `faults`. */
   constructor({ masters, faults, ca, cert, key }: KmmrClientOptions) {
-    if (new Set(masters).size < masters.length) throw new RangeError("a master is named twice: name each once");
+    if (new Set(masters).size < masters.length)
+      throw new RangeError("a master is named twice: name each once");
     if (faults === undefined && masters.length < 4) {
       throw new RangeError("name all masters, four at least, or say with `faults` how many may lie");
     }

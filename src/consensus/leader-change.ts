@@ -321,6 +321,7 @@ function claimFor(claims: readonly LoggedWrite[], cid: number): BallotClaim | un
 
 export function onSync(core: Core, from: number, sync: SyncBody): void {
   const { regency } = sync.authority;
+  const checkedBefore = core.checkedForSenders;
   // Regency 0 has no leader.
   if (regency < 1 || !checkSync(core, from, sync)) return;
   if (core.regency > regency || (regency === core.regency && core.phase === "normal")) return;
@@ -330,10 +331,11 @@ export function onSync(core: Core, from: number, sync: SyncBody): void {
   }
   if (regency > core.regency) installRegency(core, sync.authority);
   const members = new Set(sync.collects.map((collect) => collect.member));
-  const reports = sync.collects.map((collect) =>
+  const sound = members.size === sync.collects.length && members.size >= core.membership.quorum;
+  // Else one long report, repeated, would have thousands of signatures checked in one step.
+  const reports = (sound ? sync.collects : []).map((collect) =>
     isSigned(core, collect) ? checkCollect(core, collect, regency) : undefined,
   );
-  const sound = members.size === sync.collects.length && members.size >= core.membership.quorum;
   if (!sound || reports.includes(undefined)) {
     unsoundSync(core, "SYNC that no correct leader sends", sync);
     core.accuse("unsound SYNC");
@@ -342,7 +344,10 @@ export function onSync(core: Core, from: number, sync: SyncBody): void {
   for (const [i, collect] of sync.collects.entries()) compareWithVotes(core, collect, reports[i]!);
   const message = encodeMessage({ type: "sync", sync });
   acceptSync(core, sync, reports as StopDataBody[], message);
-  if (core.sync !== undefined) passOn(core, message);
+  if (core.sync === undefined) return;
+  // One is taken in a regency, and what it costs is up to those who reported: liars could use up a correct sender's budget.
+  core.budget.refund(from, core.checkedForSenders - checkedBefore);
+  passOn(core, message);
 }
 
 /** To the next f followers: where the leader lies, a correct one is among them, so that two SYNCs meet. */

@@ -30,6 +30,8 @@ export class Gate {
   readonly #onExcess: () => void;
   #leftBytes = GREETING_SIZE_BYTES_MAX;
   #heardMs = performance.now();
+  /** While TLS is at work: what the thread had used before. */
+  #usedBefore: NodeJS.CpuUsage | undefined;
   /** Undefined once it is open. */
   #timer: NodeJS.Timeout | undefined;
 
@@ -54,6 +56,8 @@ export class Gate {
   /** From now on Node reads. */
   open(): void {
     if (this.#timer === undefined || this.#socket.destroyed) return;
+    // What this member does for a peer that has proved itself is no part of the handshake.
+    this.#charge();
     clearTimeout(this.#timer);
     this.#timer = undefined;
     this.#handle._parent.readStart();
@@ -85,10 +89,16 @@ export class Gate {
     }
     this.#leftBytes -= sizeBytes;
     // Not by the clock: it is not the peer's fault if this process is kept waiting.
-    const before = process.threadCpuUsage();
+    this.#usedBefore = process.threadCpuUsage();
     this.#handle.receive(buffer.subarray(0, sizeBytes));
-    const { user, system } = process.threadCpuUsage(before);
-    this.#timeMs.take((user + system) / 1000);
+    this.#charge();
     this.#heardMs = performance.now();
+  }
+
+  #charge(): void {
+    if (this.#usedBefore === undefined) return;
+    const { user, system } = process.threadCpuUsage(this.#usedBefore);
+    this.#usedBefore = undefined;
+    this.#timeMs.take((user + system) / 1000);
   }
 }
