@@ -5,6 +5,8 @@ import type { Socket } from "node:net";
 const REQUEST_TIMEOUT_MS = 10_000;
 /** How often connections are looked at that are too slow. */
 const CHECK_INTERVAL_MS = 1_000;
+/** Requests of one connection that are not answered. Whoever sends more behind each other is no probe and no browser. */
+const UNANSWERED_MAX = 16;
 
 /** Serves until closed. */
 export class SmallListener {
@@ -19,7 +21,16 @@ export class SmallListener {
       headersTimeout: REQUEST_TIMEOUT_MS,
       connectionsCheckingInterval: CHECK_INTERVAL_MS,
     };
-    this.#server = createServer(timeouts, answer);
+    const unanswered = new WeakMap<Socket, number>();
+    this.#server = createServer(timeouts, (request, response) => {
+      const { socket } = request;
+      const count = (unanswered.get(socket) ?? 0) + 1;
+      if (count > UNANSWERED_MAX) socket.destroy();
+      if (socket.destroyed) return;
+      unanswered.set(socket, count);
+      response.once("close", () => unanswered.set(socket, unanswered.get(socket)! - 1));
+      answer(request, response);
+    });
     this.#server.on("connection", (socket) => {
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));

@@ -20,3 +20,18 @@ test("silent connections do not keep probes out", async (context) => {
     assert.equal(response.status, 200);
   }
 });
+
+test("requests behind each other that cannot be answered end their connection, and answered ones do not", async (context) => {
+  const backend = new LocalBackend();
+  const listener = metricsListener(backend, new Registry());
+  const socket = connect(await listener.listen({ host: "127.0.0.1", port: 0 }), "127.0.0.1");
+  context.after(() => listener.close());
+  const request = "GET /health HTTP/1.1\r\nhost: master\r\n\r\n";
+  for (let i = 0; i < 40; i++) {
+    socket.write(request);
+    assert.match(String(await once(socket, "data")), /200 OK/);
+  }
+  context.mock.method(backend, "fence", () => {});
+  socket.resume().write(request.repeat(40));
+  await once(socket, "close", { signal: AbortSignal.timeout(5_000) });
+});
