@@ -103,6 +103,10 @@ describe("admission", () => {
       admission.leave(String(i));
     }
     assert.equal(admission.enter("one more", 1), false);
+    const quietMs = (LIMITS.burstPerSource / LIMITS.ratePerSource) * 1000;
+    assert.equal(admission.enter("too early", quietMs), false);
+    // Room could be made by now, but the table has just been walked.
+    assert.equal(admission.enter("right after", quietMs + 1), false);
     assert.ok(admission.enter("later", 10_000));
   });
 });

@@ -30,6 +30,8 @@ export const ADMISSION_LIMITS: AdmissionLimits = {
 };
 
 const MAX_SOURCES = 4096;
+/** A full table is walked no more often: else each new address would cost us a walk. */
+const FORGET_MS = 100;
 
 /** Of the thread, what handshakes from a member's address may take, and those of all strangers together. Ours take 1 ms. */
 const HANDSHAKE_MS_PER_SECOND = 50;
@@ -60,6 +62,7 @@ export class Admission {
   /** Those of them that are not from a member's address. */
   #strangers = 0;
   #refused = 0;
+  #forgottenMs = Number.NEGATIVE_INFINITY;
 
   /** `isMember` says whether a member is at an address. */
   constructor(
@@ -153,6 +156,8 @@ export class Admission {
 
   /** Drops sources that have their full budget again. */
   #forget(nowMs: number): void {
+    if (nowMs - this.#forgottenMs < FORGET_MS) return;
+    this.#forgottenMs = nowMs;
     const { burstPerSource, ratePerSource } = this.#limits;
     const quietMs = (burstPerSource / ratePerSource) * 1000;
     for (const [address, source] of this.#sources) {
