@@ -44,6 +44,12 @@ export const DEFENCES: readonly Defence[] = [
         find: "const BEGUN_IN_A_TURN = 4;",
         replace: "const BEGUN_IN_A_TURN = Number.MAX_SAFE_INTEGER;",
       },
+      // Else their share of the thread would end the turn.
+      {
+        file: "src/gateway/handshakes.ts",
+        find: "const MS_AT_ONCE = 50;",
+        replace: "const MS_AT_ONCE = 1e9;",
+      },
     ],
   },
   {

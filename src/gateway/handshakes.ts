@@ -1,71 +1,112 @@
 /**
- * TLS handshakes, a few in each turn of the event loop: one costs us a hundred times what it costs a stranger to ask for
- * it, and a thousand may ask at once. Strangers have places of their own, and the oldest from the address that has
- * most makes room: they keep nobody out who goes on.
+ * TLS handshakes, a few in each turn of the event loop and with a part of the thread: one costs us a hundred times what it
+ * costs a stranger to ask for it, far more with certificates made for that (transport/gate.ts), and a thousand may ask at
+ * once. Strangers have places of their own, and the oldest from the address that has most makes room: they keep nobody
+ * out who goes on.
  */
+import { constants } from "node:crypto";
 import type net from "node:net";
-import type tls from "node:tls";
+import {
+  createSecureContext,
+  type SecureContext,
+  type SecureVersion,
+  TLSSocket,
+  type TLSSocketOptions,
+} from "node:tls";
+import { Gate } from "../transport/gate.ts";
+import { Quota } from "../transport/quota.ts";
+import { placeOf } from "./client-name.ts";
 import { Places } from "./places.ts";
 
 /** About two milliseconds. */
 const BEGUN_IN_A_TURN = 4;
+/** Of the thread, for all handshakes together. An honest one takes one or two milliseconds. */
+const ALL_MS_PER_SECOND = 450;
+/** Not much less, for all clients may be behind one address. The rest is there for others while one floods. */
+const SOURCE_MS_PER_SECOND = 350;
+const MS_AT_ONCE = 50;
+/** No handshake is begun with the last of that: it is for those that are under way. */
+const RESERVE_MS = 15;
+/** How soon those who wait for time are looked at again. */
+const RETRY_MS = 5;
+const FORGET_MS = 1000;
 
+/** TLS of the client port. */
+export interface GatewayTls {
+  /** PEM of the server's certificate (and its chain) and key. */
+  readonly cert: string | Buffer;
+  readonly key: string | Buffer;
+  /** PEM of the authorities whose client certificates are accepted. */
+  readonly ca?: string | Buffer;
+  /** Clients must show a certificate of one of the authorities. */
+  readonly requireClientCert: boolean;
+  /** TLS 1.2 if left out. */
+  readonly minVersion?: SecureVersion | undefined;
+  /** As OpenSSL names them; Node's if left out. */
+  readonly ciphers?: string | undefined;
+}
+
+/** What handshakes with these settings are made with. */
+export function secureContextOf(settings: GatewayTls): SecureContext {
+  const { cert, key, ca, ciphers, minVersion = "TLSv1.2" } = settings;
+  // A client of TLS 1.2 could have us make handshakes without end on one connection.
+  const secureOptions = constants.SSL_OP_NO_RENEGOTIATION;
+  // As a server of Node's has them. Without a name for its sessions, a client that resumes one is refused.
+  const asServer = { honorCipherOrder: true, sessionIdContext: "kmmr" };
+  return createSecureContext({ cert, key, ca, secureOptions, minVersion, ciphers, ...asServer });
+}
+
+/** How handshakes are made, and who is told. */
+export interface HandshakeOptions {
+  readonly tls: Pick<TLSSocketOptions, "ALPNProtocols" | "requestCert" | "rejectUnauthorized">;
+  readonly timeoutMs: number;
+  readonly strangersMax: () => number;
+  readonly onSecure: (socket: TLSSocket) => void;
+  /** Told of each that was begun and came to nothing. */
+  readonly onFailed: () => void;
+}
+
+/** Makes the handshakes of one port. Without a server of Node's, which shows its socket only when the handshake is over. */
 export class Handshakes {
-  readonly #server: tls.Server;
-  readonly #timeoutMs: number;
-  readonly #strangersMax: () => number;
-  /** Connections without a finished handshake by their far ends. */
-  readonly #strangers = new Map<string, net.Socket>();
+  /** For the handshakes to come. */
+  secureContext: SecureContext;
+  readonly #options: HandshakeOptions;
+  /** Connections without a finished handshake. */
   readonly #places = new Places("oldest");
-  /** Connections whose first bytes are here. */
-  #waiting: net.Socket[] = [];
-  /** Those that are accepted and not closed: the server of TLS does not know them all. */
+  /** Connections whose first bytes are here, by source. The source whose turn it is comes first. */
+  readonly #waiting = new Map<string, Set<net.Socket>>();
+  /** Those that are accepted and not closed. */
   readonly #sockets = new Set<net.Socket>();
+  readonly #allTimeMs = new Quota(ALL_MS_PER_SECOND, MS_AT_ONCE, performance.now());
+  /** Of the sources that took some lately: no more than the time of all allows. */
+  readonly #sourceTimesMs = new Map<string, Quota>();
+  #forgottenMs = 0;
   #scheduled = false;
 
-  /** `server` makes the handshakes; it does not listen itself. */
-  constructor(server: tls.Server, timeoutMs: number, strangersMax: () => number) {
-    this.#server = server;
-    this.#timeoutMs = timeoutMs;
-    this.#strangersMax = strangersMax;
-    // First: once the socket is destroyed it does not know its far end.
-    server.prependListener("secureConnection", (socket) => {
-      const stranger = this.#strangers.get(farEndOf(socket));
-      if (stranger !== undefined) this.#places.release(stranger);
-      this.#strangers.delete(farEndOf(socket));
-    });
+  constructor(secureContext: SecureContext, options: HandshakeOptions) {
+    this.secureContext = secureContext;
+    this.#options = options;
   }
 
   /** Takes a connection that was just accepted. */
   accept(socket: net.Socket): void {
-    const farEnd = farEndOf(socket);
+    const source = placeOf(socket.remoteAddress ?? "");
     this.#sockets.add(socket);
-    this.#strangers.set(farEnd, socket);
     this.#places.add(socket);
-    this.#places.trimTo(this.#strangersMax());
-    const timer = setTimeout(() => socket.destroy(), this.#timeoutMs).unref();
+    this.#places.trimTo(this.#options.strangersMax());
+    const timer = setTimeout(() => socket.destroy(), this.#options.timeoutMs).unref();
     socket.on("error", () => {});
     socket.on("close", () => {
       clearTimeout(timer);
       this.#sockets.delete(socket);
-      if (this.#strangers.get(farEnd) === socket) this.#strangers.delete(farEnd);
+      this.#stopWaiting(source, socket);
     });
     socket.once("readable", () => {
+      // That it has to wait is not its fault.
       clearTimeout(timer);
-      this.#waiting.push(socket);
-      this.#schedule();
-    });
-  }
-
-  #schedule(): void {
-    if (this.#scheduled) return;
-    this.#scheduled = true;
-    setImmediate(() => {
-      this.#scheduled = false;
-      const begun = this.#waiting.slice(0, BEGUN_IN_A_TURN);
-      this.#waiting = this.#waiting.slice(BEGUN_IN_A_TURN);
-      for (const socket of begun) if (!socket.destroyed) this.#server.emit("connection", socket);
-      if (this.#waiting.length > 0) this.#schedule();
+      if (socket.destroyed) return;
+      this.#waiting.set(source, (this.#waiting.get(source) ?? new Set<net.Socket>()).add(socket));
+      this.#schedule(setImmediate);
     });
   }
 
@@ -73,8 +114,97 @@ export class Handshakes {
   destroy(): void {
     for (const socket of this.#sockets) socket.destroy();
   }
+
+  #stopWaiting(source: string, socket: net.Socket): void {
+    const sockets = this.#waiting.get(source);
+    if (sockets?.delete(socket) && sockets.size === 0) this.#waiting.delete(source);
+  }
+
+  #schedule(later: (run: () => void) => void): void {
+    if (this.#scheduled || this.#waiting.size === 0) return;
+    this.#scheduled = true;
+    later(() => {
+      this.#scheduled = false;
+      let begun = 0;
+      while (begun < BEGUN_IN_A_TURN && this.#beginNext()) begun++;
+      this.#schedule(begun > 0 ? setImmediate : (run) => setTimeout(run, RETRY_MS));
+    });
+  }
+
+  /** False where nobody waits who has time left. */
+  #beginNext(): boolean {
+    const nowMs = performance.now();
+    if (this.#allTimeMs.isSpent(nowMs, RESERVE_MS)) return false;
+    for (const [source, sockets] of this.#waiting) {
+      if (this.#sourceTimesMs.get(source)?.isSpent(nowMs, RESERVE_MS)) continue;
+      const socket = sockets.values().next().value!;
+      this.#waiting.delete(source);
+      this.#waiting.set(source, sockets);
+      this.#stopWaiting(source, socket);
+      if (!socket.destroyed) this.#begin(socket, source);
+      return true;
+    }
+    return false;
+  }
+
+  #begin(plain: net.Socket, source: string): void {
+    const { tls, timeoutMs, onSecure, onFailed } = this.#options;
+    // Node would hand these to TLS past the gate, and a client of TLS 1.2 can send its certificates unasked.
+    const first: Buffer | null = plain.read();
+    if (first === null) {
+      plain.destroy();
+      return;
+    }
+    const socket = new TLSSocket(plain, { ...tls, isServer: true, secureContext: this.secureContext });
+    let chargedMs = 0;
+    const timeMs = {
+      isSpent: (nowMs: number) =>
+        this.#allTimeMs.isSpent(nowMs) || this.#sourceTimesMs.get(source)?.isSpent(nowMs) === true,
+      take: (usedMs: number) => {
+        chargedMs += usedMs;
+        this.#charge(source, usedMs);
+      },
+    };
+    const gate = new Gate(socket, timeMs, () => {}, "many");
+    // Node names the errors of TLS so, where no server of its own has made the socket.
+    const end = (): void => void socket.destroy();
+    socket.on("error", end).on("_tlsError", end);
+    const timer = setTimeout(end, timeoutMs).unref();
+    socket.once("close", onFailed).once("close", () => clearTimeout(timer));
+    socket.once("secure", () => {
+      // As Node's server does it: OpenSSL goes on whatever it thinks of the certificate.
+      const inner = socket as unknown as Inner;
+      socket.authorized = tls.requestCert === true && !inner._handle.verifyError();
+      if (tls.requestCert && tls.rejectUnauthorized && !socket.authorized) socket.destroy();
+      if (socket.destroyed) return;
+      gate.open();
+      // Known clients behind one address may have the time of all.
+      if (socket.authorized) this.#sourceTimesMs.get(source)?.give(chargedMs);
+      clearTimeout(timer);
+      this.#places.release(plain);
+      inner._releaseControl();
+      onSecure(socket.off("close", onFailed).off("error", end).off("_tlsError", end));
+    });
+    gate.pass(first);
+  }
+
+  #charge(source: string, usedMs: number): void {
+    const nowMs = performance.now();
+    if (nowMs - this.#forgottenMs > FORGET_MS) {
+      this.#forgottenMs = nowMs;
+      for (const [each, timeMs] of this.#sourceTimesMs)
+        if (timeMs.isFull(nowMs)) this.#sourceTimesMs.delete(each);
+    }
+    const timeMs = this.#sourceTimesMs.get(source) ?? new Quota(SOURCE_MS_PER_SECOND, MS_AT_ONCE, nowMs);
+    this.#sourceTimesMs.set(source, timeMs);
+    timeMs.take(usedMs);
+    this.#allTimeMs.take(usedMs);
+  }
 }
 
-function farEndOf({ remoteAddress, remotePort }: net.Socket): string {
-  return `${remoteAddress} ${remotePort}`;
+/** Node's side of a TLS socket. */
+interface Inner {
+  /** From then on errors of TLS are told as any others. */
+  _releaseControl(): void;
+  readonly _handle: { verifyError(): Error | null };
 }

@@ -2,7 +2,6 @@
  * One port for everything: HTTP/2 and HTTP/1.1, with or without TLS. With TLS the protocol is agreed in the
  * handshake; without, the first bytes tell (an HTTP/2 client with prior knowledge begins with "PRI ").
  */
-import { constants } from "node:crypto";
 import { once } from "node:events";
 import http from "node:http";
 import net from "node:net";
@@ -18,7 +17,7 @@ import { GrpcCode, type GrpcStatus } from "../grpc/status.ts";
 import { Lane, type Turns } from "../grpc/turns.ts";
 import { clientOf, commonNameOf, isOperator } from "./client-name.ts";
 import { BACKLOG, type EarlyPort } from "./early-port.ts";
-import { Handshakes } from "./handshakes.ts";
+import { type GatewayTls, Handshakes, secureContextOf } from "./handshakes.ts";
 import type { HttpEndpoints, HttpResponse } from "./http-endpoints.ts";
 import { Http1Socket } from "./http1-socket.ts";
 import {
@@ -34,20 +33,7 @@ import type { GatewayLimits } from "./limits.ts";
 import { NoisyClients } from "./noisy-clients.ts";
 import { Places } from "./places.ts";
 
-/** TLS of the client port. */
-export interface GatewayTls {
-  /** PEM of the server's certificate (and its chain) and key. */
-  readonly cert: string | Buffer;
-  readonly key: string | Buffer;
-  /** PEM of the authorities whose client certificates are accepted. */
-  readonly ca?: string | Buffer;
-  /** Clients must show a certificate of one of the authorities. */
-  readonly requireClientCert: boolean;
-  /** TLS 1.2 if left out. */
-  readonly minVersion?: tls.SecureVersion | undefined;
-  /** As OpenSSL names them; Node's if left out. */
-  readonly ciphers?: string | undefined;
-}
+export type { GatewayTls };
 
 export interface ListenerOptions {
   readonly limits: GatewayLimits;
@@ -95,7 +81,6 @@ export class Listener {
   #server: net.Server;
   readonly #http1: http.Server;
   /** Makes the handshakes of a port with TLS. */
-  #secure: tls.Server | undefined;
   #handshakes: Handshakes | undefined;
   readonly #noisy: NoisyClients;
   readonly #sockets = new Set<net.Socket>();
@@ -145,7 +130,7 @@ export class Listener {
 
   /** New certificates for the handshakes to come; open connections stay. */
   renewTls(settings: GatewayTls): void {
-    this.#secure?.setSecureContext(secureOptions(settings));
+    if (this.#handshakes !== undefined) this.#handshakes.secureContext = secureContextOf(settings);
   }
 
   /** Stops listening, tells clients to go away and closes what is still open after the grace time. */
@@ -190,15 +175,17 @@ export class Listener {
   #createTls(settings: GatewayTls): net.Server {
     const { handshakeTimeoutMs, connectionsMax } = this.#options.limits;
     const knownMax = connectionsMax - Math.min(STRANGERS_MAX, Math.ceil(connectionsMax * STRANGERS_PART));
-    const secure = tls.createServer(
-      {
-        ...secureOptions(settings),
+    const handshakes = new Handshakes(secureContextOf(settings), {
+      tls: {
         ALPNProtocols: ["h2", "http/1.1"],
         requestCert: settings.ca !== undefined,
         rejectUnauthorized: settings.requireClientCert,
-        handshakeTimeout: handshakeTimeoutMs,
       },
-      (socket) => {
+      timeoutMs: handshakeTimeoutMs,
+      strangersMax: () =>
+        Math.min(STRANGERS_MAX, Math.ceil(connectionsMax / 2), connectionsMax - this.#places.size),
+      onFailed: () => this.handshakesFailed++,
+      onSecure: (socket) => {
         this.#track(socket);
         if (!this.#noisy.admit(socket) || !this.#findPlace(socket, knownMax)) {
           socket.destroy();
@@ -208,15 +195,7 @@ export class Listener {
         else if (socket.alpnProtocol === "http/1.1") this.#serveHttp1(socket);
         else this.#detect(socket);
       },
-    );
-    secure.on("tlsClientError", (_error, socket) => {
-      this.handshakesFailed++;
-      socket.destroy();
     });
-    const handshakes = new Handshakes(secure, handshakeTimeoutMs, () =>
-      Math.min(STRANGERS_MAX, Math.ceil(connectionsMax / 2), connectionsMax - this.#places.size),
-    );
-    this.#secure = secure;
     this.#handshakes = handshakes;
     return net.createServer((socket) => handshakes.accept(socket));
   }
@@ -395,13 +374,6 @@ function httpHeaders(answer: HttpResponse): Record<string, string> {
     "x-content-type-options": "nosniff",
     ...(answer.allow === undefined ? {} : { allow: answer.allow }),
   };
-}
-
-function secureOptions(settings: GatewayTls): tls.SecureContextOptions {
-  const { cert, key, ca, ciphers, minVersion = "TLSv1.2" } = settings;
-  // A client of TLS 1.2 could have us make handshakes without end on one connection.
-  const secureOptions = constants.SSL_OP_NO_RENEGOTIATION;
-  return { cert, key, secureOptions, minVersion, ciphers, ...(ca === undefined ? {} : { ca }) };
 }
 
 /** Broken connections are the client's business; their streams end by themselves. */

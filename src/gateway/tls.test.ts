@@ -6,6 +6,7 @@ import net from "node:net";
 import test from "node:test";
 import tls from "node:tls";
 import { credentials } from "@grpc/grpc-js";
+import { Gate } from "../transport/gate.ts";
 import { dialByHand } from "../transport/key-updates.fixture.ts";
 import { createCertificates } from "./testing/certificates.ts";
 import { EtcdClient } from "./testing/client.ts";
@@ -107,16 +108,15 @@ test("strangers that ask for handshakes all at once get them a few at a time", a
   const { ca, serverCert, serverKey } = await createCertificates();
   let inTurn = 0;
   let most = 0;
-  const { emit } = tls.Server.prototype;
-  tls.Server.prototype.emit = function (this: tls.Server, event: string, ...rest: unknown[]) {
-    if (event === "connection") {
+  const { pass } = Gate.prototype;
+  const begun = new Set<Gate>();
+  context.mock.method(Gate.prototype, "pass", function (this: Gate, bytes: Buffer) {
+    if (!begun.has(this)) {
+      begun.add(this);
       if (inTurn++ === 0) setImmediate(() => (inTurn = 0));
       most = Math.max(most, inTurn);
     }
-    return Reflect.apply(emit, this, [event, ...rest]);
-  } as typeof emit;
-  context.after(() => {
-    tls.Server.prototype.emit = emit;
+    pass.call(this, bytes);
   });
   const { port } = await startGateway(context, {
     tls: { cert: serverCert, key: serverKey, requireClientCert: false },

@@ -8,11 +8,15 @@ import { readSync } from "node:fs";
 import type { TLSSocket } from "node:tls";
 import type { Quota } from "./quota.ts";
 
-/** What may come up to the hello. Ours send some two thousand. */
+/** What may come up to the hello. Ours send some two thousand, a client with three large certificates eight. */
 export const GREETING_SIZE_BYTES_MAX: number = 16 * 1024;
 
 /** Node tells nobody that a connection can be read. One that is silent is tried less and less often. */
-const POLL_MS_MAX = 50;
+const POLL_MS_MAX = { few: 50, many: 250 };
+
+/** How many gates a port may have. Where they are many, trying them in vain is work too, and is charged. */
+type Crowd = keyof typeof POLL_MS_MAX;
+type Time = Pick<Quota, "isSpent" | "take">;
 
 const buffer = Buffer.allocUnsafeSlow(GREETING_SIZE_BYTES_MAX);
 
@@ -26,7 +30,8 @@ interface Handle {
 export class Gate {
   readonly #socket: TLSSocket;
   readonly #handle: Handle;
-  readonly #timeMs: Quota;
+  readonly #timeMs: Time;
+  readonly #crowd: Crowd;
   readonly #onExcess: () => void;
   #leftBytes = GREETING_SIZE_BYTES_MAX;
   #heardMs = performance.now();
@@ -39,7 +44,8 @@ export class Gate {
    * To be made in the turn in which `socket` is connected. What TLS takes of the thread is charged to `timeMs`, and nothing is
    * read while that is spent. `onExcess` is told of more bytes than may come, before the socket is ended.
    */
-  constructor(socket: TLSSocket, timeMs: Quota, onExcess: () => void) {
+  constructor(socket: TLSSocket, timeMs: Time, onExcess: () => void, crowd: Crowd = "few") {
+    this.#crowd = crowd;
     this.#socket = socket;
     this.#handle = (socket as unknown as { _handle: Handle })._handle;
     this.#timeMs = timeMs;
@@ -63,36 +69,50 @@ export class Gate {
     this.#handle._parent.readStart();
   }
 
+  /** Hands TLS what came. From outside only for what was read before the gate was made. */
+  pass(bytes: Buffer): void {
+    if (bytes.length > this.#leftBytes) {
+      this.#refuse();
+      return;
+    }
+    this.#leftBytes -= bytes.length;
+    // Not by the clock: it is not the peer's fault if this process is kept waiting.
+    this.#usedBefore ??= process.threadCpuUsage();
+    this.#handle.receive(bytes);
+    this.#charge();
+    this.#heardMs = performance.now();
+  }
+
+  #refuse(): void {
+    this.#onExcess();
+    this.#socket.destroy();
+  }
+
   #poll(): void {
     if (this.#socket.destroyed) return;
     if (this.#leftBytes === 0) {
-      this.#onExcess();
-      this.#socket.destroy();
+      this.#refuse();
       return;
     }
-    if (!this.#timeMs.isSpent(performance.now())) this.#pass();
+    if (!this.#timeMs.isSpent(performance.now())) {
+      if (this.#crowd === "many") this.#usedBefore = process.threadCpuUsage();
+      this.#read();
+      this.#charge();
+    }
     if (this.#timer === undefined) return;
-    const delayMs = Math.min(POLL_MS_MAX, Math.floor((performance.now() - this.#heardMs) / 2));
+    const delayMs = Math.min(POLL_MS_MAX[this.#crowd], Math.floor((performance.now() - this.#heardMs) / 2));
     this.#timer = setTimeout(() => this.#poll(), delayMs);
   }
 
-  #pass(): void {
+  #read(): void {
     let sizeBytes = 0;
     try {
       sizeBytes = readSync(this.#handle._parent.fd, buffer, 0, this.#leftBytes, null);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "EAGAIN") return;
     }
-    if (sizeBytes === 0) {
-      this.#socket.destroy();
-      return;
-    }
-    this.#leftBytes -= sizeBytes;
-    // Not by the clock: it is not the peer's fault if this process is kept waiting.
-    this.#usedBefore = process.threadCpuUsage();
-    this.#handle.receive(buffer.subarray(0, sizeBytes));
-    this.#charge();
-    this.#heardMs = performance.now();
+    if (sizeBytes === 0) this.#socket.destroy();
+    else this.pass(buffer.subarray(0, sizeBytes));
   }
 
   #charge(): void {

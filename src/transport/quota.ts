@@ -22,10 +22,10 @@ export class Quota {
     this.#left = Math.min(this.#most, this.#left + units);
   }
 
-  /** Whether nothing is left now. */
-  isSpent(nowMs: number): boolean {
+  /** Whether nothing is left now, but for `reserve`. */
+  isSpent(nowMs: number, reserve = 0): boolean {
     this.#earn(nowMs);
-    return this.#left <= 0;
+    return this.#left <= reserve;
   }
 
   /** Whether it is as if nothing had ever been taken. */

@@ -1,0 +1,98 @@
+/** What handshakes at the client port may cost, and that honest ones go on. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import net from "node:net";
+import test, { type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import tls from "node:tls";
+import { withCostlyChain } from "../transport/costly-chain.fixture.ts";
+import { createCertificates } from "./testing/certificates.ts";
+import { startGateway } from "./testing/fixture.ts";
+
+const { ca, serverCert, serverKey, clientCert, clientKey } = await createCertificates();
+const honest = { cert: clientCert, key: clientKey };
+const REQUEST = "GET /version HTTP/1.1\r\nHost: x\r\n";
+
+async function start(context: TestContext, requireClientCert: boolean): Promise<number> {
+  const settings = { cert: serverCert, key: serverKey, ca, requireClientCert };
+  return (await startGateway(context, { tls: settings })).port;
+}
+
+function dial(context: TestContext, port: number, options: tls.ConnectionOptions): tls.TLSSocket {
+  const socket = tls.connect({ port, host: "127.0.0.1", ca, ...options }).on("error", () => {});
+  context.after(() => socket.destroy());
+  return socket;
+}
+
+function isAnswered(socket: tls.TLSSocket, request = `${REQUEST}\r\n`): Promise<boolean> {
+  socket.write(request);
+  return new Promise((resolve) => {
+    socket.once("data", (data) => resolve(String(data).startsWith("HTTP/1.1 200")));
+    socket.once("close", () => resolve(false));
+  });
+}
+
+for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
+  test(`${maxVersion}: a long chain of certificates is not checked, one of 8 KB is`, async (context) => {
+    const port = await start(context, false);
+    assert.equal(
+      await isAnswered(dial(context, port, { ...withCostlyChain(honest, 20), maxVersion })),
+      false,
+    );
+    assert.ok(await isAnswered(dial(context, port, { ...withCostlyChain(honest, 6), maxVersion })));
+  });
+
+  test(`${maxVersion}: much may follow the handshake, sessions resume, strangers are refused`, async (context) => {
+    const port = await start(context, true);
+    const first = dial(context, port, { ...honest, maxVersion });
+    const session = once(first, "session");
+    const body = "a".repeat(300_000);
+    const put = JSON.stringify({ key: "YQ==", value: body });
+    const head = `POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: ${put.length}\r\n\r\n`;
+    assert.ok(await isAnswered(first, head + put));
+    const second = dial(context, port, { ...honest, maxVersion, session: (await session)[0] });
+    assert.ok(await isAnswered(second));
+    assert.ok(second.isSessionReused());
+    assert.equal(await isAnswered(dial(context, port, { ...withCostlyChain(honest, 0), maxVersion })), false);
+    assert.equal(await isAnswered(dial(context, port, { maxVersion })), false);
+  });
+}
+
+test("certificates that come unasked with the first bytes are not read", async (context) => {
+  const port = await start(context, false);
+  const recorder = net.createServer().listen(0, "127.0.0.1");
+  context.after(() => recorder.close());
+  await once(recorder, "listening");
+  dial(context, (recorder.address() as net.AddressInfo).port, { maxVersion: "TLSv1.2" });
+  const [recorded] = await once(recorder, "connection");
+  const [hello] = await once(recorded, "data");
+  const socket = net.connect(port, "127.0.0.1").on("error", () => {});
+  context.after(() => socket.destroy());
+  socket.resume().write(Buffer.concat([hello, Buffer.alloc(20_000)]));
+  await new Promise((resolve) => socket.once("close", resolve));
+  assert.equal(socket.bytesRead, 0);
+});
+
+test("a flood of costly handshakes gets a part of the thread, and another address is served", {
+  skip: process.platform !== "linux" && "needs many loopback addresses",
+}, async (context) => {
+  // All of loopback is one source.
+  const prototype = net.Socket.prototype as unknown as { _getpeername(): net.AddressInfo };
+  const { _getpeername } = prototype;
+  context.mock.method(prototype, "_getpeername", function (this: net.Socket) {
+    const peer = _getpeername.call(this);
+    return peer.address === "127.0.0.2" ? { ...peer, address: "10.0.0.2" } : peer;
+  });
+  const port = await start(context, false);
+  const secureContext = tls.createSecureContext({ ...withCostlyChain(honest, 10), ca });
+  let served = 0;
+  for (let i = 0; i < 40; i++) void isAnswered(dial(context, port, { secureContext })).then(() => served++);
+  while (served < 2) await sleep(5);
+  const [usedBefore, beforeMs] = [process.threadCpuUsage(), performance.now()];
+  const socket = net.connect({ port, host: "127.0.0.1", localAddress: "127.0.0.2" });
+  assert.ok(await isAnswered(dial(context, port, { ...honest, socket })));
+  assert.ok(served < 20, `${served} were served before`);
+  await sleep(1500);
+  const part = process.threadCpuUsage(usedBefore).user / 1000 / (performance.now() - beforeMs);
+  assert.ok(part < 0.6, `${part} of the thread`);
+});
