@@ -105,6 +105,7 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   const digestKey = toByteString(entry.digest);
   const promised = promisedIn(core.instance, digestKey);
   const { proposalSeenAtMs, bodiesHereAtMs } = core.instance;
+  const isFromLeader = core.instance.find(core.regency)?.proposal?.signature !== undefined;
   const sequence = core.disk.append(
     {
       type: "decision",
@@ -130,7 +131,7 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   });
   noteDecision(core, entry, { seenAtMs: proposalSeenAtMs, bodiesHereAtMs });
   // What was only learned from others makes up for nothing.
-  if (promised !== undefined) noteGiven(core, entry.bundles);
+  if (promised !== undefined) noteGiven(core, entry.bundles, isFromLeader);
   measureProgress(core);
   replayFuture(core);
 }
@@ -150,8 +151,13 @@ function noteNeverCame(core: Core, bundles: readonly Bundle[]): void {
   }
 }
 
-function noteGiven({ lateProposals, lateBodies, leader, watch }: Core, bundles: readonly Bundle[]): void {
-  lateProposals.noteDecision(leader, watch.agreementMs);
+/**
+ * A value that voters gave makes up for nothing of the leader's. They stop when they are not asked any more (left-out.ts), and
+ * this member would each time wait for the PROPOSE with new patience.
+ */
+function noteGiven(core: Core, bundles: readonly Bundle[], isFromLeader: boolean): void {
+  const { lateProposals, lateBodies, leader, watch } = core;
+  if (isFromLeader) lateProposals.noteDecision(leader, watch.agreementMs);
   for (const { origin } of bundles) lateBodies.patience.noteDecision(origin, watch.agreementMs);
 }
 

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { decodeMessage } from "./messages.ts";
+import { REQUESTS_HALVE_MS } from "./patience.ts";
 
 const ofAgreement = ["propose", "write", "accept", "decisions", "decisionClaim", "value", "bundle"];
 
@@ -71,4 +72,25 @@ test("a member that the leader leaves out keeps up, however fast the others deci
   };
   const [calm, attacked] = [done(false), done(true)];
   assert.ok(attacked > 0.8 * calm, `${attacked} puts instead of ${calm}`);
+});
+
+test("a member that is left out for long does not wait for the PROPOSE anew when the voters' help runs out", () => {
+  const cluster = new TestCluster();
+  cluster.run(50);
+  let askedAtMs = 0;
+  cluster.alter = (from, to, bytes) => {
+    const { type } = decodeMessage(bytes);
+    if (from === 3 && type === "valueRequest") askedAtMs = cluster.now;
+    return from === 0 && to === 3 && ofAgreement.includes(type) ? [] : undefined;
+  };
+  const settledAtMs = cluster.now + 500;
+  let longestMs = 0;
+  while (cluster.now < settledAtMs + REQUESTS_HALVE_MS) {
+    const id = cluster.submit(3, put("key", "x"));
+    const since = cluster.now;
+    while (!cluster.results.has(id)) cluster.run(1);
+    if (since > settledAtMs) longestMs = Math.max(longestMs, cluster.now - since);
+  }
+  assert.ok(askedAtMs > settledAtMs, "the help never ran out");
+  assert.ok(longestMs <= 15, `${longestMs} ms`);
 });
