@@ -265,7 +265,7 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
     rule: "a proposal is checked before the vote; one that is wrong in itself convicts",
     file: `${CONSENSUS}/flaws.test.ts`,
     test: "one false PROPOSE to one member convicts the leader",
-    without: patch(`${CONSENSUS}/agreement.ts`, "falseProposal(core, proposal);", ""),
+    without: patch(`${CONSENSUS}/agreement.ts`, "falseProposal(core, asProposed(core, proposal));", ""),
   },
   {
     name: "Spinning, 2009",

@@ -15,15 +15,10 @@ export function warnOfSettings(
   const { quotaBytes } = cluster.settings;
   const written = beginningOf(genesis).settings.quotaBytes;
   if (written !== quotaBytes) {
+    const details = { genesisFile: config.genesisFile, quotaBytes: written, inForceBytes: quotaBytes };
     // After `kmmr settings set` it is as it should be, but whoever reads or edits the file has to know.
-    logger[cluster.version === 0 ? "warn" : "info"](
-      "the quota in the genesis changes nothing any more: use kmmr settings set",
-      {
-        genesisFile: config.genesisFile,
-        quotaBytes: written,
-        inForceBytes: quotaBytes,
-      },
-    );
+    if (cluster.version > 0) logger.info("the quota in the genesis changes nothing any more", details);
+    else logger.warn("the quota in the genesis changes nothing any more: use kmmr settings set", details);
   }
   const heapMib = heapLimitNeededMib(quotaBytes);
   if (heapMib !== undefined) {

@@ -22,6 +22,13 @@ test("a quick disk is written to at once, and again soon after it was slow", () 
   assert.ok(callingWrites(thread, 2_000, 0.2) > 100);
 });
 
+test("one write that took long is no slow disk", () => {
+  const thread = new WriteThread({});
+  callingWrites(thread, 0, 0.2);
+  thread.note(50, 1_000);
+  assert.equal(callingWrites(thread, 1_000, 0.2), 200);
+});
+
 test("large batches, and those of a test that brings its own function, go to the pool", () => {
   assert.equal(new WriteThread({}).isCalling(5_000, 0), false);
   assert.equal(new WriteThread({ write: () => {} }).isCalling(500, 0), false);

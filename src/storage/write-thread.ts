@@ -20,7 +20,7 @@ const INLINE_LIMIT_MS = 1;
 /** Weight of the newest write in the average. */
 const AVERAGE_WEIGHT = 1 / 8;
 /** A write counts for at most so many times the limit: a thread that lost its processor once says nothing of the disk. */
-const COUNTED_MAX = 2;
+const COUNTED_MAX = 3;
 /** Where the disk was too slow it is tried again after so many times what the last try took. */
 const RETRY_FACTOR = 100;
 

@@ -491,7 +491,8 @@ describe("links", { concurrency: false }, () => {
     for (const [self, { links }] of [a!, b!].entries()) {
       links.replacePeers(peersOf(self, ports).filter(isKnown(2)));
     }
-    await until(() => d.events.length === 2 && c!.events.includes("down 1"), "the new one up");
+    const isUp = () => d.events.length === 2 && a!.events.includes("up 3");
+    await until(() => isUp() && c!.events.includes("down 1"), "the new one up");
     assert.deepEqual(a!.events.slice(2), ["down 2", "up 3"]);
     a!.links.send(3, "vote", new Uint8Array(5));
     // What was on its way to one that is gone is dropped.
