@@ -17,7 +17,8 @@ export function warnOfSettings(
   if (written !== quotaBytes) {
     const details = { genesisFile: config.genesisFile, quotaBytes: written, inForceBytes: quotaBytes };
     // After `kmmr settings set` it is as it should be, but whoever reads or edits the file has to know.
-    if (cluster.version > 0) logger.info("the quota in the genesis changes nothing any more", details);
+    if (cluster.version > 0)
+      logger.info("the quota in the genesis changes nothing any more: use kmmr settings set", details);
     else logger.warn("the quota in the genesis changes nothing any more: use kmmr settings set", details);
   }
   const heapMib = heapLimitNeededMib(quotaBytes);
