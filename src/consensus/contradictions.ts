@@ -182,7 +182,11 @@ export function compareWithReport(core: Core, member: number, vote: VoteMessage)
   const { lastReport: last } = core.peers[member]!;
   if (last === undefined || !isHidden(last.report, vote)) return;
   const { collect, report } = last;
-  core.contradiction(nameOfHiding(report), signedReport(core, collect), signedVote(core, member, vote));
+  const signed = signedVote(core, member, vote);
+  // The vote first: the report may have 200 KB, which each small vote would have hashed.
+  if (core.checker.signedBy(member, signed.statement, signed.signature))
+    core.contradiction(nameOfHiding(report), signedReport(core, collect), signed);
+  else core.suspect(member, "bad signature on a vote that its STOPDATA hides");
 }
 
 function isHidden(report: StopDataBody, vote: VoteMessage): boolean {

@@ -567,6 +567,16 @@ export class Core {
     else this.budget.charge(from, signatures + answer + asked);
   }
 
+  /** Looks at a message that was kept for later: its sender pays now, whoever brings that about. */
+  atCostOf(from: number, message: Message, look: () => void): void {
+    if (this.peers[from]!.suspect && !this.admits(from, message)) return;
+    const checkedBefore = this.checkedForSenders;
+    look();
+    const signatures = this.checkedForSenders - checkedBefore;
+    this.#checkedForOthers += signatures;
+    this.charge(from, message, signatures, 0);
+  }
+
   // ---- voting rights
 
   /**

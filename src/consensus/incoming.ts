@@ -324,5 +324,6 @@ export function replayFuture(core: Core): void {
   const waiting = core.future.get(cid);
   if (waiting === undefined) return;
   core.future.delete(cid);
-  for (const { from, message } of waiting) record(core, from, message as InstanceMessage, false);
+  for (const { from, message } of waiting)
+    core.atCostOf(from, message, () => record(core, from, message as InstanceMessage, false));
 }

@@ -42,6 +42,8 @@ export interface KeptValue {
   readonly digestKey: string;
   /** Bytes of the bodies that came for it alone: they pass the pool's bound, and have one of their own. */
   fetchedSizeBytes: number;
+  /** Digests of its bodies, once somebody has asked for one. */
+  bodyKeys?: ReadonlySet<string>;
 }
 
 export interface Vote<T extends MemberSignature> {

@@ -5,6 +5,7 @@ import { MAX_BODIES_SIZE_BYTES } from "../base/limits.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { onUnsigned } from "./incoming.ts";
+import type { KeptValue } from "./instance.ts";
 import { askForParts, noteLeftOut } from "./left-out.ts";
 import type { Message } from "./messages.ts";
 import { lateMs } from "./outbox.ts";
@@ -104,12 +105,14 @@ export function onBundleRequest(
   message: Extract<Message, { type: "bundleRequest" }>,
 ): void {
   const asked = new Set(message.digests.map((digest) => toByteString(digest)));
+  const values = [...wantedValues(core)].flatMap((digestKey) => core.instance.values.get(digestKey) ?? []);
   let sizeBytes = 0;
   for (const digest of message.digests) {
     const key = toByteString(digest);
     if (!asked.delete(key)) continue;
-    const bundle =
-      core.instance.bodies.get(key) ?? unnamedFor(core, from, key) ?? core.history.recentBundle(key);
+    // Not by any value: a liar can propose one for its own next regency in each instance.
+    const named = values.some((kept) => names(kept, key)) ? core.instance.bodies.get(key) : undefined;
+    const bundle = named ?? unnamedFor(core, from, key) ?? core.history.recentBundle(key);
     if (bundle === undefined || isUnderWay(core, bundle, from)) continue;
     // No more than a value may name: a small request must not make this member fill its memory with answers.
     if (sizeBytes > 0 && sizeBytes + bundle.encoded.length > MAX_BODIES_SIZE_BYTES) return;
@@ -123,12 +126,17 @@ export function onBundleRequest(
   }
 }
 
+function names(kept: KeptValue, bodyKey: string): boolean {
+  kept.bodyKeys ??= new Set(kept.value.bundles.map(({ digest }) => toByteString(digest)));
+  return kept.bodyKeys.has(bodyKey);
+}
+
 /**
- * A bundle of the pool, while the member may ask for such ones. Two liars could else have any number checked: one sends them, and
+ * Any other bundle, while the member may ask for such ones. Two liars could else have any number checked: one sends them, and
  * the other asks. What a correct member needs it gets from those that have the value.
  */
 function unnamedFor(core: Core, member: number, digestKey: string): Bundle | undefined {
-  const bundle = core.pool.get(digestKey);
+  const bundle = core.instance.bodies.get(digestKey) ?? core.pool.get(digestKey);
   if (bundle === undefined || !core.unnamedBudget.allows(member, core.monotonicMs)) return undefined;
   core.unnamedBudget.charge(member, 1);
   return bundle;
