@@ -10,7 +10,8 @@ export function clientOf(socket: net.Socket): string {
 /** Of the client's certificate. Empty for none, and for one that no authority of ours has signed: anybody can make those. */
 export function fingerprintOf(socket: net.Socket): string {
   if (!(socket instanceof tls.TLSSocket) || !socket.authorized) return "";
-  return socket.getPeerX509Certificate()?.fingerprint256 ?? "";
+  // Not getPeerX509Certificate: see transport/identity.ts.
+  return socket.getPeerCertificate()?.fingerprint256 ?? "";
 }
 
 /** In the subject of an operator's certificate, as its organization. */
@@ -19,7 +20,7 @@ export const OPERATORS = "kmmr:operators";
 /** Whether it is somebody who runs the cluster: by the certificate, or by reaching a port that asks for none. */
 export function isOperator(socket: net.Socket): boolean {
   if (!(socket instanceof tls.TLSSocket)) return true;
-  const { O: organization } = socket.authorized ? socket.getPeerCertificate().subject : { O: undefined };
+  const organization = socket.authorized ? socket.getPeerCertificate().subject?.O : undefined;
   return [organization].flat().includes(OPERATORS);
 }
 

@@ -174,7 +174,9 @@ export class Handshakes {
     socket.once("secure", () => {
       // As Node's server does it: OpenSSL goes on whatever it thinks of the certificate.
       const inner = socket as unknown as Inner;
-      socket.authorized = tls.requestCert === true && !inner._handle.verifyError();
+      const isVerified = tls.requestCert === true && !inner._handle.verifyError();
+      // Node finds no fault with a resumed session of TLS 1.3 in which no certificate was ever shown.
+      socket.authorized = isVerified && socket.getPeerCertificate().raw !== undefined;
       if (tls.requestCert && tls.rejectUnauthorized && !socket.authorized) socket.destroy();
       if (socket.destroyed) return;
       gate.open();

@@ -186,18 +186,25 @@ export class Listener {
         Math.min(STRANGERS_MAX, Math.ceil(connectionsMax / 2), connectionsMax - this.#places.size),
       onFailed: () => this.handshakesFailed++,
       onSecure: (socket) => {
-        this.#track(socket);
-        if (!this.#noisy.admit(socket) || !this.#findPlace(socket, knownMax)) {
+        try {
+          this.#admit(socket, knownMax);
+        } catch (error) {
+          // What its certificate says is the stranger's choice.
           socket.destroy();
-          return;
+          this.#options.onFault(error);
         }
-        if (socket.alpnProtocol === "h2") this.#serveHttp2(socket);
-        else if (socket.alpnProtocol === "http/1.1") this.#serveHttp1(socket);
-        else this.#detect(socket);
       },
     });
     this.#handshakes = handshakes;
     return net.createServer((socket) => handshakes.accept(socket));
+  }
+
+  #admit(socket: tls.TLSSocket, placesMax: number): void {
+    this.#track(socket);
+    if (!this.#noisy.admit(socket) || !this.#findPlace(socket, placesMax)) socket.destroy();
+    else if (socket.alpnProtocol === "h2") this.#serveHttp2(socket);
+    else if (socket.alpnProtocol === "http/1.1") this.#serveHttp1(socket);
+    else this.#detect(socket);
   }
 
   /** Hands the connection to one of the two servers, by its first bytes. */

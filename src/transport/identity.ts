@@ -13,16 +13,20 @@ function keyFingerprint(publicKey: KeyObject): string {
     .digest("hex");
 }
 
-/** Fingerprint of the key in a certificate (PEM or DER). Throws when it is none. */
-export function certificateFingerprint(certificate: string | Uint8Array): string {
+/** Fingerprint of the key in a certificate in PEM. Throws when it is none. */
+export function certificateFingerprint(certificate: string): string {
   return keyFingerprint(new X509Certificate(certificate).publicKey);
 }
 
 /** Fingerprint of the key that the other end proved to hold in the handshake; undefined when it showed none. */
 export function peerFingerprint(socket: TLSSocket): string | undefined {
   try {
-    const certificate = socket.getPeerX509Certificate();
-    return certificate && keyFingerprint(certificate.publicKey);
+    // Not getPeerX509Certificate, which never frees the other certificates that the peer has sent.
+    const { raw } = socket.getPeerCertificate();
+    if (raw === undefined) return undefined;
+    // Not as DER: Node looks for PEM in that first, and a stranger can have a member's certificate inside its own.
+    const lines = raw.toString("base64").replace(/.{1,64}/g, "$&\n");
+    return certificateFingerprint(`-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`);
   } catch {
     // A certificate with a key of a kind that is not supported.
     return undefined;
