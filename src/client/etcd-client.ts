@@ -3,9 +3,8 @@
  * HTTP/2, and GET of /health.
  */
 import { get as httpGet } from "node:http";
-import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
+import type { ClientHttp2Session } from "node:http2";
 import { get as httpsGet } from "node:https";
-import { connect as connectSocket } from "node:net";
 import { unescape as percentDecoded } from "node:querystring";
 import { type Rpc, rpcs } from "../gateway/messages/etcd-api.ts";
 import { formatRequestName, REQUEST_NAME_HEADER } from "../gateway/request-name.ts";
@@ -20,6 +19,7 @@ import { PREFIX_SIZE_BYTES } from "../grpc/protobuf/proto-writer.ts";
 import { GrpcCode, TOOK_TRAILER } from "../grpc/status.ts";
 import type { RequestName } from "../replica/broadcast-request.ts";
 import { CallError, connectError } from "./call-error.ts";
+import { type Dial, dialerOf } from "./dial.ts";
 
 export { CallError };
 
@@ -85,6 +85,7 @@ interface Exchanged {
 export class EtcdClient {
   readonly endpoint: string;
   readonly #tls: TlsMaterial;
+  readonly #dial: Dial;
   readonly timeoutMs: number;
   #session: ClientHttp2Session | undefined;
   /** On its way, and of use once the other end has said something. */
@@ -95,6 +96,7 @@ export class EtcdClient {
   constructor(endpoint: string, tls: TlsMaterial, timeoutMs: number) {
     this.endpoint = endpoint;
     this.#tls = tls;
+    this.#dial = dialerOf(endpoint, tls);
     this.timeoutMs = timeoutMs;
   }
 
@@ -114,13 +116,7 @@ export class EtcdClient {
 
   #open(): Promise<ClientHttp2Session> {
     return new Promise((resolve, reject) => {
-      const path = socketPathOf(this.endpoint);
-      // Nobody would listen to a stream that a liar pushes, and its error would end the process.
-      const settings = { enablePush: false };
-      const session =
-        path === undefined
-          ? connectHttp2(this.endpoint, { ...this.#tls, settings })
-          : connectHttp2("http://localhost", { settings, createConnection: () => connectSocket(path) });
+      const session = this.#dial();
       this.#next = session;
       const timer = setTimeout(() => session.destroy(new Error("no answer in time")), this.timeoutMs);
       // The server's first frame: before it nobody can tell whether a request would reach one.
@@ -379,9 +375,4 @@ class Messages<Response> {
       yield decodeAnswer(this.#type, message);
     }
   }
-}
-
-/** Of an address such as `unix:///run/etcd.sock`, as etcdctl takes it, too. */
-function socketPathOf(endpoint: string): string | undefined {
-  return endpoint.startsWith("unix://") ? endpoint.slice("unix://".length) : undefined;
 }

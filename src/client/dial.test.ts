@@ -1,0 +1,70 @@
+/** What a master can cost a client with its connections alone. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Server } from "node:net";
+import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { createServer as createTlsServer } from "node:tls";
+import { createCertificates } from "../gateway/testing/certificates.ts";
+import { startGateway, until } from "../gateway/testing/fixture.ts";
+import { withCostlyChain } from "../transport/costly-chain.fixture.ts";
+import { EtcdClient } from "./etcd-client.ts";
+
+const { ca, serverCert: cert, serverKey: key } = await createCertificates();
+const SETTINGS = Buffer.from("000000040000000000", "hex");
+/** Without an error, and before any stream. */
+const GOAWAY = Buffer.from("0000080700000000000000000000000000", "hex");
+
+async function clientOf(context: TestContext, scheme: string, liar: Server): Promise<EtcdClient> {
+  await once(liar.listen(0, "127.0.0.1"), "listening");
+  const client = new EtcdClient(
+    `${scheme}://127.0.0.1:${(liar.address() as AddressInfo).port}`,
+    { ca },
+    1_000,
+  );
+  context.after(() => {
+    client.close();
+    liar.close();
+  });
+  return client;
+}
+
+test("a correct master is reached through the gate", async (context) => {
+  const { port } = await startGateway(context, { tls: { cert, key, requireClientCert: false } });
+  const client = new EtcdClient(`https://127.0.0.1:${port}`, { ca }, 5_000);
+  context.after(() => client.close());
+  assert.equal((await client.status()).revision, 1);
+});
+
+test("a master's long chain of certificates is not checked", async (context) => {
+  const client = await clientOf(context, "https", createTlsServer(withCostlyChain({ cert, key }, 20)));
+  await assert.rejects(client.connect(), /certificates are too long/);
+});
+
+test("a master's costly handshakes get a small part of the client's thread", async (context) => {
+  const client = await clientOf(context, "https", createTlsServer(withCostlyChain({ cert, key }, 10)));
+  const [usedBefore, beforeMs] = [process.threadCpuUsage(), performance.now()];
+  while (performance.now() - beforeMs < 3_000) await assert.rejects(client.connect());
+  const part = process.threadCpuUsage(usedBefore).user / 1000 / (performance.now() - beforeMs);
+  assert.ok(part < 0.3, `${part} of the thread`);
+});
+
+test("a master that says goodbye and never closes leaves the client no socket", async (context) => {
+  let isClosed = false;
+  const liar = createServer({ allowHalfOpen: true }, async (socket) => {
+    context.after(() => socket.destroy());
+    socket.on("error", () => {}).resume();
+    socket.write(SETTINGS);
+    await sleep(50);
+    socket.write(GOAWAY);
+    await once(socket, "end");
+    // Only a write tells a socket that is gone from one that is half closed.
+    while (!socket.destroyed) {
+      socket.write(SETTINGS);
+      await sleep(20);
+    }
+    isClosed = true;
+  });
+  await (await clientOf(context, "http", liar)).connect();
+  await until(() => isClosed);
+});
