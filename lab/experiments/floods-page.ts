@@ -45,7 +45,7 @@ function table(rows: readonly Row[], header: readonly string[], first: (row: Row
       return [
         spreadText(cell),
         timesText(cell.growth),
-        cell.masterMs === undefined ? "none" : formatMs(cell.masterMs),
+        cell.masterMs === undefined ? "none" : cell.isAtLeast ? "-" : formatMs(cell.masterMs),
       ];
     });
     return [...first(row), ...figures, systems.map((system) => row.cells[system]?.runs ?? 0).join(", ")];
@@ -135,6 +135,24 @@ export function sweepSections(results: Results): Block[] {
   });
 }
 
+/** What the victim's process used under each flood; one that is taken over has none. */
+function usedTable(rows: readonly Row[]): Block {
+  const own = rows.filter((row) => FLOODS.find(({ name }) => name === row.flood)?.by !== "master");
+  const systems = measuredIn(own);
+  const columns = systems.flatMap((system) => [`${TITLES[system]}, processors`, "MiB"]);
+  const lines = own.map(({ flood, hasLane, scenario, victim, cells }) => [
+    `${flood}${hasLane ? ", with a lane" : ""}`,
+    victim,
+    String(scenario),
+    ...systems.flatMap((system) => {
+      const cell = cells[system];
+      if (cell === undefined) return ["-", "-"];
+      return [cell.victimProcessors.toFixed(2), (cell.victimMemoryBytes / 2 ** 20).toFixed(0)];
+    }),
+  ]);
+  return { table: [["flood", "victim", "scenario", ...columns], ...lines], wordColumns: 2 };
+}
+
 /** All other floods. */
 export function floodsSection(results: Results): Block[] {
   const placeOf = (row: Row) => FLOODS.findIndex(({ name }) => name === row.flood);
@@ -147,19 +165,28 @@ export function floodsSection(results: Results): Block[] {
   const first = (row: Row) => [
     `${row.flood}${row.hasLane ? ", with a lane" : ""}`,
     row.victim,
-    sent(row, (cell) => cell.attackPacketsPerSecond),
+    measuredIn(rows)
+      .map((system) => row.cells[system]?.attackMbit.toFixed(0) ?? "-")
+      .join(", "),
   ];
   return [
     { heading: `Other floods, n = ${rows[0]!.masters}`, level: 2 },
-    { text: `One attacker, at ${rateText(rows[0]!.allowedMbit)}:` },
+    {
+      text: `One attacker, at ${rateText(rows[0]!.allowedMbit)}. Over TCP it can send only what the victim reads, so the systems do not get the same flood: "Mbit/s sent" has a figure for each, in the order of the columns. Near ${results.linkMbit} the victim's link is full as well.`,
+    },
     { list: tried.map((flood) => `\`${flood.name}\`: ${flood.what}${flood === DATAGRAMS ? lane : ""}.`) },
     {
       text: "A master that is taken over is the one fault that may be, so there is no scenario 2 for it, and etcd makes no such promise. It is killed, and the window begins when the attacker sends in its name through its link: another may lead by then. BFT-SMaRt has no HTTP/2.",
     },
     ...[...Map.groupBy(rows, (row) => row.scenario)].flatMap(([scenario, own]): Block[] => [
       { heading: `Other floods in scenario ${scenario}`, level: 3 },
-      table(own, ["flood", "victim", "packets/s"], first),
+      table(own, ["flood", "victim", "Mbit/s sent"], first),
     ]),
+    { heading: "What the victim used under each", level: 3 },
+    {
+      text: "Processors are the mean over the flood. Memory is that at its end, with what earlier floods left. The course over time and the bandwidth left are measured for datagrams only.",
+    },
+    usedTable(rows),
   ];
 }
 

@@ -26,7 +26,7 @@ const USUAL = {
   seconds: "2",
   "long-seconds": "30",
   repeat: "5",
-  minutes: "49",
+  minutes: "54",
 };
 const SHORT: typeof USUAL = {
   masters: "4,5",

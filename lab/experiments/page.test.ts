@@ -157,8 +157,8 @@ test("a cell without a figure says why", () => {
   ];
   has(
     markdown(resultsOf({ floods: { points } })),
-    "| taken-over-votes | leader | 0 | does not apply | - | - | 7.00 |",
-    "| syn | leader | 0 | 7.00 | 3.5x | 6.00 | not measured |",
+    "| taken-over-votes | leader | -, 200 | does not apply | - | - | 7.00 |",
+    "| syn | leader | 200, - | 7.00 | 3.5x | 6.00 | not measured |",
   );
 });
 

@@ -46,16 +46,21 @@ function introduction({ systems, loadBefore, machine }: Results): Block[] {
   const isBusy = loadBefore > BUSY_LOAD * machine.processors;
   return [
     { heading: "The paper's experiments, made again", level: 1 },
+    {
+      text: "The masters of a cluster, n of them, keep the same data and agree on every write; one of them leads. etcd, the store of Kubernetes, agrees by Raft and stands masters that crash. KmMR stands f of 3f+1 that lie, too; it agrees by Mod-SMaRt, as does the Java library BFT-SMaRt, which the paper used. Work nodes are the clients. The paper's floods had up to 6 Gbit/s; links are far slower here, so that one machine can fill them.",
+    },
     { text },
     ...(isBusy ? [{ text: warning }] : []),
   ];
 }
 
 function verdictSection(results: Results): Block[] {
+  const cells = rowsOf(results, "sweep", "sizes", "floods").flatMap((row) => row.cells.kmmr ?? []);
+  const once = cells.filter(({ runs }) => runs === 1).length;
   return [
     { heading: "Verdict", level: 2 },
     {
-      text: `Computed from the tables below. In scenario 1 nobody else is down, so the others can do without the victim; in scenario 2 as many are down as may be, so nothing goes without it. A standstill is ${STANDSTILL}x the calm time or more. †: another master led afterwards.`,
+      text: `Computed from the tables below. In scenario 1 nobody else is down, so the others can do without the victim; in scenario 2 as many are down as may be, so nothing goes without it. Calm is the time without a flood; a standstill is ${STANDSTILL}x that or more. A cell is one flood at one rate on one cluster; ${once} of KmMR's ${cells.length} were measured only once, so one near 2x may fall on the other side in another run. A lane is a part of the victim's link that is kept for the other masters. †: another master led afterwards.`,
     },
     ...verdictOf(results).flatMap(({ goal, outcome, findings }): Block[] => [
       { text: `${goal}: **${outcome}**.` },
@@ -77,9 +82,9 @@ function method(results: Results): Block[] {
       ? "**Processors** are shared equally between the hosts that want them: each has a control group of the same weight."
       : "**Processors** go to whichever thread wants them, to the attacker's last: this machine has no control groups to share them by.",
     `**Two work nodes** send a request with an empty value to all masters and go on when it is answered: by one of etcd's, by f+1 alike of the others'. etcd knows no names of requests: it agrees on each copy, and a condition lets only the first one write. **Consensus time** is how long that takes, the mean over ${listed([...windows]) || "a window"} from just after the start of a flood (half as long without one). Tables have the median of the runs, with the least and the greatest; "over" says that somebody still waited at the end.`,
-    `**Of calm** compares with the median of the last ${CALMS_NEARBY} quiet stretches of the same cluster, ${CALM_MS} ms each and one before every flood: the speed of a machine drifts.`,
-    '**At a master** is the mean in ms by the clock of a master that is not the victim, from the arrival of a request until it is done, out of its `/metrics`; "none" where it finished none.',
-    "**The victim** is a follower or the leader at that moment. Floods come in an order of chance. The next begins when all masters answer again, name the same leader and have caught up, and a new leader of KmMR has led for a while.",
+    `**Of calm** compares with the median of the last ${CALMS_NEARBY} quiet stretches of the same cluster, ${CALM_MS} ms each and one before every flood: the speed of a machine drifts. KmMR's calm is longer while a master is newly started, as in a cluster's first floods and after one was taken over, which makes those ratios smaller.`,
+    '**At a master** is the mean in ms by the clock of a master that is not the victim, from the arrival of a call until its end, out of its `/metrics`; "none" where none ended. Calls that were given up count too, and those that still wait do not, so it is left out beside "over". That master is a follower wherever there is one beside the victim. In etcd a follower hands the request to the leader and hears of the decision last, while the work node takes the first answer: so this figure can be above the consensus time, and does not compare the systems.',
+    "**The victim** is a follower or the leader at that moment. Floods come in an order of chance. The next begins when all masters answer again, name the same leader and have caught up, and a new leader of KmMR has led for a while. That is KmMR's best case: it is more patient with a leader that is new, and an attacker who follows the leader is not measured.",
   ];
   if (systems.includes("BFT-SMaRt")) {
     list.push(

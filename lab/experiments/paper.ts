@@ -3,8 +3,8 @@ import { formatMs } from "../bench/report.ts";
 import type { Block } from "./document.ts";
 import { median, type Results, type Role, rowsOf, type Scenario, SYSTEMS, TITLES } from "./results.ts";
 import type { System } from "./subject.ts";
-import { floodedRows, gainOf } from "./verdict.ts";
-import { listed, NOT_MEASURED, placeText, timesText } from "./words.ts";
+import { floodedRows, gainOf, STANDSTILL } from "./verdict.ts";
+import { listed, NOT_MEASURED, timesText } from "./words.ts";
 
 /** Such as "1.4x (etcd) and 1.5x (KmMR)", of those that have a figure. */
 function each(figureOf: (system: System) => string | undefined): string {
@@ -40,13 +40,14 @@ export function comparedWithPaper(results: Results): Block[] {
       : `${full.filter((cell) => cell.hasNewLeader).length} of ${full.length}`;
   });
   const gain = (scenario: Scenario) => {
-    const best = [...floodedRows(results, "kmmr"), ...rowsOf(results, "long")]
-      .filter(
-        (row) => row.scenario === scenario && row.cells.etcd !== undefined && row.cells.kmmr !== undefined,
-      )
-      .toSorted((a, b) => gainOf(b) - gainOf(a))[0];
-    if (best === undefined) return NOT_MEASURED;
-    return `at most ${timesText(gainOf(best))} (${placeText(best)}, ${best.windowMs / 1_000} s)`;
+    const both = [...floodedRows(results, "kmmr"), ...rowsOf(results, "long")].filter(
+      (row) => row.scenario === scenario && row.cells.etcd !== undefined && row.cells.kmmr !== undefined,
+    );
+    if (both.length === 0) return NOT_MEASURED;
+    const gains = both.filter(({ cells }) => cells.etcd!.growth >= STANDSTILL).map(gainOf);
+    if (gains.length === 0) return "etcd does not stand still";
+    const longer = gains.filter((ratio) => ratio < 1).length;
+    return `KmMR's time is the longer one in ${longer} of the ${gains.length} cells where etcd stands still (etcd's is ${timesText(Math.min(...gains))} to ${timesText(Math.max(...gains))} KmMR's)`;
   };
   const own = rowsOf(results, "floods").filter(({ flood }) => flood === "fragments");
   const ownMbit = median(own.flatMap(({ cells }) => Object.values(cells).map((cell) => cell.attackMbit)));
@@ -57,11 +58,15 @@ export function comparedWithPaper(results: Results): Block[] {
       "scenario 1: both times grow slightly with the attack",
       `datagrams at a follower make them at most ${growth(1, "follower")} as long, at the leader ${growth(1, "leader")}`,
     ],
-    ["scenario 2: Raft comes to a standstill, KmMR does not", `at most ${growth(2)} as long`],
+    [
+      "scenario 2: Raft comes to a standstill, KmMR does not",
+      `at the worst rate of datagrams the time is ${growth(2)} as long as in calm`,
+    ],
     ["KmMR's time is 1000 times shorter then", `in scenario 2 ${gain(2)}; in scenario 1 ${gain(1)}`],
   ];
   const reasons = [
     `**In scenario 2 a quorum needs the victim**, in Raft and in Mod-SMaRt alike. A flood that fills its link throws away what it is to vote on, whatever the protocol, and TCP waits ever longer before it tries again. So the paper's main result cannot come from the protocol where the link is what gives way. What helps is a lane: a switch, or a second network card, that keeps room for what masters send each other.`,
+    "**Beyond the link's rate KmMR can be the slower one in scenario 2.** A Raft follower needs one message for a write, the leader's. KmMR's needs the proposal and two rounds of votes, one round after the other and each from every other master that is up, over connections of their own. Whichever of these is lost costs a time-out of TCP, and leaders are changed meanwhile. That follows from the protocols; the packets were not traced.",
     `**A flooded leader can still send, only not hear.** etcd's followers hear its heartbeats and elect nobody else while it hears some answers; KmMR's ask for another leader once requests wait for too long, and until then those wait. In scenario 1, with more datagrams than the leader's link carries, another master led afterwards in so many cells: ${replaced}. The paper does not say which role its victim had.`,
     "**A ratio to a standstill says how long one waited.** A system that answers nothing has the window as its time, and one that answers now and then far less. The paper does not say how long its floods lasted.",
     `**All hosts share ${results.machine.processors} processors**, the attacker too, where the paper's had two each. A flood that takes a processor makes every master slower, also one that it does not reach, and those most that compute most.`,

@@ -72,7 +72,7 @@ function firstScenario(results: Results): Judged {
   findings.push(...missesText(misses));
   if (stalls.length > 0) {
     findings.push(
-      `In ${stalls.length} of the ${misses.length} misses the median request stayed within ${HOLDS}x of the calm mean: the slowest ones, such as those that wait for another leader (†), weigh much in a short window.`,
+      `In ${stalls.length} of the ${misses.length} misses the median request stayed within ${HOLDS}x of the calm mean, so the slower half made the miss; in ${stalls.filter(({ cells }) => cells.kmmr!.hasNewLeader).length} of those the leader changed (†).`,
     );
   }
   for (const row of rowsOf(results, "long")) {
@@ -120,7 +120,14 @@ function secondScenario(results: Results): Judged {
     return `With a lane (${placeText(row)}): ${meanText(kmmr)} ms, ${timesText(kmmr.growth)} its calm${without ?? ""}.${beside ?? ""}`;
   });
   const goal = `Scenario 2: the same, as long as votes can pass the victim's link of ${results.linkMbit} Mbit/s at all`;
-  return { goal, outcome: outcomeOf(rows, misses), findings: [...ends, ...lanes, ...missesText(misses)] };
+  const leftOut = rows.filter(({ cells }) => cannotPass(cells.kmmr!)).length;
+  const findings = [...ends, ...lanes, ...missesText(misses)];
+  if (leftOut > 0) {
+    findings.push(
+      `Not counted as misses: ${leftOut} of ${rows.length} cells in which KmMR stood still under more than the link carries. That no votes passed there is assumed, not measured.`,
+    );
+  }
+  return { goal, outcome: outcomeOf(rows, misses), findings };
 }
 
 /** How many times shorter KmMR's time is than etcd's, in a row that has both. */

@@ -30,7 +30,8 @@ export function defencesSection({ parts }: Results): Block[] {
       timesText(cell.growth),
       cell.victimProcessors.toFixed(2),
     ]);
-    const where = `${flood} at ${rateText(pointsOf(name)[0]!.allowedMbit)}`;
+    const [withMbit, withoutMbit] = cells.map((cell) => cell.attackMbit.toFixed(0));
+    const where = `${flood} at ${rateText(pointsOf(name)[0]!.allowedMbit)} (${withMbit} Mbit/s sent with it, ${withoutMbit} without)`;
     return [
       [
         rule,
@@ -51,7 +52,7 @@ export function defencesSection({ parts }: Results): Block[] {
   return [
     { heading: "What each defence is worth", level: 2 },
     {
-      text: "The leader is flooded. Two clusters take turns, one with all defences and one with all but this one. Near 1x, the defence is worth nothing against this one attacker: other bounds hold it back, or it is too weak.",
+      text: "The leader is flooded. Two clusters take turns, one with all defences and one with all but this one. Worth is the time without it over the time with it. Near 1x, the defence saves no time against this one attacker; it may still save the victim's processors.",
     },
     { table: [["defence", "flood", "scenario", ...header, "worth", "runs"], ...rows], wordColumns: 2 },
   ];
@@ -169,7 +170,7 @@ export function stepsSection({ parts, delayMeans }: Results): Block[] {
   const apart =
     delayMs === 0
       ? "This machine could not delay packets, so the shared processors count here, and not the trips."
-      : `With hosts ${delayMs} ms apart (by ${delayMeans}) the trips count, and not the shared processors; two of them are the work node's own, there and back. There is only one here, so that no request waits for another.${delayMeans === "wirefilter" ? " Its programs need processors, too, and add a few ms to each trip." : ""}`;
+      : `With hosts ${delayMs} ms apart (by ${delayMeans}) the trips count, and not the shared processors; two of them are the work node's own, there and back. There is only one work node here, so that no request waits for another.${delayMeans === "wirefilter" ? " wirefilter needs processors, too, and adds a few ms to each trip." : ""}`;
   const header = [
     "system",
     "ms apart",
@@ -183,7 +184,7 @@ export function stepsSection({ parts, delayMeans }: Results): Block[] {
   const blocks: Block[] = [
     { heading: "Two steps or three, as the surroundings are", level: 2 },
     {
-      text: `In quiet times all masters take part, and KmMR decides by the votes of all in two steps. As soon as one keeps the others waiting it goes over to three steps, for which a quorum is enough, and tries the short way again from time to time. ${apart} Messages are those between masters; packets are all that masters send.`,
+      text: `In quiet times all masters take part, and KmMR decides by the votes of all in two steps. As soon as one keeps the others waiting it goes over to three steps, for which a quorum is enough, and tries the short way again from time to time. ${apart} Messages are those between masters; packets are all that masters send. Compare the systems by "calm": "at a master" is a follower's time, which in etcd has two trips more than the leader's. etcd agrees on a copy for each member here; with its own client it would agree on one, and send fewer packets.`,
     },
     { table: [header, ...[...groups.values()].map(calmRow)], wordColumns: 1 },
   ];
