@@ -1,21 +1,16 @@
 /** Masters of a demo whose processes are started by an attack, with something loaded into them. */
 import type { ChildProcess } from "node:child_process";
 import { openSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { CONFIG_FILE } from "../../src/node/deployment.ts";
 import { memberEnvironment, memberNodeFlags } from "../../src/node/v8-flags.ts";
-import type { ClusterMember } from "../clusters/cluster.ts";
+import { type ClusterMember, configFileOf } from "../clusters/cluster.ts";
 import { spawnBound, stopChild } from "../clusters/processes.ts";
 import { untilServing } from "../clusters/serving.ts";
 import type { Arena } from "./attack.ts";
 
 const COMMAND = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 const SERVING_PATIENCE_MS = 60_000;
-
-export function configFileOf({ dataDir }: ClusterMember): string {
-  return join(dirname(dataDir), CONFIG_FILE);
-}
 
 /** One that has ended by itself has not attacked, and whatever was measured says nothing. */
 export async function stopAttacker(attacker: ChildProcess): Promise<void> {

@@ -7,9 +7,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { freePorts } from "../../src/cli/free-ports.ts";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
+import { configFileOf } from "../clusters/cluster.ts";
 import type { Attack } from "./attack.ts";
 import { calling, unanswered } from "./calls.ts";
-import { configFileOf } from "./replaced.ts";
 
 const HOST = "127.0.0.1";
 const AGAIN_MS = 100;

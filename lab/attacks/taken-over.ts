@@ -12,13 +12,14 @@ import { readRunning } from "../../src/cli/demo-state.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
 import { LIES, type LieName, PROVABLE } from "../../src/lies/lies.ts";
+import { configFileOf } from "../clusters/cluster.ts";
 import { spawnBound } from "../clusters/processes.ts";
 import { SCHEMES, type SchemeName } from "../simulator/schemes/catalogue.ts";
 import type { Arena, Attack } from "./attack.ts";
 import { calling, moveLead, unanswered } from "./calls.ts";
 import type { LinkFailure } from "./failing-links.ts";
 import { type CutRequest, type Mishap, SCHEME_VARIABLE } from "./liar.ts";
-import { configFileOf, replaceProcess, stopAttacker } from "./replaced.ts";
+import { replaceProcess, stopAttacker } from "./replaced.ts";
 
 const LIAR = new URL("./liar.ts", import.meta.url);
 const FAILING_LINKS = new URL("./failing-links.ts", import.meta.url);

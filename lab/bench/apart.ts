@@ -1,13 +1,11 @@
 /** A put when the members are apart, and each has its client beside it, as an API server is. */
 import { readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
 import { parseDocument } from "yaml";
 import { freePorts } from "../../src/cli/free-ports.ts";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
-import { CONFIG_FILE } from "../../src/node/deployment.ts";
-import type { ClusterMember } from "../clusters/cluster.ts";
+import { type ClusterMember, configFileOf } from "../clusters/cluster.ts";
 import { GOAL_SIZES } from "./cases.ts";
 import { type Contestant, PATIENCE_MS } from "./contestant.ts";
 import { FEW_KEYS, figuresOf, type Run, withPair } from "./pair.ts";
@@ -83,7 +81,7 @@ async function listenBehindRelay(
 ): Promise<void> {
   await contestant.end(member.name, "SIGKILL");
   await relay.add(peerPortOf(member), port);
-  const path = join(dirname(member.dataDir), CONFIG_FILE);
+  const path = configFileOf(member);
   const config = parseDocument(readFileSync(path, "utf8"));
   config.setIn(["peer", "listen"], `127.0.0.1:${port}`);
   writeFileSync(path, config.toString());

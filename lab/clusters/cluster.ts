@@ -1,6 +1,8 @@
 /**
  * A cluster on this machine, whichever it is: what bench, comparisons and Kubernetes run on.
  */
+import { dirname, join } from "node:path";
+import { CONFIG_FILE } from "../../src/node/deployment.ts";
 
 /** Files of a TLS client, PEM. */
 export interface TlsFiles {
@@ -21,6 +23,11 @@ export interface ClusterMember {
   readonly dataDir: string;
   /** Of a client that only this member takes, and who runs nothing; undefined where there is none. */
   readonly tls?: TlsFiles | undefined;
+}
+
+/** The configuration of a master of KmMR, which lies beside its data. */
+export function configFileOf({ dataDir }: ClusterMember): string {
+  return join(dirname(dataDir), CONFIG_FILE);
 }
 
 /** A cluster that serves. */

@@ -1,10 +1,8 @@
 /** What attackers send to one master, or in its name. */
 import { spawnSync } from "node:child_process";
-import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { CONFIG_FILE } from "../../src/node/deployment.ts";
 import type { Door } from "../attacks/client-attacks.ts";
-import type { ClusterMember, TlsFiles } from "../clusters/cluster.ts";
+import { type ClusterMember, configFileOf, type TlsFiles } from "../clusters/cluster.ts";
 import type { System } from "./subject.ts";
 
 export interface Flood {
@@ -41,9 +39,7 @@ function byHping(name: string, what: string, parameters: readonly string[]): Flo
 }
 
 function byMaster(mode: string, what: string): Flood {
-  const command = ({ dataDir }: ClusterMember) => {
-    return [process.execPath, FLOODER, join(dirname(dataDir), CONFIG_FILE), mode];
-  };
+  const command = (member: ClusterMember) => [process.execPath, FLOODER, configFileOf(member), mode];
   return { name: `taken-over-${mode}`, what, by: "master", command };
 }
 
