@@ -1,5 +1,5 @@
 /** Line charts as SVG for pages that run no script, in the reader's own colours. */
-import { escaped } from "./document.ts";
+import { escapeText } from "../bench/bars.ts";
 
 export interface Line {
   readonly name: string;
@@ -45,7 +45,7 @@ export function chart(panels: readonly Panel[], below: string): string {
     const y = 30 + Math.floor(index / COLUMNS) * PANEL_HEIGHT;
     return `<g transform="translate(${x} ${y})">${drawn(panel, below)}</g>`;
   });
-  const title = escaped(panels.map((panel) => panel.title).join("; "));
+  const title = escapeText(panels.map((panel) => panel.title).join("; "));
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" role="img" aria-label="${title}">
 <style>${STYLE}</style><rect class="paper" width="${WIDTH}" height="${height}"/>
 ${legend(panels[0]?.lines ?? [])}
@@ -59,7 +59,7 @@ function legend(lines: readonly Line[]): string {
     .map(({ name }, index) => {
       const x = MARGIN.left + index * 220;
       const stroke = `<polyline class="${KINDS[index]}" points="${x},16 ${x + 30},16"/>`;
-      return `${stroke}<text x="${x + 36}" y="20">${escaped(name)}</text>`;
+      return `${stroke}<text x="${x + 36}" y="20">${escapeText(name)}</text>`;
     })
     .join("");
 }
@@ -85,7 +85,7 @@ function drawn({ title, labels, lines, isLogarithmic }: Panel, below: string): s
   });
   const names = labels.map(
     (label, at) =>
-      `<text class="dim" x="${xOf(at).toFixed(1)}" y="${MARGIN.top + height + 16}" text-anchor="middle">${escaped(label)}</text>`,
+      `<text class="dim" x="${xOf(at).toFixed(1)}" y="${MARGIN.top + height + 16}" text-anchor="middle">${escapeText(label)}</text>`,
   );
   const drawnLines = lines.map(({ values, spreads = [] }, index) => {
     const points = values.flatMap((value, at) =>
@@ -100,10 +100,10 @@ function drawn({ title, labels, lines, isLogarithmic }: Panel, below: string): s
     return `<polyline class="${KINDS[index]}" points="${points.map((point) => point.join(",")).join(" ")}"/>${bars.join("")}${dots.join("")}`;
   });
   return [
-    `<text class="title" x="${MARGIN.left}" y="20">${escaped(title)}</text>`,
+    `<text class="title" x="${MARGIN.left}" y="20">${escapeText(title)}</text>`,
     ...grid,
     ...names,
-    `<text class="dim" x="${MARGIN.left + width / 2}" y="${PANEL_HEIGHT - 10}" text-anchor="middle">${escaped(below)}</text>`,
+    `<text class="dim" x="${MARGIN.left + width / 2}" y="${PANEL_HEIGHT - 10}" text-anchor="middle">${escapeText(below)}</text>`,
     ...drawnLines,
   ].join("");
 }

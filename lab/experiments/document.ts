@@ -1,4 +1,5 @@
 /** A document of a few kinds of blocks, as Markdown and as one HTML page that needs no other file. */
+import { escapeText } from "../bench/bars.ts";
 
 /** Texts may have `code`, **bold** and [links](to). */
 export type Block =
@@ -29,17 +30,8 @@ const STYLE = `
   th, td { padding: 0.2rem 0.6rem; border-bottom: 1px solid #8885; text-align: left; vertical-align: top }
   .number { text-align: right; font-variant-numeric: tabular-nums } td.number { white-space: nowrap }`;
 
-/** For text and for values in double quotes. */
-export function escaped(text: string): string {
-  return text
-    .replaceAll("&", "&amp;")
-    .replaceAll("<", "&lt;")
-    .replaceAll(">", "&gt;")
-    .replaceAll('"', "&quot;");
-}
-
 function inline(text: string): string {
-  return escaped(text)
+  return escapeText(text)
     .replace(/`([^`]+)`/g, "<code>$1</code>")
     .replace(/\*\*([^*]+)\*\*/g, "<strong>$1</strong>")
     .replace(/\[([^\]]+)\]\(([^)]+)\)/g, '<a href="$2">$1</a>');
@@ -61,7 +53,7 @@ export function htmlOf(blocks: readonly Block[]): string {
   });
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
-<title>${escaped(blocks.find((block) => "heading" in block)?.heading ?? "")}</title><style>${STYLE}</style></head>
+<title>${escapeText(blocks.find((block) => "heading" in block)?.heading ?? "")}</title><style>${STYLE}</style></head>
 <body><main>
 ${parts.join("\n")}
 </main></body></html>

@@ -1,11 +1,11 @@
 /** Consensus times under floods, as sections of the page. */
 import { formatMs, formatRate } from "../bench/report.ts";
+import { median } from "../bench/summary.ts";
 import { chart, type Panel } from "./chart.ts";
 import type { Block } from "./document.ts";
 import { appliesTo, DATAGRAMS, FLOODS } from "./floods.ts";
 import {
   type Cell,
-  median,
   membersOf,
   type Results,
   type Row,
@@ -25,11 +25,6 @@ const AXIS = "attack, Mbit/s";
 
 const measuredIn = (rows: readonly Row[], order = SYSTEMS) =>
   order.filter((system) => rows.some(({ cells }) => cells[system] !== undefined));
-
-/** What attackers did send: a busy machine lets them send less than they may. */
-function sent({ cells }: Row, pick: (cell: Cell) => number): string {
-  return formatRate(median(Object.values(cells).map(pick)));
-}
 
 /** One line for each row, which begins with what `first` says of it. */
 function table(rows: readonly Row[], header: readonly string[], first: (row: Row) => string[]): Block {
@@ -56,7 +51,8 @@ function table(rows: readonly Row[], header: readonly string[], first: (row: Row
 
 function attackText(row: Row): string {
   if (row.flood === null) return "none";
-  const mbit = `${sent(row, (cell) => cell.attackMbit)} Mbit/s`;
+  // What attackers did send: a busy machine lets them send less than they may.
+  const mbit = `${formatRate(median(Object.values(row.cells).map((cell) => cell.attackMbit)))} Mbit/s`;
   return row.allowedMbit === UNLIMITED_MBIT ? `${rateText(row.allowedMbit)}: ${mbit}` : mbit;
 }
 

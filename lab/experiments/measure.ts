@@ -2,10 +2,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Prng } from "../../src/base/prng.ts";
 import { usageOf } from "../bench/process-usage.ts";
+import { median } from "../bench/summary.ts";
 import { bandwidthTo } from "./bandwidth.ts";
 import { meanMsBetween } from "./counts.ts";
 import type { Flood } from "./floods.ts";
-import { median, type Point, type Role, type Scenario } from "./results.ts";
+import type { Point, Role, Scenario } from "./results.ts";
 import { type Cast, type Site, Stage } from "./stage.ts";
 import { sharedNowMs } from "./work-node.ts";
 

@@ -1,7 +1,8 @@
 /** What the paper says, beside what was measured here. */
 import { formatMs } from "../bench/report.ts";
+import { median } from "../bench/summary.ts";
 import type { Block } from "./document.ts";
-import { median, type Results, type Role, rowsOf, type Scenario, SYSTEMS, TITLES } from "./results.ts";
+import { type Results, type Role, rowsOf, type Scenario, SYSTEMS, TITLES } from "./results.ts";
 import type { System } from "./subject.ts";
 import { floodedRows, gainOf, STANDSTILL } from "./verdict.ts";
 import { listed, NOT_MEASURED, timesText } from "./words.ts";

@@ -1,5 +1,6 @@
 /** All that was measured, and what it comes to when it was done several times. */
 import type { Machine } from "../bench/machine.ts";
+import { median } from "../bench/summary.ts";
 import type { DelayMeans } from "./delay.ts";
 import type { Cast } from "./stage.ts";
 import type { System } from "./subject.ts";
@@ -162,13 +163,7 @@ export function membersOf(system: System, masters: number): number {
   return system === "etcd" && masters === 4 ? 3 : masters;
 }
 
-/** Between the two in the middle where there are two; NaN of none. */
-export function median(values: readonly number[]): number {
-  const sorted = values.toSorted((a, b) => a - b);
-  return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2;
-}
-
-/** The same of those that are there; undefined of none. */
+/** The median of those that are there; undefined of none. */
 export function medianOfKnown(values: readonly (number | null)[]): number | undefined {
   const known = values.filter((value) => value !== null);
   return known.length === 0 ? undefined : median(known);

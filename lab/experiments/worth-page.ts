@@ -1,5 +1,6 @@
 /** What parts of KmMR are worth, and what becomes of a victim over time, as sections of the page. */
 import { formatMs } from "../bench/report.ts";
+import { median } from "../bench/summary.ts";
 import { chart, type Panel } from "./chart.ts";
 import { DEFENCES } from "./defences.ts";
 import type { Block } from "./document.ts";
@@ -8,7 +9,6 @@ import {
   type Calm,
   type Course,
   cellOf,
-  median,
   medianOfKnown,
   type Results,
   type Sample,
