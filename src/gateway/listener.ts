@@ -58,10 +58,10 @@ const CONNECTION_WINDOW_SIZE_BYTES = 8 * 1024 * 1024;
 const HTTP1_IDLE_MS = 30_000;
 /** Requests that come in one piece are all answered at once; a client of more has to connect again. */
 const HTTP1_REQUESTS_MAX = 100;
-/** Connections whose TLS handshake is not finished, unless there is room for fewer. */
-const STRANGERS_MAX = 1024;
 /** The target of a request for health is kept so many times more while it waits: as a URL, and as its query. */
 const PARSED_TIMES = 2;
+/** Connections whose TLS handshake is not finished, unless there is room for fewer. */
+const STRANGERS_MAX = 1024;
 /** This part of all connections is kept for them, so that they end none of those who are known. */
 const STRANGERS_PART = 1 / 8;
 /** Beyond the bound: a newcomer is accepted before another one can make room. */
