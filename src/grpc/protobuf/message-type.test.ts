@@ -185,3 +185,14 @@ test("a known field of a wrong type is refused in etcd's words, and an unknown o
     assert.throws(() => decodeMessage(type, Buffer.from([0x0c])), { message: end });
   }
 });
+
+test("an int64 beyond 2^53 comes back as the nearest number, and keeps its sign", () => {
+  const [least, most] = [-(2n ** 63n), 2n ** 63n - 1n];
+  fc.assert(
+    fc.property(fc.bigInt({ min: least, max: most }), (whole) => {
+      const bytes = encodeMessage(everything, { number: Number(whole) });
+      assert.equal(decodeMessage(everything, bytes).number ?? 0, Number(whole));
+    }),
+    { examples: [[least], [most], [2n ** 56n], [2n ** 56n - 8n]] },
+  );
+});

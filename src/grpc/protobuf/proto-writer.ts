@@ -7,7 +7,10 @@ import { assert } from "../../base/assert.ts";
 /** Compressed flag and length in front of every gRPC message. */
 export const PREFIX_SIZE_BYTES = 5;
 
-/** Bytes of the varint of a non-negative safe integer, or of a negative one (always ten). */
+/** The largest int64 is no number: the nearest one is this, which would be read as the smallest. */
+const INT64_END = 2 ** 63;
+
+/** Bytes of the varint of an int64 as a number; ten for a negative one. */
 export function varintSize(value: number): number {
   if (value < 0x80) return value < 0 ? 10 : 1;
   if (value < 0x4000) return 2;
@@ -16,7 +19,7 @@ export function varintSize(value: number): number {
   if (value < 0x800000000) return 5;
   if (value < 0x40000000000) return 6;
   if (value < 0x2000000000000) return 7;
-  return 8;
+  return value < 0x100000000000000 ? 8 : 9;
 }
 
 /** Bytes of the varint of a 64-bit integer, signed or unsigned. */
@@ -92,8 +95,8 @@ export class ProtoWriter {
 
   varint(value: number): void {
     const bytes = this.bytes;
-    if (value < 0) {
-      this.varint64(BigInt(value));
+    if (value < 0 || value >= INT64_END) {
+      this.varint64(value < 0 ? BigInt(value) : BigInt(INT64_END) - 1n);
       return;
     }
     while (value >= 0x80000000) {
