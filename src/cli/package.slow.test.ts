@@ -24,7 +24,8 @@ interface Ran {
 }
 
 function run(command: string, args: readonly string[], cwd: string): Promise<Ran> {
-  const env = { ...process.env, ETCDCTL_ENDPOINTS: undefined };
+  // Under `npm run --silent` the npm of a test would be silent, too.
+  const env = { ...process.env, ETCDCTL_ENDPOINTS: undefined, npm_config_loglevel: undefined };
   return new Promise((resolve) => {
     execFile(command, args, { cwd, env }, (error, stdout, stderr) => {
       resolve({ code: error === null ? 0 : Number(error.code), output: stdout + stderr });
