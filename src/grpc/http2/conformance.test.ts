@@ -49,6 +49,7 @@ test("errors of the connection end it with their code", async (context) => {
       frameBytes(FrameType.headers, Flag.padded | Flag.endHeaders, 1, Buffer.from([20, 0x82])),
     ],
     ["6.3 a priority on stream 0", protocolError, frameBytes(FrameType.priority, 0, 0, Buffer.alloc(5))],
+    ["6.3 a priority of another size", frameSizeError, frameBytes(FrameType.priority, 0, 1, Buffer.alloc(4))],
     ["6.4 a reset on stream 0", protocolError, frameBytes(FrameType.rstStream, 0, 0, u32(8))],
     ["6.5 settings on a stream", protocolError, frameBytes(FrameType.settings, 0, 1)],
     [
@@ -115,12 +116,6 @@ test("errors of a stream end that stream with their code, and malformed requests
       frameBytes(FrameType.data, 0, 1, Buffer.alloc(1)),
     ],
     ["5.1 headers behind the end", streamClosed, requestFrame(1, true), requestFrame(1, true)],
-    [
-      "6.3 a priority of another size",
-      frameSizeError,
-      request,
-      frameBytes(FrameType.priority, 0, 1, Buffer.alloc(4)),
-    ],
     ["6.9 an update by nothing", protocolError, request, frameBytes(FrameType.windowUpdate, 0, 1, u32(0))],
     [
       "6.9.1 a window too large",

@@ -167,7 +167,9 @@ export class Http2Connection {
   #readPriority(streamId: number, payload: Buffer): void {
     this.#floods.idleFrame();
     if (streamId === 0) throw new ConnectionError(ErrorCode.protocolError, "a priority of no stream");
-    if (payload.length !== 5) this.#streams.get(streamId)?.reset(ErrorCode.frameSizeError);
+    // Of the connection, for the stream may be over already, or not begun.
+    if (payload.length !== 5)
+      throw new ConnectionError(ErrorCode.frameSizeError, "a priority of another size");
   }
 
   #readData(flags: number, streamId: number, payload: Buffer): void {
