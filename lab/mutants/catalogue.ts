@@ -136,7 +136,7 @@ sendAccept(core, cid, accepted);`,
     patches: [
       {
         file: "src/consensus/core.ts",
-        find: "if (this.previousSequence > this.disk.durableSequence) return false;",
+        find: "if (this.promises.previousSequence > this.disk.durableSequence) return false;",
         replace: "",
       },
     ],
@@ -153,7 +153,7 @@ sendAccept(core, cid, accepted);`,
       },
       {
         file: "src/consensus/leader-change.ts",
-        find: "if (core.disk.durableSequence < core.regencySequence) return;",
+        find: "if (core.disk.durableSequence < core.promises.regencySequence) return;",
         replace: "",
       },
     ],
@@ -212,7 +212,7 @@ sendAccept(core, cid, accepted);`,
     patches: [
       {
         file: "src/consensus/proposal-check.ts",
-        find: "if (value === undefined || core.sync?.bindings.has(value.cid)) return undefined;",
+        find: "if (value === undefined || core.installed.sync?.bindings.has(value.cid)) return undefined;",
         replace: "return undefined;",
       },
     ],

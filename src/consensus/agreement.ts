@@ -33,7 +33,7 @@ export function advance(core: Core): void {
 function proposeIfLeader(core: Core): void {
   const { instance, regency } = core;
   if (!core.isLeader || instance.proposedIn >= regency || !core.mayWrite) return;
-  const binding = core.sync?.bindings.get(instance.cid);
+  const binding = core.installed.sync?.bindings.get(instance.cid);
   const kept = binding === undefined ? nextValue(core) : instance.values.get(binding.digestKey);
   // The PROPOSE is the leader's WRITE, too, so that it must hold what it proposes.
   const bodies = kept && core.bodiesOf(kept.value);
@@ -46,7 +46,7 @@ function proposeIfLeader(core: Core): void {
   instance.writtenIn = regency;
   const signature = core.pen.write(instance.cid, regency, digest);
   if (signature === undefined) return;
-  const { authorityHash } = core;
+  const { authorityHash } = core.installed;
   const message = {
     type: "propose",
     regency,
@@ -163,7 +163,7 @@ function asProposed({ instance, regency }: Core, { encoded, signature }: Proposa
 function considerAccept(core: Core): void {
   const { instance, regency } = core;
   if (instance.accepted !== undefined && instance.accepted.regency >= regency) return;
-  if (core.disk.durableSequence < core.regencySequence || core.onProbation || core.isEnding) return;
+  if (core.disk.durableSequence < core.promises.regencySequence || core.onProbation || core.isEnding) return;
   const ballot = instance.find(regency);
   const winner = ballot?.writes.winner(core.quorum);
   if (ballot === undefined || winner === undefined) return;

@@ -62,16 +62,17 @@ export function askForDecisions(core: Core): void {
     (peer, member) => member !== core.self && peer.decided > core.lastDecided,
   );
   if (!(isBehind || mayBeBehind) || core.disk.isBehind) {
-    core.behindSinceMs = 0;
+    core.lag.behindSinceMs = 0;
     return;
   }
-  if (core.behindSinceMs === 0) core.behindSinceMs = now;
+  if (core.lag.behindSinceMs === 0) core.lag.behindSinceMs = now;
   const waitMs = (isBehind ? 1 : 2) * options.catchUpDelayMs + lateMs(missingSizeBytes(core));
-  const stalled = now - Math.max(core.behindSinceMs, core.lastDecidedAtMs) >= waitMs;
+  const stalled = now - Math.max(core.lag.behindSinceMs, core.timers.lastDecidedAtMs) >= waitMs;
   if (!stalled && ahead - core.lastDecided < FAR_BEHIND) return;
   // It still asks now and then: the answer may be a checkpoint.
-  if (isFullAndAlone(core) && now - core.decisionsAskedAtMs < DECISIONS_WAIT_MAX_MS) return;
-  const hasAsked = core.decisionsAskedAtMs > 0 && now - core.decisionsAskedAtMs < core.decisionsWaitMs;
+  if (isFullAndAlone(core) && now - core.lag.decisionsAskedAtMs < DECISIONS_WAIT_MAX_MS) return;
+  const hasAsked =
+    core.lag.decisionsAskedAtMs > 0 && now - core.lag.decisionsAskedAtMs < core.lag.decisionsWaitMs;
   // One that cannot prove the decision has said what it is: more than f that say so will do, and the next is asked at once.
   if (hasAsked && !core.peers.some((peer, member) => peer.owesDecisions && saysDecided(core, member))) return;
   askDecisions(core);
@@ -89,14 +90,14 @@ export function askDecisions(core: Core): void {
     if (!peer.owesDecisions) continue;
     peer.owesDecisions = false;
     // Whoever keeps a member waiting that the others need is asked seldom from now on.
-    if (saysDecided(core, member) || core.behindSinceMs === 0) continue;
+    if (saysDecided(core, member) || core.lag.behindSinceMs === 0) continue;
     // A learner's question waits there while there is nothing to tell.
-    const waitedMs = now - Math.max(peer.decisionsAskedAtMs, core.behindSinceMs);
+    const waitedMs = now - Math.max(peer.decisionsAskedAtMs, core.lag.behindSinceMs);
     peer.decisionCostMs = Math.max(peer.decisionCostMs, waitedMs);
   }
-  core.decisionsAskedAtMs = now;
+  core.lag.decisionsAskedAtMs = now;
   const { n } = core.membership;
-  const turn = core.catchUpTurn++;
+  const turn = core.lag.catchUpTurn++;
   const ahead = Array.from({ length: n }, (_, i) => (turn + i) % n).filter(
     (member) =>
       member !== core.self &&
@@ -106,13 +107,13 @@ export function askDecisions(core: Core): void {
   if (ahead.length === 0) return;
   const unheard = ahead.filter((member) => !saysDecided(core, member));
   // One that was asked in vain may know no more than how this view ended, and that takes more than f to believe.
-  const isNew = unheard.some((member) => peers[member]!.decisionsAskedAtMs <= core.lastDecidedAtMs);
+  const isNew = unheard.some((member) => peers[member]!.decisionsAskedAtMs <= core.timers.lastDecidedAtMs);
   const candidates = isNew || (unheard.length > 0 && turn % 2 === 0) ? unheard : ahead;
   const target = candidates.reduce((a, b) => (peers[b]!.decisionCostMs < peers[a]!.decisionCostMs ? b : a));
   const asked = peers[target]!;
   if (now - asked.decisionsAskedAtMs < DECISIONS_INTERVAL_MS && !core.isLearner) {
     // It would not answer; the next tick asks.
-    core.decisionsAskedAtMs = 0;
+    core.lag.decisionsAskedAtMs = 0;
     return;
   }
   // All may have been slow once, and are tried again.
@@ -251,11 +252,11 @@ export function onDecisions(
     return;
   }
   core.peers[from]!.owesDecisions = false;
-  if (core.decisionsAskedAtMs > 0) {
+  if (core.lag.decisionsAskedAtMs > 0) {
     // Answers may be large and links slow: asked too early, each member sends the same.
-    const tookMs = core.monotonicMs - core.decisionsAskedAtMs;
+    const tookMs = core.monotonicMs - core.lag.decisionsAskedAtMs;
     if (wasAsked) core.peers[from]!.decisionCostMs = tookMs / (last - core.lastDecided);
-    core.decisionsWaitMs = Math.min(
+    core.lag.decisionsWaitMs = Math.min(
       Math.max(2 * tookMs, core.options.resendIntervalMs),
       DECISIONS_WAIT_MAX_MS,
     );
@@ -279,9 +280,9 @@ export function onDecisions(
     });
   }
   // More may be there; ask on without waiting for a tick, but for the disk: what waits for that lies in memory.
-  core.disk.whenDurable(core.previousSequence, () => {
+  core.disk.whenDurable(core.promises.previousSequence, () => {
     // That was the answer: whoever falls behind again need not wait as for one that was lost.
-    core.decisionsAskedAtMs = 0;
+    core.lag.decisionsAskedAtMs = 0;
     if (decidedByOthers(core) > core.lastDecided) askDecisions(core);
     else if (isFollowed) askFor(core, from);
   });
@@ -357,12 +358,12 @@ export function keepCertified(core: Core): void {
     completeCertificate(core);
     core.logEnd();
   }
-  if (core.lastDecided - core.loggedCertificate >= CERTIFY_LAG) {
+  if (core.lastDecided - core.promises.loggedCertificate >= CERTIFY_LAG) {
     core.logCertificate();
-    if (core.lastDecided - core.loggedCertificate >= CERTIFY_LAG) completeCertificate(core);
+    if (core.lastDecided - core.promises.loggedCertificate >= CERTIFY_LAG) completeCertificate(core);
   }
   // A member on probation votes again when there is a certificate, and that may be the one thing it waits for.
-  const limit = core.probation?.limit;
+  const limit = core.promises.probation?.limit;
   if (limit !== undefined && core.lastDecided >= limit.cid && core.history.covered < limit.cid) {
     completeCertificate(core);
   }
@@ -375,8 +376,8 @@ export function keepCertified(core: Core): void {
 function completeCertificate(core: Core, intervalMs = core.options.resendIntervalMs): void {
   if (core.lastDecided === 0 || core.history.certify(core.lastDecided) !== undefined) return;
   if (core.history.get(core.lastDecided) === undefined) return;
-  if (core.monotonicMs - core.certificateAskedAtMs < intervalMs) return;
-  core.certificateAskedAtMs = core.monotonicMs;
+  if (core.monotonicMs - core.lag.certificateAskedAtMs < intervalMs) return;
+  core.lag.certificateAskedAtMs = core.monotonicMs;
   signDecided(core, core.lastDecided);
   core.broadcast({ type: "acceptRequest", cid: core.lastDecided });
 }

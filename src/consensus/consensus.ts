@@ -174,7 +174,7 @@ export class Consensus {
         break;
       case "propose":
         if (from === core.leader && message.regency === core.regency) {
-          core.leaderHeardAtMs = core.monotonicMs;
+          core.timers.leaderHeardAtMs = core.monotonicMs;
         }
         onInstanceMessage(core, from, message);
         break;

@@ -27,14 +27,11 @@ import { LeaderWatch } from "./leader-watch.ts";
 import type { InstanceBody } from "./log-records.ts";
 import type { Membership } from "./membership.ts";
 import {
-  type AcceptClaim,
-  type AuthorityCertificate,
   type CertifiedCheckpoint,
   type CheckpointCertificate,
   type DecisionCertificate,
   type ExecutionReport,
   encodeMessage,
-  type LoggedWrite,
   type Message,
 } from "./messages.ts";
 import type { ConsensusOptions } from "./options.ts";
@@ -44,8 +41,10 @@ import { Pace } from "./pace.ts";
 import { Patience } from "./patience.ts";
 import { Peer } from "./peer.ts";
 import { Pen } from "./pen.ts";
-import type { BallotClaim } from "./selection.ts";
+import { Promises } from "./promises.ts";
+import { Regency } from "./regency.ts";
 import { bundleStatement } from "./statements.ts";
+import { Lag, Timers } from "./timers.ts";
 import { Turns } from "./turns.ts";
 import { decodeValue, type Value, valueDigest } from "./value.ts";
 import { VoteArchive } from "./vote-archive.ts";
@@ -87,16 +86,6 @@ export interface CoreConfig {
   readonly application: Application;
 }
 
-/** What the SYNC of the current regency settles. */
-export interface SyncState {
-  /** The SYNC message, for members that missed it. */
-  readonly message: Uint8Array;
-  /** Instances after the highest certified decision for which a claim binds the value. */
-  readonly bindings: ReadonlyMap<number, BallotClaim>;
-  /** The highest of those instances; 0 for none. */
-  readonly lastBound: number;
-}
-
 /** What this member knows of a learner. */
 export class Learner {
   heardAtMs = 0;
@@ -105,12 +94,6 @@ export class Learner {
   /** It waits for decisions from this one on; 0 while it waits for none. */
   wants = 0;
   answeredAtMs = 0;
-}
-
-/** A member that may have forgotten promises stays silent until they cannot matter any more. */
-export interface Probation {
-  /** Undefined until enough members have told how far promises may reach. */
-  limit: { readonly cid: number; readonly regency: number } | undefined;
 }
 
 interface BallotWinner {
@@ -208,56 +191,20 @@ export class Core {
   stateComing = 0;
 
   // Regency.
-  regency = 1;
-  authority: AuthorityCertificate | undefined;
-  authorityHash: Uint8Array;
-  /** Syncing: the regency is installed and its SYNC not there yet. Regency 1 needs none. */
-  phase: "normal" | "syncing" = "normal";
-  sync: SyncState | undefined;
-  installedAtMs = 0;
-  /** When the leader of this regency could begin. */
-  readyAtMs = 0;
+  readonly installed: Regency;
   readonly change = new LeaderChange();
   readonly turns = new Turns();
 
   // Durability.
   readonly disk = new Disk(() => this.effects);
-  /** Record of the current regency: no vote in it before that is on disk. */
-  regencySequence = 0;
-  /**
-   * Record of the decision before, or of the own ACCEPT or logged WRITE for it: no WRITE or PROPOSE before that is
-   * on disk.
-   */
-  previousSequence = 0;
-  probation: Probation | undefined;
-  /**
-   * Highest instance that the log at start knew of, decided or accepted. The executed state may begin below it:
-   * one that came by transfer is not in the log.
-   */
-  knownAtStart = 0;
-
-  /**
-   * Own ACCEPTs that stand with no decision: of before a restart, or for another value than was decided. Reported until a
-   * certificate covers them.
-   */
-  readonly looseClaims = new Map<number, AcceptClaim>();
-  /** Own logged WRITEs, likewise. */
-  readonly looseLogged = new Map<number, LoggedWrite>();
-  /** Values and bodies behind those votes, for instances to come: perhaps nobody else has them. */
-  readonly looseBodies = new Map<number, InstanceBody[]>();
+  readonly promises = new Promises();
 
   /** With each leader, for a PROPOSE that others have voted for (left-out.ts). */
   readonly lateProposals: Patience;
 
   // Progress.
-  timeoutFactor = 1;
-  relaxedAtMs = 0;
-  /** Since when agreed time lags behind what a lease waits for; now while none does. */
-  timeDueSinceMs = 0;
-  leaderHeardAtMs = 0;
-  tickedAtMs = 0;
-  lastDecidedAtMs = 0;
-  decidedInRegency = false;
+  readonly timers = new Timers();
+  readonly lag: Lag;
   readonly watch: LeaderWatch;
   readonly pace: Pace;
   readonly lateBodies: LateBodies;
@@ -281,11 +228,6 @@ export class Core {
    * is everybody's as soon as it has been used.
    */
   knownDecision: DecisionCertificate | undefined;
-  /**
-   * Instance of the newest certificate that is in the log as such, checked: after a restart this member reports its votes in
-   * all later ones, and a report has room for MAX_CLAIMS.
-   */
-  loggedCertificate = 0;
   /** The one whose state this member can hand out: the same, or an older one where a crash took the newest. */
   offered: CertifiedCheckpoint | undefined;
 
@@ -303,14 +245,6 @@ export class Core {
     write?: Uint8Array;
     accept?: Uint8Array;
   } = {};
-  resentAtMs = 0;
-  heartbeatAtMs = 0;
-  decisionsAskedAtMs = 0;
-  /** How long the answer may take before another member is asked. */
-  decisionsWaitMs: number;
-  behindSinceMs = 0;
-  catchUpTurn = 0;
-  certificateAskedAtMs = 0;
   readonly #answeredAtMs = new Map<string, number>();
   #checkedForOthers = 0;
 
@@ -345,10 +279,15 @@ export class Core {
     this.lateProposals = new Patience(n);
     this.outbox = new Outbox(n, config.incarnation, 2 * config.options.resendIntervalMs);
     this.lastDigest = config.membership.digest;
-    this.authorityHash = config.membership.digest;
+    this.installed = new Regency(config.hasher, config.membership.digest);
     this.instance = new Instance(1, n);
     this.peers = Array.from({ length: n }, () => new Peer());
-    this.decisionsWaitMs = config.options.resendIntervalMs;
+    this.lag = new Lag(config.options.resendIntervalMs);
+  }
+
+  /** Number of the installed regency. */
+  get regency(): number {
+    return this.installed.number;
   }
 
   get leader(): number {
@@ -395,12 +334,13 @@ export class Core {
 
   /** Appends the record that stands for all that the log before it says, but for open instances. */
   appendState(): number {
-    const { authority, checkpoint, checkpointDecision: decision } = this;
+    const { checkpoint, checkpointDecision: decision } = this;
+    const { authority } = this.installed;
     const { stopTarget: stopped } = this.change;
     // What an earlier log knew of and this one does not hold must not be forgotten at the restart after next.
-    const lastDecided = Math.max(this.lastDecided, this.knownAtStart);
-    const onProbation = this.probation !== undefined;
-    this.loggedCertificate = Math.max(this.loggedCertificate, decision?.cid ?? 0);
+    const lastDecided = Math.max(this.lastDecided, this.promises.knownAtStart);
+    const onProbation = this.promises.probation !== undefined;
+    this.promises.loggedCertificate = Math.max(this.promises.loggedCertificate, decision?.cid ?? 0);
     return this.disk.append(
       { type: "state", lastDecided, authority, stopped, onProbation, checkpoint, decision },
       true,
@@ -410,8 +350,8 @@ export class Core {
   /** Puts the newest certificate into the log, unless it is there. A decision's own record has its ACCEPTs unchecked. */
   logCertificate(): void {
     const certificate = this.history.newestCertificate();
-    if (certificate === undefined || certificate.cid <= this.loggedCertificate) return;
-    this.loggedCertificate = certificate.cid;
+    if (certificate === undefined || certificate.cid <= this.promises.loggedCertificate) return;
+    this.promises.loggedCertificate = certificate.cid;
     this.disk.append({ type: "decision", certificate, body: undefined }, false);
   }
 
@@ -584,16 +524,16 @@ export class Core {
    * may have promised.
    */
   forget(what: string): void {
-    if (this.probation !== undefined) return;
-    this.probation = { limit: undefined };
+    if (this.promises.probation !== undefined) return;
+    this.promises.probation = { limit: undefined };
     this.appendState();
     this.effects.push({ type: "trace", event: { kind: "forgotten", what } });
   }
 
   /** Whether promises that this member has forgotten may reach beyond what is decided here. */
   get mayHaveForgotten(): boolean {
-    if (this.probation === undefined) return false;
-    const { limit } = this.probation;
+    if (this.promises.probation === undefined) return false;
+    const { limit } = this.promises.probation;
     // Under a certificate, for it is what a leader change then goes by: this member cannot report the logged WRITE
     // that one of those decisions may hang on.
     return limit === undefined || this.history.covered < limit.cid || this.regency < limit.regency;
@@ -602,9 +542,9 @@ export class Core {
   /** Whether forgotten promises still forbid votes at this instance. */
   get onProbation(): boolean {
     if (this.isLearner) return true;
-    if (this.probation === undefined) return false;
+    if (this.promises.probation === undefined) return false;
     if (this.mayHaveForgotten) return true;
-    this.probation = undefined;
+    this.promises.probation = undefined;
     // Said in the log too, or it would be on probation again after its next restart; and by what certificate, for
     // that must not be forgotten either.
     this.logCertificate();
@@ -618,21 +558,17 @@ export class Core {
    * one in which it may have voted unknowingly before a restart (design 4, rules a and b).
    */
   get mayWrite(): boolean {
-    if (this.phase !== "normal" || this.disk.durableSequence < this.regencySequence) return false;
-    if (this.previousSequence > this.disk.durableSequence) return false;
+    if (this.installed.isSyncing || this.disk.durableSequence < this.promises.regencySequence) return false;
+    if (this.promises.previousSequence > this.disk.durableSequence) return false;
     if (this.isEnding || this.lastDecided < this.viewStart) return false;
     if (this.pen.isBurned(this.regency, this.instance.cid)) return false;
-    if (this.lastDecided - this.loggedCertificate >= MAX_CLAIMS - 2) return false;
+    if (this.lastDecided - this.promises.loggedCertificate >= MAX_CLAIMS - 2) return false;
     // An instance at or below a certified decision is decided: it is learned, not voted on.
     if (this.instance.cid <= (this.knownDecision?.cid ?? 0)) return false;
     // So is one below a bound one: a correct member has voted there, which decided all before.
-    if (
-      this.sync !== undefined &&
-      this.instance.cid < this.sync.lastBound &&
-      !this.sync.bindings.has(this.instance.cid)
-    ) {
-      return false;
-    }
+    const { sync } = this.installed;
+    const { cid } = this.instance;
+    if (sync !== undefined && cid < sync.lastBound && !sync.bindings.has(cid)) return false;
     return !this.onProbation;
   }
 
@@ -737,7 +673,7 @@ export class Core {
    */
   endorsedValues(): Set<string> {
     const endorsed = new Set<string>();
-    const binding = this.sync?.bindings.get(this.instance.cid);
+    const binding = this.installed.sync?.bindings.get(this.instance.cid);
     if (binding !== undefined) endorsed.add(binding.digestKey);
     for (const { cid, digestKey } of this.change.sought)
       if (cid === this.instance.cid) endorsed.add(digestKey);
@@ -800,8 +736,9 @@ export class Core {
     this.instance = new Instance(this.lastDecided + 1, this.membership.n);
     if (this.wanted.size > 0) this.wanted.clear();
     this.ownVotes = {};
-    if (this.looseBodies.size === 0) return;
-    for (const body of this.looseBodies.get(this.instance.cid) ?? []) this.restoreBody(body);
-    for (const cid of this.looseBodies.keys()) if (cid <= this.instance.cid) this.looseBodies.delete(cid);
+    if (this.promises.looseBodies.size === 0) return;
+    for (const body of this.promises.looseBodies.get(this.instance.cid) ?? []) this.restoreBody(body);
+    for (const cid of this.promises.looseBodies.keys())
+      if (cid <= this.instance.cid) this.promises.looseBodies.delete(cid);
   }
 }

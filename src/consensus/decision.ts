@@ -91,7 +91,7 @@ function decide(core: Core, outcome: Outcome): boolean {
 
 /** Says to all that the instance is decided, once that is on disk. */
 function tellDecided(core: Core, cid: number): void {
-  core.disk.whenDurable(core.previousSequence, () => {
+  core.disk.whenDurable(core.promises.previousSequence, () => {
     const message = signDecided(core, cid);
     if (message !== undefined) core.broadcast(message);
   });
@@ -115,8 +115,8 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
     promised === undefined,
   );
   core.disk.noteRecord(entry.cid, sequence);
-  if (entry.certificate !== undefined) core.loggedCertificate = entry.cid;
-  core.previousSequence = promised ?? sequence;
+  if (entry.certificate !== undefined) core.promises.loggedCertificate = entry.cid;
+  core.promises.previousSequence = promised ?? sequence;
   keepOtherVotes(core, digestKey);
   noteNeverCame(core, entry.bundles);
   for (const bundle of entry.bundles) {
@@ -169,11 +169,11 @@ function keepOtherVotes(core: Core, digestKey: string): void {
   const { cid, accepted, logged } = core.instance;
   if (accepted !== undefined && accepted.digestKey !== digestKey) {
     const { regency, digest, writes } = accepted;
-    core.looseClaims.set(cid, { cid, regency, digest, writes });
+    core.promises.looseClaims.set(cid, { cid, regency, digest, writes });
   }
   if (logged !== undefined && logged.digestKey !== digestKey) {
     const { regency, digest } = logged;
-    core.looseLogged.set(cid, { cid, regency, digest });
+    core.promises.looseLogged.set(cid, { cid, regency, digest });
   }
 }
 
@@ -209,8 +209,8 @@ export function install(core: Core, entry: DecidedEntry): void {
 }
 
 function measureProgress(core: Core): void {
-  core.lastDecidedAtMs = core.monotonicMs;
-  core.decidedInRegency = true;
+  core.timers.lastDecidedAtMs = core.monotonicMs;
+  core.installed.noteDecision();
   // Timeouts come down when something progresses.
-  core.timeoutFactor = Math.max(1, core.timeoutFactor / 2);
+  core.timers.timeoutFactor = Math.max(1, core.timers.timeoutFactor / 2);
 }

@@ -24,7 +24,7 @@ export function mayOfferFast(core: Core, bundles: readonly Bundle[]): boolean {
   const { cid } = core.instance;
   if (!mayBeFast(core)) return false;
   if (bundles.reduce((sum, bundle) => sum + bundle.operations.length, 0) > OPERATIONS_MAX) return false;
-  if (core.sync?.bindings.has(cid) || !core.fastPolicy.allows(core.monotonicMs)) return false;
+  if (core.installed.sync?.bindings.has(cid) || !core.fastPolicy.allows(core.monotonicMs)) return false;
   for (let member = 0; member < core.membership.n; member++) {
     if (member === core.self) continue;
     if (!core.peers[member]!.linked || core.peers[member]!.decided < core.lastDecided - 1) return false;

@@ -113,7 +113,7 @@ export function isSpread(core: Core, bundle: Bundle): boolean {
  * that it had to help before at once.
  */
 export function spread(core: Core): void {
-  if (!core.isLeader || core.phase !== "normal") return;
+  if (!core.isLeader || core.installed.isSyncing) return;
   const { monotonicMs: now } = core;
   for (let origin = 0; origin < core.membership.n; origin++) {
     const next = core.pool.next(origin);

@@ -13,7 +13,6 @@ import {
   type AuthorityCertificate,
   type Collect,
   decodeStopDataBody,
-  encodeAuthority,
   encodeMessage,
   encodeStopDataBody,
   encodeSyncContent,
@@ -32,7 +31,8 @@ const LATE_REPORT_UNITS = 64;
 
 /** Shows a member in an earlier regency why that is over. */
 export function sendAuthority(core: Core, to: number): void {
-  if (core.authority !== undefined) core.send(to, { type: "authority", authority: core.authority });
+  if (core.installed.authority !== undefined)
+    core.send(to, { type: "authority", authority: core.installed.authority });
 }
 
 /** Asks a member that seems to be in a later regency for its certificate. */
@@ -52,8 +52,12 @@ export function onAuthorityRequest(
 ): void {
   if (message.regency < core.regency) {
     if (core.mayAnswer("authority", from)) sendAuthority(core, from);
-  } else if (message.regency === core.regency && core.sync !== undefined && core.mayAnswer("sync", from)) {
-    core.sendBytes(from, core.sync.message, syncLane(core.sync.message));
+  } else if (
+    message.regency === core.regency &&
+    core.installed.sync !== undefined &&
+    core.mayAnswer("sync", from)
+  ) {
+    core.sendBytes(from, core.installed.sync.message, syncLane(core.installed.sync.message));
   }
 }
 
@@ -73,17 +77,15 @@ export function onAuthority(core: Core, from: number, authority: AuthorityCertif
 /** Enters a regency on its (checked) certificate of authority. */
 export function installRegency(core: Core, authority: AuthorityCertificate): void {
   // Else a liar could name another one that comes many turns later, and all would have patience with that for a minute.
-  const keepsTimeouts = core.decidedInRegency || isMoving(core);
+  const keepsTimeouts = core.installed.hasDecided || isMoving(core);
   endTurn(core, authority.regency);
   setRegency(core, authority);
-  core.timeoutFactor = keepsTimeouts
-    ? core.timeoutFactor
-    : Math.min(core.timeoutFactor * 2, core.options.timeoutFactorMax);
-  core.decidedInRegency = false;
-  core.installedAtMs = core.monotonicMs;
-  core.leaderHeardAtMs = core.monotonicMs;
+  core.timers.timeoutFactor = keepsTimeouts
+    ? core.timers.timeoutFactor
+    : Math.min(core.timers.timeoutFactor * 2, core.options.timeoutFactorMax);
+  core.timers.leaderHeardAtMs = core.monotonicMs;
   core.instance.proposalSeenAtMs = 0;
-  core.regencySequence = core.disk.append({ type: "regency", authority }, true);
+  core.promises.regencySequence = core.disk.append({ type: "regency", authority }, true);
   core.effects.push({
     type: "trace",
     event: { kind: "regency", regency: core.regency, leader: core.leader },
@@ -96,11 +98,7 @@ export function installRegency(core: Core, authority: AuthorityCertificate): voi
 
 /** The part that recovery repeats from the log. */
 export function setRegency(core: Core, authority: AuthorityCertificate): void {
-  core.regency = authority.regency;
-  core.authority = authority;
-  core.authorityHash = core.hasher.hash(encodeAuthority(authority));
-  core.phase = "syncing";
-  core.sync = undefined;
+  core.installed.install(authority, core.monotonicMs);
   core.change.clear();
   // The own votes of the regency before are of no use any more; ACCEPT still may complete a decision.
   delete core.ownVotes.again;
@@ -110,7 +108,7 @@ export function setRegency(core: Core, authority: AuthorityCertificate): void {
 
 function reportStopData(core: Core): void {
   // A member on probation may have forgotten an ACCEPT: its report would hide it, and convict it.
-  if (core.probation !== undefined) return;
+  if (core.promises.probation !== undefined) return;
   const report = composeStopData(core);
   // Only damaged memory, or more than f that sign wrongly, bring that about. Nobody would take it, and it would convict.
   const part = falsePartOf(report, core.checker);
@@ -135,8 +133,8 @@ function reportStopData(core: Core): void {
 export function sendStopData(core: Core): void {
   const own = core.change.ownStopData;
   // Nor while it does not know whether that is all that it has promised.
-  if (own === undefined || own.regency !== core.regency || core.probation !== undefined) return;
-  if (core.disk.durableSequence < core.regencySequence) return;
+  if (own === undefined || own.regency !== core.regency || core.promises.probation !== undefined) return;
+  if (core.disk.durableSequence < core.promises.regencySequence) return;
   const { body, signature } = own;
   if (!core.isLeader) {
     core.send(core.leader, { type: "stopData", body, signature });
@@ -214,15 +212,15 @@ function checkCollect(core: Core, collect: Collect, regency: number): StopDataBo
 
 /** The leader: as soon as the reports at hand settle every open instance, tells everyone. */
 function trySync(core: Core): void {
-  if (core.phase !== "syncing" || core.change.collects.size < core.membership.quorum) return;
+  if (!core.installed.isSyncing || core.change.collects.size < core.membership.quorum) return;
   // Else it could crash, know nothing of this regency, and make another SYNC in it. The own STOPDATA is there after that.
-  if (core.regencySequence > core.disk.durableSequence) return;
+  if (core.promises.regencySequence > core.disk.durableSequence) return;
   // A leader that restarted in this regency may have sent a SYNC already; it hands over instead.
   if (core.pen.isBurned(core.regency) || core.onProbation) return;
   const used = chooseCollects(core);
   if (used === undefined) return;
   const reports = used.map(({ report }) => report);
-  const content = { authority: core.authority!, collects: used.map(({ collect }) => collect) };
+  const content = { authority: core.installed.authority!, collects: used.map(({ collect }) => collect) };
   const signature = core.pen.sync(core.regency, core.hasher.hash(encodeSyncContent(content)));
   if (signature === undefined) return;
   const sync: SyncBody = { ...content, signature };
@@ -324,7 +322,7 @@ export function onSync(core: Core, from: number, sync: SyncBody): void {
   const checkedBefore = core.checkedForSenders;
   // Regency 0 has no leader.
   if (regency < 1 || !checkSync(core, from, sync)) return;
-  if (core.regency > regency || (regency === core.regency && core.phase === "normal")) return;
+  if (core.regency > regency || (regency === core.regency && !core.installed.isSyncing)) return;
   if (!core.checker.authority(sync.authority)) {
     unsoundSync(core, "SYNC without authority", sync);
     return;
@@ -344,7 +342,7 @@ export function onSync(core: Core, from: number, sync: SyncBody): void {
   for (const [i, collect] of sync.collects.entries()) compareWithVotes(core, collect, reports[i]!);
   const message = encodeMessage({ type: "sync", sync });
   acceptSync(core, sync, reports as StopDataBody[], message);
-  if (core.sync === undefined) return;
+  if (core.installed.sync === undefined) return;
   // One is taken in a regency, and what it costs is up to those who reported: liars could use up a correct sender's budget.
   core.budget.refund(from, core.checkedForSenders - checkedBefore);
   passOn(core, message);
@@ -365,12 +363,9 @@ function acceptSync(core: Core, sync: SyncBody, reports: readonly StopDataBody[]
     core.accuse("SYNC leaves an instance open");
     return;
   }
-  core.authority = sync.authority;
-  core.authorityHash = core.hasher.hash(encodeAuthority(sync.authority));
   const { highest, bindings } = derived;
   if (highest !== undefined) core.learnDecision(highest);
-  core.sync = { message, bindings, lastBound: Math.max(0, ...bindings.keys()) };
-  core.phase = "normal";
-  core.readyAtMs = core.monotonicMs;
-  core.leaderHeardAtMs = core.monotonicMs;
+  const lastBound = Math.max(0, ...bindings.keys());
+  core.installed.synchronise(sync.authority, { message, bindings, lastBound }, core.monotonicMs);
+  core.timers.leaderHeardAtMs = core.monotonicMs;
 }

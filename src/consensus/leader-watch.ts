@@ -242,7 +242,10 @@ function owedMs(core: Core, origin: number): number {
   if (since === undefined) return 0;
   const passedOverMs = core.watch.passedOverMs[origin]!;
   if (passedOverMs > 0) return core.monotonicMs - passedOverMs;
-  return Math.max(0, core.monotonicMs - Math.max(since, core.lastDecidedAtMs, core.readyAtMs));
+  return Math.max(
+    0,
+    core.monotonicMs - Math.max(since, core.timers.lastDecidedAtMs, core.installed.readyAtMs),
+  );
 }
 
 function isAmong(origin: number, bundles: readonly { readonly origin: number }[]): boolean {
@@ -254,7 +257,7 @@ function isAmong(origin: number, bundles: readonly { readonly origin: number }[]
 export function noteProposal(core: Core, value: Value): void {
   const { watch } = core;
   watch.begin(core.regency, core.monotonicMs);
-  if (core.isLeader || core.sync?.bindings.has(value.cid) === true) return;
+  if (core.isLeader || core.installed.sync?.bindings.has(value.cid) === true) return;
   let waitedMs = -1;
   for (let origin = 0; origin < core.membership.n; origin++) {
     if (watch.passedOverMs[origin] === 0 && !isAmong(origin, value.bundles)) continue;
@@ -274,7 +277,8 @@ export function noteDecision(
   { bundles, value }: DecidedEntry,
   proposal: { readonly seenAtMs: number; readonly bodiesHereAtMs: number },
 ): void {
-  const { watch, options, monotonicMs: now, lastDecidedAtMs: before } = core;
+  const { watch, options, monotonicMs: now } = core;
+  const before = core.timers.lastDecidedAtMs;
   watch.begin(core.regency, core.monotonicMs);
   const loadBytes = bundles.reduce((sum, bundle) => sum + loadBytesOf(bundle), 0);
   if (proposal.seenAtMs > 0) {
@@ -300,7 +304,7 @@ export function noteDecision(
     if (isFull && ++watch.fullValues[origin]! <= FULL_VALUES_PER_MEMBER * core.membership.n) {
       watch.passedOverMs[origin] = 0;
     } else if (watch.passedOverMs[origin] === 0) {
-      watch.passedOverMs[origin] = Math.max(since, before, core.readyAtMs);
+      watch.passedOverMs[origin] = Math.max(since, before, core.installed.readyAtMs);
     }
   }
   // What the leader lets through in a pause keeps everybody else waiting.
@@ -314,16 +318,19 @@ export function noteDecision(
 /** Whether the leader has held requests back for more than half as long as it may. */
 export function isDragging(core: Core): boolean {
   const { watch, monotonicMs: now } = core;
-  if (core.phase !== "normal") return false;
+  if (core.installed.isSyncing) return false;
   watch.begin(core.regency, now);
   const isProposed = core.instance.find(core.regency)?.proposal !== undefined;
   const owed = isProposed ? [] : core.peers.map((_, origin) => owedMs(core, origin) - watch.usualMs(now));
-  return watch.heldBackMs + Math.max(0, ...owed) > (core.options.heldBackLimitMs * core.timeoutFactor) / 2;
+  return (
+    watch.heldBackMs + Math.max(0, ...owed) > (core.options.heldBackLimitMs * core.timers.timeoutFactor) / 2
+  );
 }
 
 /** Why the leader should be replaced for what it does with requests, or undefined. Called on ticks. */
 export function complaint(core: Core): string | undefined {
-  const { watch, options, timeoutFactor } = core;
+  const { watch, options } = core;
+  const { timeoutFactor } = core.timers;
   watch.begin(core.regency, core.monotonicMs);
   const proposal = core.instance.find(core.regency)?.proposal;
   let owed = 0;

@@ -68,7 +68,7 @@ export function followVoters(core: Core): void {
       digest,
       digestKey,
       value: kept.value,
-      authorityHash: core.authorityHash,
+      authorityHash: core.installed.authorityHash,
       fast: ballot.logged.count(digestKey) > 0,
       signature: undefined,
       verdict: "unchecked",

@@ -63,10 +63,12 @@ function followClocks(core: Core): void {
 
 /** A member that stood still itself has its tick before it reads what came meanwhile: that time is no silence of the leader. */
 function excuseOwnStall(core: Core): void {
-  const { monotonicMs: now, tickedAtMs } = core;
-  core.tickedAtMs = now;
+  const now = core.monotonicMs;
+  const { tickedAtMs } = core.timers;
+  core.timers.tickedAtMs = now;
   const stalledMs = now - tickedAtMs - TICK_GAP_MAX_MS;
-  if (tickedAtMs > 0 && stalledMs > 0) core.leaderHeardAtMs = Math.min(now, core.leaderHeardAtMs + stalledMs);
+  if (tickedAtMs > 0 && stalledMs > 0)
+    core.timers.leaderHeardAtMs = Math.min(now, core.timers.leaderHeardAtMs + stalledMs);
 }
 
 export function tick(core: Core): void {
@@ -84,11 +86,12 @@ export function tick(core: Core): void {
  */
 export function isAtRest(core: Core): boolean {
   const { monotonicMs: now, options, instance, lastDecided, leader, peers } = core;
-  const isQuiet = now - Math.max(core.lastDecidedAtMs, core.readyAtMs) > REST_AFTER_MS;
-  if (!isQuiet || core.phase !== "normal" || core.probation !== undefined || wantsStop(core)) return false;
+  const isQuiet = now - Math.max(core.timers.lastDecidedAtMs, core.installed.readyAtMs) > REST_AFTER_MS;
+  if (!isQuiet || core.installed.isSyncing || core.promises.probation !== undefined || wantsStop(core))
+    return false;
   if (!core.pool.isEmpty || core.outbox.sizeBytes > 0 || instance.proposalSeenAtMs > 0) return false;
   if (peers.some(({ decided }) => decided > lastDecided)) return false;
-  const silentMs = now - core.leaderHeardAtMs;
+  const silentMs = now - core.timers.leaderHeardAtMs;
   const isHeard = peers[leader]!.linked && silentMs < LATE_HEARTBEATS_MAX * options.heartbeatIntervalMs;
   return core.isLeader || isHeard;
 }
@@ -97,8 +100,8 @@ function heartbeat(core: Core): void {
   const { heartbeatIntervalMs, leaderTimeoutMs } = core.options;
   const isSeldom = !core.isLeader && isAtRest(core);
   const intervalMs = isSeldom ? Math.max(heartbeatIntervalMs, leaderTimeoutMs / 2) : heartbeatIntervalMs;
-  if (core.monotonicMs - core.heartbeatAtMs < intervalMs - EARLY_MS) return;
-  core.heartbeatAtMs = core.monotonicMs;
+  if (core.monotonicMs - core.timers.heartbeatAtMs < intervalMs - EARLY_MS) return;
+  core.timers.heartbeatAtMs = core.monotonicMs;
   const bytes = core.broadcast(ownHeartbeat(core));
   // They ask for the rest.
   for (let i = 0; i < core.learners.length; i++) {
@@ -129,13 +132,17 @@ function resend(core: Core): void {
     const bundles = core.outbox.again(peer, core.peers[peer]!.held[core.self], now);
     for (const bundle of bundles) core.sendBytes(peer, bundle, laneFor(bundle));
   }
-  const quietSince = Math.max(core.lastDecidedAtMs, core.instance.proposalSeenAtMs, core.resentAtMs);
+  const quietSince = Math.max(
+    core.timers.lastDecidedAtMs,
+    core.instance.proposalSeenAtMs,
+    core.timers.resentAtMs,
+  );
   if (now - quietSince >= options.resendIntervalMs) {
-    core.resentAtMs = now;
+    core.timers.resentAtMs = now;
     resendVotes(core);
   }
   if (now - core.change.stopSentAtMs >= options.resendIntervalMs && wantsStop(core)) sendStop(core);
-  if (core.phase === "syncing" && now - core.installedAtMs >= options.resendIntervalMs) {
+  if (core.installed.isSyncing && now - core.installed.installedAtMs >= options.resendIntervalMs) {
     if (core.mayAnswer("resync", core.self)) {
       sendStopData(core);
       askNext(core, memberInTurn(core, core.leader + core.change.syncTurn++));
@@ -162,10 +169,10 @@ export function regencyOfOthers({ peers, membership, regency }: Core): number {
 
 /** The leader, while it and a quorum were heard of lately. */
 export function heardLeader(core: Core): number | undefined {
-  if (core.phase !== "normal") return undefined;
-  const limitMs = core.options.leaderTimeoutMs * Math.max(2, core.timeoutFactor);
+  if (core.installed.isSyncing) return undefined;
+  const limitMs = core.options.leaderTimeoutMs * Math.max(2, core.timers.timeoutFactor);
   const leader = core.isLearner ? core.membership.leaderOf(regencyOfOthers(core)) : core.leader;
-  const heardAtMs = core.isLearner ? core.peers[leader]!.heardAtMs : core.leaderHeardAtMs;
+  const heardAtMs = core.isLearner ? core.peers[leader]!.heardAtMs : core.timers.leaderHeardAtMs;
   if (!core.isLeader && core.monotonicMs - heardAtMs > limitMs) return undefined;
   const heard = core.peers.filter(
     ({ heardAtMs: at }, member) => member === core.self || (at > 0 && core.monotonicMs - at <= limitMs),
@@ -182,7 +189,7 @@ export function linkUp(core: Core, peer: number): void {
   core.peers[peer]!.linkedAtMs = core.monotonicMs;
   core.send(peer, ownHeartbeat(core));
   // After a restart this member is in a regency of which it does not know what that began with.
-  if (core.phase === "syncing") askNext(core, peer);
+  if (core.installed.isSyncing) askNext(core, peer);
   // A faulty member may come and go fifty times a second, and have all that looked up and sent each time.
   if (!core.budget.allows(peer, core.monotonicMs)) return;
   core.budget.charge(peer, LINK_UP_UNITS);
@@ -217,7 +224,7 @@ export function onHeartbeat(core: Core, from: number, message: Heartbeat): void 
   core.peers[from]!.clockAheadMs = message.timeMs - core.timeMs;
   core.peers[from]!.machineAheadMs = message.machineMs - core.machineMs;
   if (from !== core.leader || regency !== core.regency) return;
-  core.leaderHeardAtMs = core.monotonicMs;
+  core.timers.leaderHeardAtMs = core.monotonicMs;
   onLeaderHolds(core, held);
 }
 
@@ -225,10 +232,10 @@ export function onHeartbeat(core: Core, from: number, message: Heartbeat): void 
 
 function watchLeader(core: Core): void {
   const { monotonicMs: now, options } = core;
-  const factor = core.timeoutFactor;
+  const factor = core.timers.timeoutFactor;
   if (core.peers[core.leader]!.isShutOut) core.accuse(CAUGHT);
-  if (core.phase === "syncing") {
-    if (now - core.installedAtMs > options.syncTimeoutMs * factor) core.accuse("no SYNC in time");
+  if (core.installed.isSyncing) {
+    if (now - core.installed.installedAtMs > options.syncTimeoutMs * factor) core.accuse("no SYNC in time");
     return;
   }
   accuseWaiting(core, now, factor);
@@ -237,7 +244,7 @@ function watchLeader(core: Core): void {
   // The leader need send no heartbeat, and an origin whose bundles all wait sends no further one.
   for (const origin of core.change.stops.keys()) if (origin !== core.self) witness(core, origin);
   const unlinked = !core.peers[core.leader]!.linked;
-  const silentMs = now - core.leaderHeardAtMs;
+  const silentMs = now - core.timers.leaderHeardAtMs;
   if (silentMs > options.leaderTimeoutMs * factor) core.accuse("the leader is silent");
   else if (
     unlinked &&
@@ -250,10 +257,10 @@ function watchLeader(core: Core): void {
 
 /** Timeouts come down, too, while a leader is heard of and nothing waits. */
 function relax(core: Core, now: number): void {
-  if (core.timeoutFactor === 1 || now - core.relaxedAtMs < RELAX_INTERVAL_MS) return;
-  if (now - core.readyAtMs < RELAX_INTERVAL_MS || core.pool.hasProposable()) return;
-  core.relaxedAtMs = now;
-  core.timeoutFactor = Math.max(1, core.timeoutFactor / 2);
+  if (core.timers.timeoutFactor === 1 || now - core.timers.relaxedAtMs < RELAX_INTERVAL_MS) return;
+  if (now - core.installed.readyAtMs < RELAX_INTERVAL_MS || core.pool.hasProposable()) return;
+  core.timers.relaxedAtMs = now;
+  core.timers.timeoutFactor = Math.max(1, core.timers.timeoutFactor / 2);
 }
 
 /** A request, or a value that a leader change bound, waits too long. */
@@ -262,12 +269,15 @@ function accuseWaiting(core: Core, now: number, factor: number): void {
   const reason = complaint(core);
   if (reason !== undefined) core.accuse(reason);
   // Agreed time that stands still is a request of all members that waits: leases must expire.
-  if (!core.application.timeIsDue(core.timeMs)) core.timeDueSinceMs = now;
+  if (!core.application.timeIsDue(core.timeMs)) core.timers.timeDueSinceMs = now;
   // Each decision has moved it: where leases expire all the time, a member whose clock is ahead always sees one that is due.
-  if (now - Math.max(core.timeDueSinceMs, core.readyAtMs, core.lastDecidedAtMs) > limitMs)
+  if (
+    now - Math.max(core.timers.timeDueSinceMs, core.installed.readyAtMs, core.timers.lastDecidedAtMs) >
+    limitMs
+  )
     core.accuse("a lease waits for its expiry");
-  const bound = core.sync?.bindings.has(core.instance.cid) ?? false;
-  if (bound && now - Math.max(core.readyAtMs, core.lastDecidedAtMs) > limitMs) {
+  const bound = core.installed.sync?.bindings.has(core.instance.cid) ?? false;
+  if (bound && now - Math.max(core.installed.readyAtMs, core.timers.lastDecidedAtMs) > limitMs) {
     core.accuse("a bound value waits for its decision");
   }
 }

@@ -12,7 +12,7 @@ export function faultOf(core: Core, proposal: Proposal): string | undefined {
   if (value === undefined) return "not a value";
   if (value.cid !== core.instance.cid) return "value of another instance";
   if (isOversized(value)) return "of more bytes than a value may have";
-  const binding = core.sync?.bindings.get(value.cid);
+  const binding = core.installed.sync?.bindings.get(value.cid);
   if (binding !== undefined) {
     return binding.digestKey === proposal.digestKey ? undefined : "the leader change bound another value";
   }
@@ -25,8 +25,8 @@ export function faultOf(core: Core, proposal: Proposal): string | undefined {
 /** Why this member votes for the proposal only where others do, or undefined. */
 export function doubtAbout(core: Core, { value, authorityHash }: Proposal): string | undefined {
   // It does not prove a fault: the own certificate of authority may be another valid one.
-  if (!equalBytes(authorityHash, core.authorityHash)) return "another certificate of authority";
-  if (value === undefined || core.sync?.bindings.has(value.cid)) return undefined;
+  if (!equalBytes(authorityHash, core.installed.authorityHash)) return "another certificate of authority";
+  if (value === undefined || core.installed.sync?.bindings.has(value.cid)) return undefined;
   const { clockBoundMs } = core.options;
   if (value.timestampMs < core.timeMs - clockBoundMs) return "time is too far behind this member's clock";
   // Where agreed time is ahead of the clocks already, it can only go on from there, by the least step.
@@ -59,7 +59,8 @@ export function noteTime(core: Core, { value }: Proposal): void {
  */
 export function isLeap(core: Core, { value }: Proposal): boolean {
   const { timeFoundRight: right, monotonicMs, options } = core;
-  if (right === undefined || value === undefined || core.sync?.bindings.has(value.cid)) return false;
+  if (right === undefined || value === undefined || core.installed.sync?.bindings.has(value.cid))
+    return false;
   return value.timestampMs > right.timestampMs + (monotonicMs - right.atMs) + 2 * options.clockBoundMs;
 }
 

@@ -14,7 +14,7 @@ const BEHIND_INSTANCES = 8;
 /** What each member and learner, by its number, has earned since the last call, beside RATION_BYTES_PER_SECOND; may be infinite. */
 export function takeRations(core: Core, isServing: boolean, elapsedMs: number): Map<number, number> {
   const { membership, peers } = core;
-  const isFree = !isServing || core.isLearner || isBehind(core) || core.phase !== "normal";
+  const isFree = !isServing || core.isLearner || isBehind(core) || core.installed.isSyncing;
   const decidedBytes = peers.reduce((sum, peer) => sum + peer.decidedSizeBytes, 0);
   // Each further liar can have as much handed over again (leader-watch.ts).
   const spareBytes = (Math.max(0, membership.f - 1) * RATION_BYTES_PER_SECOND * elapsedMs) / 2_000;

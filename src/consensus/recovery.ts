@@ -56,16 +56,15 @@ export function decodeAppliedPosition(bytes: Uint8Array): AppliedPosition {
  * stood in the executed state alone, and a fresh member's first WRITE must find a log that is not fresh.
  */
 export function announceStart(core: Core): void {
-  core.previousSequence = core.appendState();
-  core.regencySequence = core.previousSequence;
+  core.promises.previousSequence = core.appendState();
+  core.promises.regencySequence = core.promises.previousSequence;
   repeatVotes(core);
   // Clocks that were set back while this member was down: the others go on from what was agreed.
   if (core.lastTimestampMs > core.timeMs + core.options.clockBoundMs) core.clock.begin(core.lastTimestampMs);
   // Members start one after another: silence means something only after a while.
-  core.leaderHeardAtMs = core.monotonicMs + core.options.leaderTimeoutMs;
-  core.installedAtMs = core.monotonicMs;
-  core.readyAtMs = core.monotonicMs;
-  core.lastDecidedAtMs = core.monotonicMs;
+  core.timers.leaderHeardAtMs = core.monotonicMs + core.options.leaderTimeoutMs;
+  core.installed.resume(core.monotonicMs);
+  core.timers.lastDecidedAtMs = core.monotonicMs;
   for (const peer of core.peers) peer.unlinkedAtMs = core.monotonicMs + core.options.leaderTimeoutMs;
 }
 
@@ -73,7 +72,7 @@ export function announceStart(core: Core): void {
 function repeatVotes(core: Core): void {
   const { instance } = core;
   const { accepted, logged, cid } = instance;
-  core.disk.whenDurable(core.previousSequence, () => {
+  core.disk.whenDurable(core.promises.previousSequence, () => {
     if (core.instance !== instance || core.onProbation) return;
     if (logged?.regency === core.regency) {
       instance.writtenIn = core.regency;
@@ -137,13 +136,12 @@ export function recover(
   replayDecisions(core, content);
   core.knownDecision = newestInLog(core, content);
   restoreClaims(core, content);
-  core.loggedCertificate = Math.max(core.history.certified, core.knownDecision?.cid ?? 0);
+  core.promises.loggedCertificate = Math.max(core.history.certified, core.knownDecision?.cid ?? 0);
   if (content.stopData?.regency === core.regency) {
     const { regency, body, signature } = content.stopData;
     core.change.ownStopData = { regency, body, signature };
     core.pen.restoreStopData(regency, body);
   }
-  core.decidedInRegency = true;
   if (log.state === "fresh") return;
   // The ballots in which a WRITE or PROPOSE may be forgotten: neither is synced (design 4, rule b).
   let lastKnown = Math.max(core.lastDecided, content.state?.lastDecided ?? 0);
@@ -151,8 +149,8 @@ export function recover(
     for (const cid of votes.keys()) lastKnown = Math.max(lastKnown, cid);
   }
   core.pen.burn(core.regency, lastKnown + 1);
-  core.knownAtStart = lastKnown;
-  if (log.state !== "clean" || content.state?.onProbation) core.probation = { limit: undefined };
+  core.promises.knownAtStart = lastKnown;
+  if (log.state !== "clean" || content.state?.onProbation) core.promises.probation = { limit: undefined };
   if (core.isLeader) core.accuse("this leader restarted and hands over");
 }
 
@@ -303,7 +301,7 @@ function restoreClaims(core: Core, content: LogContent): void {
       const body = content.bodies.get(`${vote.cid}:${digestKey}`);
       if (vote.cid !== instance.cid) {
         loose(vote);
-        if (vote.cid > instance.cid && body !== undefined) append(core.looseBodies, vote.cid, body);
+        if (vote.cid > instance.cid && body !== undefined) append(core.promises.looseBodies, vote.cid, body);
         continue;
       }
       instance.hasPromised = true;
@@ -316,14 +314,15 @@ function restoreClaims(core: Core, content: LogContent): void {
   const onDisk = { sequence: 0, durable: true };
   restore(
     content.writes,
-    ({ cid, regency, digest }) => core.looseLogged.set(cid, { cid, regency, digest }),
+    ({ cid, regency, digest }) => core.promises.looseLogged.set(cid, { cid, regency, digest }),
     ({ regency, digest }, digestKey) => {
       instance.logged = { regency, digest, digestKey, ...onDisk };
     },
   );
   restore(
     content.accepts,
-    ({ cid, regency, digest, writes }) => core.looseClaims.set(cid, { cid, regency, digest, writes }),
+    ({ cid, regency, digest, writes }) =>
+      core.promises.looseClaims.set(cid, { cid, regency, digest, writes }),
     ({ regency, digest, writes }, digestKey) => {
       instance.accepted = { sinceMs: core.monotonicMs, regency, digest, digestKey, writes, ...onDisk };
     },

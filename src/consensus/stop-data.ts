@@ -27,14 +27,14 @@ export function composeStopData(core: Core): StopDataBody {
     if (own !== undefined) logged.push({ cid, regency: own.regency, digest: own.digest });
     if (accepted !== undefined) pushClaim(core, claims, cid, accepted.digest, accepted);
   }
-  for (const loose of [core.looseClaims, core.looseLogged]) {
+  for (const loose of [core.promises.looseClaims, core.promises.looseLogged]) {
     for (const looseCid of loose.keys()) if (looseCid <= certified) loose.delete(looseCid);
   }
-  for (const [looseCid, claim] of core.looseClaims) {
+  for (const [looseCid, claim] of core.promises.looseClaims) {
     if (!claims.some((other) => other.cid === looseCid))
       pushClaim(core, claims, looseCid, claim.digest, claim);
   }
-  for (const [looseCid, write] of core.looseLogged) {
+  for (const [looseCid, write] of core.promises.looseLogged) {
     if (!logged.some((other) => other.cid === looseCid)) logged.push(write);
   }
   claims.sort((a, b) => a.cid - b.cid);

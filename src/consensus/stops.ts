@@ -57,7 +57,8 @@ function stop(core: Core, reason: string): void {
  */
 export function wantsStop(core: Core): boolean {
   if (core.change.stopTarget !== core.regency + 1) return false;
-  const { lastDecidedAtMs, monotonicMs: now } = core;
+  const now = core.monotonicMs;
+  const { lastDecidedAtMs } = core.timers;
   const { stopWantedAtMs } = core.change;
   return stopWantedAtMs >= lastDecidedAtMs || now - stopWantedAtMs < core.options.resendIntervalMs;
 }
@@ -130,7 +131,7 @@ function considerJoining(core: Core, member: number, stops: number): void {
   else if (member === core.leader) join(core, "the leader hands over");
   else if (isOverdue(core, 2 * core.options.fastWaitMs) && isHeardAlone(core, member)) {
     join(core, "a restarted member may not vote");
-  } else if (isOverdue(core, STUCK_MS * core.timeoutFactor)) {
+  } else if (isOverdue(core, STUCK_MS * core.timers.timeoutFactor)) {
     join(core, "votes are missing, and another member asks for it");
   }
 }
@@ -141,7 +142,7 @@ function considerJoining(core: Core, member: number, stops: number): void {
  */
 export function askForUnburned(core: Core): void {
   const { instance, regency } = core;
-  if (core.phase !== "normal" || !core.pen.isBurned(regency, instance.cid)) return;
+  if (core.installed.isSyncing || !core.pen.isBurned(regency, instance.cid)) return;
   if (instance.writtenIn === regency) return;
   if (instance.find(regency)?.writes.winner(core.quorum) !== undefined) return;
   if (!isOverdue(core, 2 * core.options.fastWaitMs)) return;

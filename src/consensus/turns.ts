@@ -55,7 +55,7 @@ export function barred({ turns, monotonicMs, membership }: Core): number[] {
 /** The regency is about to give way to regency `next`. */
 export function endTurn(core: Core, next: number): void {
   const { turns, leader, regency, monotonicMs: now } = core;
-  if (core.decidedInRegency) turns.workedIn = regency;
+  if (core.installed.hasDecided) turns.workedIn = regency;
   const { failing } = turns;
   // What others say bars nobody, nor does a disturbance that was over.
   const wasAccused = failing.regency === regency && now - failing.atMs < core.options.leaderTimeoutMs;

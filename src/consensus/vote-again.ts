@@ -34,10 +34,12 @@ export function voteForDecided(
 function mayWriteAgain(core: Core, cid: number): boolean {
   const { regency } = core;
   const { durableSequence } = core.disk;
-  if (core.phase !== "normal" || core.onProbation) return false;
+  if (core.installed.isSyncing || core.onProbation) return false;
   // Where it has voted in this ballot already, or may have, that may have been for another value.
   if (core.pen.mayHaveWritten(cid, regency)) return false;
-  return durableSequence >= core.regencySequence && durableSequence >= core.previousSequence;
+  return (
+    durableSequence >= core.promises.regencySequence && durableSequence >= core.promises.previousSequence
+  );
 }
 
 /**
@@ -46,8 +48,9 @@ function mayWriteAgain(core: Core, cid: number): boolean {
  * next, more than f correct members had decided the one before. Its own votes are as safe as those of others.
  */
 export function proposeDecided(core: Core): void {
-  const { lastDecided: cid, regency, authorityHash } = core;
-  if (core.ownVotes.again !== undefined || core.sync?.bindings.has(cid) !== true) return;
+  const { lastDecided: cid, regency } = core;
+  const { authorityHash } = core.installed;
+  if (core.ownVotes.again !== undefined || core.installed.sync?.bindings.has(cid) !== true) return;
   const entry = core.history.get(cid);
   if (!core.isLeader || entry === undefined || cid <= core.history.covered) return;
   if (!mayWriteAgain(core, cid)) return;

@@ -86,7 +86,7 @@ export function signDecided(core: Core, cid: number): Extract<Message, { type: "
   // Of what was executed before the log begins only the last digest is known.
   const entry = core.history.get(cid);
   const digest = entry?.digest ?? (cid === core.lastDecided && cid > 0 ? core.lastDigest : undefined);
-  if (digest === undefined || core.previousSequence > core.disk.durableSequence) return undefined;
+  if (digest === undefined || core.promises.previousSequence > core.disk.durableSequence) return undefined;
   const report = executionFor(core, cid);
   const signature = core.pen.decided(cid, digest, report);
   core.history.addAccept(cid, digest, { member: core.self, signature, ...report, late: true });

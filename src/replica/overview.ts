@@ -56,7 +56,7 @@ export function overviewOf(core: Core): Overview {
   return {
     restraints: restraintsOf(core),
     unlinked: unlinkedOf(core),
-    electedBy: core.authority?.stops.map(({ member }) => core.membership.numberOf(member)) ?? [],
+    electedBy: core.installed.authority?.stops.map(({ member }) => core.membership.numberOf(member)) ?? [],
     members: core.peers.map(({ linked, heardAtMs, decided, execution, suspect }, member) => {
       const own = execution && core.application.executionHash(execution.executedCid);
       return {

@@ -68,7 +68,7 @@ export class OwnOperations {
     const { core } = this.#host;
     if (core.viewStart === 0 || core.offered !== undefined || this.#host.hasCaptured()) return;
     // Questions do not pile up while nothing is decided.
-    if (core.lastDecidedAtMs < this.#checkpointAskedAtMs) return;
+    if (core.timers.lastDecidedAtMs < this.#checkpointAskedAtMs) return;
     if (core.monotonicMs - this.#checkpointAskedAtMs < ASK_CHECKPOINT_INTERVAL_MS) return;
     this.#checkpointAskedAtMs = core.monotonicMs;
     this.askCheckpoint();

@@ -12,7 +12,7 @@ function limitsAfter(n: number, answers: readonly (readonly [member: number, acc
     incarnation: 1,
     self: n - 1,
     monotonicMs: 0,
-    probation: { limit: undefined as { cid: number; regency: number } | undefined },
+    promises: { probation: { limit: undefined as { cid: number; regency: number } | undefined } },
     membership: testMembership(n),
     send: (_to: number, message: Message) => asked.push(message),
   };
@@ -23,7 +23,7 @@ function limitsAfter(n: number, answers: readonly (readonly [member: number, acc
   const { nonce } = first;
   return answers.map(([member, accepted]) => {
     probe.onReply(member, { type: "fenceReply", nonce, accepted, regency: 1 });
-    return core.probation.limit?.cid ?? 0;
+    return core.promises.probation.limit?.cid ?? 0;
   });
 }
 

@@ -21,7 +21,7 @@ export class Probe {
 
   tick(): void {
     const core = this.#core;
-    if (core.probation === undefined) return;
+    if (core.promises.probation === undefined) return;
     if (core.monotonicMs - this.#askedAtMs < ASK_AGAIN_MS) return;
     this.#askedAtMs = core.monotonicMs;
     for (let member = 0; member < core.membership.n; member++) {
@@ -40,7 +40,7 @@ export class Probe {
    */
   onReply(from: number, message: Extract<Message, { type: "fenceReply" }>): void {
     const core = this.#core;
-    if (message.nonce !== this.#nonce || core.probation === undefined) return;
+    if (message.nonce !== this.#nonce || core.promises.probation === undefined) return;
     this.#answers.set(from, message);
     const { n, f, quorum } = core.membership;
     if (this.#answers.size < n - f) return;
@@ -48,7 +48,7 @@ export class Probe {
     const silent = n - 1 - answers.length;
     const place = Math.min(f, quorum - f - silent);
     const highest = (values: number[]) => values.sort((a, b) => b - a)[place - 1]!;
-    core.probation.limit = {
+    core.promises.probation.limit = {
       cid: highest(answers.map((answer) => answer.accepted)) + 1,
       regency: highest(answers.map((answer) => answer.regency)),
     };

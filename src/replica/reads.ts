@@ -120,8 +120,8 @@ export class Reads {
    * lives.
    */
   #accepted(): number {
-    const { instance, lastDecided, knownAtStart } = this.#host.core;
-    return Math.max(instance.hasPromised ? instance.cid : lastDecided, knownAtStart);
+    const { instance, lastDecided, promises } = this.#host.core;
+    return Math.max(instance.hasPromised ? instance.cid : lastDecided, promises.knownAtStart);
   }
 
   /**

@@ -529,7 +529,8 @@ export class Replica {
 
   #workInSpareTime(): void {
     if (!this.store.hasWork) return;
-    const { monotonicMs, lastDecidedAtMs } = this.#core;
+    const { monotonicMs } = this.#core;
+    const { lastDecidedAtMs } = this.#core.timers;
     this.#spareTime.noteAsked(lastDecidedAtMs);
     const slices = this.#spareTime.take(monotonicMs);
     if (slices > 0) this.#checkpoints.work(slices);

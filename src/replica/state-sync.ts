@@ -371,7 +371,7 @@ export class StateSync {
       }
       core.nextInstance();
       // The state stands for the decision; it must be known to the log before the next vote.
-      core.previousSequence = core.appendState();
+      core.promises.previousSequence = core.appendState();
       replayFuture(core);
     }
     expectState(core, 0);

@@ -1,0 +1,30 @@
+/** When things last happened, by the monotonic clock. */
+
+/** For the watch on the leader, and for what is sent again (progress.ts). */
+export class Timers {
+  /** Doubles with each regency that decides nothing, and comes down with progress. */
+  timeoutFactor = 1;
+  relaxedAtMs = 0;
+  /** Since when agreed time lags behind what a lease waits for; now while none does. */
+  timeDueSinceMs = 0;
+  leaderHeardAtMs = 0;
+  tickedAtMs = 0;
+  lastDecidedAtMs = 0;
+  resentAtMs = 0;
+  heartbeatAtMs = 0;
+}
+
+/** For a member that is behind (catch-up.ts). */
+export class Lag {
+  behindSinceMs = 0;
+  decisionsAskedAtMs = 0;
+  /** How long the answer may take before another member is asked. */
+  decisionsWaitMs: number;
+  certificateAskedAtMs = 0;
+  /** Counts the members that were asked, so that each has its turn. */
+  catchUpTurn = 0;
+
+  constructor(decisionsWaitMs: number) {
+    this.decisionsWaitMs = decisionsWaitMs;
+  }
+}
