@@ -16,30 +16,32 @@ export function hasDuplicateKeys(ops: Ops): boolean {
   // One operation, as most branches have, can not touch a key twice unless it is a transaction.
   if (ops.length === 0 || (ops.length === 1 && ops[0]!.type !== "txn")) return false;
   const keys: string[] = [];
-  collectPuts(ops, keys);
-  if (keys.length === 0) return false;
-  return !new ChangedKeys(keys).add(ops);
+  const deletes = collectPuts(ops, keys);
+  const distinct = keys.sort().filter((key, at) => key !== keys[at - 1]);
+  if (keys.length === 0 || (deletes === 0 && distinct.length === keys.length)) return false;
+  return !new ChangedKeys(distinct).add(ops);
 }
 
-/** Nesting is bounded (TXN_OPS_MAX), so recursion is, too. */
-function collectPuts(ops: Ops, keys: string[]): void {
+/** Returns how many deletes there are beside them. Nesting is bounded (TXN_OPS_MAX), so recursion is, too. */
+function collectPuts(ops: Ops, keys: string[]): number {
+  let deletes = 0;
   for (const op of ops) {
     if (op.type === "put") keys.push(op.put.key);
-    else if (op.type === "txn") {
-      collectPuts(op.txn.success, keys);
-      collectPuts(op.txn.failure, keys);
-    }
+    else if (op.type === "deleteRange") deletes++;
+    else if (op.type === "txn")
+      deletes += collectPuts(op.txn.success, keys) + collectPuts(op.txn.failure, keys);
   }
+  return deletes;
 }
 
 class ChangedKeys {
   /** Keys of all puts, ascending, each once. */
-  readonly #keys: string[] = [];
+  readonly #keys: readonly string[];
   /** Binary indexed tree of differences: the sum up to a key's number is how many changes cover it. */
   readonly #sums: Int32Array;
 
-  constructor(keys: string[]) {
-    for (const key of keys.sort()) if (key !== this.#keys.at(-1)) this.#keys.push(key);
+  constructor(keys: readonly string[]) {
+    this.#keys = keys;
     this.#sums = new Int32Array(this.#keys.length + 2);
   }
 
