@@ -10,6 +10,7 @@ import { Http2Connection } from "../grpc/http2/connection.ts";
 import { ErrorCode, PREFACE } from "../grpc/http2/constants.ts";
 import { encodeHeaders, type RequestHead } from "../grpc/http2/hpack.ts";
 import type { Http2Stream } from "../grpc/http2/stream.ts";
+import { Waste } from "../grpc/http2/waste.ts";
 import type { ClientMemory, ConnectionMemory } from "../grpc/memory.ts";
 import { refuse } from "../grpc/server/call.ts";
 import type { CallSeat } from "../grpc/server/method.ts";
@@ -83,6 +84,7 @@ export class Listener {
   /** Makes the handshakes of a port with TLS. */
   #handshakes: Handshakes | undefined;
   readonly #noisy: NoisyClients;
+  readonly #waste = new Waste();
   readonly #sockets = new Set<net.Socket>();
   /** The newest yields: who cannot be told from a flood keeps what it had before. */
   readonly #places = new Places("newest");
@@ -316,6 +318,7 @@ export class Listener {
         resetRatePerSecond: limits.streamResetRatePerSecond,
         handshakeTimeoutMs: limits.handshakeTimeoutMs,
         turns: this.#options.turns,
+        waste: this.#waste,
         memory,
       },
       {

@@ -3,6 +3,7 @@ import type { ConnectionMemory } from "../memory.ts";
 import type { Turns } from "../turns.ts";
 import type { RequestHead } from "./hpack.ts";
 import type { Http2Stream } from "./stream.ts";
+import type { Waste } from "./waste.ts";
 
 export interface ConnectionOptions {
   /** Open streams; more are refused. */
@@ -18,6 +19,7 @@ export interface ConnectionOptions {
   readonly handshakeTimeoutMs: number;
   /** Shared by all connections. */
   readonly turns: Turns;
+  readonly waste: Waste;
   /** Counts what this connection makes us hold; it calls `destroy` when that is too much. */
   readonly memory: ConnectionMemory;
 }

@@ -10,7 +10,7 @@ import { Lane } from "../turns.ts";
 import type { ConnectionEvents, ConnectionOptions } from "./connection-options.ts";
 import { ErrorCode, Flag, FrameType, Setting, WINDOW_DEFAULT_BYTES, WINDOW_MAX_BYTES } from "./constants.ts";
 import { FloodGuard } from "./flood-guard.ts";
-import { FrameReader, unpadded } from "./frame-reader.ts";
+import { checkPriority, FrameReader, unpadded } from "./frame-reader.ts";
 import { type HeaderBlock, HeaderBlocks } from "./header-blocks.ts";
 import { HeaderBlockError, HeaderDecoder } from "./hpack.ts";
 import { ConnectionError } from "./protocol-error.ts";
@@ -41,12 +41,13 @@ export class Http2Connection {
   // Receiving
   readonly #reader = new FrameReader((type, flags, streamId, payload) => {
     this.#readFrame(type, flags, streamId, payload);
-    return !this.#dead;
+    return !this.#dead && this.#floods.waitMs === 0;
   });
   readonly #gate: ReadGate;
   /** A lane of its own: resets and pings do not wait behind the reads of this client. */
   readonly #readLane: Lane;
   #reading = false;
+  #waitTimer: NodeJS.Timeout | undefined;
   #settingsSeen = false;
   readonly #headers: HeaderBlocks;
   #lastStreamId = 0;
@@ -67,7 +68,7 @@ export class Http2Connection {
     this.sender = new FrameSender(socket, this.memory, this.#gate, (error) => this.#fault(error));
     this.#limits = limits;
     this.#events = events;
-    this.#floods = new FloodGuard(limits.resetBurst, limits.resetRatePerSecond);
+    this.#floods = new FloodGuard(limits);
     this.#receiveWindowBytes = limits.connectionWindowBytes;
     this.#headers = new HeaderBlocks(limits.headerListSizeBytesMax);
     this.#handshakeTimer = setTimeout(() => this.destroy(), limits.handshakeTimeoutMs);
@@ -86,19 +87,23 @@ export class Http2Connection {
   // Receiving
 
   #receive(chunk: Buffer): void {
-    if (this.#dead) return;
-    this.#reader.add(chunk);
-    if (this.#reading) return;
+    if (this.#dead) this.#gate.discard(chunk.length);
+    else this.#reader.add(chunk);
+    if (this.#dead || this.#reading) return;
     this.#reading = true;
     this.#limits.turns.run(this.#readLane, this.#readFrames);
     if (this.#reading) this.#gate.hold(Hold.unreadFrames);
   }
 
-  /** Reads frames for a while. Returns whether there are more. */
+  /** Reads frames for a while. Returns whether there are more to read now. */
   readonly #readFrames = (): boolean => {
     this.#reading = !this.#dead && this.#readSome();
     if (!this.#reading) this.#gate.release(Hold.unreadFrames);
-    return this.#reading;
+    const { waitMs } = this.#floods;
+    if (!this.#reading || waitMs === 0) return this.#reading;
+    this.#floods.waitMs = 0;
+    this.#waitTimer = setTimeout(() => this.#limits.turns.add(this.#readLane, this.#readFrames), waitMs);
+    return false;
   };
 
   #readSome(): boolean {
@@ -153,23 +158,16 @@ export class Http2Connection {
         throw new ConnectionError(ErrorCode.protocolError, "clients do not push");
       case FrameType.goAway:
         if (streamId !== 0) throw new ConnectionError(ErrorCode.protocolError, "a farewell on a stream");
+        this.#floods.waste(payload.length);
         return;
       case FrameType.priority:
-        this.#readPriority(streamId, payload);
+        this.#floods.idleFrame();
+        checkPriority(streamId, payload);
         return;
       default:
         // Unknown frames say nothing to us.
-        this.#floods.idleFrame();
+        this.#floods.idleFrame(payload.length);
     }
-  }
-
-  /** Priorities say nothing to us, but have a form. */
-  #readPriority(streamId: number, payload: Buffer): void {
-    this.#floods.idleFrame();
-    if (streamId === 0) throw new ConnectionError(ErrorCode.protocolError, "a priority of no stream");
-    // Of the connection, for the stream may be over already, or not begun.
-    if (payload.length !== 5)
-      throw new ConnectionError(ErrorCode.frameSizeError, "a priority of another size");
   }
 
   #readData(flags: number, streamId: number, payload: Buffer): void {
@@ -182,7 +180,7 @@ export class Http2Connection {
     this.#acknowledge(sizeBytes);
     const content = unpadded(flags, payload);
     const end = (flags & Flag.endStream) !== 0;
-    if (content.length === 0 && !end) this.#floods.idleFrame();
+    if (content.length === 0 && !end) this.#floods.idleFrame(sizeBytes);
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
       // Of a stream that is over here, the client may not know it yet.
@@ -248,8 +246,9 @@ export class Http2Connection {
     if (streamId === 0 || streamId > this.#lastStreamId) {
       throw new ConnectionError(ErrorCode.protocolError, "reset of an idle stream");
     }
-    this.#floods.reset();
     const stream = this.#streams.get(streamId);
+    // To give up a call that has asked for something is no waste, nor is it where the answer was on its way.
+    this.#floods.reset(stream === undefined ? !this.sender.takeReply() : !stream.hasPayload);
     if (stream !== undefined) this.forget(stream);
   }
 
@@ -258,11 +257,15 @@ export class Http2Connection {
     if ((flags & Flag.ack) !== 0) {
       if (payload.length > 0)
         throw new ConnectionError(ErrorCode.frameSizeError, "an acknowledgement with content");
+      this.#floods.waste();
       return;
     }
     const settings = decodeSettings(payload);
     if (this.#settingsSeen) {
-      this.#floods.idleFrame(settings.has(Setting.initialWindowSize) ? this.#streams.size : 0);
+      this.#floods.idleFrame(
+        payload.length,
+        settings.has(Setting.initialWindowSize) ? this.#streams.size : 0,
+      );
     }
     this.#settingsSeen = true;
     clearTimeout(this.#handshakeTimer);
@@ -293,13 +296,13 @@ export class Http2Connection {
   #readPing(flags: number, streamId: number, payload: Buffer): void {
     if (streamId !== 0) throw new ConnectionError(ErrorCode.protocolError, "ping of a stream");
     if (payload.length !== 8) throw new ConnectionError(ErrorCode.frameSizeError, "ping of another size");
-    if ((flags & Flag.ack) !== 0) return;
-    this.#floods.idleFrame();
-    this.sender.frame(FrameType.ping, Flag.ack, 0, payload);
+    if (!this.sender.takeReply()) this.#floods.idleFrame();
+    if ((flags & Flag.ack) === 0) this.sender.frame(FrameType.ping, Flag.ack, 0, payload);
   }
 
   #readWindowUpdate(streamId: number, payload: Buffer): void {
     if (payload.length !== 4) throw new ConnectionError(ErrorCode.frameSizeError, "update of another size");
+    if (!this.sender.takeReply()) this.#floods.waste();
     const increment = payload.readUInt32BE(0) & 0x7fffffff;
     if (streamId === 0) {
       if (increment === 0) throw new ConnectionError(ErrorCode.protocolError, "an update by nothing");
@@ -342,20 +345,13 @@ export class Http2Connection {
   goAway(): void {
     if (this.#goingAway || this.#dead) return;
     this.#goingAway = true;
-    this.#sendGoAway(ErrorCode.noError);
+    this.sender.goAway(this.#lastStreamId, ErrorCode.noError);
     if (this.#streams.size === 0) this.#end();
-  }
-
-  #sendGoAway(code: ErrorCode): void {
-    const payload = Buffer.alloc(8);
-    payload.writeUInt32BE(this.#lastStreamId, 0);
-    payload.writeUInt32BE(code, 4);
-    this.sender.frame(FrameType.goAway, 0, 0, payload);
   }
 
   /** Ends the connection over a breach of the protocol. */
   #fail(code: ErrorCode): void {
-    this.#sendGoAway(code);
+    this.sender.goAway(this.#lastStreamId, code);
     this.#end();
     this.#closeStreams();
   }
@@ -377,6 +373,7 @@ export class Http2Connection {
   }
 
   #closed(): void {
+    clearTimeout(this.#waitTimer);
     clearTimeout(this.#handshakeTimer);
     this.#dead = true;
     this.#closeStreams();

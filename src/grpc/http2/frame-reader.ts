@@ -4,7 +4,7 @@ import { ConnectionError } from "./protocol-error.ts";
 
 const EMPTY = Buffer.alloc(0);
 
-/** Takes a frame; the payload is a view. Returns whether to go on. */
+/** Takes a frame; the payload is a view. Returns whether to go on now. */
 export type TakeFrame = (type: number, flags: number, streamId: number, payload: Buffer) => boolean;
 
 export class FrameReader {
@@ -23,7 +23,7 @@ export class FrameReader {
   }
 
   /**
-   * Hands on every frame that is complete, for so long. Returns whether there are more. Throws ConnectionError.
+   * Hands on every frame that is complete, for so long. Returns whether there may be more. Throws ConnectionError.
    */
   read(durationMs: number): boolean {
     const untilMs = performance.now() + durationMs;
@@ -49,10 +49,9 @@ export class FrameReader {
       if (bytes.length - start < size) break;
       const streamId = bytes.readUInt32BE(at + 5) & 0x7fffffff;
       at = start + size;
-      if (!this.#take(bytes[start - 6]!, bytes[start - 5]!, streamId, bytes.subarray(start, at)))
-        return false;
+      const goesOn = this.#take(bytes[start - 6]!, bytes[start - 5]!, streamId, bytes.subarray(start, at));
       // One frame may hold a message that takes milliseconds to read.
-      if (performance.now() >= untilMs) {
+      if (!goesOn || performance.now() >= untilMs) {
         this.#rest = bytes.subarray(at);
         return true;
       }
@@ -60,6 +59,13 @@ export class FrameReader {
     if (at < bytes.length) this.#rest = bytes.subarray(at);
     return false;
   }
+}
+
+/** Priorities say nothing to us, but have a form. Throws ConnectionError. */
+export function checkPriority(streamId: number, payload: Buffer): void {
+  if (streamId === 0) throw new ConnectionError(ErrorCode.protocolError, "a priority of no stream");
+  // Of the connection, for the stream may be over already, or not begun.
+  if (payload.length !== 5) throw new ConnectionError(ErrorCode.frameSizeError, "a priority of another size");
 }
 
 /** Payload without its padding. Throws ConnectionError. */

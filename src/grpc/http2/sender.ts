@@ -27,6 +27,11 @@ const SOCKET_BUFFER_BYTES_MAX = 4 * 1024 * 1024;
 const COPIED_PAYLOAD_BYTES = 4095;
 /** Larger frames would only keep other streams waiting. */
 const FRAME_SIZE_BYTES_MAX = 4 * FRAME_SIZE_DEFAULT_BYTES;
+/** What a client may send back for each frame of an answer: a ping that measures the link, window updates, a reset. */
+const REPLIES_PER_FRAME = 4;
+/** And one more for so many bytes: some make room in small steps. */
+const BYTES_PER_REPLY = 1024;
+const REPLIES_MAX = 65_536;
 const EMPTY = Buffer.alloc(0);
 
 export class FrameSender {
@@ -41,6 +46,7 @@ export class FrameSender {
   #flushScheduled = false;
   #congested = false;
   #closed = false;
+  #replies = 0;
   /** Counted for what the next flush, or one before it, hands to the socket. */
   #lentBytes = 0;
   readonly #memory: ConnectionMemory;
@@ -67,6 +73,10 @@ export class FrameSender {
   /** Room for a frame of this size; fills its header. Returns where its payload goes in the slab. */
   #frame(type: number, flags: number, streamId: number, sizeBytes: number, inSlab: boolean): number {
     const at = this.#output.reserve(FRAME_HEADER_SIZE_BYTES + (inSlab ? sizeBytes : 0));
+    if (type === FrameType.data || type === FrameType.headers) {
+      const earned = REPLIES_PER_FRAME + Math.floor(sizeBytes / BYTES_PER_REPLY);
+      this.#replies = Math.min(REPLIES_MAX, this.#replies + earned);
+    }
     const { slab } = this.#output;
     slab[at] = sizeBytes >>> 16;
     slab[at + 1] = sizeBytes >>> 8;
@@ -103,6 +113,13 @@ export class FrameSender {
 
   reset(streamId: number, code: ErrorCode): void {
     this.#numberFrame(FrameType.rstStream, streamId, code);
+  }
+
+  goAway(lastStreamId: number, code: ErrorCode): void {
+    const payload = Buffer.alloc(8);
+    payload.writeUInt32BE(lastStreamId, 0);
+    payload.writeUInt32BE(code, 4);
+    this.frame(FrameType.goAway, 0, 0, payload);
   }
 
   /** Ends a stream without trailers. */
@@ -157,6 +174,13 @@ export class FrameSender {
   }
 
   // What the client told us
+
+  /** Whether the answers that were sent account for one more small frame of the client. */
+  takeReply(): boolean {
+    if (this.#replies === 0) return false;
+    this.#replies--;
+    return true;
+  }
 
   /** The client's header table may be smaller now. We use none, but have to say so. */
   headerTableResized(): void {

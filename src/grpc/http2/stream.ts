@@ -42,6 +42,8 @@ export class Http2Stream {
   // Receiving
   /** What the client may still send. */
   receiveWindowBytes: number;
+  /** Whether any of a request's body has come. */
+  hasPayload = false;
   #unacknowledgedBytes = 0;
   #paused = false;
   /** What came while it was paused; those before `#heldHead` are given on. */
@@ -83,6 +85,7 @@ export class Http2Stream {
   receive(chunk: Buffer, sizeBytes: number, end: boolean): void {
     this.receiveWindowBytes -= sizeBytes;
     this.#unacknowledgedBytes += sizeBytes;
+    if (chunk.length > 0) this.hasPayload = true;
     if (end) this.remoteEnded = true;
     if (this.#paused) {
       // A copy: a view of a few bytes keeps all that came with them.

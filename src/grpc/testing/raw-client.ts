@@ -6,6 +6,7 @@ import { Flag, FrameType, PREFACE } from "../http2/constants.ts";
 import { encodeHeaders, type RequestHead } from "../http2/hpack.ts";
 import { encodeSettings, type SettingValue } from "../http2/settings.ts";
 import type { Http2Stream } from "../http2/stream.ts";
+import { Waste } from "../http2/waste.ts";
 import { ClientMemory } from "../memory.ts";
 import { Turns } from "../turns.ts";
 
@@ -18,6 +19,7 @@ export const TEST_OPTIONS: Omit<ConnectionOptions, "memory"> = {
   resetRatePerSecond: 100,
   handshakeTimeoutMs: 5_000,
   turns: new Turns(),
+  waste: new Waste(),
 };
 
 export interface Frame {
@@ -125,6 +127,7 @@ export class RawClient {
 export interface RawServer {
   readonly port: number;
   readonly connections: Http2Connection[];
+  readonly sockets: net.Socket[];
   readonly faults: unknown[];
   close(): void;
 }
@@ -136,12 +139,18 @@ export async function startRawServer(
 ): Promise<RawServer> {
   const memory = new ClientMemory(1024 ** 3);
   const connections: Http2Connection[] = [];
+  const sockets: net.Socket[] = [];
   const faults: unknown[] = [];
   const server = net.createServer((socket) => {
     socket.on("error", () => {});
     const connection: Http2Connection = new Http2Connection(
       socket,
-      { ...TEST_OPTIONS, memory: memory.connect("client", () => socket.destroy()), ...limits },
+      {
+        ...TEST_OPTIONS,
+        waste: new Waste(),
+        memory: memory.connect("client", () => socket.destroy()),
+        ...limits,
+      },
       {
         request: (stream, head) => request(stream, head, connection),
         fault: (error) => faults.push(error),
@@ -149,11 +158,12 @@ export async function startRawServer(
       },
     );
     connections.push(connection);
+    sockets.push(socket);
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const close = (): void => {
     for (const connection of connections) connection.destroy();
     server.close();
   };
-  return { port: (server.address() as net.AddressInfo).port, connections, faults, close };
+  return { port: (server.address() as net.AddressInfo).port, connections, sockets, faults, close };
 }
