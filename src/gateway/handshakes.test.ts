@@ -96,3 +96,20 @@ test("a flood of costly handshakes gets a part of the thread, and another addres
   const part = process.threadCpuUsage(usedBefore).user / 1000 / (performance.now() - beforeMs);
   assert.ok(part < 0.6, `${part} of the thread`);
 });
+
+test("a client gets in from the address of a flood whose handshakes come to nothing", async (context) => {
+  const port = await start(context, true);
+  const secureContext = tls.createSecureContext({ ca });
+  let refused = 0;
+  let isOver = false;
+  const flood = async () => {
+    for (; !isOver; refused++) await isAnswered(dial(context, port, { secureContext }));
+  };
+  const floods = Array.from({ length: 20 }, flood);
+  // By then they have taken more than a source may in vain.
+  while (refused < 250) await sleep(5);
+  const isServed = await isAnswered(dial(context, port, honest));
+  isOver = true;
+  await Promise.all(floods);
+  assert.ok(isServed);
+});

@@ -14,22 +14,15 @@ import {
   type TLSSocketOptions,
 } from "node:tls";
 import { Gate } from "../transport/gate.ts";
-import { Quota } from "../transport/quota.ts";
 import { placeOf } from "./client-name.ts";
+import { HandshakeTime } from "./handshake-time.ts";
 import { Places } from "./places.ts";
 
 /** About two milliseconds. */
 const BEGUN_IN_A_TURN = 4;
-/** Of the thread, for all handshakes together. An honest one takes one or two milliseconds. */
-const ALL_MS_PER_SECOND = 450;
-/** Not much less, for all clients may be behind one address. The rest is there for others while one floods. */
-const SOURCE_MS_PER_SECOND = 350;
 const MS_AT_ONCE = 50;
-/** No handshake is begun with the last of that: it is for those that are under way. */
-const RESERVE_MS = 15;
 /** How soon those who wait for time are looked at again. */
 const RETRY_MS = 5;
-const FORGET_MS = 1000;
 
 /** TLS of the client port. */
 export interface GatewayTls {
@@ -77,10 +70,7 @@ export class Handshakes {
   readonly #waiting = new Map<string, Set<net.Socket>>();
   /** Those that are accepted and not closed. */
   readonly #sockets = new Set<net.Socket>();
-  readonly #allTimeMs = new Quota(ALL_MS_PER_SECOND, MS_AT_ONCE, performance.now());
-  /** Of the sources that took some lately: no more than the time of all allows. */
-  readonly #sourceTimesMs = new Map<string, Quota>();
-  #forgottenMs = 0;
+  readonly #time = new HandshakeTime(MS_AT_ONCE);
   #scheduled = false;
 
   constructor(secureContext: SecureContext, options: HandshakeOptions) {
@@ -134,9 +124,8 @@ export class Handshakes {
   /** False where nobody waits who has time left. */
   #beginNext(): boolean {
     const nowMs = performance.now();
-    if (this.#allTimeMs.isSpent(nowMs, RESERVE_MS)) return false;
     for (const [source, sockets] of this.#waiting) {
-      if (this.#sourceTimesMs.get(source)?.isSpent(nowMs, RESERVE_MS)) continue;
+      if (!this.#time.mayBegin(source, nowMs)) continue;
       const socket = sockets.values().next().value!;
       this.#waiting.delete(source);
       this.#waiting.set(source, sockets);
@@ -156,15 +145,7 @@ export class Handshakes {
       return;
     }
     const socket = new TLSSocket(plain, { ...tls, isServer: true, secureContext: this.secureContext });
-    let chargedMs = 0;
-    const timeMs = {
-      isSpent: (nowMs: number) =>
-        this.#allTimeMs.isSpent(nowMs) || this.#sourceTimesMs.get(source)?.isSpent(nowMs) === true,
-      take: (usedMs: number) => {
-        chargedMs += usedMs;
-        this.#charge(source, usedMs);
-      },
-    };
+    const timeMs = this.#time.open(source);
     const gate = new Gate(socket, timeMs, () => {}, "many");
     // Node names the errors of TLS so, where no server of its own has made the socket.
     const end = (): void => void socket.destroy();
@@ -180,27 +161,13 @@ export class Handshakes {
       if (tls.requestCert && tls.rejectUnauthorized && !socket.authorized) socket.destroy();
       if (socket.destroyed) return;
       gate.open();
-      // Known clients behind one address may have the time of all.
-      if (socket.authorized) this.#sourceTimesMs.get(source)?.give(chargedMs);
+      timeMs.succeed(socket.authorized);
       clearTimeout(timer);
       this.#places.release(plain);
       inner._releaseControl();
       onSecure(socket.off("close", onFailed).off("error", end).off("_tlsError", end));
     });
     gate.pass(first);
-  }
-
-  #charge(source: string, usedMs: number): void {
-    const nowMs = performance.now();
-    if (nowMs - this.#forgottenMs > FORGET_MS) {
-      this.#forgottenMs = nowMs;
-      for (const [each, timeMs] of this.#sourceTimesMs)
-        if (timeMs.isFull(nowMs)) this.#sourceTimesMs.delete(each);
-    }
-    const timeMs = this.#sourceTimesMs.get(source) ?? new Quota(SOURCE_MS_PER_SECOND, MS_AT_ONCE, nowMs);
-    this.#sourceTimesMs.set(source, timeMs);
-    timeMs.take(usedMs);
-    this.#allTimeMs.take(usedMs);
   }
 }
 
