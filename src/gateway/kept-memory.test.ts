@@ -263,7 +263,8 @@ function txnOfManyReads(): Buffer {
 
 for (const [name, way] of Object.entries(WAYS)) {
   test(`not kept without being counted: ${name}`, { timeout: 2 * TIMEOUT_MS }, async (context) => {
-    const scene = await startScene(context);
+    // One way sends megabytes of unknown frames, which are read slowly otherwise.
+    const scene = await startScene(context, { limits: { waste: { burst: 1e6, perSecond: 1e6 } } });
     await way(scene);
     const uncountedBytes = usedBytes() - scene.beforeBytes - (await scene.countedBytes());
     assert.ok(uncountedBytes < UNCOUNTED_BYTES_MAX, `${uncountedBytes} bytes`);

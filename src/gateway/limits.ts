@@ -1,4 +1,5 @@
 import { REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
+import { WASTE_LIMITS, type WasteLimits } from "../grpc/http2/waste.ts";
 import { NOISE_LIMITS, type NoiseLimits } from "./noisy-clients.ts";
 
 /** Every bound of the door. Defaults are etcd's where etcd has one. */
@@ -33,6 +34,8 @@ export interface GatewayLimits {
   readonly handshakeTimeoutMs: number;
   /** TLS that carries no data. */
   readonly noise: NoiseLimits;
+  /** Frames of HTTP/2 that are of no use. */
+  readonly waste: WasteLimits;
 }
 
 const MIB = 1024 * 1024;
@@ -55,4 +58,5 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   noLeaderStreamTimeoutMs: 3_000,
   handshakeTimeoutMs: 10_000,
   noise: NOISE_LIMITS,
+  waste: WASTE_LIMITS,
 };

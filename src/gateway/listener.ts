@@ -84,7 +84,7 @@ export class Listener {
   /** Makes the handshakes of a port with TLS. */
   #handshakes: Handshakes | undefined;
   readonly #noisy: NoisyClients;
-  readonly #waste = new Waste();
+  readonly #waste: Waste;
   readonly #sockets = new Set<net.Socket>();
   /** The newest yields: who cannot be told from a flood keeps what it had before. */
   readonly #places = new Places("newest");
@@ -100,6 +100,7 @@ export class Listener {
   constructor(options: ListenerOptions) {
     this.#options = options;
     this.#noisy = new NoisyClients(options.limits.noise);
+    this.#waste = new Waste(options.limits.waste);
     this.#http1 = this.#createHttp1();
     this.#server = options.tls === undefined ? this.#createPlain() : this.#createTls(options.tls);
     this.#server.maxConnections = options.limits.connectionsMax + SPARE_CONNECTIONS;
