@@ -10,6 +10,7 @@ import { Http2Connection } from "../grpc/http2/connection.ts";
 import { ErrorCode, PREFACE } from "../grpc/http2/constants.ts";
 import { encodeHeaders, type RequestHead } from "../grpc/http2/hpack.ts";
 import type { Http2Stream } from "../grpc/http2/stream.ts";
+import { Waste } from "../grpc/http2/waste.ts";
 import type { ClientMemory, ConnectionMemory } from "../grpc/memory.ts";
 import { refuse } from "../grpc/server/call.ts";
 import type { CallSeat } from "../grpc/server/method.ts";
@@ -83,6 +84,7 @@ export class Listener {
   /** Makes the handshakes of a port with TLS. */
   #handshakes: Handshakes | undefined;
   readonly #noisy: NoisyClients;
+  readonly #waste: Waste;
   readonly #sockets = new Set<net.Socket>();
   /** The newest yields: who cannot be told from a flood keeps what it had before. */
   readonly #places = new Places("newest");
@@ -98,6 +100,7 @@ export class Listener {
   constructor(options: ListenerOptions) {
     this.#options = options;
     this.#noisy = new NoisyClients(options.limits.noise);
+    this.#waste = new Waste(options.limits.waste);
     this.#http1 = this.#createHttp1();
     this.#server = options.tls === undefined ? this.#createPlain() : this.#createTls(options.tls);
     this.#server.maxConnections = options.limits.connectionsMax + SPARE_CONNECTIONS;
@@ -316,6 +319,7 @@ export class Listener {
         resetRatePerSecond: limits.streamResetRatePerSecond,
         handshakeTimeoutMs: limits.handshakeTimeoutMs,
         turns: this.#options.turns,
+        waste: this.#waste,
         memory,
       },
       {
