@@ -22,6 +22,7 @@ const OUTPUT_SHOWN = 1_500;
 const SKIPPED: readonly (readonly [RegExp, string])[] = [
   [/^(\.ci\/run|npm run documents)/, "runs this"],
   [/\/etc\/(kmmr|kubernetes)|^(useradd|systemctl) /, "is for a master's host"],
+  [/^tc /, "is for the way to a master, and has a test of its own"],
   [/^helm |\bkubectl .*\bkmmr\b/, "is for a cluster of Kubernetes"],
   [/\.\.\.|\bFILE\b|^kmmr .* --[\w-]+$/, "names an option or leaves something out"],
   [/^kmmr \w+$/, "names a command"],
