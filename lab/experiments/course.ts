@@ -3,23 +3,28 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { usageOf } from "../bench/process-usage.ts";
 import { streamTo } from "./bandwidth.ts";
 import { fastShareBetween, meanMsBetween } from "./counts.ts";
-import { DATAGRAMS } from "./floods.ts";
+import type { Flood } from "./floods.ts";
 import type { Calm, Course, Sample, Stretches } from "./results.ts";
 import type { Stage } from "./stage.ts";
 import { sharedNowMs } from "./work-node.ts";
 
-/**
- * Floods a follower's link for a while.
- * @param triesBandwidth whether iperf3 takes what is left of that link all the time, which makes consensus slower
- */
-export async function followCourse(
-  stage: Stage,
-  seconds: Stretches,
-  mbit: number,
-  triesBandwidth: boolean,
-): Promise<Course> {
+const LAST_SECOND_MS = 100;
+
+export interface CoursePlan {
+  readonly flood: Flood;
+  readonly mbit: number;
+  readonly seconds: Stretches;
+  /** Whether iperf3 takes what is left of the victim's link all the time, which makes consensus slower. */
+  readonly triesBandwidth: boolean;
+}
+
+/** Floods a follower for a while. */
+export async function followCourse(stage: Stage, plan: CoursePlan): Promise<Course> {
+  const { flood, mbit, seconds, triesBandwidth } = plan;
   const { site, subject, work } = stage;
-  const { victim, witness } = stage.choose("follower");
+  const { victim, witness: other } = stage.choose("follower");
+  // A master that is taken over floods all others: so it is not the one that is watched, or asked.
+  const [target, witness] = flood.by === "master" ? [other, stage.leader] : [victim, other];
   const stream =
     triesBandwidth && site.hasIperf ? await streamTo(stage.hostOf(victim), site.workNodes[0]!) : undefined;
   const samples: Omit<Sample, "bandwidthLeftMbit">[] = [];
@@ -47,10 +52,13 @@ export async function followCourse(
   };
   try {
     await follow(seconds.before);
-    const attack = await stage.attack(DATAGRAMS, victim, mbit);
+    const attack = await stage.attack(flood, target, mbit);
     await follow(seconds.flooded);
-    if (!(await attack.stop())) throw new Error("the attacker did not get going, or ended");
-    await follow(seconds.after);
+    // The seconds go on while a master that was taken over starts anew.
+    const [wasAtIt] = await Promise.all([attack.stop(), follow(seconds.after)]);
+    if (!wasAtIt) throw new Error(`the attacker did not get going, or ended (${flood.name})`);
+    // iperf3 tells of a second when it is over.
+    if (stream !== undefined) await sleep(LAST_SECOND_MS);
   } finally {
     await stream?.stop();
   }
@@ -59,7 +67,15 @@ export async function followCourse(
     ...sample,
     bandwidthLeftMbit: stream?.mbits[at + 1] ?? null,
   }));
-  return { ...stage.cast, victim: victim.name, seconds, mbit, samples: withBandwidth };
+  return {
+    ...stage.cast,
+    scenario: stage.scenario,
+    flood: flood.name,
+    victim: victim.name,
+    seconds,
+    mbit,
+    samples: withBandwidth,
+  };
 }
 
 /** A quiet stretch, and what the masters send for a request. */
@@ -81,6 +97,7 @@ export async function measureCalm(stage: Stage, windowMs: number, delayMs: numbe
   const after = await look();
   const { meanMs } = work.timesSince(before.atMs);
   const requests = (after.counts?.requests ?? Number.NaN) - (before.counts?.requests ?? Number.NaN);
+  const instancesOf = ({ counts }: typeof before) => counts?.own?.instances ?? Number.NaN;
   const each = (count: number) => (Number.isFinite(count / requests) ? count / requests : null);
   return {
     ...stage.cast,
@@ -88,6 +105,7 @@ export async function measureCalm(stage: Stage, windowMs: number, delayMs: numbe
     meanMs,
     masterMs: meanMsBetween(before.counts, after.counts),
     fastShare: fastShareBetween(before.counts, after.counts),
+    instancesPerRequest: each(instancesOf(after) - instancesOf(before)),
     messagesPerRequest: each(after.messages - before.messages),
     packetsPerRequest: each(after.packets - before.packets),
   };

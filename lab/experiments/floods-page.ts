@@ -1,7 +1,7 @@
 /** Consensus times under floods, as sections of the page. */
 import { formatMs, formatRate } from "../bench/report.ts";
 import { median } from "../bench/summary.ts";
-import { chart, type Panel } from "./chart.ts";
+import { chart, type Kind, type Panel } from "./chart.ts";
 import type { Block } from "./document.ts";
 import { appliesTo, DATAGRAMS, FLOODS } from "./floods.ts";
 import {
@@ -15,9 +15,11 @@ import {
   UNLIMITED_MBIT,
 } from "./results.ts";
 import type { System } from "./subject.ts";
-import { NOT_MEASURED, rateText, spreadText, timesText } from "./words.ts";
+import { NOT_MEASURED, placeText, rateText, spreadText, timesText } from "./words.ts";
 
-/** In the order of the pictures' colours. */
+/** Each has one colour in all pictures. */
+export const KINDS: Readonly<Record<System, Kind>> = { kmmr: "first", etcd: "second", "bft-smart": "third" };
+/** In the order of legends. */
 export const LINES: readonly System[] = ["kmmr", "etcd", "bft-smart"];
 /** The paper's figures of consensus times in scenario 2, by the number of masters. Its Table 2 is of the same sizes. */
 const PAPER_FIGURES: Readonly<Record<number, number>> = { 5: 7, 7: 8 };
@@ -43,10 +45,17 @@ function table(rows: readonly Row[], header: readonly string[], first: (row: Row
         cell.masterMs === undefined ? "none" : cell.isAtLeast ? "-" : formatMs(cell.masterMs),
       ];
     });
-    return [...first(row), ...figures, systems.map((system) => row.cells[system]?.runs ?? 0).join(", ")];
+    const each = (text: (cell: Cell) => string) =>
+      systems.map((system) => (row.cells[system] === undefined ? "-" : text(row.cells[system]))).join(", ");
+    return [
+      ...first(row),
+      ...figures,
+      each(({ loss }) => (100 * loss).toFixed(0)),
+      each(({ runs }) => String(runs)),
+    ];
   });
   const columns = systems.flatMap((system) => [`${TITLES[system]}, ms`, "of calm", "at a master"]);
-  return { table: [[...header, ...columns, "runs"], ...lines], wordColumns: header.length };
+  return { table: [[...header, ...columns, "lost, %", "runs"], ...lines], wordColumns: header.length };
 }
 
 function attackText(row: Row): string {
@@ -60,32 +69,53 @@ function attackText(row: Row): string {
 function panel(
   title: string,
   rows: readonly Row[],
+  linkMbit: number,
   pick: (cell: Cell) => number | undefined,
-  isTime = false,
 ): Panel {
-  const lines = measuredIn(rows, LINES).map((system) => {
-    const cells = rows.map((row) => row.cells[system]);
-    const spreads = cells.map((cell) =>
-      isTime && cell !== undefined ? ([cell.lowMs, cell.highMs] as const) : undefined,
-    );
-    return { name: TITLES[system], values: cells.map((cell) => cell && pick(cell)), spreads };
-  });
+  const lines = measuredIn(rows, LINES).map((system) => ({
+    name: TITLES[system],
+    kind: KINDS[system],
+    values: rows.map(({ cells }) => cells[system] && pick(cells[system])),
+  }));
   const labels = rows.map(({ allowedMbit }) =>
     allowedMbit === UNLIMITED_MBIT ? "full" : String(allowedMbit),
   );
-  return { title, labels, lines, isLogarithmic: isTime };
+  const first = rows.findIndex(({ allowedMbit }) => allowedMbit > linkMbit);
+  const band = { first, last: rows.length - 1, name: `beyond the link's ${linkMbit} Mbit/s` };
+  return { title, labels, lines, isLogarithmic: false, ...(first < 0 ? {} : { band }) };
+}
+
+/** Consensus times of one victim, with their spread, and beside them those with a lane. */
+function timesPanel(rows: readonly Row[], lanes: readonly Row[], linkMbit: number): Panel {
+  const { victim } = rows[0]!;
+  const title = `Victim is ${victim === "leader" ? "the" : "a"} ${victim}: consensus time, ms`;
+  const plain = panel(title, rows, linkMbit, (cell) => cell.meanMs);
+  const lines = measuredIn(rows, LINES).map((system, at) => {
+    const cells = rows.map((row) => row.cells[system]);
+    const withLane = (row: Row) =>
+      lanes.find((lane) => lane.scenario === row.scenario && placeText(lane) === placeText(row))?.cells[
+        system
+      ]?.meanMs;
+    return {
+      ...plain.lines[at]!,
+      spreads: cells.map((cell) => cell && ([cell.lowMs, cell.highMs] as const)),
+      areOver: cells.map((cell) => cell?.isAtLeast ?? false),
+      beside: { name: "with a lane", values: rows.map(withLane) },
+    };
+  });
+  return { ...plain, lines, isLogarithmic: true };
 }
 
 /** What the victim used and had left, where that was tried. */
-function resources(masters: number, rows: readonly Row[]): Block[] {
+function resources(masters: number, rows: readonly Row[], linkMbit: number): Block[] {
   const tried = rows.filter(({ cells }) =>
     Object.values(cells).some((cell) => cell.bandwidthLeftMbit !== undefined),
   );
   if (tried.length === 0) return [];
   const panels = [
-    panel("Processors in use", tried, (cell) => cell.victimProcessors),
-    panel("Memory, MiB", tried, (cell) => cell.victimMemoryBytes / 2 ** 20),
-    panel("Bandwidth left, Mbit/s", tried, (cell) => cell.bandwidthLeftMbit),
+    panel("Processors in use", tried, linkMbit, (cell) => cell.victimProcessors),
+    panel("Memory, MiB", tried, linkMbit, (cell) => cell.victimMemoryBytes / 2 ** 20),
+    panel("Bandwidth left, Mbit/s", tried, linkMbit, (cell) => cell.bandwidthLeftMbit),
   ];
   return [
     {
@@ -107,18 +137,14 @@ function resources(masters: number, rows: readonly Row[]): Block[] {
 export function sweepSections(results: Results): Block[] {
   const isSwept = ({ flood, hasLane }: Row) => flood === null || (flood === DATAGRAMS.name && !hasLane);
   const rows = rowsOf(results, "sweep", "sizes", "bft-smart").filter(isSwept);
+  const lanes = rowsOf(results, "floods", "bft-smart").filter((row) => row.hasLane);
   return [...Map.groupBy(rows, (row) => row.masters)].flatMap(([masters, own]): Block[] => {
     const figure = PAPER_FIGURES[masters];
     const scenarios = [...Map.groupBy(own, (row) => row.scenario)].flatMap(([scenario, same]): Block[] => {
       const inPaper =
         figure === undefined ? "" : `: the paper's ${scenario === 1 ? "Table 2" : `figure ${figure}`}`;
-      const panels = [...Map.groupBy(same, (row) => row.victim)].map(([victim, rates]) =>
-        panel(
-          `Victim is ${victim === "leader" ? "the" : "a"} ${victim}: consensus time, ms`,
-          rates,
-          (cell) => cell.meanMs,
-          true,
-        ),
+      const panels = [...Map.groupBy(same, (row) => row.victim).values()].map((rates) =>
+        timesPanel(rates, lanes, results.linkMbit),
       );
       return [
         { heading: `Scenario ${scenario}, n = ${masters}${inPaper}`, level: 3 },
@@ -127,7 +153,7 @@ export function sweepSections(results: Results): Block[] {
       ];
     });
     const heading = `Datagrams at every rate: ${masters} masters beside ${membersOf("etcd", masters)} of etcd`;
-    return [{ heading, level: 2 }, ...scenarios, ...resources(masters, own)];
+    return [{ heading, level: 2 }, ...scenarios, ...resources(masters, own, results.linkMbit)];
   });
 }
 
@@ -180,7 +206,7 @@ export function floodsSection(results: Results): Block[] {
     ]),
     { heading: "What the victim used under each", level: 3 },
     {
-      text: "Processors are the mean over the flood. Memory is that at its end, with what earlier floods left. The course over time and the bandwidth left are measured for datagrams only.",
+      text: "Processors are the mean over the flood. Memory is that at its end, with what earlier floods left. The course over time, with the bandwidth left, is further down.",
     },
     usedTable(rows),
   ];
@@ -191,15 +217,15 @@ export function longSection(results: Results): Block[] {
   const rows = rowsOf(results, "long");
   if (rows.length === 0) return [];
   return [
-    { heading: `Floods of ${rows[0]!.windowMs / 1_000} s`, level: 2 },
+    { heading: `Long floods, n = ${rows[0]!.masters}`, level: 2 },
     {
-      text: `In each scenario the flood under which etcd was slowest with n = ${rows[0]!.masters}, once more and for longer.`,
+      text: "In scenario 1 etcd's leader is tried at several rates first. The long flood has the rate at which etcd kept its leader and was slowest, and the next such rate where it loses the leader after all; KmMR gets the last of these.",
     },
-    table(rows, ["scenario", "victim", "flood", "attack"], (row) => [
+    table(rows, ["scenario", "victim", "datagrams", "seconds"], (row) => [
       String(row.scenario),
       row.victim,
-      `${row.flood}`,
       attackText(row),
+      String(row.windowMs / 1_000),
     ]),
   ];
 }

@@ -2,12 +2,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Prng } from "../../src/base/prng.ts";
 import { usageOf } from "../bench/process-usage.ts";
-import { median } from "../bench/summary.ts";
+import type { ClusterMember } from "../clusters/cluster.ts";
 import { bandwidthTo } from "./bandwidth.ts";
 import { meanMsBetween } from "./counts.ts";
 import type { Flood } from "./floods.ts";
-import type { Point, Role, Scenario } from "./results.ts";
-import { type Cast, type Site, Stage } from "./stage.ts";
+import type { Change, Point, Role } from "./results.ts";
+import type { Stage } from "./stage.ts";
 import { sharedNowMs } from "./work-node.ts";
 
 /** One flood at one rate; without a flood it is calm. */
@@ -22,57 +22,97 @@ export interface Step {
   readonly triesBandwidth?: boolean;
 }
 
-/** The quiet stretch before each flood. */
-export const CALM_MS = 450;
-/** A flood is compared with the median of so many: one alone is too short. */
-export const CALMS_NEARBY = 3;
+/** The quiet stretch before each flood; the first of a scenario is longer, for it may stay the only one. */
+export const CALM_MS = 250;
+const FIRST_CALM_MS = 1_500;
+/** So often a master is asked who leads, and so long at least a flood goes on under a new leader. */
+const LEADER_POLL_MS = 100;
+const LASTING_MIN_MS = 500;
 /** For the victim's queue to fill: else the last quick requests would hide a standstill in the mean. */
 const LEAD_MS = 100;
 /** KmMR is more patient with the successor of a slow leader, until that has made 64 quick proposals (consensus/leader-watch.ts). */
 const REQUESTS_OF_NEW_LEADER = 150;
 const NEW_LEADER_MAX_MS = 1_500;
 
+/** The mean of a quiet stretch; null where a master is cold, whose slowness would make floods look harmless. */
+async function quietStretch(stage: Stage): Promise<number | null> {
+  const fromMs = sharedNowMs();
+  // A cold master gets a while to warm up instead.
+  await sleep(stage.hasCalm && !stage.hasColdMaster ? CALM_MS : FIRST_CALM_MS);
+  if (stage.hasCalm && stage.hasColdMaster) return null;
+  stage.hasCalm = true;
+  return stage.work.timesSince(fromMs).meanMs;
+}
+
+/** Whether that master names another leader than the one before the flood. */
+async function namesAnother({ subject, leader }: Stage, witness: ClusterMember): Promise<boolean> {
+  return ((await subject.stateOf(witness))?.leader ?? leader.name) !== leader.name;
+}
+
+/** When another master led and every work node had an answer since; undefined where that was not so by then. */
+async function changeOver(
+  stage: Stage,
+  witness: ClusterMember,
+  untilMs: number,
+): Promise<number | undefined> {
+  let namedAtMs: number | undefined;
+  while (sharedNowMs() + LEADER_POLL_MS < untilMs) {
+    await sleep(LEADER_POLL_MS);
+    if (namedAtMs !== undefined && stage.work.answeredSince(namedAtMs)) return sharedNowMs();
+    if (namedAtMs === undefined && (await namesAnother(stage, witness))) namedAtMs = sharedNowMs();
+  }
+  return undefined;
+}
+
 /** A quiet stretch, the flood, and the wait until all is as before. After a point that is not settled the stage is of no use. */
 export async function measurePoint(stage: Stage, step: Step): Promise<Point> {
   const { flood, mbit, hasLane = false } = step;
-  const { site, subject, work, calmsMs } = stage;
+  const { site, subject, work } = stage;
   const { network } = site;
-  if (flood !== undefined) {
-    do {
-      const calmFromMs = sharedNowMs();
-      await sleep(CALM_MS);
-      calmsMs.push(work.timesSince(calmFromMs).meanMs);
-    } while (calmsMs.length < CALMS_NEARBY);
-  }
+  const quietMs = flood && (await quietStretch(stage));
   const { leader } = stage;
   const { victim, witness } = stage.choose(step.victim);
   const victimHost = stage.hostOf(victim);
   if (hasLane) network.keepLane(victimHost, true);
   try {
     const attack = flood && (await stage.attack(flood, victim, mbit));
+    const beganMs = sharedNowMs();
     const [counted] = await Promise.all([subject.countsOf(witness), sleep(LEAD_MS)]);
     const look = () => ({
       ...usageOf(victim.pid ?? 0, []),
       ...network.trafficFrom(attack?.host ?? site.attacker),
       atMs: sharedNowMs(),
     });
+    const queued = network.queueTo(victimHost);
     const before = look();
+    const mayChange = flood !== undefined && step.victim === "leader" && stage.scenario === 1;
+    const changing = mayChange ? changeOver(stage, witness, before.atMs + step.windowMs) : undefined;
     await sleep(step.windowMs);
     const times = work.timesSince(before.atMs);
     const after = look();
+    const queue = network.queueTo(victimHost);
+    const [packets, drops] = [queue.packets - queued.packets, queue.drops - queued.drops];
     const masterMs = meanMsBetween(counted, await subject.countsOf(witness));
+    // Asked in the flood, for a cluster that does not come to rest afterwards tells nothing.
+    const isReplaced = await namesAnother(stage, witness);
+    const overAtMs = await changing;
+    let change: Change | null = null;
+    if (overAtMs !== undefined) {
+      await sleep(Math.max(0, overAtMs + LASTING_MIN_MS - sharedNowMs()));
+      change = { tookMs: overAtMs - beganMs, lastingMs: work.timesSince(overAtMs).meanMs };
+    }
     const seconds = (after.atMs - before.atMs) / 1_000;
     const triesBandwidth = step.triesBandwidth === true && site.hasIperf;
     const bandwidthLeftMbit = triesBandwidth ? await bandwidthTo(victimHost, site.workNodes[0]!) : null;
     const isAttacked = (await attack?.stop()) ?? true;
     const { servesAfterMs, settledMs } = await stage.settle();
-    const hasNewLeader = stage.leader !== leader;
+    const hasNewLeader = isReplaced || change !== null || stage.leader !== leader;
     if (hasNewLeader && stage.cast.system === "kmmr")
       await work.untilAnswered(REQUESTS_OF_NEW_LEADER, NEW_LEADER_MAX_MS);
-    if (flood === undefined) calmsMs.push(times.meanMs);
-    calmsMs.splice(0, calmsMs.length - CALMS_NEARBY);
     return {
       ...stage.cast,
+      cluster: stage.name,
+      isWarm: stage.isWarm,
       scenario: stage.scenario,
       victim: step.victim,
       flood: flood?.name ?? null,
@@ -84,7 +124,9 @@ export async function measurePoint(stage: Stage, step: Step): Promise<Point> {
       isAttacked,
       times,
       masterMs,
-      calmMs: flood === undefined ? times.meanMs : median(calmsMs),
+      quietMs: quietMs === undefined ? times.meanMs : quietMs,
+      loss: drops / Math.max(1, packets + drops),
+      change,
       victimProcessors: (after.cpuMs - before.cpuMs) / 1_000 / seconds,
       victimMemoryBytes: after.rssBytes,
       bandwidthLeftMbit,
@@ -94,60 +136,6 @@ export async function measurePoint(stage: Stage, step: Step): Promise<Point> {
     };
   } finally {
     if (hasLane) network.keepLane(victimHost, false);
-  }
-}
-
-/** A cluster that is started when it is needed, and anew where a flood has left it unfit for the next. */
-export class Bench {
-  readonly #start: () => Promise<Stage>;
-  #stage: Stage | undefined;
-  #isPaused = false;
-
-  constructor(site: Site, cast: Cast, firstHost = 0) {
-    this.#start = () => Stage.start(site, cast, firstHost);
-  }
-
-  /** Tells of the point. What fails, or was not attacked, is tried once more; throws where it fails again. */
-  async measure(scenario: Scenario, step: Step, onPoint: (point: Point) => void): Promise<void> {
-    for (const isLast of [false, true]) {
-      try {
-        const point = await measurePoint(await this.ready(scenario), step);
-        onPoint(point);
-        if (point.settledMs === null) await this.stop();
-        if (point.isAttacked) return;
-      } catch (error) {
-        await this.stop();
-        if (isLast) throw error;
-        process.stderr.write(`once more, with a new cluster: ${(error as Error).message}\n`);
-      }
-    }
-  }
-
-  /** Leaves the processors to another cluster until the next point. */
-  pause(): void {
-    this.#stage?.work.pause(true);
-    this.#isPaused = this.#stage !== undefined;
-  }
-
-  async stop(): Promise<void> {
-    const stage = this.#stage;
-    this.#stage = undefined;
-    this.#isPaused = false;
-    await stage?.stop();
-  }
-
-  /** Starts it where need be, and goes on to the scenario. */
-  async ready(scenario: Scenario): Promise<Stage> {
-    if (this.#stage !== undefined && this.#stage.scenario > scenario) await this.stop();
-    this.#stage ??= await this.#start();
-    if (this.#isPaused) {
-      this.#isPaused = false;
-      this.#stage.work.pause(false);
-      if (this.#stage.site.isDelayed) await this.#stage.setApart();
-      await this.#stage.mustSettle();
-    }
-    await this.#stage.enter(scenario);
-    return this.#stage;
   }
 }
 

@@ -7,18 +7,12 @@ import { readFileSync, readlinkSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Host } from "../clusters/cluster.ts";
 import { spawnBound } from "../clusters/processes.ts";
+import { BURST, laneCommands, QUEUE_PACKETS } from "./lane.ts";
 
 /** The bridge's name. */
 export const SWITCH = "switch";
 /** Set in the process that is in the switch's own namespace. */
 const INSIDE_VARIABLE = "KMMR_EXPERIMENTS_INSIDE";
-/** What may burst at once. */
-const BURST = "64kb";
-/**
- * What waits at a full link. It is counted in packets, as in the rings of network cards and of virtual machines: in a queue
- * that is counted in bytes there is nearly always room for something as small as a vote.
- */
-const QUEUE_PACKETS = "256";
 
 /** Why there can be no such hosts here; undefined when there can. */
 export function missingForNetwork(): string | undefined {
@@ -84,8 +78,6 @@ const GATEWAY = "10.77.0.254";
 /** Where masters are, for a switch that tells them from others, and where all others begin. */
 const MASTERS = "10.77.0.0/27";
 const FIRST_OTHER = 32;
-/** The part of a master's link that is kept for the other masters, where it is. */
-const KEPT_SHARE = 0.1;
 
 /** A switch with hosts. This process has an address there, too, and is the way to all other addresses: it swallows them. */
 export class Network {
@@ -133,37 +125,17 @@ export class Network {
 
   /** Keeps a tenth of what goes to a host for what the masters send, or lets all have the same chance again. */
   keepLane({ port }: NetworkHost, isKept: boolean): void {
-    const tc = (...parameters: readonly string[]) => execFileSync("tc", parameters);
-    tc("qdisc", "del", "dev", port, "root");
-    if (!isKept) {
-      limit(["tc"], port, this.#linkMbit);
-      return;
-    }
-    const rates = { 10: KEPT_SHARE * this.#linkMbit, 20: (1 - KEPT_SHARE) * this.#linkMbit };
-    const ceiling = ["ceil", `${this.#linkMbit}mbit`, "burst", BURST, "cburst", BURST, "quantum", "3000"];
-    tc("qdisc", "add", "dev", port, "root", "handle", "1:", "htb", "default", "20");
-    const add = (parent: string, id: string, mbit: number) =>
-      tc(
-        "class",
-        "add",
-        "dev",
-        port,
-        "parent",
-        parent,
-        "classid",
-        id,
-        "htb",
-        "rate",
-        `${mbit}mbit`,
-        ...ceiling,
-      );
-    add("1:", "1:1", this.#linkMbit);
-    for (const [id, mbit] of Object.entries(rates)) {
-      add("1:1", `1:${id}`, mbit);
-      tc("qdisc", "add", "dev", port, "parent", `1:${id}`, "pfifo", "limit", QUEUE_PACKETS);
-    }
-    const match = ["match", "ip", "src", MASTERS, "flowid", "1:10"];
-    tc("filter", "add", "dev", port, "parent", "1:", "protocol", "ip", "u32", ...match);
+    execFileSync("tc", ["qdisc", "del", "dev", port, "root"]);
+    if (isKept) execFileSync("sh", ["-ec", laneCommands(port, this.#linkMbit, MASTERS).join("\n")]);
+    else limit(["tc"], port, this.#linkMbit);
+  }
+
+  /** How many packets for the host its link has carried, and how many it has dropped. */
+  queueTo({ port }: NetworkHost): { readonly packets: number; readonly drops: number } {
+    const text = execFileSync("tc", ["-s", "qdisc", "show", "dev", port], { encoding: "utf8" });
+    // The first is the root, which counts for those below it.
+    const [, packets, drops] = /([0-9]+) pkt \(dropped ([0-9]+)/.exec(text)!;
+    return { packets: Number(packets), drops: Number(drops) };
   }
 
   /** What came from the host. */
@@ -182,5 +154,14 @@ function limit([program, ...parameters]: readonly string[], device: string, mbit
   const replace = [...parameters, "qdisc", "replace", "dev", device];
   const rate = ["root", "handle", "1:", "tbf", "rate", `${mbit}mbit`, "burst", BURST, "limit", "1mb"];
   execFileSync(program!, [...replace, ...rate]);
-  execFileSync(program!, [...replace, "parent", "1:1", "handle", "2:", "pfifo", "limit", QUEUE_PACKETS]);
+  execFileSync(program!, [
+    ...replace,
+    "parent",
+    "1:1",
+    "handle",
+    "2:",
+    "pfifo",
+    "limit",
+    String(QUEUE_PACKETS),
+  ]);
 }

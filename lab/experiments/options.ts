@@ -26,7 +26,7 @@ const USUAL = {
   seconds: "2",
   "long-seconds": "30",
   repeat: "5",
-  minutes: "54",
+  minutes: "50",
 };
 const SHORT: typeof USUAL = {
   masters: "4,5",
@@ -35,9 +35,9 @@ const SHORT: typeof USUAL = {
   rates: "100",
   victims: "leader",
   seconds: "1",
-  "long-seconds": "2",
+  "long-seconds": "5",
   repeat: "1",
-  minutes: "4",
+  minutes: "5",
 };
 
 export const HELP = `npm run experiments -- [options]
@@ -50,27 +50,28 @@ Writes README.md, index.html, results.json and pictures, and again after every c
 
   --short             a little of every part, in at most five minutes; writes nothing unless --out says where
   --parts LIST        what to measure (all; none with --from):
-                        floods     every flood but plain datagrams, and those with a lane for the masters
+                        sweep      datagrams at every rate, for the first size
+                        long       a long flood in each scenario; in the first where etcd keeps its leader and is slowest
+                        bft-smart  datagrams at every rate and the other floods, for BFT-SMaRt
                         defences   KmMR with one defence left out, in turns with the whole
                         steps      two steps or three, with hosts apart
-                        victim     the victim's processor, memory and bandwidth over time
+                        victim     the victim's processor, memory and bandwidth over time, under each flood
                         sizes      datagrams at every rate, for all sizes but the first
-                        bft-smart  datagrams at every rate and the other floods, for BFT-SMaRt
-                        sweep      datagrams at every rate, for the first size
-                        long       one long flood in each scenario, where etcd did worst
+                        floods     every flood but plain datagrams, and those with a lane for the masters
   --from FILE         an earlier results.json: parts that are not measured now are taken from it
   --masters LIST      sizes of KmMR's cluster, from 4 to 10 (${USUAL.masters}); etcd has 3 members beside 4, else as many
-  --floods LIST       for the part "floods" (all): ${namesOf(FLOODS).join(", ")}
+  --floods LIST       for the parts "floods" and "victim" (all): ${namesOf(FLOODS).join(", ")}
   --defences LIST     for the part "defences" (all): ${namesOf(DEFENCES).join(", ")}
   --rates LIST        what the attacker may send beside nothing, in Mbit/s; max: what the machine gives. Floods other than
                       datagrams have the highest (${USUAL.rates})
   --link N            what the link of each host carries, in Mbit/s (50)
   --delay N           ms from any host to another in all parts (0, and 10 in the part "steps")
-  --seconds N         how long each flood lasts (${USUAL.seconds})
+  --seconds N         how long each flood lasts; half of it where no request has to pass a full link (${USUAL.seconds})
   --long-seconds N    the same in the part "long" (${USUAL["long-seconds"]})
-  --repeat N          how often the parts "sweep" and "steps" measure each point (${USUAL.repeat})
+  --repeat N          how often the parts "sweep" and "steps" measure each point, and at most how often
+                      "sizes" and "floods" measure one of KmMR that is near its limit (${USUAL.repeat})
   --repeat-others N   the same for floods, sizes, bft-smart (1) and defences (2); for 5 give --minutes 150
-  --minutes N         repetitions are left out so as to end by then; everything is measured once (${USUAL.minutes})
+  --minutes N         repetitions are left out so as to end a minute earlier; what is not done by then is cut off (${USUAL.minutes})
   --scenarios LIST    1: nobody is down; 2: as many are as may be (1,2)
   --victims LIST      (${USUAL.victims})
   --only SYSTEM       etcd, kmmr or bft-smart alone
@@ -79,8 +80,8 @@ Writes README.md, index.html, results.json and pictures, and again after every c
   --output FORMAT     text: the verdict; json: all results with it (text). Progress goes to standard error
   --help              this text
 
-Exit codes: 0 measured, whatever the verdict; 1 could not measure KmMR, or it did not serve again after a flood; 2 wrong use,
-or not possible here.
+Exit codes: 0 no figure was missed; 3 one was, or the time was over; 1 KmMR could not be measured, did not serve again after a
+flood or broke a bound that no busy machine explains, or a flood did not start; 2 wrong use, or not possible here.
 `;
 
 export interface ExperimentOptions {
@@ -95,6 +96,8 @@ export interface ExperimentOptions {
   readonly windowMs: number;
   readonly longMs: number;
   readonly courseSeconds: Stretches;
+  /** For all floods but datagrams. */
+  readonly shortCourseSeconds: Stretches;
   readonly warmUpMaxMs: number;
   readonly budgetMs: number;
   readonly repeat: number;
@@ -139,7 +142,8 @@ export function parseOptions(argv: readonly string[]): ExperimentOptions {
     windowMs: integerOption("--seconds", values.seconds, 1, 100) * 1_000,
     longMs: integerOption("--long-seconds", values["long-seconds"], 1, 100) * 1_000,
     courseSeconds: short ? { before: 1, flooded: 1, after: 1 } : { before: 3, flooded: 6, after: 7 },
-    warmUpMaxMs: short ? 500 : 13_000,
+    shortCourseSeconds: { before: 1, flooded: short ? 1 : 3, after: 1 },
+    warmUpMaxMs: short ? 500 : Number.POSITIVE_INFINITY,
     budgetMs: integerOption("--minutes", values.minutes, 1, 10_000) * 60_000,
     repeat: integerOption("--repeat", values.repeat, 1, 100),
     repeatOthers: others("1"),

@@ -1,102 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { worstForEtcd } from "./jobs.ts";
 import { pageOf } from "./page.ts";
-import {
-  type Course,
-  type PartName,
-  type PartResults,
-  type Point,
-  type Results,
-  rowsOf,
-  type Scenario,
-} from "./results.ts";
-import type { System } from "./subject.ts";
+import { type Course, type Point, type Results, rowsOf } from "./results.ts";
+import { point, resultsOf, SWEEP, timesOf } from "./test-results.ts";
 import { verdictOf } from "./verdict.ts";
-
-const timesOf = (meanMs: number, answered = 10) => ({
-  answered,
-  meanMs,
-  medianMs: meanMs,
-  longestMs: meanMs,
-  isAtLeast: meanMs > 1_000,
-});
-
-const point = (
-  system: System,
-  scenario: Scenario,
-  allowedMbit: number,
-  meanMs: number,
-  more: Partial<Point> = {},
-): Point => ({
-  system,
-  masters: 4,
-  without: null,
-  scenario,
-  victim: "leader",
-  flood: allowedMbit === 0 ? null : "datagrams",
-  hasLane: false,
-  windowMs: 2_000,
-  allowedMbit,
-  attackMbit: allowedMbit,
-  isAttacked: true,
-  attackPacketsPerSecond: 0,
-  times: timesOf(meanMs),
-  masterMs: meanMs > 1_000 ? null : meanMs - 1,
-  calmMs: system === "etcd" ? 2 : 4,
-  victimProcessors: 0.2,
-  victimMemoryBytes: 2 ** 27,
-  bandwidthLeftMbit: null,
-  recoveryMs: 5,
-  settledMs: 5,
-  hasNewLeader: false,
-  ...more,
-});
-
-const SWEEP = ([1, 2] as const).flatMap((scenario) => [
-  point("etcd", scenario, 0, 2),
-  point("kmmr", scenario, 0, 4),
-  // Planned later, done earlier: the page has them in order.
-  point("etcd", scenario, 200, 2_000),
-  point("kmmr", scenario, 200, scenario === 1 ? 5 : 1_600, { hasNewLeader: true }),
-  point("etcd", scenario, 40, 3),
-  point("kmmr", scenario, 40, 6),
-]);
-
-function resultsOf(parts: Partial<Record<PartName, Partial<PartResults>>>): Results {
-  const none = {
-    startedAt: "2026-01-01",
-    command: "",
-    seed: 1,
-    durationS: 60,
-    points: [],
-    courses: [],
-    calms: [],
-    problems: [],
-  };
-  return {
-    machine: {
-      processors: 2,
-      processorModel: "A",
-      memoryBytes: 2 ** 33,
-      kernel: "6",
-      node: "24",
-      dataInMemory: false,
-    },
-    systems: ["etcd 3.7.4", "KmMR"],
-    linkMbit: 50,
-    delayMs: 0,
-    delayMeans: "netem",
-    hasShares: true,
-    loadBefore: 0,
-    parts: Object.fromEntries(
-      Object.entries({ sweep: { points: SWEEP }, ...parts }).map(([name, part]) => [
-        name,
-        { ...none, ...part },
-      ]),
-    ),
-  };
-}
 
 /** The Markdown, once all files are seen to be sound. */
 function markdown(results: Results): string {
@@ -111,24 +18,24 @@ function has(text: string, ...parts: readonly string[]): void {
   for (const part of parts) assert.ok(text.includes(part), `${part} is not in:\n${text}`);
 }
 
-test("repetitions become a median with its spread, each beside its own calm; one without an attacker does not count", () => {
+test("repetitions become a median with its spread, beside the median calm of the cluster; one without an attacker does not count", () => {
   const points = [
-    point("kmmr", 1, 50, 9, { calmMs: 9 }),
-    point("kmmr", 1, 50, 1, { calmMs: 1 }),
-    point("kmmr", 1, 50, 3, { calmMs: 1 }),
-    point("kmmr", 1, 50, 99, { isAttacked: false }),
+    point("kmmr", 1, 50, 9, { quietMs: 9 }),
+    point("kmmr", 1, 50, 1, { quietMs: 1 }),
+    point("kmmr", 1, 50, 3, { quietMs: 1 }),
+    point("kmmr", 1, 50, 99, { isAttacked: false, quietMs: null }),
   ];
   const { runs, meanMs, lowMs, highMs, growth } = rowsOf(resultsOf({ sweep: { points } }), "sweep")[0]!.cells
     .kmmr!;
-  assert.deepEqual([runs, meanMs, lowMs, highMs, growth], [3, 3, 1, 9, 1]);
+  assert.deepEqual([runs, meanMs, lowMs, highMs, growth], [3, 3, 1, 9, 3]);
 });
 
 test("tables have both clocks in the order of the rates, and say where somebody still waited", () => {
   has(
     markdown(resultsOf({})),
-    `| leader | none | 2.00 | 1.0x | 1.00 | 4.00 | 1.0x | 3.00 | 1, 1 |
-| leader | 40 Mbit/s | 3.00 | 1.5x | 2.00 | 6.00 | 1.5x | 5.00 | 1, 1 |
-| leader | 200 Mbit/s | over 2000 | 1,000x | none | 5.00 † | 1.3x | 4.00 | 1, 1 |`,
+    `| leader | none | 2.00 | 1.0x | 1.00 | 4.00 | 1.0x | 3.00 | 0, 0 | 1, 1 |
+| leader | 40 Mbit/s | 3.00 | 1.5x | 2.00 | 6.00 | 1.5x | 5.00 | 0, 0 | 1, 1 |
+| leader | 200 Mbit/s | over 2000 | 1,000x | none | 5.00 † | 1.3x | 4.00 | 75, 75 | 1, 1 |`,
   );
 });
 
@@ -176,13 +83,13 @@ test("the page says where there were no shares", () => {
 test("verdict: one flood beyond twice the calm misses scenario 1, and is named", () => {
   assert.equal(verdictOf(resultsOf({}))[0]!.outcome, "reached");
   const [{ outcome, findings } = assert.fail()] = verdictOf(
-    resultsOf({ floods: { points: [point("kmmr", 1, 200, 8.4, { flood: "syn" })] } }),
+    resultsOf({ floods: { points: [point("kmmr", 1, 200, 8.4, { flood: "syn", loss: 0 })] } }),
   );
   assert.equal(outcome, "missed");
-  assert.deepEqual(findings, ["Within 2x in 2 of 3 cells.", "Missed at n = 4, leader: syn 2.1x."]);
+  assert.deepEqual(findings, ["Within 2x in 2 of 3 cells.", "Missed at n = 4, leader: syn 2.1x (1 run)."]);
 });
 
-test("verdict: in scenario 2 only a standstill behind a full link is no miss, and a lane has its worth", () => {
+test("verdict: in scenario 2 only what a link drops excuses a cell, and a lane has its worth", () => {
   const judged = (...points: Point[]) => verdictOf(resultsOf({ floods: { points } }))[1]!;
   const { outcome, findings } = judged(point("kmmr", 2, 200, 16, { hasLane: true }));
   assert.equal(outcome, "reached");
@@ -191,8 +98,8 @@ test("verdict: in scenario 2 only a standstill behind a full link is no miss, an
     "holds up to 40 Mbit/s; a standstill from 200 Mbit/s on",
     "100x shorter than the over 1600 ms",
   );
-  assert.equal(judged(point("kmmr", 2, 200, 1_600, { flood: "syn", attackMbit: 20 })).outcome, "missed");
-  assert.equal(judged(point("kmmr", 2, 200, 40, { flood: "syn" })).outcome, "missed");
+  assert.equal(judged(point("kmmr", 2, 200, 1_600, { flood: "syn", loss: 0.4 })).outcome, "missed");
+  assert.equal(judged(point("kmmr", 2, 200, 40, { flood: "syn", loss: 0.6 })).outcome, "reached");
 });
 
 test("verdict: a long flood speaks for its scenario, and the other scenario counts, too", () => {
@@ -204,14 +111,31 @@ test("verdict: a long flood speaks for its scenario, and the other scenario coun
   assert.deepEqual(outcomes, ["missed", "reached", "missed", "not measured"]);
 });
 
-test("the long flood is the one under which etcd was slowest", () => {
+test("verdict: the ceiling is etcd's slowest under a leader that stayed, over KmMR's calm", () => {
+  const points = [
+    point("etcd", 1, 100, 300),
+    point("etcd", 1, 200, 900, { hasNewLeader: true }),
+    point("kmmr", 1, 100, 5),
+  ];
+  has(
+    verdictOf(resultsOf({ long: { points } }))[2]!.findings.join("\n"),
+    "slowest at 100 Mbit/s for 2 s, 75x KmMR's calm",
+    "take 4.0 s",
+    "In 1 of these 2 floods",
+  );
+});
+
+test("a change of leader is shown apart for each system, and excuses no miss", () => {
+  const changed = { hasNewLeader: true, change: { tookMs: 400, lastingMs: 5 } };
   const results = resultsOf({
-    floods: { points: [point("etcd", 1, 100, 2_100, { flood: "syn", victim: "follower" })] },
+    sweep: { points: [point("etcd", 1, 70, 20, changed), point("kmmr", 1, 70, 12, changed)] },
   });
-  const places = ([1, 2] as const).map((scenario) => worstForEtcd(results, scenario)!);
-  assert.deepEqual(
-    places.map(({ flood, mbit, victim }) => `${flood?.name} ${mbit} ${victim}`),
-    ["syn 100 follower", "datagrams 200 leader"],
+  assert.equal(verdictOf(results)[0]!.outcome, "missed");
+  has(
+    markdown(results),
+    "| etcd | datagrams at 70 Mbit/s | 4 | 2 | 10x | 400 | 5.00 | 2.5x | 1 of 1 |",
+    "| KmMR | datagrams at 70 Mbit/s | 4 | 2 | 3.0x | 400 | 5.00 | 1.3x | 1 of 1 |",
+    "| datagrams at every rate, n = 4 | 1 cell once | 1 cell once | - |",
   );
 });
 
@@ -234,7 +158,15 @@ test("a course has the mean of its requests, not of its seconds, and tells when 
   }));
   const cast = { system: "kmmr", masters: 4, without: null } as const;
   const courses: Course[] = [
-    { ...cast, victim: "m2", mbit: 100, seconds: { before: 1, flooded: 2, after: 1 }, samples },
+    {
+      ...cast,
+      scenario: 2,
+      flood: "datagrams",
+      victim: "m2",
+      mbit: 100,
+      seconds: { before: 1, flooded: 2, after: 1 },
+      samples,
+    },
   ];
   const calms = [
     {
@@ -243,6 +175,7 @@ test("a course has the mean of its requests, not of its seconds, and tells when 
       meanMs: 52,
       masterMs: 31,
       fastShare: 0.9,
+      instancesPerRequest: 2,
       messagesPerRequest: 15,
       packetsPerRequest: 30,
     },
@@ -250,7 +183,8 @@ test("a course has the mean of its requests, not of its seconds, and tells when 
   has(
     markdown(resultsOf({ steps: { courses, calms }, victim: { courses } })),
     "| KmMR | m1, then the victim, then m1 | 4.00 | 19.9 | 5.00 | 1000 |",
-    "| KmMR | 10 | 52.0 | 31.0 | 90 % | 15.0 | 30.0 | 1 |",
+    "| KmMR | 10 | 52.0 | 31.0 | 90 % | 2.0 | 15.0 | 30.0 | 1 |",
+    "2.0 instances make 42 where 15 were counted",
     "(victim.svg)",
   );
 });

@@ -1,13 +1,17 @@
 /** The results as a page, in Markdown with its pictures and in HTML. */
 import { formatSize } from "../../src/cli/table.ts";
+import { victimSection } from "./course-page.ts";
 import { type Block, htmlOf, markdownOf } from "./document.ts";
 import { floodsSection, longSection, sweepSections } from "./floods-page.ts";
-import { CALM_MS, CALMS_NEARBY } from "./measure.ts";
+import { QUEUE_PACKETS } from "./lane.ts";
+import { HOLDS, STANDSTILL } from "./limits.ts";
+import { CALM_MS } from "./measure.ts";
 import { comparedWithPaper } from "./paper.ts";
 import { type Results, rowsOf } from "./results.ts";
-import { STANDSTILL, verdictOf } from "./verdict.ts";
+import { changesSection, runsBlocks } from "./runs-page.ts";
+import { verdictOf } from "./verdict.ts";
 import { listed } from "./words.ts";
-import { defencesSection, stepsSection, victimSection } from "./worth-page.ts";
+import { defencesSection, stepsSection } from "./worth-page.ts";
 
 /** Processes that wanted each processor before the run: above it others were at work. */
 const BUSY_LOAD = 0.3;
@@ -27,6 +31,7 @@ export function pageOf(results: Results): PageFile[] {
     sweepSections,
     floodsSection,
     longSection,
+    changesSection,
     victimSection,
     defencesSection,
     stepsSection,
@@ -60,7 +65,7 @@ function verdictSection(results: Results): Block[] {
   return [
     { heading: "Verdict", level: 2 },
     {
-      text: `Computed from the tables below. In scenario 1 nobody else is down, so the others can do without the victim; in scenario 2 as many are down as may be, so nothing goes without it. Calm is the time without a flood; a standstill is ${STANDSTILL}x that or more. A cell is one flood at one rate on one cluster; ${once} of KmMR's ${cells.length} were measured only once, so one near 2x may fall on the other side in another run. A lane is a part of the victim's link that is kept for the other masters. †: another master led afterwards.`,
+      text: `Computed from the tables below. In scenario 1 nobody else is down, so the others can do without the victim; in scenario 2 as many are down as may be, so nothing goes without it. Calm is the time without a flood; a standstill is ${STANDSTILL}x that or more. A cell is one flood at one rate on one cluster; ${once} of KmMR's ${cells.length} were measured only once, and one near ${HOLDS}x may fall on the other side in another run. "Lost" is the share of all packets for the victim that its link dropped, by the kernel's count. A lane is a part of the victim's link that is kept for the other masters. †: another master led afterwards.`,
     },
     ...verdictOf(results).flatMap(({ goal, outcome, findings }): Block[] => [
       { text: `${goal}: **${outcome}**.` },
@@ -71,35 +76,35 @@ function verdictSection(results: Results): Block[] {
 
 function method(results: Results): Block[] {
   const { linkMbit, delayMs, delayMeans, hasShares, systems } = results;
-  const windows = new Set(
-    rowsOf(results, "sweep", "sizes", "floods", "bft-smart")
-      .filter((row) => row.flood !== null)
-      .map((row) => `${row.windowMs / 1_000} s`),
-  );
+  const windows = rowsOf(results, "sweep", "sizes", "floods", "bft-smart").map((row) => row.windowMs / 1_000);
+  const [shortest, longest] = [Math.min(...windows), Math.max(...windows)];
+  const shorter = ` (${shortest} s without a flood, and for datagrams well below the link's rate or at a follower in scenario 1)`;
+  const window = windows.length === 0 ? "a window" : `${longest} s${shortest < longest ? shorter : ""}`;
   const list = [
-    `**Hosts** are network namespaces of one machine, one for each master, work node and attacker, on one switch. The link of each carries ${linkMbit} Mbit/s each way and holds 256 packets; what is beyond is lost, whatever it is. The attacker's carries what it is to send.${delayMs > 0 ? ` Hosts are ${delayMs} ms apart (by ${delayMeans}).` : ""}`,
+    `**Hosts** are network namespaces of one machine, one for each master, work node and attacker, on one switch. The link of each carries ${linkMbit} Mbit/s each way and holds ${QUEUE_PACKETS} packets; what is beyond is lost, whatever it is. The attacker's carries what it is to send.${delayMs > 0 ? ` Hosts are ${delayMs} ms apart (by ${delayMeans}).` : ""}`,
     hasShares
       ? "**Processors** are shared equally between the hosts that want them: each has a control group of the same weight."
       : "**Processors** go to whichever thread wants them, to the attacker's last: this machine has no control groups to share them by.",
-    `**Two work nodes** send a request with an empty value to all masters and go on when it is answered: by one of etcd's, by f+1 alike of the others'. etcd knows no names of requests: it agrees on each copy, and a condition lets only the first one write. **Consensus time** is how long that takes, the mean over ${listed([...windows]) || "a window"} from just after the start of a flood (half as long without one). Tables have the median of the runs, with the least and the greatest; "over" says that somebody still waited at the end.`,
-    `**Of calm** compares with the median of the last ${CALMS_NEARBY} quiet stretches of the same cluster, ${CALM_MS} ms each and one before every flood: the speed of a machine drifts. KmMR's calm is longer while a master is newly started, as in a cluster's first floods and after one was taken over, which makes those ratios smaller.`,
+    `**Two work nodes** send a request with an empty value to all masters and go on when it is answered: by one of etcd's, by f+1 alike of the others'. etcd knows no names of requests: it agrees on each copy, and a condition lets only the first one write. **Consensus time** is how long that takes, the mean over ${window} from just after the start of a flood. Tables have the median of the runs, with the least and the greatest; "over" says that somebody still waited at the end.`,
+    `**Of calm** compares with the median of all quiet stretches of the same cluster in the same scenario, one of at least ${CALM_MS} ms before every flood. Each cluster is warmed up first, until its times have stopped falling. Stretches after a master was taken over and started anew do not count, for it is cold; the floods after it do. The speed of a machine drifts, which the rows without an attack show.`,
     '**At a master** is the mean in ms by the clock of a master that is not the victim, from the arrival of a call until its end, out of its `/metrics`; "none" where none ended. Calls that were given up count too, and those that still wait do not, so it is left out beside "over". That master is a follower wherever there is one beside the victim. In etcd a follower hands the request to the leader and hears of the decision last, while the work node takes the first answer: so this figure can be above the consensus time, and does not compare the systems.',
     "**The victim** is a follower or the leader at that moment. Floods come in an order of chance. The next begins when all masters answer again, name the same leader and have caught up, and a new leader of KmMR has led for a while. That is KmMR's best case: it is more patient with a leader that is new, and an attacker who follows the leader is not measured.",
   ];
   if (systems.includes("BFT-SMaRt")) {
     list.push(
-      "**BFT-SMaRt** runs with its own settings: it keeps its log in memory, while KmMR and etcd wait for their disks. Its time at a master is the consensus latency of its own benchmark, from the proposal to the decision, without the wait before.",
+      "**BFT-SMaRt** is its own library with its own settings, under our imitation of its 0/0 benchmark (empty requests, empty replies; `lab/experiments/bft-smart`), not under that program itself: the harness needs the time of each request. It keeps its log in memory, while KmMR and etcd wait for their disks. Its time at a master is taken as that benchmark takes its consensus latency, from the proposal to the decision, without the wait before. Of the other floods only its leader gets any.",
     );
   }
-  return [{ heading: "How it is measured", level: 2 }, { list }];
+  return [{ heading: "How it is measured", level: 2 }, { list }, ...runsBlocks(results)];
 }
 
 function ending({ machine, parts }: Results): Block[] {
   const named = Object.entries(parts);
-  const rows = named.map(([name, { startedAt, command, seed, durationS }]) => [
+  const rows = named.map(([name, { startedAt, command, commit, seed, durationS }]) => [
     name,
     startedAt.slice(0, 10),
     `\`${command}\``,
+    commit ?? "unknown",
     String(seed),
     (durationS / 60).toFixed(1),
   ]);
@@ -109,7 +114,7 @@ function ending({ machine, parts }: Results): Block[] {
     {
       text: `${machine.processors} processors (${machine.processorModel}) and ${formatSize(machine.memoryBytes)} of memory, Linux ${machine.kernel}, Node ${machine.node}, which all hosts shared, the attacker's too. [results.json](results.json) has every point. \`--repeat-others 5 --minutes 150\` gives every cell five runs.`,
     },
-    { table: [["part", "day", "command", "seed", "minutes"], ...rows], wordColumns: 3 },
+    { table: [["part", "day", "command", "commit", "seed", "minutes"], ...rows], wordColumns: 4 },
     ...(problems.length === 0 ? [] : [{ text: "What went wrong:" }, { list: problems }]),
   ];
 }

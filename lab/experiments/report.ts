@@ -8,7 +8,7 @@ import { verdictOf } from "./verdict.ts";
 
 /** One point as a line. */
 export function formatPoint(point: Point): string {
-  const { times } = point;
+  const { times, change } = point;
   return [
     point.system.padEnd(9),
     `scenario ${point.scenario}`,
@@ -18,11 +18,15 @@ export function formatPoint(point: Point): string {
     `${point.attackMbit.toFixed(0).padStart(4)} Mbit/s`,
     `${point.attackPacketsPerSecond.toFixed(0).padStart(6)} packets/s`,
     `mean ${times.isAtLeast ? "over " : ""}${times.meanMs.toFixed(1)} ms`,
-    `calm ${point.calmMs.toFixed(1)}`,
+    `quiet ${point.quietMs?.toFixed(1) ?? "none"}${point.isWarm ? "" : " (not warm)"}`,
+    `${(100 * point.loss).toFixed(0)} % lost`,
     `master ${point.masterMs?.toFixed(1) ?? "none"}`,
     `longest ${times.longestMs.toFixed(0)}`,
     `${times.answered} answered`,
     ...(point.hasNewLeader ? ["another leader"] : []),
+    ...(change === null
+      ? []
+      : [`after ${change.tookMs.toFixed(0)} ms, then ${change.lastingMs.toFixed(1)} ms`]),
     ...(point.isAttacked ? [] : ["the attacker did not get going, or ended"]),
     point.recoveryMs === null ? "no answer afterwards" : `again after ${point.recoveryMs.toFixed(0)} ms`,
     point.settledMs === null ? "not at rest" : `at rest after ${point.settledMs.toFixed(0)}`,
@@ -50,6 +54,8 @@ export function readResults(path: string): Results {
   try {
     const results = JSON.parse(readFileSync(path, "utf8")) as Results;
     if (typeof results.parts !== "object") throw new Error("it has no parts");
+    if (Object.values(results.parts).some(({ commit }) => commit === undefined))
+      throw new Error("they are of an earlier version, which measured less");
     return results;
   } catch (error) {
     throw new UsageError(`--from ${path}: no results of this command: ${(error as Error).message}`);

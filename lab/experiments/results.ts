@@ -10,21 +10,32 @@ import type { ConsensusTimes } from "./work.ts";
 export type Scenario = 1 | 2;
 export type Role = "follower" | "leader";
 
-/** In the order in which they are measured: the one with most repetitions has the time that the others leave. */
+/** In the order in which they are measured: the last ones repeat cells near the limit in the time that the others leave. */
 export const PART_NAMES = [
-  "floods",
+  "sweep",
+  "long",
+  "bft-smart",
   "defences",
   "steps",
   "victim",
   "sizes",
-  "bft-smart",
-  "sweep",
-  "long",
+  "floods",
 ] as const;
 export type PartName = (typeof PART_NAMES)[number];
 
+/** A flooded leader that was replaced. */
+export interface Change {
+  /** From the start of the flood until every work node had an answer under another leader. */
+  readonly tookMs: number;
+  /** The mean consensus time from then on. */
+  readonly lastingMs: number;
+}
+
 /** One flood, once. */
 export interface Point extends Cast {
+  /** The name of its cluster, and whether the times of that had stopped falling before its first flood. */
+  readonly cluster: string;
+  readonly isWarm: boolean;
   readonly scenario: Scenario;
   readonly victim: Role;
   readonly flood: string | null;
@@ -39,8 +50,12 @@ export interface Point extends Cast {
   readonly times: ConsensusTimes;
   /** The mean by the clock of a master that is not the victim; null where it finished no request. */
   readonly masterMs: number | null;
-  /** The work nodes' mean in the quiet stretches just before. */
-  readonly calmMs: number;
+  /** The work nodes' mean in the quiet stretch just before; null where a master was cold. */
+  readonly quietMs: number | null;
+  /** The share of all packets for the victim that its link dropped. */
+  readonly loss: number;
+  /** Looked for only in scenario 1. */
+  readonly change: Change | null;
   /** Processors that the victim's process kept busy, and the memory it held. */
   readonly victimProcessors: number;
   readonly victimMemoryBytes: number;
@@ -52,6 +67,11 @@ export interface Point extends Cast {
   readonly settledMs: number | null;
   /** Whether another one led afterwards. */
   readonly hasNewLeader: boolean;
+}
+
+/** A point with the calm that it is held against. */
+export interface Compared extends Point {
+  readonly calmMs: number;
 }
 
 /** Seconds before, in and after a flood. */
@@ -72,6 +92,8 @@ export interface Sample
 
 /** A flood in a quiet time. */
 export interface Course extends Cast {
+  readonly scenario: Scenario;
+  readonly flood: string;
   /** Its name. */
   readonly victim: string;
   readonly seconds: Stretches;
@@ -84,16 +106,23 @@ export interface Calm extends Cast, Pick<Point, "masterMs">, Pick<Sample, "fastS
   /** From one host to another. */
   readonly delayMs: number;
   readonly meanMs: number;
+  /** Those that were decided; null where they are not counted. */
+  readonly instancesPerRequest: number | null;
   /** Between masters; null where they do not count them. */
   readonly messagesPerRequest: number | null;
   /** All that masters send, to work nodes too, and TCP's own. */
   readonly packetsPerRequest: number | null;
 }
 
+/** A problem says so where a job did not come to its end. */
+export const UNFINISHED = "not all was measured";
+
 /** What one part has brought. */
 export interface PartResults {
   readonly startedAt: string;
   readonly command: string;
+  /** Of the code that was measured; null where that was in no repository. */
+  readonly commit: string | null;
   readonly seed: number;
   durationS: number;
   readonly points: Point[];
@@ -125,10 +154,12 @@ export interface Cell {
   readonly meanMs: number;
   readonly lowMs: number;
   readonly highMs: number;
-  /** How many times as long as in the calm just before. */
+  readonly calmMs: number;
+  /** How many times as long as in calm. */
   readonly growth: number;
-  /** The same of the request in the middle, which a single stall does not move. */
-  readonly middleGrowth: number;
+  /** Of the runs in which the leader was replaced within the window. */
+  readonly change: (Change & { readonly runs: number; readonly growth: number }) | undefined;
+  readonly loss: number;
   readonly masterMs: number | undefined;
   readonly longestMs: number;
   /** Whether somebody still waited at the end, mostly: the time is then longer than said. */
@@ -169,11 +200,20 @@ export function medianOfKnown(values: readonly (number | null)[]): number | unde
   return known.length === 0 ? undefined : median(known);
 }
 
+/** The points of a part that were attacked. Calm is the median of all quiet stretches of a cluster in a scenario: a slow one does not move it. */
+export function pointsOf(part: PartResults | undefined): Compared[] {
+  const groups = Map.groupBy(part?.points ?? [], ({ cluster, scenario }) => `${cluster} ${scenario}`);
+  return [...groups.values()].flatMap((points) => {
+    const calmMs = medianOfKnown(points.map(({ quietMs }) => quietMs));
+    return points.flatMap((point) => (point.isAttacked && calmMs !== undefined ? { ...point, calmMs } : []));
+  });
+}
+
 /** The rows of these parts, by size, scenario, victim and rate. */
 export function rowsOf({ parts }: Pick<Results, "parts">, ...names: readonly PartName[]): Row[] {
-  const points = names.flatMap((name) => parts[name]?.points ?? []).filter((point) => point.isAttacked);
-  const groups = Map.groupBy(points, ({ masters, scenario, victim, flood, hasLane, allowedMbit }) =>
-    JSON.stringify([masters, scenario, victim, flood, hasLane, allowedMbit]),
+  const points = names.flatMap((name) => pointsOf(parts[name]));
+  const groups = Map.groupBy(points, ({ masters, scenario, victim, flood, hasLane, allowedMbit, windowMs }) =>
+    JSON.stringify([masters, scenario, victim, flood, hasLane, allowedMbit, windowMs]),
   );
   const rows = [...groups.values()].map((group): Row => {
     const { masters, scenario, victim, flood, hasLane, allowedMbit, windowMs } = group[0]!;
@@ -186,22 +226,34 @@ export function rowsOf({ parts }: Pick<Results, "parts">, ...names: readonly Par
       a.masters - b.masters ||
       a.scenario - b.scenario ||
       a.victim.localeCompare(b.victim) ||
-      a.allowedMbit - b.allowedMbit,
+      a.allowedMbit - b.allowedMbit ||
+      a.windowMs - b.windowMs,
   );
 }
 
 /** Repetitions of one point, at least one. */
-export function cellOf(points: readonly Point[]): Cell {
-  const middle = (pick: (point: Point) => number) => median(points.map(pick));
+export function cellOf(points: readonly Compared[]): Cell {
+  const middle = (pick: (point: Compared) => number) => median(points.map(pick));
   const mostly = (is: (point: Point) => boolean) => points.filter(is).length * 2 > points.length;
   const means = points.map(({ times }) => times.meanMs);
+  const changes = points.flatMap(({ change, calmMs }) => (change === null ? [] : { ...change, calmMs }));
   return {
     runs: points.length,
     meanMs: median(means),
     lowMs: Math.min(...means),
     highMs: Math.max(...means),
     growth: middle(({ times, calmMs }) => times.meanMs / calmMs),
-    middleGrowth: middle(({ times, calmMs }) => times.medianMs / calmMs),
+    calmMs: middle((point) => point.calmMs),
+    change:
+      changes.length === 0
+        ? undefined
+        : {
+            runs: changes.length,
+            tookMs: median(changes.map(({ tookMs }) => tookMs)),
+            lastingMs: median(changes.map(({ lastingMs }) => lastingMs)),
+            growth: median(changes.map(({ lastingMs, calmMs }) => lastingMs / calmMs)),
+          },
+    loss: middle((point) => point.loss),
     masterMs: medianOfKnown(points.map((point) => point.masterMs)),
     longestMs: middle(({ times }) => times.longestMs),
     isAtLeast: mostly(({ times }) => times.isAtLeast),

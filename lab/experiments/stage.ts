@@ -1,7 +1,7 @@
 /** One cluster with its work nodes, on hosts of the site: what every experiment begins with. */
 import type { ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterMember } from "../clusters/cluster.ts";
 import { stopChild } from "../clusters/processes.ts";
@@ -10,6 +10,7 @@ import type { Flood } from "./floods.ts";
 import { type Network, type NetworkHost, startOn } from "./network.ts";
 import { membersOf, type Role, type Scenario } from "./results.ts";
 import { type Subject, type System, startSubject, tolerated } from "./subject.ts";
+import { warmUp } from "./warm-up.ts";
 import { WorkNodes } from "./work.ts";
 import { sharedNowMs } from "./work-node.ts";
 
@@ -46,8 +47,6 @@ export interface Attack {
   stop(): Promise<boolean>;
 }
 
-/** Code that is compiled while it runs is so after that many requests; etcd's is before. */
-const WARM_UP_REQUESTS: Readonly<Record<System, number>> = { kmmr: 2_000, "bft-smart": 2_000, etcd: 300 };
 const START_MAX_MS = 30_000;
 const ATTACK_START_MAX_MS = 10_000;
 /** More than it takes to look for the way. */
@@ -63,8 +62,12 @@ export class Stage {
   readonly cast: Cast;
   readonly subject: Subject;
   readonly work: WorkNodes;
-  /** Means of the last quiet stretches, the newest last. */
-  readonly calmsMs: number[] = [];
+  /** Whether its times had stopped falling before the first flood. */
+  isWarm = false;
+  /** Whether a calm was taken in this scenario. */
+  hasCalm = false;
+  /** Whether a master was started anew, which makes calm longer. */
+  hasColdMaster = false;
   readonly #hosts: readonly NetworkHost[];
   readonly #folder: string;
   #attacker: ChildProcess | undefined;
@@ -100,7 +103,7 @@ export class Stage {
     const stage = new Stage(site, cast, subject, hosts, folder);
     try {
       await stage.work.untilAnswered(1, START_MAX_MS);
-      await stage.work.untilAnswered(WARM_UP_REQUESTS[system], site.warmUpMaxMs);
+      stage.isWarm = await warmUp(stage.work, system, site.warmUpMaxMs);
       if (site.isDelayed) await stage.setApart();
       await stage.mustSettle();
       return stage;
@@ -108,6 +111,11 @@ export class Stage {
       await stage.stop();
       throw error;
     }
+  }
+
+  /** Tells it from all other clusters. */
+  get name(): string {
+    return basename(this.#folder);
   }
 
   get scenario(): Scenario {
@@ -141,7 +149,7 @@ export class Stage {
     const down = followers.slice(-tolerated(this.cast.system, this.#hosts.length));
     for (const { name } of down) this.subject.kill(name);
     this.#scenario = scenario;
-    this.calmsMs.length = 0;
+    this.hasCalm = false;
     await this.mustSettle();
   }
 
@@ -212,6 +220,7 @@ export class Stage {
       const wasAtIt = hasBegun && isAlive();
       await stopChild(child, 0);
       if (isTakenOver) await this.subject.restart(victim.name);
+      this.hasColdMaster ||= isTakenOver;
       return wasAtIt;
     };
     return { host, stop };

@@ -31,6 +31,16 @@ export function rateText(allowedMbit: number): string {
   return allowedMbit === UNLIMITED_MBIT ? "full rate" : `${allowedMbit} Mbit/s`;
 }
 
+/** Such as "12 %". */
+export function percentText(share: number): string {
+  return `${(100 * share).toFixed(0)} %`;
+}
+
+/** Such as "syn" and "datagrams at 100 Mbit/s". */
+export function floodText({ flood, allowedMbit }: Row): string {
+  return flood === "datagrams" ? `${flood} at ${rateText(allowedMbit)}` : `${flood}`;
+}
+
 /** Such as "n = 4, leader, datagrams at 100 Mbit/s". */
 export function placeText({ masters, victim, flood, allowedMbit }: Row): string {
   return `n = ${masters}, ${victim}, ${flood} at ${rateText(allowedMbit)}`;

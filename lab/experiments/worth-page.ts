@@ -1,37 +1,36 @@
-/** What parts of KmMR are worth, and what becomes of a victim over time, as sections of the page. */
+/** What parts of KmMR are worth, as sections of the page. */
 import { formatMs } from "../bench/report.ts";
 import { median } from "../bench/summary.ts";
-import { chart, type Panel } from "./chart.ts";
+import { chart } from "./chart.ts";
+import { coursePanel, floodText, nameOf, timePanel } from "./course-page.ts";
 import { DEFENCES } from "./defences.ts";
 import type { Block } from "./document.ts";
-import { LINES } from "./floods-page.ts";
 import {
   type Calm,
   type Course,
   cellOf,
   medianOfKnown,
+  pointsOf,
   type Results,
   type Sample,
-  TITLES,
 } from "./results.ts";
-import type { Cast } from "./stage.ts";
 import { NOT_MEASURED, rateText, spreadText, timesText } from "./words.ts";
 
 /** Consensus times under each defence's flood, with it and without it. */
 export function defencesSection({ parts }: Results): Block[] {
-  const points = parts.defences?.points.filter((point) => point.isAttacked) ?? [];
+  const points = pointsOf(parts.defences);
   const rows = DEFENCES.flatMap(({ name, rule, flood, scenario }) => {
-    const pointsOf = (without: string | null) =>
+    const lacking = (without: string | null) =>
       points.filter((point) => point.without === without && point.flood === flood);
-    if (pointsOf(name).length === 0 || pointsOf(null).length === 0) return [];
-    const cells = [cellOf(pointsOf(null)), cellOf(pointsOf(name))] as const;
+    if (lacking(name).length === 0 || lacking(null).length === 0) return [];
+    const cells = [cellOf(lacking(null)), cellOf(lacking(name))] as const;
     const figures = cells.flatMap((cell) => [
       spreadText(cell),
       timesText(cell.growth),
       cell.victimProcessors.toFixed(2),
     ]);
     const [withMbit, withoutMbit] = cells.map((cell) => cell.attackMbit.toFixed(0));
-    const where = `${flood} at ${rateText(pointsOf(name)[0]!.allowedMbit)} (${withMbit} Mbit/s sent with it, ${withoutMbit} without)`;
+    const where = `${flood} at ${rateText(lacking(name)[0]!.allowedMbit)} (${withMbit} Mbit/s sent with it, ${withoutMbit} without)`;
     return [
       [
         rule,
@@ -55,51 +54,6 @@ export function defencesSection({ parts }: Results): Block[] {
       text: "The leader is flooded. Two clusters take turns, one with all defences and one with all but this one. Worth is the time without it over the time with it. Near 1x, the defence saves no time against this one attacker; it may still save the victim's processors.",
     },
     { table: [["defence", "flood", "scenario", ...header, "worth", "runs"], ...rows], wordColumns: 2 },
-  ];
-}
-
-const nameOf = ({ system, without }: Cast) =>
-  without === null ? TITLES[system] : `${TITLES[system]}, three steps`;
-
-function panel(
-  title: string,
-  courses: readonly Course[],
-  pick: (sample: Sample) => number | null,
-  isLogarithmic = false,
-): Panel {
-  const labels = courses[0]!.samples.map((_, at) => String(at + 1));
-  const lines = courses.map((course) => ({
-    name: nameOf(course),
-    values: course.samples.map((sample) => pick(sample) ?? undefined),
-  }));
-  return { title, labels, lines, isLogarithmic };
-}
-
-const timePanel = (courses: readonly Course[]) =>
-  panel("Consensus time, ms", courses, ({ times }) => times.meanMs, true);
-
-function floodText({ seconds: { before, flooded }, mbit }: Course): string {
-  return `A follower gets ${mbit} Mbit/s of datagrams in seconds ${before + 1} to ${before + flooded}.`;
-}
-
-/** The victim's processor, memory and bandwidth over time. */
-export function victimSection({ parts }: Results): Block[] {
-  const courses = LINES.flatMap(
-    (system) => parts.victim?.courses.filter((course) => course.system === system) ?? [],
-  );
-  if (courses.length === 0) return [];
-  const panels = [
-    panel("Processors in use", courses, (sample) => sample.victimProcessors),
-    panel("Memory, MiB", courses, (sample) => sample.victimMemoryBytes / 2 ** 20),
-    panel("Bandwidth left, Mbit/s", courses, (sample) => sample.bandwidthLeftMbit),
-    timePanel(courses),
-  ];
-  return [
-    { heading: "The victim over time", level: 2 },
-    {
-      text: `Scenario 2, n = ${courses[0]!.masters}. ${floodText(courses[0]!)} One connection of iperf3 takes what is left of its link all the time, which makes consensus slower than elsewhere on this page.`,
-    },
-    { picture: "The victim before, in and after a flood", file: "victim.svg", svg: chart(panels, "second") },
   ];
 }
 
@@ -145,6 +99,11 @@ function calmRow(calms: readonly Calm[]): string[] {
       "does not apply",
     ),
     known(
+      (calm) => calm.instancesPerRequest,
+      (count) => count.toFixed(1),
+      "not counted",
+    ),
+    known(
       (calm) => calm.messagesPerRequest,
       (count) => count.toFixed(1),
       "not counted",
@@ -156,6 +115,22 @@ function calmRow(calms: readonly Calm[]): string[] {
     ),
     String(calms.length),
   ];
+}
+
+/** Where the messages for a request to all masters come from. */
+function messagesBlocks(calms: readonly Calm[]): Block[] {
+  const own = calms.filter(({ system, without }) => system === "kmmr" && without === null);
+  const n = own[0]?.masters ?? 0;
+  const [bundle, instance] = [n - 1, (n + 1) * (n - 1)];
+  const sums = [...Map.groupBy(own, ({ delayMs }) => delayMs)].flatMap(([delayMs, same]) => {
+    const instances = medianOfKnown(same.map((calm) => calm.instancesPerRequest));
+    const messages = medianOfKnown(same.map((calm) => calm.messagesPerRequest));
+    if (instances === undefined || messages === undefined) return [];
+    return `${delayMs} ms apart, ${instances.toFixed(1)} instances make ${(n * bundle + instances * instance).toFixed(0)} where ${messages.toFixed(0)} were counted`;
+  });
+  if (sums.length === 0) return [];
+  const text = `**What it costs to trust no master.** A put at one master takes ${bundle + instance} messages: ${bundle} for its bundle, and ${instance} for an instance in two steps. Of a request to all, each master hands in a copy of its own, since it cannot know that another one will: up to ${n * bundle} messages. The leader proposes the first copy at once, and those that come later are ordered by further instances, which find the request done. By that sum, ${sums.join("; ")}; heartbeats are counted, too. If followers held their copies back for a moment, most of that could be saved, but a request that the leader does not get, or ignores, would wait so much longer: it is not built. Clients that ask one master, as Kubernetes does, do not pay this.`;
+  return [{ text }];
 }
 
 /** What the two-step way is worth in calm, and how the way to a decision follows the surroundings. */
@@ -177,6 +152,7 @@ export function stepsSection({ parts, delayMeans }: Results): Block[] {
     "calm, ms",
     "at a master",
     "in two steps",
+    "instances a request",
     "messages a request",
     "packets a request",
     "runs",
@@ -187,9 +163,10 @@ export function stepsSection({ parts, delayMeans }: Results): Block[] {
       text: `In quiet times all masters take part, and KmMR decides by the votes of all in two steps. As soon as one keeps the others waiting it goes over to three steps, for which a quorum is enough, and tries the short way again from time to time. ${apart} Messages are those between masters; packets are all that masters send. Compare the systems by "calm": "at a master" is a follower's time, which in etcd has two trips more than the leader's. etcd agrees on a copy for each member here; with its own client it would agree on one, and send fewer packets.`,
     },
     { table: [header, ...[...groups.values()].map(calmRow)], wordColumns: 1 },
+    ...messagesBlocks(calms),
   ];
   if (courses.length === 0) return blocks;
-  const shares = panel(
+  const shares = coursePanel(
     "Instances decided in two steps, %",
     courses,
     ({ fastShare }) => fastShare && 100 * fastShare,

@@ -1,0 +1,81 @@
+/** The paper's figure: KmMR beside an etcd that stands still. */
+import { formatMs } from "../bench/report.ts";
+import { floodedRows, type Judged, outcomeOf, standstillText, sweepsOf } from "./judged.ts";
+import { STANDSTILL } from "./limits.ts";
+import { membersOf, type Results, type Row, rowsOf } from "./results.ts";
+import { meanText, placeText, rateText, timesText } from "./words.ts";
+
+const GAIN = 1_000;
+
+/** How many times shorter KmMR's time is than etcd's, in a row that has both. */
+export function gainOf({ cells }: Row): number {
+  return cells.etcd!.meanMs / cells.kmmr!.meanMs;
+}
+
+/** The most that a long flood in scenario 1 shows, and what keeps it there. */
+function ceiling(results: Results): string[] {
+  const rows = rowsOf(results, "long").filter(({ scenario }) => scenario === 1);
+  const ofEtcd = rows.filter(({ cells }) => cells.etcd !== undefined);
+  if (ofEtcd.length === 0) return [];
+  const each = ofEtcd.map(
+    ({ allowedMbit, windowMs, cells }) =>
+      `${rateText(allowedMbit)} for ${windowMs / 1_000} s: ${meanText(cells.etcd!)} ms${cells.etcd!.hasNewLeader ? " †" : ""}`,
+  );
+  const findings = [`etcd's leader under longer floods in scenario 1: ${each.join("; ")}.`];
+  const kept = ofEtcd.filter(({ cells }) => !cells.etcd!.hasNewLeader);
+  const slowest = kept.toSorted((a, b) => b.cells.etcd!.meanMs - a.cells.etcd!.meanMs)[0];
+  if (slowest === undefined) return [...findings, "It kept its leader in none of them."];
+  const calmMs = rows.find(({ cells }) => cells.kmmr !== undefined)?.cells.kmmr?.calmMs;
+  if (calmMs === undefined) return findings;
+  const { meanMs, isAtLeast } = slowest.cells.etcd!;
+  const most = `The ceiling of what lasts: under a leader that stayed etcd was slowest at ${rateText(slowest.allowedMbit)} for ${slowest.windowMs / 1_000} s, ${isAtLeast ? "over " : ""}${timesText(meanMs / calmMs)} KmMR's calm of ${formatMs(calmMs)} ms.`;
+  if (meanMs / calmMs >= GAIN) return [...findings, most];
+  const lost = ofEtcd.length - kept.length;
+  const stronger =
+    lost === 0
+      ? "It did so in none of these floods."
+      : `In ${lost} of these ${ofEtcd.length} floods another one led afterwards (†).`;
+  return [
+    ...findings,
+    `${most} For ${GAIN}x each of its requests would have to take ${((GAIN * calmMs) / 1_000).toFixed(1)} s. But a leader of etcd steps down when it has not heard from a majority for an election time-out, 1 s, and then the flood is at a master that nobody needs. ${stronger}`,
+  ];
+}
+
+export function besideEtcd(results: Results): Judged {
+  const begins = sweepsOf(results, "etcd").map((sweep) => {
+    const { masters, scenario, victim } = sweep[0]!;
+    return {
+      who: `${membersOf("etcd", masters)} of etcd`,
+      text: `scenario ${scenario}, ${victim}: ${standstillText(sweep, "etcd")}`,
+    };
+  });
+  const findings = [...Map.groupBy(begins, ({ who }) => who)].map(
+    ([who, own]) => `${who}: ${own.map(({ text }) => text).join("; ")}.`,
+  );
+  const hasBoth = ({ cells }: Row) => cells.etcd !== undefined && cells.kmmr !== undefined;
+  const isStill = ({ cells }: Row) => cells.etcd!.growth >= STANDSTILL;
+  const still = floodedRows(results, "etcd").filter(hasBoth).filter(isStill);
+  for (const [scenario, own] of Map.groupBy(still, (row) => row.scenario)) {
+    const gains = own.map(gainOf);
+    findings.push(
+      `Where etcd stands still under a short flood in scenario ${scenario} (${own.length} of the cells) its time is ${timesText(Math.min(...gains))} to ${timesText(Math.max(...gains))} that of KmMR.`,
+    );
+  }
+  const long = rowsOf(results, "long").filter(hasBoth);
+  for (const row of long) {
+    const { etcd, kmmr } = row.cells;
+    const says = etcd!.isAtLeast && kmmr!.isAtLeast ? "both still waited at the end" : timesText(gainOf(row));
+    findings.push(
+      `Over ${row.windowMs / 1_000} s in scenario ${row.scenario} (${placeText(row)}): etcd ${meanText(etcd!)} ms, KmMR ${meanText(kmmr!)} ms: ${says}.`,
+    );
+  }
+  // A long flood speaks for its scenario: a short one caps the ratio.
+  const longStill = long.filter(isStill);
+  const judged = [
+    ...longStill,
+    ...still.filter((row) => !longStill.some(({ scenario }) => scenario === row.scenario)),
+  ];
+  const misses = judged.filter((row) => gainOf(row) < GAIN);
+  const goal = `KmMR's time is ${GAIN}x shorter than etcd's wherever etcd comes to a standstill`;
+  return { goal, outcome: outcomeOf(judged, misses), findings: [...findings, ...ceiling(results)] };
+}
