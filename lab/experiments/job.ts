@@ -5,7 +5,7 @@ import type { ExperimentOptions } from "./options.ts";
 import { membersOf, type PartName, type PartResults, type Point, type Stretches, TITLES } from "./results.ts";
 import type { Cast, Site } from "./stage.ts";
 import type { System } from "./subject.ts";
-import { WARM_UP_MAX_MS } from "./warm-up.ts";
+import { warmUpLimitMs } from "./warm-up.ts";
 
 /** What a job works with. */
 export interface Run {
@@ -55,7 +55,7 @@ export function jobOf(
 
 export function startMs({ system, masters }: Cast, { warmUpMaxMs }: ExperimentOptions): number {
   const warmUpMs = WARM_UP_MS[system] * (masters / 4) ** 2;
-  return START_MS[system] + Math.min(warmUpMs, WARM_UP_MAX_MS[system], warmUpMaxMs);
+  return START_MS[system] + Math.min(warmUpMs, warmUpLimitMs(system, masters, warmUpMaxMs));
 }
 
 export function stepsMs(steps: readonly Step[]): number {

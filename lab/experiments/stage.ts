@@ -10,7 +10,7 @@ import type { Flood } from "./floods.ts";
 import { type Network, type NetworkHost, startOn } from "./network.ts";
 import { membersOf, type Role, type Scenario } from "./results.ts";
 import { type Subject, type System, startSubject, tolerated } from "./subject.ts";
-import { warmUp } from "./warm-up.ts";
+import { warmUp, warmUpLimitMs } from "./warm-up.ts";
 import { WorkNodes } from "./work.ts";
 import { sharedNowMs } from "./work-node.ts";
 
@@ -103,7 +103,7 @@ export class Stage {
     const stage = new Stage(site, cast, subject, hosts, folder);
     try {
       await stage.work.untilAnswered(1, START_MAX_MS);
-      stage.isWarm = await warmUp(stage.work, system, site.warmUpMaxMs);
+      stage.isWarm = await warmUp(stage.work, system, warmUpLimitMs(system, cast.masters, site.warmUpMaxMs));
       if (site.isDelayed) await stage.setApart();
       await stage.mustSettle();
       return stage;

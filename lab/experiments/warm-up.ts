@@ -6,11 +6,8 @@ import { sharedNowMs } from "./work-node.ts";
 
 /** Code that is compiled while it runs stays at one speed for a while, long before its last: so at least so many requests. */
 const REQUESTS_MIN: Readonly<Record<System, number>> = { kmmr: 3_000, "bft-smart": 10_000, etcd: 300 };
-export const WARM_UP_MAX_MS: Readonly<Record<System, number>> = {
-  kmmr: 50_000,
-  "bft-smart": 100_000,
-  etcd: 6_000,
-};
+/** For each master: on a busy machine many warm-ups are not to take the time of the last parts. */
+const MAX_MS: Readonly<Record<System, number>> = { kmmr: 7_000, "bft-smart": 25_000, etcd: 1_500 };
 const STRETCH_MS = 500;
 /** So many of the last stretches are held against all before them. */
 const LAST_STRETCHES = 4;
@@ -24,9 +21,14 @@ export function hasStoppedFalling(timesMs: readonly number[]): boolean {
   return Math.min(...last) >= (1 - FALL) * Math.min(...earlier);
 }
 
+/** So long a cluster of that size may warm up. */
+export function warmUpLimitMs(system: System, masters: number, maxMs: number): number {
+  return Math.min(maxMs, MAX_MS[system] * masters);
+}
+
 /** Lets work nodes ask until their times have stopped falling; false where the time was over before. */
 export async function warmUp(work: WorkNodes, system: System, maxMs: number): Promise<boolean> {
-  const deadlineMs = sharedNowMs() + Math.min(maxMs, WARM_UP_MAX_MS[system]);
+  const deadlineMs = sharedNowMs() + maxMs;
   const timesMs: number[] = [];
   let requests = 0;
   while (sharedNowMs() < deadlineMs) {

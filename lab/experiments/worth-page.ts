@@ -126,10 +126,12 @@ function messagesBlocks(calms: readonly Calm[]): Block[] {
     const instances = medianOfKnown(same.map((calm) => calm.instancesPerRequest));
     const messages = medianOfKnown(same.map((calm) => calm.messagesPerRequest));
     if (instances === undefined || messages === undefined) return [];
-    return `${delayMs} ms apart, ${instances.toFixed(1)} instances make ${(n * bundle + instances * instance).toFixed(0)} where ${messages.toFixed(0)} were counted`;
+    const slowShare = 1 - (medianOfKnown(same.map((calm) => calm.fastShare)) ?? 1);
+    const sum = n * bundle + instances * (instance + slowShare * n * (n - 1));
+    return `${delayMs} ms apart, ${instances.toFixed(1)} instances make ${sum.toFixed(0)} where ${messages.toFixed(0)} were counted`;
   });
   if (sums.length === 0) return [];
-  const text = `**What it costs to trust no master.** A put at one master takes ${bundle + instance} messages: ${bundle} for its bundle, and ${instance} for an instance in two steps. Of a request to all, each master hands in a copy of its own, since it cannot know that another one will: up to ${n * bundle} messages. The leader proposes the first copy at once, and those that come later are ordered by further instances, which find the request done. By that sum, ${sums.join("; ")}; heartbeats are counted, too. If followers held their copies back for a moment, most of that could be saved, but a request that the leader does not get, or ignores, would wait so much longer: it is not built. Clients that ask one master, as Kubernetes does, do not pay this.`;
+  const text = `**What it costs to trust no master.** A put at one master takes ${bundle + instance} messages: ${bundle} for its bundle, and ${instance} for an instance in two steps. Of a request to all, each master hands in a copy of its own, since it cannot know that another one will: up to ${n * bundle} messages. The leader proposes the first copy at once, and those that come later are ordered by further instances, which find the request done. By that sum, ${sums.join("; ")}. The sum has the third step where one was taken, and leaves out heartbeats and whatever else masters send. If followers held their copies back for a moment, much of that might be saved, but a request that the leader does not get, or ignores, would wait so much longer: it is not built. Clients that ask one master, as Kubernetes does, do not pay this.`;
   return [{ text }];
 }
 

@@ -1,0 +1,64 @@
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { Bench } from "./bench.ts";
+import { jobsOf } from "./jobs.ts";
+import type { Step } from "./measure.ts";
+import { parseOptions } from "./options.ts";
+import type { Point, Scenario } from "./results.ts";
+import type { Site } from "./stage.ts";
+import { point, resultsOf } from "./test-results.ts";
+import { sharedNowMs } from "./work-node.ts";
+
+/** The points of the jobs of one part, where no cluster is started and each flood ends as said. */
+async function pointsOfJobs(
+  t: TestContext,
+  argv: string,
+  outcome: (step: Step) => Partial<Point> & { readonly meanMs: number },
+): Promise<Point[]> {
+  const own = resultsOf({ sweep: { points: [] } }).parts.sweep!;
+  t.mock.method(Bench.prototype, "ready", async () => undefined);
+  for (const { system, run } of jobsOf(parseOptions(argv.split(" ")))) {
+    const measure = async (scenario: Scenario, step: Step, onPoint: (point: Point) => void) => {
+      const { meanMs, ...more } = outcome(step);
+      const { victim, flood, windowMs, hasLane = false } = step;
+      onPoint(
+        point(system, scenario, step.mbit, meanMs, {
+          victim,
+          flood: flood?.name ?? null,
+          windowMs,
+          hasLane,
+          ...more,
+        }),
+      );
+    };
+    t.mock.method(Bench.prototype, "measure", measure);
+    const onPoint = (each: Point) => own.points.push(each);
+    await run({ site: {} as Site, untilMs: sharedNowMs() + 600_000, own, onPoint, check: () => {} });
+  }
+  return own.points;
+}
+
+test("a cell near the limit gets five runs in each scenario, and the others one", async (t) => {
+  const points = await pointsOfJobs(
+    t,
+    "--parts floods --only kmmr --floods syn,resets --victims leader",
+    ({ flood }) => ({
+      meanMs: flood?.name === "resets" ? 8 : 4,
+    }),
+  );
+  const runs = (flood: string) => points.filter((each) => each.flood === flood).length;
+  assert.deepEqual([runs("syn"), runs("resets")], [2, 10]);
+});
+
+test("where etcd loses its leader only in the long flood, it gets the next rate, and KmMR that one", async (t) => {
+  const points = await pointsOfJobs(t, "--parts long --scenarios 1", ({ mbit, windowMs }) => ({
+    meanMs: mbit,
+    hasNewLeader: mbit > 100 || (mbit === 100 && windowMs === 30_000),
+  }));
+  assert.deepEqual(
+    points
+      .filter(({ windowMs }) => windowMs === 30_000)
+      .map(({ system, allowedMbit }) => `${system} ${allowedMbit}`),
+    ["etcd 100", "etcd 70", "kmmr 70"],
+  );
+});
