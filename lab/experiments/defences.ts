@@ -18,6 +18,11 @@ export interface Defence extends Part {
 
 const ADMISSION = "src/transport/admission.ts";
 const GUARD = "src/grpc/http2/flood-guard.ts";
+const UNPACED: Patch = {
+  file: GUARD,
+  find: "if (this.#ownWaste.take(now, frames)) return;",
+  replace: "return;",
+};
 
 export const DEFENCES: readonly Defence[] = [
   {
@@ -68,7 +73,7 @@ export const DEFENCES: readonly Defence[] = [
   },
   {
     name: "resets",
-    rule: "a connection that asks and takes it back too often is closed",
+    rule: "a connection that asks and takes it back too often is read slowly, or closed",
     flood: "resets",
     scenario: 2,
     patches: [
@@ -77,11 +82,12 @@ export const DEFENCES: readonly Defence[] = [
         find: "if (!this.#resets.take(performance.now())) {",
         replace: "if (performance.now() < 0) {",
       },
+      UNPACED,
     ],
   },
   {
     name: "empty-frames",
-    rule: "a connection that sends frames without end that do nothing is closed",
+    rule: "a connection that sends frames without end that do nothing is read slowly, or closed",
     flood: "settings",
     scenario: 2,
     patches: [
@@ -90,6 +96,7 @@ export const DEFENCES: readonly Defence[] = [
         find: "if (!this.#idleFrames.take(performance.now(), 1 + streamsTouched / STREAMS_PER_FRAME)) {",
         replace: "if (performance.now() < streamsTouched - streamsTouched) {",
       },
+      UNPACED,
     ],
   },
 ];
