@@ -191,7 +191,10 @@ export class Cluster {
 
   /** The Byzantine members' common plan begins when its time has come. */
   planScheme(): void {
-    const { scheme } = this.#options;
+    const { scheme, rushFromMs } = this.#options;
+    if (rushFromMs !== undefined) {
+      for (const liar of this.byzantine) this.scheduler.at(rushFromMs, () => this.network.swift.add(liar));
+    }
     if (scheme === undefined) return;
     this.scheduler.at(FILL_AT_MS, () => this.#fill(scheme.filledKeys));
     this.scheduler.at(scheme.fromMs, () => this.ring?.begin());
@@ -228,7 +231,10 @@ export class Cluster {
     const options = this.#options;
     const diskPrng = prng.fork();
     // A liar says what it likes before anything is on its disk.
-    const disk = this.byzantine.has(member) && options.scheme !== undefined ? NO_DISK : options.disk;
+    const disk =
+      this.byzantine.has(member) && (options.scheme ?? options.rushFromMs) !== undefined
+        ? NO_DISK
+        : options.disk;
     return new Host({
       member,
       scheduler: this.scheduler,

@@ -24,6 +24,7 @@ const USAGE = `usage: npm run simulate -- [options]
   --siege NAME|all     a scheme of rushing liars against a quiet cluster: what do clients notice of it?
   --members N          with --siege: the size of the cluster (4 and 7); with --twins, too (4)
   --twins              seeds are the numbers of scenarios in which f members run as two processes each
+  --schemes            rushing liars with a common plan in every seed; with --views they rush without a plan
   --views              members change in every seed
   --rules              rules say who may change what, in every seed
   --doublecheck        run each seed twice and compare the runs
@@ -76,6 +77,7 @@ function readArguments(argv: readonly string[]): Arguments {
       count: { type: "boolean" },
       siege: { type: "string" },
       twins: { type: "boolean" },
+      schemes: { type: "boolean" },
       views: { type: "boolean" },
       rules: { type: "boolean" },
       members: { type: "string" },
@@ -96,6 +98,9 @@ function readArguments(argv: readonly string[]): Arguments {
   }
   if (output !== "text" && output !== "json")
     throw new UsageError(`--output is json or text, not "${output}"`);
+  if (values.schemes && (byzantine === "off" || mutant !== "" || values.mutants || values.twins)) {
+    throw new UsageError("--schemes does not go with --byzantine off, --twins or mutants");
+  }
   const members = wholeNumber(values.members, "members");
   if (members !== undefined && members < 4) throw new UsageError("--members is 4 or more");
   const seed = wholeNumber(values.seed, "seed");
@@ -109,6 +114,7 @@ function readArguments(argv: readonly string[]): Arguments {
       byzantine,
       mutant,
       twins: values.twins === true ? (members ?? 4) : undefined,
+      schemes: values.schemes ?? false,
       views: values.views ?? false,
       rules: values.rules ?? false,
     },
@@ -128,7 +134,8 @@ function replayCommand(seed: number, limits: OptionLimits): string {
   const mutant = limits.mutant === "" ? "" : ` --mutant ${limits.mutant}`;
   const twins = ` --twins --members ${limits.twins}`;
   const kind = limits.twins ? twins : limits.views ? " --views" : limits.rules ? " --rules" : "";
-  return `npm run simulate -- --seed ${seed}${kind}${byzantine}${mutant} --trace`;
+  const schemes = limits.schemes ? " --schemes" : "";
+  return `npm run simulate -- --seed ${seed}${kind}${schemes}${byzantine}${mutant} --trace`;
 }
 
 /** The command that runs all the seeds of these arguments again. */
@@ -139,6 +146,7 @@ function repeatCommand(args: Arguments): string {
     ...(siege.length > 0 && members.length === 1 ? ["--members", members[0]] : []),
     ...(single ? ["--seed", start] : ["--start", start, "--seeds", seeds]),
     ...(limits.twins ? ["--twins", "--members", limits.twins] : []),
+    ...(limits.schemes ? ["--schemes"] : []),
     ...(limits.views ? ["--views"] : []),
     ...(limits.rules ? ["--rules"] : []),
     ...(limits.byzantine === "mixed" ? [] : ["--byzantine", limits.byzantine]),

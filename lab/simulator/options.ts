@@ -95,6 +95,8 @@ export interface SimulationOptions {
   readonly safetyMs: number;
   /** What all Byzantine members do together, and from when on. */
   readonly scheme?: { readonly name: SchemeName; readonly fromMs: number; readonly filledKeys: number };
+  /** From when on the Byzantine members rush, where they have no scheme. */
+  readonly rushFromMs?: number;
   /** Members change: one change in so much time, and so many masters that may come. */
   readonly views?: { readonly meanMs: number; readonly spares: number };
   /** Whether rules say who may change what (parties.ts). */
@@ -123,6 +125,8 @@ export interface OptionLimits {
   /** Members change in every seed. */
   readonly views?: boolean;
   readonly rules?: boolean;
+  /** Every seed has f liars that follow a scheme; with views they only rush. */
+  readonly schemes?: boolean;
   readonly byzantine: "on" | "off" | "mixed";
   /** The planted bug that the seeds are to find, or "": they look where it hurts. */
   readonly mutant: string;
@@ -176,7 +180,7 @@ export function optionsOfSeed(seed: number, limits: OptionLimits): SimulationOpt
   const clockBoundMs = clock.pick([400, 1_500, DEFAULT_OPTIONS.clockBoundMs]);
   const safetyMs = drawSafetyMs(shape, focus, transfer);
   const byzantine = faultyMembers.some(({ kind }) => kind === "byzantine");
-  const scheme = byzantine && focus === undefined ? drawScheme(schemes, safetyMs) : {};
+  const scheme = byzantine && focus === undefined ? drawScheme(schemes, safetyMs, limits.schemes) : {};
   return {
     seed,
     n,
@@ -252,7 +256,8 @@ function drawFaulty(
       .slice(0, f)
       .map((member) => ({ member, kind: "byzantine", behaviours, zeal: prng.pick([0.3, 1, 1]) }));
   }
-  const byzantine = limits.byzantine === "on" || (limits.byzantine === "mixed" && seed % 2 === 1);
+  const byzantine =
+    limits.schemes || limits.byzantine === "on" || (limits.byzantine === "mixed" && seed % 2 === 1);
   if (byzantine) {
     const shared = drawBehaviours(prng, transfer);
     const alike = prng.chance(0.5);

@@ -5,9 +5,11 @@ import { logarithmic, type SimulationOptions } from "./options.ts";
 /** The same seed in a cluster whose members change. */
 export function withViews(options: SimulationOptions): SimulationOptions {
   const prng = new Prng(options.seed + 0x71e35);
-  const { scheme: _, ...others } = options;
+  const { scheme, ...others } = options;
   return {
     ...others,
+    // Schemes know one view only; the liars keep what needs none.
+    ...(scheme === undefined ? {} : { rushFromMs: scheme.fromMs }),
     faulty: options.faulty.map((member) =>
       // Two processes of one member are two clusters of views, too: that is left to the other seeds.
       member.kind === "byzantine"

@@ -38,7 +38,7 @@ export function optionsOf({
   if (limits.views || focus?.views) return withViews(options);
   // A planted bug is looked for where its focus says.
   if (limits.mutant !== "") return options;
-  if (seed % KINDS === 3) return withViews(options);
+  if (seed % KINDS === 3 && !limits.schemes) return withViews(options);
   return seed % KINDS === 4 ? withRules(options) : options;
 }
 

@@ -88,8 +88,12 @@ const CALCULATING: readonly SchemeName[] = ["delaying", "splitting"];
 const CALCULATING_SHARE = 0.25;
 
 /** In some seeds the liars follow a scheme, beside whatever each of them does for itself. */
-export function drawScheme(prng: Prng, safetyMs: number): Pick<SimulationOptions, "scheme"> {
-  if (!prng.chance(SCHEME_SHARE)) return {};
+export function drawScheme(
+  prng: Prng,
+  safetyMs: number,
+  isCertain = false,
+): Pick<SimulationOptions, "scheme"> {
+  if (!prng.chance(SCHEME_SHARE) && !isCertain) return {};
   const fromMs = safetyMs * (0.1 + prng.below(60) / 100);
   const scripted = prng.pick(ORDINARY_SCHEMES.filter((name) => !CALCULATING.includes(name)));
   const name = prng.chance(CALCULATING_SHARE) ? prng.pick(CALCULATING) : scripted;
