@@ -1,7 +1,8 @@
 /**
  * The law of execution: any bytes can be executed, by every member alike. Two stores get the same bytes, in the same
  * batches. One answers, keeps all in memory and is slow to clear away; the other answers nobody, keeps nothing, clears
- * at once and restarts now and then. Neither may throw, and both must change the same.
+ * at once and restarts now and then. Neither may throw, and both must change the same. The second does what all masters must: that is
+ * bounded for each operation.
  */
 
 import { toHex } from "../../src/base/bytes.ts";
@@ -11,7 +12,9 @@ import { NodeHasher } from "../../src/node/crypto.ts";
 import { MemoryEngine } from "../../src/storage/memory-engine.ts";
 import { encodeOperation } from "../../src/store/operation.ts";
 import { Store } from "../../src/store/store.ts";
+import type { OperationResult } from "../../src/store/types.ts";
 import { CROWD, Operations } from "./operations.ts";
+import { MeteredEngine } from "./work-meter.ts";
 
 /** Some more than one operation may touch. */
 const CROWD_SIZE = OPERATION_RECORDS_MAX + 100;
@@ -34,7 +37,7 @@ class Pair {
   readonly #prng: Prng;
   readonly #operations: Operations;
   readonly #answering: Store;
-  readonly #engine = new MemoryEngine();
+  readonly #engine = new MeteredEngine();
   #silent: Store;
   #batches = 0;
 
@@ -79,7 +82,9 @@ class Pair {
     const kinds = [this.#answering, this.#silent].map((store, i) => {
       store.beginBatch(timeMs);
       store.setAuthor(BigInt(this.#batches % 4));
-      const results = batch.map((bytes) => store.executeBytes(bytes, i === 0));
+      const results = batch.map((bytes) =>
+        i === 0 ? store.executeBytes(bytes) : this.#executeBounded(bytes),
+      );
       store.endBatch();
       // Only who answers can find that an answer is too large.
       return results.map((result) => (result.type !== "error" ? "done" : result.error)).join();
@@ -88,6 +93,17 @@ class Pair {
     const digests = [this.#answering, this.#silent].map((store) => toHex(store.takeBatchDigest()));
     if (digests[0] !== digests[1]) return "the same operations changed different things";
     return ++this.#batches % CHECKPOINT_BATCHES === 0 ? this.#checkpoint() : undefined;
+  }
+
+  /** Throws where the operation touches more than one may, beside a key for each of its own bytes. */
+  #executeBounded(bytes: Uint8Array): OperationResult {
+    const [result, work] = this.#engine.measure(() => this.#silent.executeBytes(bytes, false));
+    // A delete goes over its keys twice: to check, and to do it.
+    const touched = Math.max(work.scanned / 2, work.read, work.written);
+    if (touched > OPERATION_RECORDS_MAX + bytes.length) {
+      throw new Error(`too much work for ${toHex(bytes)}: ${JSON.stringify(work)}`);
+    }
+    return result;
   }
 
   /** Both have the same root, though one clears away what compactions left and the other hardly does. */

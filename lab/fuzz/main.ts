@@ -8,11 +8,14 @@ import { Gateway } from "../../src/gateway/gateway.ts";
 import { fuzzConnection, fuzzParsers } from "../../src/gateway/testing/fuzz.ts";
 import { fuzzTexts } from "../../src/gateway/testing/fuzz-text.ts";
 import { LocalBackend } from "../../src/gateway/testing/local-backend.ts";
+import { fuzzFrames } from "./frames.ts";
 import { fuzzPeerParsers } from "./peer-parsers.ts";
+import { fuzzRulesTexts } from "./rules-texts.ts";
 
 const USAGE = `usage: npm run fuzz -- [options]
   --seconds N    how long (60)
   --seed N       the first seed, the others follow (1)`;
+const FUZZERS = [fuzzParsers, fuzzPeerParsers, fuzzTexts, fuzzFrames, fuzzRulesTexts];
 const PARSER_ROUNDS = 5_000;
 const CONNECTIONS = 50;
 
@@ -30,7 +33,7 @@ async function fuzz(seconds: number, firstSeed: number): Promise<number> {
   try {
     for (; performance.now() < untilMs && faults.length === 0; seed++) {
       const prng = new Prng(seed);
-      for (const fuzzer of [fuzzParsers, fuzzPeerParsers, fuzzTexts]) inputs += fuzzer(prng, PARSER_ROUNDS);
+      for (const fuzzer of FUZZERS) inputs += fuzzer(prng, PARSER_ROUNDS);
       await Promise.all(Array.from({ length: CONNECTIONS }, () => fuzzConnection(prng, port)));
     }
   } catch (error) {

@@ -15,6 +15,7 @@ import type {
   RequestOp,
   TxnRequest,
 } from "../../src/store/types.ts";
+import { CompareResult, CompareTarget } from "../../src/store/types.ts";
 
 /** Where the fuzzer's many keys lie: ranges over them are near the bounds of one operation. */
 export const CROWD = "k/";
@@ -121,6 +122,7 @@ export class Operations {
       case 13:
         return { type: "auth", change: this.#authChange() };
       default:
+        if (prng.chance(0.01)) return { type: "txn", txn: this.#greedyTxn() };
         return { type: "txn", txn: prng.chance(0.01) ? this.#deepTxn() : this.#txn(4) };
     }
   }
@@ -206,6 +208,17 @@ export class Operations {
     if (kind < 4) return { type: "deleteRange", deleteRange: this.#deleteRange() };
     if (kind < 6) return { type: "range", range: this.#range() };
     return { type: "txn", txn: this.#txn(depthMax - 1) };
+  }
+
+  /** Compares that hold for all of the many keys, so that none ends early: chance hardly makes them. */
+  #greedyTxn(): TxnRequest {
+    const all = { key: CROWD, rangeEnd: "k0", target: CompareTarget.version, result: CompareResult.greater };
+    const compare = Array.from({ length: this.#prng.between(1, 8) }, () => ({
+      ...this.#compare(),
+      ...all,
+      number: 0,
+    }));
+    return { compare, success: [], failure: [] };
   }
 
   #deepTxn(): TxnRequest {

@@ -29,12 +29,15 @@ import { operatorsOf, viewChange } from "../../src/replica/testing/operator.ts";
 import { decodeViewChange, encodeViewChange } from "../../src/replica/view-change.ts";
 import {
   decodeManifest,
+  decodeMisc,
   decodeNode,
   encodeManifest,
+  encodeMisc,
   encodeNode,
   type Manifest,
   NODE_CHILDREN,
 } from "../../src/store/state-tree.ts";
+import { encodeHello, parseHello } from "../../src/transport/identity.ts";
 
 const SAMPLES = 200;
 
@@ -79,6 +82,15 @@ const child = fc.record({
 const manifest: fc.Arbitrary<Manifest> = fc.record({
   misc: fc.uint8Array(),
   top: fc.record({ level: fc.nat(3), nodes: fc.array(child, { maxLength: 3 }) }),
+});
+
+const misc = fc.record({
+  revision: fc.integer({ min: 9 }),
+  compactRevision: fc.integer({ min: -1, max: 9 }),
+  timeMs: arbitrary.number53,
+  resumedAtMs: arbitrary.number53,
+  rowCount: arbitrary.number53,
+  extra: fc.uint8Array(),
 });
 
 const clusterId = fc.bigInt(-9n, 9n);
@@ -160,6 +172,8 @@ const PARSERS: Readonly<Record<string, Parser>> = {
   "operation on the cluster": parser(decodeClusterOperation, encodeAnyOperation),
   "request for a state": parser(decodeRequest, encodeRequest),
   manifest: parser(decodeManifest, encodeManifest, manifest),
+  "rest of a state": parser(decodeMisc, encodeMisc, misc),
+  hello: parser(parseHello, encodeHello, fc.constantFrom("vote" as const, "bulk" as const)),
   "node of a state": parser(
     (bytes) => decodeNode(1, 1, bytes),
     (read) => encodeNode(1, 1, read),
