@@ -256,7 +256,7 @@ export class TestCluster {
     node.log = node.log.filter(({ sequence }) => sequence <= node.durable);
   }
 
-  start(member: number, state: "clean" | "uncertain" | "lost" = "clean"): void {
+  start(member: number, state: LogRecovery["state"] = "clean"): void {
     const node = this.nodes[member]!;
     node.incarnation += 1;
     node.up = true;
