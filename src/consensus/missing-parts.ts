@@ -154,7 +154,9 @@ function isUnderWay(core: Core, { origin, incarnation, seq }: Bundle, to: number
 function asHandedOn(core: Core, bundle: Bundle): Uint8Array {
   const { origin, incarnation, encoded } = bundle;
   if (origin !== core.self || incarnation === core.incarnation || core.validBundle(bundle)) return encoded;
+  const signature = core.pen.earlierBundle(bundle);
+  if (signature === undefined) return encoded;
   const signed = encoded.slice();
-  signed.set(core.pen.earlierBundle(bundle), signed.length - SIGNATURE_SIZE_BYTES);
+  signed.set(signature, signed.length - SIGNATURE_SIZE_BYTES);
   return signed;
 }

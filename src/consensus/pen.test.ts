@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { testHasher, testMembership, testSigner } from "../replica/testing/cluster.ts";
+import { put, TestCluster, testHasher, testMembership, testSigner } from "../replica/testing/cluster.ts";
 import { Pen } from "./pen.ts";
 
 const membership = testMembership(4);
@@ -84,4 +84,32 @@ test("a bundle's number, a checkpoint and a SYNC stand for one thing each", () =
   assert.equal(pen.checkpoint(64, other), undefined);
   assert.equal(pen.sync(2, other), undefined);
   assert.equal(refused.length, 3);
+});
+
+test("one DECIDED for an instance, and one bundle under a number of an earlier life", () => {
+  const { pen, refused } = newPen();
+  const earlier = (digest: Uint8Array) => pen.earlierBundle({ incarnation: 3, seq: 1, digest });
+  assert.ok(pen.decided(5, one, NOTHING) && pen.decided(5, one, NOTHING) && earlier(one));
+  for (let seq = 1; seq <= 300; seq++) pen.bundle(9, seq, other);
+  assert.equal(pen.decided(5, other, NOTHING), undefined);
+  assert.equal(earlier(other), undefined);
+  assert.ok(earlier(one));
+  assert.deepEqual(refused, ["a second DECIDED of instance 5", "a second bundle 1 of incarnation 3"]);
+});
+
+test("a DECIDED is still given for an instance that the pen has forgotten: who was away needs it", () => {
+  const { pen } = newPen();
+  for (let cid = 1; cid <= 600; cid++) pen.decided(cid, one, NOTHING);
+  assert.ok(pen.decided(1, one, NOTHING));
+});
+
+test("a restarted member's pen is told the decisions of its log", (context) => {
+  const cluster = new TestCluster(4);
+  cluster.submit(0, put("key", "value"));
+  cluster.run(100);
+  cluster.kill(1);
+  const restored = context.mock.method(Pen.prototype, "restoreDecision");
+  cluster.start(1);
+  const pen = restored.mock.calls[0]?.this as Pen;
+  assert.equal(pen.decided(1, other, NOTHING), undefined);
 });

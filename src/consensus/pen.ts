@@ -60,6 +60,11 @@ class Signed {
     return true;
   }
 
+  /** The same for what may be asked for at any time: under a name that is forgotten the caller is believed. */
+  allowsLate(first: number, second: number, digest: Uint8Array): boolean {
+    return this.allows(first, second, digest) || !this.has(first, second);
+  }
+
   has(first: number, second: number): boolean {
     return this.#find(first, second) !== undefined;
   }
@@ -96,6 +101,9 @@ export class Pen {
   readonly #syncs = new Signed();
   readonly #checkpoints = new Signed();
   readonly #bundles = new Signed();
+  /** Apart from those of this life, which would push them out at once. */
+  readonly #earlierBundles = new Signed();
+  readonly #decisions = new Signed();
   /** Ballots in which a WRITE, PROPOSE or SYNC of before the restart may be forgotten, for none is synced. */
   #burned = { regency: 0, upToCid: 0 };
   /** Regency of the last STOPDATA: no ACCEPT or logged WRITE in a lower one, for that says nothing of it. */
@@ -128,6 +136,11 @@ export class Pen {
   restoreStopData(regency: number, body: Uint8Array): void {
     this.#stopDatas.allows(regency, 0, this.#hasher.hash(body));
     this.#reportedIn = Math.max(this.#reportedIn, regency);
+  }
+
+  /** A decision in the log: its DECIDED may be out. */
+  restoreDecision(cid: number, digest: Uint8Array): void {
+    this.#decisions.allows(cid, 0, digest);
   }
 
   /** From now on nothing but what is restored is signed as a WRITE or SYNC of this regency, up to this instance. */
@@ -179,8 +192,14 @@ export class Pen {
     return this.#signer.sign(statement);
   }
 
-  /** Of a decision, which the caller holds: there is one for each instance, whoever asks. */
-  decided(cid: number, digest: Uint8Array, { executedCid, executionHash }: ExecutionReport): Uint8Array {
+  /** Of a decision, which the caller holds: a member that was away may need it for an old one. */
+  decided(
+    cid: number,
+    digest: Uint8Array,
+    { executedCid, executionHash }: ExecutionReport,
+  ): Uint8Array | undefined {
+    if (!this.#decisions.allowsLate(cid, 0, digest))
+      return this.#refuse(`a second DECIDED of instance ${cid}`);
     return this.#signer.sign(decidedStatement(this.#membership, cid, digest, executedCid, executionHash));
   }
 
@@ -221,7 +240,11 @@ export class Pen {
   }
 
   /** A bundle of an earlier life, which came back in a value that a quorum stands for: this member made it. */
-  earlierBundle(bundle: Pick<Bundle, "incarnation" | "seq" | "digest">): Uint8Array {
+  earlierBundle(bundle: Pick<Bundle, "incarnation" | "seq" | "digest">): Uint8Array | undefined {
+    const { incarnation, seq, digest } = bundle;
+    if (!this.#earlierBundles.allowsLate(incarnation, seq, digest)) {
+      return this.#refuse(`a second bundle ${seq} of incarnation ${incarnation}`);
+    }
     return this.#signer.sign(bundleStatement(this.#membership, bundle));
   }
 

@@ -189,6 +189,7 @@ function readLog(core: Core, log: Recovered): LogContent {
         break;
       case "decision": {
         const { cid, digest } = entry.certificate;
+        core.pen.restoreDecision(cid, digest);
         content.decisions.set(cid, entry);
         keep(cid, digest, entry.body, sequence);
         break;

@@ -89,6 +89,7 @@ export function signDecided(core: Core, cid: number): Extract<Message, { type: "
   if (digest === undefined || core.previousSequence > core.disk.durableSequence) return undefined;
   const report = executionFor(core, cid);
   const signature = core.pen.decided(cid, digest, report);
+  if (signature === undefined) return undefined;
   core.history.addAccept(cid, digest, { member: core.self, signature, ...report, late: true });
   return { type: "decided", cid, digest, ...report, signature };
 }

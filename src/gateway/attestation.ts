@@ -6,7 +6,8 @@ import { createHash } from "node:crypto";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import type { Store } from "../store/store.ts";
 
-const DOMAIN = "kmmr/attest/1";
+/** What the statement begins with. */
+export const ATTESTATION_DOMAIN = "kmmr/attest/1";
 const HASH_SIZE_BYTES = 32;
 export const CHALLENGE_SIZE_MAX_BYTES = 128;
 const KEY_SIZE_MAX_BYTES = 64 << 10;
@@ -56,7 +57,11 @@ export function attestationOf(
 
 /** The bytes to sign. */
 export function encodeAttestation({ clusterId, challenge, key, found }: Attestation): Uint8Array {
-  const writer = new Writer(256).byteString(DOMAIN).i64(clusterId).byteString(challenge).byteString(key);
+  const writer = new Writer(256)
+    .byteString(ATTESTATION_DOMAIN)
+    .i64(clusterId)
+    .byteString(challenge)
+    .byteString(key);
   writer.boolean(found !== undefined);
   if (found !== undefined) {
     writer.raw(found.valueHash).u53(found.createRevision).u53(found.modRevision);
@@ -68,7 +73,8 @@ export function encodeAttestation({ clusterId, challenge, key, found }: Attestat
 /** Throws DecodeError. */
 export function decodeAttestation(bytes: Uint8Array): Attestation {
   const r = new Reader(bytes);
-  if (r.byteString(DOMAIN.length) !== DOMAIN) throw new DecodeError("no statement about a key");
+  if (r.byteString(ATTESTATION_DOMAIN.length) !== ATTESTATION_DOMAIN)
+    throw new DecodeError("no statement about a key");
   const about = {
     clusterId: r.i64(),
     challenge: r.byteString(CHALLENGE_SIZE_MAX_BYTES),

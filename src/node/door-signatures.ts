@@ -1,8 +1,18 @@
 /** What the doors of the masters sign for each other, with the masters' own keys. */
+import { assert } from "../base/assert.ts";
+import { equalBytes } from "../base/bytes.ts";
+import { Writer } from "../base/codec.ts";
 import type { Signer, Verifier } from "../base/crypto.ts";
 import type { Member } from "../consensus/membership.ts";
+import { ATTESTATION_DOMAIN } from "../gateway/attestation.ts";
+import { TOKEN_DOMAIN } from "../gateway/auth/tokens.ts";
 import type { Signatures } from "../gateway/backend.ts";
 import type { Succession } from "../replica/succession.ts";
+
+/** Nothing else is signed here, so that no mistake of the door can sign a vote past the pen. */
+const BEGINNINGS = [TOKEN_DOMAIN, ATTESTATION_DOMAIN].map((domain) =>
+  new Writer().byteString(domain).finish(),
+);
 
 /** @param self number of this master */
 export function doorSignatures(
@@ -20,7 +30,11 @@ export function doorSignatures(
     return replica.cluster.convictions.shutOut.has(place) ? undefined : membership.members[place];
   };
   return {
-    sign: (statement) => signer.sign(statement),
+    sign(statement) {
+      const isOwn = BEGINNINGS.some((first) => equalBytes(statement.subarray(0, first.length), first));
+      assert(isOwn, "the door signs tokens and attestations only");
+      return signer.sign(statement);
+    },
     isTrusted: (memberId) => trusted(memberId) !== undefined,
     isSigned(memberId, statement, signature) {
       const member = trusted(memberId);

@@ -11,7 +11,8 @@ import { SIGNATURE_SIZE_BYTES } from "../../base/crypto.ts";
 import type { AuthBook, Caller } from "../../store/auth-book.ts";
 import type { Backend } from "../backend.ts";
 
-const DOMAIN = "kmmr/token/1";
+/** What the statement of a token begins with. */
+export const TOKEN_DOMAIN = "kmmr/token/1";
 const LIFE_MS = 300_000;
 /** Longer than any: the name of a user has a bound. */
 const LENGTH_MAX = 2048;
@@ -50,7 +51,7 @@ export class SimpleTokens implements TokenKind {
   }
 
   #statement(content: Uint8Array): Uint8Array {
-    return new Writer(256).byteString(DOMAIN).i64(this.#backend.clusterId).raw(content).finish();
+    return new Writer(256).byteString(TOKEN_DOMAIN).i64(this.#backend.clusterId).raw(content).finish();
   }
 
   callerOf(token: string, auth: AuthBook): Caller | undefined {
