@@ -95,9 +95,10 @@ function reportChanges(member: Member): void {
 
 /** Checks the config and the files it names, without starting anything. */
 async function checkConfig(options: NodeOptions): Promise<void> {
-  const { checkFiles } = await import("../node/member-files.ts");
+  const { checkFiles, checkHeapOfNewMaster } = await import("../node/member-files.ts");
   const config = await starting(async () => loadConfig(options.config));
   await starting(async () => checkFiles(config));
+  await starting(async () => checkHeapOfNewMaster(config, resolve(options.config)));
   console.log(options.output === "json" ? JSON.stringify(config) : `${options.config}: no problem found`);
 }
 
@@ -137,6 +138,11 @@ async function runNode(options: NodeOptions): Promise<void> {
   const early = await EarlyPort.take(host, port);
   // Loaded here only: the other commands do without all that a master is made of.
   const { Member } = await import("../node/member.ts");
+  // A demo is for any machine, and keeps nothing that anybody needs.
+  if (options.supervised !== true) {
+    const { checkHeapOfNewMaster } = await import("../node/member-files.ts");
+    await starting(async () => checkHeapOfNewMaster(config, resolve(options.config)));
+  }
   // No sooner, or V8 would spend its time on making the loader of modules quick.
   setV8Flags();
   const opened = await starting(() => Member.open(config, resolve(options.config), logger));
@@ -168,7 +174,7 @@ export function nodeCommand(): Command {
   const command = new Command("node")
     .description("run one master of a cluster, as its config file says, until SIGTERM or SIGINT")
     .requiredOption("-c, --config <file>", "config file of this master (kmmr init writes it)")
-    .option("--check", "only check the config file and the files it names")
+    .option("--check", "only check the config file, the files it names, and a new master's heap")
     .addOption(outputOption())
     .addOption(new Option("--supervised").hideHelp())
     .addOption(new Option("--remove-when-orphaned <folder>").hideHelp())

@@ -35,6 +35,11 @@ export function isBeforeFirstStart(configFolder: string, dataDir: string): boole
   return existsSync(join(configFolder, MARK_FILE)) && !hasIncarnation(dataDir);
 }
 
+/** The same, and no master has ever been started from this folder: not one whose disk was wiped, nor one of a cluster before. */
+export function wasNeverStarted(configFolder: string, dataDir: string): boolean {
+  return isBeforeFirstStart(configFolder, dataDir) && !existsSync(join(configFolder, RECORD_FILE));
+}
+
 export interface FirstStartOptions {
   /** Where the config file lies. */
   readonly configFolder: string;

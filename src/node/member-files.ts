@@ -6,6 +6,7 @@ import { accessSync, constants, readFileSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { equalBytes } from "../base/bytes.ts";
 import type { Membership } from "../consensus/membership.ts";
+import { INITIAL_SETTINGS } from "../replica/settings.ts";
 import type { SignedChange } from "../replica/signed-change.ts";
 import { certificateFingerprint } from "../transport/identity.ts";
 import type { LinkCredentials } from "../transport/tls.ts";
@@ -14,8 +15,10 @@ import { type NewView, parseView } from "./change-file.ts";
 import { readClientTls } from "./client-tls.ts";
 import { type Config, ConfigError } from "./config.ts";
 import { KeyError, NodeHasher, NodeSigner } from "./crypto.ts";
+import { wasNeverStarted } from "./first-start.ts";
 import { FolderError, fileProblem, makeFolder } from "./folder.ts";
-import { type Genesis, GenesisError, parseGenesis, toMembership } from "./genesis.ts";
+import { beginningOf, type Genesis, GenesisError, parseGenesis, toMembership } from "./genesis.ts";
+import { heapLimitNeededMib } from "./heap-limit.ts";
 import { pairProblems } from "./key-pair.ts";
 import { nearestName } from "./nearest-name.ts";
 import { firstMembers } from "./view-chain.ts";
@@ -41,6 +44,22 @@ export function checkFiles(config: Config): MemberFiles {
   readTokens(config);
   checkDataDir(config.dataDir);
   return files;
+}
+
+/**
+ * Throws ConfigError where a new cluster's master could not hold its quota. Later it only gets a warning (settings-warnings.ts): a
+ * master that may end some day is better than none now, and the quota in force may be another one than that of the genesis.
+ */
+export function checkHeapOfNewMaster(config: Config, configFile: string): void {
+  if (config.viewFile !== undefined || !wasNeverStarted(dirname(configFile), config.dataDir)) return;
+  const { genesis } = readGenesis(config.genesisFile, new NodeHasher());
+  const { quotaBytes = INITIAL_SETTINGS.quotaBytes } = beginningOf(genesis).settings;
+  const neededMib = heapLimitNeededMib(quotaBytes);
+  if (neededMib === undefined) return;
+  throw new ConfigError([
+    `the heap is too small for the quota of ${Math.ceil(quotaBytes / 2 ** 20)} MiB: give this master more memory, or start it with ` +
+      `NODE_OPTIONS=--max-old-space-size=${neededMib} if it has that much, or make the cluster with a smaller kmmr init --quota-mib`,
+  ]);
 }
 
 /** Throws ConfigError when the data directory, or the nearest folder above it that is there, is of no use. */

@@ -5,6 +5,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { INITIAL_SETTINGS } from "../replica/settings.ts";
+import { heapLimitNeededMib } from "./heap-limit.ts";
 import { heapLimitMib } from "./v8-flags.ts";
 
 test("the heap's limit fits the machine, or the container", () => {
@@ -13,6 +15,13 @@ test("the heap's limit fits the machine, or the container", () => {
   assert.equal(heapLimitMib(64 * gib, 4 * gib), 3072);
   // What a cgroup without a limit says.
   assert.equal(heapLimitMib(8 * gib, 2 ** 63), 4096);
+});
+
+test("a machine of 4 GiB gives the heap that the default quota needs, and a smaller one three quarters", () => {
+  const gib = 2 ** 30;
+  // The kernel keeps some for itself.
+  assert.equal(heapLimitMib(3.6 * gib, 0), heapLimitNeededMib(INITIAL_SETTINGS.quotaBytes, 0));
+  assert.equal(heapLimitMib(2 * gib, 0), 1536);
 });
 
 test("buffers that come and go do not have the whole heap collected", () => {

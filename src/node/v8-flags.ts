@@ -37,14 +37,19 @@ const YOUNG_GENERATION_FLAGS = ["--min-semi-space-size=16", "--max-semi-space-si
 const MIB = 2 ** 20;
 /** What V8's heap may take of a container's memory. */
 export const CONTAINER_HEAP_SHARE = 0.75;
+/** Not computed: this file is loaded before each start of a master, and the store must not be. A test compares the two. */
+const DEFAULT_QUOTA_HEAP_MIB = 2560;
 
 /**
  * Half of the machine's memory, for others live there, or three quarters of what a container may have. V8's own limit is
- * a quarter of the machine's: on one with 8 GiB the keys of a full quota would end the process.
+ * a quarter of the machine's: on one with 8 GiB the keys of a full quota would end the process. A small machine gives up
+ * to three quarters, too, for the heap that the default quota needs.
  */
 export function heapLimitMib(machineBytes: number, containerBytes: number): number {
   const isContained = containerBytes > 0 && containerBytes < machineBytes;
-  return Math.floor((isContained ? CONTAINER_HEAP_SHARE * containerBytes : 0.5 * machineBytes) / MIB);
+  if (isContained) return Math.floor((CONTAINER_HEAP_SHARE * containerBytes) / MIB);
+  const forDefaultBytes = Math.min(DEFAULT_QUOTA_HEAP_MIB * MIB, CONTAINER_HEAP_SHARE * machineBytes);
+  return Math.floor(Math.max(0.5 * machineBytes, forDefaultBytes) / MIB);
 }
 
 /** What Node has to be told when a master's process starts. */

@@ -1,0 +1,68 @@
+/** `kmmr node` as a real process: when it refuses to start, and how it ends when it cannot go on. */
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { writeDeployment } from "../node/deployment.ts";
+import { writeFirstStartMark } from "../node/first-start.ts";
+import { freePorts } from "./free-ports.ts";
+import { KMMR } from "./testing/demo.ts";
+import { fourMasters } from "./testing/masters.ts";
+
+const SMALL_HEAP = "--max-old-space-size=600";
+const LARGE_HEAP = "--max-old-space-size=2560";
+
+/** The config file of a new cluster's first master. */
+async function newMaster(context: TestContext): Promise<string> {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-node-"));
+  context.after(() => rmSync(folder, { recursive: true, force: true }));
+  await writeDeployment(folder, { masters: fourMasters(await freePorts(8)), clientTls: false });
+  return join(folder, "m1", "kmmr.yaml");
+}
+
+/** Runs a master to its end; it gets the signal once it has started. */
+async function run(
+  nodeFlags: readonly string[],
+  args: readonly string[],
+  signal: NodeJS.Signals = "SIGTERM",
+) {
+  const child = spawn(process.execPath, [...nodeFlags, KMMR, "node", "--output=json", "--config", ...args], {
+    env: { ...process.env, NODE_OPTIONS: "" },
+    stdio: ["ignore", "pipe", "pipe"],
+  });
+  let log = "";
+  child.stderr.on("data", (chunk) => (log += chunk));
+  // Its addresses are all that it prints there.
+  if (!args.includes("--check")) child.stdout.once("data", () => child.kill(signal));
+  child.stdout.resume();
+  await once(child, "close");
+  return { end: child.signalCode ?? child.exitCode, log };
+}
+
+test("a master that meets a fatal error says so in its last line, and ends by SIGABRT", async (context) => {
+  const plant = `data:text/javascript,process.on("SIGUSR2", () => { throw new Error("planted"); })`;
+  const { end, log } = await run([LARGE_HEAP, "--import", plant], [await newMaster(context)], "SIGUSR2");
+  assert.equal(end, "SIGABRT", log);
+  assert.match(log.trimEnd().split("\n").at(-1)!, /Error: planted.*this process cannot go on/);
+});
+
+test("a heap too small for the quota is refused by --check and at the first start, never at a later one", async (context) => {
+  const config = await newMaster(context);
+  const dataDir = join(dirname(config), "data");
+  for (const args of [[config, "--check"], [config]]) {
+    const { end, log } = await run([SMALL_HEAP], args);
+    assert.equal(end, 2, log);
+    assert.match(log, /quota of 2048 MiB: .*--max-old-space-size=2560.*--quota-mib/);
+  }
+  assert.ok(!existsSync(dataDir), "nothing is used up");
+  assert.equal((await run([LARGE_HEAP], [config])).end, 0);
+  // The restart that looks most like a first start.
+  rmSync(dataDir, { recursive: true });
+  writeFirstStartMark(dirname(config));
+  const { end, log } = await run([SMALL_HEAP], [config]);
+  assert.equal(end, 0, log);
+  assert.match(log, /the heap is too small for the quota/);
+});
