@@ -256,9 +256,7 @@ function drawFaulty(
       .slice(0, f)
       .map((member) => ({ member, kind: "byzantine", behaviours, zeal: prng.pick([0.3, 1, 1]) }));
   }
-  const byzantine =
-    limits.schemes || limits.byzantine === "on" || (limits.byzantine === "mixed" && seed % 2 === 1);
-  if (byzantine) {
+  if (limits.schemes || limits.byzantine === "on" || (limits.byzantine === "mixed" && seed % 2 === 1)) {
     const shared = drawBehaviours(prng, transfer);
     const alike = prng.chance(0.5);
     return order.slice(0, f).map((member) => ({

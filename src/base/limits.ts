@@ -16,6 +16,13 @@ export const MAX_MEMBERS = 31;
 
 /** Largest write of an etcd client, as etcd would marshal it: etcd's own limit. */
 export const REQUEST_SIZE_BYTES_MAX: number = 1.5 * MIB;
+/** Largest gRPC message that the door receives: etcd's own limit. */
+export const CLIENT_MESSAGE_SIZE_BYTES_MAX: number = 2 * MIB;
+/**
+ * Transactions that may stand in each other, the outermost included. One number for the door and for execution, which must read
+ * all that the door lets through.
+ */
+export const TXN_LEVELS_MAX = 129;
 /**
  * Bytes of all bundles of one value, and so of each. Voters refuse more, or a faulty leader or origin could have decided
  * what fits no record of the log, or no message to a member that was away: an instance fits one DECISIONS together
@@ -68,8 +75,23 @@ export const REVISION_SIZE_MAX_BYTES: number = 8 * MIB;
  */
 export const TOP_NODES_MAX = 65_536;
 
+// ---- users and roles (store/auth-book.ts), write rules (store/write-rules.ts)
+
+/** Of users and roles. */
+export const AUTH_NAME_SIZE_MAX_BYTES: number = KIB;
+/** A user with their roles: all are looked up for each request. */
+export const USER_SIZE_MAX_BYTES: number = 4 * KIB;
+/** A role with its permissions. */
+export const ROLE_SIZE_MAX_BYTES: number = 64 * KIB;
+/** All rows together; they are in the memory of every master, and outside of the quota. */
+export const AUTH_SIZE_MAX_BYTES: number = 4 * MIB;
+/** A text of write rules. */
+export const RULES_SIZE_MAX_BYTES: number = 32 * KIB;
+
 // ---- operations of the cluster itself
 
+/** The most bytes that a change of settings, or the choice of an execution, has. */
+export const CHANGE_SIZE_MAX_BYTES: number = KIB;
 /** One statement in evidence; most are short. */
 export const STATEMENT_SIZE_MAX_BYTES: number = 256 * KIB;
 /** The most keys that a cluster has for its operators. */
@@ -145,6 +167,30 @@ const NODE_SIZE_BYTES = 24 + DIGEST_SIZE_BYTES;
 /** Inner size, outer size, and what it means. */
 const FITS: readonly (readonly [number, number, string])[] = [
   [REQUEST_SIZE_BYTES_MAX, MAX_OPERATION_SIZE_BYTES, "a client's request fits an operation"],
+  [
+    REQUEST_SIZE_BYTES_MAX + ENVELOPE_BYTES,
+    CLIENT_MESSAGE_SIZE_BYTES_MAX,
+    "the door receives the largest request",
+  ],
+  [
+    REQUEST_SIZE_BYTES_MAX + AUTH_NAME_SIZE_MAX_BYTES + ENVELOPE_BYTES,
+    MAX_OPERATION_SIZE_BYTES,
+    "a request fits an operation beside the name of its user",
+  ],
+  [TXN_LEVELS_MAX, TXN_OPS_TOTAL_MAX, "the deepest transaction has no more operations than one may"],
+  [3 * AUTH_NAME_SIZE_MAX_BYTES, USER_SIZE_MAX_BYTES, "a user has room for a name, a password and a role"],
+  [2 * AUTH_NAME_SIZE_MAX_BYTES, ROLE_SIZE_MAX_BYTES, "a role has room for a name and a permission"],
+  [USER_SIZE_MAX_BYTES + ROLE_SIZE_MAX_BYTES, AUTH_SIZE_MAX_BYTES, "the largest user and role can be kept"],
+  [
+    RULES_SIZE_MAX_BYTES + ENVELOPE_BYTES,
+    REQUEST_SIZE_BYTES_MAX,
+    "a party can vote for the longest rules with a put",
+  ],
+  [
+    CHANGE_SIZE_MAX_BYTES + JOINT_SIGNATURE_MAX_BYTES + ENVELOPE_BYTES,
+    MAX_OPERATION_SIZE_BYTES,
+    "a change of settings fits an operation",
+  ],
   [MAX_OPERATION_SIZE_BYTES, MAX_BODIES_SIZE_BYTES - SIGNATURE_SIZE_BYTES, "an operation fits a bundle"],
   [
     MAX_OPERATIONS_PER_BUNDLE * OPERATION_LOAD_BYTES,

@@ -1,4 +1,4 @@
-import { REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
+import { CLIENT_MESSAGE_SIZE_BYTES_MAX, REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { NOISE_LIMITS, type NoiseLimits } from "./noisy-clients.ts";
 
 /** Every bound of the door. Defaults are etcd's where etcd has one. */
@@ -39,7 +39,7 @@ const MIB = 1024 * 1024;
 
 export const DEFAULT_LIMITS: GatewayLimits = {
   requestSizeBytesMax: REQUEST_SIZE_BYTES_MAX,
-  messageSizeBytesMax: 2 * MIB,
+  messageSizeBytesMax: CLIENT_MESSAGE_SIZE_BYTES_MAX,
   streamsPerConnectionMax: 4096,
   connectionsMax: 20_000,
   pendingRequestsPerClientMax: 8192,

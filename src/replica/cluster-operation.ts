@@ -5,7 +5,7 @@
 
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
-import { VIEW_CHANGE_SIZE_MAX_BYTES } from "../base/limits.ts";
+import { CHANGE_SIZE_MAX_BYTES, VIEW_CHANGE_SIZE_MAX_BYTES } from "../base/limits.ts";
 import { type Evidence, readEvidenceBytes, writeEvidence } from "../consensus/evidence.ts";
 import { encodeOperation } from "../store/operation.ts";
 import type { Operation } from "../store/types.ts";
@@ -62,7 +62,6 @@ const Tag = {
   witness: 0x16,
   moveLeader: 0x17,
 } as const;
-const CHANGE_SIZE_MAX_BYTES = 1024;
 
 /** Whatever may be ordered. */
 export type AnyOperation = Operation | ClusterOperation | BroadcastRequest;

@@ -2,7 +2,14 @@
  * Users and roles as etcd has them, by the rules of its auth store: rows of the replicated state, all of them in memory,
  * too. Where nothing was ever changed there are none, and nobody is asked who they are.
  */
+
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
+import {
+  AUTH_NAME_SIZE_MAX_BYTES,
+  AUTH_SIZE_MAX_BYTES,
+  ROLE_SIZE_MAX_BYTES,
+  USER_SIZE_MAX_BYTES,
+} from "../base/limits.ts";
 import { type Access, AccessCache } from "./auth-access.ts";
 import { type AuthChange, type Permission, readPermission, writePermission } from "./auth-change.ts";
 import { type Rows, RowTable } from "./rows.ts";
@@ -10,14 +17,6 @@ import { StoreErrorCode } from "./types.ts";
 
 /** The one who may do everything, and the role that says so. */
 export const ROOT = "root";
-/** A role with its permissions. */
-const ROLE_SIZE_MAX_BYTES = 64 * 1024;
-/** A user with their roles: all are looked up for each request. */
-const USER_SIZE_MAX_BYTES = 4 * 1024;
-/** All rows together; they are in the memory of every master, and outside of the quota. */
-const SIZE_MAX_BYTES = 4 * 1024 * 1024;
-/** Of users and roles. */
-const NAME_SIZE_MAX_BYTES = 1024;
 
 /** Who asks for something, as the master that was asked has found out. */
 export interface Caller {
@@ -62,7 +61,7 @@ export class AuthBook {
   readonly #sizesBytes = new Map<number, number>();
   #sizeBytes = 0;
   /** What users may do, worked out when they first ask after a change. */
-  readonly #access = new AccessCache(SIZE_MAX_BYTES);
+  readonly #access = new AccessCache(AUTH_SIZE_MAX_BYTES);
   /** 0 while there is no row. */
   #stateRow = 0;
   #isEnabled = false;
@@ -301,9 +300,9 @@ export class AuthBook {
   ): StoreErrorCode | undefined {
     const sizeBytes = encode(entry).length;
     const grownBytes = sizeBytes - (before === undefined ? 0 : this.#sizesBytes.get(before.row)!);
-    const isLong = entry.name.length > NAME_SIZE_MAX_BYTES;
+    const isLong = entry.name.length > AUTH_NAME_SIZE_MAX_BYTES;
     const rowMaxBytes = "roles" in entry ? USER_SIZE_MAX_BYTES : ROLE_SIZE_MAX_BYTES;
-    const isFull = isLong || sizeBytes > rowMaxBytes || this.#sizeBytes + grownBytes > SIZE_MAX_BYTES;
+    const isFull = isLong || sizeBytes > rowMaxBytes || this.#sizeBytes + grownBytes > AUTH_SIZE_MAX_BYTES;
     // What becomes smaller always can.
     if (isFull && grownBytes > 0) return StoreErrorCode.authFull;
     this.#write(before?.row ?? this.#rows.nextNumber(RowTable.auth), entry);

@@ -2,11 +2,13 @@
  * Canonical bytes of operations, as they stand in bundles: one tag byte, then the fields in the order of
  * types.ts. Decoding is strict: what it accepts encodes to the same bytes again.
  */
+
 import { readU32, toByteString } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
+import { TXN_LEVELS_MAX } from "../base/limits.ts";
 import { Slab } from "../base/slab.ts";
 import { readAuthChange, writeAuthChange } from "./auth-change.ts";
-import { isKnownCompare, TXN_OPS_MAX } from "./request-checks.ts";
+import { isKnownCompare } from "./request-checks.ts";
 import {
   type Compare,
   type CompareResult,
@@ -304,7 +306,7 @@ function writeTxn(writer: Writer, txn: TxnRequest): void {
 
 function readTxn(reader: Reader, depth: number): TxnRequest {
   // Every level takes at least one of the operations that a transaction may have.
-  if (depth > TXN_OPS_MAX + 1) throw new DecodeError("transactions nested too deep");
+  if (depth > TXN_LEVELS_MAX) throw new DecodeError("transactions nested too deep");
   const readOp = (from: Reader) => readRequestOp(from, depth);
   return {
     compare: reader.list(reader.remaining, readCompare),

@@ -6,7 +6,7 @@
  * may change all.
  */
 import { equalBytes, toByteString } from "../base/bytes.ts";
-import { REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
+import { REQUEST_SIZE_BYTES_MAX, RULES_SIZE_MAX_BYTES } from "../base/limits.ts";
 import type { Authors } from "./authors.ts";
 import type { KeyEntry } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
@@ -18,7 +18,6 @@ import {
   HISTORY_KEPT_MS,
   OWN_PREFIX,
   parseWriteRules,
-  RULES_SIZE_MAX_BYTES,
   type Rule,
   RulesTextError,
   type WriteRules,

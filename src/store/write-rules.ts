@@ -3,9 +3,8 @@
  * pattern and who may change what it matches. `*` in a pattern is one part of a path, and a `/` at its end stands for all below.
  * Of the patterns that match the longest counts; what none matches nobody may change.
  */
+import { RULES_SIZE_MAX_BYTES } from "../base/limits.ts";
 
-/** Bytes of a text. */
-export const RULES_SIZE_MAX_BYTES = 32 * 1024;
 const RULES_MAX = 1_000;
 /** Of those with a `*`: all of them are looked at for each key. */
 const WILD_RULES_MAX = 64;

@@ -2,6 +2,7 @@
  * Requests of etcd's KV service, read from the wire. Field numbers: api/etcdserverpb/rpc.proto.
  */
 
+import { TXN_LEVELS_MAX } from "../../base/limits.ts";
 import {
   type MessageShape,
   messageShape,
@@ -22,9 +23,6 @@ import {
 } from "../../store/types.ts";
 
 const NO_BYTES = Buffer.alloc(0);
-
-/** Operations nest at most as deep as a Txn has operations; what is deeper is refused as too many. */
-const TXN_DEPTH_MAX = 128;
 
 /** A Txn that nests deeper than any that could be executed. */
 export class TxnTooDeepError extends Error {
@@ -227,7 +225,7 @@ export function readTxnRequest(
   placeholder?: RequestOp,
   depth = 0,
 ): TxnRequest {
-  if (depth > TXN_DEPTH_MAX) throw new TxnTooDeepError();
+  if (depth >= TXN_LEVELS_MAX) throw new TxnTooDeepError();
   const compare: Compare[] = [];
   const success: RequestOp[] = [];
   const failure: RequestOp[] = [];
