@@ -89,6 +89,10 @@ test("the HTTP paths answer on the port of gRPC, over HTTP/1.1 and HTTP/2", asyn
   assert.equal(status, 200);
   const handled = 'grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="Put",grpc_code="OK"} 1';
   assert.ok(metrics.includes(`grpc_server_handled_total{${handled}`));
+  assert.ok(
+    metrics.includes('grpc_method="Put",grpc_code="DataLoss"} 0'),
+    "or the first error is no increase",
+  );
   for (const name of [
     "etcd_server_has_leader 1",
     "etcd_mvcc_db_total_size_in_bytes 20480",

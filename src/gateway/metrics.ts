@@ -68,11 +68,10 @@ function registerGrpc(registry: Registry, methods: readonly Method[]): void {
     type: "counter",
     samples: () =>
       methods.flatMap((method) =>
-        method.stats.handled.flatMap((value, code) =>
-          value === 0 && code !== 0
-            ? []
-            : [{ labels: { ...labels(method), grpc_code: GRPC_CODE_NAMES[code]! }, value }],
-        ),
+        method.stats.handled.map((value, code) => ({
+          labels: { ...labels(method), grpc_code: GRPC_CODE_NAMES[code]! },
+          value,
+        })),
       ),
   });
   registerComputed(registry, {

@@ -65,7 +65,10 @@ export function overviewOf(core: Core): Overview {
         decided,
         agrees: own && execution && equalBytes(own, execution.executionHash),
         isSuspect: suspect,
-        refusedWork: core.budget.refused(member) + core.originBudget.refused(member),
+        refusedWork:
+          core.budget.refused(member) +
+          core.originBudget.refused(member) +
+          core.unnamedBudget.refused(member),
       };
     }),
   };
