@@ -55,3 +55,18 @@ test("votes of older instances come back as they were given, also those that dif
   assert.equal(newest(4)[0]!.digest[0], 2);
   assert.deepEqual(newest(5), []);
 });
+
+test("the signature of a WRITE is still there 250 instances later, and not for ever", () => {
+  const archive = new VoteArchive();
+  const keep = (from: number, to: number) => {
+    for (let cid = from; cid <= to; cid++) {
+      const instance = new Instance(cid, 4);
+      instance.ballot(1).writes.add(fill(32, cid), { ...write(2), signature: fill(64, cid) });
+      archive.keep(instance);
+    }
+  };
+  keep(1, 251);
+  assert.deepEqual(archive.ballot(1, 1)?.writes.votes[2]?.vote.signature, fill(64, 1));
+  keep(252, 1_000);
+  assert.equal(archive.ballot(1, 1), undefined);
+});

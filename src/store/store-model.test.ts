@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { MemoryEngine } from "../storage/memory-engine.ts";
-import { NaiveModel } from "./naive-model.ts";
 import { decodeOperation, encodeOperation } from "./operation.ts";
 import { Store } from "./store.ts";
 import { operation, plain, range } from "./test-arbitraries.test.ts";
 import { rangeOf, weakHasher } from "./test-kit.ts";
+import { NaiveModel } from "./testing/naive-model.ts";
 import { type Operation, type RangeRequest, StoreError } from "./types.ts";
 
 type Step =

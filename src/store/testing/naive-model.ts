@@ -2,8 +2,8 @@
  * The store's rules once more, as plainly as they can be written: a whole copy of all keys per revision. The
  * tests hold the store against it.
  */
-import { compareBytes } from "../base/bytes.ts";
-import { checkTxn } from "./request-checks.ts";
+import { compareBytes } from "../../base/bytes.ts";
+import { checkTxn } from "../request-checks.ts";
 import type {
   Compare,
   DeleteRangeRequest,
@@ -17,7 +17,7 @@ import type {
   ResponseOp,
   StoreErrorCode,
   TxnRequest,
-} from "./types.ts";
+} from "../types.ts";
 
 type Keys = Map<string, KeyValue>;
 
