@@ -30,9 +30,18 @@ export function advance(core: Core): void {
 
 // ---- PROPOSE
 
+/**
+ * Whether heartbeats of a quorum have come, and so the reminders before them (reminder.ts). The first leader cannot tell by itself
+ * that it has begun once before, with another disk; after a restart with its own it hands over.
+ */
+function hasHeardQuorum({ peers, self, quorum }: Core): boolean {
+  return peers.filter(({ heardAtMs }, member) => member === self || heardAtMs > 0).length >= quorum;
+}
+
 function proposeIfLeader(core: Core): void {
   const { instance, regency } = core;
   if (!core.isLeader || instance.proposedIn >= regency || !core.mayWrite) return;
+  if (regency === 1 && core.lastDecided === 0 && !hasHeardQuorum(core)) return;
   const binding = core.installed.sync?.bindings.get(instance.cid);
   const kept = binding === undefined ? nextValue(core) : instance.values.get(binding.digestKey);
   // The PROPOSE is the leader's WRITE, too, so that it must hold what it proposes.

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { put, readKey, TestCluster } from "../replica/testing/cluster.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
+import { decodeMessage } from "./messages.ts";
 
 function write(cluster: TestCluster, through: number, count: number): void {
   for (let i = 0; i < count; i++) {
@@ -33,7 +34,10 @@ function comesBack(member: number, disk: "old" | "fresh"): void {
   cluster.start(member, disk === "old" ? "clean" : "fresh");
   // The others' word is slow.
   const held: [from: number, bytes: Uint8Array][] = [];
-  cluster.drop = (from, to, bytes) => to === member && held.push([from, bytes]) > 0;
+  // But for bundles, which have another lane.
+  cluster.drop = (from, to, bytes) =>
+    to === member && decodeMessage(bytes).type !== "bundle" && held.push([from, bytes]) > 0;
+  cluster.submit((member + 3) % 4, put("first of its origin", "value"));
   cluster.run(50);
   assert.equal(node.replica.serving, false, "the door takes no write that it could propose meanwhile");
   cluster.drop = () => false;

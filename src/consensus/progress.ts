@@ -187,13 +187,14 @@ export function linkUp(core: Core, peer: number): void {
   if (!linked && linkedAtMs > 0) core.peers[peer]!.returnedAtMs = core.monotonicMs;
   core.peers[peer]!.linked = true;
   core.peers[peer]!.linkedAtMs = core.monotonicMs;
+  // A faulty member may come and go fifty times a second, and have all that looked up and sent each time.
+  const mayCost = core.budget.allows(peer, core.monotonicMs);
+  if (mayCost) remind(core, peer);
   core.send(peer, ownHeartbeat(core));
   // After a restart this member is in a regency of which it does not know what that began with.
   if (core.installed.isSyncing) askNext(core, peer);
-  // A faulty member may come and go fifty times a second, and have all that looked up and sent each time.
-  if (!core.budget.allows(peer, core.monotonicMs)) return;
+  if (!mayCost) return;
   core.budget.charge(peer, LINK_UP_UNITS);
-  remind(core, peer);
   for (const bundle of core.outbox.all(peer, core.monotonicMs)) core.sendBytes(peer, bundle, "bulk");
   resendVotes(core, peer);
 }
