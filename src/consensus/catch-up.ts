@@ -10,6 +10,7 @@ import { type Bundle, decodeBundle } from "./bundle.ts";
 import { compareCertified } from "./contradictions.ts";
 import type { Core, Learner } from "./core.ts";
 import { adopt } from "./decision.ts";
+import { endsGap } from "./log-gap.ts";
 import type { DecidedInstance, DecisionCertificate, Message } from "./messages.ts";
 import { missingSizeBytes } from "./missing-parts.ts";
 import { lateMs } from "./outbox.ts";
@@ -172,6 +173,7 @@ export function answerLearners(core: Core): void {
 
 /** Sends decisions from `first` on, or a checkpoint behind them; false while there is no certificate for any. */
 function giveDecisions(core: Core, from: number, first: number): boolean {
+  if (endsGap(core, first) && giveDecisions(core, from, first + 1)) return true;
   // A view goes on from a state: who asks for more is new in it.
   if (first < core.history.first || first <= core.viewStart) {
     offerCheckpoint(core, from);

@@ -32,6 +32,7 @@ import {
   resumeSync,
 } from "./leader-change.ts";
 import { witness } from "./leader-watch.ts";
+import { withOwnValue } from "./log-gap.ts";
 import { encodeBundleMessage, type Message } from "./messages.ts";
 import { askForInstance, onBundleRequest, onValueRequest } from "./missing-parts.ts";
 import { laneFor } from "./outbox.ts";
@@ -228,7 +229,7 @@ export class Consensus {
         onDecisionsRequest(core, from, message.from);
         break;
       case "decisions":
-        onDecisions(core, from, message);
+        onDecisions(core, from, withOwnValue(core, message));
         break;
     }
   }

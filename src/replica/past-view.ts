@@ -63,11 +63,16 @@ export class PastView {
   }
 
   #decisions(first: number): Uint8Array[] {
-    const { decisions, endCid } = this.#options;
+    const { decisions, store, startCid, endCid } = this.#options;
     const run = decisions.from(first, endCid, this.#checker);
     if (run !== undefined) return [run];
     const kept = this.#checkpoint;
-    return kept !== undefined && kept.cid >= first ? [kept.proof] : [];
+    if (kept !== undefined && kept.cid >= first) return [kept.proof];
+    // Who has voted where this log has a gap needs only what came next (consensus/log-gap.ts). Once the next view has a
+    // state it is led there instead.
+    const isNeeded = first > Math.max(startCid, store.checkpoint()?.cid ?? 0);
+    const behindGap = isNeeded ? decisions.from(first + 1, endCid, this.#checker) : undefined;
+    return behindGap === undefined ? [] : [behindGap];
   }
 
   #state({ cid, request }: Extract<Message, { type: "stateRequest" }>): Uint8Array[] {

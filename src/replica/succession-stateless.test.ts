@@ -4,10 +4,11 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { decodeMessage } from "../consensus/messages.ts";
 import { isPlain, wrapAnnouncement } from "./envelope.ts";
 import type { SignedChange } from "./signed-change.ts";
 import { encodeRequest } from "./state-requests.ts";
-import { put, TestCluster } from "./testing/cluster.ts";
+import { put, readKey, TestCluster } from "./testing/cluster.ts";
 import { changeTo } from "./testing/operator.ts";
 
 const LIAR = 0;
@@ -93,3 +94,38 @@ test("questions for the state of the view before are answered within a budget", 
   cluster.run(1);
   assert.ok(answers > 0 && answers < 10_000, `${answers} answers`);
 });
+
+for (const restarts of [false, true]) {
+  test(`a gap in the log of the only member with the new state is closed by who voted there${restarts ? ", after a restart" : ""}`, () => {
+    const cluster = new TestCluster(4, { checkpointInstances: 1024 });
+    cluster.run(300);
+    // Member 2 votes and never hears what came of it. Member 1 executes that, and its log does not get it.
+    const isOutcome = (bytes: Uint8Array) =>
+      ["accept", "decided", "decisions"].includes(decodeMessage(bytes).type);
+    cluster.drop = (_from, to, bytes) => to === 2 && isOutcome(bytes);
+    cluster.stallDisk(1, true);
+    cluster.submit(3, put("gap", "v"));
+    cluster.run(30);
+    const executed = [1, 2].map((member) => cluster.nodes[member]!.replica.lastExecuted);
+    assert.deepEqual(executed, [1, 0]);
+    cluster.crash(2);
+    cluster.crash(1);
+    cluster.nodes[1]!.asked = cluster.nodes[1]!.durable;
+    cluster.stallDisk(1, false);
+    cluster.drop = () => false;
+    cluster.start(1);
+    cluster.run(300);
+    cluster.alter = (from, _to, bytes) => (from === LIAR && !isPlain(bytes) ? [] : undefined);
+    const signed = changeTo(cluster.membership, [0, 1, 2, 4]);
+    cluster.submit(1, { type: "changeMembers", ...signed });
+    cluster.run(3_000);
+    assert.equal(cluster.nodes[1]!.succession.membership.viewId, 2);
+    cluster.join(signed);
+    cluster.kill(3);
+    cluster.alter = (from) => (from === LIAR ? [] : undefined);
+    if (restarts) restart(cluster);
+    cluster.start(2);
+    assertGoesOn(cluster);
+    assert.deepEqual(readKey(cluster, 4, "gap"), [["v", 1]]);
+  });
+}
