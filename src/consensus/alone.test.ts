@@ -86,6 +86,30 @@ test("nor does it keep more where the liar shows it the votes of the others", ()
   assert.ok(decided >= 15 && decided < 30, `it keeps ${decided} decisions`);
 });
 
+test("nor does one that hears a quorum and can send nothing", () => {
+  const cluster = started({ checkpointInstances: 8, keptCheckpoints: 100 });
+  // The liar hands on decisions before the votes of the others come, never with the certificate that a checkpoint needs.
+  const isLate = (bytes: Uint8Array) =>
+    !["heartbeat", "checkpoint", "decisions"].includes(decodeMessage(bytes).type);
+  cluster.drop = (_from, to, bytes) => to === ALONE && isLate(bytes);
+  cluster.alter = (from) => (from === ALONE ? [] : undefined);
+  cluster.run(6_000);
+  for (let round = 0; round < 40; round++) {
+    write(cluster, decidedAt(cluster, 0) % 8 === 6 ? 3 : 2);
+    cluster.send(ALONE, LIAR, { type: "decisionsRequest", from: decidedAt(cluster, ALONE) + 1 });
+    cluster.run(20);
+  }
+  const decided = decidedAt(cluster, ALONE);
+  assert.equal(cluster.nodes[ALONE]!.replica.store.checkpoint(), undefined);
+  assert.ok(decided >= 15 && decided < 30, `it keeps ${decided} decisions`);
+  // Nothing is decided without it.
+  cluster.drop = () => false;
+  cluster.alter = () => undefined;
+  cluster.kill(LIAR);
+  write(cluster, 20, ALONE);
+  assert.ok(cluster.nodes[ALONE]!.replica.store.checkpoint()!.cid > 80);
+});
+
 test("a quorum whose checkpoints do not come goes on beyond that bound, with one that is late and after restarts", () => {
   const cluster = started({ checkpointInstances: 1_000 });
   write(cluster, 50);

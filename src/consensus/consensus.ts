@@ -7,6 +7,7 @@ import { assert } from "../base/assert.ts";
 import { DecodeError } from "../base/codec.ts";
 import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
 import { advance, presign } from "./agreement.ts";
+import { askWhoHears } from "./alone.ts";
 import { bundleDigest, encodeBundleBody, readBundle } from "./bundle.ts";
 import {
   answerLearners,
@@ -91,6 +92,7 @@ export class Consensus {
     // A learner takes whole instances alone.
     if (!core.isLearner) askForInstance(core);
     askForDecisions(core);
+    askWhoHears(core);
     signCertifying(core, true);
     keepCertified(core);
     answerLearners(core);

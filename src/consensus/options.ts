@@ -57,7 +57,7 @@ export interface ConsensusOptions {
    */
   readonly keptCheckpoints: number;
   /**
-   * A member that hears no quorum takes no decisions beyond so many bytes of them in memory (alone.ts). Twice this leaves room
+   * A member that no quorum answers takes no decisions beyond so many bytes of them in memory (alone.ts). Twice this leaves room
    * for some checkpoints below the size at which it would refuse its clients' writes (replica/bundling.ts).
    */
   readonly aloneHistorySizeBytes: number;

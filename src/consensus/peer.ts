@@ -11,6 +11,8 @@ export class Peer {
   /** The regency that it said it was in. */
   regency = 0;
   heardAtMs = 0;
+  /** When it last answered a fence, and so showed that it hears this member. */
+  answeredAtMs = 0;
   /** By how much its clock for agreed time, and that of its machine, was ahead of this member's then. */
   clockAheadMs = 0;
   machineAheadMs = 0;

@@ -600,6 +600,7 @@ export class Replica {
         this.#reads.onFence(from, message.nonce);
         break;
       case "fenceReply":
+        this.#core.peers[from]!.answeredAtMs = this.#core.monotonicMs;
         this.#reads.onReply(from, message);
         this.#probe.onReply(from, message);
         break;
