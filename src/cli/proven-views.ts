@@ -6,7 +6,7 @@ import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
 import { CallError, type EtcdClient } from "../client/etcd-client.ts";
 import { type Genesis, GenesisError } from "../node/genesis.ts";
 import { proveViews } from "../node/view-chain.ts";
-import type { WitnessedChange } from "../replica/cluster-state.ts";
+import type { WitnessedChange } from "../replica/witnesses.ts";
 import { askEach, callAny } from "./call-any.ts";
 import { CommandError } from "./exit-code.ts";
 import { viewsOf } from "./signing.ts";

@@ -15,7 +15,6 @@ import { GENESIS_FILE, OPERATOR_FOLDER, OPERATOR_KEY_FILE } from "../node/deploy
 import { type Genesis, GenesisError, parseGenesis } from "../node/genesis.ts";
 import { decodeRecovery } from "../node/recovery-order.ts";
 import { followViews, type KnownView } from "../node/view-chain.ts";
-import type { WitnessedChange } from "../replica/cluster-state.ts";
 import { decodeExecutionChoice } from "../replica/execution-choice.ts";
 import { decodeSettingsChange, SETTING_NAMES } from "../replica/settings.ts";
 import {
@@ -27,6 +26,7 @@ import {
   withSignature,
 } from "../replica/signed-change.ts";
 import { decodeViewChange, type MemberCard } from "../replica/view-change.ts";
+import type { WitnessedChange } from "../replica/witnesses.ts";
 import { askEach, callAny } from "./call-any.ts";
 import { partiesTaken } from "./card-party.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";

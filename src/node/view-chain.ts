@@ -3,7 +3,6 @@ import { equalBytes } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { type Membership, MembershipError } from "../consensus/membership.ts";
 import { successorStatement } from "../consensus/statements.ts";
-import type { WitnessedChange } from "../replica/cluster-state.ts";
 import {
   isApproved,
   type Operators,
@@ -18,6 +17,7 @@ import {
   signatoriesOfView,
   type ViewChange,
 } from "../replica/view-change.ts";
+import type { WitnessedChange } from "../replica/witnesses.ts";
 import { NodeHasher, NodeVerifier } from "./crypto.ts";
 import { type Genesis, GenesisError, toMembership } from "./genesis.ts";
 

@@ -39,6 +39,10 @@ export type ClusterRefusal =
   | "badSignature"
   /** Those that stay would be no quorum of the next view, and nobody else has the state. */
   | "tooManyNew"
+  /** Those that stay would be no quorum of this view, and only they can say that the next one came. */
+  | "tooManyGone"
+  /** Too few of those that stay have come to this view. */
+  | "notReady"
   /** A learner that shall vote has not got the state yet. Of the master that was asked alone: the others cannot all know. */
   | "notInSync"
   /** One in a bundle is looked at, and one that takes a check of signatures of each kind and member in a value. */

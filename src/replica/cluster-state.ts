@@ -32,14 +32,15 @@ import {
   signatoriesOf,
   writeOperators,
 } from "./signed-change.ts";
+import { NOT_SAID, whyNotReady } from "./view-readiness.ts";
 import type { View, Views } from "./views.ts";
-import { type Witness, Witnesses } from "./witnesses.ts";
+import { type WitnessedChange, Witnesses } from "./witnesses.ts";
 
 /**
  * The newest rules of execution that this program knows. Whoever changes what an operation does, or which are refused,
  * adds one, and leaves what was before in place for `ClusterState.rules` below it: masters are upgraded one by one.
  */
-export const EXECUTION_RULES = 8;
+export const EXECUTION_RULES = 9;
 /** The first rules with users and roles. */
 const AUTH_RULES = 2;
 /** The first rules by which a lease ends a moment after its time. */
@@ -54,6 +55,8 @@ export const DISSENT_RULES = 7;
 const EARLIER_STATEMENT_SIZE_BYTES: number = 128 << 10;
 /** The first rules that close the ways round the parties' rules (`Permits.isStrict`). */
 const STRICT_RULES = 8;
+/** The first rules by which a change of members waits until no liar is needed for it (view-readiness.ts). */
+const READY_RULES = 9;
 
 /** Least agreed time between two checkpoints out of turn. */
 const CHECKPOINT_ASKED_MS = 10_000;
@@ -70,13 +73,6 @@ export interface Beginning {
   readonly settings: Partial<Settings>;
   /** Rules that are in force without anybody's word; 1 if left out. */
   readonly rules?: number | undefined;
-}
-
-/** What made a view, and the members of the one before that say so. */
-export interface WitnessedChange extends SignedChange {
-  readonly witnesses: readonly Witness[];
-  /** So many prove it. */
-  readonly neededWitnesses: number;
 }
 
 export interface ClusterStateOptions {
@@ -104,6 +100,7 @@ export class ClusterState {
   #rules: number;
   /** Those that the instance before left: whether an instance ends the view is known before it is executed (`endsView`). */
   #rulesBefore: number;
+  #knownBefore: readonly number[];
   /** Agreed time when a member's wish for a checkpoint was last granted. */
   #checkpointAskedAtMs = 0;
   /** The newest rules that each member knows. */
@@ -121,6 +118,7 @@ export class ClusterState {
     this.#rulesBefore = this.#rules;
     this.#checkRules();
     this.#known = new Array(membership.n).fill(1);
+    this.#knownBefore = this.#known;
     this.#encoded = this.#changed();
   }
 
@@ -149,15 +147,7 @@ export class ClusterState {
 
   /** What the operators signed for each view behind this one, in order, and who says that it came. */
   viewsBehind(viewId: number): readonly WitnessedChange[] {
-    const { views, witnesses } = this;
-    return views.changesBehind(viewId).map((signed, index) => {
-      const before = Math.max(viewId, 1) + index;
-      return {
-        ...signed,
-        witnesses: witnesses.of(before + 1),
-        neededWitnesses: views.withId(before)!.f + 1,
-      };
-    });
+    return this.witnesses.behind(viewId);
   }
 
   /** Number of the rules by which all members execute. */
@@ -188,8 +178,10 @@ export class ClusterState {
     return this.#options.rules;
   }
 
-  /** Whether the others do not know yet which rules this member knows. */
+  /** Whether this member is to tell the others which rules it knows. */
   isNews(member: number): boolean {
+    // With its word the next change may come, and take away a witness that this view still needs.
+    if (this.#known[member] === NOT_SAID && !this.witnesses.areEnough) return false;
     return this.#known[member] !== this.#options.rules;
   }
 
@@ -244,6 +236,7 @@ export class ClusterState {
   /** An instance is about to be executed. */
   beginBatch(): void {
     this.#rulesBefore = this.#rules;
+    this.#knownBefore = this.#known;
   }
 
   /** A member says which rules it knows. Those that all know are in force from the next operation on: then true. */
@@ -311,13 +304,15 @@ export class ClusterState {
 
   /** Ends the view behind instance `cid` if the operator has signed it; else says why not, and changes nothing. */
   changeMembers(signed: SignedChange, cid: number): ClusterRefusal | undefined {
-    const view = this.readMembers(signed, this.#rulesBefore);
+    const view = this.readMembers(signed, this.#rulesBefore, this.#knownBefore);
     if (typeof view === "string") return view;
     this.#options.views.add(view, cid);
     this.#nextView = this.#options.views.current;
     this.#operators = view.operators!;
-    // All members know those in force, and say again what they know beyond them.
-    this.#known = new Array(view.membership.n).fill(this.#rules);
+    // All members know those in force, and say again what they know: that shows who has come to the view.
+    this.#known = new Array(view.membership.n).fill(
+      this.#rulesBefore >= READY_RULES ? NOT_SAID : this.#rules,
+    );
     this.#encoded = this.#changed();
     return undefined;
   }
@@ -341,8 +336,15 @@ export class ClusterState {
   }
 
   /** The next view, if it could be made now. */
-  readMembers(signed: SignedChange, rules: number = this.#rules): View | ClusterRefusal {
-    return this.#options.views.read(signed, this.#operators, rules >= RESCUE_RULES);
+  readMembers(
+    signed: SignedChange,
+    rules: number = this.#rules,
+    known: readonly number[] = this.#known,
+  ): View | ClusterRefusal {
+    const { views, membership } = this.#options;
+    const view = views.read(signed, this.#operators, rules >= RESCUE_RULES);
+    if (typeof view === "string" || rules < READY_RULES) return view;
+    return whyNotReady(membership, view.membership, known) ?? view;
   }
 
   /** Changes settings if the operator has signed it; else says why not, and changes nothing. */

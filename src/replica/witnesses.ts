@@ -8,6 +8,7 @@ import { SIGNATURE_SIZE_BYTES, type Verifier } from "../base/crypto.ts";
 import { successorStatement } from "../consensus/statements.ts";
 import type { Store } from "../store/store.ts";
 import type { ClusterRefusal } from "./cluster-operation.ts";
+import type { SignedChange } from "./signed-change.ts";
 import type { Views } from "./views.ts";
 
 /** Views behind the newest one for which members that are still there say it. */
@@ -20,6 +21,13 @@ export interface Witness {
   readonly member: number;
   /** Over both views. */
   readonly signature: Uint8Array;
+}
+
+/** What made a view, and the members of the one before that say so. */
+export interface WitnessedChange extends SignedChange {
+  readonly witnesses: readonly Witness[];
+  /** So many prove it. */
+  readonly neededWitnesses: number;
 }
 
 export interface WitnessesOptions {
@@ -40,6 +48,26 @@ export class Witnesses {
   /** Those of the view that came with this id. */
   of(viewId: number): readonly Witness[] {
     return this.#byView.get(viewId) ?? [];
+  }
+
+  /** What the operators signed for each view behind this one, in order, and who says that it came. */
+  behind(viewId: number): readonly WitnessedChange[] {
+    const { views } = this.#options;
+    return views.changesBehind(viewId).map((signed, index) => {
+      const before = Math.max(viewId, 1) + index;
+      return {
+        ...signed,
+        witnesses: this.of(before + 1),
+        neededWitnesses: views.withId(before)!.f + 1,
+      };
+    });
+  }
+
+  /** Whether the newest view has as many as prove that it came. */
+  get areEnough(): boolean {
+    const { views } = this.#options;
+    const { viewId } = views.current.membership;
+    return viewId === 1 || this.of(viewId).length > views.withId(viewId - 1)!.f;
   }
 
   /** The id of a view for which the word of this member, by its number, is wanted, with the digests that it signs; undefined for none. */

@@ -40,6 +40,14 @@ const REFUSALS: Readonly<Record<ClusterRefusal, GrpcStatus>> = {
     GrpcCode.failedPrecondition,
     "those that stay must be a quorum of the new members: change fewer at a time",
   ),
+  tooManyGone: status(
+    GrpcCode.failedPrecondition,
+    "those that stay must be a quorum of the present members: remove fewer at a time",
+  ),
+  notReady: status(
+    GrpcCode.failedPrecondition,
+    "too few of the masters that stay have caught up with the last change: see kmmr status",
+  ),
   notInSync: status(
     GrpcCode.failedPrecondition,
     "etcdserver: can only promote a learner member which is in sync with leader",

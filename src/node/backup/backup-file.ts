@@ -13,7 +13,7 @@ import { CertificateChecker } from "../../consensus/certificates.ts";
 import type { Membership } from "../../consensus/membership.ts";
 import { type CheckpointCertificate, decodeMessage } from "../../consensus/messages.ts";
 import type { BoltSource } from "../../gateway/snapshot/bolt-reader.ts";
-import type { WitnessedChange } from "../../replica/cluster-state.ts";
+import type { WitnessedChange } from "../../replica/witnesses.ts";
 import { type Child, leafOf, rootHash } from "../../store/state-tree.ts";
 import { hashNodes, newLayer, topOf } from "../../store/tree-layers.ts";
 import { NodeHasher, NodeVerifier } from "../crypto.ts";
