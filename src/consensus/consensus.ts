@@ -7,6 +7,7 @@ import { assert } from "../base/assert.ts";
 import { DecodeError } from "../base/codec.ts";
 import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
 import { advance, presign } from "./agreement.ts";
+import { askWhoHears } from "./alone.ts";
 import { bundleDigest, encodeBundleBody, readBundle } from "./bundle.ts";
 import {
   answerLearners,
@@ -32,6 +33,7 @@ import {
   resumeSync,
 } from "./leader-change.ts";
 import { witness } from "./leader-watch.ts";
+import { withOwnValue } from "./log-gap.ts";
 import { encodeBundleMessage, type Message } from "./messages.ts";
 import { askForInstance, onBundleRequest, onValueRequest } from "./missing-parts.ts";
 import { laneFor } from "./outbox.ts";
@@ -90,6 +92,7 @@ export class Consensus {
     // A learner takes whole instances alone.
     if (!core.isLearner) askForInstance(core);
     askForDecisions(core);
+    askWhoHears(core);
     signCertifying(core, true);
     keepCertified(core);
     answerLearners(core);
@@ -228,7 +231,7 @@ export class Consensus {
         onDecisionsRequest(core, from, message.from);
         break;
       case "decisions":
-        onDecisions(core, from, message);
+        onDecisions(core, from, withOwnValue(core, message));
         break;
     }
   }
