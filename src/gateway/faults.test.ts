@@ -4,7 +4,7 @@ import { once } from "node:events";
 import http2 from "node:http2";
 import test from "node:test";
 import type { EtcdClient } from "./testing/client.ts";
-import { type Fixture, KV, LEASE, startGateway, WATCH } from "./testing/fixture.ts";
+import { type Fixture, KV, LEASE, startGateway, until, WATCH } from "./testing/fixture.ts";
 
 const TIMEOUT_MS = 3_000;
 /** More than any request here asks of the backend. */
@@ -102,3 +102,32 @@ for (const [name, ask] of Object.entries(WAYS)) {
     await fixture.client.unary(`${KV}/Put`, { key: "b" });
   });
 }
+
+const COUNTED = { put: "submit", range: "fence", "stream of keep-alives": "submit" } as const;
+
+for (const [name, method] of Object.entries(COUNTED)) {
+  test(`${name}: a request that the backend throws at counts no longer for its client`, async (context) => {
+    const fixture = await startGateway(context, { limits: { pendingRequestsPerClientMax: 1 } });
+    const { mock } = context.mock.method(fixture.backend, method);
+    mock.mockImplementationOnce(() => assert.fail("planted"));
+    await WAYS[name]!(fixture);
+    assert.equal(mock.callCount(), 1);
+    await fixture.client.unary(`${KV}/Put`, { key: "b" });
+  });
+}
+
+test("a backend that throws and answers all the same gives its client no more room than it had", async (context) => {
+  const { backend, client } = await startGateway(context, { limits: { pendingRequestsPerClientMax: 1 } });
+  const put = () => client.unary(`${KV}/Put`, { key: "a" });
+  context.mock.method(backend, "submit").mock.mockImplementationOnce((_, done) => {
+    queueMicrotask(() => done("timeout"));
+    assert.fail("planted");
+  });
+  await assert.rejects(put());
+  backend.held = true;
+  const first = put();
+  await until(() => backend.waiting === 1);
+  await assert.rejects(put(), /too many requests/);
+  backend.release();
+  await first;
+});

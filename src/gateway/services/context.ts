@@ -76,21 +76,32 @@ export class ServiceContext {
     return true;
   }
 
-  /** Counts a request that waits for agreement, until `answered`; fails the call and returns false when its client has too many. */
-  begin(call: Call): boolean {
+  /**
+   * Has `ask` hand a request to the backend, and counts it until `answered` is called or `ask` throws. Fails the call instead when
+   * its client has too many.
+   */
+  counted(call: Call, ask: (answered: () => void) => void): void {
     const { client } = call;
     if (client.pendingRequests >= this.limits.pendingRequestsPerClientMax) {
       call.fail(BACKEND_STATUS.tooManyRequests);
-      return false;
+      return;
     }
-    if (!call.retain()) return false;
+    if (!call.retain()) return;
     client.pendingRequests++;
-    return true;
-  }
-
-  answered(call: Call): void {
-    call.client.pendingRequests--;
-    call.release();
+    let isCounted = true;
+    const answered = (): void => {
+      // A backend that has thrown may answer all the same.
+      if (!isCounted) return;
+      isCounted = false;
+      client.pendingRequests--;
+      call.release();
+    };
+    try {
+      ask(answered);
+    } catch (error) {
+      answered();
+      throw error;
+    }
   }
 
   /** Orders a write of so many bytes on the wire; `reply` gets a result that is no error. Throws StatusError. */
@@ -106,8 +117,8 @@ export class ServiceContext {
       return;
     }
     const name = nameOf(call, operation) ?? this.backend.nameRequest();
-    if (this.refused(call) || !this.begin(call)) return;
-    this.#order(call, operation, asked, name, reply);
+    if (this.refused(call)) return;
+    this.counted(call, (answered) => this.#order(call, operation, asked, name, answered, reply));
   }
 
   /**
@@ -119,6 +130,7 @@ export class ServiceContext {
     operation: Operation,
     asked: Operation,
     name: RequestName | undefined,
+    answered: () => void,
     reply: (result: OperationResult) => void,
   ): void {
     const { client } = call;
@@ -128,12 +140,13 @@ export class ServiceContext {
         // Users were changed meanwhile, perhaps through another master: who this is has to be looked up anew.
         call.attempt(() => {
           const again = this.access.asked(call, operation);
-          isAgain = authRevisionOf(again) > authRevisionOf(asked);
-          if (isAgain) this.#order(call, operation, again, name, reply);
+          if (authRevisionOf(again) <= authRevisionOf(asked)) return;
+          this.#order(call, operation, again, name, answered, reply);
+          isAgain = true;
         });
       }
       if (isAgain) return;
-      this.answered(call);
+      answered();
       if (call.finished) return;
       if (typeof result === "string") call.fail(BACKEND_STATUS[result]);
       else if (result.type === "error") call.fail(STORE_STATUS[result.error]);
@@ -175,13 +188,14 @@ export class ServiceContext {
       ready();
       return;
     }
-    if (!this.begin(call)) return;
-    this.backend.fence((error) => {
-      this.answered(call);
-      if (call.finished) return;
-      if (error === undefined) call.attempt(ready);
-      else call.fail(BACKEND_STATUS[error]);
-    });
+    this.counted(call, (answered) =>
+      this.backend.fence((error) => {
+        answered();
+        if (call.finished) return;
+        if (error === undefined) call.attempt(ready);
+        else call.fail(BACKEND_STATUS[error]);
+      }),
+    );
   }
 }
 

@@ -147,14 +147,15 @@ class KeepAliveStream implements StreamHandler {
     }
     const { client } = this.#call;
     const operation = access.asked(this.#call, { type: "leaseKeepAlive", id });
-    if (!this.#context.begin(this.#call)) return;
-    const answer: { frame: Buffer | undefined } = { frame: undefined };
-    this.#answers.push(answer);
-    const done = (result: OperationResult | BackendErrorCode): void => {
-      this.#context.answered(this.#call);
-      this.#call.attempt(() => this.#answered(answer, result));
-    };
-    backend.submit(operation, done, client);
+    this.#context.counted(this.#call, (answered) => {
+      const answer: { frame: Buffer | undefined } = { frame: undefined };
+      this.#answers.push(answer);
+      const done = (result: OperationResult | BackendErrorCode): void => {
+        answered();
+        this.#call.attempt(() => this.#answered(answer, result));
+      };
+      backend.submit(operation, done, client);
+    });
     this.#balance();
   }
 
