@@ -7,28 +7,43 @@ export function clientOf(socket: net.Socket): string {
   return `${placeOf(socket.remoteAddress ?? "")} ${fingerprintOf(socket)}`;
 }
 
-/** Of the client's certificate. Empty for none, and for one that no authority of ours has signed: anybody can make those. */
-export function fingerprintOf(socket: net.Socket): string {
-  if (!(socket instanceof tls.TLSSocket) || !socket.authorized) return "";
-  // Not getPeerX509Certificate: see transport/identity.ts.
-  return socket.getPeerCertificate()?.fingerprint256 ?? "";
-}
-
 /** In the subject of an operator's certificate, as its organization. */
 export const OPERATORS = "kmmr:operators";
 
+/** What a certificate says of its client. */
+interface Shown {
+  readonly fingerprint: string;
+  readonly isOperator: boolean;
+  readonly commonName: string;
+}
+
+/** Node makes a large object of a certificate each time that it is asked. */
+const shownOn = new WeakMap<net.Socket, Shown>();
+
+/** Reads the certificate of a connection in which TLS found no fault; whether there is one. Else its client is a stranger. */
+export function readCertificate(socket: tls.TLSSocket): boolean {
+  // Not getPeerX509Certificate: see transport/identity.ts.
+  const { raw, subject, fingerprint256: fingerprint } = socket.getPeerCertificate();
+  if (raw === undefined) return false;
+  const isOperator = [subject?.O].flat().includes(OPERATORS);
+  // As Go's, the last one where there are many.
+  shownOn.set(socket, { fingerprint, isOperator, commonName: [subject?.CN].flat().at(-1) ?? "" });
+  return true;
+}
+
+/** Of the client's certificate. Empty for none, and for one that no authority of ours has signed: anybody can make those. */
+export function fingerprintOf(socket: net.Socket): string {
+  return shownOn.get(socket)?.fingerprint ?? "";
+}
+
 /** Whether it is somebody who runs the cluster: by the certificate, or by reaching a port that asks for none. */
 export function isOperator(socket: net.Socket): boolean {
-  if (!(socket instanceof tls.TLSSocket)) return true;
-  const organization = socket.authorized ? socket.getPeerCertificate().subject?.O : undefined;
-  return [organization].flat().includes(OPERATORS);
+  return !(socket instanceof tls.TLSSocket) || shownOn.get(socket)?.isOperator === true;
 }
 
 /** The common name in the client's certificate, as etcd takes it for a user's: empty where it has none. */
 export function commonNameOf(socket: net.Socket): string | undefined {
-  if (!(socket instanceof tls.TLSSocket) || !socket.authorized) return undefined;
-  // As Go's, the last one where there are many.
-  return [socket.getPeerCertificate().subject?.CN].flat().at(-1) ?? "";
+  return shownOn.get(socket)?.commonName;
 }
 
 /**

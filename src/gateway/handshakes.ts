@@ -15,7 +15,7 @@ import {
 } from "node:tls";
 import { Gate } from "../transport/gate.ts";
 import { Quota } from "../transport/quota.ts";
-import { placeOf } from "./client-name.ts";
+import { placeOf, readCertificate } from "./client-name.ts";
 import { Places } from "./places.ts";
 
 /** About two milliseconds. */
@@ -176,7 +176,7 @@ export class Handshakes {
       const inner = socket as unknown as Inner;
       const isVerified = tls.requestCert === true && !inner._handle.verifyError();
       // Node finds no fault with a resumed session of TLS 1.3 in which no certificate was ever shown.
-      socket.authorized = isVerified && socket.getPeerCertificate().raw !== undefined;
+      socket.authorized = isVerified && readCertificate(socket);
       if (tls.requestCert && tls.rejectUnauthorized && !socket.authorized) socket.destroy();
       if (socket.destroyed) return;
       gate.open();

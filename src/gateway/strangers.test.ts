@@ -5,7 +5,8 @@ import type { AddressInfo } from "node:net";
 import test from "node:test";
 import tls from "node:tls";
 import { peerFingerprint } from "../transport/identity.ts";
-import { fingerprintOf } from "./client-name.ts";
+import { readCertificate } from "./client-name.ts";
+import { Places } from "./places.ts";
 import { createCertificates } from "./testing/certificates.ts";
 import { startGateway } from "./testing/fixture.ts";
 
@@ -14,6 +15,7 @@ const own = { cert: serverCert, key: serverKey, ca };
 
 test("who resumes a session without a certificate is served as a stranger", async (context) => {
   const { port } = await startGateway(context, { tls: { ...own, requireClientCert: false } });
+  const { mock } = context.mock.method(Places.prototype, "add");
   const dial = (more: tls.ConnectionOptions): tls.TLSSocket => {
     const socket = tls.connect({ port, host: "127.0.0.1", ca, minVersion: "TLSv1.3", ...more });
     context.after(() => socket.destroy());
@@ -25,9 +27,21 @@ test("who resumes a session without a certificate is served as a stranger", asyn
   const [answer] = await once(second, "data", { signal: AbortSignal.timeout(5000) });
   assert.ok(second.isSessionReused());
   assert.match(String(answer), /^HTTP\/1.1 200/);
+  // A known client gets the time of its handshake back.
+  assert.equal((mock.calls.at(-1)!.arguments[0] as tls.TLSSocket).authorized, false);
 });
 
-for (const nameOf of [peerFingerprint, fingerprintOf]) {
+test("a client's certificate is read once for a connection", async (context) => {
+  const { port } = await startGateway(context, { tls: { ...own, requireClientCert: true } });
+  const { mock } = context.mock.method(tls.TLSSocket.prototype, "getPeerCertificate");
+  const socket = tls.connect({ port, host: "127.0.0.1", ca, cert: clientCert, key: clientKey });
+  context.after(() => socket.destroy());
+  socket.on("error", () => {}).write("GET /version HTTP/1.1\r\nHost: x\r\n\r\n");
+  await once(socket, "data");
+  assert.equal(mock.calls.filter((call) => call.this !== socket).length, 1);
+});
+
+for (const nameOf of [peerFingerprint, readCertificate]) {
   test(`${nameOf.name} leaves the chain with the connection, which frees it`, async (context) => {
     const server = tls.createServer({ ...own, requestCert: true }).listen(0, "127.0.0.1");
     context.after(() => server.close());
