@@ -151,7 +151,7 @@ const WAYS: Readonly<Record<string, Way>> = {
   "the value of an observed leader": behind(`${ELECTION}/Observe`, plain(field(1, "e")), "e/1", MB),
   "the value of a candidate": behind(
     `${ELECTION}/Campaign`,
-    zipped(field(1, "e"), WITH_LEASE, field(3, LONG.slice(0, 700_000))),
+    zipped(field(1, "e"), WITH_LEASE, field(3, LONG)),
     "e/1",
     1,
   ),

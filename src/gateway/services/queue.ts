@@ -50,13 +50,8 @@ export async function takePlace(
 ): Promise<Place> {
   const own = lease === 0n ? await grantLease(client) : lease;
   const key = `${prefixOf(name)}${BigInt.asUintN(64, own).toString(16)}`;
-  const put = { key, value, lease: own };
-  const { header, succeeded, responses } = await client.ask(rpcs.txn, {
-    compare: [isAsItWas({ key })],
-    success: [{ request_put: put }],
-    failure: [{ request_put: { ...put, prev_kv: true } }],
-  });
-  const there = succeeded ? undefined : responses?.[0]?.response_put?.prev_kv;
+  // No transaction with a put in each branch: the value would count twice against the size of a request.
+  const { header, prev_kv: there } = await client.ask(rpcs.put, { key, value, lease: own, prev_kv: true });
   const revision = there?.create_revision ?? header?.revision ?? 0;
   return { key, lease: own, revision, header: header! };
 }
