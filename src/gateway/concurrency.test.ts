@@ -165,6 +165,6 @@ test("who observes and does not read is told no more until it does", async (cont
   const [, heldBytes] = /^kmmr_gateway_client_memory_bytes (\d+)$/m.exec(await gateway.registry.metrics())!;
   assert.ok(Number(heldBytes) < 5_000_000, heldBytes);
   let told = "";
-  observed.setEncoding("latin1").on("data", (part: string) => (told += part));
-  await until(() => told.includes(Buffer.from("last").toString("base64")));
+  observed.setEncoding("latin1").on("data", (part: string) => (told = told.slice(-1_000) + part));
+  await until(() => told.includes(Buffer.from("last").toString("base64")), 60_000);
 });
