@@ -69,7 +69,7 @@ export class Http2Connection {
     this.#events = events;
     this.#floods = new FloodGuard(limits.resetBurst, limits.resetRatePerSecond);
     this.#receiveWindowBytes = limits.connectionWindowBytes;
-    this.#headers = new HeaderBlocks(limits.headerListSizeBytesMax);
+    this.#headers = new HeaderBlocks(limits.headerListSizeBytesMax, (bytes) => this.memory.add(bytes));
     this.#handshakeTimer = setTimeout(() => this.destroy(), limits.handshakeTimeoutMs);
     this.#handshakeTimer.unref();
     socket.on("data", (chunk) => this.#receive(chunk as Buffer));

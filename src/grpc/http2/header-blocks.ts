@@ -1,5 +1,5 @@
 /** Puts header blocks together that come in several frames. */
-import { ownCopy } from "../held-bytes.ts";
+import { type CountBytes, HeldBytes } from "../held-bytes.ts";
 import { ErrorCode, Flag } from "./constants.ts";
 import { unpadded } from "./frame-reader.ts";
 import { ConnectionError } from "./protocol-error.ts";
@@ -14,18 +14,19 @@ export interface HeaderBlock {
 
 export class HeaderBlocks {
   readonly #sizeBytesMax: number;
-  #parts: Buffer[] = [];
-  #sizeBytes = 0;
+  readonly #held: HeldBytes;
+  #frames = 0;
   #streamId = 0;
   #endStream = false;
 
-  constructor(sizeBytesMax: number) {
+  constructor(sizeBytesMax: number, count: CountBytes) {
+    this.#held = new HeldBytes(count);
     this.#sizeBytesMax = sizeBytesMax;
   }
 
   /** A block was begun: nothing but its continuation may come. */
   get pending(): boolean {
-    return this.#parts.length > 0;
+    return this.#frames > 0;
   }
 
   /** Takes a HEADERS frame. Returns the block if it is complete. Throws ConnectionError. */
@@ -38,9 +39,8 @@ export class HeaderBlocks {
     }
     const endStream = (flags & Flag.endStream) !== 0;
     if ((flags & Flag.endHeaders) !== 0) return { streamId, endStream, bytes };
-    // Copies: a view of a few bytes keeps all that came with them.
-    this.#parts = [ownCopy(bytes)];
-    this.#sizeBytes = bytes.length;
+    this.#held.add(bytes);
+    this.#frames = 1;
     this.#streamId = streamId;
     this.#endStream = endStream;
     return undefined;
@@ -51,14 +51,14 @@ export class HeaderBlocks {
     if (!this.pending || this.#streamId !== streamId) {
       throw new ConnectionError(ErrorCode.protocolError, "a continuation of nothing");
     }
-    this.#parts.push(ownCopy(payload));
-    this.#sizeBytes += payload.length;
-    if (this.#parts.length > CONTINUATIONS_MAX || this.#sizeBytes > this.#sizeBytesMax) {
+    if (++this.#frames > CONTINUATIONS_MAX || this.#held.sizeBytes + payload.length > this.#sizeBytesMax) {
       throw new ConnectionError(ErrorCode.enhanceYourCalm, "headers too long");
     }
+    this.#held.add(payload);
     if ((flags & Flag.endHeaders) === 0) return undefined;
-    const bytes = Buffer.concat(this.#parts);
-    this.#parts = [];
+    const { bytes } = this.#held;
+    this.#held.clear();
+    this.#frames = 0;
     return { streamId, endStream: this.#endStream, bytes };
   }
 }

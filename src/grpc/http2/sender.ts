@@ -43,6 +43,8 @@ export class FrameSender {
   #closed = false;
   /** Counted for what the next flush, or one before it, hands to the socket. */
   #lentBytes = 0;
+  /** Counted for what has piled up in the socket: answers to control frames belong to no stream. */
+  #backlogBytes = 0;
   readonly #memory: ConnectionMemory;
   readonly #gate: ReadGate;
   readonly #onFault: (error: unknown) => void;
@@ -273,10 +275,19 @@ export class FrameSender {
     if (waiting > SOCKET_BUFFER_BYTES) this.#congested = true;
     else if (this.#ready.size > 0) this.pump();
     if (waiting > SOCKET_BUFFER_BYTES_MAX) this.#gate.hold(Hold.unreadAnswers);
+    // Of less the socket would not say when it is gone.
+    if (this.#socket.writableNeedDrain) this.#countBacklog(waiting);
+  }
+
+  #countBacklog(sizeBytes: number): void {
+    const moreBytes = sizeBytes - this.#backlogBytes;
+    this.#backlogBytes = sizeBytes;
+    this.#memory.add(moreBytes);
   }
 
   #socketDrained(): void {
     this.#congested = false;
+    this.#countBacklog(0);
     this.#gate.release(Hold.unreadAnswers);
     this.pump();
   }

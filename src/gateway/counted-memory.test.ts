@@ -1,0 +1,123 @@
+/** What is too little for kept-memory.test.ts to see in the memory of this process is counted all the same. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
+import net from "node:net";
+import { Duplex } from "node:stream";
+import test, { type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { FrameType } from "../grpc/http2/constants.ts";
+import { ClientMemory } from "../grpc/memory.ts";
+import { frameBytes } from "../grpc/testing/raw-client.ts";
+import { Lane } from "../grpc/turns.ts";
+import { Passwords } from "./auth/passwords.ts";
+import { WebSocketExchange } from "./json/websocket-exchange.ts";
+import { startGateway, until } from "./testing/fixture.ts";
+import { FrameCaller, field, zipped } from "./testing/frame-caller.ts";
+
+const CONNECTION_SIZE_BYTES = 64 * 1024;
+
+/** `counts` waits until what clients hold is counted within these bounds. */
+async function start(context: TestContext) {
+  const sockets: net.Socket[] = [];
+  context.after(() => {
+    for (const socket of sockets) socket.destroy();
+  });
+  const { port, gateway, backend } = await startGateway(context);
+  const counts = async (least: number, most = Number.POSITIVE_INFINITY): Promise<number> => {
+    for (const endMs = performance.now() + 5_000; ; await sleep(5)) {
+      const line = await gateway.registry.getSingleMetricAsString("kmmr_gateway_client_memory_bytes");
+      const sizeBytes = Number(/ (\d+)$/.exec(line)![1]);
+      if (sizeBytes >= least && sizeBytes <= most) return sizeBytes;
+      assert.ok(performance.now() < endMs, `${sizeBytes} bytes are counted`);
+    }
+  };
+  const ask = async (head: string): Promise<net.Socket> => {
+    const socket = net.connect(port, "127.0.0.1");
+    sockets.push(socket);
+    socket.write(`${head}\r\nHost: x\r\n\r\n`);
+    await once(socket, "data");
+    return socket;
+  };
+  const caller = (): FrameCaller => {
+    const made = new FrameCaller(port);
+    sockets.push(made.raw.socket);
+    return made;
+  };
+  return { backend, counts, ask, caller };
+}
+
+test("a connection with HTTP/1.1 counts while it asks nothing", async (context) => {
+  const { counts, ask } = await start(context);
+  const socket = await ask("GET /version HTTP/1.1");
+  await counts(CONNECTION_SIZE_BYTES, CONNECTION_SIZE_BYTES);
+  socket.destroy();
+  await counts(0, 0);
+});
+
+test("the headers of a WebSocket count while it is open", async (context) => {
+  const { counts, ask } = await start(context);
+  const upgrade = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13";
+  const socket = await ask(
+    `GET /v3/watch HTTP/1.1\r\n${upgrade}\r\nSec-WebSocket-Key: ${"a".repeat(15_000)}`,
+  );
+  await counts(CONNECTION_SIZE_BYTES + 15_000);
+  socket.destroy();
+  await counts(0, 0);
+});
+
+test("each frame of a WebSocket counts, with more than its bytes, until it is written", async () => {
+  const unwritten: (() => void)[] = [];
+  const socket = new Duplex({
+    read: () => {},
+    write: (_chunk, _encoding, done) => void unwritten.push(done),
+  });
+  const memory = new ClientMemory(1024 ** 3).connect("client", () => {});
+  const exchange = new WebSocketExchange(
+    { url: "/v3/watch", headers: {}, rawHeaders: [] } as unknown as IncomingMessage,
+    Object.assign(socket, { setTimeout: () => {} }),
+    { memory, lane: new Lane() },
+    1_000,
+    assert.ifError,
+  );
+  const beforeBytes = memory.sizeBytes;
+  for (let i = 0; i < 100; i++) exchange.write("a\n");
+  assert.ok(memory.sizeBytes - beforeBytes > 100 * 200);
+  while (unwritten.length > 0) unwritten.shift()!();
+  await new Promise(setImmediate);
+  assert.equal(memory.sizeBytes, beforeBytes);
+});
+
+test("headers that wait for their continuation count", async (context) => {
+  const { counts, caller } = await start(context);
+  const { raw } = caller();
+  const part = Buffer.alloc(16_000);
+  const more = frameBytes(FrameType.continuation, 0, 1, part);
+  raw.send(frameBytes(FrameType.headers, 0, 1, part), more, more);
+  await counts(CONNECTION_SIZE_BYTES + 3 * part.length);
+  raw.socket.destroy();
+  await counts(0, 0);
+});
+
+test("a password that waits for bcrypt counts, also when its call is over", async (context) => {
+  const { backend, counts, caller } = await start(context);
+  for (const change of [
+    { type: "addUser", name: "root", hasPassword: true, passwordHash: new Uint8Array(60) },
+    { type: "addRole", name: "root" },
+    { type: "grantRole", name: "root", role: "root" },
+    { type: "enable" },
+  ] as const) {
+    backend.execute({ type: "auth", change });
+  }
+  const checked = Promise.withResolvers<boolean>();
+  const { mock } = context.mock.method(Passwords.prototype, "matches", () => checked.promise);
+  const client = caller();
+  const request = zipped(field(1, "root"), field(2, "a".repeat(1_000_000)));
+  const streamId = client.call("/etcdserverpb.Auth/Authenticate", request);
+  await until(() => mock.callCount() === 1);
+  client.reset(streamId);
+  await client.read();
+  await counts(1_000_000);
+  checked.resolve(false);
+  await counts(CONNECTION_SIZE_BYTES, CONNECTION_SIZE_BYTES);
+});
