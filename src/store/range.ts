@@ -2,8 +2,10 @@
  * Range reads, with etcd's order of work: range, then revision filters, then sorting, then the limit.
  */
 import { compareBehind, compareBytes, sharedLength } from "../base/bytes.ts";
+import { REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { existedAt, type KeyEntry, ORDINARY_SIZE_BYTES } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
+import { recordSizeBytes } from "./record.ts";
 import {
   type KeyValue,
   type RangeRequest,
@@ -89,9 +91,8 @@ function readCurrent(
     const entry = space.live(key);
     if (entry === undefined) return { revision, kvs: [], more: false, count: 0 };
     if (countOnly) return { revision, kvs: [], more: false, count: 1 };
-    const kv = withValue ? space.keyValue(entry) : keyOfEntry(entry);
-    answer?.take(1, sizeBytesOf(kv));
-    return finish(request, [kv], 1, revision, answer);
+    const kv = readPaid(space, entry, withValue, answer);
+    return finish(request, kv === undefined ? [] : [kv], 1, revision, answer);
   }
   const end = scanEnd(rangeEnd);
   const count = space.index.countLive(key, end);
@@ -100,11 +101,22 @@ function readCurrent(
   const limit = fetchLimit(request);
   const kvs: KeyValue[] = [];
   space.index.scan(key, end, (entry) => {
-    const kv = withValue ? space.keyValue(entry) : keyOfEntry(entry);
-    kvs.push(kv);
-    return answer?.take(1, sizeBytesOf(kv)) !== false && kvs.length < limit;
+    const kv = readPaid(space, entry, withValue, answer);
+    return kv !== undefined && kvs.push(kv) < limit;
   });
   return finish(request, kvs, count, revision, answer);
+}
+
+/** Undefined where it is refused, and then not read: else each of a thousand refused requests would read a long value. */
+function readPaid(
+  space: Keyspace,
+  entry: KeyEntry,
+  withValue: boolean,
+  answer: WorkBudget | undefined,
+): KeyValue | undefined {
+  const sizeBytes = withValue ? entry.sizeBytes - recordSizeBytes("", NO_VALUE) : entry.key.length;
+  if (answer?.take(1, sizeBytes) === false) return undefined;
+  return withValue ? space.keyValue(entry) : keyOfEntry(entry);
 }
 
 function readHistoric(
@@ -120,6 +132,9 @@ function readHistoric(
   const visit = (entry: KeyEntry): boolean => {
     let kv: KeyValue | undefined;
     if (kvs.length < limit) {
+      // The length of an older value shows only when it is read: once one was too long for the batch, each is taken for the longest.
+      const mostBytes = entry.modRevision > request.revision ? REQUEST_SIZE_BYTES_MAX : entry.sizeBytes;
+      if (answer?.hasRunOut === true && !answer.take(0, mostBytes)) return false;
       kv = space.keyValueAt(entry, request.revision);
       if (kv !== undefined) kvs.push(kv);
       if (kv !== undefined) count++;

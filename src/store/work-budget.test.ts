@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { OPERATION_READ_MAX_BYTES, OPERATION_RECORDS_MAX, REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
+import { Keyspace } from "./keyspace.ts";
 import { LEASE_KEYS_MAX } from "./lease-book.ts";
 import { Store } from "./store.ts";
 import { compareOf, op, rangeOf } from "./test-kit.ts";
@@ -243,3 +244,21 @@ test("no Map has an entry for each key: V8's throws at 2^24 of them", (context) 
   assert.equal(store.keyCount, puts.length);
   for (const map of maps) assert.ok(!(map.has("a000000") && map.size >= puts.length));
 });
+
+for (const [what, revision] of [
+  ["newest", 0],
+  ["older", 2],
+] as const) {
+  test(`${what} values are not read for answers that are refused`, (context) => {
+    const store = newStore();
+    const long = "v".repeat(1_000_000);
+    run(store, 1, op.put("k", long), op.put("k", long));
+    const read = op.txn({ success: [{ type: "range", range: { ...rangeOf("k"), revision } }] });
+    const { mock } = context.mock.method(Keyspace.prototype, revision === 0 ? "keyValue" : "keyValueAt");
+    const results = run(store, 1, ...new Array<Operation>(1_000).fill(read));
+    const answered = results.filter((result) => result === "txn").length;
+    assert.ok(answered > 0 && answered < 500);
+    // How long an older one is shows only when it is read.
+    assert.equal(mock.callCount(), revision === 0 ? answered : answered + 1);
+  });
+}

@@ -38,6 +38,8 @@ interface Share {
   left: Work;
   /** Milliseconds of their work that were given out by `takeUnpaidMs`. */
   paidMs: number;
+  /** Whether an operation was refused because too little was left. */
+  hasRunOut: boolean;
 }
 
 export class WorkBudget {
@@ -70,7 +72,7 @@ export class WorkBudget {
     this.#share = this.#shares.get(author);
     if (this.#share === undefined) {
       const whole = isOverdrawn ? SMALL_BATCH : BATCH;
-      this.#shares.set(author, (this.#share = { whole, left: whole, paidMs: 0 }));
+      this.#shares.set(author, (this.#share = { whole, left: whole, paidMs: 0, hasRunOut: false }));
     }
     this.beginOperation();
   }
@@ -90,6 +92,7 @@ export class WorkBudget {
     const batch = free === undefined ? less(share.left, records, readBytes, writtenBytes) : share.left;
     if (operation === undefined) this.#refusal = StoreErrorCode.requestTooLarge;
     else if (batch === undefined) this.#refusal = StoreErrorCode.tooManyRequests;
+    if (batch === undefined) share.hasRunOut = true;
     if (operation === undefined || batch === undefined) return false;
     this.#operation = operation;
     if (free !== undefined) this.#freeLeft = free;
@@ -111,6 +114,11 @@ export class WorkBudget {
     const unpaidMs = spentMs - share.paidMs;
     share.paidMs = spentMs;
     return unpaidMs;
+  }
+
+  /** Whether the author has asked for more in this batch than was left. */
+  get hasRunOut(): boolean {
+    return this.#share!.hasRunOut;
   }
 
   /** Why the operation must be refused: it can never be done, or not in this batch. Undefined when it need not. */
