@@ -6,9 +6,9 @@ import { assert } from "../base/assert.ts";
 import { LOG_OVERLOAD_SIZE_BYTES } from "../base/limits.ts";
 import type { Log } from "../storage/log.ts";
 import type { HostLog } from "./host-loop.ts";
+import type { Logger } from "./logger.ts";
 
 export interface DurableLogOptions {
-  readonly log: Log;
   /** Resolves once all that was committed to the state so far is on disk. */
   readonly stateFlushed: () => Promise<void>;
   /** Told how long each sync took. */
@@ -19,14 +19,17 @@ export interface DurableLogOptions {
 export class DurableLog implements HostLog {
   readonly #options: DurableLogOptions;
   readonly #log: Log;
+  readonly #logger: Pick<Logger, "info">;
+  #wasDirect = true;
   /** Sequence up to which records may go once the state is flushed; 0 when nothing waits. */
   #truncateBefore = 0;
   #flushing = false;
   #closed = false;
 
-  constructor(options: DurableLogOptions) {
+  constructor(log: Log, logger: Pick<Logger, "info">, options: DurableLogOptions) {
     this.#options = options;
-    this.#log = options.log;
+    this.#log = log;
+    this.#logger = logger;
   }
 
   get bufferedBytes(): number {
@@ -50,6 +53,10 @@ export class DurableLog implements HostLog {
     const startedMs = performance.now();
     this.#log.sync((sequence) => {
       this.#options.synced(performance.now() - startedMs);
+      if (this.#wasDirect && !this.isDirect) {
+        this.#wasDirect = false;
+        this.#logger.info("the log is written through the page cache: file system or disk refuse O_DIRECT");
+      }
       done(sequence);
     });
   }

@@ -167,8 +167,7 @@ export class Member {
     this.#roster = new Roster(files.genesis, state.made);
     this.#traceLog = new TraceLog(logger, config.log.level === "debug", (index) => this.#nameOf(index));
     this.#metrics = this.#createMetrics();
-    this.#log = new DurableLog({
-      log,
+    this.#log = new DurableLog(log, logger, {
       stateFlushed: () => this.#state.engine.flushed(),
       synced: (durationMs) => this.#metrics.logSynced(durationMs),
       fatal: (error) => this.#fatal(error),
