@@ -64,17 +64,13 @@ export class VoteSet<T extends MemberSignature> {
     this.votes = new Array(n).fill(undefined);
   }
 
-  /**
-   * Counts the vote, if it is the member's first. Returns that one where it was for another value: a provable fault (W10).
-   */
-  add(digest: Uint8Array, vote: T, digestKey = toByteString(digest)): Vote<T> | undefined {
-    const before = this.votes[vote.member];
-    if (before !== undefined) return before.digestKey === digestKey ? undefined : before;
+  /** Counts the vote, if it is the member's first. */
+  add(digest: Uint8Array, vote: T, digestKey = toByteString(digest)): void {
+    if (this.votes[vote.member] !== undefined) return;
     const counted = { digest, digestKey, vote };
     this.votes[vote.member] = counted;
     this.#newest = vote.member;
     this.#noteCount(counted);
-    return undefined;
   }
 
   /** Takes a member's vote out: see second-votes.ts. */
