@@ -39,11 +39,11 @@ test("a liar fills neither the list of what happened nor the memory", () => {
   assert.deepEqual([fault!.count, fault!.what, others.length], [5000, "lie 4999", 0]);
 });
 
-test("a wrong value that is newer than the checkpoint is named when it is mended, and only then", () => {
+test("a wrong value is named when it is mended, and only then", () => {
   const recent = new Recent(String, "m4");
   const differences = [{ key: "a", revision: 7, found: undefined, right: undefined }];
   recent.trace({ kind: "damaged", cid: 9, what: "another one on the disk", differences });
-  recent.trace({ kind: "mended", cid: 0, differences: [] });
+  recent.trace({ kind: "mended", cid: 0, differences });
   recent.trace({ kind: "mended", cid: 0, differences: [] });
   assert.deepEqual(
     recent

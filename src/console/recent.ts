@@ -26,8 +26,6 @@ export class Recent {
   readonly #faults = new Map<number, Map<string, FaultCount>>();
   #revision: number | undefined;
   #failed = 0;
-  /** What is newer than the checkpoint is known when it is found, and not compared when it is mended. */
-  #foundWrong: readonly Difference[] = [];
 
   constructor(nameOf: (member: number) => string, self: string) {
     this.#nameOf = nameOf;
@@ -112,14 +110,10 @@ export class Recent {
         );
         break;
       case "damaged":
-        this.#foundWrong = event.differences;
         this.note(`${this.#self} found its own data to be wrong: ${event.what}`, true);
         break;
       case "mended":
-        this.note(
-          `${this.#self} has mended its data: ${valuesIn(event.differences.length > 0 ? event.differences : this.#foundWrong)}`,
-        );
-        this.#foundWrong = [];
+        this.note(`${this.#self} has mended its data: ${valuesIn(event.differences)}`);
         break;
       case "view":
         this.note(`the masters have changed: this is view ${event.viewId}`);

@@ -82,6 +82,8 @@ export class Divergence {
   #isConfirmed = false;
   /** Whether it is damage that made the state wrong, and no execution. */
   #isDamage = false;
+  /** What is newer than the checkpoint is known when it is found, and not compared when it is mended. */
+  #foundWrong: readonly Difference[] = [];
   /** Whether the state goes back to the beginning of the cluster, and nobody else has said yet that it is right. */
   #isNew = false;
   /** Whether the operators have said that the state is right, until more than f others say so, too. */
@@ -212,6 +214,7 @@ export class Divergence {
     const cid = Math.max(this.#host.lastExecuted(), 1);
     this.#host.outputs.trace({ kind: "damaged", cid, ...damage });
     this.#isDamage = true;
+    this.#foundWrong = damage.differences;
     this.#giveUp(cid);
   }
 
@@ -271,7 +274,9 @@ export class Divergence {
   }
 
   /** That state took the place of the one before. */
-  replaced(cid: number, differences: readonly Difference[]): void {
+  replaced(cid: number, compared: readonly Difference[]): void {
+    const differences = compared.length > 0 ? compared : this.#foundWrong;
+    this.#foundWrong = [];
     if (this.#wrongAt > 0) this.#host.outputs.trace({ kind: "mended", cid, differences });
     this.#isDamage = false;
     const doubtful = Math.max(this.#wrongAt, this.#redoneTo);

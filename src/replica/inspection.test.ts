@@ -80,7 +80,7 @@ describe("a record is changed under a running master", () => {
       const { revision } = cluster.nodes[0]!.replica.store;
       alter(cluster, "k3");
       untilMended(cluster, "k3");
-      const [{ differences = [] } = {}] = events(cluster, checkpointInstances === 8 ? "mended" : "damaged");
+      const [{ differences = [] } = {}] = events(cluster, "mended");
       assert.deepEqual(differences.map(named), ["k3 5 5 5"]);
       assert.notDeepEqual(differences[0]!.found!.hash, differences[0]!.right!.hash);
       assert.equal(cluster.nodes[VICTIM]!.replica.store.revision, revision);
@@ -91,7 +91,7 @@ describe("a record is changed under a running master", () => {
       for (let i = 0; i < 30; i++) write(cluster, `k${i}`);
       cluster.nodes[VICTIM]!.engine.delete(Table.record, recordOf(cluster, "k4").key);
       untilMended(cluster, "k4");
-      const [{ differences = [] } = {}] = events(cluster, checkpointInstances === 8 ? "mended" : "damaged");
+      const [{ differences = [] } = {}] = events(cluster, "mended");
       assert.deepEqual(differences.map(named), ["k4 6 - 5"]);
     });
   }
