@@ -1,11 +1,11 @@
 /** What is flooded: a cluster of one of the systems, and how work nodes ask it. */
 import type { ChildProcess } from "node:child_process";
-import { Agent, get } from "node:https";
-import { text } from "node:stream/consumers";
+import { Agent } from "node:https";
 import { fileURLToPath } from "node:url";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
 import type { Cluster, ClusterMember, ClusterOptions } from "../clusters/cluster.ts";
+import { metricsPageOf } from "../clusters/metrics-page.ts";
 import { spawnBound } from "../clusters/processes.ts";
 import { startCluster } from "../clusters/start.ts";
 import { startBftSmart } from "./bft-smart.ts";
@@ -78,7 +78,7 @@ export async function startSubject(system: System, { without, ...others }: Subje
       return { leader: names.get(status.leaderId), executed: status.lastExecuted };
     },
     countsOf: (member) =>
-      metricsOf(member, agent).then(
+      metricsPageOf(member, { agent, signal: AbortSignal.timeout(CALL_TIMEOUT_MS) }).then(
         (page) => countsIn(page, system),
         () => undefined,
       ),
@@ -94,13 +94,4 @@ export async function startSubject(system: System, { without, ...others }: Subje
       return spawnBound(first!, rest, { stdio: ["ignore", "pipe", "inherit"] });
     },
   };
-}
-
-function metricsOf({ clientUrl }: ClusterMember, agent: Agent): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const signal = AbortSignal.timeout(CALL_TIMEOUT_MS);
-    get(new URL("/metrics", clientUrl), { agent, signal }, (response) =>
-      text(response).then(resolve, reject),
-    ).on("error", reject);
-  });
 }
