@@ -5,6 +5,7 @@
 import type { BroadcastRequest, RequestName } from "../replica/broadcast-request.ts";
 import type { ClusterResult } from "../replica/cluster-operation.ts";
 import type { ClusterState } from "../replica/cluster-state.ts";
+import type { NamedClient } from "../replica/contract.ts";
 import type { ConvictionRecord } from "../replica/convictions.ts";
 import type { Restraint } from "../replica/overview.ts";
 import type { SignedChange } from "../replica/signed-change.ts";
@@ -156,7 +157,7 @@ export interface Backend {
   submit(
     operation: Operation | BroadcastRequest,
     done: (result: OperationResult | BackendErrorCode) => void,
-    client: object,
+    client: NamedClient,
   ): void;
   /** Has this master look at all that it holds, at once. */
   checkState(): void;

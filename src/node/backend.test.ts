@@ -179,7 +179,7 @@ test("ordered reads of one turn share one empty operation", async () => {
   const { answers, note } = recorder();
   for (let read = 1; read <= 5; read++) backend.fence(note(`${read}`));
   await turn();
-  assert.deepEqual(inputs, [{ type: "submit", id: 1, operation: { type: "noop" }, client: backend }]);
+  assert.deepEqual(inputs, [{ type: "submit", id: 1, operation: { type: "noop" }, client: undefined }]);
   backend.fence(note("next"));
   await turn();
   assert.equal(inputs.length, 2, "a read that came later is not covered by the first");

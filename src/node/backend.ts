@@ -17,7 +17,7 @@ import {
 } from "../replica/broadcast-request.ts";
 import type { ClusterOperation, ClusterRefusal, ClusterResult } from "../replica/cluster-operation.ts";
 import type { ClusterState } from "../replica/cluster-state.ts";
-import type { ReplicaInput } from "../replica/contract.ts";
+import type { NamedClient, ReplicaInput } from "../replica/contract.ts";
 import type { ConvictionRecord } from "../replica/convictions.ts";
 import { keepAlive } from "../replica/keep-alive.ts";
 import type { Restraint } from "../replica/overview.ts";
@@ -204,7 +204,7 @@ export class ReplicaBackend implements Backend {
     return name === undefined ? operation : { type: "broadcast", name, operation };
   }
 
-  submit(operation: Operation | BroadcastRequest, done: Done, client: object = this): void {
+  submit(operation: Operation | BroadcastRequest, done: Done, client?: NamedClient): void {
     const order = () => this.#order(operation, done, client);
     const fence = (then: () => void) => this.fence((error) => (error === undefined ? then() : done(error)));
     const renewal = (id: bigint) => this.store.renewal(id, performance.now());
@@ -212,7 +212,7 @@ export class ReplicaBackend implements Backend {
     else keepAlive({ renewal, order, fence, answer: done }, operation.id);
   }
 
-  #order(asked: Operation | BroadcastRequest, done: Done, client: object): void {
+  #order(asked: Operation | BroadcastRequest, done: Done, client: NamedClient | undefined): void {
     const operation = asked.type === "broadcast" ? asked : this.#named(asked);
     const id = this.#add(done as (answer: Answer) => void);
     if (id !== undefined) this.#options.input({ type: "submit", id, operation, client });

@@ -27,6 +27,22 @@ function withPrevious(key: string, value: string): Operation {
   return { ...operation, put: { ...operation.put, prevKv: true } };
 }
 
+function switchUsersOn(cluster: TestCluster) {
+  const passwordHash = new Uint8Array(0);
+  for (const change of [
+    { type: "addUser", name: "root", hasPassword: false, passwordHash },
+    { type: "addRole", name: "root" },
+    { type: "grantRole", name: "root", role: "root" },
+    { type: "enable" },
+  ] as const) {
+    cluster.submit(0, { type: "auth", change });
+    cluster.run(50);
+  }
+  const { auth } = cluster.nodes[0]!.replica.store;
+  assert.ok(auth.isEnabled);
+  return auth;
+}
+
 test("what is sent to all is done once, and all answer with what came of it", () => {
   const cluster = upgraded();
   cluster.submit(0, put("key", "before"));
@@ -116,18 +132,7 @@ test("until all masters know such requests none is done", () => {
 
 test("a master that says of a user that nobody asks keeps the user's request from nothing", () => {
   const cluster = upgraded();
-  const passwordHash = new Uint8Array(0);
-  for (const change of [
-    { type: "addUser", name: "root", hasPassword: false, passwordHash },
-    { type: "addRole", name: "root" },
-    { type: "grantRole", name: "root", role: "root" },
-    { type: "enable" },
-  ] as const) {
-    cluster.submit(0, { type: "auth", change });
-    cluster.run(50);
-  }
-  const { auth } = cluster.nodes[0]!.replica.store;
-  assert.ok(auth.isEnabled);
+  const auth = switchUsersOn(cluster);
   const asRoot = (authRevision: number): Operation => ({
     type: "asUser",
     caller: { name: "root", authRevision },
@@ -164,7 +169,7 @@ test("a client that asks without end is refused, and another one is not", () => 
   const { replica } = cluster.nodes[0]!;
   const empty = { compare: [], success: [], failure: [] };
   let number = 0;
-  const ask = (client: object): string | undefined => {
+  const ask = (client: { name: string }): string | undefined => {
     const id = -(number + 1);
     const out: Parameters<typeof replica.step>[2] = [];
     const operation = request(cluster, ++number, { type: "txn", txn: empty });
@@ -196,4 +201,32 @@ test("a client that sends one request very often does not get a long answer as o
     assert.ok(answered(ids) > 3 && answered(ids) < 70, `${answered(ids)} answers`);
     assert.equal(cluster.results.get(ids.at(-1)!), "answerGone");
   }
+});
+
+test("a liar's long answers do not push out the short one that a client has yet to ask for", () => {
+  const cluster = upgraded();
+  cluster.submit(0, put("read", "value"));
+  const sent = request(cluster, 0, put("key", "value"));
+  cluster.submit(3, sent);
+  cluster.run(50);
+  for (let number = 1; number <= 600; number++)
+    cluster.submit(3, request(cluster, number, withPrevious("read", "value")));
+  cluster.run(200);
+  const late = cluster.results.get(cluster.submit(0, sent));
+  assert.equal(typeof late === "object" ? late.type : late, "put");
+});
+
+test("a request that was done before users were switched on is not done again for its user", () => {
+  const cluster = upgraded();
+  const sent = request(cluster, 1, put("key", "value"));
+  const first = cluster.submit(0, sent);
+  const { revision: authRevision } = switchUsersOn(cluster);
+  const caller = { name: "root", authRevision };
+  const late = cluster.submit(1, {
+    ...sent,
+    operation: { type: "asUser", caller, operation: sent.operation },
+  });
+  cluster.run(100);
+  assert.deepEqual(readKey(cluster, 0, "key"), [["value", 1]]);
+  assert.deepEqual(cluster.results.get(late), cluster.results.get(first));
 });

@@ -25,6 +25,7 @@ import {
 } from "./broadcast-request.ts";
 import { type Bundling, NOBODY } from "./bundling.ts";
 import type { ClusterState } from "./cluster-state.ts";
+import type { NamedClient } from "./contract.ts";
 import { DoneRequests, REQUEST_TIME_MS } from "./done-requests.ts";
 import { HandedIn } from "./handed-in.ts";
 
@@ -33,6 +34,11 @@ const WAITING_MAX_MS = 15_000;
 /** Answers that are kept for copies that come to this master when the request is done. */
 const ANSWERS_SIZE_MAX_BYTES = 32 << 20;
 const ANSWERS_CUT_BYTES = 4 << 20;
+/**
+ * An answer up to this size has read nothing, and stays beside those for as long as its request is known, which has a bound of
+ * its own (done-requests.ts): no liar can push out what came of a write.
+ */
+const SHORT_ANSWER_SIZE_BYTES = 1024;
 /**
  * Answers that one client gets in `REQUEST_TIME_MS` beyond one for each execution. No budget of the store counts them, and the
  * door encodes each anew.
@@ -97,6 +103,8 @@ export class Broadcasts {
   /** By identity, as all here. */
   readonly #waiting = new Map<string, Waiting>();
   readonly #answers = new Map<string, KeptAnswer>();
+  /** Those that are not short, the oldest first, and what they take. */
+  readonly #longAnswers = new Set<string>();
   #answersSizeBytes = 0;
   /** What each client has asked for through this master lately, and all together. */
   readonly #asked = new Map<Client, number>();
@@ -117,13 +125,14 @@ export class Broadcasts {
   load(): void {
     this.#done.load();
     this.#answers.clear();
+    this.#longAnswers.clear();
     this.#answersSizeBytes = 0;
   }
 
   // ---- copies that clients send here
 
-  submit(id: number, request: BroadcastRequest, client: object = this): void {
-    const { core, store, cluster, hasher, bundling, failed } = this.#host;
+  submit(id: number, request: BroadcastRequest, client?: NamedClient): void {
+    const { core, store, cluster, bundling, failed } = this.#host;
     if (cluster.rules < BROADCAST_RULES) {
       failed(id, "notYet");
       return;
@@ -132,10 +141,11 @@ export class Broadcasts {
       failed(id, "ofParties");
       return;
     }
-    const identity = toByteString(hasher.hash(identityOf(encodeBroadcast(request))));
-    const asker = { id, client: "name" in client ? String(client.name) : client };
-    if (this.#done.has(identity)) {
-      this.#answerAgain(asker, this.#answers.get(identity));
+    const identity = this.#identityOf(request);
+    const asker = { id, client: client?.name ?? this };
+    const done = this.#done.has(identity) ? identity : this.#doneWithoutUser(request);
+    if (done !== undefined) {
+      this.#answerAgain(asker, this.#answers.get(done));
       return;
     }
     if (!this.#hasRoomFor(asker.client)) {
@@ -145,11 +155,25 @@ export class Broadcasts {
     const waiting = this.#waiting.get(identity);
     if (waiting !== undefined) waiting.askers.push(asker);
     else this.#waiting.set(identity, { askers: [asker], untilMs: core.monotonicMs + WAITING_MAX_MS });
-    if (!core.isLearner) bundling.submit(id, request, client);
+    if (!core.isLearner) bundling.submit(id, request, client ?? this);
     else if (waiting === undefined) {
       const refusal = this.#handedIn.add(identity, encodeBroadcast(request));
       if (refusal !== undefined && this.#stopsWaiting(identity, id)) failed(id, refusal);
     }
+  }
+
+  #identityOf(request: BroadcastRequest): string {
+    return toByteString(this.#host.hasher.hash(identityOf(encodeBroadcast(request))));
+  }
+
+  /**
+   * The identity of a copy that names no user, if that was done: it came to another master before users were switched on. Who names
+   * a user has executed that far, and from there on such a copy is refused, unless it touches nothing.
+   */
+  #doneWithoutUser(request: BroadcastRequest): string | undefined {
+    if (request.operation.type !== "asUser") return undefined;
+    const identity = this.#identityOf({ ...request, operation: request.operation.operation });
+    return this.#done.has(identity) ? identity : undefined;
   }
 
   /** A learner, by its place, hands in a request. */
@@ -306,17 +330,20 @@ export class Broadcasts {
 
   #keep(identity: string, kept: KeptAnswer): void {
     this.#answers.set(identity, kept);
+    if (kept.heldSizeBytes <= SHORT_ANSWER_SIZE_BYTES) return;
+    this.#longAnswers.add(identity);
     this.#answersSizeBytes += kept.heldSizeBytes;
     if (this.#answersSizeBytes <= ANSWERS_SIZE_MAX_BYTES) return;
     // Many at a time: the way to the oldest one leads past all that were removed before it.
-    for (const oldest of this.#answers.keys()) {
+    for (const oldest of this.#longAnswers) {
       if (this.#answersSizeBytes <= ANSWERS_SIZE_MAX_BYTES - ANSWERS_CUT_BYTES) break;
       this.#forgetAnswer(oldest);
     }
   }
 
   #forgetAnswer(identity: string): void {
-    this.#answersSizeBytes -= this.#answers.get(identity)?.heldSizeBytes ?? 0;
+    if (this.#longAnswers.delete(identity))
+      this.#answersSizeBytes -= this.#answers.get(identity)!.heldSizeBytes;
     this.#answers.delete(identity);
   }
 }

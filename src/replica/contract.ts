@@ -53,6 +53,11 @@ export interface ReplicaConfig {
   readonly inspectionRateMib?: number;
 }
 
+/** Who asks. One that was gone for a moment is another object, with the same name. */
+export interface NamedClient {
+  readonly name: string;
+}
+
 export type ReplicaInput =
   /** Bytes of one message from a peer, whose identity the link has proved. */
   | { readonly type: "message"; readonly from: MemberIndex; readonly bytes: Uint8Array }
@@ -66,7 +71,7 @@ export type ReplicaInput =
       readonly id: number;
       readonly operation: AnyOperation;
       /** Whose it is: the same object for all that share one part of the way. Left out for the host's own. */
-      readonly client?: object;
+      readonly client?: NamedClient | undefined;
     }
   /** Answered by `fenced` once all that was acknowledged before is executed here, or by `failed`. */
   | { readonly type: "fence"; readonly id: number }
