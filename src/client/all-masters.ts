@@ -23,6 +23,8 @@ const CALL_TIMEOUT_MS = 2_000;
 const REST_MS = 50;
 /** Requests that one master has not answered, while the others go on. */
 const UNANSWERED_MAX = 1_000;
+/** So often is a read asked for, each time under a new name, while its answer is lost. */
+const READ_TRIES = 3;
 /** The first byte of an answer that begins with its header. */
 const HEADER_TAG = 0x0a;
 
@@ -53,6 +55,10 @@ interface Asked {
   readonly problems: string[];
   /** How many have answered for good. */
   answers: number;
+  /** How many of those have said that it is done, and that they have no answer. */
+  gone: number;
+  /** Asks for the same under a new name, where that does no harm. */
+  readonly again: (() => Promise<TxnResponse>) | undefined;
   isOver: boolean;
   readonly resolve: (response: TxnResponse) => void;
   readonly reject: (error: Error) => void;
@@ -82,21 +88,31 @@ export class AllMasters {
   }
 
   /** Has a transaction done, be it an empty one, within 5 s. Throws RequestError. */
-  ask(request: TxnRequest): Promise<TxnResponse> {
+  async ask(request: TxnRequest): Promise<TxnResponse> {
+    const frame = encodeFrame(rpcs.txn.request, request);
+    return this.#ask(frame, performance.now() + TIMEOUT_MS, onlyReads(request) ? READ_TRIES : 1);
+  }
+
+  #ask(frame: Buffer, untilMs: number, tries: number): Promise<TxnResponse> {
     return new Promise((resolve, reject) => {
       this.#number += 1;
       const asked: Asked = {
-        frame: encodeFrame(rpcs.txn.request, request),
+        frame,
         // Drawn for each: a master that could guess a name would have a read done early, and all would answer with that.
         name: { client: randomBytes(CLIENT_ID_SIZE_BYTES), number: this.#number, sentAtMs: Date.now() },
         count: new AnswerCount(this.#faults),
         problems: [],
         answers: 0,
+        gone: 0,
+        again: tries > 1 ? () => this.#ask(frame, untilMs, tries - 1) : undefined,
         isOver: false,
         resolve,
         reject,
       };
-      const timer = setTimeout(() => this.#giveUp(asked, "in time"), TIMEOUT_MS);
+      const timer = setTimeout(
+        () => this.#giveUp(asked, "in time"),
+        Math.max(untilMs - performance.now(), 1),
+      );
       for (const [place, master] of this.#masters.entries()) {
         void this.#send(asked, place, master).finally(() => {
           if (asked.isOver) clearTimeout(timer);
@@ -130,6 +146,7 @@ export class AllMasters {
         asked.problems[place] = `${master.client.endpoint}: ${message}`;
         // Its last word, and like no other: others may have the answer. A rest would give a liar all next requests first.
         const isGone = message === BACKEND_STATUS.answerGone.message;
+        if (isGone) this.#noteGone(asked);
         if (isGone || isOfRequest(code, message)) {
           const refuse = () => asked.reject(new RequestError(message, mayBeDone));
           this.#take(asked, place, isGone ? `gone at ${place}` : `${code} ${message}`, refuse);
@@ -144,6 +161,11 @@ export class AllMasters {
     }
   }
 
+  /** Where too few correct masters have the answer, more than f say that it is gone. Until the new try ends, this one still may. */
+  #noteGone(asked: Asked): void {
+    if (!asked.isOver && ++asked.gone === this.#faults + 1) asked.again?.().then(asked.resolve, asked.reject);
+  }
+
   #take(asked: Asked, place: number, answer: string, end: () => void): void {
     if (asked.isOver) return;
     asked.answers += 1;
@@ -156,6 +178,8 @@ export class AllMasters {
   #giveUp(asked: Asked, what: string): void {
     if (asked.isOver) return;
     asked.isOver = true;
+    // The next try has the last word.
+    if (asked.again !== undefined && asked.gone > this.#faults) return;
     const needed = `${this.#faults + 1} of ${this.#masters.length} masters`;
     const problems = asked.problems.map((problem) => `\n  ${problem}`).join("");
     asked.reject(new RequestError(`not answered ${what} by ${needed}${problems}`, true));
@@ -171,6 +195,10 @@ function sharedWordsOf(message: Buffer): string {
   const end = tag === HEADER_TAG && sizeBytes < 0x80 ? 2 + sizeBytes : 0;
   const { header } = decodeAnswer(rpcs.txn.response, message.subarray(0, end));
   return `at ${header?.revision ?? 0} ${message.toString("latin1", end)}`;
+}
+
+function onlyReads({ success = [], failure = [] }: TxnRequest): boolean {
+  return [...success, ...failure].every((op) => Object.keys(op).every((kind) => kind === "request_range"));
 }
 
 /** Ends a request with what more than f have said. */

@@ -70,8 +70,11 @@ test("a request that all refuse is not done, and says why", async (context) => {
 test("a master whose answer is gone is not asked for it again, which would hold back all other requests", async (context) => {
   const { client, masters } = await start(context);
   for (const { backend } of masters) backend.failWith = "answerGone";
-  await assert.rejects(client.get("key"), { mayBeDone: true, message: /its answer is not kept here/ });
+  await assert.rejects(client.delete("key"), { mayBeDone: true, message: /its answer is not kept here/ });
   for (const { backend } of masters) assert.equal(backend.broadcasts.length, 1);
+  // A read is asked for under three names.
+  await assert.rejects(client.get("key"), { mayBeDone: true, message: /its answer is not kept here/ });
+  for (const { backend } of masters) assert.equal(backend.broadcasts.length, 1 + 3);
 });
 
 test("masters are not named so that one of them alone is believed by mistake", () => {

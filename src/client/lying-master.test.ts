@@ -12,7 +12,7 @@ import { AllMasters } from "./all-masters.ts";
 type Lie = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
 
 /** `heard` has the place of each master whose answer has come. */
-async function start(context: TestContext, lie: Lie): Promise<{ client: AllMasters; heard: number[] }> {
+async function start(context: TestContext, lie: Lie) {
   const liar = createServer({ maxSessionMemory: 1_000 }).listen(0, "127.0.0.1");
   liar.on("stream", (stream: ServerHttp2Stream, headers) => {
     stream.on("error", () => {}).resume();
@@ -28,7 +28,7 @@ async function start(context: TestContext, lie: Lie): Promise<{ client: AllMaste
     client.close();
     liar.close();
   });
-  return { client, heard };
+  return { client, heard, backends: correct.map(({ backend }) => backend) };
 }
 
 function answer(stream: ServerHttp2Stream, frame: Buffer): void {
@@ -79,4 +79,22 @@ test("millions of parts in one master's answer are not read", async (context) =>
   await until(() => heard.includes(0), 60_000);
   await sleep(20);
   assert.ok(longestMs < 700, `the client stood for ${longestMs} ms`);
+});
+
+test("a read whose answer a liar has made the others lose is asked anew, a write is not", async (context) => {
+  const { client, backends } = await start(context, (stream) => answer(stream, Buffer.alloc(5)));
+  const loseNext = (): void => {
+    for (const backend of backends) {
+      context.mock.method(backend, "submit", lose, { times: 1 });
+    }
+  };
+  const lose = (_: unknown, done: (result: "answerGone") => void) => queueMicrotask(() => done("answerGone"));
+  loseNext();
+  const { header } = await client.ask({ success: [{ request_range: { key: "a" } }] });
+  assert.equal(header?.revision, 1);
+  await until(() => backends.every(({ broadcasts }) => broadcasts.length === 1));
+  loseNext();
+  const write = { failure: [{ request_put: { key: "a" } }] };
+  await assert.rejects(client.ask(write), { mayBeDone: true });
+  for (const { broadcasts } of backends) assert.equal(broadcasts.length, 1);
 });
