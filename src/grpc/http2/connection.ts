@@ -70,7 +70,7 @@ export class Http2Connection {
     this.#events = events;
     this.#floods = new FloodGuard(limits);
     this.#receiveWindowBytes = limits.connectionWindowBytes;
-    this.#headers = new HeaderBlocks(limits.headerListSizeBytesMax);
+    this.#headers = new HeaderBlocks(limits.headerListSizeBytesMax, (bytes) => this.memory.add(bytes));
     this.#handshakeTimer = setTimeout(() => this.destroy(), limits.handshakeTimeoutMs);
     this.#handshakeTimer.unref();
     socket.on("data", (chunk) => this.#receive(chunk as Buffer));
