@@ -368,6 +368,15 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
     ),
   },
   {
+    name: "Whitewashing",
+    attack:
+      "A member that was removed, perhaps for a lie, comes back under a new number with its old key, name or id",
+    rule: "what belonged to any member of any view is never given to another one",
+    file: "src/replica/views.test.ts",
+    test: "key, name and id of a removed member never come back",
+    without: patch("src/replica/views.ts", "return isNew && number === next++;", "return number === next++;"),
+  },
+  {
     name: "Old keys",
     attack: "Who has stolen an operator's key goes on to sign changes with it after it was taken away",
     rule: "a change takes the signatures of the operators that the view in force names",
