@@ -27,6 +27,7 @@ import {
 } from "../../src/replica/testing/cluster.ts";
 import { Forge, WALL_START_MS } from "../../src/replica/testing/forge.ts";
 import { Views } from "../../src/replica/views.ts";
+import { WriteTrail } from "../../src/replica/write-trail.ts";
 import { MemoryEngine } from "../../src/storage/memory-engine.ts";
 import { Store } from "../../src/store/store.ts";
 import { ClusterOperations, CORRECT } from "./cluster-operations.ts";
@@ -164,6 +165,7 @@ class Executor {
     const parts = { core, store, hasher, cluster, answer() {} };
     this.cluster = cluster;
     this.#execution = new Execution({
+      trail: new WriteTrail(core, store, hasher),
       ...parts,
       outputs: this.#outputs,
       checkpoints: NO_CHECKPOINTS,

@@ -130,6 +130,11 @@ export const LOG_LINES: readonly Explanation[] = [
     action: "wait a minute. If kmmr status goes on to say so: Half of the masters differ, below",
   },
   {
+    name: "miswritten",
+    means: "after diverged: the operation that first wrote something else here, with key and revision",
+    action: "if it comes again, or on several masters, it is a bug: report it with this line",
+  },
+  {
     name: "damaged",
     means: "what lies here is not what was executed: a disk, memory, or somebody's hands. It is being mended",
     action: "as with KmmrStateDamaged",

@@ -44,6 +44,8 @@ function describeTrace(event: TraceEvent): string {
       return `view ${event.viewId}${event.isMember ? "" : ", without this one"}`;
     case "announced":
       return `hears of view ${event.viewId}`;
+    case "miswritten":
+      return event.kind;
     case "diverged":
     case "damaged":
     case "mended":

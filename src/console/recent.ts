@@ -111,6 +111,10 @@ export class Recent {
           true,
         );
         break;
+      case "miswritten":
+        if (event.operations.length > 0)
+          this.note(`${this.#self} had executed this otherwise: ${event.operations.join(" or ")}`, true);
+        break;
       case "damaged":
         this.#foundWrong = event.differences;
         this.note(`${this.#self} found its own data to be wrong: ${event.what}`, true);

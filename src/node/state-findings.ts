@@ -3,6 +3,7 @@ import type { Finding, StateCheckStatus } from "../gateway/backend.ts";
 import type { TraceEvent } from "../replica/contract.ts";
 import type { StateTrouble } from "../replica/divergence.ts";
 import type { Inspection } from "../replica/inspection.ts";
+import type { Miswrite } from "../replica/write-trail.ts";
 
 /** The oldest make room. */
 const FINDINGS_MAX = 16;
@@ -15,6 +16,8 @@ export const LOST_DATA =
 const OTHER_BEGINNING =
   "no other master holds what this one holds: it began with another state (kmmr restore of another snapshot, or of none?)";
 
+const OTHERWISE = "was executed otherwise than by other masters";
+
 function divergenceOf({
   cid,
   operations,
@@ -22,7 +25,7 @@ function divergenceOf({
 }: Extract<TraceEvent, { kind: "diverged" }>): string {
   if (sinceBeginning) return OTHER_BEGINNING;
   const what = operations.length === 0 ? "" : ` (${operations.join(", ")})`;
-  return `instance ${cid}${what} was executed otherwise than by other masters`;
+  return `instance ${cid}${what} ${OTHERWISE}`;
 }
 
 /** What is wrong with the state here and what becomes of it, for people; undefined when nothing is. */
@@ -37,7 +40,7 @@ export function troubleOf({
     ? "its data was changed or damaged (kmmr check says what)"
     : sinceBeginning
       ? OTHER_BEGINNING
-      : `instance ${divergedAt} was executed otherwise than by other masters`;
+      : `instance ${divergedAt} ${OTHERWISE}`;
   const next = isMended
     ? sinceBeginning
       ? "it takes that of the others, unless as many say this as do not"
@@ -82,6 +85,9 @@ export class StateFindings {
       case "diverged":
         this.#add(nowMs, divergenceOf(event));
         break;
+      case "miswritten":
+        this.#narrow(event);
+        break;
       case "damaged":
         this.#add(nowMs, event.what, event.differences);
         break;
@@ -98,6 +104,15 @@ export class StateFindings {
   #add(foundAtMs: number, what: string, differences: Finding["differences"] = []): void {
     this.#findings.push({ foundAtMs, mendedAtMs: 0, what, differences });
     if (this.#findings.length > FINDINGS_MAX) this.#findings.shift();
+  }
+
+  /** Until now only the instance was known in which the others noticed it. */
+  #narrow({ operations, differences }: Miswrite): void {
+    const at = this.#findings.findLastIndex(({ what }) => what.endsWith(OTHERWISE));
+    const finding = this.#findings[at];
+    if (finding === undefined) return;
+    const what = `${operations.join(" or ") || "a write that came of no operation"} ${OTHERWISE}`;
+    this.#findings[at] = { ...finding, what, differences };
   }
 
   #mended(mendedAtMs: number, known: Finding["differences"]): void {

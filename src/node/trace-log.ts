@@ -14,6 +14,7 @@ export const LEVELS: Readonly<Record<TraceEvent["kind"], "debug" | "info" | "war
   checkpoint: "debug",
   transfer: "info",
   diverged: "error",
+  miswritten: "error",
   damaged: "error",
   mended: "warn",
   inspected: "debug",

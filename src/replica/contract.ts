@@ -15,6 +15,7 @@ import type { Store } from "../store/store.ts";
 import type { BackendErrorCode, OperationResult } from "../store/types.ts";
 import type { AnyOperation, ClusterResult } from "./cluster-operation.ts";
 import type { Beginning } from "./cluster-state.ts";
+import type { Miswrite } from "./write-trail.ts";
 
 export type { Lane } from "../consensus/effects.ts";
 
@@ -137,6 +138,8 @@ export type TraceEvent =
       /** Whether they have never agreed: what it began with may be another state. */
       readonly sinceBeginning: boolean;
     }
+  /** The state is right again, and shows where execution here first wrote something else. */
+  | ({ readonly kind: "miswritten" } & Miswrite)
   /** What lies here is not what was executed: this replica serves again once it is mended. */
   | ({ readonly kind: "damaged"; readonly cid: number } & Damage)
   /** A state from others took the place of a wrong one; these values in it were others, as far as it could be seen. */

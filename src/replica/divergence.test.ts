@@ -76,7 +76,7 @@ for (const checkpointInstances of [8, 4096]) {
     write(cluster, 0, "last");
     untilFound(cluster, 1, 500);
     const found = cluster.traces.flatMap(({ event }) => (event.kind === "diverged" ? event.operations : []));
-    assert.deepEqual(found, ["put last"], "what was executed otherwise is named");
+    assert.deepEqual(found, ["put last"], "the instance in which it showed is named");
     cluster.kill(1);
     cluster.start(1);
     for (let i = 0; i < 3_000; i++) {

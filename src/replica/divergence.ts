@@ -17,6 +17,7 @@ import type { ExecutionChoice } from "./execution-choice.ts";
 import { ExecutionLog, type Verdict } from "./execution-log.ts";
 import type { Outputs } from "./outputs.ts";
 import type { StateSync } from "./state-sync.ts";
+import type { WriteTrail } from "./write-trail.ts";
 
 /** Stands in the store, with the instance, while the state in it is known to be wrong; empty when it is not. */
 const MARK_NAME = "replica/diverged";
@@ -57,6 +58,7 @@ export interface DivergenceHost {
   readonly store: Store;
   readonly stateSync: StateSync;
   readonly outputs: Outputs;
+  readonly trail: WriteTrail;
   lastExecuted(): number;
   operationsOf(cid: number): string[];
   /** Answers from here on would be wrong ones. */
@@ -176,6 +178,7 @@ export class Divergence {
 
   #judge(cid: number, verdict: Verdict): void {
     if (verdict === undefined || this.#wrongAt > 0 || (verdict === "other" && this.#isChosen)) return;
+    this.#tellTrail(cid, verdict);
     if (verdict === "other" && this.#redoneTo === 0) this.#diverge(cid, this.#host.operationsOf(cid));
     else if (verdict === "other") this.#stillDiffers = true;
     // Hashes are chained: what agrees here agrees in all before.
@@ -187,6 +190,15 @@ export class Divergence {
     }
   }
 
+  #tellTrail(cid: number, verdict: "same" | "other"): void {
+    const { trail, stateSync, outputs } = this.#host;
+    // The store may hold half of each state.
+    if (stateSync.isTransferring) return;
+    if (verdict === "other") trail.wrong(cid);
+    const miswrite = verdict === "same" ? trail.right(cid) : undefined;
+    if (miswrite !== undefined) outputs.trace({ kind: "miswritten", ...miswrite });
+  }
+
   /** The state is the one of the ended view, which others have found to be the same. */
   takeOver(before: Divergence): void {
     this.#isConfirmed = before.#isConfirmed;
@@ -194,6 +206,7 @@ export class Divergence {
 
   /** The state behind this instance has another root than a quorum has signed. */
   rootDiffers(cid: number): void {
+    if (!this.isWrong) this.#tellTrail(cid, "other");
     // What was executed again came out wrong again: there is a state to take, and nothing to wait for.
     if (this.#redoneTo > 0) this.#host.stateSync.repair(cid);
     else this.#diverge(cid, []);
@@ -266,6 +279,7 @@ export class Divergence {
   begin(cid: number, hash: Uint8Array): void {
     this.#isConfirmed = false;
     this.#isNew = cid === 0;
+    this.#host.trail.begin(cid);
     this.#log.replaced(cid);
     this.#log.executed(cid, hash);
   }
@@ -273,6 +287,7 @@ export class Divergence {
   /** That state took the place of the one before. */
   replaced(cid: number, differences: readonly Difference[]): void {
     if (this.#wrongAt > 0) this.#host.outputs.trace({ kind: "mended", cid, differences });
+    this.#tellTrail(cid, "same");
     this.#isDamage = false;
     const doubtful = Math.max(this.#wrongAt, this.#redoneTo);
     // One from after what went wrong has a quorum's word.

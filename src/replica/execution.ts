@@ -32,6 +32,7 @@ import type { ClusterState } from "./cluster-state.ts";
 import type { ExecutionChoice } from "./execution-choice.ts";
 import { namesOf } from "./operation-names.ts";
 import type { Outputs } from "./outputs.ts";
+import type { WriteTrail } from "./write-trail.ts";
 
 /** Where that row stands in the store. */
 const ROW_NAME = "replica/position";
@@ -48,6 +49,7 @@ export interface ExecutionHost {
   readonly checkpoints: Checkpoints;
   readonly cluster: ClusterState;
   readonly broadcasts: Broadcasts;
+  readonly trail: WriteTrail;
   /** Who waits for the operations of this own bundle; undefined where nobody does. */
   arrived(seq: number): Awaited | undefined;
   answer(id: number, result: OperationResult, cid: number): void;
@@ -173,9 +175,11 @@ export class Execution {
     // As the instance before left it, so that all judge alike, wherever in this one somebody is convicted.
     const { shutOut } = cluster.convictions;
     let sizeBytes = 0;
+    let count = 0;
     for (const bundle of bundles) {
       sizeBytes += bundle.encoded.length;
-      if (!shutOut.has(bundle.origin)) this.#executeBundle(cid, bundle);
+      if (!shutOut.has(bundle.origin)) this.#executeBundle(cid, count, bundle);
+      count += bundle.operations.length;
     }
     this.#last = cid;
     const { nextView } = cluster;
@@ -200,8 +204,9 @@ export class Execution {
     return sizeBytes + store.readSizeBytes;
   }
 
-  #executeBundle(cid: number, { origin, incarnation, seq, operations }: Bundle): void {
-    const { core, store } = this.#host;
+  /** @param first how many operations stand before it in the instance */
+  #executeBundle(cid: number, first: number, { origin, incarnation, seq, operations }: Bundle): void {
+    const { core, store, trail } = this.#host;
     const own = origin === core.self && incarnation === core.incarnation && !core.isOutlived;
     const awaited = own ? this.#host.arrived(seq) : undefined;
     store.setAuthor(core.membership.members[origin]!.id);
@@ -209,6 +214,7 @@ export class Execution {
     for (let i = 0; i < operations.length; i++) {
       const bytes = operations[i]!;
       const id = awaited?.ids[i];
+      const { revision } = store;
       if (isClusterOperation(bytes)) {
         changes += 1;
         const refusal = changes > 1 ? "tooMany" : this.#executeCluster(bytes, origin, cid);
@@ -217,12 +223,14 @@ export class Execution {
         this.#host.broadcasts.execute(bytes, origin, id);
       } else {
         const result = store.executeBytes(bytes, awaited !== undefined);
-        if (awaited === undefined || id === undefined) continue;
-        if (result.type === "leaseKeepAlive" || result.type === "leaseGrant") {
-          store.noteRenewal(result.id, awaited.sentAtMs);
+        if (awaited !== undefined && id !== undefined) {
+          if (result.type === "leaseKeepAlive" || result.type === "leaseGrant") {
+            store.noteRenewal(result.id, awaited.sentAtMs);
+          }
+          this.#host.answer(id, result, cid);
         }
-        this.#host.answer(id, result, cid);
       }
+      trail.note(cid, first + i, revision);
     }
   }
 

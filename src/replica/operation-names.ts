@@ -6,7 +6,8 @@ import type { Operation, RequestOp } from "../store/types.ts";
 import { decodeBroadcast, isBroadcast } from "./broadcast-request.ts";
 import { isClusterOperation } from "./cluster-operation.ts";
 
-const NAMED_MAX = 8;
+/** So many stand in one report. */
+export const NAMED_MAX = 8;
 const KEY_LENGTH_MAX = 200;
 
 /** The operations of an instance in their order; of many the first ones and how many there are beside. */
@@ -17,13 +18,42 @@ export function namesOf(bundles: readonly Bundle[]): string[] {
   return names;
 }
 
-function nameOf(bytes: Uint8Array): string {
+/** One operation, as it stands in a bundle. */
+export function nameOf(bytes: Uint8Array): string {
   if (isClusterOperation(bytes)) return "a change of the cluster";
+  const operation = read(bytes);
+  return operation === undefined ? "no operation" : shown(operation);
+}
+
+/** Whether that may change this key, in whatever state. */
+export function mayWrite(bytes: Uint8Array, key: string): boolean {
+  const operation = isClusterOperation(bytes) ? undefined : read(bytes);
+  return operation !== undefined && touches(operation, key);
+}
+
+function read(bytes: Uint8Array): Operation | undefined {
   try {
-    return shown(isBroadcast(bytes) ? decodeBroadcast(bytes).operation : decodeOperation(bytes));
+    return isBroadcast(bytes) ? decodeBroadcast(bytes).operation : decodeOperation(bytes);
   } catch (error) {
-    if (error instanceof DecodeError) return "no operation";
+    if (error instanceof DecodeError) return undefined;
     throw error;
+  }
+}
+
+function touches(operation: Operation | RequestOp, key: string): boolean {
+  switch (operation.type) {
+    case "put":
+      return operation.put.key === key;
+    case "deleteRange": {
+      const { key: from, rangeEnd } = operation.deleteRange;
+      return key === from || (key > from && (rangeEnd === "\0" || key < rangeEnd));
+    }
+    case "txn":
+      return [...operation.txn.success, ...operation.txn.failure].some((one) => touches(one, key));
+    case "asUser":
+      return touches(operation.operation, key);
+    default:
+      return operation.type === "leaseRevoke";
   }
 }
 

@@ -47,6 +47,7 @@ import { Reads } from "./reads.ts";
 import { SpareTime } from "./spare-time.ts";
 import { StateSync } from "./state-sync.ts";
 import { type View, Views } from "./views.ts";
+import { WriteTrail } from "./write-trail.ts";
 
 const ASKED_BY_LEARNERS: ReadonlySet<Message["type"]> = new Set([
   "decisionsRequest",
@@ -178,7 +179,9 @@ export class Replica {
       answer: (id, result) => outputs.push({ type: "result", id, result }),
       failed: (id, reason) => outputs.push({ type: "failed", id, reason }),
     });
+    const trail = new WriteTrail(core, store, hasher);
     this.#execution = new Execution({
+      trail,
       core,
       store,
       hasher,
@@ -229,6 +232,7 @@ export class Replica {
       workAhead: () => outputs.workLater(),
     });
     this.#divergence = new Divergence({
+      trail,
       core,
       store,
       outputs,
