@@ -3,12 +3,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { equalBytes } from "../base/bytes.ts";
 import { Writer } from "../base/codec.ts";
-import { decodeEvidence, encodeEvidence, isProven, readEvidence } from "../consensus/evidence.ts";
+import {
+  decodeEvidence,
+  type Evidence,
+  encodeEvidence,
+  isProven,
+  readEvidence,
+} from "../consensus/evidence.ts";
 import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import { checkpointStatement, writeStatement } from "../consensus/statements.ts";
 import { encodeClusterOperation } from "./cluster-operation.ts";
 import { put, TestCluster, testHasher, testSigner, testVerifier } from "./testing/cluster.ts";
-import { Forge } from "./testing/forge.ts";
+import { Forge, WALL_START_MS } from "./testing/forge.ts";
 
 /** Member 3 gives members 0 and 1 votes for another value than member 2, signed. */
 function withDoubleVotes(options = {}): TestCluster {
@@ -146,4 +152,55 @@ test("a convicted member leads no more, and its turn takes a moment only", () =>
   const id = cluster.submit(1, put("key", "2"));
   cluster.run(50);
   assert.ok(cluster.results.has(id));
+});
+
+/** Two votes of the first leader for one ballot; the second one is signed by `signer`. */
+function againstLeader({ membership }: TestCluster, signer: number): Evidence {
+  const vote = (value: number, by: number) => {
+    const statement = writeStatement(membership.digest, 1, 5, new Uint8Array(32).fill(value)).slice();
+    return { statement, signature: testSigner(by).sign(statement) };
+  };
+  return { member: 0, first: vote(1, 0), second: vote(2, signer) };
+}
+
+/** A cluster in which no proof can be ordered, and the members that have sent a STOP. */
+function withoutOrdering(): { cluster: TestCluster; stopping: Set<number> } {
+  const cluster = new TestCluster();
+  const stopping = new Set<number>();
+  cluster.run(50);
+  cluster.drop = (_from, _to, bytes) => decodeMessage(bytes).type === "bundle";
+  cluster.observe = (member, output) => {
+    if (output.type === "send" && decodeMessage(output.bytes).type === "stop") stopping.add(member);
+  };
+  return { cluster, stopping };
+}
+
+test("who is shown a proof against the leader joins at once, before it is ordered, and for a false one never", () => {
+  const { cluster, stopping } = withoutOrdering();
+  const show = (signer: number) =>
+    cluster.send(3, 2, { type: "proof", evidence: encodeEvidence(againstLeader(cluster, signer)) });
+  show(3);
+  cluster.run(3_000);
+  assert.deepEqual([...stopping], []);
+  show(0);
+  cluster.run(1);
+  assert.deepEqual([...stopping], [2]);
+  assert.deepEqual(convicted(cluster), [[], [], [], []]);
+});
+
+test("where one member alone catches the leader, all others have joined its STOP one message delay later", () => {
+  const { cluster, stopping } = withoutOrdering();
+  const { drop } = cluster;
+  // They get the proof, and not the votes that it is made of.
+  cluster.drop = (from, to, bytes) => drop(from, to, bytes) || decodeMessage(bytes).type === "shown";
+  const forge = new Forge(cluster.membership);
+  const time = { timestampMs: WALL_START_MS + cluster.now };
+  for (const content of ["one", "other"]) {
+    cluster.send(0, 1, forge.propose(1, forge.value([forge.bundle(0, 1, { content })], time)));
+  }
+  cluster.run(1);
+  assert.deepEqual([...stopping], [1]);
+  cluster.run(1);
+  assert.deepEqual([...stopping].sort(), [1, 2, 3]);
+  assert.deepEqual(convicted(cluster), [[], [], [], []]);
 });
