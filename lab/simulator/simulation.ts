@@ -257,6 +257,7 @@ export class Simulation implements HostObserver {
         faults: Object.fromEntries(this.#faults.counts),
         caught: Object.fromEntries(this.#blame.caught),
         liars: this.#court.liars,
+        records: [...this.#court.records],
         acted: Object.fromEntries(this.#cluster.acted),
       },
     };

@@ -35,6 +35,8 @@ export interface RunCounts {
   readonly caught: Readonly<Record<string, number>>;
   /** Byzantine members that have signed what could convict them. */
   readonly liars: readonly Liar[];
+  /** Convictions and dissents that were executed: the number of the member, and what it did. */
+  readonly records: readonly string[];
   /** How often each behaviour of a Byzantine member did something. */
   readonly acted: Readonly<Record<string, number>>;
 }

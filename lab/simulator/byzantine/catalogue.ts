@@ -30,6 +30,7 @@ import {
   proposeAgain,
   proposeToFew,
   proposeToOne,
+  secondSync,
   slowLeader,
   wrongContent,
   wrongSync,
@@ -111,11 +112,15 @@ const MAKERS = {
   twins: (): Behaviour => ({}),
 } satisfies Record<string, () => Behaviour>;
 
-export type BehaviourName = keyof typeof MAKERS;
+/** Beside those, what only a trial asks for: seeds draw `wrongSync`, which does the same among other things. */
+const ALL = { ...MAKERS, secondSync };
 
+export type BehaviourName = keyof typeof ALL;
+
+/** Those that seeds draw. */
 export const BEHAVIOURS = Object.keys(MAKERS) as readonly BehaviourName[];
 
 /** A fresh instance of the behaviour: it may remember things. */
 export function makeBehaviour(name: BehaviourName): Behaviour {
-  return MAKERS[name]();
+  return ALL[name]();
 }

@@ -202,6 +202,22 @@ export function slowLeader(): Behaviour {
   };
 }
 
+/** Begins its regency in two ways, each of them sound: one member gets the reports in another order. */
+export function secondSync(): Behaviour {
+  return {
+    bend(sending, mind) {
+      const { message, to } = sending;
+      const { member, membership } = mind;
+      if (message.type !== "sync" || to !== (member + 1) % membership.n) return undefined;
+      const { authority, collects } = message.sync;
+      if (membership.leaderOf(authority.regency) !== member) return undefined;
+      const other = { authority, collects: collects.toReversed() };
+      const signature = mind.signer.sign(syncStatementOf(mind, other));
+      return [{ ...sending, message: { type: "sync", sync: { ...other, signature } } }];
+    },
+  };
+}
+
 /** SYNCs with other collects for each member, with collects left out, doubled or taken from elsewhere. */
 export function wrongSync(): Behaviour {
   return {

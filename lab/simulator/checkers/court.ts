@@ -45,6 +45,8 @@ export class Court {
   readonly #overspent = new Set<MemberIndex>();
   /** When each member first executed the conviction of another, by the convicted one. */
   readonly #convictedAtMs = new Map<MemberIndex, Map<MemberIndex, number>>();
+  /** All that was put on record against anybody, in the words of the members. */
+  readonly records = new Set<string>();
   #rules = 1;
   #last: Uint8Array | undefined;
 
@@ -127,9 +129,11 @@ export class Court {
         this.#witnesses.delete(by);
         break;
       case "convicted":
+        this.records.add(`${event.member} ${event.what}`);
         this.#convicted(by, event.member, event.what);
         break;
       case "dissented":
+        this.records.add(`${event.member} ${event.what}`);
         if (!this.#excused.has(event.member))
           this.#wrong(`the correct member ${event.member} is on record: it ${event.what}`);
         break;
