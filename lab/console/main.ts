@@ -124,6 +124,24 @@ describe("the page in a browser", () => {
     await judge("calm");
   });
 
+  test("writes and waits are drawn over time, and their numbers can be read", async () => {
+    for (const id of ["writes", "waits"]) {
+      // The plot is 100 high, and a second is 1 wide: some seconds of the load, above the ground.
+      const isDrawn = `(() => {
+        const line = document.querySelector("#${id} path.line");
+        const { width, y } = line.getBBox();
+        return width >= 3 && y < 99 && getComputedStyle(line).stroke !== "none";
+      })()`;
+      // The page's policy refuses what waitForFunction does with a text.
+      for (const endMs = performance.now() + PATIENCE_MS; !(await page.evaluate(isDrawn)); await sleep(250)) {
+        assert.ok(performance.now() < endMs, `no line of ${id}`);
+      }
+      await page.locator(`#${id} output`, { hasText: /[1-9]/ }).waitFor();
+      await page.locator(`#${id} .plot`).press("ArrowLeft");
+      await page.locator(`#${id} .plot[aria-valuetext$=", 1 s ago"]`).waitFor();
+    }
+  });
+
   test("the history of a key names the master, and shows as text what others would run", async () => {
     const key = "/a/<img src=x onerror=alert(1)>";
     const value = "<script>document.title = 'owned'</script>";
@@ -190,11 +208,35 @@ describe("the page in a browser", () => {
     await headline(page, "All four masters agree.");
   });
 
+  test("a master whose signatures are bad is suspected, and the page says why", async () => {
+    await page.getByLabel("as seen by").selectOption("m4");
+    await button("m1", "Ways to lie").click();
+    await page.locator("#m1-lie").getByRole("button", { name: "bad-accepts" }).click();
+    await said("m1 lies from now on: it signs what it accepts wrongly");
+    await page.keyboard.press("Escape");
+    // Without m2 no certificate can be made without m1, and its signatures are looked at.
+    await button("m2", "Kill").click();
+    for (const text of [
+      "suspected: each of its signatures is checked",
+      "bad signature on a counted ACCEPT",
+    ]) {
+      await card("m1").locator(".doubts li", { hasText: text }).waitFor({ state: "attached" });
+    }
+    assert.equal(await card("m3").getByText("suspected").count(), 0);
+    await button("m2", "Start").click();
+    await said("m2 serves after");
+    await button("m1", "Heal").click();
+    await said("m1 serves after");
+    await headline(page, "All four masters agree.");
+  });
+
   test("a master that lies is caught, and both statements that it signed can be seen", async () => {
     await button("m3", "Ways to lie").click();
     await page.locator("#m3-lie").getByRole("button", { name: "two-stories" }).click();
     await headline(page, "m3 was caught lying.");
     await page.getByText("Show what it signed").first().click();
+    // They are fetched now.
+    await page.locator(".statement mark").nth(1).waitFor({ state: "attached" });
     const marked = await page.locator(".statement mark").allTextContents();
     assert.ok(marked.length >= 2 && marked[0] !== marked[1], String(marked));
     await judge("caught");

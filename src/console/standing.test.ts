@@ -126,3 +126,14 @@ test("who is barred from leading, or on record for another result, is said to be
     "it failed as leader: its turn is passed over for a while",
   ]);
 });
+
+test("who is suspected is said to be, and why", () => {
+  const fault = { fault: "falseSignature", what: "a WRITE with a bad signature", count: 1, atMs: 0 };
+  const faults = [fault, { ...fault, fault: "malformed", what: "bytes that are no message", count: 3 }];
+  assert.deepEqual(doubtsAbout(master("m3", { isSuspect: true, faults, refusedWork: 7 })), [
+    "suspected: each of its signatures is checked before it counts",
+    "a WRITE with a bad signature",
+    "bytes that are no message (3 times the like)",
+    "7 messages not looked at: it causes too much work",
+  ]);
+});
