@@ -12,6 +12,12 @@ import { KMMR, kmmr } from "./testing/demo.ts";
 
 const PATIENCE_MS = 60_000;
 
+interface Line {
+  readonly event?: string;
+  readonly state?: string;
+  readonly writesPerSecond?: number;
+}
+
 interface Row {
   readonly name: string;
   readonly leader: boolean;
@@ -48,10 +54,12 @@ test("a leader that proposes two values is replaced, named by all, and convicted
     const line = await Promise.race([once(lines, "line"), failed]);
     failed.catch(() => {});
     lines.on("line", (text) => {
-      const { event } = JSON.parse(text) as { event?: string };
+      const { event, state, writesPerSecond } = JSON.parse(text) as Line;
       if (event !== undefined) events.push(event);
+      if (state !== undefined && writesPerSecond! > 0) events.push(`living line: ${state}`);
     });
     const { masters } = JSON.parse(String(line[0])) as { masters: { name: string; dataDir: string }[] };
+    await told(/^living line: [1-9]\d* writes\/s, 0 failed, longest wait \d+\.\d\d s; .*agree: [0-9a-f]{8}/);
     const liar = (await rows()).find(({ leader }) => leader)!.name;
     const ordered = await kmmr("demo", "lie", liar, ...target);
     assert.match(ordered.stdout, /^m\d lies from now on: it (tells some|writes) "replicas: 3"/);
@@ -68,7 +76,7 @@ test("a leader that proposes two values is replaced, named by all, and convicted
       await delay(100);
     }
     const status = await kmmr("status", ...target);
-    assert.notEqual(status.code, 0);
+    assert.equal(status.code, 1, status.stdout);
     assert.match(status.stdout, /caught: it .*; found by m\d/);
 
     const proofs = join(folder, "proofs.json");

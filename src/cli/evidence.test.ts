@@ -8,11 +8,15 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 import { toHex } from "../base/bytes.ts";
 import { againstQuorum, encodeEvidence } from "../consensus/evidence.ts";
-import { checkpointStatement, writeStatement } from "../consensus/statements.ts";
+import { checkpointStatement, successorStatement, writeStatement } from "../consensus/statements.ts";
 import { startGateway } from "../gateway/testing/fixture.ts";
 import { NodeHasher, NodeSigner } from "../node/crypto.ts";
 import { parseGenesis, toMembership } from "../node/genesis.ts";
+import { createIdentityKey } from "../node/pki.ts";
+import { followViews, nextView } from "../node/view-chain.ts";
 import type { ConvictionRecord } from "../replica/convictions.ts";
+import { signatoriesOf, withSignature } from "../replica/signed-change.ts";
+import { encodeViewChange } from "../replica/view-change.ts";
 
 const KMMR = join(import.meta.dirname, "../../bin/kmmr.js");
 
@@ -69,6 +73,55 @@ test("kmmr evidence verify tells a proof from a slander, without any master", ()
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
+});
+
+test("kmmr evidence verify follows the views to a master that came later", (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-evidence-"));
+  context.after(() => rmSync(folder, { recursive: true }));
+  const out = join(folder, "cluster");
+  assert.equal(kmmr("init", "--masters", "a,b,c,d", "--out", out).status, 0);
+  const keyOf = (...path: string[]) => new NodeSigner(readFileSync(join(out, ...path), "utf8"));
+  const genesis = join(out, "a", "genesis.json");
+  const first = followViews(parseGenesis(readFileSync(genesis, "utf8")), []);
+  // In place of d, so that the place alone would name the wrong one.
+  const key = new NodeSigner(createIdentityKey().key);
+  const card = { ...first.members[3]!, number: 4, name: "e", id: 5n, publicKey: key.publicKey };
+  const { clusterId, digest: previous } = first.membership;
+  const { operators } = first;
+  const members = first.members.with(3, card);
+  const change = encodeViewChange({ clusterId, viewId: 2, previous, operators, members });
+  const unsigned = { change, signature: new Uint8Array(0) };
+  const byOperator = keyOf("operator", "operator.key").sign(change);
+  const signed = withSignature(signatoriesOf(operators, operators), unsigned, 0, byOperator);
+  const { digest } = nextView(first, signed).membership;
+  const witnesses = ["a", "b"].map((name, member) => ({
+    member,
+    signature: toHex(keyOf(name, "identity.key").sign(successorStatement(previous, digest))),
+  }));
+  const view = { change: toHex(change), signature: toHex(signed.signature), witnesses };
+  const vote = (value: number) => {
+    const statement = writeStatement(digest, 1, 7, new Uint8Array(32).fill(value)).slice();
+    return { statement, signature: key.sign(statement) };
+  };
+  const evidence = toHex(encodeEvidence({ member: 3, first: vote(1), second: vote(2) }));
+  const verify = (views: readonly (typeof view)[]) => {
+    const caught = [{ master: "e", what: "?", at: "?", by: "a", evidence }];
+    writeFileSync(join(folder, "proofs.json"), JSON.stringify({ caught, views }));
+    const { status, stdout, stderr } = kmmr(
+      "evidence",
+      "verify",
+      join(folder, "proofs.json"),
+      "--genesis",
+      genesis,
+    );
+    return `${status} ${stdout}${stderr}`;
+  };
+  assert.equal(verify([view]), "0 proven: e voted for two values in instance 7, regency 1\n");
+  assert.equal(verify([]), "1 no proof: of another cluster\n");
+  assert.match(
+    verify([{ ...view, witnesses: witnesses.slice(1) }]),
+    /^[12] .*no proof: view 2 is not proven/,
+  );
 });
 
 test("kmmr evidence show prints what one master signed, and fails where there is no proof", async (context) => {

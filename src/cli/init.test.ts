@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { promisify } from "node:util";
 import { CommanderError } from "commander";
 import { parse, parseAllDocuments } from "yaml";
 import { loadConfig } from "../node/config.ts";
@@ -139,4 +140,16 @@ test("the genesis says how far agreed time may be bent", async (context) => {
   assert.equal(await refusal(...all, "--clock-bound-ms=1500"), undefined);
   const genesis = parseGenesis(readFileSync(join(folder, "cluster", "a", "genesis.json"), "utf8"));
   assert.deepEqual(consensusOptionsOf(genesis), { clockBoundMs: 1500 });
+});
+
+test("a number of masters that is not 3f+1 is told what it bears", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-init-test-"));
+  context.after(() => rmSync(folder, { recursive: true }));
+  const said = async (masters: string) => {
+    const args = [KMMR, "init", "-m", masters, "--out", join(folder, masters)];
+    return /^\d+ masters go on .*$/m.exec((await promisify(execFile)(process.execPath, args)).stdout)?.[0];
+  };
+  const one = "masters go on while 1 of them crashes, lies or is taken over.";
+  assert.equal(await said("a,b,c,d"), `4 ${one}`);
+  assert.equal(await said("a,b,c,d,e,f"), `6 ${one} So would 4; for one more, 7 are needed.`);
 });
