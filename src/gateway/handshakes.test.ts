@@ -58,14 +58,32 @@ for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
   });
 }
 
-test("certificates that come unasked with the first bytes are not read", async (context) => {
-  const port = await start(context, false);
+/** The first bytes of a client. */
+async function recordHello(context: TestContext): Promise<Buffer> {
   const recorder = net.createServer().listen(0, "127.0.0.1");
   context.after(() => recorder.close());
   await once(recorder, "listening");
   dial(context, (recorder.address() as net.AddressInfo).port, { maxVersion: "TLSv1.2" });
   const [recorded] = await once(recorder, "connection");
-  const [hello] = await once(recorded, "data");
+  return (await once(recorded, "data"))[0];
+}
+
+test("no handshake is begun for a client that gave up waiting", async (context) => {
+  const port = await start(context, true);
+  const hello = await recordHello(context);
+  const giveUp = async () => {
+    const socket = net.connect(port, "127.0.0.1").on("error", () => {});
+    await new Promise((resolve) => socket.resume().end(hello).once("close", resolve));
+    return socket.bytesRead;
+  };
+  const answered = (await Promise.all(Array.from({ length: 200 }, giveUp))).filter((size) => size > 0);
+  // The first ones do not wait.
+  assert.ok(answered.length < 100, `${answered.length} were answered`);
+});
+
+test("certificates that come unasked with the first bytes are not read", async (context) => {
+  const port = await start(context, false);
+  const hello = await recordHello(context);
   const socket = net.connect(port, "127.0.0.1").on("error", () => {});
   context.after(() => socket.destroy());
   socket.resume().write(Buffer.concat([hello, Buffer.alloc(20_000)]));

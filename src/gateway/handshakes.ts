@@ -140,7 +140,8 @@ export class Handshakes {
     const { tls, timeoutMs, onSecure, onFailed } = this.#options;
     // Node would hand these to TLS past the gate, and a client of TLS 1.2 can send its certificates unasked.
     const first: Buffer | null = plain.read();
-    if (first === null) {
+    // To answer those who gave up waiting would keep the others waiting until they give up, too.
+    if (first === null || (plain as unknown as Plain)._readableState.ended) {
       plain.destroy();
       return;
     }
@@ -169,6 +170,11 @@ export class Handshakes {
     });
     gate.pass(first);
   }
+}
+
+/** Node tells of the end of a connection only after all before it was read, and a turn later. */
+interface Plain {
+  readonly _readableState: { readonly ended: boolean };
 }
 
 /** Node's side of a TLS socket. */
