@@ -123,6 +123,16 @@ test("a connection that was left unread goes on where it was", async (context) =
   await until(() => client.frames.filter(({ type }) => type === FrameType.ping).length === 8_000);
 });
 
+test("a connection that is left unread again and again is ended, for its client may be gone", async (context) => {
+  const { connect } = await start(context);
+  const later = setTimeout;
+  context.mock.method(globalThis, "setTimeout", (run: () => void, ms: number) =>
+    later(run, ms > 5_000 ? 1 : ms),
+  );
+  const { client } = await connect(repeated(frameBytes(FrameType.settings, Flag.ack, 0)));
+  assert.equal(await client.goAwayCode(), ErrorCode.enhanceYourCalm);
+});
+
 test("each client pays for its own waste with time, and never for long", () => {
   const waste = new Waste({ burst: 1_000, perSecond: 1_000 });
   assert.deepEqual([waste.charge("a", 1_000, 0), waste.charge("a", 500, 0)], [0, 500]);
