@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { toByteString } from "../base/bytes.ts";
+import { op } from "../store/test-kit.ts";
 import type { Operation } from "../store/types.ts";
 import { BROADCAST_RULES, type BroadcastRequest } from "./broadcast-request.ts";
 import { put, readKey, TestCluster } from "./testing/cluster.ts";
@@ -229,4 +230,15 @@ test("a request that was done before users were switched on is not done again fo
   cluster.run(100);
   assert.deepEqual(readKey(cluster, 0, "key"), [["value", 1]]);
   assert.deepEqual(cluster.results.get(late), cluster.results.get(first));
+});
+
+test("an answer counts with the value that its own transaction has put and deleted", () => {
+  const cluster = upgraded();
+  const success = [op.put("z", new Uint8Array(1_400_000)), op.delete("z", "\0", true)];
+  const sent = request(cluster, 1, op.txn({ success }));
+  cluster.submit(0, sent);
+  cluster.run(100);
+  const ids = Array.from({ length: 100 }, () => cluster.submit(1, sent));
+  const answered = ids.filter((id) => typeof cluster.results.get(id) === "object").length;
+  assert.ok(answered > 0 && answered < 50, `${answered} answers`);
 });

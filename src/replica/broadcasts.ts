@@ -10,6 +10,7 @@ import { checkTxn } from "../store/request-checks.ts";
 import type { Store } from "../store/store.ts";
 import {
   type BackendErrorCode,
+  type KeyValue,
   type Operation,
   type OperationResult,
   type RequestOp,
@@ -35,7 +36,7 @@ const WAITING_MAX_MS = 15_000;
 const ANSWERS_SIZE_MAX_BYTES = 32 << 20;
 const ANSWERS_CUT_BYTES = 4 << 20;
 /**
- * An answer up to this size has read nothing, and stays beside those for as long as its request is known, which has a bound of
+ * An answer up to this size holds no value, and stays beside those for as long as its request is known, which has a bound of
  * its own (done-requests.ts): no liar can push out what came of a write.
  */
 const SHORT_ANSWER_SIZE_BYTES = 1024;
@@ -44,9 +45,8 @@ const SHORT_ANSWER_SIZE_BYTES = 1024;
  * door encodes each anew.
  */
 const REPEATED_SIZE_MAX_BYTES = 64 << 20;
-/** Each part of an answer without what it has read, and what may stay in memory with one that has read (base/slab.ts). */
+/** Each part of an answer without what it has read. */
 const PART_SIZE_BYTES = 256;
-const SLAB_SIZE_BYTES = 64 << 10;
 /**
  * What a request of a learner takes this master before it is ordered, in units of work (consensus/work-budget.ts): reading a
  * megabyte of tiny operations takes as long as a thousand signatures.
@@ -266,7 +266,6 @@ export class Broadcasts {
       if (id !== undefined && this.#stopsWaiting(identity, id)) failed(id, refusal);
       return;
     }
-    const readBefore = store.readSizeBytes;
     const { operation, name } = request;
     const result = store.executeForAll(operation, this.#waiting.has(identity));
     if (result.type === "error" && OF_ONE_COPY.has(result.error)) {
@@ -281,9 +280,7 @@ export class Broadcasts {
       return;
     }
     this.#done.add(digest, master, name.sentAtMs);
-    const readSizeBytes = store.readSizeBytes - readBefore;
-    const sizeBytes = PART_SIZE_BYTES * partsOf(result) + readSizeBytes;
-    const kept = { result, sizeBytes, heldSizeBytes: sizeBytes + (readSizeBytes > 0 ? SLAB_SIZE_BYTES : 0) };
+    const kept = weighed(result);
     // That is said of this master's answer alone: others have a whole one.
     if (result.type !== "error" || result.error !== StoreErrorCode.answerTooLarge) this.#keep(identity, kept);
     const [first, ...others] = this.#takeWaiting(identity);
@@ -361,16 +358,37 @@ function stepsOf(asked: Operation | RequestOp): number {
   return [...success, ...failure].reduce((sum, op) => sum + stepsOf(op), 1 + compare.length);
 }
 
-/** A transaction of a few kilobytes can have thousands. */
-function partsOf(answer: OperationResult | ResponseOp): number {
+/** By what is in it. What was charged for it can be far less: a transaction can delete, and show, what it has put itself. */
+function weighed(result: OperationResult): KeptAnswer {
+  let sizeBytes = 0;
+  let heldSizeBytes = 0;
+  // A value keeps all that it shares its memory with (base/slab.ts).
+  const buffers = new Set<ArrayBufferLike>();
+  const add = (answer: OperationResult | ResponseOp): void => {
+    sizeBytes += PART_SIZE_BYTES;
+    heldSizeBytes += PART_SIZE_BYTES;
+    // A transaction of a few kilobytes can have thousands of parts.
+    if (answer.type === "txn") for (const response of answer.txn.responses) add(response);
+    for (const { key, value } of keyValuesOf(answer)) {
+      sizeBytes += PART_SIZE_BYTES + key.length + value.length;
+      heldSizeBytes += PART_SIZE_BYTES + key.length;
+      buffers.add(value.buffer);
+    }
+  };
+  add(result);
+  for (const { byteLength } of buffers) heldSizeBytes += byteLength;
+  return { result, sizeBytes, heldSizeBytes };
+}
+
+function keyValuesOf(answer: OperationResult | ResponseOp): readonly KeyValue[] {
   switch (answer.type) {
     case "range":
-      return 1 + answer.range.kvs.length;
+      return answer.range.kvs;
     case "deleteRange":
-      return 1 + answer.deleteRange.prevKvs.length;
-    case "txn":
-      return answer.txn.responses.reduce((sum, response) => sum + partsOf(response), 1);
+      return answer.deleteRange.prevKvs;
+    case "put":
+      return answer.put.prevKv === undefined ? [] : [answer.put.prevKv];
     default:
-      return 1;
+      return [];
   }
 }
