@@ -149,6 +149,19 @@ test("who asks again gets the lock, and does not lose it to the end of the first
   assert.deepEqual(keys(), ["it/2"]);
 });
 
+test("who asks again and fails keeps the lock that it has, and leaves the queue in which it waits", async (context) => {
+  const { lock, keys, backend } = await start(context);
+  await lock("1");
+  lock("2").catch(() => {});
+  await until(() => keys().includes("it/2"));
+  await new Promise((resolve) => setTimeout(resolve, 50));
+  backend.fence = (done) => done("timeout");
+  await assert.rejects(lock("1"));
+  assert.deepEqual(keys(), ["it/1", "it/2"]);
+  await assert.rejects(lock("2"));
+  assert.deepEqual(keys(), ["it/1"]);
+});
+
 test("who observes and does not read is told no more until it does", async (context) => {
   const { client, port, gateway } = await startGateway(context);
   const { leader } = await client.unary(`${ELECTION}/Campaign`, { name, lease: await lease(client, "1") });

@@ -16,6 +16,7 @@ const ASCENDING = 1;
 const DESCENDING = 2;
 const COMPARE_CREATION = 1;
 const COMPARE_MODIFICATION = 2;
+const GREATER = 1;
 const NO_PUTS = 0;
 export const EVENT_DELETE = 1;
 
@@ -30,6 +31,8 @@ export interface Place {
   readonly revision: number;
   /** Of the change by which this call took it; a later one with the same lease takes it over. */
   readonly header: Header;
+  /** Whether an earlier call has made it. */
+  readonly isTakenOver: boolean;
 }
 
 /** What a call takes that waits in a queue: its name is in the prefix and in the key, too. */
@@ -53,7 +56,7 @@ export async function takePlace(
   // No transaction with a put in each branch: the value would count twice against the size of a request.
   const { header, prev_kv: there } = await client.ask(rpcs.put, { key, value, lease: own, prev_kv: true });
   const revision = there?.create_revision ?? header?.revision ?? 0;
-  return { key, lease: own, revision, header: header! };
+  return { key, lease: own, revision, header: header!, isTakenOver: there !== undefined };
 }
 
 async function grantLease(client: InnerClient): Promise<bigint> {
@@ -77,7 +80,7 @@ export async function waitForTurn(
     header = await comeFirst(client, prefixOf(name), place.revision, lost);
     return header;
   } finally {
-    if (header === undefined || client.isOver) await leave(client, place);
+    if (header === undefined || client.isOver) await leave(client, prefixOf(name), place);
   }
 }
 
@@ -109,12 +112,23 @@ async function comeFirst(
   throw complaint("context canceled");
 }
 
-/** Gives the place up, unless a later call has it. */
-async function leave(client: InnerClient, { key, header }: Place): Promise<void> {
-  await client.ask(rpcs.txn, {
+/** Gives the place up, unless a later call has it, or an earlier one may have been told that it is the first. */
+async function leave(client: InnerClient, prefix: string, place: Place): Promise<void> {
+  const { key, header, revision, isTakenOver } = place;
+  const giveUp = {
     compare: [{ key, target: COMPARE_MODIFICATION, mod_revision: header.revision ?? 0 }],
     success: [{ request_delete_range: { key } }],
-  });
+  };
+  const isFirst = {
+    ...within(prefix),
+    target: COMPARE_CREATION,
+    result: GREATER,
+    create_revision: revision - 1,
+  };
+  await client.ask(
+    rpcs.txn,
+    isTakenOver ? { compare: [isFirst], failure: [{ request_txn: giveUp }] } : giveUp,
+  );
 }
 
 /** Who has the oldest place. */
