@@ -5,6 +5,7 @@
  */
 import { toByteString } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
+import { MAX_BODIES_SIZE_BYTES } from "../base/limits.ts";
 import type { Core } from "./core.ts";
 import { completeValue } from "./decision.ts";
 import type { Message } from "./messages.ts";
@@ -26,6 +27,8 @@ export function withOwnValue(core: Core, run: Run): Run {
     const own = completeValue(core, toByteString(decodeValue(next.value).previousDigest));
     if (own === undefined) return run;
     const instance = { value: own.kept.encoded, bundles: own.bundles.map(({ encoded }) => encoded) };
+    // All of it is hashed next, and a liar's value may name one large bundle hundreds of times.
+    if (instance.bundles.reduce((sum, { length }) => sum + length, 0) > MAX_BODIES_SIZE_BYTES) return run;
     return { ...run, first: run.first - 1, instances: [instance, ...run.instances] };
   } catch (error) {
     if (error instanceof DecodeError) return run;
