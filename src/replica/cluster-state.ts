@@ -242,7 +242,9 @@ export class ClusterState {
   /** A member says which rules it knows. Those that all know are in force from the next operation on: then true. */
   knowRules(member: number, rules: number): boolean {
     const before = this.#rules;
-    this.#known = this.#known.with(member, rules);
+    // A liar could else take its word back once it has seen a change, have that refused, and order it when it likes.
+    const said = before >= READY_RULES ? Math.max(rules, NOT_SAID + 1) : rules;
+    this.#known = this.#known.with(member, said);
     this.#raiseRules();
     return this.#rules !== before;
   }

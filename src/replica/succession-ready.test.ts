@@ -6,6 +6,7 @@ import type { ClusterRefusal } from "./cluster-operation.ts";
 import { isPlain } from "./envelope.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
 import { changeTo } from "./testing/operator.ts";
+import { NOT_SAID } from "./view-readiness.ts";
 
 const LIAR = 0;
 const CORRECT = 1;
@@ -133,4 +134,11 @@ test("what a member says in the instance of a change does not count for it: whet
   replica.cluster.knowRules(2, FIRST_RULES);
   assert.equal(replica.cluster.changeMembers(signed, replica.lastExecuted + 1), "notReady");
   assert.equal(typeof replica.cluster.readMembers(signed), "object");
+});
+
+test("a liar cannot take its word back, to have a change refused that it has seen and can order later", () => {
+  const cluster = started();
+  cluster.submit(LIAR, { type: "knowRules", rules: NOT_SAID });
+  cluster.run(100);
+  assert.equal(change(cluster, [0, 1, 2, 4]), undefined);
 });
