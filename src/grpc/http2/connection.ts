@@ -180,23 +180,22 @@ export class Http2Connection {
     this.#acknowledge(sizeBytes);
     const content = unpadded(flags, payload);
     const end = (flags & Flag.endStream) !== 0;
-    if (content.length === 0 && !end) this.#floods.idleFrame(sizeBytes);
     const stream = this.#streams.get(streamId);
+    if (content.length === 0 && !end) this.#floods.idleFrame(sizeBytes);
+    else if (content.length === 0 && stream === undefined && !this.sender.takeReply()) this.#floods.waste();
     if (stream === undefined) {
       // Of a stream that is over here, the client may not know it yet.
       if (streamId > this.#lastStreamId)
         throw new ConnectionError(ErrorCode.protocolError, "data without headers");
-      return;
-    }
-    if (stream.remoteEnded) {
-      stream.reset(ErrorCode.streamClosed);
-      return;
-    }
-    if (sizeBytes > stream.receiveWindowBytes) {
-      stream.reset(ErrorCode.flowControlError);
-      return;
-    }
-    stream.receive(content, sizeBytes, end);
+    } else if (stream.remoteEnded) this.#resetBroken(stream, ErrorCode.streamClosed);
+    else if (sizeBytes > stream.receiveWindowBytes) this.#resetBroken(stream, ErrorCode.flowControlError);
+    else stream.receive(content, sizeBytes, end);
+  }
+
+  /** A reset that the client forces counts as one that it sends (CVE-2025-8671, "MadeYouReset"). */
+  #resetBroken(stream: Http2Stream, code: ErrorCode): void {
+    this.#floods.reset();
+    stream.reset(code);
   }
 
   /** Gives back what was received, whatever became of it: streams have windows of their own. */
@@ -214,9 +213,9 @@ export class Http2Connection {
     const open = this.#streams.get(streamId);
     if (open !== undefined) {
       // Trailers of a request.
-      if (open.remoteEnded) open.reset(ErrorCode.streamClosed);
+      if (open.remoteEnded) this.#resetBroken(open, ErrorCode.streamClosed);
       else if (endStream && !head.malformed && head.method === "" && head.path === "") open.receiveEnd();
-      else open.reset(ErrorCode.protocolError);
+      else this.#resetBroken(open, ErrorCode.protocolError);
       return;
     }
     if (streamId <= this.#lastStreamId) {
@@ -315,8 +314,8 @@ export class Http2Connection {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) return;
     stream.sendWindowBytes += increment;
-    if (increment === 0) stream.reset(ErrorCode.protocolError);
-    else if (stream.sendWindowBytes > WINDOW_MAX_BYTES) stream.reset(ErrorCode.flowControlError);
+    if (increment === 0) this.#resetBroken(stream, ErrorCode.protocolError);
+    else if (stream.sendWindowBytes > WINDOW_MAX_BYTES) this.#resetBroken(stream, ErrorCode.flowControlError);
     else this.sender.wantsToSend(stream);
   }
 

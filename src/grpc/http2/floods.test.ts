@@ -64,6 +64,10 @@ async function start(context: TestContext) {
 const FLOODS: Readonly<Record<string, () => Buffer>> = {
   "calls that are reset before they ask anything": () =>
     ofStreams(20_000, (id) => [requestFrame(id, false), resetFrame(id)]),
+  "calls with trailers that are none": () =>
+    ofStreams(20_000, (id) => [requestFrame(id, false), requestFrame(id, false)]),
+  "ends of a stream that is over": () =>
+    Buffer.concat([requestFrame(1, true), repeated(frameBytes(FrameType.data, Flag.endStream, 1))]),
   "resets of one stream": () => Buffer.concat([requestFrame(1, false), repeated(resetFrame(1))]),
   settings: () => repeated(settingsFrame()),
   "acknowledgements of settings": () => repeated(frameBytes(FrameType.settings, Flag.ack, 0)),
