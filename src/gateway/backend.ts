@@ -108,7 +108,14 @@ export interface Backend {
   /** What the members have agreed on beside the data. */
   readonly cluster: Pick<
     ClusterState,
-    "settings" | "version" | "rules" | "holdingBack" | "checkpointGrantedAtMs" | "operators" | "viewsBehind"
+    | "settings"
+    | "version"
+    | "rules"
+    | "holdingBack"
+    | "unready"
+    | "checkpointGrantedAtMs"
+    | "operators"
+    | "viewsBehind"
   >;
   /** Masters that were caught, by their numbers, with the proofs. */
   readonly convictions: readonly ConvictionRecord[];

@@ -163,6 +163,12 @@ export class ClusterState {
       .map(({ name }) => name);
   }
 
+  /** Names of the members that have not said yet that they have come to this view. */
+  get unready(): readonly string[] {
+    const { members } = this.#options.membership;
+    return members.filter((_, at) => this.#known[at] === NOT_SAID).map(({ name }) => name);
+  }
+
   /** Agreed time when a checkpoint out of turn was last granted, to whomever. */
   get checkpointGrantedAtMs(): number {
     return this.#checkpointAskedAtMs;

@@ -55,6 +55,8 @@ test("a second change waits for the correct member that has missed the first", (
   cluster.alter = (from) => (from === LIAR && isInThird() ? [] : undefined);
   const refusal = change(cluster, [0, 1, 2, 5]);
   if (refusal !== undefined) {
+    const { membership, replica } = cluster.nodes[0]!.succession;
+    assert.deepEqual(replica.cluster.unready, [membership.members[2]!.name]);
     cluster.start(2);
     cluster.run(3_000);
     // Now it may miss one.

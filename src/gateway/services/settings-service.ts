@@ -46,7 +46,7 @@ const REFUSALS: Readonly<Record<ClusterRefusal, GrpcStatus>> = {
   ),
   notReady: status(
     GrpcCode.failedPrecondition,
-    "too few of the masters that stay have caught up with the last change: see kmmr status",
+    "too few of the masters that stay have caught up with the last change",
   ),
   notInSync: status(
     GrpcCode.failedPrecondition,
@@ -141,8 +141,19 @@ export class SettingsService {
   #answer(call: UnaryCall, result: ClusterResult | BackendErrorCode, reply: () => void): void {
     if (call.finished) return;
     if (typeof result === "string") call.fail(BACKEND_STATUS[result]);
+    else if (result.refusal === "notReady") call.fail(this.#notReady());
     else if (result.refusal !== undefined) call.fail(REFUSALS[result.refusal]);
     else call.attempt(reply);
+  }
+
+  /** A liar that never says so looks healthy in every other way. */
+  #notReady(): GrpcStatus {
+    const { code, message } = REFUSALS.notReady;
+    const names = this.#context.backend.cluster.unready.join(", ");
+    return status(
+      code,
+      `${message}: ${names === "" ? "try again" : `wait for ${names}, or replace who stays behind first`}`,
+    );
   }
 
   #reply(call: UnaryCall): void {

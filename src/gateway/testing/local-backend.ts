@@ -44,6 +44,7 @@ export class LocalBackend implements Backend {
     version: 0,
     rules: 1,
     holdingBack: [],
+    unready: [] as readonly string[],
     checkpointGrantedAtMs: 0,
     operators: soleOperator(new Uint8Array(32)),
     viewsBehind: () => [],
