@@ -7,7 +7,7 @@ import type { MessageOf } from "../grpc/protobuf/message-type.ts";
 import { ExitCode } from "./exit-code.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { progressBar } from "./progress-bar.ts";
-import { formatSize, formatTable } from "./table.ts";
+import { formatSize, formatTable, printable } from "./table.ts";
 import { type Target, type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
 interface CheckOptions extends TargetOptions {
@@ -136,8 +136,8 @@ export function checkText(masters: readonly CheckedMaster[]): string {
   ]);
   const lines = masters.flatMap(({ name, findings }) =>
     findings.flatMap(({ what, foundAt, isNew, differences }) => [
-      `\n${name}: ${what} (${isNew ? "" : "found earlier, "}${foundAt})`,
-      ...differences.map((difference) => `  ${differenceText(difference)}`),
+      `\n${printable(`${name}: ${what}`)} (${isNew ? "" : "found earlier, "}${foundAt})`,
+      ...differences.map((difference) => `  ${printable(differenceText(difference))}`),
     ]),
   );
   return [
