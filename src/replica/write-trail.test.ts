@@ -130,6 +130,38 @@ test("a write that came of no operation is named by its key, and blamed on none"
   assert.deepEqual([operations, differences[0]?.key], [[], "stray"]);
 });
 
+test("a lease that did not end is not blamed on the operation that took its revision", () => {
+  const cluster = calm(8);
+  const leased = put("leased", "right");
+  assert.ok(leased.type === "put");
+  cluster.submit(0, { type: "leaseGrant", id: 7n, ttlSeconds: 2 });
+  cluster.submit(0, { type: "put", put: { ...leased.put, lease: 7n } });
+  cluster.run(10);
+  cluster.nodes[BUGGY]!.replica.store.leaseGraceMs = 60_000;
+  for (let i = 0; i < 1000 && readKey(cluster, 0, "leased").length > 0; i++) {
+    cluster.submit(0, put("innocent", "right"));
+    cluster.run(3);
+  }
+  const [{ operations, differences } = assert.fail()] = reports(cluster);
+  assert.deepEqual([operations, differences.map(({ key }) => key)], [[], ["innocent", "leased"]]);
+});
+
+test("what cannot be put aside is not looked at again for each vote", () => {
+  const cluster = calm(4096);
+  const { store } = cluster.nodes[BUGGY]!.replica;
+  let looks = 0;
+  // As where more was written than is kept in memory.
+  store.recentEvents = () => void looks++;
+  plant(cluster, put("k20", "wrong"), Number.POSITIVE_INFINITY);
+  thirty(cluster);
+  for (let i = 0; i < 100; i++) {
+    cluster.submit(0, NOTHING);
+    cluster.run(5);
+  }
+  // Before it has executed all again, and after.
+  assert.equal(looks, 2);
+});
+
 test("it is named behind more operations than are noted", () => {
   const cluster = calm(4096);
   for (let i = 0; i < TRAIL_OPERATIONS; i++) cluster.submit(0, NOTHING);

@@ -41,6 +41,9 @@ interface Written {
   /** Of the whole record. */
   readonly hash: Uint8Array;
   readonly value: ValueMark;
+  readonly timeMs: number;
+  /** Whether it came of a lease that ran out. */
+  readonly isExpiry: boolean;
 }
 
 /** All from the last instance that was right up to one that was not. The history and the recent records bound it. */
@@ -62,6 +65,8 @@ export class WriteTrail {
   /** Up to this instance the state is known to be right; -1 for none. */
   #rightTo = -1;
   #doubt: Doubt | undefined;
+  /** Whether what came since cannot be put aside. Each vote says again that it is wrong, and to look takes milliseconds. */
+  #isLost = false;
 
   constructor(core: Core, store: Store, hasher: Hasher) {
     this.#core = core;
@@ -73,6 +78,7 @@ export class WriteTrail {
   begin(cid: number): void {
     this.#count = 0;
     this.#rightTo = -1;
+    this.#isLost = false;
     this.note(cid, 0, this.#store.revision);
   }
 
@@ -87,11 +93,14 @@ export class WriteTrail {
 
   /** Something up to this instance went wrong; to be called while the state is the one that came of it. */
   wrong(cid: number): void {
-    if (cid > this.#rightTo) this.#doubt ??= this.#putAside(cid);
+    if (cid <= this.#rightTo || this.#isLost) return;
+    this.#doubt ??= this.#putAside(cid);
+    this.#isLost = this.#doubt === undefined;
   }
 
   /** The state is right up to this instance. Gives what was written otherwise before, once that can be seen. */
   right(cid: number): Miswrite | undefined {
+    if (cid > this.#rightTo) this.#isLost = false;
     this.#rightTo = Math.max(this.#rightTo, cid);
     const doubt = this.#doubt;
     if (doubt === undefined || cid < doubt.cid) return undefined;
@@ -147,8 +156,10 @@ export class WriteTrail {
   }
 
   #written(record: StoredRecord): Written {
-    const { key, modRevision: revision, bytes } = record;
-    return { key, revision, hash: this.#hasher.hash(bytes), value: markOf(record, this.#hasher) };
+    const { key, modRevision: revision, bytes, timeMs } = record;
+    const isExpiry = record.type === "delete" && record.author === 0;
+    const value = markOf(record, this.#hasher);
+    return { key, revision, hash: this.#hasher.hash(bytes), value, timeMs, isExpiry };
   }
 
   #compare({ timeMs, fromRevision, steps, written, sizeBytes }: Doubt): Miswrite | undefined {
@@ -172,6 +183,8 @@ export class WriteTrail {
       found: found?.key === key ? found.value : undefined,
       right: right?.key === key ? right.value : undefined,
     }));
+    // Leases end before the operations of an instance: the one that took that revision here has done nothing wrong.
+    if (right?.isExpiry && right.timeMs <= (found ?? right).timeMs) return { operations: [], differences };
     const operations = suspectsOf(steps, revision, right?.key)
       .slice(-NAMED_MAX)
       .map(
