@@ -231,7 +231,7 @@ export class Consensus {
         onDecisionsRequest(core, from, message.from);
         break;
       case "decisions":
-        onDecisions(core, from, withOwnValue(core, message));
+        onDecisions(core, from, withOwnValue(core, from, message));
         break;
     }
   }

@@ -501,7 +501,9 @@ export class Core {
   /** Notes what a message that was looked at has cost: signatures checked, and an answer of so many bytes. */
   charge(from: number, message: Message, signatures: number, answeredSizeBytes: number): void {
     const units = ANSWER_UNITS[message.type];
-    const answer = units === undefined ? 0 : units + Math.floor(answeredSizeBytes / ANSWER_BYTES_PER_UNIT);
+    const long = answeredSizeBytes / ANSWER_BYTES_PER_UNIT;
+    // What is rounded off must not be more than the question costs.
+    const answer = units === undefined ? 0 : Math.max(units + Math.floor(long), long);
     const asked = message.type === "bundleRequest" ? message.digests.length * ASKED_BUNDLE_UNITS : 0;
     if (this.#isAlwaysHeard(from, message.type)) this.budget.chargeWithoutDebt(from, signatures);
     else this.budget.charge(from, signatures + answer + asked);

@@ -28,6 +28,8 @@ const HAND_OVER_MAX = 8;
  * member may make the leader check (work-budget.ts). An origin can bring about any number of heartbeats.
  */
 const HANDED_OVER_SIZE_MIN_BYTES = 8 << 10;
+/** The leader's own bundles are gone through so often at most: it can have thousands wait, and heartbeats are always heard. */
+const OWN_HELD_INTERVAL_MS = 10;
 /** Full values that may leave out an origin's next bundle, for each member: the leader goes round (BundlePool.take). */
 const FULL_VALUES_PER_MEMBER = 2;
 /** What a leader may take to propose beside the time that the members take to agree. */
@@ -167,6 +169,7 @@ function noteHas(core: Core, pooled: Pooled, sinceMs: number): number {
 export function onLeaderHolds(core: Core, held: readonly HeldRun[]): void {
   for (const [origin, upTo] of held.entries()) {
     if (origin >= core.membership.n) return;
+    if (origin === core.leader && !core.mayAnswer("holds", origin, OWN_HELD_INTERVAL_MS)) continue;
     for (const pooled of core.pool.run(origin)) {
       const { incarnation, seq } = pooled.bundle;
       if (incarnation !== upTo.incarnation || seq > upTo.seq) break;

@@ -13,6 +13,9 @@ import { decodeValue } from "./value.ts";
 
 type Run = Extract<Message, { type: "decisions" }>;
 
+/** To look for all bodies of the longest value takes about as long as so many signature checks, also where nothing comes of it. */
+const OWN_VALUE_UNITS = 2;
+
 /** Whether this member has the decisions behind that instance, and neither the instance itself nor a checkpoint that covers it. */
 export function endsGap({ history, viewStart, offered, lastDecided }: Core, cid: number): boolean {
   const isCovered = cid <= Math.max(viewStart, offered?.certificate.cid ?? 0);
@@ -20,9 +23,10 @@ export function endsGap({ history, viewStart, offered, lastDecided }: Core, cid:
 }
 
 /** A run that begins behind the instance in progress, with that in front where the value that it names is here. Nothing is checked. */
-export function withOwnValue(core: Core, run: Run): Run {
+export function withOwnValue(core: Core, from: number, run: Run): Run {
   const next = run.instances[0];
   if (run.first !== core.instance.cid + 1 || next === undefined) return run;
+  core.budget.charge(from, OWN_VALUE_UNITS);
   try {
     const own = completeValue(core, toByteString(decodeValue(next.value).previousDigest));
     if (own === undefined) return run;

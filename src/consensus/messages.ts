@@ -18,6 +18,10 @@ import {
 const MAX_REMINDED = 4;
 /** The leader's vote, and the one that is for another value. */
 const MAX_SHOWN = 2;
+/** A value that names nothing. */
+const INSTANCE_SIZE_MIN_BYTES = 52;
+/** A bundle without operations. */
+const BUNDLE_SIZE_MIN_BYTES = 85;
 
 /** A member's signature on a statement that the context names. */
 export interface MemberSignature {
@@ -578,6 +582,20 @@ export function decodeMessage(bytes: Uint8Array): Message {
   return message;
 }
 
+/** Each part becomes an object, before anybody is charged: there may be no more of them than real ones would fit. */
+function readInstances(r: Reader): DecidedInstance[] {
+  let roomBytes = r.remaining;
+  const readPart = (sizeMinBytes: number, sizeMaxBytes?: number) => {
+    roomBytes -= sizeMinBytes;
+    if (roomBytes < 0) throw new DecodeError("more instances and bundles than so many bytes can hold");
+    return r.copiedBytes(sizeMaxBytes);
+  };
+  return r.list(MAX_DECISIONS_PER_MESSAGE, () => ({
+    value: readPart(INSTANCE_SIZE_MIN_BYTES, MAX_VALUE_SIZE_BYTES),
+    bundles: r.list(MAX_BUNDLES_PER_VALUE, () => readPart(BUNDLE_SIZE_MIN_BYTES)),
+  }));
+}
+
 function readMessage(type: MessageType | undefined, r: Reader): Message {
   switch (type) {
     case "bundle":
@@ -671,10 +689,7 @@ function readMessage(type: MessageType | undefined, r: Reader): Message {
       return {
         type,
         first: r.u53(),
-        instances: r.list(MAX_DECISIONS_PER_MESSAGE, () => ({
-          value: r.copiedBytes(MAX_VALUE_SIZE_BYTES),
-          bundles: r.list(MAX_BUNDLES_PER_VALUE, () => r.copiedBytes()),
-        })),
+        instances: readInstances(r),
         links: r.list(MAX_CLAIMS, () => r.copiedBytes(MAX_VALUE_SIZE_BYTES)),
         certificate: readCertificate(r),
       };

@@ -1,0 +1,65 @@
+/** Messages that would cost a member far more than their sender. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DecodeError } from "../base/codec.ts";
+import { MAX_BUNDLES_PER_VALUE, MAX_DECISIONS_PER_MESSAGE } from "../base/limits.ts";
+import { Solo } from "../replica/testing/solo.ts";
+import { BundlePool } from "./bundle-pool.ts";
+import { Core } from "./core.ts";
+import { type DecidedInstance, decodeMessage, encodeMessage } from "./messages.ts";
+
+const LEADER = 0;
+/** It leads regency 4. */
+const LIAR = 3;
+const EMPTY = new Uint8Array(0);
+
+function runOf(instances: readonly DecidedInstance[]): Uint8Array {
+  const certificate = { cid: 2, regency: 1, digest: new Uint8Array(32), accepts: [] };
+  return encodeMessage({ type: "decisions", first: 2, instances, links: [], certificate }).slice();
+}
+
+test("a run of empty parts is malformed, and one of the smallest real ones is not", () => {
+  const many = (instance: DecidedInstance) => runOf(new Array(MAX_DECISIONS_PER_MESSAGE).fill(instance));
+  const bundles = new Array(MAX_BUNDLES_PER_VALUE).fill(EMPTY);
+  assert.throws(() => decodeMessage(runOf([{ value: EMPTY, bundles }])), DecodeError);
+  assert.throws(() => decodeMessage(many({ value: EMPTY, bundles: [] })), DecodeError);
+  const { forge } = new Solo();
+  const smallest = forge.bundleOf(new Uint8Array(85));
+  decodeMessage(many({ value: forge.value([]).encoded, bundles: [] }));
+  decodeMessage(many({ value: forge.value([smallest]).encoded, bundles: [smallest.encoded] }));
+});
+
+test("a short run that has the bodies of a long value looked for is paid for", () => {
+  const solo = new Solo({ self: 1 });
+  const { forge } = solo;
+  const large = forge.bundle(LIAR, 3, { content: "x".repeat(1 << 16) });
+  const value = forge.value(new Array(MAX_BUNDLES_PER_VALUE).fill(large));
+  solo.receive(LIAR, large.message, forge.propose(4, value));
+  const run = runOf([{ value: forge.value([], { previous: value }).encoded, bundles: [] }]);
+  solo.receive(LIAR, ...new Array(4_200).fill(run));
+  assert.ok(solo.complaints.includes(`${LIAR}: causes too much work`));
+});
+
+test("a bundle just short of what a unit pays for costs nearly one", (context) => {
+  const { mock } = context.mock.method(Core.prototype, "admits");
+  const solo = new Solo({ self: 1 });
+  const { budget } = mock.calls[0]!.this as Core;
+  const large = solo.forge.bundle(LIAR, 3, { content: "x".repeat(299_000) });
+  solo.receive(LIAR, large.message);
+  const charges = context.mock.method(budget, "charge").mock;
+  solo.receive(LIAR, { type: "bundleRequest", digests: [large.reference.digest] });
+  assert.ok(solo.sent.some(({ message }) => message.type === "bundle"));
+  assert.ok(charges.calls.reduce((sum, call) => sum + call.arguments[1], 0) > 0.99);
+});
+
+test("a leader's heartbeats do not have a full pool gone through each", (context) => {
+  const solo = new Solo({ self: 1 });
+  const bundles = Array.from({ length: 1_000 }, (_, i) => solo.forge.bundle(LEADER, i + 1).message);
+  solo.receive(LEADER, ...bundles);
+  const held = [{ incarnation: 1, seq: bundles.length }];
+  const heartbeat = { type: "heartbeat", regency: 1, decided: 0, timeMs: 0, machineMs: 0, held } as const;
+  const { mock } = context.mock.method(BundlePool.prototype, "run");
+  solo.now += 50;
+  solo.receive(LEADER, ...new Array(100).fill({ ...heartbeat, execution: undefined }));
+  assert.equal(mock.callCount(), 1);
+});
