@@ -125,8 +125,8 @@ export const STATE_PART_SIZE_BYTES: number = 256 * KIB;
 export const FRAME_SIZE_BYTES_MAX = { vote: MIB, bulk: 8 * MIB } as const;
 /** What may wait for a slow peer before the oldest messages are dropped. */
 export const QUEUE_SIZE_BYTES_MAX = { vote: 4 * MIB, bulk: 16 * MIB } as const;
-/** Larger messages count against their sender's ration (consensus/rations.ts); of smaller ones the number is bounded. */
-export const RATIONED_SIZE_BYTES: number = KIB;
+/** Larger messages count against their sender's ration (consensus/rations.ts); of smaller ones, such as votes, the number is bounded. */
+export const RATIONED_SIZE_BYTES = 256;
 /** What a peer's ration grows by on each lane where nothing is decided. */
 export const RATION_BYTES_PER_SECOND: number = 4 * MIB;
 /** What it can save of that: all that may wait in its queue. */

@@ -12,6 +12,7 @@ import { encodeFrameHeader, encodeFrames } from "./frame.ts";
 import { certificateFingerprint, encodeHello } from "./identity.ts";
 import { dialByHand, listenByHand } from "./key-updates.fixture.ts";
 import { LINK_LIMITS, type LinkLimits, type LinkPeer, Links } from "./links.ts";
+import { Quota } from "./quota.ts";
 import { type LinkCredentials, tlsOptions } from "./tls.ts";
 
 let credentials: LinkCredentials[];
@@ -352,6 +353,22 @@ describe("links", { concurrency: false }, () => {
       a.links.send(1, "bulk", new Uint8Array(4 << 20));
     }
     await Promise.all([stop(a), stop(b)]);
+  });
+
+  it("take from the ration all that is larger than a vote", async (context) => {
+    const ports = [await freePort(), await freePort()];
+    const [a, b] = await Promise.all([start(0, ports), start(1, ports)]);
+    await until(() => a.links.isUp(1) && b.links.isUp(0), "both up");
+    const take = context.mock.method(Quota.prototype, "take");
+    const sizes = [231, 301];
+    for (const size of sizes) a.links.send(1, "vote", new Uint8Array(size));
+    await until(() => b.received.length === sizes.length, "received");
+    await Promise.all([stop(a), stop(b)]);
+    const taken = take.mock.calls.map(({ arguments: [units] }) => units);
+    assert.deepEqual(
+      sizes.filter((size) => taken.includes(size)),
+      [301],
+    );
   });
 
   it("give a peer no new quota for a new connection", async () => {
