@@ -69,7 +69,9 @@ for (const trial of TRIALS) {
         const { violations, counts } = new Simulation(optionsFor(trial, n, seed)).run();
         assert.deepEqual(violations, []);
         records.push(...counts.records);
-        for (const { what, isolatedAfterMs = Number.POSITIVE_INFINITY } of counts.liars) {
+        for (const { what, isWitnessed, isolatedAfterMs = Number.POSITIVE_INFINITY } of counts.liars) {
+          // Of its two bundles this liar may have given one to other liars alone.
+          if (trial.behaviours[0] === "forgeBundles" && !isWitnessed) continue;
           delays.push(Math.round(isolatedAfterMs / DELAY_MS));
           assert.ok(
             delays.at(-1)! <= DELAYS_MAX,

@@ -6,6 +6,7 @@ import { differenceText, findingsOf } from "./check.ts";
 import { type Agreement, agreementText, compareStates } from "./demo-agreement.ts";
 import { DemoLoad, type LoadedMaster, type LoadFigures } from "./demo-load.ts";
 import type { DemoScreen } from "./demo-screen.ts";
+import { printable } from "./table.ts";
 
 const INTERVAL_MS = 1_000;
 /** What the line on how things are looks back on. */
@@ -98,7 +99,7 @@ export class DemoWatch {
       if (!finding.isNew || finding.mendedAt === null) continue;
       this.#foundAtMs.set(name, Date.parse(finding.foundAt));
       const what = finding.differences.map(differenceText).join(", ") || finding.what;
-      this.#screen.event(`${name} found what is wrong with its state, and mended it: ${what}`);
+      this.#screen.event(`${name} found what is wrong with its state, and mended it: ${printable(what)}`);
     }
   }
 

@@ -8,7 +8,7 @@ import { unshared } from "../base/slab.ts";
 import { TransientMap } from "../base/transient-map.ts";
 import { OUTBOX_MAX } from "../consensus/outbox.ts";
 import type { BackendErrorCode, Operation } from "../store/types.ts";
-import { type AnyOperation, encodeAnyOperation } from "./cluster-operation.ts";
+import { type AnyOperation, encodeAnyOperation, isClusterOperation } from "./cluster-operation.ts";
 import { partsLoadBytes } from "./effort.ts";
 import { HEAVY_LOAD_BYTES, HeavyOperations } from "./heavy-operations.ts";
 import { type WaitingOperation, WaitingOperations } from "./waiting-operations.ts";
@@ -122,7 +122,8 @@ export class Bundling {
       if (this.#waitsForVote) return;
       // Few bundles in flight: what comes meanwhile shares the next one and its signature.
       if (this.#sent.size >= (full ? 2 : 1) * BUNDLES_IN_FLIGHT) return;
-      const taken = waiting.take(MAX_OPERATIONS_PER_BUNDLE, BUNDLE_SIZE_BYTES);
+      // A second operation of the cluster in a bundle would be refused (execution.ts).
+      const taken = waiting.take(MAX_OPERATIONS_PER_BUNDLE, BUNDLE_SIZE_BYTES, isClusterOperation);
       const seq = this.#host.send(taken.map(({ bytes }) => bytes));
       const load = taken.reduce((sum, operation) => sum + operation.load, 0);
       this.#sent.set(seq, { operations: taken, load, atMs: this.#host.nowMs() });

@@ -67,8 +67,11 @@ export class WaitingOperations {
     this.#load += operation.load;
   }
 
-  /** Takes what comes next: one operation at least, and no more than so many, and so much load. */
-  take(countMax: number, loadMax: number): WaitingOperation[] {
+  /**
+   * Takes what comes next: one operation at least, and no more than so many, and so much load.
+   * @param isLast whether nothing is to come behind an operation
+   */
+  take(countMax: number, loadMax: number, isLast?: (bytes: Uint8Array) => boolean): WaitingOperation[] {
     const taken: WaitingOperation[] = [];
     let load = 0;
     while (this.#queues.size > 0) {
@@ -86,6 +89,7 @@ export class WaitingOperations {
       // One that is deleted and set again comes last.
       if (!hasMore || this.#queues.size > 1) this.#queues.delete(client);
       if (hasMore) this.#queues.set(client, compacted(queue));
+      if (isLast?.(operation.bytes)) break;
     }
     this.#count -= taken.length;
     this.#load -= load;
