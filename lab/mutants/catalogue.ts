@@ -445,8 +445,8 @@ return readRange(this.#space, request);`,
     patches: [
       {
         file: "src/consensus/catch-up.ts",
-        find: "return core.checker.decision(certificate) ? run : undefined;",
-        replace: "return run;",
+        find: "if (!core.checker.decision(certificate)) return undefined;",
+        replace: "",
       },
     ],
     focus: { behaviours: ["forgedCertificates"], ambushes: [] },

@@ -2,7 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DecodeError } from "../base/codec.ts";
-import { MAX_BUNDLES_PER_VALUE, MAX_DECISIONS_PER_MESSAGE } from "../base/limits.ts";
+import {
+  MAX_BUNDLES_PER_VALUE,
+  MAX_DECISIONS_PER_MESSAGE,
+  MAX_OPERATIONS_PER_BUNDLE,
+} from "../base/limits.ts";
+import { testHasher } from "../replica/testing/cluster.ts";
 import { Solo } from "../replica/testing/solo.ts";
 import { BundlePool } from "./bundle-pool.ts";
 import { Core } from "./core.ts";
@@ -62,4 +67,30 @@ test("a leader's heartbeats do not have a full pool gone through each", (context
   solo.now += 50;
   solo.receive(LEADER, ...new Array(100).fill({ ...heartbeat, execution: undefined }));
   assert.equal(mock.callCount(), 1);
+});
+
+test("bodies of a run are not taken apart before their value is proven, nor behind a false one", (context) => {
+  const solo = new Solo({ self: 1 });
+  const { forge } = solo;
+  const many = forge.bundle(LIAR, 1, { operations: new Array(MAX_OPERATIONS_PER_BUNDLE).fill(EMPTY) });
+  const bundles = new Array(100).fill(many.encoded);
+  const own = forge.value(new Array(100).fill(many));
+  const real = forge.value(Array.from({ length: 100 }, (_, i) => forge.bundle(LEADER, i + 1)));
+  const proof = forge.decision([0, 2, 3], 1, 1, real.digest);
+  const { mock } = context.mock.method(testHasher, "hash");
+  for (const [{ encoded: value }, certificate] of [
+    [own, forge.decision([LIAR], 1, 1, own.digest)],
+    [own, proof],
+    [real, proof],
+  ] as const) {
+    solo.receive(LIAR, {
+      type: "decisions",
+      first: 1,
+      instances: [{ value, bundles }],
+      links: [],
+      certificate,
+    });
+  }
+  assert.equal(solo.replica.lastDecided, 0);
+  assert.ok(mock.callCount() < 50, `${mock.callCount()} hashes`);
 });

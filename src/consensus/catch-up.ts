@@ -265,14 +265,13 @@ export function onDecisions(
   }
   // It is not of an instance that the history will hold now, and covers what is adopted all the same.
   if (links.length > 0) core.learnDecision(certificate);
-  for (let i = core.lastDecided + 1 - first; i < run.length; i++) {
-    const { value, digest, bundles } = run[i]!;
+  for (const [i, { encodedValue, value, digest, bundles }] of run.entries()) {
     const isLast = links.length === 0 && i === run.length - 1;
     adopt(core, {
       cid: value.cid,
       regency: certificate.regency,
       digest,
-      encodedValue: instances[i]!.value,
+      encodedValue,
       value,
       bundles,
       accepts: new Array(core.membership.n).fill(undefined),
@@ -291,48 +290,50 @@ export function onDecisions(
 }
 
 interface CheckedInstance {
+  readonly encodedValue: Uint8Array;
   readonly value: Value;
   readonly digest: Uint8Array;
   readonly bundles: readonly Bundle[];
 }
 
+/** The run from the instance in progress on. Certificate, then values, then bodies: a liar's may be millions of empty operations. */
 function checkRun(
   core: Core,
   message: Extract<Message, { type: "decisions" }>,
 ): CheckedInstance[] | undefined {
-  const { first, instances, links, certificate } = message;
-  if (certificate.cid !== first + instances.length + links.length - 1) return undefined;
+  const { first, links, certificate } = message;
+  if (certificate.cid !== first + message.instances.length + links.length - 1) return undefined;
+  if (!core.checker.decision(certificate)) return undefined;
+  const instances = message.instances.slice(core.lastDecided + 1 - first);
+  const chain: Omit<CheckedInstance, "bundles">[] = [];
   const run: CheckedInstance[] = [];
   let expected = certificate.digest;
   try {
-    for (const instance of instances) {
-      const value = decodeValue(instance.value);
-      const bundles = instance.bundles.map((bundle) =>
-        decodeBundle(core.hasher, core.membership.digest, bundle),
-      );
-      if (bundles.length !== value.bundles.length) return undefined;
-      if (!value.bundles.every((reference, i) => equalBytes(reference.digest, bundles[i]!.digest))) {
-        return undefined;
-      }
-      run.push({ value, digest: valueDigest(core.hasher, instance.value), bundles });
-    }
-    for (let i = links.length - 1; i >= 0; i--) {
-      const value = decodeValue(links[i]!);
-      if (value.cid !== first + instances.length + i) return undefined;
-      if (!equalBytes(valueDigest(core.hasher, links[i]!), expected)) return undefined;
+    for (const encodedValue of [...instances.map(({ value }) => value), ...links].reverse()) {
+      const digest = valueDigest(core.hasher, encodedValue);
+      if (!equalBytes(digest, expected)) return undefined;
+      const value = decodeValue(encodedValue);
+      if (value.cid !== certificate.cid - chain.length) return undefined;
+      chain.push({ encodedValue, value, digest });
       expected = value.previousDigest;
+    }
+    if (!equalBytes(expected, core.lastDigest)) return undefined;
+    for (const { bundles: bodies } of instances) {
+      const checked = chain.pop()!;
+      if (bodies.length !== checked.value.bundles.length) return undefined;
+      const bundles: Bundle[] = [];
+      for (const [i, body] of bodies.entries()) {
+        const bundle = decodeBundle(core.hasher, core.membership.digest, body);
+        if (!equalBytes(bundle.digest, checked.value.bundles[i]!.digest)) return undefined;
+        bundles.push(bundle);
+      }
+      run.push({ ...checked, bundles });
     }
   } catch (error) {
     if (error instanceof DecodeError) return undefined;
     throw error;
   }
-  for (let i = run.length - 1; i >= 0; i--) {
-    const { value, digest } = run[i]!;
-    if (value.cid !== first + i || !equalBytes(digest, expected)) return undefined;
-    expected = value.previousDigest;
-    if (value.cid === core.lastDecided + 1 && !equalBytes(expected, core.lastDigest)) return undefined;
-  }
-  return core.checker.decision(certificate) ? run : undefined;
+  return run;
 }
 
 // ---- completing certificates

@@ -5,6 +5,7 @@
 import { toByteString } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
+import { MAX_OPERATION_SIZE_BYTES } from "../base/limits.ts";
 import type { Core } from "../consensus/core.ts";
 import { checkTxn } from "../store/request-checks.ts";
 import type { Store } from "../store/store.ts";
@@ -181,7 +182,7 @@ export class Broadcasts {
     const { core, store, cluster, hasher, bundling } = this.#host;
     // It may have seen the upgrade first.
     if (cluster.rules < BROADCAST_RULES) return;
-    const request = this.#read(bytes);
+    const request = bytes.length > MAX_OPERATION_SIZE_BYTES ? undefined : this.#read(bytes);
     // Its own door refuses such transactions. All masters would read them once more, and do nothing.
     if (request === undefined || isRefused(request.operation, store.maxTxnOps)) {
       core.report("unsound", learner, "request that no correct door hands in");

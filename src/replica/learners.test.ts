@@ -1,6 +1,7 @@
 /** A learner serves clients without a vote, counts in no quorum, and signs nothing. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MAX_OPERATION_SIZE_BYTES } from "../base/limits.ts";
 import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
 import type { AuthChange } from "../store/auth-change.ts";
 import type { Operation } from "../store/types.ts";
@@ -226,6 +227,16 @@ test("a learner makes masters read nothing that its door has to refuse", () => {
   // What it may cause is used up long before all were read.
   assert.ok(told.length > 10 && told.length < 40, `${told.length} were read`);
   write(cluster, [0, 1, 2, 3]);
+});
+
+test("what a learner hands in is not read where it is longer than an operation may be", () => {
+  const { cluster, signed } = begin();
+  cluster.join(signed);
+  write(cluster, [0, 1, 2, 3]);
+  const request = encodeBroadcast(named(cluster, 1, "x".repeat(MAX_OPERATION_SIZE_BYTES)));
+  cluster.send(4, 0, wrap(2, encodeMessage({ type: "request", request }).slice()).slice());
+  cluster.run(200);
+  assert.ok(cluster.traces.some(({ member, event }) => member === 0 && event.kind === "misbehaviour"));
 });
 
 test("a learner reads all that was acknowledged, whatever one master says of that", () => {

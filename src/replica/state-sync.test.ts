@@ -205,3 +205,25 @@ test("a liar that says late that it has no such part keeps nobody from a state",
 test("one lost answer of each correct member does not leave a slow liar as the only one that is asked", () => {
   assertOutrunsSlowLiar(60, false, [1, 2]);
 });
+
+test("no text is made of what a reply says that it answers, where that is no request", (context) => {
+  const cluster = new TestCluster(4, { checkpointInstances: EVERY });
+  cluster.run(50);
+  cluster.kill(VICTIM);
+  write(cluster, 40);
+  let cid = 0;
+  cluster.drop = (from, _to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (from !== VICTIM || message.type !== "stateRequest" || message.cid === 0) return false;
+    cid = message.cid;
+    return true;
+  };
+  cluster.start(VICTIM);
+  cluster.run(1_000);
+  assert.ok(cid > 0);
+  const request = new Uint8Array(1_000);
+  const { mock } = context.mock.method(Object.getPrototypeOf(Uint8Array.prototype) as Uint8Array, "join");
+  cluster.send(LIAR, VICTIM, { type: "stateReply", cid, request, reply: request });
+  cluster.run(10);
+  assert.ok(mock.calls.every((call) => (call.this as Uint8Array).length < request.length));
+});

@@ -231,10 +231,12 @@ export class StateSync {
     const transfer = this.#transfer;
     const { core } = this.#host;
     if (transfer === undefined || message.cid !== transfer.certificate.cid) return;
-    const key = keyOf(message.request);
+    // First: other bytes may be megabytes, and their key is text of four times that.
     const request = decodeRequest(message.request);
+    if (request === undefined) return;
+    const key = keyOf(message.request);
     const asked = transfer.asked.get(key);
-    if (asked?.member !== from || request === undefined) return;
+    if (asked?.member !== from) return;
     noteWait(transfer, asked, core.monotonicMs);
     transfer.asked.delete(key);
     if (message.reply.length === 0) {
