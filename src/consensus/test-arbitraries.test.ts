@@ -79,6 +79,11 @@ export const value: fc.Arbitrary<Value> = record({
 });
 
 const body = record({ value: anyBytes, bundles: fc.array(anyBytes, { maxLength: 4 }) });
+/** A run of decisions is malformed where its parts are shorter than real ones can be. */
+const fullBody = record({
+  value: fc.uint8Array({ minLength: 52, maxLength: 120 }),
+  bundles: fc.array(fc.uint8Array({ minLength: 85, maxLength: 120 }), { maxLength: 4 }),
+});
 
 /** An arbitrary of each type: the compiler sees to it that none is missing. */
 type ByType<U extends { readonly type: string }> = {
@@ -137,7 +142,7 @@ const MESSAGES: ByType<Message> = {
   decisionsRequest: record({ from: number53 }),
   decisions: record({
     first: number53,
-    instances: fc.array(body, { maxLength: 3 }),
+    instances: fc.array(fullBody, { maxLength: 3 }),
     links: fc.array(anyBytes, { maxLength: 3 }),
     certificate,
   }),
