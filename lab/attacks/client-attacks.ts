@@ -41,7 +41,7 @@ const LIST = encodeFrame(rpcs.range.request, EVERYTHING);
 const JSON_TXN = `{"success":[${Array(4_900).fill(`{"request_put":{"key":"${"A".repeat(360)}"}}`)}]}`;
 
 /** In groups of 25 they are nearly as many operations as a client may have in one transaction. */
-export const PUTS_MAX = 1_950;
+export const PUTS_MAX = 3_925;
 
 type Run = ClientAttack["run"];
 
@@ -158,9 +158,12 @@ export const CLIENT_ATTACKS: readonly ClientAttack[] = [
   ),
   client(
     "puts-and-deletes",
-    "one Txn of 975 deletes and 975 puts",
+    "one Txn of 1,950 deletes and 1,950 puts",
     repeated(() =>
-      txnOf([...numbered(975, (i) => deleteOp(`d${i}`)), ...numbered(975, (i) => putOp(`p${i}`, ""))], 25),
+      txnOf(
+        [...numbered(1_950, (i) => deleteOp(`d${i}`)), ...numbered(1_950, (i) => putOp(`p${i}`, ""))],
+        25,
+      ),
     ),
   ),
   client(
@@ -220,7 +223,7 @@ export const CLIENT_ATTACKS: readonly ClientAttack[] = [
     {
       prepare: async (door) => {
         const writer = connected(door);
-        for (let at = 0; at < 512; at++) {
+        for (let at = 0; at < 256; at++) {
           await writer.call(
             rpcs.txn,
             txnOf(

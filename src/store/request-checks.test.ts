@@ -22,7 +22,7 @@ const { min, max } = SETTINGS.maxTxnOps;
 
 test("the door's check of a transaction is never weaker than the execution's, whatever the setting", () => {
   const near = fc
-    .constantFrom(2_048, TXN_OPS_TOTAL_MAX)
+    .constantFrom(4_096, TXN_OPS_TOTAL_MAX)
     .chain((at) => fc.integer({ min: at - 2, max: at + 2 }));
   const counts = fc.oneof(near, fc.integer({ min: 100, max: 2 * TXN_OPS_TOTAL_MAX }));
   fc.assert(
@@ -35,10 +35,10 @@ test("the door's check of a transaction is never weaker than the execution's, wh
   );
 });
 
-test("the door takes 2,048 operations in all levels together, and more where the setting is raised", () => {
+test("the door takes 4,096 operations in all levels together, and more where the setting is raised", () => {
   const atDoor = (count: number, opsMax: number) =>
     checkTxn(txnWith(count), opsMax, clientOpsTotalMax(opsMax));
-  assert.deepEqual([atDoor(2_048, min), atDoor(2_049, min)], [undefined, "tooManyOps"]);
+  assert.deepEqual([atDoor(4_096, min), atDoor(4_097, min)], [undefined, "tooManyOps"]);
   assert.deepEqual(
     [atDoor(TXN_OPS_TOTAL_MAX, max), atDoor(TXN_OPS_TOTAL_MAX + 1, max)],
     [undefined, "tooManyOps"],

@@ -38,11 +38,11 @@ export function checkDeleteRange(request: DeleteRangeRequest): StoreErrorCode | 
 }
 
 /**
- * What the door lets a client have in all levels together: 2,048 unless the operator has raised `opsMax`. All masters execute
- * so many in some 25 ms, but the first such transaction takes ten times as long: its code is not compiled yet.
+ * What the door lets a client have in all levels together: 4,096 unless the operator has raised `opsMax`, which all masters execute in
+ * some 50 ms.
  */
 export function clientOpsTotalMax(opsMax: number): number {
-  return Math.min(16 * opsMax, TXN_OPS_TOTAL_MAX);
+  return Math.min(32 * opsMax, TXN_OPS_TOTAL_MAX);
 }
 
 /** Checks a transaction: sizes, then each operation, then duplicate keys. */
