@@ -39,3 +39,13 @@ test("each guard that docs/holes.md names exists", () => {
     }
   }
 });
+
+test("each attack has been measured on real processes, and was borne or is known", () => {
+  const lines = read("docs/attacks.md").split("\n");
+  for (const { name } of ATTACKS) {
+    const row = lines.find((line) => line.includes(`(\`${name}\`) | KmMR |`));
+    assert.ok(row !== undefined, `no row: npm run attacks -- --write ${name}`);
+    const harm = row.split("|").at(-3)!.trim();
+    assert.ok(harm === "" || name in KNOWN, `${name}: ${harm}; mend it, or name it in known.ts`);
+  }
+});

@@ -82,6 +82,8 @@ export const heavyState: Attack = {
   what: "170,000 leases, and one checkpoint after the other, while a master needs the state",
   onEtcd: false,
   isFlood: true,
+  // Less is not enough for that state to be taken.
+  leastMs: 15_000,
   async prepare(arena) {
     await calling(arena.cluster, arena.target, async (client) => {
       for (let made = 0; made < 170_000; made += 2_000)
