@@ -231,7 +231,11 @@ describe("log", () => {
       if (sequence % 20 !== 0) continue;
       log.truncateBefore(sequence - 10);
       await wait(20);
-      for (const name of readdirSync(directory)) files.add(statSync(join(directory, name)).ino);
+      for (const name of readdirSync(directory)) {
+        // A segment that is being prepared may have its next name by now.
+        const file = statSync(join(directory, name), { throwIfNoEntry: false });
+        if (file !== undefined) files.add(file.ino);
+      }
     }
     assert.ok(files.size <= 5, `${files.size} files for what fills 17 segments`);
     await log.close();
