@@ -49,6 +49,7 @@ export const LONG_FILES: Readonly<Record<string, string>> = {
   "src/gateway/messages/messages.test.ts": "one case for each field of each message",
   "src/replica/replica.ts":
     "where all parts of a replica are put together: what they do is in files of their own",
+  "src/storage/log.test.ts": "all that the log promises, over one set of helpers for real files",
   "src/store/store.ts": "the one door to the replicated state; what it does is in the files beside it",
   "src/transport/links.test.ts": "all that links promise, over one set of real sockets and raw peers",
 };
