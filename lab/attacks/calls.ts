@@ -1,11 +1,10 @@
 /** What attacks ask of a cluster beside attacking it. */
-import { get } from "node:https";
-import { text } from "node:stream/consumers";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { CallError, EtcdClient } from "../../src/client/etcd-client.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import type { Cluster, ClusterMember } from "../clusters/cluster.ts";
 import { leaderOf } from "../clusters/leader.ts";
+import { metricsPageOf } from "../clusters/metrics-page.ts";
 
 const CALL_TIMEOUT_MS = 10_000;
 
@@ -29,15 +28,8 @@ export function unanswered(error: unknown): undefined {
 }
 
 /** One series of a master's /metrics, named with its labels; NaN where there is none. */
-export async function metricOf(
-  { tls }: Cluster,
-  { clientUrl }: ClusterMember,
-  series: string,
-): Promise<number> {
-  const page = await new Promise<string>((resolve, reject) => {
-    const options = { ...readTlsFiles(tls ?? {}), agent: false };
-    get(`${clientUrl}/metrics`, options, (answer) => resolve(text(answer))).on("error", reject);
-  });
+export async function metricOf({ tls }: Cluster, member: ClusterMember, series: string): Promise<number> {
+  const page = await metricsPageOf(member, { ...readTlsFiles(tls ?? {}), agent: false });
   return Number(
     page
       .split("\n")
