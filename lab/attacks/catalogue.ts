@@ -7,7 +7,7 @@ import { KEY_ATTACKS } from "./key-attacks.ts";
 import { swingingTime } from "./leases.ts";
 import { heavyState, slowParts, withheldCheckpoints } from "./states.ts";
 import { PORT_ATTACKS } from "./strangers.ts";
-import { demoLie, leaderStays, lyingMaster, peerFlood } from "./taken-over.ts";
+import { demoLie, leaderStays, lyingMaster, peerFlood, restartLast } from "./taken-over.ts";
 import { twoStories } from "./two-stories.ts";
 
 /** A client's attack, in a thread of its own. */
@@ -79,6 +79,7 @@ export const ATTACKS: readonly Attack[] = [
   peerFlood("votes", "votes for instances to come"),
   peerFlood("decisions", "requests for all decisions"),
   peerFlood("states", "requests for the state"),
+  peerFlood("runs", "the messages that take longest to read, while another master restarts", restartLast),
   peerFlood("operations", "as many small operations as fit into bundles"),
   peerFlood("bundles", "as many bundles of 0.5 MB as the others take"),
   peerFlood("surplus", "the same, and 30 MB a second more for each"),

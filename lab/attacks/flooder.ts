@@ -3,7 +3,12 @@
  * Each mode sends what costs it little.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { MAX_OPERATIONS_PER_BUNDLE } from "../../src/base/limits.ts";
+import {
+  EMPTY_VALUE_SIZE_BYTES,
+  FRAME_SIZE_BYTES_MAX,
+  MAX_BUNDLES_PER_VALUE,
+  MAX_OPERATIONS_PER_BUNDLE,
+} from "../../src/base/limits.ts";
 import { decodeMessage, encodeMessage, type Message } from "../../src/consensus/messages.ts";
 import { parseAddress } from "../../src/node/address.ts";
 import { loadConfig } from "../../src/node/config.ts";
@@ -85,6 +90,17 @@ function listen(from: number, bytes: Uint8Array): void {
   if (run?.incarnation === incarnation) held.set(from, run.seq);
 }
 
+/** A run of decisions of as many parts as a message of this lane can have: nothing takes longer to read. */
+function dearestRun(lane: Lane): Message {
+  const bundles = new Array<Uint8Array>(MAX_BUNDLES_PER_VALUE).fill(new Uint8Array(85));
+  const instance = { value: new Uint8Array(EMPTY_VALUE_SIZE_BYTES), bundles };
+  const instances = new Array(Math.floor(FRAME_SIZE_BYTES_MAX[lane] / (90 * bundles.length))).fill(instance);
+  const certificate = { cid: 1, regency: 1, digest: new Uint8Array(32), accepts: [] };
+  return { type: "decisions", first: 1, instances, links: [], certificate };
+}
+
+const RUNS = { vote: fixed(dearestRun("vote")), bulk: fixed(dearestRun("bulk")) };
+
 const MAKERS: Readonly<Record<string, (to: number, lane: Lane) => Uint8Array | undefined>> = {
   operations: (to, lane) => (lane === "bulk" ? nextBundle(to, OPERATIONS) : undefined),
   garbage: () => Uint8Array.of(255),
@@ -101,6 +117,7 @@ const MAKERS: Readonly<Record<string, (to: number, lane: Lane) => Uint8Array | u
   votes: () =>
     encodeMessage(forge.write(self, 2, ++seq, hasher.hash(Uint8Array.of(seq, seq >> 8, seq >> 16)))),
   decisions: fixed({ type: "decisionsRequest", from: 1 }),
+  runs: (_, lane) => RUNS[lane](),
   states: fixed({ type: "stateRequest", cid: 0, request: Uint8Array.of(0) }),
   bundles: (to, lane) => (lane === "bulk" ? nextBundle(to, LARGE_PUT, 8) : undefined),
   surplus: (to, lane) => (lane === "bulk" ? nextBundle(to, LARGE_PUT) : undefined),

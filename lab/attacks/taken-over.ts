@@ -26,6 +26,7 @@ const FAILING_LINKS = new URL("./failing-links.ts", import.meta.url);
 const FLOODER = fileURLToPath(new URL("./flooder.ts", import.meta.url));
 /** A master of the demo loads its lie when it is told to. */
 const LOADING_MS = 500;
+const FLOODER_START_MS = 1_500;
 
 /** What a scheme needs, and is held to, beyond what all do. */
 export interface SchemeOptions
@@ -148,8 +149,14 @@ async function writeWhenHonest(arena: Arena): Promise<void> {
   if (put === undefined) breaches.add(`${target.name} cannot write, though it is honest again`);
 }
 
+/** Beside a flood: the last master starts again, and the others need it to catch up. */
+export async function restartLast({ cluster, restarts }: Arena): Promise<void> {
+  await sleep(FLOODER_START_MS);
+  await restarts.restart(cluster, cluster.members.at(-1)!, 0);
+}
+
 /** A master's keys in the hands of a process that sends others as much as it can. */
-export function peerFlood(mode: string, what: string): Attack {
+export function peerFlood(mode: string, what: string, beside?: Attack["run"]): Attack {
   return {
     name: `peer-${mode}`,
     by: "master",
@@ -163,6 +170,7 @@ export function peerFlood(mode: string, what: string): Attack {
       const flooder = spawnBound(process.execPath, [FLOODER, configFileOf(target), mode], {
         stdio: ["ignore", log, log],
       });
+      await beside?.(arena);
       while (going()) await sleep(50);
       await stopAttacker(flooder);
     },

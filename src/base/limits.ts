@@ -43,8 +43,10 @@ export const OPERATION_LOAD_BYTES: number = 4 * KIB;
 export const BUNDLE_SIZE_BYTES: number = MIB;
 /** Bundles that one value may name. */
 export const MAX_BUNDLES_PER_VALUE = 512;
+/** Bytes of a value that names no bundle. */
+export const EMPTY_VALUE_SIZE_BYTES = 52;
 /** Bytes of one encoded value (consensus/value.ts), which nobody may outdo: values are kept before they are checked. */
-export const MAX_VALUE_SIZE_BYTES: number = 52 + 53 * MAX_BUNDLES_PER_VALUE;
+export const MAX_VALUE_SIZE_BYTES: number = EMPTY_VALUE_SIZE_BYTES + 53 * MAX_BUNDLES_PER_VALUE;
 
 // ---- what one operation may do (store/work-budget.ts, request-checks.ts), and the state
 
@@ -131,6 +133,8 @@ export const RATIONED_SIZE_BYTES = 256;
 export const RATION_BYTES_PER_SECOND: number = 4 * MIB;
 /** What it can save of that: all that may wait in its queue. */
 export const RATION_SAVED_BYTES: number = QUEUE_SIZE_BYTES_MAX.bulk;
+/** Time of the thread that a peer can save on each lane, for its large messages. */
+export const RATION_SAVED_MS = 200;
 /** A bundle up to this size travels beside the votes, so that it is there before the PROPOSE that names it. */
 export const VOTE_LANE_SIZE_BYTES: number = 16 * KIB;
 /** So does a SYNC, for which all wait. */

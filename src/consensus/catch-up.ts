@@ -309,9 +309,10 @@ function checkRun(
   const run: CheckedInstance[] = [];
   let expected = certificate.digest;
   try {
-    for (const encodedValue of [...instances.map(({ value }) => value), ...links].reverse()) {
-      const digest = valueDigest(core.hasher, encodedValue);
+    for (const lent of [...instances.map(({ value }) => value), ...links].reverse()) {
+      const digest = valueDigest(core.hasher, lent);
       if (!equalBytes(digest, expected)) return undefined;
+      const encodedValue = lent.slice();
       const value = decodeValue(encodedValue);
       if (value.cid !== certificate.cid - chain.length) return undefined;
       chain.push({ encodedValue, value, digest });
@@ -323,7 +324,7 @@ function checkRun(
       if (bodies.length !== checked.value.bundles.length) return undefined;
       const bundles: Bundle[] = [];
       for (const [i, body] of bodies.entries()) {
-        const bundle = decodeBundle(core.hasher, core.membership.digest, body);
+        const bundle = decodeBundle(core.hasher, core.membership.digest, body.slice());
         if (!equalBytes(bundle.digest, checked.value.bundles[i]!.digest)) return undefined;
         bundles.push(bundle);
       }

@@ -6,6 +6,7 @@
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { DIGEST_SIZE_BYTES, SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
 import {
+  EMPTY_VALUE_SIZE_BYTES,
   MAX_BUNDLES_ASKED,
   MAX_BUNDLES_PER_VALUE,
   MAX_CLAIMS,
@@ -18,8 +19,6 @@ import {
 const MAX_REMINDED = 4;
 /** The leader's vote, and the one that is for another value. */
 const MAX_SHOWN = 2;
-/** A value that names nothing. */
-const INSTANCE_SIZE_MIN_BYTES = 52;
 /** A bundle without operations. */
 const BUNDLE_SIZE_MIN_BYTES = 85;
 
@@ -573,7 +572,8 @@ export function encodeBundleMessage(
 
 /**
  * The message that the bytes encode. What members keep (votes, values, bodies) is copied, so that a kept
- * signature does not hold on to a whole network buffer. Throws DecodeError.
+ * signature does not hold on to a whole network buffer. But the instances of a run of decisions are views of the bytes, for
+ * they may be a hundred thousand parts, and are copied once they are proven. Throws DecodeError.
  */
 export function decodeMessage(bytes: Uint8Array): Message {
   const r = new Reader(bytes);
@@ -588,10 +588,10 @@ function readInstances(r: Reader): DecidedInstance[] {
   const readPart = (sizeMinBytes: number, sizeMaxBytes?: number) => {
     roomBytes -= sizeMinBytes;
     if (roomBytes < 0) throw new DecodeError("more instances and bundles than so many bytes can hold");
-    return r.copiedBytes(sizeMaxBytes);
+    return r.bytes(sizeMaxBytes);
   };
   return r.list(MAX_DECISIONS_PER_MESSAGE, () => ({
-    value: readPart(INSTANCE_SIZE_MIN_BYTES, MAX_VALUE_SIZE_BYTES),
+    value: readPart(EMPTY_VALUE_SIZE_BYTES, MAX_VALUE_SIZE_BYTES),
     bundles: r.list(MAX_BUNDLES_PER_VALUE, () => readPart(BUNDLE_SIZE_MIN_BYTES)),
   }));
 }

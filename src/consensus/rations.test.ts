@@ -4,16 +4,25 @@ import { RATION_BYTES_PER_SECOND } from "../base/limits.ts";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
 
-test("peers earn what is decided, once; a member that does not serve yet rations nobody", () => {
+test("peers earn what is decided, once", () => {
   const cluster = new TestCluster();
   const earned = () =>
-    [...cluster.nodes[0]!.replica.takeRations(20).values()].map((bytes) => Math.round(bytes / 10_000));
-  assert.equal(earned()[1], Number.POSITIVE_INFINITY);
+    [...cluster.nodes[0]!.replica.takeRations(20).values()].map(({ sizeBytes }) =>
+      Math.round(sizeBytes / 10_000),
+    );
   cluster.run(200);
   cluster.submit(1, put("k", "x".repeat(10_000)));
   cluster.run(50);
   assert.deepEqual(earned().slice(1), [1, 2, 2]);
   assert.deepEqual(earned(), [0, 0, 0, 0]);
+});
+
+test("a member that does not serve yet gives each other one a part of its time, whatever the bytes", () => {
+  const cluster = new TestCluster();
+  const ration = () => cluster.nodes[0]!.replica.takeRations(30).get(1);
+  assert.deepEqual(ration(), { sizeBytes: Number.POSITIVE_INFINITY, timeMs: 10 });
+  cluster.run(200);
+  assert.deepEqual(ration(), { sizeBytes: 0, timeMs: Number.POSITIVE_INFINITY });
 });
 
 test("an origin cannot have a member hand over more than its ration", () => {

@@ -1,6 +1,7 @@
 /**
- * How many bytes of large messages each member may send here. To read them takes long whatever they say, so they have to be earned by
- * what is decided; the links see to it (transport/connection.ts).
+ * How much of large messages each member may send here. To read them takes long whatever they say, so their bytes have to be earned by
+ * what is decided. A member that cannot tell what is decided gives each a part of its time instead. The links see to both
+ * (transport/connection.ts).
  */
 import { RATION_BYTES_PER_SECOND } from "../base/limits.ts";
 import { decidedByOthers } from "./catch-up.ts";
@@ -11,22 +12,37 @@ const HANDED_ON_TIMES = 2;
 /** Who is more instances behind gets decisions beside all that is new. */
 const BEHIND_INSTANCES = 8;
 
-/** What each member and learner, by its number, has earned since the last call, beside RATION_BYTES_PER_SECOND; may be infinite. */
-export function takeRations(core: Core, isServing: boolean, elapsedMs: number): Map<number, number> {
+/** What a peer may send more, on each lane; one of the two is infinite. */
+export interface Ration {
+  /** Beside RATION_BYTES_PER_SECOND. */
+  readonly sizeBytes: number;
+  /** Time that this member may spend on reading it. */
+  readonly timeMs: number;
+}
+
+/** What each member and learner, by its number, has earned since the last call. */
+export function takeRations(core: Core, isServing: boolean, elapsedMs: number): Map<number, Ration> {
   const { membership, peers } = core;
-  const isFree = !isServing || core.isLearner || isBehind(core) || core.installed.isSyncing;
+  const isByTime = !isServing || core.isLearner || isBehind(core) || core.installed.isSyncing;
   const decidedBytes = peers.reduce((sum, peer) => sum + peer.decidedSizeBytes, 0);
   // Each further liar can have as much handed over again (leader-watch.ts).
   const spareBytes = (Math.max(0, membership.f - 1) * RATION_BYTES_PER_SECOND * elapsedMs) / 2_000;
+  // All the others together can keep it busy, as a state that comes from them does; f liars on two lanes leave it a third.
+  const byTime = { sizeBytes: Number.POSITIVE_INFINITY, timeMs: elapsedMs / (3 * Math.max(1, membership.f)) };
   const earned = (ownBytes: number) =>
-    isFree ? Number.POSITIVE_INFINITY : spareBytes + ownBytes + HANDED_ON_TIMES * (decidedBytes - ownBytes);
-  const rations = new Map(membership.learners.map((number) => [number, earned(0)]));
+    isByTime ? byTime : byBytes(spareBytes + ownBytes + HANDED_ON_TIMES * (decidedBytes - ownBytes));
+  // Learners have nothing large to tell a member that is behind, and there may be many of them.
+  const rations = new Map(membership.learners.map((number) => [number, isByTime ? byBytes(0) : earned(0)]));
   for (let place = 0; place < membership.n; place++) {
     const peer = peers[place]!;
-    rations.set(membership.numberOf(place), peer.isShutOut ? 0 : earned(peer.decidedSizeBytes));
+    rations.set(membership.numberOf(place), peer.isShutOut ? byBytes(0) : earned(peer.decidedSizeBytes));
     peer.decidedSizeBytes = 0;
   }
   return rations;
+}
+
+function byBytes(sizeBytes: number): Ration {
+  return { sizeBytes, timeMs: Number.POSITIVE_INFINITY };
 }
 
 function isBehind(core: Core): boolean {

@@ -69,8 +69,8 @@ export class PeerLinks {
 
   /** On ticks: gives the others what they have earned. */
   ration(replica: Pick<Replica, "takeRations">, monotonicMs: number): void {
-    for (const [peer, sizeBytes] of replica.takeRations(monotonicMs - this.#rationedAtMs))
-      this.links.allow(peer, sizeBytes);
+    for (const [peer, ration] of replica.takeRations(monotonicMs - this.#rationedAtMs))
+      this.links.allow(peer, ration);
     this.#rationedAtMs = monotonicMs;
   }
 

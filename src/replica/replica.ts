@@ -22,7 +22,7 @@ import {
   onLearnerHeartbeat,
   regencyOfOthers,
 } from "../consensus/progress.ts";
-import { takeRations } from "../consensus/rations.ts";
+import { type Ration, takeRations } from "../consensus/rations.ts";
 import { type AppliedPosition, announceStart, recover } from "../consensus/recovery.ts";
 import type { Difference } from "../store/differences.ts";
 import { EngineCorruptError } from "../store/engine.ts";
@@ -402,7 +402,7 @@ export class Replica {
   }
 
   /** See consensus/rations.ts; `elapsedMs` since the last call. */
-  takeRations(elapsedMs: number): Map<number, number> {
+  takeRations(elapsedMs: number): Map<number, Ration> {
     return takeRations(this.#core, this.serving, elapsedMs);
   }
 

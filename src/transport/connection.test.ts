@@ -6,6 +6,7 @@ import type { TLSSocket } from "node:tls";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { Connection, newTerms } from "./connection.ts";
+import { encodeFrames } from "./frame.ts";
 import { LINK_LIMITS } from "./links.ts";
 import { Outbox } from "./outbox.ts";
 
@@ -33,6 +34,35 @@ test("small messages that wait for a peer that does not read keep nothing else i
     return new WeakRef(slab.buffer);
   });
   assert.deepEqual([await countKept(slabs), connection.queuedBytes - before], [0, 2000]);
+});
+
+test("a peer whose large messages have taken their time is not read until it is given more", async (context) => {
+  context.mock.timers.enable({ apis: ["setInterval"] });
+  let nowMs = 0;
+  context.mock.method(performance, "now", () => nowMs);
+  const socket = Object.assign(new Duplex({ read() {}, write() {} }), { setNoDelay() {}, bytesRead: 0 });
+  const terms = newTerms(LINK_LIMITS.bulk);
+  // The second finds the process stopped for an hour.
+  const takesMs = [60, 3_600_000];
+  const handler = { hello: () => terms, ready() {}, message: () => (nowMs += takesMs.shift()!), closed() {} };
+  const connection = new Connection(socket as unknown as TLSSocket, 1 << 30, handler);
+  context.after(() => connection.close("shutdown"));
+  connection.receive(Uint8Array.of(0, 0, 0, 1, 0));
+  const frame = encodeFrames([new Uint8Array(300)], 304);
+  connection.receive(frame);
+  assert.ok(!socket.isPaused());
+  connection.receive(frame);
+  assert.ok(!socket.isPaused());
+  takesMs.push(150, 150);
+  connection.receive(frame);
+  connection.receive(frame);
+  assert.ok(socket.isPaused());
+  terms.time.give(80);
+  context.mock.timers.tick(20);
+  assert.ok(socket.isPaused());
+  terms.time.give(10);
+  context.mock.timers.tick(20);
+  assert.ok(!socket.isPaused());
 });
 
 test("an outbox lets go of each message that is taken or dropped", async () => {

@@ -6,7 +6,12 @@
  */
 
 import type { TLSSocket } from "node:tls";
-import { RATION_BYTES_PER_SECOND, RATION_SAVED_BYTES, RATIONED_SIZE_BYTES } from "../base/limits.ts";
+import {
+  RATION_BYTES_PER_SECOND,
+  RATION_SAVED_BYTES,
+  RATION_SAVED_MS,
+  RATIONED_SIZE_BYTES,
+} from "../base/limits.ts";
 import { unshared } from "../base/slab.ts";
 import { encodeFrameHeader, encodeFrames, FRAME_HEADER_SIZE_BYTES, FrameReader } from "./frame.ts";
 import { HELLO_SIZE_BYTES } from "./identity.ts";
@@ -22,6 +27,10 @@ const WRITE_SIZE_BYTES = 256 * 1024;
 const PAUSE_MS = 20;
 /** Of a second's quota, what a peer may send at once: this thread does nothing else while it reads that. */
 const BURST_SHARE = 1 / 4;
+/** To decrypt and gather so many bytes takes a millisecond, before anybody can look at a clock for them. */
+const READ_BYTES_PER_MS = 1024 * 1024;
+/** Of each second, what a peer's large messages may take where nobody gives it more: those of RATION_BYTES_PER_SECOND fit. */
+const RATION_MS_PER_SECOND = 50;
 const NOISE_CHECK_MS = 250;
 const SIGN_OF_LIFE = encodeFrameHeader(0);
 
@@ -47,6 +56,8 @@ export interface LaneTerms {
   readonly quota: Quota;
   /** The same of large messages alone, which the peer earns by what is decided. */
   readonly ration: Quota;
+  /** Milliseconds that may still be spent on those. */
+  readonly time: Quota;
 }
 
 export function newTerms(limits: LaneLimits): LaneTerms {
@@ -55,11 +66,20 @@ export function newTerms(limits: LaneLimits): LaneTerms {
     limits,
     quota: new Quota(perSecond, perSecond * BURST_SHARE, performance.now()),
     ration: new Quota(RATION_BYTES_PER_SECOND, RATION_SAVED_BYTES, performance.now()),
+    time: new Quota(RATION_MS_PER_SECOND, RATION_SAVED_MS, performance.now()),
   };
 }
 
 /** Why a connection ended; counted. */
-export type CloseReason = "closed" | "malformed" | "noisy" | "silent" | "replaced" | "refused" | "shutdown";
+export type CloseReason =
+  | "closed"
+  | "malformed"
+  | "noisy"
+  | "flood"
+  | "silent"
+  | "replaced"
+  | "refused"
+  | "shutdown";
 
 /** What a connection tells its owner. */
 export interface ConnectionHandler {
@@ -123,9 +143,7 @@ export class Connection {
   #sent = true;
   #silentMs = 0;
   /** Undefined until the hello. */
-  #quota: Quota | undefined;
-  #ration: Quota | undefined;
-  #messageCostBytes = 0;
+  #terms: LaneTerms | undefined;
   #pause: NodeJS.Timeout | undefined;
   #throttled = 0;
   #quietMs = 0;
@@ -239,20 +257,23 @@ export class Connection {
     if (this.#closed) return;
     this.#received = true;
     this.#noise.read();
+    const terms = this.#terms;
     // All of it, also headers and signs of life.
-    this.#quota?.take(chunk.length);
+    terms?.quota.take(chunk.length);
     const before = this.counts.receivedMessages;
     const isSound = this.#reader.read(chunk);
     // A record of one byte takes as long as a small message, and a message can come in a million of them.
     if (this.counts.receivedMessages === before)
-      this.#quota?.take(Math.max(0, this.#messageCostBytes - chunk.length));
+      terms?.quota.take(Math.max(0, terms.limits.messageCostBytes - chunk.length));
     if (!isSound) this.close("malformed");
     else if (this.#isSpent() && this.#pause === undefined) this.#wait();
   }
 
   #isSpent(): boolean {
+    if (this.#terms === undefined) return false;
+    const { quota, ration, time } = this.#terms;
     const nowMs = performance.now();
-    return this.#quota !== undefined && (this.#quota.isSpent(nowMs) || this.#ration!.isSpent(nowMs));
+    return quota.isSpent(nowMs) || ration.isSpent(nowMs) || time.isSpent(nowMs);
   }
 
   /** Leaves the socket unread until there is quota again. */
@@ -270,27 +291,32 @@ export class Connection {
   }
 
   #take(message: Uint8Array): boolean {
-    if (this.#outbox !== undefined) {
+    if (this.#terms !== undefined) {
       this.counts.receivedMessages++;
       this.counts.receivedBytes += message.length;
-      this.#quota!.take(this.#messageCostBytes);
-      if (message.length > RATIONED_SIZE_BYTES) this.#ration!.take(message.length);
-      this.#handler.message(message);
+      this.#terms.quota.take(this.#terms.limits.messageCostBytes);
+      if (message.length > RATIONED_SIZE_BYTES) this.#takeLarge(message, this.#terms);
+      else this.#handler.message(message);
     } else {
       const terms = this.#handler.hello(message);
       if (terms) {
-        const { limits, quota, ration } = terms;
-        this.#outbox = new Outbox(limits.maxQueueBytes);
-        this.#reader.maxFrameBytes = limits.maxFrameBytes;
-        this.#quota = quota;
-        this.#ration = ration;
-        this.#messageCostBytes = limits.messageCostBytes;
+        this.#outbox = new Outbox(terms.limits.maxQueueBytes);
+        this.#reader.maxFrameBytes = terms.limits.maxFrameBytes;
+        this.#terms = terms;
         this.#handler.ready();
       } else {
         this.close("refused");
       }
     }
     return !this.#closed;
+  }
+
+  #takeLarge(message: Uint8Array, { ration, time }: LaneTerms): void {
+    ration.take(message.length);
+    const fromMs = performance.now();
+    this.#handler.message(message);
+    // A process that was stopped in the middle of a message must not hold that against its sender.
+    time.take(Math.min(performance.now() - fromMs, RATION_SAVED_MS) + message.length / READ_BYTES_PER_MS);
   }
 
   #flushNow(): void {

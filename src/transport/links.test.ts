@@ -15,6 +15,8 @@ import { LINK_LIMITS, type LinkLimits, type LinkPeer, Links } from "./links.ts";
 import { Quota } from "./quota.ts";
 import { type LinkCredentials, tlsOptions } from "./tls.ts";
 
+const ALL = { sizeBytes: Number.POSITIVE_INFINITY, timeMs: Number.POSITIVE_INFINITY };
+
 let credentials: LinkCredentials[];
 const running = new Set<Links>();
 const sockets = new Set<Socket | TLSSocket>();
@@ -341,12 +343,12 @@ describe("links", { concurrency: false }, () => {
     const [a, b] = await Promise.all([start(0, ports), start(1, ports)]);
     await until(() => a.links.isUp(1) && b.links.isUp(0), "both up");
     // As if it had sent an hour's worth.
-    b.links.allow(0, -3_600 * RATION_BYTES_PER_SECOND);
+    b.links.allow(0, { ...ALL, sizeBytes: -3_600 * RATION_BYTES_PER_SECOND });
     a.links.send(1, "bulk", new Uint8Array(4 << 20));
     const throttled = () => b.links.stats().peers[0]!.bulk.throttled;
     await until(() => throttled() === 1, "made to wait");
     assert.equal(b.received.length, 0);
-    b.links.allow(0, Number.POSITIVE_INFINITY);
+    b.links.allow(0, ALL);
     for (let count = 1; throttled() === 1; count++) {
       assert.ok(count < 20, "what it sends uses its ration up");
       await until(() => b.received.length === count, "received");
@@ -369,6 +371,16 @@ describe("links", { concurrency: false }, () => {
       sizes.filter((size) => taken.includes(size)),
       [301],
     );
+  });
+
+  it("are closed for a while to a peer that floods", async () => {
+    const vote = { ...LINK_LIMITS.vote, maxReceivedBytesPerSecond: 10_000_000, messageCostBytes: 10_000 };
+    const [a, b] = await pair({ vote });
+    b.links.allow(0, { ...ALL, sizeBytes: 0 });
+    for (let i = 0; i < 15_000; i++) a.links.send(1, "vote", new Uint8Array(200));
+    await until(() => !b.links.isUp(0), "closed", 12_000);
+    assert.deepEqual(b.events, ["up 0", "down 0"]);
+    await Promise.all([stop(a), stop(b)]);
   });
 
   it("give a peer no new quota for a new connection", async () => {

@@ -7,6 +7,7 @@
  */
 import { createSecureContext, type SecureContext } from "node:tls";
 import { FRAME_SIZE_BYTES_MAX, QUEUE_SIZE_BYTES_MAX } from "../base/limits.ts";
+import type { Ration } from "../consensus/rations.ts";
 import type { Lane, MemberIndex } from "../replica/contract.ts";
 import { Acceptor } from "./acceptor.ts";
 import { ADMISSION_LIMITS, type AdmissionLimits } from "./admission.ts";
@@ -259,9 +260,9 @@ export class Links {
     this.#links.get(from)?.malformed();
   }
 
-  /** A peer may send so many bytes of large messages more, on each lane. */
-  allow(peer: MemberIndex, sizeBytes: number): void {
-    this.#links.get(peer)?.allow(sizeBytes);
+  /** A peer may send so much more of large messages, on each lane. */
+  allow(peer: MemberIndex, ration: Ration): void {
+    this.#links.get(peer)?.allow(ration);
   }
 
   /** Whether both lanes to a peer are connected. */
