@@ -242,6 +242,11 @@ export const LOG_LINES: readonly Explanation[] = [
     action: "report it, with the line",
   },
   {
+    name: "old revisions were not compacted",
+    means: "autoCompactionSeconds had its turn, and error says why nothing came of it; it tries again after as long",
+    action: "nothing, unless it comes each time: then run kmmr doctor",
+  },
+  {
     name: "client connections were ended",
     means: "clients asked for more at a time than this process may hold, or do not read their answers",
     action: "find the client: docs/configuration.md, What to watch",

@@ -140,6 +140,8 @@ const configSchema = z.strictObject({
   readMode: z.enum(["fenced", "ordered"]).default("fenced"),
   /** While one master has it, newer rules of execution are not put in force: the way back from an upgrade stays open. */
   executionRulesMax: z.int().min(1).optional(),
+  /** etcd's periodic --auto-compaction-retention (auto-compaction.ts). Left out, only clients compact. */
+  autoCompactionSeconds: z.int().min(1).max(31_536_000).optional(),
   limits: limitsSchema.prefault({}),
   log: logSchema.prefault({}),
   metrics: metricsSchema.prefault({}),

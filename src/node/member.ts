@@ -17,6 +17,7 @@ import { beginningOf as restoredRootOf } from "../store/beginning.ts";
 import type { Store } from "../store/store.ts";
 import { parseAddress, parseEndpoint } from "./address.ts";
 import { readTokens } from "./auth-tokens.ts";
+import { AutoCompaction } from "./auto-compaction.ts";
 import { ReplicaBackend } from "./backend.ts";
 import { ClientTlsWatch, readClientTls } from "./client-tls.ts";
 import type { Config } from "./config.ts";
@@ -33,6 +34,7 @@ import { registerLinkMetrics } from "./link-metrics.ts";
 import { holdUntilServing, listening, openDoor } from "./listening.ts";
 import type { Logger } from "./logger.ts";
 import { checkFiles, type MemberFiles, makeDataDir } from "./member-files.ts";
+import { type MemberReport, reportOf } from "./member-report.ts";
 import { type OpenedState, openState } from "./member-state.ts";
 import { Metrics } from "./metrics.ts";
 import { metricsListener } from "./metrics-listener.ts";
@@ -45,17 +47,6 @@ import { Roster } from "./roster.ts";
 import { warnOfSettings } from "./settings-warnings.ts";
 import { StateFindings } from "./state-findings.ts";
 import { TraceLog } from "./trace-log.ts";
-
-/** What a member says of itself to whoever runs it. */
-export interface MemberReport {
-  /** Whether it answers clients. */
-  readonly serving: boolean;
-  /** Name of the leader, null while none is known. */
-  readonly leader: string | null;
-  readonly regency: number;
-  /** Masters against which it has a proof, what they did, and who found it. */
-  readonly caught: { readonly master: string; readonly what: string; readonly by: string }[];
-}
 
 /** Within the time that the door gives its connections: what has no answer by then is told so. */
 const STOP_PATIENCE_MS = 800;
@@ -80,6 +71,7 @@ export class Member {
   readonly #loop: HostLoop;
   readonly #peerLinks: PeerLinks;
   readonly #backend: ReplicaBackend;
+  readonly #compaction: AutoCompaction;
   readonly #metrics: Metrics;
   readonly #traceLog: TraceLog;
   readonly #findings: StateFindings;
@@ -174,6 +166,7 @@ export class Member {
     });
     this.#state.engine.onWritten = (durationMs) => this.#metrics.stateWritten(durationMs);
     this.#backend = this.#createBackend();
+    this.#compaction = new AutoCompaction(this.#backend, config.autoCompactionSeconds, logger);
     this.#peerLinks = new PeerLinks({
       self: files.self,
       listen: parseAddress(config.peer.listen)!,
@@ -302,6 +295,7 @@ export class Member {
 
   #tick(monotonicMs: number): void {
     this.#backend.tick(monotonicMs);
+    this.#compaction.tick(monotonicMs);
     this.#peerLinks.ration(this.#replica, monotonicMs);
     this.#traceLog.serving(this.#replica.serving, this.#replica.store.revision);
     const { outlivedBy } = this.#replica;
@@ -366,17 +360,7 @@ export class Member {
   }
 
   report(): MemberReport {
-    const leader = this.#replica.leader;
-    return {
-      serving: this.#backend.unavailable() === undefined,
-      leader: leader === undefined ? null : this.#nameOf(leader),
-      regency: this.#replica.regency,
-      caught: this.#replica.cluster.convictions.records.map(({ member, what, by }) => ({
-        master: this.#nameOf(member),
-        what,
-        by: this.#nameOf(by),
-      })),
-    };
+    return reportOf(this.#replica, this.#backend.unavailable() === undefined, (member) => this.#nameOf(member));
   }
 
   /**

@@ -186,11 +186,11 @@ export class PeerLink {
   }
 
   /** Closes the link for a while. */
-  ban(why: string, reason: CloseReason = "malformed"): void {
+  ban(reason: string, closedFor: CloseReason = "malformed"): void {
     if (this.bannedMs > 0) return;
     this.#bannedUntilMs = performance.now() + BAN_MS;
-    this.#logger.warn(`${why}: its link is closed for a while`, { peer: this.#index, closedMs: BAN_MS });
-    for (const lane of LANES) this.#lanes[lane].connection?.close(reason);
+    this.#logger.warn(`${reason}: its link is closed for a while`, { peer: this.#index, closedMs: BAN_MS });
+    for (const lane of LANES) this.#lanes[lane].connection?.close(closedFor);
   }
 
   /** Adds to its rations. */
