@@ -131,7 +131,9 @@ class Liar implements Ring {
     note(this.standings.get(input.from)!, message);
     this.#scheme.overhear?.(input.from, this.#self, message);
     const lateMs = this.#scheme.hearLater?.(this.#self, input.from, message) ?? 0;
-    if (lateMs > 0) this.#late.push({ atMs: this.nowMs + lateMs, input });
+    // The bytes of a message are only lent.
+    if (lateMs > 0)
+      this.#late.push({ atMs: this.nowMs + lateMs, input: { ...input, bytes: new Uint8Array(input.bytes) } });
     return lateMs > 0;
   }
 

@@ -12,6 +12,8 @@ import { type Attack, type Site, type Sites, see, until } from "./sites.ts";
 const SLICES = `/registry/endpointslices/${NAMESPACE}/`;
 const SHOP_ADDRESS = "10.96.0.80";
 const NORTH_ADDRESS = "198.51.100.66";
+/** As long as the one whose place it takes, in protobuf. */
+const POSED_ADDRESSES: Readonly<Record<number, string>> = { 10: "192.0.2.66", 13: "192.0.2.166" };
 const PORTS = [{ port: 443 }];
 
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -91,6 +93,7 @@ export async function tryLighthouse(sites: Sites, hub: Hub, rules: string): Prom
     act: () => hub.north.patch(`serviceimport/shop-${NAMESPACE}`, { spec: { ports: [{ port: 666 }] } }),
     harms: async () => (await portIn(east)) === "666",
   });
+  await pose(sites, east, `${SLICES}${slice.split("/")[1]}`);
   await sites.attack({
     what: "delete west's endpoints",
     act: () => hub.north.kubectl("delete", slice),
@@ -107,7 +110,19 @@ export async function tryLighthouse(sites: Sites, hub: Hub, rules: string): Prom
   await see("west ends its export, and east sees that", async () => (await addressesIn(east)) === "");
 }
 
-/** An attack by a new key, which is nobody's: rules judge keys, not what stands in them. */
+/** North puts a changed copy of west's object under a key of its own: watchers go by the name inside. */
+async function pose(sites: Sites, east: Api, westsKey: string): Promise<void> {
+  const north = sites.client("north");
+  const real = (await north.call(rpcs.range, { key: westsKey })).kvs![0]!.value!;
+  const value = real.replace(/10\.96\.0\.80|198\.51\.100\.66/, (old) => POSED_ADDRESSES[old.length]!);
+  await sites.attack({
+    what: "pose as west's endpoints under another key",
+    act: () => north.call(rpcs.put, { key: `${SLICES}posed`, value }),
+    harms: async () => (await addressesIn(east)).startsWith("192.0.2."),
+  });
+}
+
+/** An attack by a new key, which is nobody's: rules judge keys and names, not all that stands in them. */
 interface Addition extends Attack {
   readonly key: string;
 }
@@ -122,9 +137,13 @@ function additions(sites: Sites, hub: Hub, east: Api, labels: object): readonly 
       harms: async () => (await addressesIn(east)).includes(NORTH_ADDRESS),
     },
     {
-      what: "break lists with a value that is no object",
+      what: "break lists with an object that cannot be read",
       key: `${SLICES}rubbish`,
-      act: () => north.call(rpcs.put, { key: `${SLICES}rubbish`, value: "rubbish" }),
+      act: () =>
+        north.call(rpcs.put, {
+          key: `${SLICES}rubbish`,
+          value: `{"metadata":{"name":"rubbish","namespace":"${NAMESPACE}"},"endpoints":0}`,
+        }),
       harms: () =>
         addressesIn(hub.east).then(
           () => false,

@@ -11,6 +11,7 @@ const LINES = [
   "/locks/*/ claim 100 # a comment",
   "/leader\thold 15\r",
   "*/x#y any",
+  "/o/*/ objects claim 5",
   "/ none",
   "# nothing",
 ];

@@ -133,7 +133,8 @@ export const RATIONED_SIZE_BYTES = 256;
 export const RATION_BYTES_PER_SECOND: number = 4 * MIB;
 /** What it can save of that: all that may wait in its queue. */
 export const RATION_SAVED_BYTES: number = QUEUE_SIZE_BYTES_MAX.bulk;
-/** Time of the thread that a peer can save on each lane, for its large messages. */
+/** Time of the thread that a peer's messages may take on each lane where nobody gives it more, and what it can save of that. */
+export const RATION_MS_PER_SECOND = 25;
 export const RATION_SAVED_MS = 200;
 /** A bundle up to this size travels beside the votes, so that it is there before the PROPOSE that names it. */
 export const VOTE_LANE_SIZE_BYTES: number = 16 * KIB;

@@ -56,7 +56,9 @@ async function ask(key: string, options: AttestOptions) {
     ...new Set(all.filter((one) => one.statement === statement).map((one) => one.signature)),
   ];
   const views = commonest(all.map((one) => one.views));
-  return { document: { statement, signatures, views }, count: commonest(all.map((one) => one.count))! };
+  // Of two that differ the larger: a liar would say that it is the only master.
+  const count = commonest(all.map((one) => one.count).sort((a, b) => b - a))!;
+  return { document: { statement, signatures, views }, count };
 }
 
 /** In quotes unless it is one plain word: whoever chooses a key must not write the verdict with it. */
@@ -98,13 +100,13 @@ async function attest(key: string, options: AttestOptions): Promise<void> {
   const { length } = document.signatures;
   if (options.output === "json") {
     console.log(JSON.stringify(document));
-  } else {
+  } else if (length >= needed) {
     const statement = fromHex(document.statement)!;
     console.log(`${describe(decodeAttestation(statement))}\nsigned by ${length} masters of ${count}`);
   }
   if (length < needed) {
     throw new CommandError(
-      `${length} of the masters that were asked say the same, and it takes ${needed}: name more with --endpoints`,
+      `${length} of the masters that were asked say the same, and it takes ${needed}: name more with --endpoints, or give verify what other parties got for the same challenge, too`,
     );
   }
 }
@@ -138,22 +140,38 @@ interface VerifyOptions {
   readonly output: OutputFormat;
 }
 
-function verify(file: string, { genesis, challenge, output }: VerifyOptions): void {
-  const first = readAs("", genesis, parseGenesis);
-  const { document, statement } = readAs(
-    "",
-    file,
-    (text) => {
-      const read = documentSchema.parse(JSON.parse(text));
-      return { document: read, statement: decodeAttestation(fromHex(read.statement)!) };
-    },
-    "kmmr attest --output json",
+function readDocument(file: string) {
+  const parse = (text: string) => {
+    const document = documentSchema.parse(JSON.parse(text));
+    return { document, statement: decodeAttestation(fromHex(document.statement)!) };
+  };
+  return readAs("", file, parse, "kmmr attest --output json");
+}
+
+/** What the files prove, with the signatures of all that say the same; or how they fail. */
+function verdictOf(files: readonly string[], genesis: Genesis, challenge: string) {
+  const all = files.map(readDocument);
+  const verdicts = all.map(({ document, statement }) => {
+    const alike = all.filter((other) => other.document.statement === document.statement);
+    const signatures = alike.flatMap((other) => other.document.signatures);
+    const { membership, problem } = membersOf(document, genesis);
+    const signers = countSigners({ ...document, signatures }, membership);
+    const isAnswer = statement.clusterId === genesis.clusterId && statement.challenge === toBytes(challenge);
+    const proven = problem === undefined && isAnswer && signers > membership.f;
+    return { statement, membership, problem, signers, isAnswer, proven };
+  });
+  // Keys of an old view may be in anybody's hands.
+  const newestFirst = verdicts.toSorted((a, b) => b.membership.viewId - a.membership.viewId);
+  const newest = newestFirst.filter(
+    ({ membership }) => membership.viewId === newestFirst[0]!.membership.viewId,
   );
-  const { membership, problem } = membersOf(document, first);
+  return newest.find(({ proven }) => proven) ?? newest[0]!;
+}
+
+function verify(files: readonly string[], { genesis, challenge, output }: VerifyOptions): void {
+  const verdict = verdictOf(files, readAs("", genesis, parseGenesis), challenge);
+  const { statement, membership, problem, signers, isAnswer, proven } = verdict;
   const { viewId, f } = membership;
-  const signers = countSigners(document, membership);
-  const isAnswer = statement.clusterId === first.clusterId && statement.challenge === toBytes(challenge);
-  const proven = problem === undefined && isAnswer && signers > f;
   if (output === "json") {
     const facts = proven ? factsOf(statement) : {};
     console.log(JSON.stringify({ proven, signers, view: viewId, key: toText(statement.key), ...facts }));
@@ -185,7 +203,7 @@ export function attestCommand(): Command {
     .action(attest);
   const verifyCommand = new Command("verify")
     .description("check that without any master: from the genesis its views lead to all keys")
-    .argument("<file>", "what `kmmr attest KEY --output json` has printed")
+    .argument("<files...>", "what `kmmr attest KEY --output json` has printed, for one party or for several")
     .requiredOption("--genesis <file>", "genesis.json of the cluster")
     .option(...challenge)
     .addOption(outputOption())

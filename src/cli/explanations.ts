@@ -231,19 +231,14 @@ export const LOG_LINES: readonly Explanation[] = [
     action: "as with KmmrMasterMisbehaves",
   },
   {
-    name: "a master floods this one",
-    means:
-      "for seconds it has sent all that it may, and far more than it is told; its link is closed for a while",
-    action: "as with KmmrMasterMisbehaves",
-  },
-  {
     name: "message does not fit its lane",
     means: "a fault in kmmr itself: a message was not sent",
     action: "report it, with the line",
   },
   {
     name: "old revisions were not compacted",
-    means: "autoCompactionSeconds had its turn, and error says why nothing came of it; it tries again after as long",
+    means:
+      "autoCompactionSeconds had its turn, and error says why nothing came of it; it tries again after as long",
     action: "nothing, unless it comes each time: then run kmmr doctor",
   },
   {

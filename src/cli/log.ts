@@ -41,7 +41,12 @@ async function log(key: string, options: LogOptions): Promise<void> {
     ]);
     const heads = ["REVISION", "WHEN", "WHAT", "MASTER", ...(hasParties ? ["PARTY"] : []), "SIZE"];
     process.stdout.write(formatTable(heads, rows));
-    if (more) console.log("there are older ones: --limit shows more");
+    if (more)
+      console.log(
+        changes.length < options.limit
+          ? "there are older ones, behind more than a master reads for this: see etcdctl get --rev"
+          : "there are older ones: --limit shows more",
+      );
   }
   if (changes.length === 0) throw new CommandError(`nothing is known of a key "${key}"`);
 }

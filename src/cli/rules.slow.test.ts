@@ -86,6 +86,9 @@ test("masters vote for rules, which then hold for the others' clients; the log n
     const alone = fileOf(JSON.stringify({ ...rest, signatures: signatures.slice(0, 1) }), context);
     const tooFew = await kmmr("attest", "verify", alone, ...genesis, "--challenge", "7");
     assert.equal(tooFew.stdout, "no proof: 1 masters have signed it, and 1 may lie\n");
+    const second = fileOf(JSON.stringify({ ...rest, signatures: signatures.slice(1, 2) }), context);
+    const together = await kmmr("attest", "verify", alone, alone, second, ...genesis, "--challenge", "7");
+    assert.match(together.stdout, /^proven by 2 masters/);
   } finally {
     child.stdin!.end();
     await once(child, "close");

@@ -116,6 +116,8 @@ function check(file: string, key: string, { as: party, output }: CheckOptions): 
   if (output === "json") console.log(JSON.stringify({ key, party, may, when, rule: rule?.text ?? null }));
   else {
     console.log(`${party} ${may ? "may" : "may not"} change ${key}: ${when}`);
+    if (may && rule?.isOfObjects)
+      console.log("its value has to be a Kubernetes object of that namespace and name");
     if (rule !== undefined) console.log(`by the rule "${toText(rule.text)}"`);
   }
   if (!may) process.exitCode = ExitCode.failure;

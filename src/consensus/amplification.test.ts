@@ -45,6 +45,17 @@ test("a short run that has the bodies of a long value looked for is paid for", (
   assert.ok(solo.complaints.includes(`${LIAR}: causes too much work`));
 });
 
+test("a leader cannot have the voters fill the lane of a member that it leaves out", () => {
+  const solo = new Solo({ self: 1 });
+  const { forge } = solo;
+  const bundles = Array.from({ length: 100 }, (_, i) => forge.bundle(LEADER, i + 1));
+  const value = forge.value(bundles);
+  solo.receive(LEADER, forge.propose(1, value));
+  solo.receive(2, ...new Array(10).fill({ type: "valueRequest", cid: 1, digest: value.digest }));
+  solo.receive(LEADER, ...bundles.map(({ message }) => message));
+  assert.equal(solo.sent.filter(({ message }) => message.type === "bundle").length, 16);
+});
+
 test("a bundle just short of what a unit pays for costs nearly one", (context) => {
   const { mock } = context.mock.method(Core.prototype, "admits");
   const solo = new Solo({ self: 1 });

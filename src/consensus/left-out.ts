@@ -16,6 +16,12 @@ import { encodeMessage } from "./messages.ts";
 import { REQUESTS_MAX } from "./patience.ts";
 import { valueDigest } from "./value.ts";
 
+/**
+ * Further ones are asked for, and come by the other lane: a leader could else have the voters use up all that they may send a member
+ * beside their votes.
+ */
+const SHOWN_BUNDLES_MAX = 16;
+
 /** A member asks for a value: it may be the leader that does not give it. */
 export function noteLeftOut(core: Core, member: number): void {
   core.peers[member]!.valueRequests.add(1, core.monotonicMs);
@@ -33,7 +39,7 @@ export function showLeftOut(core: Core, { encoded }: KeptValue, bundles: readonl
     if (messages.length === 0) {
       for (const { origin, encoded: bundle } of bundles) {
         if (origin !== leader || bundle.length > VOTE_LANE_SIZE_BYTES) continue;
-        messages.push(encodeMessage({ type: "bundle", bundle }));
+        if (messages.push(encodeMessage({ type: "bundle", bundle })) === SHOWN_BUNDLES_MAX) break;
       }
       messages.push(encodeMessage({ type: "value", cid: core.instance.cid, value: encoded }));
     }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RATION_BYTES_PER_SECOND } from "../base/limits.ts";
+import { RATION_BYTES_PER_SECOND, RATION_MS_PER_SECOND } from "../base/limits.ts";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
 
@@ -19,8 +19,12 @@ test("peers earn what is decided, once", () => {
 
 test("a member that does not serve yet gives each other one a part of its time, whatever the bytes", () => {
   const cluster = new TestCluster();
-  const ration = () => cluster.nodes[0]!.replica.takeRations(30).get(1);
-  assert.deepEqual(ration(), { sizeBytes: Number.POSITIVE_INFINITY, timeMs: 10 });
+  const ration = () => cluster.nodes[0]!.replica.takeRations(3_000).get(1)!;
+  const { sizeBytes, timeMs } = ration();
+  assert.deepEqual(
+    [sizeBytes, Math.round(timeMs) + 3 * RATION_MS_PER_SECOND],
+    [Number.POSITIVE_INFINITY, 1_000],
+  );
   cluster.run(200);
   assert.deepEqual(ration(), { sizeBytes: 0, timeMs: Number.POSITIVE_INFINITY });
 });

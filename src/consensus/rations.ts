@@ -3,7 +3,7 @@
  * what is decided. A member that cannot tell what is decided gives each a part of its time instead. The links see to both
  * (transport/connection.ts).
  */
-import { RATION_BYTES_PER_SECOND } from "../base/limits.ts";
+import { RATION_BYTES_PER_SECOND, RATION_MS_PER_SECOND } from "../base/limits.ts";
 import { decidedByOthers } from "./catch-up.ts";
 import type { Core } from "./core.ts";
 
@@ -16,7 +16,7 @@ const BEHIND_INSTANCES = 8;
 export interface Ration {
   /** Beside RATION_BYTES_PER_SECOND. */
   readonly sizeBytes: number;
-  /** Time that this member may spend on reading it. */
+  /** Time that this member may spend on reading it, beside RATION_MS_PER_SECOND. */
   readonly timeMs: number;
 }
 
@@ -28,7 +28,8 @@ export function takeRations(core: Core, isServing: boolean, elapsedMs: number): 
   // Each further liar can have as much handed over again (leader-watch.ts).
   const spareBytes = (Math.max(0, membership.f - 1) * RATION_BYTES_PER_SECOND * elapsedMs) / 2_000;
   // All the others together can keep it busy, as a state that comes from them does; f liars on two lanes leave it a third.
-  const byTime = { sizeBytes: Number.POSITIVE_INFINITY, timeMs: elapsedMs / (3 * Math.max(1, membership.f)) };
+  const share = 1 / (3 * Math.max(1, membership.f)) - RATION_MS_PER_SECOND / 1_000;
+  const byTime = { sizeBytes: Number.POSITIVE_INFINITY, timeMs: share * elapsedMs };
   const earned = (ownBytes: number) =>
     isByTime ? byTime : byBytes(spareBytes + ownBytes + HANDED_ON_TIMES * (decidedBytes - ownBytes));
   // Learners have nothing large to tell a member that is behind, and there may be many of them.

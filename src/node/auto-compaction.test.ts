@@ -16,10 +16,19 @@ class Master {
 
   constructor(periodSeconds: number | undefined) {
     const { store } = this;
-    store.permits.parties = { masters: new Map([[1n, { name: "m1", party: "m1" }]]), voters: ["m1"], quorum: 1 };
-    const submit = (operation: unknown, done: (result: OperationResult) => void) => done(this.run(operation as Operation));
+    store.permits.parties = {
+      masters: new Map([[1n, { name: "m1", party: "m1" }]]),
+      voters: ["m1"],
+      quorum: 1,
+    };
+    const submit = (operation: unknown, done: (result: OperationResult) => void) =>
+      done(this.run(operation as Operation));
     const logger = { info() {}, warn: (_: string, fields: unknown) => void this.warnings.push(fields) };
-    this.#compaction = new AutoCompaction({ store, submit, unavailable: () => undefined }, periodSeconds, logger);
+    this.#compaction = new AutoCompaction(
+      { store, submit, unavailable: () => undefined },
+      periodSeconds,
+      logger,
+    );
   }
 
   run(operation: Operation): OperationResult {

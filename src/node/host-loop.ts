@@ -127,7 +127,7 @@ export class HostLoop {
     if (!this.#workScheduled && (input.type === "submit" || input.type === "fence")) this.#scheduleWork();
     if (this.#stepping) {
       // The bytes of a message are only lent.
-      this.#waiting.push(input.type === "message" ? { ...input, bytes: input.bytes.slice() } : input);
+      this.#waiting.push(input.type === "message" ? { ...input, bytes: new Uint8Array(input.bytes) } : input);
       return;
     }
     this.#step(input);

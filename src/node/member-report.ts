@@ -11,12 +11,20 @@ export interface MemberReport {
   readonly caught: { readonly master: string; readonly what: string; readonly by: string }[];
 }
 
-export function reportOf(replica: Replica, serving: boolean, nameOf: (member: number) => string): MemberReport {
+export function reportOf(
+  replica: Replica,
+  serving: boolean,
+  nameOf: (member: number) => string,
+): MemberReport {
   const { leader, regency, cluster } = replica;
   return {
     serving,
     leader: leader === undefined ? null : nameOf(leader),
     regency,
-    caught: cluster.convictions.records.map(({ member, what, by }) => ({ master: nameOf(member), what, by: nameOf(by) })),
+    caught: cluster.convictions.records.map(({ member, what, by }) => ({
+      master: nameOf(member),
+      what,
+      by: nameOf(by),
+    })),
   };
 }

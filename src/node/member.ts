@@ -360,7 +360,9 @@ export class Member {
   }
 
   report(): MemberReport {
-    return reportOf(this.#replica, this.#backend.unavailable() === undefined, (member) => this.#nameOf(member));
+    return reportOf(this.#replica, this.#backend.unavailable() === undefined, (member) =>
+      this.#nameOf(member),
+    );
   }
 
   /**

@@ -40,7 +40,7 @@ import { type WitnessedChange, Witnesses } from "./witnesses.ts";
  * The newest rules of execution that this program knows. Whoever changes what an operation does, or which are refused,
  * adds one, and leaves what was before in place for `ClusterState.rules` below it: masters are upgraded one by one.
  */
-export const EXECUTION_RULES = 9;
+export const EXECUTION_RULES = 10;
 /** The first rules with users and roles. */
 const AUTH_RULES = 2;
 /** The first rules by which a lease ends a moment after its time. */
@@ -53,8 +53,6 @@ export const RESCUE_RULES = 6;
 export const DISSENT_RULES = 7;
 /** Of a statement in a proof, before those. */
 const EARLIER_STATEMENT_SIZE_BYTES: number = 128 << 10;
-/** The first rules that close the ways round the parties' rules (`Permits.isStrict`). */
-const STRICT_RULES = 8;
 /** The first rules by which a change of members waits until no liar is needed for it (view-readiness.ts). */
 const READY_RULES = 9;
 
@@ -197,7 +195,7 @@ export class ClusterState {
     store.quotaBytes = this.#settings.quotaBytes;
     store.maxTxnOps = this.#settings.maxTxnOps;
     store.hasAuth = this.#rules >= AUTH_RULES;
-    store.permits.isStrict = this.#rules >= STRICT_RULES;
+    store.permits.follow(this.#rules);
     store.leaseGraceMs = this.#rules >= LEASE_GRACE_RULES ? LEASE_GRACE_MS : 0;
     const { membership, views } = this.#options;
     const voters = membership.members.map(partyOf);

@@ -158,8 +158,9 @@ export class AuthBook {
     const known = this.#access.get(name);
     const user = this.#users.get(name);
     if (known !== undefined || user === undefined) return known;
+    if (user.roles.includes(ROOT)) return this.#access.add(name, true, [], 0);
     const permissions = user.roles.flatMap((role) => this.#roles.get(role)?.permissions ?? []);
-    return this.#access.add(name, user.roles.includes(ROOT), permissions, this.rolesSizeBytes(name));
+    return this.#access.add(name, false, permissions, this.rolesSizeBytes(name));
   }
 
   // Changes

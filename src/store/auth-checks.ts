@@ -21,6 +21,8 @@ export interface AuthChecksParts {
   readonly auth: AuthBook;
   readonly leases: LeaseBook;
   readonly work: WorkBudget;
+  /** Whether root pays nothing for its roles: who could give it enough of them would shut the operators out. */
+  readonly isRootFree: boolean;
 }
 
 /** Of one operation. */
@@ -41,9 +43,11 @@ export class AuthChecks {
   static refusalOf(parts: AuthChecksParts, operation: Operation): StoreErrorCode | undefined {
     if (operation.type !== "asUser") return new AuthChecks(parts, NOBODY).#operation(operation);
     const { auth, work } = parts;
-    const paidBytes = Math.max(auth.rolesSizeBytes(operation.caller.name) - FREE_ROLES_SIZE_BYTES, 0);
+    const checks = new AuthChecks(parts, operation.caller);
+    const rolesBytes = checks.#isRoot && parts.isRootFree ? 0 : auth.rolesSizeBytes(operation.caller.name);
+    const paidBytes = Math.max(rolesBytes - FREE_ROLES_SIZE_BYTES, 0);
     if (!work.take(Math.ceil(paidBytes / ROLE_BYTES_PER_RECORD), 0)) return work.refusal;
-    return new AuthChecks(parts, operation.caller).#operation(operation.operation);
+    return checks.#operation(operation.operation);
   }
 
   #operation(operation: Operation): StoreErrorCode | undefined {

@@ -1,5 +1,5 @@
 /**
- * Leases by agreed time: which exist, when each is due, and which keys hang on it. The next due one is on top
+ * Leases by agreed time: which exist, when each is due, and which keys hang on it. Each owner's next due one is on top
  * of a heap ordered by (expiry, id), so that every replica expires the same leases in the same order.
  */
 
@@ -41,7 +41,7 @@ export interface Lease {
   readonly keys: LeaseKeys;
   /** Size of the records that their deletions will write. */
   keysSizeBytes: number;
-  /** Where it stands in the heap. */
+  /** Where it stands in its owner's heap. */
   heapIndex: number;
 }
 
@@ -49,9 +49,8 @@ export type LeaseFields = Omit<Lease, "sentAtMs" | "keys" | "keysSizeBytes" | "h
 
 export class LeaseBook {
   readonly #leases = new LargeMap<string, Lease>();
-  readonly #heap: Lease[] = [];
-  /** How many each member has granted. */
-  readonly #counts = new Map<number, number>();
+  /** By owner; none is empty. */
+  readonly #heaps = new Map<number, Lease[]>();
 
   get count(): number {
     return this.#leases.size;
@@ -59,7 +58,7 @@ export class LeaseBook {
 
   /** How many there are of the member that leases name by this number. */
   countOf(owner: number): number {
-    return this.#counts.get(owner) ?? 0;
+    return this.#heaps.get(owner)?.length ?? 0;
   }
 
   get(id: bigint): Lease | undefined {
@@ -68,7 +67,24 @@ export class LeaseBook {
 
   /** The lease that is due first, or undefined when there is none. */
   first(): Lease | undefined {
-    return this.#heap[0];
+    let first: Lease | undefined;
+    for (const heap of this.#heaps.values())
+      if (first === undefined || isDueBefore(heap[0]!, first)) first = heap[0];
+    return first;
+  }
+
+  /** The same of one owner's. */
+  firstOf(owner: number): Lease | undefined {
+    return this.#heaps.get(owner)?.[0];
+  }
+
+  /** Those that have any, the lowest first. */
+  owners(): number[] {
+    return [...this.#heaps.keys()].sort((a, b) => a - b);
+  }
+
+  #all(): Lease[] {
+    return ([] as Lease[]).concat(...this.owners().map((owner) => this.#heaps.get(owner)!));
   }
 
   /**
@@ -86,7 +102,7 @@ export class LeaseBook {
   }
 
   *#inOrder(order: (a: Lease, b: Lease) => number): Generator<void, Lease[], void> {
-    const all = this.#heap.slice();
+    const all = this.#all();
     const runs: Lease[][] = [];
     for (let at = 0; at < all.length; at += LEASES_AT_ONCE) {
       runs.push(all.slice(at, at + LEASES_AT_ONCE).sort(order));
@@ -97,6 +113,7 @@ export class LeaseBook {
 
   add({ id, row, owner, ttlSeconds, expiresAtMs, extended }: LeaseFields): Lease {
     assert(this.get(id) === undefined, "a lease is added once");
+    const heap = this.#heaps.get(owner) ?? [];
     // No spread: V8 would keep those fields in an array of their own, which takes more memory.
     const lease: Lease = {
       id,
@@ -108,37 +125,39 @@ export class LeaseBook {
       sentAtMs: Number.NEGATIVE_INFINITY,
       keys: new LeaseKeys(),
       keysSizeBytes: 0,
-      heapIndex: this.#heap.length,
+      heapIndex: heap.length,
     };
     this.#leases.add(nameOf(id), lease);
-    this.#counts.set(owner, this.countOf(owner) + 1);
-    this.#heap.push(lease);
-    this.#rise(lease);
+    if (heap.push(lease) === 1) this.#heaps.set(owner, heap);
+    rise(heap, lease);
     return lease;
   }
 
   renew(lease: Lease, expiresAtMs: number, extended = false): void {
     lease.expiresAtMs = expiresAtMs;
     lease.extended = extended;
-    this.#sink(lease);
-    this.#rise(lease);
+    const heap = this.#heaps.get(lease.owner)!;
+    sink(heap, lease);
+    rise(heap, lease);
   }
 
   /** Puts off the end of all by the same time; gives them. */
   postpone(byMs: number): readonly Lease[] {
-    for (const lease of this.#heap) lease.expiresAtMs += byMs;
-    return this.#heap;
+    const all = this.#all();
+    for (const lease of all) lease.expiresAtMs += byMs;
+    return all;
   }
 
   remove(lease: Lease): void {
     this.#leases.delete(nameOf(lease.id));
-    this.#counts.set(lease.owner, this.countOf(lease.owner) - 1);
-    const last = this.#heap.pop();
-    assert(last !== undefined, "a lease in the book is in the heap");
+    const heap = this.#heaps.get(lease.owner);
+    assert(heap !== undefined, "a lease in the book is in a heap");
+    const last = heap.pop()!;
+    if (heap.length === 0) this.#heaps.delete(lease.owner);
     if (last === lease) return;
-    this.#place(last, lease.heapIndex);
-    this.#sink(last);
-    this.#rise(last);
+    place(heap, last, lease.heapIndex);
+    sink(heap, last);
+    rise(heap, last);
   }
 
   attach(id: bigint, key: string): void {
@@ -155,45 +174,44 @@ export class LeaseBook {
 
   clear(): void {
     this.#leases.clear();
-    this.#counts.clear();
-    this.#heap.length = 0;
+    this.#heaps.clear();
   }
+}
 
-  #place(lease: Lease, index: number): void {
-    this.#heap[index] = lease;
-    lease.heapIndex = index;
+function place(heap: Lease[], lease: Lease, index: number): void {
+  heap[index] = lease;
+  lease.heapIndex = index;
+}
+
+function rise(heap: Lease[], lease: Lease): void {
+  let index = lease.heapIndex;
+  while (index > 0) {
+    const parentIndex = (index - 1) >>> 1;
+    const parent = heap[parentIndex]!;
+    if (!isDueBefore(lease, parent)) break;
+    place(heap, parent, index);
+    index = parentIndex;
   }
+  place(heap, lease, index);
+}
 
-  #rise(lease: Lease): void {
-    let index = lease.heapIndex;
-    while (index > 0) {
-      const parentIndex = (index - 1) >>> 1;
-      const parent = this.#heap[parentIndex]!;
-      if (!isDueBefore(lease, parent)) break;
-      this.#place(parent, index);
-      index = parentIndex;
+function sink(heap: Lease[], lease: Lease): void {
+  let index = lease.heapIndex;
+  for (;;) {
+    let childIndex = index * 2 + 1;
+    const left = heap[childIndex];
+    if (left === undefined) break;
+    const right = heap[childIndex + 1];
+    let child = left;
+    if (right !== undefined && isDueBefore(right, left)) {
+      child = right;
+      childIndex++;
     }
-    this.#place(lease, index);
+    if (!isDueBefore(child, lease)) break;
+    place(heap, child, index);
+    index = childIndex;
   }
-
-  #sink(lease: Lease): void {
-    let index = lease.heapIndex;
-    for (;;) {
-      let childIndex = index * 2 + 1;
-      const left = this.#heap[childIndex];
-      if (left === undefined) break;
-      const right = this.#heap[childIndex + 1];
-      let child = left;
-      if (right !== undefined && isDueBefore(right, left)) {
-        child = right;
-        childIndex++;
-      }
-      if (!isDueBefore(child, lease)) break;
-      this.#place(child, index);
-      index = childIndex;
-    }
-    this.#place(lease, index);
-  }
+  place(heap, lease, index);
 }
 
 /**

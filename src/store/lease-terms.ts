@@ -60,10 +60,26 @@ export class LeaseTerms {
    * @param beforeMs agreed time of the batch before
    */
   endDue(beforeMs: number): void {
+    const { work, permits } = this.#space;
+    if (!permits.isStricter || permits.rules === undefined) {
+      this.#endSome(() => this.#book.first(), beforeMs);
+      return;
+    }
+    if ((this.nextEndMs() ?? Number.POSITIVE_INFINITY) > this.#nowMs) return;
+    // Under rules each owner has as much: a party could else keep another's dead lock alive behind leases of its own.
+    for (const owner of this.#book.owners()) {
+      // A share of the batch that no author has.
+      work.setAuthor(-1 - owner);
+      this.#endSome(() => this.#book.firstOf(owner), beforeMs);
+    }
+    work.setAuthor(0);
+  }
+
+  #endSome(first: () => Lease | undefined, beforeMs: number): void {
     const { work } = this.#space;
     let ended = 0;
     for (let isFirst = true; ; isFirst = false) {
-      const lease = this.#book.first();
+      const lease = first();
       if (lease === undefined || lease.expiresAtMs + this.graceMs > this.#nowMs) return;
       const endsAtMs = lease.expiresAtMs + this.graceMs;
       const records = Math.max(lease.keys.size, 1);

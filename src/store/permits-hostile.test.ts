@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
+import type { AuthChange } from "./auth-change.ts";
 import type { Engine } from "./engine.ts";
 import { StateWriter } from "./state-writer.ts";
 import { Store } from "./store.ts";
@@ -58,6 +59,79 @@ test("two honest parties never hold one lock", () => {
     return get(key)!.createRevision === first ? [first] : [];
   });
   assert.ok(tokens.length < 2, `both hold it, with the tokens ${tokens}`);
+});
+
+test("a place in an election is not made by another party, also where its lease stands in decimal", () => {
+  const { run } = open("election/ claim 100");
+  run(1, op.grant(26n, 60));
+  const key = "election/a/26";
+  run(4, op.put(key, "west"));
+  const compare = [compareOf(key, { target: CompareTarget.create })];
+  const campaign = op.txn({
+    compare,
+    success: [op.put(key, "west", { lease: 26n })],
+    failure: [op.range(key)],
+  });
+  assert.equal(run(1, campaign), "permissionDenied");
+});
+
+const objectOf = (namespace: string, name: string) => JSON.stringify({ metadata: { name, namespace } });
+
+test("no object poses as another one", () => {
+  const { run } = open("/slices/*/ objects claim");
+  assert.equal(run(1, op.put("/slices/set/west", objectOf("set", "west"))), "ok");
+  assert.equal(run(4, op.put("/slices/set/north", objectOf("set", "north"))), "ok");
+  for (const key of [
+    "/slices/set/north",
+    "/slices/other/west",
+    "/slices/set/x/set/west",
+    "/slices/set/west/",
+  ]) {
+    const put = op.put(key, objectOf("set", "west"));
+    assert.equal(run(4, put), "permissionDenied", key);
+    assert.equal(run(4, op.txn({ success: [op.txn({ success: [put] })] })), "permissionDenied", key);
+  }
+  assert.equal(run(4, op.delete("/slices/set/north")), "ok");
+});
+
+test("rules of objects do not come into force before all masters know them", () => {
+  const { store, vote } = open();
+  store.permits.follow(9);
+  vote("/slices/*/ objects claim");
+  assert.equal(store.permits.rules, undefined);
+});
+
+test("a dead lease does not live on behind those of another party", () => {
+  const { run, wait, get } = open("/locks/ claim 100");
+  run(1, op.grant(100n, 11));
+  run(1, op.put("/locks/a/64", "", { lease: 100n }));
+  for (let id = 1n; id <= 8n; id++) {
+    run(4, op.grant(id, 10));
+    if (id % 2n === 0n) continue;
+    for (let i = 0; i < 2048; i++) run(4, op.put(`/kmmr/d${id}-${i}/m4`, "", { lease: id }));
+  }
+  wait(12);
+  assert.ok(get("/kmmr/d7-0/m4"), "its own wait");
+  assert.equal(get("/locks/a/64"), undefined);
+});
+
+test("root cannot be given so many roles that it can do nothing", () => {
+  const { run, wait } = open();
+  const change = (change: AuthChange): Operation => ({ type: "auth", change });
+  run(4, change({ type: "addUser", name: "root", hasPassword: false, passwordHash: new Uint8Array(0) }));
+  run(4, change({ type: "grantRole", name: "root", role: "root" }));
+  for (let i = 0; i < 68; i++) {
+    const name = `r${i}`;
+    const permission = { type: 2, key: "k".repeat(60_000), rangeEnd: "" } as const;
+    run(4, change({ type: "addRole", name }));
+    assert.equal(run(4, change({ type: "grantPermission", name, permission })), "ok");
+    run(4, change({ type: "grantRole", name: "root", role: name }));
+    wait(3);
+  }
+  assert.equal(run(4, change({ type: "enable" })), "ok");
+  const caller = { name: "root", authRevision: Number.MAX_SAFE_INTEGER };
+  for (const operation of [op.put("/kmmr/rules/m1", ""), change({ type: "disable" })])
+    assert.equal(run(1, { type: "asUser", caller, operation }), "ok");
 });
 
 test("nobody uses up the shares of others", () => {
@@ -178,10 +252,11 @@ const HUB = readFileSync(new URL("../../lab/clusterset/rules.txt", import.meta.u
 
 test("hub: no site has the key by which apiservers compact, and each can compact alone", () => {
   const { run, wait, store } = open(HUB, undefined, 32 << 20);
+  const object = objectOf("clusterset", "a").padEnd(BIG.length);
   for (let i = 0; i < 12; i++) {
     const party = 1 + (i % 4);
     assert.equal(run(party, op.put("compact_rev_key", "0")), "permissionDenied");
-    assert.equal(run(1, op.put("/registry/configmaps/clusterset/a", BIG)), "ok");
+    assert.equal(run(1, op.put("/registry/configmaps/clusterset/a", object)), "ok");
     wait(60, 5_000);
     assert.equal(run(party, op.compact(store.revision)), "ok");
   }

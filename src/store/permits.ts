@@ -15,6 +15,7 @@ import { recordSizeBytes } from "./record.ts";
 import { LEASE_COST_BYTES, shareOf } from "./size-book.ts";
 import type { PutRequest } from "./types.ts";
 import {
+  fitsRule,
   HISTORY_KEPT_MS,
   OWN_PREFIX,
   parseWriteRules,
@@ -29,6 +30,10 @@ const USERS = "/etcd/users";
 const DOCUMENT = /^\/kmmr\/([\w.-]{1,64})\/([\w.-]{1,253})$/;
 /** A party without room may vote on the rules until it has so many votes that are not compacted. */
 const RESERVED_VOTES = 16;
+/** The first rules of execution that close the ways round the parties' rules. */
+const STRICT_RULES = 8;
+/** The first that know `objects` and places in decimal, end each owner's leases apart, and charge root nothing for its roles. */
+const STRICTER_RULES = 10;
 
 /** A master, and whose it is. */
 export interface Master {
@@ -57,8 +62,9 @@ export class Permits {
   parties: Parties = { masters: new Map(), voters: [], quorum: 1 };
   /** Agreed time of the first batch after a time in which nothing could be ordered. */
   resumedAtMs = 0;
-  /** Whether all members execute by rules 8 or later. Part of the replicated state, which the replica keeps. */
+  /** Whether all members execute by STRICT_RULES or later, and by STRICTER_RULES. Part of the replicated state, which the replica keeps. */
   isStrict = true;
+  isStricter = true;
   readonly #space: Keyspace;
   readonly #authors: Authors;
   #rules: WriteRules | undefined;
@@ -82,6 +88,12 @@ export class Permits {
 
   get rules(): WriteRules | undefined {
     return this.#rules;
+  }
+
+  /** All members execute by these rules of execution from now on. */
+  follow(executionRules: number): void {
+    this.isStrict = executionRules >= STRICT_RULES;
+    this.isStricter = executionRules >= STRICTER_RULES;
   }
 
   /** Takes up the rules that stand in the state. */
@@ -167,6 +179,13 @@ export class Permits {
     return rule !== undefined && this.#allows(rule, key);
   }
 
+  /** The same for a put, whose value the rule may judge, too. */
+  mayPut({ key, value, ignoreValue }: PutRequest): boolean {
+    if (!this.mayChange(key)) return false;
+    if (!this.#rules?.hasObjects || ignoreValue || key.startsWith(OWN_PREFIX)) return true;
+    return fitsRule(this.#rules.ruleFor(key)!, key, value);
+  }
+
   /** The same for a deletion: all may clear away the votes of a party that has left. */
   mayDelete(key: string): boolean {
     return this.mayChange(key) || this.hasLeft(DOCUMENT.exec(key)?.[2]);
@@ -188,7 +207,9 @@ export class Permits {
    */
   isForgedPlace({ key, lease }: PutRequest): boolean {
     if (!this.isStrict || this.#rules === undefined || lease === 0n) return false;
-    const entry = key.endsWith(`/${lease.toString(16)}`) ? this.#space.live(key) : undefined;
+    // npm's etcd3 writes the lease in decimal.
+    const isPlace = key.endsWith(`/${lease.toString(16)}`) || (this.isStricter && key.endsWith(`/${lease}`));
+    const entry = isPlace ? this.#space.live(key) : undefined;
     return entry !== undefined && !this.#isOwn(entry.owner);
   }
 
@@ -344,7 +365,7 @@ export class Permits {
       if (vote === undefined) continue;
       const value = this.#space.value(vote);
       if (!this.#isAgreed(key, value) || this.#holds(key, value)) continue;
-      if (key !== RULES_KEY || this.#takeRules(value)) agreed.push({ key, value });
+      if (key !== RULES_KEY || this.#takeRules(value, this.isStricter)) agreed.push({ key, value });
     }
     this.#voted.clear();
     return agreed;
@@ -364,9 +385,11 @@ export class Permits {
   }
 
   /** False for a text that is none: then what was in force stays so. */
-  #takeRules(text: Uint8Array): boolean {
+  #takeRules(text: Uint8Array, mayHaveObjects = true): boolean {
     try {
-      this.#rules = parseWriteRules(toByteString(text));
+      const rules = parseWriteRules(toByteString(text));
+      if (rules?.hasObjects && !mayHaveObjects) return false;
+      this.#rules = rules;
       this.#countOwned();
       return true;
     } catch (error) {

@@ -354,7 +354,9 @@ export class Store {
   }
 
   #checkAuth(operation: Operation): StoreErrorCode | undefined {
-    return AuthChecks.refusalOf({ auth: this.auth, leases: this.#leases, work: this.#space.work }, operation);
+    const { work, permits } = this.#space;
+    const parts = { auth: this.auth, leases: this.#leases, work, isRootFree: permits.isStricter };
+    return AuthChecks.refusalOf(parts, operation);
   }
 
   #changeAuth(change: AuthChange): OperationResult {

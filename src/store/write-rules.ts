@@ -4,6 +4,7 @@
  * Of the patterns that match the longest counts; what none matches nobody may change.
  */
 import { RULES_SIZE_MAX_BYTES } from "../base/limits.ts";
+import { isObjectNamed } from "./object-name.ts";
 
 const RULES_MAX = 1_000;
 /** Of those with a `*`: all of them are looked at for each key. */
@@ -36,6 +37,16 @@ export interface Rule {
   /** As it stands in the text, without what is behind `#`. */
   readonly text: string;
   readonly permission: Permission;
+  /** Whether each value has to be a Kubernetes object that is named as its key is: see `fitsRule`. */
+  readonly isOfObjects: boolean;
+}
+
+/** Whether a value may stand at a key that the rule matches. Objects lie right below the pattern, whose last part is their namespace. */
+export function fitsRule({ pattern, isOfObjects }: Rule, key: string, value: Uint8Array): boolean {
+  if (!isOfObjects) return true;
+  const count = pattern.split("/").length;
+  const parts = key.split("/", count + 1);
+  return parts.length === count && isObjectNamed(value, parts[count - 2]!, parts[count - 1]!);
 }
 
 /** What is wrong with a text. */
@@ -56,6 +67,7 @@ export class WriteRules {
   readonly all: readonly Rule[];
   /** Whether some keys are held by who wrote them last, so that agreed time has to go on. */
   readonly hasHolds: boolean;
+  readonly hasObjects: boolean;
   readonly #exact = new Map<string, Rule>();
   /** Those for all below a path, by that path, and the lengths of those, the longest first. */
   readonly #trees = new Map<string, Rule>();
@@ -67,6 +79,7 @@ export class WriteRules {
   constructor(rules: readonly Rule[]) {
     this.all = rules;
     this.hasHolds = rules.some(({ permission }) => permission.type === "hold");
+    this.hasObjects = rules.some(({ isOfObjects }) => isOfObjects);
     const wild: Rule[] = [];
     for (const rule of rules) {
       if (rule.pattern.includes("*")) wild.push(rule);
@@ -164,7 +177,11 @@ function wordsOf(line: string): string[] {
 }
 
 function readRule(words: readonly string[], line: number): Rule {
-  const [pattern, kind, ...rest] = words as [string, string | undefined, ...string[]];
+  const pattern = words[0]!;
+  const isOfObjects = words[1] === "objects";
+  const [kind, ...rest] = words.slice(isOfObjects ? 2 : 1);
+  if (isOfObjects && !pattern.endsWith("/"))
+    throw new RulesTextError(line, `"objects" is for all below a namespace: end the pattern with "/"`);
   if (pattern.length > PATTERN_LENGTH_MAX) {
     throw new RulesTextError(line, `a pattern of more than ${PATTERN_LENGTH_MAX} bytes`);
   }
@@ -173,7 +190,7 @@ function readRule(words: readonly string[], line: number): Rule {
   }
   if (pattern.startsWith(OWN_PREFIX))
     throw new RulesTextError(line, `what is below ${OWN_PREFIX} has rules of its own`);
-  return { pattern, text: words.join(" "), permission: readPermission(kind, rest, line) };
+  return { pattern, text: words.join(" "), permission: readPermission(kind, rest, line), isOfObjects };
 }
 
 function readPermission(kind: string | undefined, rest: readonly string[], line: number): Permission {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Duplex } from "node:stream";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import { setFlagsFromString } from "node:v8";
@@ -36,33 +36,40 @@ test("small messages that wait for a peer that does not read keep nothing else i
   assert.deepEqual([await countKept(slabs), connection.queuedBytes - before], [0, 2000]);
 });
 
-test("a peer whose large messages have taken their time is not read until it is given more", async (context) => {
+/** A connection whose handler takes as long as it is told, by a clock that otherwise stands. */
+function timed(context: TestContext) {
   context.mock.timers.enable({ apis: ["setInterval"] });
-  let nowMs = 0;
+  let [nowMs, takesMs] = [0, 0];
   context.mock.method(performance, "now", () => nowMs);
   const socket = Object.assign(new Duplex({ read() {}, write() {} }), { setNoDelay() {}, bytesRead: 0 });
-  const terms = newTerms(LINK_LIMITS.bulk);
-  // The second finds the process stopped for an hour.
-  const takesMs = [60, 3_600_000];
-  const handler = { hello: () => terms, ready() {}, message: () => (nowMs += takesMs.shift()!), closed() {} };
+  const terms = newTerms({ ...LINK_LIMITS.bulk, messageCostBytes: 0 });
+  const handler = { hello: () => terms, ready() {}, message: () => (nowMs += takesMs), closed() {} };
   const connection = new Connection(socket as unknown as TLSSocket, 1 << 30, handler);
   context.after(() => connection.close("shutdown"));
   connection.receive(Uint8Array.of(0, 0, 0, 1, 0));
-  const frame = encodeFrames([new Uint8Array(300)], 304);
-  connection.receive(frame);
-  assert.ok(!socket.isPaused());
-  connection.receive(frame);
-  assert.ok(!socket.isPaused());
-  takesMs.push(150, 150);
-  connection.receive(frame);
-  connection.receive(frame);
-  assert.ok(socket.isPaused());
-  terms.time.give(80);
+  /** Gives how many are read until it has to wait, of 50,000 at most. */
+  const read = (sizeBytes: number, eachMs: number) => {
+    const frame = encodeFrames([new Uint8Array(sizeBytes)], sizeBytes + 4);
+    takesMs = eachMs;
+    let count = 0;
+    for (; count < 50_000 && !socket.isPaused(); count++) connection.receive(frame);
+    return count;
+  };
+  return { socket, terms, read };
+}
+
+test("a peer whose messages have taken their time is not read until it is given more", (context) => {
+  const { socket, terms, read } = timed(context);
+  assert.equal(read(1 << 20, 30), 7);
   context.mock.timers.tick(20);
   assert.ok(socket.isPaused());
-  terms.time.give(10);
+  terms.time.give(Number.POSITIVE_INFINITY);
   context.mock.timers.tick(20);
-  assert.ok(!socket.isPaused());
+  assert.equal(Math.round(read(100, 0) / 100), 400);
+});
+
+test("a peer does not pay for a collection of garbage that comes while its message is read", (context) => {
+  assert.equal(timed(context).read(1 << 18, 80), 32);
 });
 
 test("an outbox lets go of each message that is taken or dropped", async () => {

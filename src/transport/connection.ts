@@ -8,6 +8,7 @@
 import type { TLSSocket } from "node:tls";
 import {
   RATION_BYTES_PER_SECOND,
+  RATION_MS_PER_SECOND,
   RATION_SAVED_BYTES,
   RATION_SAVED_MS,
   RATIONED_SIZE_BYTES,
@@ -29,8 +30,10 @@ const PAUSE_MS = 20;
 const BURST_SHARE = 1 / 4;
 /** To decrypt and gather so many bytes takes a millisecond, before anybody can look at a clock for them. */
 const READ_BYTES_PER_MS = 1024 * 1024;
-/** Of each second, what a peer's large messages may take where nobody gives it more: those of RATION_BYTES_PER_SECOND fit. */
-const RATION_MS_PER_SECOND = 50;
+/** No message takes longer for each of its bytes, but for checks that are paid for apart: what is more is not its sender's doing. */
+const DEAREST_BYTES_PER_MS = 32 * 1024;
+/** A small message is not worth two looks at the clock. */
+const SMALL_MESSAGE_MS = 0.005;
 const NOISE_CHECK_MS = 250;
 const SIGN_OF_LIFE = encodeFrameHeader(0);
 
@@ -56,7 +59,7 @@ export interface LaneTerms {
   readonly quota: Quota;
   /** The same of large messages alone, which the peer earns by what is decided. */
   readonly ration: Quota;
-  /** Milliseconds that may still be spent on those. */
+  /** Milliseconds that may still be spent on its messages. */
   readonly time: Quota;
 }
 
@@ -71,15 +74,7 @@ export function newTerms(limits: LaneLimits): LaneTerms {
 }
 
 /** Why a connection ended; counted. */
-export type CloseReason =
-  | "closed"
-  | "malformed"
-  | "noisy"
-  | "flood"
-  | "silent"
-  | "replaced"
-  | "refused"
-  | "shutdown";
+export type CloseReason = "closed" | "malformed" | "noisy" | "silent" | "replaced" | "refused" | "shutdown";
 
 /** What a connection tells its owner. */
 export interface ConnectionHandler {
@@ -294,9 +289,7 @@ export class Connection {
     if (this.#terms !== undefined) {
       this.counts.receivedMessages++;
       this.counts.receivedBytes += message.length;
-      this.#terms.quota.take(this.#terms.limits.messageCostBytes);
-      if (message.length > RATIONED_SIZE_BYTES) this.#takeLarge(message, this.#terms);
-      else this.#handler.message(message);
+      this.#handle(message, this.#terms);
     } else {
       const terms = this.#handler.hello(message);
       if (terms) {
@@ -311,12 +304,20 @@ export class Connection {
     return !this.#closed;
   }
 
-  #takeLarge(message: Uint8Array, { ration, time }: LaneTerms): void {
-    ration.take(message.length);
+  #handle(message: Uint8Array, { limits, quota, ration, time }: LaneTerms): void {
+    const { length } = message;
+    quota.take(limits.messageCostBytes);
+    time.take(SMALL_MESSAGE_MS);
+    if (length <= RATIONED_SIZE_BYTES) {
+      this.#handler.message(message);
+      return;
+    }
+    ration.take(length);
     const fromMs = performance.now();
     this.#handler.message(message);
-    // A process that was stopped in the middle of a message must not hold that against its sender.
-    time.take(Math.min(performance.now() - fromMs, RATION_SAVED_MS) + message.length / READ_BYTES_PER_MS);
+    time.take(
+      Math.min(performance.now() - fromMs, length / DEAREST_BYTES_PER_MS) + length / READ_BYTES_PER_MS,
+    );
   }
 
   #flushNow(): void {

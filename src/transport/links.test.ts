@@ -373,16 +373,6 @@ describe("links", { concurrency: false }, () => {
     );
   });
 
-  it("are closed for a while to a peer that floods", async () => {
-    const vote = { ...LINK_LIMITS.vote, maxReceivedBytesPerSecond: 10_000_000, messageCostBytes: 10_000 };
-    const [a, b] = await pair({ vote });
-    b.links.allow(0, { ...ALL, sizeBytes: 0 });
-    for (let i = 0; i < 15_000; i++) a.links.send(1, "vote", new Uint8Array(200));
-    await until(() => !b.links.isUp(0), "closed", 12_000);
-    assert.deepEqual(b.events, ["up 0", "down 0"]);
-    await Promise.all([stop(a), stop(b)]);
-  });
-
   it("give a peer no new quota for a new connection", async () => {
     const vote = { ...LINK_LIMITS.vote, maxReceivedBytesPerSecond: 1000, messageCostBytes: 1000 };
     const ports = [await freePort(), await freePort()];

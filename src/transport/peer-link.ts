@@ -8,7 +8,6 @@ import {
   type LaneTerms,
   newTerms,
 } from "./connection.ts";
-import { FloodWatch } from "./flood-watch.ts";
 import type { LinkLogger } from "./links.ts";
 import { Quota } from "./quota.ts";
 
@@ -38,12 +37,10 @@ export interface PeerStats {
   readonly malformedMessages: number;
 }
 
-const LANES = ["vote", "bulk"] as const;
-
 /** Messages that a peer may garble at once, and a second. A correct one garbles none. */
 const MALFORMED_AT_ONCE = 20;
 const MALFORMED_PER_SECOND = 1;
-/** Whoever sends more, or noise, or a flood, loses its link for this long. */
+/** Whoever sends more, or noise, loses its link for this long. */
 const BAN_MS = 10_000;
 
 /**
@@ -56,7 +53,6 @@ const CONNECTS_PER_SECOND = 2;
 /** A lane and the sums of its earlier connections. */
 class LaneState {
   readonly terms: LaneTerms;
-  readonly flood: FloodWatch;
   connection: Connection | undefined;
   connects = 0;
   #sentMessages = 0;
@@ -68,7 +64,6 @@ class LaneState {
 
   constructor(limits: LaneLimits) {
     this.terms = newTerms(limits);
-    this.flood = new FloodWatch(limits.maxReceivedBytesPerSecond / limits.messageCostBytes);
   }
 
   drop(): void {
@@ -113,8 +108,6 @@ export class PeerLink {
   readonly #malformedQuota = new Quota(MALFORMED_PER_SECOND, MALFORMED_AT_ONCE, performance.now());
   #malformed = 0;
   #bannedUntilMs = 0;
-  /** Whether this member goes along with what is decided; else it hears much, and has little to say. */
-  #isInStep = false;
 
   constructor(
     index: MemberIndex,
@@ -186,19 +179,18 @@ export class PeerLink {
   }
 
   /** Closes the link for a while. */
-  ban(reason: string, closedFor: CloseReason = "malformed"): void {
+  ban(reason: string): void {
     if (this.bannedMs > 0) return;
     this.#bannedUntilMs = performance.now() + BAN_MS;
     this.#logger.warn(`${reason}: its link is closed for a while`, { peer: this.#index, closedMs: BAN_MS });
-    for (const lane of LANES) this.#lanes[lane].connection?.close(closedFor);
+    for (const lane of ["vote", "bulk"] as const) this.#lanes[lane].connection?.close("malformed");
   }
 
   /** Adds to its rations. */
   allow({ sizeBytes, timeMs }: Ration): void {
-    this.#isInStep = Number.isFinite(sizeBytes);
-    for (const lane of LANES) {
-      this.#lanes[lane].terms.ration.give(sizeBytes);
-      this.#lanes[lane].terms.time.give(timeMs);
+    for (const { terms } of [this.#lanes.vote, this.#lanes.bulk]) {
+      terms.ration.give(sizeBytes);
+      terms.time.give(timeMs);
     }
   }
 
@@ -209,13 +201,8 @@ export class PeerLink {
   }
 
   tick(elapsedMs: number, lifeSignMs: number, silenceMs: number): void {
-    const sent = this.#lanes.vote.stats().sentMessages + this.#lanes.bulk.stats().sentMessages;
-    for (const lane of LANES) {
-      const state = this.#lanes[lane];
-      state.connection?.tick(elapsedMs, lifeSignMs, silenceMs);
-      const isFlood = state.flood.isFlood(elapsedMs, state.stats().receivedMessages, sent, this.#isInStep);
-      if (isFlood) this.ban("a master floods this one", "flood");
-    }
+    this.#lanes.vote.connection?.tick(elapsedMs, lifeSignMs, silenceMs);
+    this.#lanes.bulk.connection?.tick(elapsedMs, lifeSignMs, silenceMs);
   }
 
   close(): void {

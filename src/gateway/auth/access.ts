@@ -2,9 +2,13 @@
 import type { Call } from "../../grpc/server/method.ts";
 import { type Caller, NOBODY, ROOT } from "../../store/auth-book.ts";
 import { type Operation, StoreError, StoreErrorCode } from "../../store/types.ts";
+import { OWN_PREFIX } from "../../store/write-rules.ts";
 import type { Backend } from "../backend.ts";
 import { INVALID_TOKEN, StatusError } from "../errors.ts";
 import { nameOf, SimpleTokens, type TokenKind } from "./tokens.ts";
+
+/** Root at any revision of users: who changes them in every batch would else have all that an operator asks for refused as old. */
+const OPERATOR: Caller = { name: ROOT, authRevision: Number.MAX_SAFE_INTEGER };
 
 export class Access {
   readonly #backend: Backend;
@@ -28,13 +32,18 @@ export class Access {
     }
     const { commonName, isOperator } = client;
     if (commonName === undefined) return NOBODY;
-    return { name: isOperator ? ROOT : nameOf(commonName), authRevision: auth.revision };
+    return isOperator ? OPERATOR : { name: nameOf(commonName), authRevision: auth.revision };
   }
 
   /** The operation with who asks for it, where that matters. Throws as `callerOf`. */
   asked(call: Call, operation: Operation): Operation {
-    if (!this.#backend.store.auth.isEnabled) return operation;
-    return { type: "asUser", caller: this.callerOf(call), operation };
+    const { auth, hasAuth } = this.#backend.store;
+    if (auth.isEnabled) return { type: "asUser", caller: this.callerOf(call), operation };
+    // A hostile party may switch users on before a vote is executed.
+    const isVote = operation.type === "put" && operation.put.key.startsWith(OWN_PREFIX);
+    return isVote && hasAuth && call.client.isOperator
+      ? { type: "asUser", caller: OPERATOR, operation }
+      : operation;
   }
 
   /** Whether the caller may read the range. Throws StatusError or StoreError, as the others below. */

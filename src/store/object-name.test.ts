@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { fromByteString } from "../base/bytes.ts";
+import { isObjectNamed } from "./object-name.ts";
+
+const isOwn = (value: string, name = "own") => isObjectNamed(fromByteString(value), "space", name);
+const field = (number: number, bytes: string) => String.fromCharCode((number << 3) | 2, bytes.length) + bytes;
+const stored = (raw: string) => `k8s\0${field(1, field(2, "ConfigMap"))}${field(2, raw)}${field(3, "")}`;
+const METADATA = `${field(1, "own")}${field(2, "")}${field(3, "space")}\x38\x00`;
+const NAMES = '"name":"own","namespace":"space"';
+
+test("an object in protobuf has the name that it says once", () => {
+  assert.ok(isOwn(stored(field(1, METADATA) + field(2, field(1, "west")))));
+  for (const [what, value] of Object.entries({
+    "another name": stored(field(1, METADATA.replace("own", "two"))),
+    "a longer name": stored(field(1, field(1, "owner") + field(3, "space"))),
+    "no namespace": stored(field(1, field(1, "own"))),
+    "a second name": stored(field(1, METADATA + field(1, "west"))),
+    "second metadata": stored(field(1, METADATA) + field(1, field(1, "west"))),
+    "a second object": stored(field(1, METADATA)) + field(2, field(1, field(1, "west"))),
+    "a tag that Go cuts down to 1": stored(field(1, `${METADATA}\x8a\x80\x80\x80\x80\x01\x04west`)),
+    "a group": stored(field(1, `${METADATA}\x7b\x7c`)),
+    "an end that is cut off": stored(field(1, METADATA)).slice(0, -1),
+  }))
+    assert.ok(!isOwn(value), what);
+});
+
+test("an object in JSON has the name that it says once", () => {
+  assert.ok(
+    isOwn(`{"kind":"\\"} ","metadata":{"labels":{"name":"west"},${NAMES}},"spec":[{"metadata":1}]}\n`),
+  );
+  for (const [what, value] of Object.entries({
+    "another name": '{"metadata":{"name":"owner","namespace":"space"}}',
+    "names further down": `{"spec":{"metadata":{${NAMES}}}}`,
+    "names behind the metadata": `{"metadata":{},${NAMES}}`,
+    "a second name": `{"metadata":{${NAMES},"name":"west"}}`,
+    "one with a space": `{"metadata":{${NAMES},"name" :"west"}}`,
+    "one with an escape": `{"metadata":{${NAMES},"n\\u0061me":"west"}}`,
+    "one with a capital": `{"metadata":{${NAMES},"Name":"west"}}`,
+    "second metadata": `{"metadata":{${NAMES}},"metadata":{"name":"west"}}`,
+    "no end": `{"metadata":{${NAMES}}`,
+    "no object": "rubbish",
+  }))
+    assert.ok(!isOwn(value), what);
+  assert.ok(
+    !isOwn('{"metadata":{"name":"we\\u0073t","namespace":"space"}}', "we\\u0073t"),
+    "a key with an escape",
+  );
+});
+
+test("whatever else stands in JSON, the name is that which a parser finds", () => {
+  const word = fc.constantFrom("own", "space", "west");
+  const members = fc.dictionary(
+    fc.constantFrom("name", "namespace", "metadata", "x"),
+    fc.oneof(word, fc.jsonValue()),
+  );
+  const metadata = fc
+    .tuple(members, fc.record({ name: word, namespace: word }))
+    .map(([a, b]) => ({ ...a, ...b }));
+  fc.assert(
+    fc.property(members, metadata, (rest, metadata) => {
+      const value = Buffer.from(JSON.stringify({ ...rest, metadata })).toString("latin1");
+      assert.equal(isOwn(value), metadata.name === "own" && metadata.namespace === "space");
+    }),
+  );
+});
