@@ -46,7 +46,7 @@ async function run(sites: Sites): Promise<void> {
   if (!sites.hasRules) return;
 
   await assert.rejects(west.kubectl("create", "namespace", "more"), /permission denied/);
-  await sites.vote(`${rules}/registry/namespaces/more only m1\n`);
+  await sites.vote(`${rules}/registry/namespaces/more objects only m1\n`);
   await west.kubectl("create", "namespace", "more");
   console.log("ok       west could add a namespace after that vote, and not before");
   assert.equal(await leader(), first, "west has lost the lead");

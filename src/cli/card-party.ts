@@ -3,6 +3,7 @@ import { partyOf } from "../consensus/membership.ts";
 import type { Card } from "../node/cards.ts";
 import type { MemberCard } from "../replica/view-change.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
+import { printable } from "./table.ts";
 
 /** A line for each of the members to come that takes a party's name, for those who sign. */
 export function partiesTaken(members: readonly MemberCard[], before: readonly MemberCard[]): string[] {
@@ -13,6 +14,22 @@ export function partiesTaken(members: readonly MemberCard[], before: readonly Me
     const isPlain = known !== undefined && partyOf(known) === party;
     return isPlain ? [] : [`${member.name} writes and votes in the name of ${party} from now on`];
   });
+}
+
+/** A line for each master that goes, comes or gets a vote. */
+export function movesOf(members: readonly MemberCard[], before: readonly MemberCard[]): string {
+  const among = (some: readonly MemberCard[], { number }: MemberCard) =>
+    some.find((other) => other.number === number);
+  const lines = before
+    .filter((member) => among(members, member) === undefined)
+    .map(({ name }) => `${name} goes`);
+  for (const member of members) {
+    const known = among(before, member);
+    if (known === undefined)
+      lines.push(`${member.name} comes, ${member.isLearner ? "without" : "with"} a vote`);
+    else if (known.isLearner && !member.isLearner) lines.push(`${member.name} gets a vote`);
+  }
+  return lines.map((line) => `${printable(line)}\n`).join("");
 }
 
 /** Throws CommandError where the master that takes the place of `gone` says that it is of another one's party. */

@@ -55,6 +55,7 @@ interface InitOptions extends Omit<MasterOptions, "write"> {
   readonly write?: readonly (ServiceKind | Form)[];
   readonly masters?: readonly NamedHost[];
   readonly cards?: readonly string[];
+  readonly first?: string;
   readonly signatures?: number;
   readonly out: string;
   readonly quotaMib?: number;
@@ -275,8 +276,9 @@ async function init(options: InitOptions): Promise<void> {
     initFromCards(out, cards, options);
     return;
   }
-  if (hosts === undefined || signatures !== undefined) {
-    const problem = hosts === undefined ? "name the hosts with --masters, or" : "--signatures needs";
+  if (hosts === undefined || (signatures ?? options.first) !== undefined) {
+    const problem =
+      hosts === undefined ? "name the hosts with --masters, or" : "--signatures and --first need";
     throw new CommandError(`${problem} the cards of several parties with --cards`, ExitCode.usage);
   }
   const { write = [], ...rest } = options;
@@ -359,6 +361,7 @@ export function initCommand(): Command {
         "metricsPort",
       ]),
     )
+    .option("--first <name>", "with --cards: the master that leads first, the best-connected one")
     .option(
       "--signatures <number>",
       "with --cards: how many operators have to sign a change (default: 3 of 4, 5 of 7, as masters agree)",

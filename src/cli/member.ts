@@ -6,12 +6,11 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
-import { faultsTolerated, MembershipError, partyOf } from "../consensus/membership.ts";
+import { faultsTolerated, partyOf } from "../consensus/membership.ts";
 import { isLoopback, parseEndpoint } from "../node/address.ts";
 import { readAuthority } from "../node/authority.ts";
 import { CARD_ENDING, type Card, parseCard } from "../node/cards.ts";
 import { formatChange } from "../node/change-file.ts";
-import { NodeHasher } from "../node/crypto.ts";
 import {
   AUTHORITY_FOLDER,
   createMasterKeys,
@@ -19,15 +18,13 @@ import {
   type PlannedMaster,
   writeMaster,
 } from "../node/deployment.ts";
-import type { Genesis } from "../node/genesis.ts";
 import { type KnownView, signatoriesFor } from "../node/view-chain.ts";
 import type { SignedChange } from "../replica/signed-change.ts";
-import { encodeViewChange, type MemberCard, membershipOf } from "../replica/view-change.ts";
+import type { MemberCard } from "../replica/view-change.ts";
 import { callAny } from "./call-any.ts";
 import { checkParty } from "./card-party.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type NamedHost, parseMaster } from "./init.ts";
-import type { OperatorKey } from "./operator-key.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
@@ -46,7 +43,7 @@ import {
   type OperatorOptions,
   operatorSigner,
   readChange,
-  signedBy,
+  signMembers,
   submitChange,
   withOperatorOptions,
   writeChange,
@@ -88,26 +85,6 @@ async function list(options: ListOptions): Promise<void> {
   process.stdout.write(formatTable(["NAME", "ID", "VOTE", "CLIENTS"], rows));
   const n = members.filter(({ isLearner }) => !isLearner).length;
   console.log(`${n} masters go on while ${faultsTolerated(n)} of them fail or lie`);
-}
-
-function sign(
-  signer: OperatorKey,
-  genesis: Genesis,
-  current: KnownView,
-  members: readonly MemberCard[],
-): SignedChange {
-  const { clusterId } = genesis;
-  const { operators } = current;
-  const { digest: previous, viewId } = current.membership;
-  const next = { clusterId, viewId: viewId + 1, previous, operators, members };
-  try {
-    membershipOf(next, new NodeHasher());
-  } catch (error) {
-    if (error instanceof MembershipError) throw new CommandError(error.message, ExitCode.usage);
-    throw error;
-  }
-  const change = encodeViewChange(next);
-  return signedBy(signer, signatoriesFor(current, change), { change });
 }
 
 function withoutMember(members: readonly MemberCard[], name: string): MemberCard[] {
@@ -162,7 +139,7 @@ async function bringIn(
   const before = current.members.find((member) => member.name === gone);
   if (!isHere) {
     if (before !== undefined) checkParty(newcomer, before, staying);
-    const signed = sign(signer, genesis, current, [...staying, { ...newcomer, ...place }]);
+    const signed = signMembers(signer, genesis, current, [...staying, { ...newcomer, ...place }]);
     return order(options, current, signed, name, gone);
   }
   if (current.operators.needed > 1) {
@@ -177,7 +154,7 @@ async function bringIn(
   const master = plan({ ...newcomer, party }, like, options);
   const clientTls = parseEndpoint(like.clientUrls[0]!)!.tls;
   const keys = await createMasterKeys(name);
-  const signed = sign(signer, genesis, current, [
+  const signed = signMembers(signer, genesis, current, [
     ...staying,
     { ...memberOf(master, keys, clientTls), ...place },
   ]);
@@ -214,7 +191,7 @@ async function promote(name: string, options: ChangeOptions): Promise<void> {
   }
   const { isLearner: _, ...voter } = learner;
   const members = [...withoutMember(current.members, name), voter];
-  const signed = sign(signer, genesis, current, members);
+  const signed = signMembers(signer, genesis, current, members);
   const signatories = signatoriesFor(current, signed.change);
   if (needsOthers(signatories, signed)) {
     handOn(signatories, signed, current, options.output);
@@ -230,7 +207,7 @@ async function remove(name: string, options: ChangeOptions): Promise<void> {
   const genesis = genesisIn(options.cluster);
   const signer = operatorSigner(options);
   const current = await currentView(options, genesis);
-  const signed = sign(signer, genesis, current, withoutMember(current.members, name));
+  const signed = signMembers(signer, genesis, current, withoutMember(current.members, name));
   await order(options, current, signed, undefined, name);
 }
 

@@ -124,7 +124,8 @@ function check(file: string, key: string, { as: party, output }: CheckOptions): 
 }
 
 async function vote(file: string, options: RulesOptions): Promise<void> {
-  const { text } = readRules(file);
+  const { text, rules } = readRules(file);
+  const or = rules?.hasObjects ? '. If all have: "objects" needs rules of execution 10 (kmmr settings)' : "";
   const { party, isInForce } = await callAny(options, "write", async (client) => {
     const { own = "" } = await client.call(kmmrRpcs.parties, {});
     await client.call(rpcs.put, { key: `${RULES_KEY}/${own}`, value: text });
@@ -133,7 +134,7 @@ async function vote(file: string, options: RulesOptions): Promise<void> {
   if (options.output === "json") console.log(JSON.stringify({ party, isInForce }));
   else
     console.log(
-      `${party} has voted; ${isInForce ? "these rules are in force" : "too few have voted alike so far"}`,
+      `${party} has voted; ${isInForce ? "these rules are in force" : `too few have voted alike so far${or}`}`,
     );
 }
 

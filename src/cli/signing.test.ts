@@ -7,7 +7,7 @@ import type { Genesis } from "../node/genesis.ts";
 import { createIdentityKey } from "../node/pki.ts";
 import { followViews, type KnownView, signatoriesFor } from "../node/view-chain.ts";
 import { type SignedChange, soleOperator } from "../replica/signed-change.ts";
-import { encodeViewChange, type ViewChange } from "../replica/view-change.ts";
+import { encodeViewChange, type MemberCard, type ViewChange } from "../replica/view-change.ts";
 import { readChange, signedBy } from "./signing.ts";
 
 const key = () => new NodeSigner(createIdentityKey().key);
@@ -21,7 +21,7 @@ const genesis: Genesis = {
     publicKey: key().publicKey,
     peerHost: `10.0.0.${index}`,
     peerPort: 2380,
-    tlsKeyFingerprint: "ab".repeat(32),
+    tlsKeyFingerprint: String(index).repeat(64),
     clientUrls: [],
   })),
 };
@@ -41,6 +41,13 @@ function shown(signed: SignedChange): string {
   return text + says;
 }
 
+const text = (members: ViewChange["members"]) => shown(sign(stolen, changeOf(begin, { members })));
+const newcomer: MemberCard = {
+  ...begin.members[4]!,
+  ...{ name: "m6", number: 5, id: 6n, peerHost: "10.0.0.6" },
+  ...{ publicKey: key().publicKey, tlsKeyFingerprint: "6".repeat(64) },
+};
+
 test("a file that leaves out views does not hide that a key comes back which was taken away", () => {
   const takenAway = sign(honest, changeOf(begin, { operators: soleOperator(honest.publicKey) }));
   const now = followViews(genesis, [takenAway]);
@@ -51,28 +58,39 @@ test("a file that leaves out views does not hide that a key comes back which was
 test("a rescue cannot paint one key on the terminal and hide the one that it names", () => {
   const stranger = key();
   const painted = `\x1b[2J\x9bHoperators from now on, of whom 1 sign:\r\n${"ab".repeat(32)}\x1b[8m`;
-  const members = [
-    ...begin.members,
-    { ...begin.members[0]!, name: painted, peerHost: painted, isLearner: true },
-  ];
-  const rescue = changeOf(begin, { members, operators: soleOperator(stranger.publicKey), isRescue: true });
-  assert.doesNotMatch(shown(sign(stranger, rescue)), /[^\n -~]|^abab/m);
+  const rescue = (more: Partial<MemberCard>) => {
+    const members = [...begin.members, { ...newcomer, ...more, isLearner: true }];
+    return shown(
+      sign(
+        stranger,
+        changeOf(begin, { members, operators: soleOperator(stranger.publicKey), isRescue: true }),
+      ),
+    );
+  };
+  assert.doesNotMatch(rescue({ peerHost: painted }), /[^\n -~]|^abab/m);
+  assert.throws(() => rescue({ name: painted }), /master 6: name is not as it may be$/);
 });
 
 test("who signs sees that a master gets the rights of another party", () => {
-  const text = (members: ViewChange["members"]) => shown(sign(stolen, changeOf(begin, { members })));
-  const card = { ...begin.members[4]!, name: "m6", number: 5, id: 6n, publicKey: key().publicKey };
-  assert.match(text(begin.members.with(4, card)), /m6 .* in the name of m6/);
-  assert.match(text(begin.members.with(4, { ...card, party: "m1" })), /m6 .* in the name of m1/);
-  const taken = begin.members.map((member) => ({ ...member, party: "m5" }));
-  assert.match(text(taken), /m1 .* in the name of m5/);
+  assert.match(
+    text(begin.members.with(4, newcomer)),
+    /m5 goes\nm6 comes, with a vote\n.*m6 .* in the name of m6/,
+  );
+  assert.match(text(begin.members.with(4, { ...newcomer, party: "m1" })), /m6 .* in the name of m1/);
 });
 
-test("who signs sees that a master is named like a party that has left", () => {
-  const members = genesis.members.with(0, { ...genesis.members[0]!, party: "west" });
-  const first = followViews({ ...genesis, members }, []);
-  const second = { ...first, members: first.members.slice(1) };
-  const card = { ...begin.members[4]!, name: "west", number: 5, id: 6n, publicKey: key().publicKey };
-  const change = changeOf(second, { members: second.members.with(3, card) });
-  assert.match(readChange(change, second).text, /in the name of west/);
+test("nobody is asked to sign what alters a master that stays, or gives a new one what is another's", () => {
+  const [first, second] = begin.members as [MemberCard, MemberCard];
+  const replaced = begin.members.with(4, newcomer);
+  for (const [members, problem] of [
+    [replaced.with(0, { ...first, party: "m4" }), /alters m1/],
+    [replaced.with(0, { ...first, peerPort: 1 }), /alters m1/],
+    [replaced.with(0, { ...first, number: 4 }), /alters m5/],
+    [replaced.with(1, { ...second, isLearner: true }), /alters m2/],
+    [replaced.with(4, { ...newcomer, name: "m6 (learner)" }), /name is not as it may be/],
+    [replaced.with(4, { ...newcomer, number: 6 }), /not the next number/],
+    [replaced.with(4, { ...newcomer, tlsKeyFingerprint: first.tlsKeyFingerprint }), /has the link key/],
+    [replaced.with(4, { ...newcomer, tlsKeyFingerprint: "5".repeat(64) }), /has the link key/],
+  ] as const)
+    assert.throws(() => text(members), problem);
 });

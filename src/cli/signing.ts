@@ -8,13 +8,16 @@ import type { Command } from "commander";
 import { fromByteString, toByteString, toHex } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { CallError, type EtcdClient } from "../client/etcd-client.ts";
+import { MembershipError } from "../consensus/membership.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { memberFingerprint } from "../node/cards.ts";
 import { formatChange } from "../node/change-file.ts";
+import { NodeHasher } from "../node/crypto.ts";
 import { GENESIS_FILE, OPERATOR_FOLDER, OPERATOR_KEY_FILE } from "../node/deployment.ts";
 import { type Genesis, GenesisError, parseGenesis } from "../node/genesis.ts";
+import { checkNextMembers } from "../node/next-members.ts";
 import { decodeRecovery } from "../node/recovery-order.ts";
-import { followViews, type KnownView } from "../node/view-chain.ts";
+import { firstMembers, followViews, type KnownView, signatoriesFor } from "../node/view-chain.ts";
 import { decodeExecutionChoice } from "../replica/execution-choice.ts";
 import { decodeSettingsChange, SETTING_NAMES } from "../replica/settings.ts";
 import {
@@ -25,10 +28,10 @@ import {
   signersOf,
   withSignature,
 } from "../replica/signed-change.ts";
-import { decodeViewChange, type MemberCard } from "../replica/view-change.ts";
+import { decodeViewChange, encodeViewChange, type MemberCard, membershipOf } from "../replica/view-change.ts";
 import type { WitnessedChange } from "../replica/witnesses.ts";
 import { askEach, callAny } from "./call-any.ts";
-import { partiesTaken } from "./card-party.ts";
+import { movesOf, partiesTaken } from "./card-party.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OperatorKey, readOperatorKey } from "./operator-key.ts";
 import type { OutputFormat } from "./output-option.ts";
@@ -129,6 +132,29 @@ export function signedBy(
   );
 }
 
+/** The change to these members, with this operator's signature. Throws CommandError where they may not be the next ones. */
+export function signMembers(
+  signer: OperatorKey,
+  genesis: Genesis,
+  current: KnownView,
+  members: readonly MemberCard[],
+): SignedChange {
+  const { clusterId } = genesis;
+  const { operators } = current;
+  const { digest: previous, viewId } = current.membership;
+  const next = { clusterId, viewId: viewId + 1, previous, operators, members };
+  try {
+    membershipOf(next, new NodeHasher());
+    checkNextMembers(firstMembers(genesis), current, members);
+  } catch (error) {
+    if (error instanceof MembershipError || error instanceof GenesisError)
+      throw new CommandError(error.message, ExitCode.usage);
+    throw error;
+  }
+  const change = encodeViewChange(next);
+  return signedBy(signer, signatoriesFor(current, change), { change });
+}
+
 /** What orders each kind of change. */
 const RPCS = {
   members: kmmrRpcs.changeMembers,
@@ -183,7 +209,13 @@ function readSettings(bytes: Uint8Array): ReadChange | undefined {
   const { version, values } = change;
   const changed = SETTING_NAMES.filter((name) => values[name] !== undefined);
   const says = `settings: ${changed.map((name) => `${name}=${values[name]}`).join(", ")}`;
-  return { kind: "settings", about: "settings", version, says, text: `${says}\n` };
+  return {
+    kind: "settings",
+    about: "settings",
+    version,
+    says,
+    text: `${says}\nas version ${version} of the settings\n`,
+  };
 }
 
 function readChoice(bytes: Uint8Array): ReadChange | undefined {
@@ -222,6 +254,7 @@ function readView(bytes: Uint8Array, before: Basis | undefined): ReadChange {
   if (haveMembersChanged || !haveOperatorsChanged) {
     says.push(`members from now on: ${members.map(nameOf).join(", ")}`);
     text += `members from now on:\n${formatTable(["NAME", "HOST", "FINGERPRINT"], rows)}`;
+    if (before !== undefined) text += movesOf(members, before.members);
     for (const line of partiesTaken(members, before?.members ?? [])) {
       says.push(line);
       text += `NOTE: ${printable(line)}\n`;
@@ -339,5 +372,8 @@ export function handOn(
      kmmr party show ${file}
      kmmr party sign ${file}
   2. Have it done, with all the files that came back:
-     kmmr party submit ${file} ...`);
+     kmmr party submit ${file} ...
+
+You have signed this. If it is not what you meant, remove the file, and send it to nobody:
+${readChange(signed.change, before).text.trimEnd()}`);
 }

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 import { RESCUE_RULES } from "../replica/cluster-state.ts";
-import { type Card, formatCard, genesisOf, parseCard } from "./cards.ts";
+import { type Card, checkOwnCards, formatCard, genesisOf, parseCard, writePartyMaster } from "./cards.ts";
 import { beginningOf, formatGenesis, GenesisError } from "./genesis.ts";
 
 function cardOf(number: number): Card {
@@ -31,6 +34,31 @@ test("the same cards make the same genesis in any order, and whatever differs ma
     genesisOf(cards, { quotaBytes: 1 << 30 }),
   ];
   assert.equal(new Set([genesis, ...others].map(({ clusterId }) => clusterId)).size, 4);
+});
+
+test("the master that is named leads first", () => {
+  const namesOf = (first: string) => genesisOf(cards, { first }).members.map(({ name }) => name);
+  assert.deepEqual(namesOf("cp3"), ["cp3", "cp1", "cp2", "cp4"]);
+  assert.throws(() => namesOf("cp9"), /no card is of a master "cp9"/);
+});
+
+test("a party finds out that its card was changed, and that another card poses as one of its own", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-cards-"));
+  context.after(() => rmSync(folder, { recursive: true }));
+  const hosts = { host: "127.0.0.1", listenHost: "127.0.0.1", clientListenHost: "127.0.0.1" };
+  const master = { name: "own", ...hosts, peerPort: 2380, clientPort: 2379, dataDir: "data" };
+  const own = await writePartyMaster(folder, master, { clientTls: false });
+  checkOwnCards(folder, [own, ...cards]);
+  assert.throws(() => checkOwnCards(folder, [{ ...own, party: "east" }]), /not as you made it/);
+  const { operatorPublicKey } = own;
+  assert.throws(
+    () => checkOwnCards(folder, [own, { ...cards[0]!, operatorPublicKey }]),
+    /names your operator's key/,
+  );
+  // Also where the changed one was copied over it.
+  const changed = { ...own, operatorPublicKey: cards[0]!.operatorPublicKey };
+  writeFileSync(join(folder, "own.card"), formatCard(changed));
+  assert.throws(() => checkOwnCards(folder, [changed]), /not as you made it/);
 });
 
 test("a party with two masters signs once", () => {

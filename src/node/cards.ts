@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { toHex } from "../base/bytes.ts";
+import { equalBytes, toHex } from "../base/bytes.ts";
 import { partyOf, quorumSize } from "../consensus/membership.ts";
 import { type AskPassphrase, type Authority, readAuthority } from "./authority.ts";
 import { NodeHasher, NodeSigner } from "./crypto.ts";
@@ -89,14 +89,19 @@ export interface GenesisOptions {
   readonly needed?: number | undefined;
   readonly quotaBytes?: number | undefined;
   readonly clockBoundMs?: number | undefined;
+  /** The master that leads first; the others follow by their names. */
+  readonly first?: string | undefined;
 }
 
 /** The genesis that these cards make, in whatever order they come; throws GenesisError where they make none. */
 export function genesisOf(
   given: readonly Card[],
-  { needed, quotaBytes, clockBoundMs }: GenesisOptions,
+  { needed, quotaBytes, clockBoundMs, first }: GenesisOptions,
 ): Genesis {
-  const cards = given.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  if (first !== undefined && given.every(({ name }) => name !== first))
+    throw new GenesisError([`no card is of a master "${first}"`]);
+  const rankOf = ({ name }: Card) => (name === first ? "" : name);
+  const cards = given.toSorted((a, b) => (rankOf(a) < rankOf(b) ? -1 : 1));
   // One party may have several masters.
   const keys = new Map(
     cards.map(({ operatorPublicKey }) => [toHex(operatorPublicKey), operatorPublicKey] as const),
@@ -139,6 +144,30 @@ export function genesisOf(
 function publicKeyIn(text: string): Uint8Array {
   if (isTokenKey(text)) return new TokenSigner(text).publicKey;
   return isProtected(text) ? publicHalfOf(text) : new NodeSigner(text).publicKey;
+}
+
+/**
+ * Holds the cards against what this party has made in its folder: whoever has collected them may have changed them for all alike, and then
+ * all fingerprints agree. Throws GenesisError.
+ */
+export function checkOwnCards(folder: string, cards: readonly Card[]): void {
+  const keyFile = join(folder, OPERATOR_FOLDER, OPERATOR_KEY_FILE);
+  const ownKey = existsSync(keyFile) ? publicKeyIn(readFileSync(keyFile, "utf8")) : undefined;
+  const problems: string[] = [];
+  for (const card of cards) {
+    const hasOwnKey = ownKey !== undefined && equalBytes(card.operatorPublicKey, ownKey);
+    const file = join(folder, card.name + CARD_ENDING);
+    if (!existsSync(join(folder, card.name))) {
+      if (hasOwnKey)
+        problems.push(`the card of ${card.name} names your operator's key, and was not made in ${folder}`);
+    } else if (
+      (ownKey !== undefined && !hasOwnKey) ||
+      (existsSync(file) && formatCard(parseCard(readFileSync(file, "utf8"))) !== formatCard(card))
+    ) {
+      problems.push(`the card of ${card.name} is not as you made it`);
+    }
+  }
+  if (problems.length > 0) throw new GenesisError([...problems, "get each card from its own party"]);
 }
 
 /** A party's own key and authority: those in the folder, or new ones. */

@@ -5,11 +5,21 @@
  */
 import { z } from "zod";
 import { fromHex, toHex } from "../base/bytes.ts";
+import { DecodeError } from "../base/codec.ts";
+import { decodeSettingsChange } from "../replica/settings.ts";
 import { isApproved, isPartlyApproved, type SignedChange } from "../replica/signed-change.ts";
 import { decodeViewChange, type ViewChange } from "../replica/view-change.ts";
 import { NodeVerifier } from "./crypto.ts";
 import { type Genesis, GenesisError } from "./genesis.ts";
-import { followViews, type KnownView, nextView, signatoriesFor, viewChangeIn } from "./view-chain.ts";
+import { checkNextMembers } from "./next-members.ts";
+import {
+  firstMembers,
+  followViews,
+  type KnownView,
+  nextView,
+  signatoriesFor,
+  viewChangeIn,
+} from "./view-chain.ts";
 
 const FORMAT = "kmmr-change/1";
 
@@ -66,10 +76,22 @@ export function parseChange(text: string, genesis: Genesis, isPartly = false): F
   const current = followViews(genesis, views.map(toSigned));
   const filed = { signed: toSigned(signed), current };
   // Who signs is shown what differs from the last of these views: with others than its own a change could hide what it does.
-  if (viewChangeIn(filed.signed.change) !== undefined) nextView(current, filed.signed);
+  if (viewChangeIn(filed.signed.change) !== undefined)
+    checkNextMembers(firstMembers(genesis), current, nextView(current, filed.signed).members);
+  checkCluster(filed.signed.change, genesis);
   const signatories = signatoriesFor(current, filed.signed.change);
   if ((isPartly ? isPartlyApproved : isApproved)(signatories, filed.signed, new NodeVerifier())) return filed;
   throw new GenesisError(["the operators of the cluster have not signed this, or too few of them"]);
+}
+
+/** The same operators may have another cluster, for which somebody would keep their signatures. */
+function checkCluster(change: Uint8Array, { clusterId }: Genesis): void {
+  try {
+    if (decodeSettingsChange(change).clusterId !== clusterId)
+      throw new GenesisError(["it is for another cluster"]);
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+  }
 }
 
 function toSigned({ change, signature }: z.output<typeof signedSchema>): SignedChange {

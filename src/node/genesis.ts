@@ -234,7 +234,7 @@ export function problemOf(issue: z.core.$ZodIssue): string {
 }
 
 /** Membership checks names, ids and keys of agreement; links need distinct keys and addresses of their own. */
-function duplicates(members: readonly GenesisMember[]): string[] {
+export function duplicates(members: readonly GenesisMember[]): string[] {
   const problems: string[] = [];
   const facts = {
     tlsKeyFingerprint: (member: GenesisMember) => member.tlsKeyFingerprint,

@@ -60,7 +60,12 @@ export class PeerLinks {
   changeMembers(): void {
     const { roster, self } = this.#options;
     const peers = roster.peersOf(self);
-    const gone = this.#peers.filter((before) => peers.every(({ index }) => index !== before.index));
+    const gone = this.#peers.filter((before) =>
+      peers.every(
+        ({ index, tlsKeyFingerprint }) =>
+          index !== before.index && tlsKeyFingerprint !== before.tlsKeyFingerprint,
+      ),
+    );
     this.links.replacePeers([...peers, ...gone]);
     this.#peers = peers;
     clearTimeout(this.#farewell);

@@ -27,14 +27,14 @@ import { formatChange } from "./change-file.ts";
 import { NodeHasher, NodeSigner, NodeVerifier } from "./crypto.ts";
 import { writeDeployment } from "./deployment.ts";
 import { hashOfFile } from "./file-hash.ts";
-import { formatGenesis } from "./genesis.ts";
+import { formatGenesis, type Genesis } from "./genesis.ts";
 import { nextIncarnation } from "./incarnation.ts";
 import { genesisAfter, loadRecovery } from "./recovery.ts";
 import { encodeRecovery } from "./recovery-order.ts";
 import { followViews, signatoriesFor } from "./view-chain.ts";
 
 /** A cluster, and a recovery of it that its first operator has signed. */
-async function prepare(context: TestContext) {
+async function prepare(context: TestContext, alter = (next: Genesis) => next) {
   const folder = mkdtempSync(join(tmpdir(), "kmmr-recovery-"));
   context.after(() => rmSync(folder, { recursive: true }));
   const masters = [1, 2, 3, 4].map((i) => ({
@@ -55,7 +55,7 @@ async function prepare(context: TestContext) {
   const [genesisFile, stateFile] = [join(recovered, "genesis.json"), join(recovered, "state.db")];
   writeFileSync(stateFile, Buffer.concat([bytes, createHash("sha256").update(bytes).digest()]));
   const view = followViews(genesis, []);
-  writeFileSync(genesisFile, formatGenesis(genesisAfter(view, 2 ** 31)));
+  writeFileSync(genesisFile, formatGenesis(alter(genesisAfter(view, 2 ** 31))));
   const change = encodeRecovery({
     clusterId: genesis.clusterId,
     revision: store.revision,
@@ -116,6 +116,15 @@ test("no recovery is loaded that leaves out a view which the master knows, also 
   await load();
   writeFileSync(join(recovered, "recovery.change"), formatChange(signed, "", []));
   await assert.rejects(load(), /leaves out a change/);
+});
+
+test("who makes a recovery cannot slip other operators, parties or rules into its genesis", async (context) => {
+  for (const alter of [
+    (next: Genesis) => ({ ...next, operators: { needed: 1, publicKeys: [new Uint8Array(32)] } }),
+    (next: Genesis) => ({ ...next, members: next.members.with(3, { ...next.members[3]!, party: "m1" }) }),
+    (next: Genesis) => ({ ...next, rules: 1 }),
+  ])
+    await assert.rejects((await prepare(context, alter)).load(), /than the cluster had/);
 });
 
 test("a recovery whose state cannot be made leaves the master as it was: it would begin an empty cluster", async (context) => {

@@ -24,7 +24,7 @@ import { parseChange } from "./change-file.ts";
 import { hashOfOpenFile } from "./file-hash.ts";
 import { writeFirstStartMark } from "./first-start.ts";
 import { replaceFile } from "./folder.ts";
-import { beginningOf, FIRST_RULES, type Genesis, parseGenesis, randomId } from "./genesis.ts";
+import { beginningOf, FIRST_RULES, formatGenesis, type Genesis, parseGenesis, randomId } from "./genesis.ts";
 import { hasIncarnation } from "./incarnation.ts";
 import { knownViews } from "./known-views.ts";
 import { STATE_FOLDER } from "./member-state.ts";
@@ -92,6 +92,20 @@ function checkRecovery(files: OpenRecovery, before: Genesis, known: readonly Sig
     if (equalBytes(found, hash)) continue;
     throw new RestoreError(
       `${join(folder, name)}: is not the file that the operators have signed: copy it again`,
+    );
+  }
+  // Operators sign its hash, and are not shown what stands in it.
+  const next = parseGenesis(genesis);
+  const { clusterId: nextId, rules = 1, quotaBytes = 0 } = next;
+  const expected = {
+    ...genesisAfter(current, quotaBytes),
+    clusterId: nextId,
+    rules,
+    clockBoundMs: before.clockBoundMs,
+  };
+  if (formatGenesis(expected) !== formatGenesis(next) || rules < (before.rules ?? 1)) {
+    throw new RestoreError(
+      `${join(folder, RECOVERY_FILES.genesis)}: has other masters, parties, operators or rules than the cluster had. Load it nowhere: have another party run kmmr recover`,
     );
   }
 }

@@ -51,11 +51,22 @@ export class Roster {
     return known ?? views.nameOf(number) ?? String(number);
   }
 
-  /** All but this member, and with those of views that it has yet to enter. */
+  /**
+   * All but this member, and with those of views that it has yet to enter. Without one whose link key is none or another's: links
+   * refuse such a list, and a view that was signed by mistake would end every master, at each start again.
+   */
   peersOf(self: number): LinkPeer[] {
-    const { announcedMembers } = this.#succession;
-    const byNumber = new Map([...announcedMembers, ...this.members].map((member) => [member.number, member]));
-    return [...byNumber.values()]
+    const all = [...this.members, ...this.#succession.announcedMembers];
+    const [numbers, keys] = [new Set<number>(), new Set<string>()];
+    const distinct = [...all.filter(({ number }) => number === self), ...all].filter(
+      ({ number, tlsKeyFingerprint: key }) => {
+        if (numbers.has(number) || keys.has(key) || !/^[0-9a-f]{64}$/.test(key)) return false;
+        numbers.add(number);
+        keys.add(key);
+        return true;
+      },
+    );
+    return distinct
       .filter(({ number }) => number !== self)
       .map(({ number, peerHost, peerPort, tlsKeyFingerprint }) => ({
         index: number,

@@ -15,7 +15,7 @@ test("an object in protobuf has the name that it says once", () => {
   for (const [what, value] of Object.entries({
     "another name": stored(field(1, METADATA.replace("own", "two"))),
     "a longer name": stored(field(1, field(1, "owner") + field(3, "space"))),
-    "no namespace": stored(field(1, field(1, "own"))),
+    "another namespace": stored(field(1, field(1, "own") + field(3, "other"))),
     "a second name": stored(field(1, METADATA + field(1, "west"))),
     "second metadata": stored(field(1, METADATA) + field(1, field(1, "west"))),
     "a second object": stored(field(1, METADATA)) + field(2, field(1, field(1, "west"))),
@@ -47,6 +47,12 @@ test("an object in JSON has the name that it says once", () => {
     !isOwn('{"metadata":{"name":"we\\u0073t","namespace":"space"}}', "we\\u0073t"),
     "a key with an escape",
   );
+});
+
+test("an object of the whole cluster has no namespace", () => {
+  assert.ok(isOwn(stored(field(1, field(1, "own") + field(3, "")))));
+  assert.ok(isOwn('{"metadata":{"name":"a@b.c"}}', "a@b.c"));
+  assert.ok(!isOwn('{"metadata":{"name":"own","namespace":"other"}}'));
 });
 
 test("whatever else stands in JSON, the name is that which a parser finds", () => {

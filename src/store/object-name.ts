@@ -5,23 +5,25 @@
 import { toByteString } from "../base/bytes.ts";
 
 /** Nothing that an encoding could escape. */
-const PLAIN_NAME = /^[\w.:-]{1,253}$/;
+const PLAIN_NAME = /^[^\0- "&<>\\\x7f-\xff]{1,253}$/;
 /** Of `runtime.Unknown`, in which built-in kinds are stored; those of a CustomResourceDefinition are JSON. */
 const PROTOBUF_MARK = "k8s\0";
 
-/** Whether the value is an object with this `metadata.namespace` and `metadata.name`. Takes a few passes over its bytes. */
+/** Whether the value is an object with this `metadata.name`, in this namespace or in none. Takes a few passes over its bytes. */
 export function isObjectNamed(value: Uint8Array, namespace: string, name: string): boolean {
   if (!PLAIN_NAME.test(namespace) || !PLAIN_NAME.test(name)) return false;
   if (beginsWith(value, PROTOBUF_MARK)) {
     const metadata = soleField(soleField(value.subarray(PROTOBUF_MARK.length), 2), 1);
     const is = (field: Uint8Array | undefined, text: string) =>
       field?.length === text.length && beginsWith(field, text);
-    return is(soleField(metadata, 1), name) && is(soleField(metadata, 3), namespace);
+    const own = soleField(metadata, 3);
+    return is(soleField(metadata, 1), name) && (own?.length === 0 || is(own, namespace));
   }
   const metadata = soleMember(value, "metadata");
+  const own = soleMember(metadata, "namespace");
   return (
     beginsWith(soleMember(metadata, "name"), `"${name}"`) &&
-    beginsWith(soleMember(metadata, "namespace"), `"${namespace}"`)
+    (own === ABSENT || beginsWith(own, `"${namespace}"`))
   );
 }
 
@@ -71,13 +73,14 @@ const QUOTE = 0x22;
 const COLON = 0x3a;
 const BACKSLASH = 0x5c;
 const SPACE = 0x20;
-/** `[` and `{`, and `]` and `}`, differ in this bit alone. */
-const CURLY = 0x20;
+/** The bit that makes a small letter of a capital, `{` of `[`, and `}` of `]`. */
+const SMALL = 0x20;
 const OPENING = 0x7b;
 const CLOSING = 0x7d;
+const ABSENT = new Uint8Array(0);
 
 /**
- * All from the value of a member on, that a JSON object has exactly once. The object is as kube-apiserver writes it: without
+ * All from the value of a member on, that a JSON object has exactly once; ABSENT where it has none. The object is as kube-apiserver writes it: without
  * spaces, and the names of its members without escapes.
  */
 function soleMember(json: Uint8Array | undefined, name: string): Uint8Array | undefined {
@@ -87,8 +90,8 @@ function soleMember(json: Uint8Array | undefined, name: string): Uint8Array | un
   for (let at = 0; at < json.length; at++) {
     const byte = json[at]!;
     if (byte <= SPACE) return undefined;
-    if ((byte | CURLY) === OPENING) depth += 1;
-    else if ((byte | CURLY) === CLOSING && --depth === 0) return found;
+    if ((byte | SMALL) === OPENING) depth += 1;
+    else if ((byte | SMALL) === CLOSING && --depth === 0) return found ?? ABSENT;
     if (byte !== QUOTE) continue;
     const from = at + 1;
     let isPlain = true;
@@ -98,10 +101,11 @@ function soleMember(json: Uint8Array | undefined, name: string): Uint8Array | un
     }
     if (depth > 1 || json[at + 1] !== COLON) continue;
     if (!isPlain) return undefined;
-    const member = at - from === name.length ? toByteString(json, from, at) : "";
     // Some readers in Go take capitals for the same.
-    if (member.toLowerCase() !== name) continue;
-    if (member !== name || found !== undefined) return undefined;
+    let isSame = at - from === name.length;
+    for (let i = 0; isSame && i < name.length; i++) isSame = (json[from + i]! | SMALL) === name.charCodeAt(i);
+    if (!isSame) continue;
+    if (found !== undefined || toByteString(json, from, at) !== name) return undefined;
     found = json.subarray(at + 2);
   }
   return undefined;

@@ -78,7 +78,7 @@ test("a place in an election is not made by another party, also where its lease 
 const objectOf = (namespace: string, name: string) => JSON.stringify({ metadata: { name, namespace } });
 
 test("no object poses as another one", () => {
-  const { run } = open("/slices/*/ objects claim");
+  const { run } = open("/slices/*/ objects claim\n/spaces/more objects only m4");
   assert.equal(run(1, op.put("/slices/set/west", objectOf("set", "west"))), "ok");
   assert.equal(run(4, op.put("/slices/set/north", objectOf("set", "north"))), "ok");
   for (const key of [
@@ -91,7 +91,10 @@ test("no object poses as another one", () => {
     assert.equal(run(4, put), "permissionDenied", key);
     assert.equal(run(4, op.txn({ success: [op.txn({ success: [put] })] })), "permissionDenied", key);
   }
+  assert.equal(run(4, op.put("/slices/set/north", "", { ignoreValue: true })), "permissionDenied");
   assert.equal(run(4, op.delete("/slices/set/north")), "ok");
+  assert.equal(run(4, op.put("/spaces/more", '{"metadata":{"name":"set"}}')), "permissionDenied");
+  assert.equal(run(4, op.put("/spaces/more", '{"metadata":{"name":"more"}}')), "ok");
 });
 
 test("rules of objects do not come into force before all masters know them", () => {

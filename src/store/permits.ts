@@ -179,10 +179,10 @@ export class Permits {
     return rule !== undefined && this.#allows(rule, key);
   }
 
-  /** The same for a put, whose value the rule may judge, too. */
-  mayPut({ key, value, ignoreValue }: PutRequest): boolean {
+  /** The same for a put, whose value the rule may judge, too: one that is kept unseen fits none. */
+  mayPut({ key, value }: PutRequest): boolean {
     if (!this.mayChange(key)) return false;
-    if (!this.#rules?.hasObjects || ignoreValue || key.startsWith(OWN_PREFIX)) return true;
+    if (!this.#rules?.hasObjects || key.startsWith(OWN_PREFIX)) return true;
     return fitsRule(this.#rules.ruleFor(key)!, key, value);
   }
 

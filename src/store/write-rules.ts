@@ -41,12 +41,12 @@ export interface Rule {
   readonly isOfObjects: boolean;
 }
 
-/** Whether a value may stand at a key that the rule matches. Objects lie right below the pattern, whose last part is their namespace. */
+/** Whether a value may stand at a key that the rule matches. An object's key ends in its namespace, if it has one, and its name; it lies right below a pattern for a tree. */
 export function fitsRule({ pattern, isOfObjects }: Rule, key: string, value: Uint8Array): boolean {
   if (!isOfObjects) return true;
   const count = pattern.split("/").length;
   const parts = key.split("/", count + 1);
-  return parts.length === count && isObjectNamed(value, parts[count - 2]!, parts[count - 1]!);
+  return parts.length === count && isObjectNamed(value, parts[count - 2] ?? "", parts[count - 1]!);
 }
 
 /** What is wrong with a text. */
@@ -180,8 +180,6 @@ function readRule(words: readonly string[], line: number): Rule {
   const pattern = words[0]!;
   const isOfObjects = words[1] === "objects";
   const [kind, ...rest] = words.slice(isOfObjects ? 2 : 1);
-  if (isOfObjects && !pattern.endsWith("/"))
-    throw new RulesTextError(line, `"objects" is for all below a namespace: end the pattern with "/"`);
   if (pattern.length > PATTERN_LENGTH_MAX) {
     throw new RulesTextError(line, `a pattern of more than ${PATTERN_LENGTH_MAX} bytes`);
   }
