@@ -333,7 +333,7 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
     rule: "each follower passes the SYNC on to f others",
     file: `${CONSENSUS}/contradictions.test.ts`,
     test: "a leader that gives one member another SYNC",
-    without: patch("src/consensus/leader-change.ts", "passOn(core, message);", "return;"),
+    without: patch("src/consensus/leader-change.ts", "passOn(core, regency, message);", "return;"),
   },
   {
     name: "Rules held back",

@@ -177,6 +177,70 @@ test("a leader that gives one member another SYNC, sound or not, is convicted", 
   }
 });
 
+test("a leader that gives each member another unsound SYNC is convicted", () => {
+  const { forge } = new Solo();
+  const cluster = new TestCluster();
+  cluster.run(100);
+  cluster.alter = (from, to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (from !== 1 || message.type !== "sync" || message.sync.authority.regency !== 2) return undefined;
+    return [encodeMessage(forge.sync(message.sync.authority, new Array(to).fill([1, forge.stopData(1, 2)])))];
+  };
+  cluster.handOver(0);
+  cluster.run(500);
+  const { records } = cluster.nodes[0]!.replica.cluster.convictions;
+  assert.deepEqual(
+    records.map(({ member, offence }) => [member, offence]),
+    [[1, "sync"]],
+  );
+});
+
+/** A SYNC that has the authority of these members, and their reports. */
+function syncOf({ forge }: Solo, regency: number, members: readonly number[]): Message {
+  const reports = members.map((member) => [member, forge.stopData(member, regency)] as const);
+  return forge.sync(forge.authority(regency, members), reports);
+}
+
+test("two SYNCs convict also where their regency is far ahead, or long over", () => {
+  for (const [now, regency, first] of [
+    [3, 42, [0, 1, 2]],
+    [3, 42, []],
+    [43, 2, [0, 1, 2]],
+  ] as const) {
+    const solo = new Solo({ self: 3 });
+    solo.receive(0, { type: "authority", authority: solo.forge.authority(now, [0, 1, 2]) });
+    solo.receive(1, syncOf(solo, 38, []), syncOf(solo, regency, first));
+    const [fault] = faultsOf(solo, () => solo.receive(1, syncOf(solo, regency, [0])));
+    assert.ok(fault !== undefined && convicts(solo, 1, fault), `regency ${regency}`);
+  }
+});
+
+test("SYNCs for other turns neither have one forgotten, nor are they all passed on", () => {
+  const solo = new Solo({ self: 3 });
+  solo.receive(1, syncOf(solo, 2, [0, 1, 2]));
+  solo.receive(0, { type: "authority", authority: solo.forge.authority(3, [0, 1, 2]) });
+  for (let turn = 1; turn < 50; turn++) solo.receive(1, syncOf(solo, 2 + 4 * turn, []));
+  assert.deepEqual(
+    solo.said("sync").map(({ sync }) => sync.authority.regency),
+    [2, 6],
+  );
+  const [fault] = faultsOf(solo, () => solo.receive(1, syncOf(solo, 2, [])));
+  assert.ok(fault !== undefined && convicts(solo, 1, fault));
+  // Not all are kept.
+  const [far] = faultsOf(solo, () => solo.receive(1, syncOf(solo, 2 + 4 * 30, [0])));
+  assert.equal(far?.fault, "unsound");
+});
+
+test("a SYNC again, and one that its leader did not sign, are nothing against the leader", () => {
+  const solo = new Solo({ self: 3 });
+  const sync = syncOf(solo, 2, [0, 1, 2]);
+  const madeUp = solo.forge.sync(solo.forge.authority(2, [0, 1, 2]), []);
+  const unsigned = { ...madeUp, sync: { ...madeUp.sync, signature: new Uint8Array(64) } };
+  solo.receive(2, unsigned, sync, sync, unsigned);
+  assert.deepEqual(solo.complaints, new Array(2).fill("2: SYNC that the leader did not sign"));
+  assert.equal(solo.replica.leader, 1);
+});
+
 test("a member that repeats a late report pays for the search among its votes", () => {
   const cluster = new TestCluster();
   const body = encodeStopDataBody({ regency: 0, decided: undefined, claims: [], logged: [] });

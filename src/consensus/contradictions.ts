@@ -20,6 +20,9 @@ import {
 import { bundleStatement, stopDataStatement, syncStatement, writeStatement } from "./statements.ts";
 import { valueDigest } from "./value.ts";
 
+/** Regencies of each leader whose SYNC is remembered. */
+const SYNCS_KEPT = 16;
+
 /** A vote with the value that it is for. */
 export interface VoteFor<T> {
   readonly digest: Uint8Array;
@@ -53,32 +56,30 @@ export function twoBundles(core: Core, first: Bundle, second: Bundle): void {
 }
 
 /**
- * Whether the leader of its regency has signed this SYNC. It is held beside the newest one of that leader, be they sound or not,
- * and also where the regency is over: a false SYNC ends it at once.
+ * Whether this is the first SYNC of its regency that is seen here, and its leader has signed it. Another one convicts the leader,
+ * be they sound or not, and also where the regency is over: a false SYNC ends it at once.
  */
-export function checkSync(core: Core, from: number, sync: SyncBody): boolean {
+export function isFirstSync(core: Core, from: number, sync: SyncBody): boolean {
   const { regency } = sync.authority;
   const member = core.membership.leaderOf(regency);
-  const peer = core.peers[member]!;
-  const { lastSync: before } = peer;
-  const signed = {
-    member,
-    regency,
-    statement: syncStatementOf(core, sync).slice(),
-    signature: sync.signature,
-  };
-  const isSame = before !== undefined && equalBytes(before.statement, signed.statement);
-  if (isSame && equalBytes(before.signature, signed.signature)) return true;
+  const { syncs } = core.peers[member]!;
+  const before = syncs.get(regency);
+  const signed = { member, statement: syncStatementOf(core, sync).slice(), signature: sync.signature };
+  if (before !== undefined && equalBytes(before.statement, signed.statement)) return false;
   if (!core.checker.signedBy(member, signed.statement, signed.signature)) {
     core.report("falseSignature", from, "SYNC that the leader did not sign");
     return false;
   }
-  if (before?.regency === regency) {
-    if (!isSame) core.contradiction(`two SYNCs for regency ${regency}`, before, signed);
-  } else if (regency > (before?.regency ?? 0) && regency < core.regency + core.membership.n) {
-    // Not one for its next turn, with which it would have this one forgotten.
-    peer.lastSync = signed;
+  if (before !== undefined) {
+    core.contradiction(`two SYNCs for regency ${regency}`, before, signed);
+    return false;
   }
+  if (syncs.size >= SYNCS_KEPT) {
+    // The farthest goes: with SYNCs for other turns a leader must not have that of this one forgotten.
+    const distance = (other: number) => Math.abs(other - core.regency);
+    syncs.delete([...syncs.keys()].reduce((a, b) => (distance(a) > distance(b) ? a : b)));
+  }
+  syncs.set(regency, signed);
   return true;
 }
 

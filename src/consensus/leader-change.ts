@@ -6,7 +6,7 @@ import { toByteString } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { SYNC_AMONG_VOTES_SIZE_BYTES } from "../base/limits.ts";
 import type { CheckedCollect } from "./change.ts";
-import { checkSync, compareReports, compareWithVotes, falseReport, unsoundSync } from "./contradictions.ts";
+import { compareReports, compareWithVotes, falseReport, isFirstSync, unsoundSync } from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import { falsePartOf, nameOfPart } from "./flaws.ts";
 import {
@@ -321,7 +321,20 @@ export function onSync(core: Core, from: number, sync: SyncBody): void {
   const { regency } = sync.authority;
   const checkedBefore = core.checkedForSenders;
   // Regency 0 has no leader.
-  if (regency < 1 || !checkSync(core, from, sync)) return;
+  if (regency < 1 || !isFirstSync(core, from, sync)) return;
+  const message = encodeMessage({ type: "sync", sync });
+  judgeSync(core, sync, message);
+  // A leader can sign for any number of turns: only its last and its next one are worth anything to the others.
+  if (Math.abs(regency - core.regency) >= core.membership.n) return;
+  // One is judged in a regency, and what it costs is up to its leader and those who reported: liars could use up a correct
+  // sender's budget.
+  core.budget.refund(from, core.checkedForSenders - checkedBefore);
+  passOn(core, regency, message);
+}
+
+/** Takes a signed SYNC if it is sound and comes in time. */
+function judgeSync(core: Core, sync: SyncBody, message: Uint8Array): void {
+  const { regency } = sync.authority;
   if (core.regency > regency || (regency === core.regency && !core.installed.isSyncing)) return;
   if (!core.checker.authority(sync.authority)) {
     unsoundSync(core, "SYNC without authority", sync);
@@ -340,20 +353,15 @@ export function onSync(core: Core, from: number, sync: SyncBody): void {
     return;
   }
   for (const [i, collect] of sync.collects.entries()) compareWithVotes(core, collect, reports[i]!);
-  const message = encodeMessage({ type: "sync", sync });
   acceptSync(core, sync, reports as StopDataBody[], message);
-  if (core.installed.sync === undefined) return;
-  // One is taken in a regency, and what it costs is up to those who reported: liars could use up a correct sender's budget.
-  core.budget.refund(from, core.checkedForSenders - checkedBefore);
-  passOn(core, message);
 }
 
-/** To the next f followers: where the leader lies, a correct one is among them, so that two SYNCs meet. */
-function passOn(core: Core, sync: Uint8Array): void {
+/** To the next f followers, sound or not: where the leader lies, a correct one is among them, so that two SYNCs meet. */
+function passOn(core: Core, regency: number, sync: Uint8Array): void {
   const { n, f } = core.membership;
+  const leader = core.membership.leaderOf(regency);
   const others = Array.from({ length: n - 1 }, (_, i) => (core.self + 1 + i) % n);
-  for (const to of others.filter((member) => member !== core.leader).slice(0, f))
-    core.sendBytes(to, sync, "bulk");
+  for (const to of others.filter((member) => member !== leader).slice(0, f)) core.sendBytes(to, sync, "bulk");
 }
 
 function acceptSync(core: Core, sync: SyncBody, reports: readonly StopDataBody[], message: Uint8Array): void {

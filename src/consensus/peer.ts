@@ -42,8 +42,8 @@ export class Peer {
   readonly handedOnBytes = new Fading(1_000 * Math.LN2);
   /** Caught with a bad signature or with two votes: its signatures are checked before they count. */
   suspect = false;
-  /** What it signed of the newest SYNC that was seen here. */
-  lastSync: (SignedStatement & { readonly regency: number }) | undefined;
+  /** What it signed of the first SYNC that was seen here, by regency; bounded in contradictions.ts. */
+  readonly syncs: Map<number, SignedStatement> = new Map();
   /** Its newest sound report for a leader change that was seen here: a vote that it hides may come after it. */
   lastReport: CheckedCollect | undefined;
   /** Its newest DECIDEDs, one for each instance; unchecked. */

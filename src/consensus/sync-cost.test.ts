@@ -45,3 +45,25 @@ test("a SYNC that is taken costs its sender nothing, however liars have padded t
   solo.receive(leader, { type: "authorityRequest", regency: 2 });
   assert.ok(solo.sent.some(({ to, message }) => to === leader && message.type === "sync"));
 });
+
+test("of the unsound SYNCs that members pass on in a regency, only the first is looked into", (t) => {
+  const solo = new Solo();
+  const { forge } = solo;
+  const claims = Array.from({ length: MAX_CLAIMS }, (_, i) =>
+    forge.claim([0, 1], 1, i + 1, new Uint8Array(32)),
+  );
+  const [first, second] = [3, 4].map((wrongRegency) =>
+    forge.sync(forge.authority(2, [0, 1, 2]), [
+      [0, forge.stopData(0, 2, { claims })],
+      [1, forge.stopData(1, 2, { claims })],
+      [2, forge.stopData(2, wrongRegency)],
+    ]),
+  );
+  solo.receive(1, first!);
+  assert.deepEqual(solo.accusations, ["unsound SYNC"]);
+  const verify = t.mock.method(testVerifier, "verify");
+  solo.receive(2, first!);
+  assert.equal(verify.mock.callCount(), 0);
+  solo.receive(2, second!);
+  assert.ok(verify.mock.callCount() < 2 * MAX_CLAIMS, `${verify.mock.callCount()} signatures were checked`);
+});
