@@ -163,7 +163,8 @@ const VOTES_SIZE_BYTES = MAX_MEMBERS * VOTE_SIZE_BYTES;
 /** The largest instance: its value and the bundles, each with its length. */
 const INSTANCE_SIZE_BYTES = MAX_VALUE_SIZE_BYTES + MAX_BODIES_SIZE_BYTES + 4 * MAX_BUNDLES_PER_VALUE;
 const CLAIM_SIZE_BYTES = 2 * (DIGEST_SIZE_BYTES + 16) + VOTES_SIZE_BYTES;
-const STOP_DATA_SIZE_BYTES = MAX_CLAIMS * CLAIM_SIZE_BYTES + VOTES_SIZE_BYTES + SIGNATURE_SIZE_BYTES;
+export const STOP_DATA_SIZE_BYTES: number =
+  MAX_CLAIMS * CLAIM_SIZE_BYTES + VOTES_SIZE_BYTES + SIGNATURE_SIZE_BYTES;
 /** With its signatures, each part behind its length. */
 const SIGNED_VIEW_SIZE_BYTES = VIEW_CHANGE_SIZE_MAX_BYTES + JOINT_SIGNATURE_MAX_BYTES + 8;
 /** Number, size, count of rows, hash. */

@@ -6,6 +6,7 @@ import { Forge } from "../replica/testing/forge.ts";
 import { decodeBundle } from "./bundle.ts";
 import { Core } from "./core.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
+import { WorkBudget } from "./work-budget.ts";
 
 const LEADER = 0;
 const ASKED = 1;
@@ -57,6 +58,26 @@ test("who asks for many small bundles at a time pays for each", (context) => {
   cluster.drop = (_, to) => to === LIAR;
   const digests = bundles.map(({ reference }) => reference.digest);
   assert.deepEqual(ask(context, cluster, digests, 300).blamed, [LIAR]);
+});
+
+test("an origin that asks for its own ordered bundles pays for each check", (context) => {
+  const cluster = new TestCluster(4);
+  cluster.run(300);
+  const forge = new Forge(cluster.membership);
+  const bundles = Array.from({ length: 512 }, (_, i) => forge.bundle(LIAR, i + 1, { incarnation: 5 }));
+  cluster.drop = (_, to) => to === LIAR;
+  for (const to of [LEADER, ASKED, ORIGIN])
+    for (const { message } of bundles) cluster.send(LIAR, to, encodeMessage(message));
+  cluster.run(50);
+  const { mock } = context.mock.method(WorkBudget.prototype, "charge");
+  const { checks } = ask(
+    context,
+    cluster,
+    bundles.map(({ reference }) => reference.digest),
+    1,
+  );
+  const paid = mock.calls.reduce((sum, { arguments: [peer, units] }) => sum + (peer === LIAR ? units : 0), 0);
+  assert.ok(checks >= 256 && paid >= checks, `${paid} for ${checks}`);
 });
 
 /**

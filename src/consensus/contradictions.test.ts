@@ -220,9 +220,12 @@ test("SYNCs for other turns neither have one forgotten, nor are they all passed 
   solo.receive(1, syncOf(solo, 2, [0, 1, 2]));
   solo.receive(0, { type: "authority", authority: solo.forge.authority(3, [0, 1, 2]) });
   for (let turn = 1; turn < 50; turn++) solo.receive(1, syncOf(solo, 2 + 4 * turn, []));
+  const { forge } = solo;
+  const huge = { body: new Uint8Array(1 << 20), signature: new Uint8Array(64) };
+  solo.receive(2, forge.sync(forge.authority(3, [0, 1, 2]), [[0, { type: "stopData", ...huge }]]));
   assert.deepEqual(
     solo.said("sync").map(({ sync }) => sync.authority.regency),
-    [2, 6],
+    [2],
   );
   const [fault] = faultsOf(solo, () => solo.receive(1, syncOf(solo, 2, [])));
   assert.ok(fault !== undefined && convicts(solo, 1, fault));

@@ -4,7 +4,7 @@
  */
 import { toByteString } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
-import { SYNC_AMONG_VOTES_SIZE_BYTES } from "../base/limits.ts";
+import { STOP_DATA_SIZE_BYTES, SYNC_AMONG_VOTES_SIZE_BYTES } from "../base/limits.ts";
 import type { CheckedCollect } from "./change.ts";
 import { compareReports, compareWithVotes, falseReport, isFirstSync, unsoundSync } from "./contradictions.ts";
 import type { Core } from "./core.ts";
@@ -326,6 +326,11 @@ export function onSync(core: Core, from: number, sync: SyncBody): void {
   judgeSync(core, sync, message);
   // A leader can sign for any number of turns: only its last and its next one are worth anything to the others.
   if (Math.abs(regency - core.regency) >= core.membership.n) return;
+  // Nor is one of a turn that never came, or megabytes that no reports can have: who passes them on pays with its ration.
+  const fits =
+    sync.collects.length <= core.membership.n &&
+    sync.collects.every(({ body }) => body.length <= STOP_DATA_SIZE_BYTES);
+  if (!fits || !core.checker.authority(sync.authority)) return;
   // One is judged in a regency, and what it costs is up to its leader and those who reported: liars could use up a correct
   // sender's budget.
   core.budget.refund(from, core.checkedForSenders - checkedBefore);

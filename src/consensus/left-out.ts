@@ -16,11 +16,8 @@ import { encodeMessage } from "./messages.ts";
 import { REQUESTS_MAX } from "./patience.ts";
 import { valueDigest } from "./value.ts";
 
-/**
- * Further ones are asked for, and come by the other lane: a leader could else have the voters use up all that they may send a member
- * beside their votes.
- */
-const SHOWN_BUNDLES_MAX = 16;
+/** Further ones take the other lane: a leader could else have the voters use up all that they may send a member beside their votes. */
+const AMONG_VOTES_MAX = 16;
 
 /** A member asks for a value: it may be the leader that does not give it. */
 export function noteLeftOut(core: Core, member: number): void {
@@ -39,11 +36,12 @@ export function showLeftOut(core: Core, { encoded }: KeptValue, bundles: readonl
     if (messages.length === 0) {
       for (const { origin, encoded: bundle } of bundles) {
         if (origin !== leader || bundle.length > VOTE_LANE_SIZE_BYTES) continue;
-        if (messages.push(encodeMessage({ type: "bundle", bundle })) === SHOWN_BUNDLES_MAX) break;
+        messages.push(encodeMessage({ type: "bundle", bundle }));
       }
       messages.push(encodeMessage({ type: "value", cid: core.instance.cid, value: encoded }));
     }
-    for (const message of messages) core.sendBytes(member, message);
+    for (const [i, message] of messages.entries())
+      core.sendBytes(member, message, i < AMONG_VOTES_MAX || i === messages.length - 1 ? "vote" : "bulk");
   }
 }
 

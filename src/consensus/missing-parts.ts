@@ -118,7 +118,9 @@ export function onBundleRequest(
     if (sizeBytes > 0 && sizeBytes + bundle.encoded.length > MAX_BODIES_SIZE_BYTES) return;
     sizeBytes += bundle.encoded.length;
     core.lateBodies.noteRequest(bundle.origin, from, core.monotonicMs);
-    if (core.direct.has(bundle) && !core.validForLacking(bundle)) {
+    // An origin that asks for its own pays for the checks: it could have thousands of them ordered a second.
+    const isValid = () => (from === bundle.origin ? core.validBundle(bundle) : core.validForLacking(bundle));
+    if (core.direct.has(bundle) && !isValid()) {
       // Taken unchecked over the origin's link. Whoever asks takes it only for a value that is endorsed.
       onUnsigned(core, bundle);
     }
