@@ -6,9 +6,9 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command } from "commander";
 import { equalBytes } from "../base/bytes.ts";
-import { CARD_ENDING, memberFingerprint, writePartyMaster } from "../node/cards.ts";
+import { CARD_ENDING, fingerprintOf, memberFingerprint, writePartyMaster } from "../node/cards.ts";
 import { type FiledChange, formatChange, parseChange } from "../node/change-file.ts";
-import { parseGenesis } from "../node/genesis.ts";
+import { formatGenesis, parseGenesis } from "../node/genesis.ts";
 import { signatoriesFor } from "../node/view-chain.ts";
 import { joined } from "../replica/signed-change.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
@@ -57,7 +57,9 @@ async function makeMaster(host: NamedHost, options: NewOptions): Promise<void> {
     genesis === undefined
       ? `  2. Once you have the cards of all masters, make the genesis from them, as every party does:
      kmmr init --cards ${shellWord(card)} OTHERS... --out ${shellWord(out)}`
-      : `  2. An operator of the cluster brings it in: kmmr member add ${name}${CARD_ENDING}
+      : `  2. Ask several parties whether this is the fingerprint of their genesis (kmmr party show prints it):
+     ${fingerprintOf(formatGenesis(genesis))}
+     Then an operator of the cluster brings it in: kmmr member add ${name}${CARD_ENDING}
   3. Put the change that you get back beside its config, as ${shellWord(join(folder, "view.json"))}.
      Copy that folder to /etc/kmmr of its host, and start it there: kmmr node --config /etc/kmmr/kmmr.yaml`;
   console.log(`Keys, certificates and config file of ${name} are in ${folder}. Nobody else ever needs them.
@@ -88,6 +90,9 @@ function show(file: string, options: SignOptions): void {
   if (next !== undefined) {
     console.log(`signed by ${next.signatures} of the operators to come; it takes ${next.needed}`);
   }
+  console.log(
+    `for the cluster whose genesis has the fingerprint ${fingerprintOf(formatGenesis(genesisIn(options.cluster)))}`,
+  );
 }
 
 function sign(file: string, options: SignOptions): void {

@@ -6,6 +6,7 @@ import { KeyError } from "../node/crypto.ts";
 import { fileProblem } from "../node/folder.ts";
 import { GenesisError } from "../node/genesis.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
+import { printable } from "./table.ts";
 
 /**
  * The content of a file, read by `parse`.
@@ -22,7 +23,7 @@ export function readAs<T>(option: string, file: string, parse: (text: string) =>
       printedBy !== undefined && isOther
         ? `not what \`${printedBy}\` prints`
         : error instanceof GenesisError || error instanceof KeyError
-          ? error.message
+          ? error.message.split("\n").map(printable).join("\n")
           : fileProblem(error);
     throw new CommandError(`${option}${file}: ${problem}`, ExitCode.usage);
   }

@@ -14,6 +14,7 @@ import { formatGenesis, type Genesis, GenesisError } from "../node/genesis.ts";
 import { LockedError } from "../node/process-lock.ts";
 import { encodeRecovery, RECOVERY_FILES } from "../node/recovery-order.ts";
 import { signatoriesFor } from "../node/view-chain.ts";
+import type { MemberCard } from "../replica/view-change.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { progressBar } from "./progress-bar.ts";
@@ -68,14 +69,19 @@ async function plan(clients: readonly EtcdClient[], genesis: Genesis, options: R
   }
   const convicted = await convictedMasters(survivors, current);
   const barred = current.members.filter(({ name }) => convicted.includes(name));
+  // On several hosts all masters have one address, that of the loopback; and a liar can list those of others.
+  const ofOthers = current.members
+    .filter((member) => !barred.includes(member))
+    .flatMap(({ clientUrls }) => clientUrls);
+  const isAt = ({ clientUrls }: MemberCard, url: string) =>
+    clientUrls.includes(url) && !ofOthers.includes(url);
   const believed = survivors.filter(
-    ({ name, memberId }) =>
-      !barred.some(({ id, clientUrls }) => id === memberId || clientUrls.includes(name)),
+    ({ name, memberId }) => !barred.some((member) => member.id === memberId || isAt(member, name)),
   );
   const [best, ...others] = believed;
   if (best === undefined) {
     throw new CommandError(
-      "only masters that were convicted of lying have a state: begin a new cluster with a backup (kmmr restore)",
+      "only masters that were convicted of lying have a state, or only their addresses were named: take others, or begin a new cluster with a backup (kmmr restore)",
     );
   }
   for (const { name } of barred) {
@@ -126,6 +132,7 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
     const change = encodeRecovery({
       clusterId: genesis.clusterId,
       revision: best.revision,
+      quotaBytes,
       genesisHash: hashOfFile(genesisFile),
       stateHash,
     });

@@ -67,7 +67,8 @@ test("a rescue cannot paint one key on the terminal and hide the one that it nam
       ),
     );
   };
-  assert.doesNotMatch(rescue({ peerHost: painted }), /[^\n -~]|^abab/m);
+  assert.match(rescue({}), /^RESCUE/);
+  assert.throws(() => rescue({ peerHost: painted }), /master 6: peerHost is not as it may be$/);
   assert.throws(() => rescue({ name: painted }), /master 6: name is not as it may be$/);
 });
 

@@ -36,7 +36,7 @@ import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OperatorKey, readOperatorKey } from "./operator-key.ts";
 import type { OutputFormat } from "./output-option.ts";
 import { readAs } from "./read-as.ts";
-import { formatTable, printable } from "./table.ts";
+import { formatSize, formatTable, printable } from "./table.ts";
 import type { TargetOptions } from "./target.ts";
 
 /** Enough for thousands of views; a liar would never end. */
@@ -229,9 +229,13 @@ function readChoice(bytes: Uint8Array): ReadChange | undefined {
 function readLoss(bytes: Uint8Array): ReadChange | undefined {
   const recovery = readIf(decodeRecovery, bytes);
   if (recovery === undefined) return undefined;
-  const { revision: version, stateHash } = recovery;
+  const { revision: version, quotaBytes, stateHash } = recovery;
   const says = `the masters go on as a new cluster, with what one of them has up to revision ${version} (SHA-256 ${toHex(stateHash)})`;
-  return { kind: "recovery", about: "recovery", version, says, text: `${says}\n` };
+  const text = `${says}
+quota: ${formatSize(quotaBytes)}
+NOTE: all of that state, rules and users included, is the word of who made this file. If your master has data, run kmmr recover yourself, and compare
+`;
+  return { kind: "recovery", about: "recovery", version, says, text };
 }
 
 function sameKeys(some: Operators, others: Operators): boolean {
@@ -265,6 +269,8 @@ function readView(bytes: Uint8Array, before: Basis | undefined): ReadChange {
     const keys = publicKeys.map(toHex);
     says.push(`operators from now on, of whom ${needed} sign: ${keys.join(", ")}`);
     text += `operators from now on, of whom ${needed} sign:\n${keys.map((key) => `${key}\n`).join("")}`;
+    for (const key of (before?.operators.publicKeys ?? []).map(toHex))
+      if (!keys.includes(key)) text += `goes: ${key}\n`;
   }
   const about = haveMembersChanged ? "members" : "operators";
   return { kind: "members", about, version, says: printable(says.join("; ")), text, isRescue };

@@ -15,6 +15,8 @@ import type { Target } from "./target.ts";
 /** What one endpoint says. */
 export interface Answer {
   readonly endpoint: string;
+  /** Whether the operator did not name it: it was found in the list of members. */
+  readonly isUnnamed?: boolean;
   readonly status?: MemberStatus;
   readonly members?: readonly ListedMember[];
   /** That of kmmr; undefined where it is too old to say. */
@@ -90,7 +92,13 @@ export async function askAll({ endpoints, tls, timeoutMs }: Target): Promise<Ans
     .filter((member) => !isOnOwnHost(members, member))
     .flatMap((member) => member.clientUrls.slice(0, 1));
   const later = await Promise.all(further.map((endpoint) => ask(endpoint, tls, timeoutMs)));
-  return [...answers, ...later];
+  return [...answers, ...later.map((answer) => ({ ...answer, isUnnamed: true }))];
+}
+
+/** Those whose word counts. Where too few answer to outvote f liars, those that the operator chose: a liar can have itself found. */
+export function countedOf(answers: readonly Answer[], f: number): readonly Answer[] {
+  const given = answers.filter(({ status }) => status !== undefined);
+  return given.length > 2 * f ? given : given.filter(({ isUnnamed }) => isUnnamed !== true);
 }
 
 /** Whether only its own host reaches the member: then it has the same address as others, that of the loopback. */

@@ -43,6 +43,13 @@ function silent(index: number) {
   return { endpoint: MEMBERS[index - 1]!.clientUrls[0]!, healthy: false, problem: "connection refused" };
 }
 
+test("a liar that was only found in the list of members does not outweigh the master that was named", () => {
+  const own = { ...answer(1), serves: true, caught: new Map([["m4", "lied"]]) };
+  const liar = { ...answer(4), serves: false, caught: new Map<string, string>(), isUnnamed: true };
+  const { rows, exitCode } = summarize([own, liar]);
+  assert.deepEqual([rows.map(({ caught }) => caught), exitCode], [[false, true], ExitCode.failure]);
+});
+
 test("all healthy: one leader, exit code 0", () => {
   const summary = summarize([answer(3), answer(1), answer(2), answer(4)]);
   assert.deepEqual(

@@ -9,7 +9,7 @@ import { readTerm } from "../replica/term.ts";
 import { ExitCode } from "./exit-code.ts";
 import { outputOption, withExamples } from "./output-option.ts";
 import { type ScreenOptions, show, watchOption, wrapped } from "./screen.ts";
-import { type Answer, askAll, isOnOwnHost, membersOf } from "./status-answers.ts";
+import { type Answer, askAll, countedOf, isOnOwnHost, membersOf } from "./status-answers.ts";
 import { formatSize, formatTable, printable } from "./table.ts";
 import { type Target, type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
@@ -81,7 +81,7 @@ function heldAgainst(
   kind: "caught" | "complaints" | "dissents" | "barred" | "unlinked",
   n: number,
 ): ReadonlyMap<string, string> {
-  const lists = answers.flatMap((answer) => answer[kind] ?? []);
+  const lists = countedOf(answers, faultsTolerated(n)).flatMap((answer) => answer[kind] ?? []);
   const needed = Math.min(lists.length, Math.max(0, n - quorumSize(n)) + 1);
   const all = new Map(lists.flatMap((list) => [...list]));
   return new Map([...all].filter(([name]) => lists.filter((list) => list.has(name)).length >= needed));
@@ -167,9 +167,9 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
   const healthyCount = voting.filter((row) => row.healthy).length;
   const allHealthy = rows.every((row) => row.healthy) && rows.length + localOnly >= members.length;
   // Who has a full disk quota or a wrong clock is not healthy, and a quorum may be there all the same.
-  const serving = answers.filter(({ serves }) => serves === true).length;
-  const answered = answers.filter(({ status }) => status !== undefined).length;
-  const hasQuorum = healthyCount >= quorum || serving >= Math.min(answered, faultsTolerated(n) + 1);
+  const counted = countedOf(answers, faultsTolerated(n));
+  const serving = counted.filter(({ serves }) => serves === true).length;
+  const hasQuorum = healthyCount >= quorum || serving >= Math.min(counted.length, faultsTolerated(n) + 1);
   const lostCount = answers.filter(({ status }) => status?.errors.includes(LOST_DATA)).length;
   const isLost = isQuorumLost(lostCount, n, hasQuorum);
   const exitCode = allHealthy ? ExitCode.ok : hasQuorum && !isLost ? ExitCode.failure : ExitCode.severe;

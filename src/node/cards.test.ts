@@ -49,6 +49,7 @@ test("a party finds out that its card was changed, and that another card poses a
   const master = { name: "own", ...hosts, peerPort: 2380, clientPort: 2379, dataDir: "data" };
   const own = await writePartyMaster(folder, master, { clientTls: false });
   checkOwnCards(folder, [own, ...cards]);
+  assert.throws(() => checkOwnCards(folder, cards), /your own is missing/);
   assert.throws(() => checkOwnCards(folder, [{ ...own, party: "east" }]), /not as you made it/);
   const { operatorPublicKey } = own;
   assert.throws(
@@ -76,6 +77,12 @@ test("cards come back as they were written, and what makes no cluster is refused
     () => parseCard(formatCard(cards[0]!).replace("2380", "0")),
     /^GenesisError: peerPort: must be/,
   );
+  for (const odd of [
+    { peerHost: "10.0.0.1\0" },
+    { clientUrls: new Array(17).fill("https://a:1") },
+    { clientUrls: ["https://\u0100:1"] },
+  ])
+    assert.throws(() => parseCard(formatCard({ ...cards[0]!, ...odd })), GenesisError);
   assert.throws(() => genesisOf(cards.slice(1), {}), /3 members tolerate no Byzantine one/);
   assert.throws(() => genesisOf([...cards, cards[0]!], {}), /two members have the same name/);
   assert.throws(() => genesisOf(cards, { needed: 5 }), /5 operators shall sign, and the cards name 4/);

@@ -3,7 +3,7 @@
  * follows from the cards alone, so that every party makes it itself and nobody has to be believed.
  */
 
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { equalBytes, toHex } from "../base/bytes.ts";
@@ -153,7 +153,12 @@ function publicKeyIn(text: string): Uint8Array {
 export function checkOwnCards(folder: string, cards: readonly Card[]): void {
   const keyFile = join(folder, OPERATOR_FOLDER, OPERATOR_KEY_FILE);
   const ownKey = existsSync(keyFile) ? publicKeyIn(readFileSync(keyFile, "utf8")) : undefined;
-  const problems: string[] = [];
+  const made = existsSync(folder)
+    ? readdirSync(folder).filter((name) => existsSync(join(folder, name + CARD_ENDING)))
+    : [];
+  const problems = made
+    .filter((name) => cards.every((card) => card.name !== name))
+    .map((name) => `the card of your ${name} is missing`);
   for (const card of cards) {
     const hasOwnKey = ownKey !== undefined && equalBytes(card.operatorPublicKey, ownKey);
     const file = join(folder, card.name + CARD_ENDING);

@@ -12,6 +12,7 @@ import { OPERATORS_MAX } from "../base/limits.ts";
 import { Membership, MembershipError } from "../consensus/membership.ts";
 import { INITIAL_SETTINGS } from "../replica/settings.ts";
 import type { Operators } from "../replica/signed-change.ts";
+import { CLIENT_URLS_MAX } from "../replica/view-change.ts";
 
 /** A genesis that cannot be used: `problems` holds one line for each thing to correct. */
 export class GenesisError extends Error {
@@ -87,9 +88,14 @@ export const publicKeySchema = z
     return z.NEVER;
   });
 
-const clientUrl = z.string().refine((text) => URL.canParse(text) && /^https?:\/\/[^/]+:\d+$/.test(text), {
-  error: (issue) => `"${issue.input}" is not an endpoint: write http://HOST:PORT or https://HOST:PORT`,
-});
+/** Node throws at some other hosts, wherever they are used. */
+export const HOST = /^[\w.:-]{1,253}$/;
+
+const clientUrl = z
+  .string()
+  .refine((text) => /^https?:\/\/[!-.0-~]{1,240}:\d{1,5}$/.test(text) && URL.canParse(text), {
+    error: (issue) => `"${issue.input}" is not an endpoint: write http://HOST:PORT or https://HOST:PORT`,
+  });
 
 const nameSchema = z
   .string()
@@ -101,7 +107,7 @@ export const memberSchema = z.strictObject({
   party: nameSchema.optional(),
   id,
   publicKey: publicKeySchema,
-  peerHost: z.string().min(1, "must be a host name or an address"),
+  peerHost: z.string().regex(HOST, "must be a host name or an address"),
   peerPort: z
     .int("must be a port number")
     .min(1, "must be a port number")
@@ -109,7 +115,8 @@ export const memberSchema = z.strictObject({
   tlsKeyFingerprint: z
     .string("must be 64 hexadecimal digits in quotes")
     .regex(/^[0-9a-f]{64}$/, "must be 64 lower-case hexadecimal digits"),
-  clientUrls: z.array(clientUrl),
+  // No more than a later view can say of a master: one that had more could stay in none.
+  clientUrls: z.array(clientUrl).max(CLIENT_URLS_MAX),
 });
 
 const schema = z.strictObject({

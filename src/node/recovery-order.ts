@@ -8,7 +8,7 @@ export const RECOVERY_FILES = {
   state: "state.db",
   change: "recovery.change",
 } as const;
-const DOMAIN = "kmmr/recovery/1";
+const DOMAIN = "kmmr/recovery/2";
 
 /** What the operators sign. */
 export interface Recovery {
@@ -16,13 +16,21 @@ export interface Recovery {
   readonly clusterId: bigint;
   /** The last revision that is left of it. */
   readonly revision: number;
+  /** Of the cluster that goes on. */
+  readonly quotaBytes: number;
   /** SHA-256 of the two files. */
   readonly genesisHash: Uint8Array;
   readonly stateHash: Uint8Array;
 }
 
-export function encodeRecovery({ clusterId, revision, genesisHash, stateHash }: Recovery): Uint8Array {
-  const w = new Writer(128).byteString(DOMAIN).i64(clusterId).u53(revision);
+export function encodeRecovery({
+  clusterId,
+  revision,
+  quotaBytes,
+  genesisHash,
+  stateHash,
+}: Recovery): Uint8Array {
+  const w = new Writer(128).byteString(DOMAIN).i64(clusterId).u53(revision).u53(quotaBytes);
   return w.raw(genesisHash).raw(stateHash).finish();
 }
 
@@ -33,6 +41,7 @@ export function decodeRecovery(bytes: Uint8Array): Recovery {
   const recovery = {
     clusterId: r.i64(),
     revision: r.u53(),
+    quotaBytes: r.u53(),
     genesisHash: r.copy(DIGEST_SIZE_BYTES),
     stateHash: r.copy(DIGEST_SIZE_BYTES),
   };

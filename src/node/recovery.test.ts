@@ -59,6 +59,7 @@ async function prepare(context: TestContext, alter = (next: Genesis) => next) {
   const change = encodeRecovery({
     clusterId: genesis.clusterId,
     revision: store.revision,
+    quotaBytes: 2 ** 31,
     genesisHash: hashOfFile(genesisFile),
     stateHash: hashOfFile(stateFile),
   });
@@ -123,8 +124,11 @@ test("who makes a recovery cannot slip other operators, parties or rules into it
     (next: Genesis) => ({ ...next, operators: { needed: 1, publicKeys: [new Uint8Array(32)] } }),
     (next: Genesis) => ({ ...next, members: next.members.with(3, { ...next.members[3]!, party: "m1" }) }),
     (next: Genesis) => ({ ...next, rules: 1 }),
+    (next: Genesis) => ({ ...next, rules: 999 }),
+    (next: Genesis) => ({ ...next, quotaBytes: 2 ** 40 }),
+    (next: Genesis) => ({ ...next, clusterId: 7n }),
   ])
-    await assert.rejects((await prepare(context, alter)).load(), /than the cluster had/);
+    await assert.rejects((await prepare(context, alter)).load(), /does not follow from the cluster/);
 });
 
 test("a recovery whose state cannot be made leaves the master as it was: it would begin an empty cluster", async (context) => {

@@ -41,11 +41,25 @@ const BUMP_REVISION = 1_000_000_000;
 /** Beside the config file. */
 const KEPT_GENESIS = "genesis.before-recovery.json";
 
+/**
+ * An id that nobody can choose: its upper half follows from the lower one and the id before. With that of an earlier cluster, what the
+ * masters signed there would count again.
+ */
+function idAfter(before: bigint, drawn: bigint): bigint {
+  const lower = BigInt.asUintN(32, drawn) | 1n;
+  const hash = createHash("sha256").update(`${before} ${lower}`).digest();
+  return (BigInt(hash.readUInt32BE() >>> 1) << 32n) | lower;
+}
+
 /** The masters that there are, as the first ones of another cluster. */
-export function genesisAfter({ members, operators }: KnownView, quotaBytes: number): Genesis {
+export function genesisAfter(
+  { membership, members, operators }: KnownView,
+  quotaBytes: number,
+  drawn = randomId(),
+): Genesis {
   const voters = members.filter(({ isLearner }) => isLearner !== true);
   return {
-    clusterId: randomId(),
+    clusterId: idAfter(membership.clusterId, drawn),
     rules: FIRST_RULES,
     operators,
     quotaBytes,
@@ -73,7 +87,7 @@ interface OpenRecovery {
 function checkRecovery(files: OpenRecovery, before: Genesis, known: readonly SignedChange[]): void {
   const { folder, genesis, change, descriptor } = files;
   const { signed, current } = parseChange(change, before);
-  const { clusterId, genesisHash, stateHash } = decodeRecovery(signed.change);
+  const { clusterId, quotaBytes, genesisHash, stateHash } = decodeRecovery(signed.change);
   if (clusterId !== before.clusterId) {
     throw new RestoreError(
       `${folder}: is for another cluster than this master's (after another recovery that was given up, put ${KEPT_GENESIS} back as its genesis first)`,
@@ -96,16 +110,13 @@ function checkRecovery(files: OpenRecovery, before: Genesis, known: readonly Sig
   }
   // Operators sign its hash, and are not shown what stands in it.
   const next = parseGenesis(genesis);
-  const { clusterId: nextId, rules = 1, quotaBytes = 0 } = next;
   const expected = {
-    ...genesisAfter(current, quotaBytes),
-    clusterId: nextId,
-    rules,
+    ...genesisAfter(current, quotaBytes, next.clusterId),
     clockBoundMs: before.clockBoundMs,
   };
-  if (formatGenesis(expected) !== formatGenesis(next) || rules < (before.rules ?? 1)) {
+  if (formatGenesis(expected) !== formatGenesis(next)) {
     throw new RestoreError(
-      `${join(folder, RECOVERY_FILES.genesis)}: has other masters, parties, operators or rules than the cluster had. Load it nowhere: have another party run kmmr recover`,
+      `${join(folder, RECOVERY_FILES.genesis)}: does not follow from the cluster that was. Load it nowhere: have another party run kmmr recover, with this version of kmmr`,
     );
   }
 }

@@ -5,7 +5,7 @@ import type { Succession } from "../replica/succession.ts";
 import type { MemberCard } from "../replica/view-change.ts";
 import type { LinkPeer } from "../transport/links.ts";
 import { formatEndpoint } from "./address.ts";
-import type { Genesis } from "./genesis.ts";
+import { type Genesis, HOST } from "./genesis.ts";
 import { firstMembers } from "./view-chain.ts";
 
 export class Roster {
@@ -52,15 +52,16 @@ export class Roster {
   }
 
   /**
-   * All but this member, and with those of views that it has yet to enter. Without one whose link key is none or another's: links
+   * All but this member, and with those of views that it has yet to enter. Without one whose host is none, or whose link key is none or another's: links
    * refuse such a list, and a view that was signed by mistake would end every master, at each start again.
    */
   peersOf(self: number): LinkPeer[] {
     const all = [...this.members, ...this.#succession.announcedMembers];
     const [numbers, keys] = [new Set<number>(), new Set<string>()];
     const distinct = [...all.filter(({ number }) => number === self), ...all].filter(
-      ({ number, tlsKeyFingerprint: key }) => {
-        if (numbers.has(number) || keys.has(key) || !/^[0-9a-f]{64}$/.test(key)) return false;
+      ({ number, peerHost, tlsKeyFingerprint: key }) => {
+        if (numbers.has(number) || keys.has(key) || !/^[0-9a-f]{64}$/.test(key) || !HOST.test(peerHost))
+          return false;
         numbers.add(number);
         keys.add(key);
         return true;

@@ -45,7 +45,7 @@ const DOMAIN = "kmmr/view/1";
 const RESCUE_DOMAIN = "kmmr/rescue/1";
 const PUBLIC_KEY_SIZE_BYTES = 32;
 const TEXT_SIZE_MAX_BYTES = 256;
-const CLIENT_URLS_MAX = 16;
+export const CLIENT_URLS_MAX = 16;
 
 /** The bytes to sign. */
 export function encodeViewChange({
