@@ -1,6 +1,8 @@
 /** A card names its party itself, and has all rights of that party then. */
+import { toHex } from "../base/bytes.ts";
 import { partyOf } from "../consensus/membership.ts";
 import type { Card } from "../node/cards.ts";
+import { indexOfKey, type Operators } from "../replica/signed-change.ts";
 import type { MemberCard } from "../replica/view-change.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { printable } from "./table.ts";
@@ -30,6 +32,19 @@ export function movesOf(members: readonly MemberCard[], before: readonly MemberC
     else if (known.isLearner && !member.isLearner) lines.push(`${member.name} gets a vote`);
   }
   return lines.map((line) => `${printable(line)}\n`).join("");
+}
+
+/** A line for each key that goes or comes. Whoever writes or passes on a card chooses the key on it. */
+export function operatorMovesOf(next: Operators, before: Operators): string {
+  const only = (some: Operators, others: Operators) =>
+    some.publicKeys.filter((key) => indexOfKey(others.publicKeys, key) < 0).map(toHex);
+  return [
+    ...only(before, next).map((key) => `goes: ${key}; make sure that it is of no party that stays\n`),
+    ...only(next, before).map((key) => `comes: ${key}; ask its party by a call whether it is theirs\n`),
+    ...(next.needed === 1 && before.needed > 1
+      ? [`WARNING: one key alone decides all from now on; it took ${before.needed}\n`]
+      : []),
+  ].join("");
 }
 
 /** Throws CommandError where the master that takes the place of `gone` says that it is of another one's party. */

@@ -216,9 +216,10 @@ test("a rescue follows the newest view that is proven, whatever the first master
   const before = process.cwd();
   process.chdir(folder);
   context.after(() => process.chdir(before));
-  const args = ["rescue", join(cluster, "operator", "operator.key"), "-o", "json"];
-  const said = await run(context, operatorCommand(), args, {}, without("m5"));
-  assert.equal(JSON.parse(said).needed, 3);
+  const args = ["rescue", join(cluster, "operator", "operator.key"), "ab".repeat(32), "-o", "json"];
+  const { needed, file } = JSON.parse(await run(context, operatorCommand(), args, {}, without("m5")));
+  assert.equal(needed, 3);
+  assert.match(readFileSync(file, "utf8"), /of whom 2 sign: \w+, abab/);
 });
 
 test("a backup that fails has cleared away broken off ones, and no other", async (context) => {

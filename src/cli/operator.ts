@@ -7,6 +7,7 @@ import { existsSync } from "node:fs";
 import { Command, InvalidArgumentError } from "commander";
 import { equalBytes, fromByteString, fromHex, toHex } from "../base/bytes.ts";
 import { OPERATORS_MAX } from "../base/limits.ts";
+import { quorumSize } from "../consensus/membership.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { CARD_ENDING, parseCard } from "../node/cards.ts";
 import { HOST_FOLDER } from "../node/services.ts";
@@ -136,13 +137,18 @@ async function change(
   else console.log(`${keys.join("\n")}\n${needed} of ${keys.length} have to sign a change from now on`);
 }
 
-/** Writes the change that makes this key the only operator, for the owners of the masters to sign. */
-async function rescue(keyFile: string, options: ChangeOptions): Promise<void> {
+/** Writes the change that makes this key and the others the operators, for the owners of the masters to sign. */
+async function rescue(keyFile: string, others: readonly string[], options: ChangeOptions): Promise<void> {
   const signer = readOperatorKey("", keyFile);
   const genesis = genesisIn(options.cluster);
   const current = followViews(genesis, await askProvenViews(options, genesis));
   const { clusterId, digest: previous, viewId, quorum } = current.membership;
-  const next = { operators: soleOperator(signer.publicKey), members: current.members, isRescue: true };
+  const { publicKeys } = others.map(parseNewKey).reduce(withKey, soleOperator(signer.publicKey));
+  const next = {
+    operators: { needed: quorumSize(publicKeys.length), publicKeys },
+    members: current.members,
+    isRescue: true,
+  };
   const bytes = encodeViewChange({ clusterId, viewId: viewId + 1, previous, ...next });
   const file = writeChange(signedBy(signer, signatoriesFor(current, bytes), { change: bytes }), current);
   if (options.output === "json") {
@@ -155,14 +161,15 @@ async function rescue(keyFile: string, options: ChangeOptions): Promise<void> {
   2. Each looks at the file on the master's host, signs it and sends it back:
      kmmr party show ${file} --cluster ${HOST_FOLDER}
      kmmr party sign ${file} --cluster ${HOST_FOLDER} --operator-key ${HOST_FOLDER}/identity.key
-  3. Have it done, with all the files that came back:
+${others.length === 0 ? "" : `     ${next.operators.needed} of the operators to come sign it with their own keys, too.\n`}  3. Have it done, with all the files that came back:
      kmmr party submit ${file} ...`);
 }
 
 function rescueCommand(): Command {
   const command = new Command("rescue")
     .description("where too few operators' keys are left: the owners of a quorum of masters name a new one")
-    .argument("<file>", "the key of the only operator from then on (kmmr operator new)")
+    .argument("<file>", "your key as an operator from then on (kmmr operator new)")
+    .argument("[others...]", "keys or cards of further operators: 3 of 4 sign then, 5 of 7, as masters agree")
     .option("--cluster <folder>", "with the genesis; that of a master will do", "cluster");
   withTargetOptions(command).addOption(outputOption()).action(rescue);
   return withExamples(command, ["kmmr operator rescue new.key --cluster cluster"]);

@@ -5,7 +5,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command } from "commander";
-import { equalBytes } from "../base/bytes.ts";
+import { equalBytes, toHex } from "../base/bytes.ts";
 import { CARD_ENDING, fingerprintOf, memberFingerprint, writePartyMaster } from "../node/cards.ts";
 import { type FiledChange, formatChange, parseChange } from "../node/change-file.ts";
 import { formatGenesis, parseGenesis } from "../node/genesis.ts";
@@ -46,11 +46,10 @@ async function makeMaster(host: NamedHost, options: NewOptions): Promise<void> {
   }
   const genesis = options.join === undefined ? undefined : readAs("--join ", options.join, parseGenesis);
   const { masters, ...deployment } = deploymentOf([host], options);
-  const fingerprint = memberFingerprint(
-    await writePartyMaster(out, masters[0]!, deployment, genesis, readPassphrase),
-  );
+  const made = await writePartyMaster(out, masters[0]!, deployment, genesis, readPassphrase);
+  const [fingerprint, operatorKey] = [memberFingerprint(made), toHex(made.operatorPublicKey)];
   if (options.output === "json") {
-    console.log(JSON.stringify({ name, folder, card, fingerprint }));
+    console.log(JSON.stringify({ name, folder, card, fingerprint, operatorKey }));
     return;
   }
   const next =
@@ -65,6 +64,8 @@ async function makeMaster(host: NamedHost, options: NewOptions): Promise<void> {
   console.log(`Keys, certificates and config file of ${name} are in ${folder}. Nobody else ever needs them.
   1. Give ${card} to the other parties: nothing in it is secret. Its fingerprint is
      ${fingerprint}
+     That leaves out your key as an operator. Who is to make you one asks you for it by a call:
+     ${operatorKey}
 ${next}`);
 }
 

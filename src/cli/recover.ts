@@ -10,7 +10,7 @@ import { ConfigError } from "../node/config.ts";
 import { GENESIS_FILE } from "../node/deployment.ts";
 import { hashOfFile } from "../node/file-hash.ts";
 import { fileProblem } from "../node/folder.ts";
-import { formatGenesis, type Genesis, GenesisError } from "../node/genesis.ts";
+import { formatGenesis, type Genesis, GenesisError, randomId } from "../node/genesis.ts";
 import { LockedError } from "../node/process-lock.ts";
 import { encodeRecovery, RECOVERY_FILES } from "../node/recovery-order.ts";
 import { signatoriesFor } from "../node/view-chain.ts";
@@ -119,7 +119,8 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
       join(folder, RECOVERY_FILES.state),
     ];
     const { clockBoundMs } = genesis;
-    const next = { ...genesisAfter(current, quotaBytes), clockBoundMs };
+    const nonce = randomId();
+    const next = { ...genesisAfter(current, quotaBytes, nonce), clockBoundMs };
     writeFileSync(genesisFile, formatGenesis(next));
     await saveSnapshot(best.client, stateFile, snapshotMaxBytes(quotaBytes)).catch((error: unknown) => {
       rmSync(folder, { recursive: true });
@@ -133,6 +134,7 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
       clusterId: genesis.clusterId,
       revision: best.revision,
       quotaBytes,
+      nonce,
       genesisHash: hashOfFile(genesisFile),
       stateHash,
     });

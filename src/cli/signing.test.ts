@@ -1,11 +1,13 @@
 /** Whoever is asked to sign a file sees what it does. Anybody can write one, and anybody on its way can put another in its place. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { toHex } from "../base/bytes.ts";
 import { formatChange, parseChange } from "../node/change-file.ts";
 import { NodeSigner } from "../node/crypto.ts";
 import type { Genesis } from "../node/genesis.ts";
 import { createIdentityKey } from "../node/pki.ts";
 import { followViews, type KnownView, signatoriesFor } from "../node/view-chain.ts";
+import { encodeSettingsChange } from "../replica/settings.ts";
 import { type SignedChange, soleOperator } from "../replica/signed-change.ts";
 import { encodeViewChange, type MemberCard, type ViewChange } from "../replica/view-change.ts";
 import { readChange, signedBy } from "./signing.ts";
@@ -78,6 +80,20 @@ test("who signs sees that a master gets the rights of another party", () => {
     /m5 goes\nm6 comes, with a vote\n.*m6 .* in the name of m6/,
   );
   assert.match(text(begin.members.with(4, { ...newcomer, party: "m1" })), /m6 .* in the name of m1/);
+});
+
+test("who signs sees which operator's key goes and comes, and that one alone is to decide", () => {
+  const [coming, hex] = [key(), ({ publicKey }: NodeSigner) => toHex(publicKey)];
+  const change = changeOf(begin, {
+    operators: { needed: 1, publicKeys: [honest.publicKey, coming.publicKey] },
+  });
+  const { text } = readChange(change, { ...begin, operators: { ...genesis.operators, needed: 2 } });
+  assert.match(text, new RegExp(`goes: ${hex(stolen)}.*\ncomes: ${hex(coming)}.*\nWARNING: one key alone`));
+});
+
+test("nobody is asked to sign for another cluster", () => {
+  const change = encodeSettingsChange({ clusterId: 8n, version: 1, values: { maxTxnOps: 256 } });
+  assert.throws(() => shown(sign(stolen, change)), /for another cluster/);
 });
 
 test("nobody is asked to sign what alters a master that stays, or gives a new one what is another's", () => {

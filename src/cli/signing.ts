@@ -31,7 +31,7 @@ import {
 import { decodeViewChange, encodeViewChange, type MemberCard, membershipOf } from "../replica/view-change.ts";
 import type { WitnessedChange } from "../replica/witnesses.ts";
 import { askEach, callAny } from "./call-any.ts";
-import { movesOf, partiesTaken } from "./card-party.ts";
+import { movesOf, operatorMovesOf, partiesTaken } from "./card-party.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OperatorKey, readOperatorKey } from "./operator-key.ts";
 import type { OutputFormat } from "./output-option.ts";
@@ -269,8 +269,7 @@ function readView(bytes: Uint8Array, before: Basis | undefined): ReadChange {
     const keys = publicKeys.map(toHex);
     says.push(`operators from now on, of whom ${needed} sign: ${keys.join(", ")}`);
     text += `operators from now on, of whom ${needed} sign:\n${keys.map((key) => `${key}\n`).join("")}`;
-    for (const key of (before?.operators.publicKeys ?? []).map(toHex))
-      if (!keys.includes(key)) text += `goes: ${key}\n`;
+    if (before !== undefined) text += operatorMovesOf(operators, before.operators);
   }
   const about = haveMembersChanged ? "members" : "operators";
   return { kind: "members", about, version, says: printable(says.join("; ")), text, isRescue };

@@ -6,12 +6,14 @@
 import { z } from "zod";
 import { fromHex, toHex } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
+import { decodeExecutionChoice } from "../replica/execution-choice.ts";
 import { decodeSettingsChange } from "../replica/settings.ts";
 import { isApproved, isPartlyApproved, type SignedChange } from "../replica/signed-change.ts";
 import { decodeViewChange, type ViewChange } from "../replica/view-change.ts";
 import { NodeVerifier } from "./crypto.ts";
 import { type Genesis, GenesisError } from "./genesis.ts";
 import { checkNextMembers } from "./next-members.ts";
+import { decodeRecovery } from "./recovery-order.ts";
 import {
   firstMembers,
   followViews,
@@ -78,7 +80,7 @@ export function parseChange(text: string, genesis: Genesis, isPartly = false): F
   // Who signs is shown what differs from the last of these views: with others than its own a change could hide what it does.
   if (viewChangeIn(filed.signed.change) !== undefined)
     checkNextMembers(firstMembers(genesis), current, nextView(current, filed.signed).members);
-  checkCluster(filed.signed.change, genesis);
+  if (isPartly) checkCluster(filed.signed.change, genesis);
   const signatories = signatoriesFor(current, filed.signed.change);
   if ((isPartly ? isPartlyApproved : isApproved)(signatories, filed.signed, new NodeVerifier())) return filed;
   throw new GenesisError(["the operators of the cluster have not signed this, or too few of them"]);
@@ -86,11 +88,12 @@ export function parseChange(text: string, genesis: Genesis, isPartly = false): F
 
 /** The same operators may have another cluster, for which somebody would keep their signatures. */
 function checkCluster(change: Uint8Array, { clusterId }: Genesis): void {
-  try {
-    if (decodeSettingsChange(change).clusterId !== clusterId)
-      throw new GenesisError(["it is for another cluster"]);
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
+  for (const decode of [decodeSettingsChange, decodeExecutionChoice, decodeRecovery]) {
+    try {
+      if (decode(change).clusterId !== clusterId) throw new GenesisError(["it is for another cluster"]);
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+    }
   }
 }
 

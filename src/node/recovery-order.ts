@@ -18,6 +18,8 @@ export interface Recovery {
   readonly revision: number;
   /** Of the cluster that goes on. */
   readonly quotaBytes: number;
+  /** From which that one's id follows. */
+  readonly nonce: bigint;
   /** SHA-256 of the two files. */
   readonly genesisHash: Uint8Array;
   readonly stateHash: Uint8Array;
@@ -27,11 +29,12 @@ export function encodeRecovery({
   clusterId,
   revision,
   quotaBytes,
+  nonce,
   genesisHash,
   stateHash,
 }: Recovery): Uint8Array {
   const w = new Writer(128).byteString(DOMAIN).i64(clusterId).u53(revision).u53(quotaBytes);
-  return w.raw(genesisHash).raw(stateHash).finish();
+  return w.i64(nonce).raw(genesisHash).raw(stateHash).finish();
 }
 
 /** Throws DecodeError. */
@@ -42,6 +45,7 @@ export function decodeRecovery(bytes: Uint8Array): Recovery {
     clusterId: r.i64(),
     revision: r.u53(),
     quotaBytes: r.u53(),
+    nonce: r.i64(),
     genesisHash: r.copy(DIGEST_SIZE_BYTES),
     stateHash: r.copy(DIGEST_SIZE_BYTES),
   };

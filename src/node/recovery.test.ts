@@ -55,11 +55,12 @@ async function prepare(context: TestContext, alter = (next: Genesis) => next) {
   const [genesisFile, stateFile] = [join(recovered, "genesis.json"), join(recovered, "state.db")];
   writeFileSync(stateFile, Buffer.concat([bytes, createHash("sha256").update(bytes).digest()]));
   const view = followViews(genesis, []);
-  writeFileSync(genesisFile, formatGenesis(alter(genesisAfter(view, 2 ** 31))));
+  writeFileSync(genesisFile, formatGenesis(alter(genesisAfter(view, 2 ** 31, 1n))));
   const change = encodeRecovery({
     clusterId: genesis.clusterId,
     revision: store.revision,
     quotaBytes: 2 ** 31,
+    nonce: 1n,
     genesisHash: hashOfFile(genesisFile),
     stateHash: hashOfFile(stateFile),
   });

@@ -24,7 +24,7 @@ import { parseChange } from "./change-file.ts";
 import { hashOfOpenFile } from "./file-hash.ts";
 import { writeFirstStartMark } from "./first-start.ts";
 import { replaceFile } from "./folder.ts";
-import { beginningOf, FIRST_RULES, formatGenesis, type Genesis, parseGenesis, randomId } from "./genesis.ts";
+import { beginningOf, FIRST_RULES, formatGenesis, type Genesis, parseGenesis } from "./genesis.ts";
 import { hasIncarnation } from "./incarnation.ts";
 import { knownViews } from "./known-views.ts";
 import { STATE_FOLDER } from "./member-state.ts";
@@ -41,25 +41,20 @@ const BUMP_REVISION = 1_000_000_000;
 /** Beside the config file. */
 const KEPT_GENESIS = "genesis.before-recovery.json";
 
-/**
- * An id that nobody can choose: its upper half follows from the lower one and the id before. With that of an earlier cluster, what the
- * masters signed there would count again.
- */
-function idAfter(before: bigint, drawn: bigint): bigint {
-  const lower = BigInt.asUintN(32, drawn) | 1n;
-  const hash = createHash("sha256").update(`${before} ${lower}`).digest();
-  return (BigInt(hash.readUInt32BE() >>> 1) << 32n) | lower;
+/** An id that nobody can choose: with that of an earlier cluster, what the masters signed there would count again. */
+function idAfter(before: bigint, nonce: bigint): bigint {
+  return (createHash("sha256").update(`${before} ${nonce}`).digest().readBigUInt64BE() >> 1n) | 1n;
 }
 
 /** The masters that there are, as the first ones of another cluster. */
 export function genesisAfter(
   { membership, members, operators }: KnownView,
   quotaBytes: number,
-  drawn = randomId(),
+  nonce: bigint,
 ): Genesis {
   const voters = members.filter(({ isLearner }) => isLearner !== true);
   return {
-    clusterId: idAfter(membership.clusterId, drawn),
+    clusterId: idAfter(membership.clusterId, nonce),
     rules: FIRST_RULES,
     operators,
     quotaBytes,
@@ -87,7 +82,7 @@ interface OpenRecovery {
 function checkRecovery(files: OpenRecovery, before: Genesis, known: readonly SignedChange[]): void {
   const { folder, genesis, change, descriptor } = files;
   const { signed, current } = parseChange(change, before);
-  const { clusterId, quotaBytes, genesisHash, stateHash } = decodeRecovery(signed.change);
+  const { clusterId, quotaBytes, nonce, genesisHash, stateHash } = decodeRecovery(signed.change);
   if (clusterId !== before.clusterId) {
     throw new RestoreError(
       `${folder}: is for another cluster than this master's (after another recovery that was given up, put ${KEPT_GENESIS} back as its genesis first)`,
@@ -111,7 +106,7 @@ function checkRecovery(files: OpenRecovery, before: Genesis, known: readonly Sig
   // Operators sign its hash, and are not shown what stands in it.
   const next = parseGenesis(genesis);
   const expected = {
-    ...genesisAfter(current, quotaBytes, next.clusterId),
+    ...genesisAfter(current, quotaBytes, nonce),
     clockBoundMs: before.clockBoundMs,
   };
   if (formatGenesis(expected) !== formatGenesis(next)) {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { connect as connectPlain, createServer, type Socket } from "node:net";
 import { after, before, describe, it } from "node:test";
-import { connect, type TLSSocket } from "node:tls";
+import { connect, createServer as createTlsServer, type TLSSocket } from "node:tls";
 import { equalBytes } from "../base/bytes.ts";
 import { RATION_BYTES_PER_SECOND } from "../base/limits.ts";
 import type { Lane } from "../replica/contract.ts";
@@ -206,6 +206,18 @@ describe("links", { concurrency: false }, () => {
     assert.ok(!a.links.isUp(1) && !impostor.links.isUp(0));
     assert.deepEqual(impostor.received, []);
     await Promise.all([stop(a), stop(impostor)]);
+  });
+
+  it("do not prove their key to another than the one that they dial: a liar could pass that on", async () => {
+    const ports = [await freePort(), await freePort()];
+    let proven = 0;
+    const options = { ...tlsOptions(credentials[2]!), requestCert: true, rejectUnauthorized: false };
+    const third = createTlsServer(options, () => proven++).listen(ports[1]!, "127.0.0.1");
+    const a = await start(0, ports);
+    await until(() => a.links.stats().unknownKeys >= 4, "wrong key seen");
+    await stop(a);
+    await new Promise((resolve) => third.close(resolve));
+    assert.equal(proven, 0);
   });
 
   it("end a connection with malformed frames, and count it", async () => {
