@@ -118,6 +118,17 @@ test("a dead lease does not live on behind those of another party", () => {
   assert.equal(get("/locks/a/64"), undefined);
 });
 
+test("under rules a renewal is good for the next ones at its owner's master, and at no other", () => {
+  for (const party of [1, 4]) {
+    const { store, run, vote } = open();
+    run(1, op.grant(7n, 60));
+    run(party, { type: "leaseKeepAlive", id: 7n });
+    store.noteRenewal(7n, 0);
+    vote("/ any");
+    assert.equal(store.renewal(7n, 100) !== undefined, party === 1);
+  }
+});
+
 test("root cannot be given so many roles that it can do nothing", () => {
   const { run, wait } = open();
   const change = (change: AuthChange): Operation => ({ type: "auth", change });

@@ -115,6 +115,8 @@ export class Store {
   maxTxnOps: number = TXN_OPS_MAX;
   /** Whether all members know of users. As `quotaBytes`. */
   hasAuth = true;
+  /** Of the master that has this store, once it has had a lease renewed. No part of the state. */
+  #ownParty: string | undefined;
   /** How far a leader can bend agreed time, either way. From the genesis, so the same on all replicas. */
   clockBoundMs: number = PAUSE_CLOCK_BOUND_MS;
   /** Users and roles; only read by others. */
@@ -453,17 +455,21 @@ export class Store {
   /** A grant or renewal was executed that this master had sent for a client at this time of its steady clock. */
   noteRenewal(id: bigint, sentAtMs: number): void {
     const lease = this.#leases.get(id);
-    if (lease !== undefined) lease.sentAtMs = sentAtMs;
+    if (lease === undefined || !this.permits.mayUse(lease)) return;
+    lease.sentAtMs = sentAtMs;
+    this.#ownParty = this.permits.partyOf(this.#space.origin.author);
   }
 
   /**
    * What a client that wants a lease renewed can be told though nothing is ordered for it: this master sent a renewal so shortly
    * before, by its steady clock, that the lease lasts for its whole time from `nowMs` on, too. Else undefined. That
-   * nobody has revoked the lease meanwhile only a fence can say. Who may renew it where users or rules have a say all
-   * masters check.
+   * nobody has revoked the lease meanwhile only a fence can say. Which user may renew it all masters check.
    */
   renewal(id: bigint, nowMs: number): OperationResult | undefined {
-    if (this.auth.isEnabled || this.permits.rules !== undefined) return undefined;
+    const { permits } = this;
+    if (this.auth.isEnabled) return undefined;
+    if (permits.rules !== undefined && permits.partyOf(this.#leases.get(id)?.owner ?? 0) !== this.#ownParty)
+      return undefined;
     const ttlSeconds = this.#terms.freshTtlSeconds(id, nowMs);
     return ttlSeconds === undefined
       ? undefined
