@@ -41,7 +41,7 @@ const LIST = encodeFrame(rpcs.range.request, EVERYTHING);
 const JSON_TXN = `{"success":[${Array(4_900).fill(`{"request_put":{"key":"${"A".repeat(360)}"}}`)}]}`;
 
 /** In groups of 25 they are nearly as many operations as a client may have in one transaction. */
-export const PUTS_MAX = 3_925;
+export const PUTS_MAX = 975;
 
 type Run = ClientAttack["run"];
 
@@ -223,7 +223,7 @@ export const CLIENT_ATTACKS: readonly ClientAttack[] = [
     {
       prepare: async (door) => {
         const writer = connected(door);
-        for (let at = 0; at < 256; at++) {
+        for (let at = 0; at * PUTS_MAX < 1_000_000; at++) {
           await writer.call(
             rpcs.txn,
             txnOf(

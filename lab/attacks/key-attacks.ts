@@ -9,7 +9,7 @@ import { putOp, txnOf } from "./requests.ts";
 
 const WATCHES = 12_000;
 /** Transactions of small keys: two million keys stay within the data that measure.ts reckons with. */
-const TRANSACTIONS_MAX = 500;
+const TRANSACTIONS_MAX = 2_000;
 
 function putSmallKeys(client: EtcdClient, at: number): Promise<unknown> {
   const ops = Array.from({ length: PUTS_MAX }, (_, i) => putOp(`s/${at}/${i}`, ""));

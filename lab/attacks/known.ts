@@ -2,7 +2,4 @@
  * Attacks that still do harm, with what is to come. They are run and shown, and fail nothing. The one place for it: an
  * entry goes with its mend, and the suite says when one is out of date.
  */
-export const KNOWN: Readonly<Record<string, string>> = {
-  "many-puts": "gaps of about 0.5 s at other masters; the cause is not settled (docs/attacks.md)",
-  "small-keys": "the same",
-};
+export const KNOWN: Readonly<Record<string, string>> = {};

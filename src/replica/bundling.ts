@@ -22,6 +22,8 @@ const BUNDLES_IN_FLIGHT = 4;
  * next, and a batch is executed in one go.
  */
 const IN_FLIGHT_LOAD_BYTES = 4 << 20;
+/** So the longest transaction that a client may have is on its way alone: the first one finds all masters cold. */
+const MANY_PARTS_WEIGHT = 4;
 /** A record that is read for an answer, in 3 us, is as much load as so many bytes. */
 const RECORD_LOAD_BYTES = 512;
 const RECORDS_MAX = IN_FLIGHT_LOAD_BYTES / RECORD_LOAD_BYTES;
@@ -91,7 +93,9 @@ export class Bundling {
   /** Takes an operation in any case: one of this member's own. */
   add(id: number, operation: AnyOperation, client: object = this, recordsToRead = 0): void {
     const bytes = encodeAnyOperation(operation);
-    const load = Math.max(bytes.length, partsLoadBytes(bytes)) + RECORD_LOAD_BYTES * recordsToRead;
+    const partsBytes = partsLoadBytes(bytes);
+    const weight = partsBytes < HEAVY_LOAD_BYTES ? 1 : MANY_PARTS_WEIGHT;
+    const load = Math.max(bytes.length, weight * partsBytes) + RECORD_LOAD_BYTES * recordsToRead;
     // A request within etcd's limit may be longer here: a transaction of very many small operations.
     if (bytes.length > MAX_OPERATION_SIZE_BYTES) {
       this.#host.failed(id, "requestTooLarge");

@@ -35,10 +35,10 @@ test("the door's check of a transaction is never weaker than the execution's, wh
   );
 });
 
-test("the door takes 4,096 operations in all levels together, and more where the setting is raised", () => {
+test("the door takes 1,024 operations in all levels together, and more where the setting is raised", () => {
   const atDoor = (count: number, opsMax: number) =>
     checkTxn(txnWith(count), opsMax, clientOpsTotalMax(opsMax));
-  assert.deepEqual([atDoor(4_096, min), atDoor(4_097, min)], [undefined, "tooManyOps"]);
+  assert.deepEqual([atDoor(1_024, min), atDoor(1_025, min)], [undefined, "tooManyOps"]);
   assert.deepEqual(
     [atDoor(TXN_OPS_TOTAL_MAX, max), atDoor(TXN_OPS_TOTAL_MAX + 1, max)],
     [undefined, "tooManyOps"],

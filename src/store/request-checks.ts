@@ -38,11 +38,11 @@ export function checkDeleteRange(request: DeleteRangeRequest): StoreErrorCode | 
 }
 
 /**
- * What the door lets a client have in all levels together: 4,096 unless the operator has raised `opsMax`, which all masters execute in
- * some 50 ms.
+ * What the door lets a client have in all levels together: 1,024 unless the operator has raised `opsMax`, which all masters execute in
+ * some 15 ms, and in ten times that where their code is cold and their processors are shared.
  */
 export function clientOpsTotalMax(opsMax: number): number {
-  return Math.min(32 * opsMax, TXN_OPS_TOTAL_MAX);
+  return Math.min(8 * opsMax, TXN_OPS_TOTAL_MAX);
 }
 
 /** Checks a transaction: sizes, then each operation, then duplicate keys. */
