@@ -12,8 +12,6 @@ import { type Attack, type Site, type Sites, see, until } from "./sites.ts";
 const SLICES = `/registry/endpointslices/${NAMESPACE}/`;
 const SHOP_ADDRESS = "10.96.0.80";
 const NORTH_ADDRESS = "198.51.100.66";
-/** As long as the one whose place it takes, in protobuf. */
-const POSED_ADDRESSES: Readonly<Record<number, string>> = { 10: "192.0.2.66", 13: "192.0.2.166" };
 const PORTS = [{ port: 443 }];
 
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -114,12 +112,18 @@ export async function tryLighthouse(sites: Sites, hub: Hub, rules: string): Prom
 async function pose(sites: Sites, east: Api, westsKey: string): Promise<void> {
   const north = sites.client("north");
   const real = (await north.call(rpcs.range, { key: westsKey })).kvs![0]!.value!;
-  const value = real.replace(/10\.96\.0\.80|198\.51\.100\.66/, (old) => POSED_ADDRESSES[old.length]!);
+  const [key, address] = [`${SLICES}posed`, await addressesIn(east)];
+  // As long as that, for the value is protobuf.
+  const posed = `${address.slice(0, -1)}7`;
   await sites.attack({
     what: "pose as west's endpoints under another key",
-    act: () => north.call(rpcs.put, { key: `${SLICES}posed`, value }),
-    harms: async () => (await addressesIn(east)).startsWith("192.0.2."),
+    act: () => north.call(rpcs.put, { key, value: real.replace(address, posed) }),
+    harms: async () => (await addressesIn(east)) === posed,
   });
+  if (sites.hasRules) return;
+  await north.call(rpcs.deleteRange, { key });
+  await north.call(rpcs.put, { key: westsKey, value: real });
+  await until("east has west's endpoints again", async () => (await addressesIn(east)) === address);
 }
 
 /** An attack by a new key, which is nobody's: rules judge keys and names, not all that stands in them. */
