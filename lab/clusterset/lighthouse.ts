@@ -12,6 +12,12 @@ import { type Attack, type Site, type Sites, see, until } from "./sites.ts";
 const SLICES = `/registry/endpointslices/${NAMESPACE}/`;
 const SHOP_ADDRESS = "10.96.0.80";
 const NORTH_ADDRESS = "198.51.100.66";
+const UNREADABLE = {
+  apiVersion: "discovery.k8s.io/v1",
+  kind: "EndpointSlice",
+  metadata: { name: "rubbish", namespace: NAMESPACE },
+  endpoints: 0,
+};
 const PORTS = [{ port: 443 }];
 
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -146,7 +152,7 @@ function additions(sites: Sites, hub: Hub, east: Api, labels: object): readonly 
       act: () =>
         north.call(rpcs.put, {
           key: `${SLICES}rubbish`,
-          value: `{"metadata":{"name":"rubbish","namespace":"${NAMESPACE}"},"endpoints":0}`,
+          value: JSON.stringify(UNREADABLE),
         }),
       harms: () =>
         addressesIn(hub.east).then(
