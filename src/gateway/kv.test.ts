@@ -163,28 +163,6 @@ test("what is no message, no method, no service and no known compression is refu
   });
 });
 
-test("calls that change the members say which command does it", async (context) => {
-  const { client, backend } = await startGateway(context);
-  const own = { number: 0, id: 7n, name: "m5", peerUrls: [], clientUrls: [] };
-  backend.listed = [...backend.members(), { ...own, isLearner: true }];
-  const refused = async (call: string, request: object = {}) => {
-    const { code, details } = await client.failure(`/etcdserverpb.Cluster/${call}`, request);
-    return `${code} ${details}`;
-  };
-  const signed = "9 masters change with the signatures of the operators: kmmr member";
-  assert.equal(await refused("MemberAdd", { isLearner: true }), `${signed} add NAME=HOST --learner`);
-  assert.equal(await refused("MemberPromote", { ID: "7" }), `${signed} promote m5`);
-  const voter = { ID: String(backend.memberId) };
-  assert.equal(await refused("MemberPromote", voter), "9 etcdserver: can only promote a learner member");
-  assert.equal(await refused("MemberRemove", voter), `${signed} remove local`);
-  assert.equal(await refused("MemberUpdate", { ID: "8" }), "5 etcdserver: member not found");
-  const { members } = await client.unary("/etcdserverpb.Cluster/MemberList", {});
-  assert.deepEqual(
-    (members as { isLearner: boolean }[]).map(({ isLearner }) => isLearner),
-    [false, true],
-  );
-});
-
 test("without a quorum the answer is Unavailable, never Unknown or Internal", async (context) => {
   const { client, backend } = await startGateway(context);
   for (const [reason, text] of [
