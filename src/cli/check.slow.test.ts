@@ -29,7 +29,11 @@ test("a value that was changed on the disk of a running master is found, named a
       [[key, Number(revision), 1]],
     );
     assert.notEqual(findings[0]!.mendedAt, null);
-    assert.equal((await kmmr("check", ...of)).code, 0);
+    const again = await kmmr("check", ...of);
+    assert.equal(again.code, 0);
+    const [, found, right] = /\n {4}found: (".+")\n {4}right: (".+")\n/.exec(again.stdout) ?? [];
+    assert.notEqual(found, right, again.stdout);
+    assert.match((await kmmr("check", "--no-values", ...of)).stdout, / in place of .*\n$/);
 
     const client = join(master, "apiserver-client");
     const tls = ["--cacert", cacert!, "--cert", `${client}.crt`, "--key", `${client}.key`];
@@ -55,7 +59,7 @@ test("what was wrong is named by key, revision, sizes and hashes", () => {
     key: 'a "key"',
     revision: 7,
     found: null,
-    right: { sizeBytes: 1, sha256: "0123456789abcdef" },
+    right: { sizeBytes: 1, sha256: "0123456789abcdef", excerpt: null },
   };
   const finding = {
     foundAt: "2026-12-17T20:57:18.970Z",

@@ -4,6 +4,7 @@ import { Command } from "commander";
 import { CallError, EtcdClient } from "../client/etcd-client.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import type { MessageOf } from "../grpc/protobuf/message-type.ts";
+import { EXCERPT_SIZE_BYTES } from "../store/differences.ts";
 import { ExitCode } from "./exit-code.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { progressBar } from "./progress-bar.ts";
@@ -12,6 +13,7 @@ import { type Target, type TargetOptions, targetOf, withTargetOptions } from "./
 
 interface CheckOptions extends TargetOptions {
   readonly output: OutputFormat;
+  readonly values: boolean;
 }
 
 const ASK_INTERVAL_MS = 250;
@@ -20,7 +22,13 @@ const STALLED_MS = 60_000;
 const SHORT_HASH_DIGITS = 8;
 
 type Reply = MessageOf<typeof kmmrRpcs.checkState.response.specs>;
-type Mark = { readonly sizeBytes: number; readonly sha256: string } | null;
+type Mark = {
+  readonly sizeBytes: number;
+  readonly sha256: string;
+  /** The value, or the part of a long one in which it begins to differ; null where the master has not said it. */
+  readonly excerpt: { readonly offsetBytes: number; readonly base64: string } | null;
+} | null;
+type SentMark = { sizeBytes?: number; hash?: string; excerpt?: string; offsetBytes?: number };
 
 export interface ShownFinding {
   readonly foundAt: string;
@@ -50,8 +58,15 @@ export interface CheckedMaster {
   readonly problem: string | null;
 }
 
-function markOf({ sizeBytes = 0, hash = "" }: { sizeBytes?: number; hash?: string } = {}): Mark {
-  return sizeBytes < 0 ? null : { sizeBytes, sha256: Buffer.from(hash, "latin1").toString("hex") };
+function markOf({ sizeBytes = 0, hash = "", excerpt = "", offsetBytes = 0 }: SentMark = {}): Mark {
+  if (sizeBytes < 0) return null;
+  // A master that lies may send more.
+  const base64 = Buffer.from(excerpt.slice(0, EXCERPT_SIZE_BYTES), "latin1").toString("base64");
+  return {
+    sizeBytes,
+    sha256: Buffer.from(hash, "latin1").toString("hex"),
+    excerpt: excerpt === "" ? null : { offsetBytes, base64 },
+  };
 }
 
 function timeOf(ms: number): string {
@@ -78,6 +93,7 @@ export function findingsOf({ findings = [] }: Reply, sinceMs: number): ShownFind
 async function checkOne(
   { tls, timeoutMs }: Target,
   endpoint: string,
+  withValues: boolean,
   progress: (part: number) => void,
 ): Promise<CheckedMaster> {
   const client = new EtcdClient(endpoint, tls, timeoutMs);
@@ -97,8 +113,9 @@ async function checkOne(
       reply = next;
       progress((reply.checkedBytes ?? 0) / Math.max(reply.totalBytes ?? 0, 1));
     }
-    const findings = findingsOf(reply, sinceMs);
     const isDone = reply.isAsked !== true;
+    if (withValues) reply = await client.call(kmmrRpcs.checkState, { withValues });
+    const findings = findingsOf(reply, sinceMs);
     return {
       name,
       endpoint,
@@ -127,6 +144,24 @@ export function differenceText({ key, revision, found, right }: ShownFinding["di
   return `${JSON.stringify(key)}, revision ${revision}: ${shownMark(found)} in place of ${shownMark(right)}`;
 }
 
+/** In quotes, and all but plain ASCII as \xNN: no byte moves the cursor, turns the line round, or looks like another. */
+function quoted(bytes: Buffer): string {
+  const text = bytes
+    .toString("latin1")
+    .replace(/["\\]/g, "\\$&")
+    .replace(/[^ -~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
+  return `"${text}"`;
+}
+
+function valueLines(label: string, mark: Mark): string[] {
+  if (mark === null || mark.excerpt === null) return [];
+  const { offsetBytes, base64 } = mark.excerpt;
+  const bytes = Buffer.from(base64, "base64");
+  const from = offsetBytes === 0 ? "" : `, from byte ${offsetBytes}`;
+  const more = offsetBytes + bytes.length < mark.sizeBytes ? "..." : "";
+  return [`    ${label}${from}: ${quoted(bytes)}${more}`];
+}
+
 /** The answer for people. */
 export function checkText(masters: readonly CheckedMaster[]): string {
   const rows = masters.map(({ name, result, checkedBytes, problem }) => [
@@ -137,7 +172,11 @@ export function checkText(masters: readonly CheckedMaster[]): string {
   const lines = masters.flatMap(({ name, findings }) =>
     findings.flatMap(({ what, foundAt, isNew, differences }) => [
       `\n${printable(`${name}: ${what}`)} (${isNew ? "" : "found earlier, "}${foundAt})`,
-      ...differences.map((difference) => `  ${printable(differenceText(difference))}`),
+      ...differences.flatMap((difference) => [
+        `  ${printable(differenceText(difference))}`,
+        ...valueLines("found", difference.found),
+        ...valueLines("right", difference.right),
+      ]),
     ]),
   );
   return [
@@ -150,7 +189,9 @@ async function check(options: CheckOptions): Promise<void> {
   const target = targetOf(options);
   const bar = progressBar(target.endpoints.length);
   const masters = await Promise.all(
-    target.endpoints.map((endpoint, index) => checkOne(target, endpoint, (part) => bar.note(index, part))),
+    target.endpoints.map((endpoint, index) =>
+      checkOne(target, endpoint, options.values, (part) => bar.note(index, part)),
+    ),
   );
   bar.end();
   if (options.output === "json") console.log(JSON.stringify({ masters }));
@@ -165,10 +206,13 @@ export function checkCommand(): Command {
   const command = new Command("check").description(
     "have each master compare all that it holds with what a quorum signed; what is wrong is mended",
   );
-  withTargetOptions(command).addOption(outputOption()).action(check);
+  withTargetOptions(command)
+    .option("--no-values", "leave out the values that were wrong and right: they may be secrets")
+    .addOption(outputOption())
+    .action(check);
   return withExamples(
     command,
-    ["kmmr check", "kmmr check --output json | jq '.masters[].findings'"],
+    ["kmmr check", "kmmr check --no-values --output json | jq '.masters[].findings'"],
     [
       "0  all of it is right",
       "1  something was wrong, and is mended",

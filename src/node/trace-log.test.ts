@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { marksOf } from "../store/differences.ts";
+import { NodeHasher } from "./crypto.ts";
 import type { Logger } from "./logger.ts";
 import { TraceLog } from "./trace-log.ts";
 
@@ -11,4 +13,16 @@ test("the log says once, in plain words, when a master serves and when it wants 
   for (const serves of [false, true, true, false, false, true]) log.serving(serves, 1);
   log.write({ kind: "stop", regency: 1, reason: "silent" });
   assert.deepEqual(lines, ["ready to serve", "serves nobody for now", "caught up", "wants another leader"]);
+});
+
+test("of values that were wrong the log has the sizes and nothing else", () => {
+  const logged: unknown[] = [];
+  const say = (_: string, fields?: object) => void logged.push(fields);
+  const logger: Logger = { debug: say, info: say, warn: say, error: say, component: () => logger };
+  const marks = marksOf(Buffer.from("secret"), Buffer.from("secrets"), new NodeHasher());
+  const differences = [{ key: "k", revision: 7, ...marks }];
+  new TraceLog(logger, true, String).write({ kind: "mended", cid: 4, differences });
+  assert.deepEqual(logged, [
+    { cid: 4, differences: [{ key: "k", revision: 7, foundBytes: 6, rightBytes: 7 }] },
+  ]);
 });

@@ -41,7 +41,7 @@ const WORDS: Readonly<Partial<Record<TraceEvent["kind"], string>>> = {
 /** Lines of this kind in one second beyond which they are only counted: a peer must not fill our disk. */
 const LINES_PER_SECOND = 20;
 
-/** No hash of a value: that of a short secret is as good as the secret. */
+/** No value, and no hash of one: that of a short secret is as good as the secret. */
 function shownDifference({ key, revision, found, right }: Difference) {
   return { key, revision, foundBytes: found?.sizeBytes, rightBytes: right?.sizeBytes };
 }

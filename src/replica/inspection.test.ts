@@ -83,6 +83,8 @@ describe("a record is changed under a running master", () => {
       const [{ differences = [] } = {}] = events(cluster, "mended");
       assert.deepEqual(differences.map(named), ["k3 5 5 5"]);
       assert.notDeepEqual(differences[0]!.found!.hash, differences[0]!.right!.hash);
+      const { found, right } = differences[0]!;
+      assert.deepEqual([toByteString(found!.excerpt), toByteString(right!.excerpt)], ["wrong", "right"]);
       assert.equal(cluster.nodes[VICTIM]!.replica.store.revision, revision);
     });
 

@@ -12,7 +12,12 @@ const NOTHING: Operation = { type: "noop" };
 /** Of the twentieth write, behind the ten of `calm`. */
 const REVISION = 31;
 
-const markOf = (text: string) => ({ sizeBytes: text.length, hash: testHasher.hash(fromByteString(text)) });
+const markOf = (text: string) => ({
+  sizeBytes: text.length,
+  hash: testHasher.hash(fromByteString(text)),
+  excerpt: fromByteString(text),
+  offsetBytes: 0,
+});
 const WRONG_VALUE = [{ key: "k20", revision: REVISION, found: markOf("wrong"), right: markOf("right") }];
 
 function calm(checkpointInstances: number): TestCluster {

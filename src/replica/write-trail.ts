@@ -8,7 +8,7 @@ import type { Hasher } from "../base/crypto.ts";
 import { decodeBundle } from "../consensus/bundle.ts";
 import type { Core } from "../consensus/core.ts";
 import { decodeValue } from "../consensus/value.ts";
-import { type Difference, markOf, type ValueMark } from "../store/differences.ts";
+import { type Difference, marksOf } from "../store/differences.ts";
 import { EngineCorruptError } from "../store/engine.ts";
 import { NO_BOUNDS } from "../store/event-reader.ts";
 import type { StoredRecord } from "../store/record.ts";
@@ -40,7 +40,7 @@ interface Written {
   readonly revision: number;
   /** Of the whole record. */
   readonly hash: Uint8Array;
-  readonly value: ValueMark;
+  readonly value: Uint8Array;
   readonly timeMs: number;
   /** Whether it came of a lease that ran out. */
   readonly isExpiry: boolean;
@@ -156,9 +156,8 @@ export class WriteTrail {
   }
 
   #written(record: StoredRecord): Written {
-    const { key, modRevision: revision, bytes, timeMs } = record;
+    const { key, modRevision: revision, bytes, value, timeMs } = record;
     const isExpiry = record.type === "delete" && record.author === 0;
-    const value = markOf(record, this.#hasher);
     return { key, revision, hash: this.#hasher.hash(bytes), value, timeMs, isExpiry };
   }
 
@@ -180,8 +179,11 @@ export class WriteTrail {
     const differences = [...keys].map((key) => ({
       key,
       revision,
-      found: found?.key === key ? found.value : undefined,
-      right: right?.key === key ? right.value : undefined,
+      ...marksOf(
+        found?.key === key ? found.value : undefined,
+        right?.key === key ? right.value : undefined,
+        this.#hasher,
+      ),
     }));
     // Leases end before the operations of an instance: the one that took that revision here has done nothing wrong.
     if (right?.isExpiry && right.timeMs <= (found ?? right).timeMs) return { operations: [], differences };

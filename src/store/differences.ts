@@ -1,6 +1,6 @@
 /**
- * What was wrong in a state: records that lay there otherwise than in the certified one, by key and revision. Values are
- * named by size and hash alone, for some are secrets.
+ * What was wrong in a state: records that lay there otherwise than in the certified one, by key and revision. Some values
+ * are secrets: a difference is for operators, and goes into no log as it is.
  */
 import { equalBytes, toByteString } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
@@ -11,10 +11,18 @@ import { decodeRecord, type StoredRecord } from "./record.ts";
 import { keyOfRecord } from "./record-chunks.ts";
 import { rowsOfChunk, type StateMisc } from "./state-tree.ts";
 
-/** A value without saying it. */
+/** Of each value so much is kept. */
+export const EXCERPT_SIZE_BYTES = 256;
+/** Of that, so much lies before the first byte that differs. */
+const LEAD_SIZE_BYTES = 32;
+
 export interface ValueMark {
   readonly sizeBytes: number;
   readonly hash: Uint8Array;
+  /** All of a short value; of a long one the part in which it begins to differ from the other. */
+  readonly excerpt: Uint8Array;
+  /** Where that begins. */
+  readonly offsetBytes: number;
 }
 
 export interface Difference {
@@ -80,14 +88,31 @@ export class Differences {
     const named = right ?? found;
     if (named === undefined || this.list.length >= DIFFERENCES_MAX) return;
     const { key, modRevision: revision } = named;
-    this.list.push({ key, revision, found: this.#mark(found), right: this.#mark(right) });
-  }
-
-  #mark(record: StoredRecord | undefined): ValueMark | undefined {
-    return record && markOf(record, this.#hasher);
+    this.list.push({ key, revision, ...marksOf(found?.value, right?.value, this.#hasher) });
   }
 }
 
-export function markOf({ value }: StoredRecord, hasher: Hasher): ValueMark {
-  return { sizeBytes: value.length, hash: hasher.hash(value) };
+/** What is kept of two values that should have been one. */
+export function marksOf(
+  found: Uint8Array | undefined,
+  right: Uint8Array | undefined,
+  hasher: Hasher,
+): Pick<Difference, "found" | "right"> {
+  const offsetBytes = found === undefined || right === undefined ? 0 : excerptOffset(found, right);
+  const mark = (value: Uint8Array | undefined) =>
+    value && {
+      sizeBytes: value.length,
+      hash: hasher.hash(value),
+      // A copy: a view would keep a whole chunk in memory.
+      excerpt: new Uint8Array(value.subarray(offsetBytes, offsetBytes + EXCERPT_SIZE_BYTES)),
+      offsetBytes,
+    };
+  return { found: mark(found), right: mark(right) };
+}
+
+function excerptOffset(one: Uint8Array, other: Uint8Array): number {
+  if (Math.max(one.length, other.length) <= EXCERPT_SIZE_BYTES || equalBytes(one, other)) return 0;
+  let at = 0;
+  while (one[at] === other[at]) at++;
+  return Math.max(at - LEAD_SIZE_BYTES, 0);
 }

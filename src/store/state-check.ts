@@ -8,7 +8,7 @@
 import { equalBytes } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
 import { type ChunkReader, storedChunks, storedParts } from "./chunk-reader.ts";
-import { type Difference, markOf } from "./differences.ts";
+import { type Difference, marksOf } from "./differences.ts";
 import { type Engine, EngineCorruptError, Table } from "./engine.ts";
 import { fitsIndex } from "./index-check.ts";
 import { type KeptCheckpoint, keptRows } from "./kept-checkpoint.ts";
@@ -208,10 +208,10 @@ export class StateCheck {
         const record = decodeRecord(bytes, space);
         const stored = engine.get(Table.record, recordKey(revision, record.sub));
         if (stored === undefined || !equalBytes(stored, record.bytes) || !fitsIndex(space, record)) {
-          const found = stored && markOf(decodeRecord(stored, space), hasher);
+          const found = stored && decodeRecord(stored, space).value;
           return {
             what: `the record of revision ${revision}.${record.sub} is another one on the disk than in memory`,
-            differences: [{ key: record.key, revision, found, right: markOf(record, hasher) }],
+            differences: [{ key: record.key, revision, ...marksOf(found, record.value, hasher) }],
           };
         }
         costBytes += stored.length + ROW_COST_BYTES;

@@ -51,8 +51,14 @@ const conviction = messageType("Conviction", {
   isMember: [6, "bool"],
 });
 
-/** A value without saying it; -1 bytes for none. */
-const valueMark = messageType("ValueMark", { sizeBytes: [1, "int64"], hash: [2, "bytes"] });
+/** A value; -1 bytes for none. */
+const valueMark = messageType("ValueMark", {
+  sizeBytes: [1, "int64"],
+  hash: [2, "bytes"],
+  /** For those who ask `withValues`: a part of it (store/differences.ts), and where that begins. */
+  excerpt: [3, "bytes"],
+  offsetBytes: [4, "int64"],
+});
 
 const difference = messageType("Difference", {
   key: [1, "bytes"],
@@ -132,8 +138,8 @@ export const kmmrRpcs = {
   },
   checkState: {
     path: "/kmmr.Cluster/CheckState",
-    /** Without `start` it only says how things are. */
-    request: messageType("CheckStateRequest", { start: [1, "bool"] }),
+    /** Without `start` it only says how things are. That and `withValues` are for operators. */
+    request: messageType("CheckStateRequest", { start: [1, "bool"], withValues: [2, "bool"] }),
     response: messageType("CheckStateResponse", {
       header: [1, () => responseHeader],
       /** Whether a check that somebody asked for is not done. */

@@ -1,4 +1,7 @@
-/** How a master is with looking at all that it holds: anybody who may read the data sees it, an operator has it done at once. */
+/**
+ * How a master is with looking at all that it holds: anybody who may read all data sees it; an operator has it done at once, and
+ * sees the values that were wrong.
+ */
 import { toByteString } from "../../base/bytes.ts";
 import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
 import type { Method } from "../../grpc/server/method.ts";
@@ -9,21 +12,26 @@ import { type ServiceContext, unary } from "./context.ts";
 
 const NOT_OPERATOR: GrpcStatus = {
   code: GrpcCode.permissionDenied,
-  message: "only an operator's certificate (admin/client.crt of kmmr init) may start a check",
+  message:
+    "only an operator's certificate (admin/client.crt of kmmr init) may start a check or see its values",
 };
 
 const NOTHING = { sizeBytes: -1, hash: "" };
 
-function shown(mark: ValueMark | undefined) {
-  return mark === undefined ? NOTHING : { sizeBytes: mark.sizeBytes, hash: toByteString(mark.hash) };
+function shown(mark: ValueMark | undefined, withValue: boolean) {
+  if (mark === undefined) return NOTHING;
+  const { sizeBytes, hash, excerpt, offsetBytes } = mark;
+  const named = { sizeBytes, hash: toByteString(hash) };
+  return withValue ? { ...named, excerpt: toByteString(excerpt), offsetBytes } : named;
 }
 
 export function checkMethods(context: ServiceContext): readonly Method[] {
   const { path, request, response } = kmmrRpcs.checkState;
   return [
     unary(path, (message, call) => {
-      const { start = false } = decodeMessage(request, message);
-      if (start && !call.client.isOperator) {
+      const { start = false, withValues = false } = decodeMessage(request, message);
+      // The right to read a key is not enough: damage can put any bytes under it, and they are kept here when they are long deleted.
+      if ((start || withValues) && !call.client.isOperator) {
         call.fail(NOT_OPERATOR);
         return;
       }
@@ -37,8 +45,8 @@ export function checkMethods(context: ServiceContext): readonly Method[] {
         differences: differences.map(({ key, revision, found, right }) => ({
           key,
           revision,
-          found: shown(found),
-          right: shown(right),
+          found: shown(found, withValues),
+          right: shown(right, withValues),
         })),
       }));
       const header = context.responseHeader(context.revision);
