@@ -157,7 +157,7 @@ export function certificatesCommand(): Command {
     .option("--public-key <file>", "of a key on the curve P-256 that stays in a hardware token, in PEM")
     .option(
       "--sign-with <command>",
-      "what signs with it: it gets a SHA-256 on its standard input, and gives back 64 bytes",
+      "what signs with it: it reads a SHA-256 in the file {in}, and writes 64 bytes to {out} (without these: as in a pipe)",
     )
     .action(replace);
   const retireCommand = withFolder(new Command("retire"))

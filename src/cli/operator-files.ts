@@ -91,7 +91,7 @@ export function operatorFileCommands(): readonly Command[] {
     .requiredOption("--public-key <key>", "its public half: 64 digits, or a file in PEM")
     .requiredOption(
       "--sign-with <command>",
-      "what signs: it gets the bytes on its standard input, and gives back the 64 bytes of the signature",
+      "what signs: it reads the file {in}, and writes the 64 bytes of the signature to {out} (without these: as in a pipe)",
     )
     .addOption(outputOption())
     .action(useToken);
@@ -99,7 +99,7 @@ export function operatorFileCommands(): readonly Command[] {
     withExamples(newCommand, ["kmmr operator new spare.key", "kmmr operator new spare.key --passphrase"]),
     withExamples(passphraseCommand, ["kmmr operator passphrase cluster/operator/operator.key"]),
     withExamples(tokenCommand, [
-      "kmmr operator token token.json --public-key token.pem --sign-with 'pkcs11-tool --sign --mechanism EDDSA --id 01'",
+      "kmmr operator token token.json --public-key token.pem --sign-with 'pkcs11-tool --login --sign --mechanism EDDSA --id 01 -i {in} -o {out}'",
     ]),
   ];
 }

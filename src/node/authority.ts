@@ -60,7 +60,7 @@ export function newAuthorityKey(passphrase?: string): AuthorityKey {
 
 /**
  * A key that stays in a token. Throws KeyError.
- * @param signWith a command that gets a SHA-256 on its standard input, and gives back 64 bytes
+ * @param signWith a command that gets a SHA-256 and gives back 64 bytes, as token-key.ts says
  */
 export function tokenAuthorityKey(publicPem: string, signWith: string): AuthorityKey {
   const publicKey = orKeyError("this is no public key in PEM", () => createPublicKey(publicPem));

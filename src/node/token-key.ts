@@ -1,12 +1,19 @@
 /**
  * A key that never leaves a hardware token, or wherever else it is: its file has the public half, and the command that has something
- * signed. That gets the bytes on its standard input and gives back the Ed25519 signature, 64 bytes as they are.
+ * signed. That gets the bytes in the file `{in}` and writes the Ed25519 signature into `{out}`, 64 bytes as they are. One that names
+ * neither file has standard input and output for them.
  */
 import { spawnSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { z } from "zod";
 import { fromHex, toHex } from "../base/bytes.ts";
 import { SIGNATURE_SIZE_BYTES, type Signer } from "../base/crypto.ts";
 import { KeyError, NodeVerifier } from "./crypto.ts";
+
+/** More than that pkcs11-tool hands to the token in parts, which Ed25519 does not allow. */
+const TOOL_MAX_BYTES = 1024;
 
 const SCHEMA = z.strictObject({
   publicKey: z.string().regex(/^[0-9a-f]{64}$/, "this is no Ed25519 key of 64 hexadecimal digits"),
@@ -23,14 +30,34 @@ export function formatTokenKey(publicKey: Uint8Array, signWith: string): string 
   return `${JSON.stringify({ publicKey: toHex(publicKey), signWith }, undefined, 2)}\n`;
 }
 
+/** Leaves the terminal to the command: pkcs11-tool asks for the PIN on its standard input and output, and nowhere else. */
+function runWithFiles(command: string, statement: Uint8Array) {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-sign-"));
+  try {
+    const [input, output] = [join(folder, "in"), join(folder, "out")];
+    writeFileSync(input, statement);
+    writeFileSync(output, "");
+    const script = command.replaceAll("{in}", () => '"$1"').replaceAll("{out}", () => '"$2"');
+    // Our own standard output may be read by a program.
+    const { status, signal } = spawnSync("sh", ["-c", script, "sh", input, output], { stdio: [0, 2, 2] });
+    return { status, signal, stdout: readFileSync(output) };
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
 /** The 64 bytes that a command of the shell answers to these. @throws KeyError */
 export function signByCommand(command: string, statement: Uint8Array): Uint8Array {
-  const { status, signal, stdout } = spawnSync("sh", ["-c", command], {
-    input: statement,
-    stdio: ["pipe", "pipe", "inherit"],
-  });
+  const { status, signal, stdout } = /\{(in|out)\}/.test(command)
+    ? runWithFiles(command, statement)
+    : spawnSync("sh", ["-c", command], { input: statement, stdio: ["pipe", "pipe", "inherit"] });
   if (status !== 0) {
-    throw new KeyError(`the command that signs ended with ${signal ?? `exit code ${status}`}: ${command}`);
+    const hint =
+      statement.length > TOOL_MAX_BYTES && command.includes("pkcs11-tool")
+        ? `\nThese are ${statement.length} bytes, and pkcs11-tool 0.23 signs ${TOOL_MAX_BYTES} at most: name another program as signWith in the key's file, or use another key`
+        : "";
+    const end = signal ?? `exit code ${status}`;
+    throw new KeyError(`the command that signs ended with ${end}: ${command}${hint}`);
   }
   const signature = new Uint8Array(stdout);
   if (signature.length !== SIGNATURE_SIZE_BYTES) {
