@@ -115,8 +115,8 @@ tests:
       - { series: 'kmmr_state_damage_total{job="kmmr", instance="b"}', values: "1x20" }
       - { series: 'kmmr_clock_behind_seconds{job="kmmr", instance="a"}', values: "-2x20" }
       - { series: 'kmmr_clock_behind_seconds{job="kmmr", instance="b"}', values: "0.9x20" }
-      - { series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="kmmr", instance="a"}', values: "90x20" }
-      - { series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="kmmr", instance="b"}', values: "79x20" }
+      - { series: 'kmmr_quota_used_bytes{job="kmmr", instance="a"}', values: "90x20" }
+      - { series: 'kmmr_quota_used_bytes{job="kmmr", instance="b"}', values: "79x20" }
       - { series: 'etcd_server_quota_backend_bytes{job="kmmr", instance="a"}', values: "100x20" }
       - { series: 'etcd_server_quota_backend_bytes{job="kmmr", instance="b"}', values: "100x20" }
       - { series: 'etcd_server_leader_changes_seen_total{job="kmmr", instance="a"}', values: "0+1x20" }

@@ -81,7 +81,7 @@ groups:
           description: "Set it (NTP). Beyond two seconds the master counts as failed."
 
       - alert: KmmrAlmostFull
-        expr: etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8
+        expr: kmmr_quota_used_bytes / etcd_server_quota_backend_bytes > 0.8
         for: 10m
         labels: { severity: warning }
         annotations:

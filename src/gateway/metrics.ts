@@ -121,6 +121,12 @@ function registerState(registry: Registry, context: ServiceContext): void {
   );
   gauge(
     registry,
+    "kmmr_quota_used_bytes",
+    "What counts for the quota. The size of the database may be far below that, or above.",
+    () => backend.store.quotaUsedBytes,
+  );
+  gauge(
+    registry,
     "etcd_mvcc_db_total_size_in_bytes",
     "Total size of the underlying database physically allocated in bytes.",
     () => backend.status().dbSizeBytes,
