@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LOST_DATA } from "../node/state-findings.ts";
-import { diagnose } from "./doctor.ts";
+import { diagnose, troublesAhead } from "./doctor.ts";
 import { wrapped } from "./screen.ts";
 import { summarize } from "./status.ts";
 
@@ -81,4 +81,27 @@ test("a master that was caught hides neither behind another's id, nor behind its
     assert.deepEqual([status.exitCode, status.quorum], [1, 3]);
     assert.equal(diagnose(status).complaints[0]?.master, "m3");
   }
+});
+
+test("nothing is well where the quota is nearly used, or a certificate ends soon", () => {
+  const nowMs = Date.UTC(2030, 0, 1);
+  const ahead = (usedBytes: number, end: number | string) =>
+    troublesAhead(
+      "m1",
+      `# HELP kmmr_quota_used_bytes What counts.
+kmmr_quota_used_bytes ${usedBytes}
+etcd_server_quota_backend_bytes 1000
+kmmr_certificate_end_timestamp_seconds ${end}
+`,
+      nowMs,
+    );
+  const inDays = (days: number) => nowMs / 1000 + days * 86_400;
+  assert.deepEqual([ahead(790, inDays(31)), ahead(0, "+Inf"), troublesAhead("m1", "", nowMs)], [[], [], []]);
+  assert.match(ahead(0, inDays(-1))[0]!.what, /has ended/);
+  const { verdict, complaints } = diagnose(
+    summarize([1, 2, 3, 4].map((i) => answerOf(i))),
+    ahead(810, inDays(29)),
+  );
+  assert.match(verdict, /somebody has to look after it/);
+  assert.match(complaints.map(({ what }) => what).join("\n"), /^81 % of the quota.*\n.*ends in 29.0 days$/);
 });

@@ -1,12 +1,13 @@
 /** `kmmr doctor`: how the cluster is in plain words, what to do, and what alerts and lines of the log mean. */
 import { Command } from "commander";
+import { EtcdClient } from "../client/etcd-client.ts";
 import { LOST_DATA } from "../node/state-findings.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { explain } from "./explanations.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { type ScreenOptions, show, watchOption, wrapped } from "./screen.ts";
 import { askStatus, type ClusterStatus, type StatusRow } from "./status.ts";
-import { type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
+import { type Target, type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
 /** What is wrong with one master, and what to do. */
 interface Complaint {
@@ -54,22 +55,60 @@ const ADVICE: readonly (readonly [says: RegExp, what: string | undefined, action
   ],
 ];
 
-function complaintOf({ name, endpoint, problem }: StatusRow): Complaint {
+const nameOf = ({ name, endpoint }: StatusRow): string => (name === "?" ? endpoint : name);
+
+function complaintOf(row: StatusRow): Complaint {
+  const { problem } = row;
   const found = ADVICE.find(([says]) => says.test(problem!));
   return {
-    master: name === "?" ? endpoint : name,
+    master: nameOf(row),
     what: found?.[1] ?? problem!,
     action: found?.[2] ?? "Look at its log; kmmr doctor 'LINE' explains a line of it.",
   };
 }
 
-/** The first sentence, and what is wrong where. */
-export function diagnose(status: ClusterStatus): {
+/** As the alerts KmmrAlmostFull and KmmrCertificatesEnd have them. */
+const ALMOST_FULL = 0.8;
+const CERTIFICATES_SOON_DAYS = 30;
+const DAY_SECONDS = 24 * 60 * 60;
+
+/** What will stop a master that is well now, by its page of metrics: not everybody has a Prometheus. */
+export function troublesAhead(master: string, page: string, nowMs: number): Complaint[] {
+  // Not a number where it is missing or +Inf, and then no comparison holds.
+  const read = (name: string) => Number(new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1]);
+  const used = read("kmmr_quota_used_bytes") / read("etcd_server_quota_backend_bytes");
+  const days = (read("kmmr_certificate_end_timestamp_seconds") - nowMs / 1000) / DAY_SECONDS;
+  const troubles: Complaint[] = [];
+  if (used > ALMOST_FULL) {
+    const what = `${Math.floor(100 * used)} % of the quota are used; when all is, only deletes are taken`;
+    troubles.push({ master, what, action: "Delete and compact, or kmmr settings set quota=..." });
+  }
+  if (days < CERTIFICATES_SOON_DAYS) {
+    const what = `a certificate of its client port ${days < 0 ? "has ended" : `ends in ${days.toFixed(1)} days`}`;
+    troubles.push({ master, what, action: "kmmr certificates renew, and copy the new ones to the hosts." });
+  }
+  return troubles;
+}
+
+async function lookAhead({ rows }: ClusterStatus, { tls, timeoutMs }: Target): Promise<Complaint[]> {
+  const found = rows
+    .filter(({ healthy }) => healthy)
+    .map(async (row) => {
+      const page = await new EtcdClient(row.endpoint, tls, timeoutMs).metrics();
+      return troublesAhead(nameOf(row), page, Date.now());
+    });
+  return (await Promise.all(found)).flat();
+}
+
+interface Diagnosis {
   readonly verdict: string;
   readonly complaints: Complaint[];
-} {
+}
+
+/** The first sentence, and what is wrong where. */
+export function diagnose(status: ClusterStatus, ahead: readonly Complaint[] = []): Diagnosis {
   const { rows, quorum, tolerated, localOnly, exitCode, advice } = status;
-  const complaints = rows.filter(({ problem }) => problem !== null).map(complaintOf);
+  const complaints = [...rows.filter(({ problem }) => problem !== null).map(complaintOf), ...ahead];
   const voters = rows.filter(({ learner }) => !learner).length + localOnly;
   if (advice !== null) return { verdict: `${advice}.`, complaints };
   if (tolerated !== null && tolerated < 0) {
@@ -83,7 +122,7 @@ export function diagnose(status: ClusterStatus): {
     return { verdict, complaints };
   }
   const unseen = localOnly === 0 ? "" : ` ${localOnly} more answer on their own hosts only: ask there, too.`;
-  if (exitCode === ExitCode.ok) {
+  if (exitCode === ExitCode.ok && ahead.length === 0) {
     if (localOnly > 0) return { verdict: `Nothing is wrong here.${unseen}`, complaints };
     const spare = tolerated === 0 ? "none of them may fail" : `${tolerated} of them may fail`;
     return { verdict: `All is well: ${voters} masters, and ${spare}.${unseen}`, complaints };
@@ -91,8 +130,7 @@ export function diagnose(status: ClusterStatus): {
   return { verdict: `The cluster works, and somebody has to look after it.${unseen}`, complaints };
 }
 
-function textOf(status: ClusterStatus): string {
-  const { verdict, complaints } = diagnose(status);
+function textOf({ verdict, complaints }: Diagnosis): string {
   const parts = complaints.map(
     ({ master, what, action }) =>
       `\n${wrapped(`${master}: ${what}`, 2)}${wrapped(`  -> ${action}`.trim(), 3)}`,
@@ -124,8 +162,11 @@ async function doctor(text: string | undefined, options: TargetOptions & ScreenO
   const target = targetOf(options);
   await show(options, async () => {
     const status = await askStatus(target);
-    process.exitCode = status.exitCode;
-    return output === "json" ? `${JSON.stringify(diagnose(status))}\n` : textOf(status);
+    const ahead = await lookAhead(status, target);
+    process.exitCode =
+      status.exitCode === ExitCode.ok && ahead.length > 0 ? ExitCode.failure : status.exitCode;
+    const diagnosis = diagnose(status, ahead);
+    return output === "json" ? `${JSON.stringify(diagnosis)}\n` : textOf(diagnosis);
   });
 }
 

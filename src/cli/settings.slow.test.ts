@@ -39,10 +39,10 @@ test("the quota is changed on running masters by the operator alone, and outlive
     const of = ["--data-dir", folder, "--timeout", "8000"];
     const tls = tlsOf(line);
     /** Writes through a master; gives why it was refused. */
-    const put = async (key: string, master = 0): Promise<string> => {
+    const put = async (key: string, master = 0, sizeBytes = 400_000): Promise<string> => {
       const client = new EtcdClient(endpoints[master]!, tls, 8_000);
       try {
-        await client.call(rpcs.put, { key, value: "v".repeat(400_000) });
+        await client.call(rpcs.put, { key, value: "v".repeat(sizeBytes) });
         return "";
       } catch (error) {
         return String(error);
@@ -59,7 +59,12 @@ test("the quota is changed on running masters by the operator alone, and outlive
 
     const lowered = await kmmr("settings", "set", "quota=1MiB", ...of);
     assert.match(lowered.stdout, /^quota +1.0 MiB .*\n(.*\n)+changed once;/m, lowered.stderr);
-    for (const key of ["a", "b", "c"]) assert.equal(await put(key), "");
+    for (const key of ["a", "b"]) assert.equal(await put(key), "");
+    assert.equal(await put("little", 0, 80_000), "");
+    const doctor = await kmmr("doctor", ...of);
+    assert.match(doctor.stdout, /^m1: [89]\d % of the quota are used/m);
+    assert.equal(doctor.code, 1);
+    assert.equal(await put("c"), "");
     assert.match(await put("d"), /database space exceeded/);
 
     const key = join(strange, "another.key");

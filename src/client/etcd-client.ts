@@ -308,20 +308,34 @@ export class EtcdClient {
     return this.#isWell("/health?exclude=NOSPACE");
   }
 
-  #isWell(path: string): Promise<boolean> {
+  /** What Prometheus would read; empty where it gives none. */
+  async metrics(): Promise<string> {
+    return (await this.#page("/metrics")) ?? "";
+  }
+
+  async #isWell(path: string): Promise<boolean> {
+    return (await this.#page(path)) !== undefined;
+  }
+
+  /** Undefined unless all of it comes in time, with status 200. */
+  #page(path: string): Promise<string | undefined> {
     const get = this.endpoint.startsWith("https:") ? httpsGet : httpGet;
     return new Promise((resolve) => {
       const options = { ...this.#tls, signal: AbortSignal.timeout(Math.ceil(this.timeoutMs)), agent: false };
       const request = get(`${this.endpoint}${path}`, options, (response) => {
-        response.resume();
-        response.on("end", () => resolve(response.statusCode === 200));
-        response.on("error", () => resolve(false));
+        let text = "";
+        response.setEncoding("utf8").on("data", (part: string) => {
+          text += part;
+          if (text.length > RESPONSE_LIMIT_BYTES) request.destroy(new Error("the answer is too large"));
+        });
+        response.on("end", () => resolve(response.statusCode === 200 ? text : undefined));
+        response.on("error", () => resolve(undefined));
       });
-      request.on("error", () => resolve(false));
+      request.on("error", () => resolve(undefined));
       // After status 101 there is neither a response nor an error.
       request.on("upgrade", (_, socket) => {
         socket.destroy();
-        resolve(false);
+        resolve(undefined);
       });
     });
   }
