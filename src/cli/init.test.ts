@@ -11,6 +11,7 @@ import { loadConfig } from "../node/config.ts";
 import { consensusOptionsOf, parseGenesis } from "../node/genesis.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { initCommand } from "./init.ts";
+import { partyCommand } from "./party.ts";
 
 const KMMR = join(import.meta.dirname, "../../bin/kmmr.js");
 
@@ -130,6 +131,19 @@ test("what is written for kubeadm, Helm and kustomize is of this cluster", async
     ["PodDisruptionBudget kmmr", ...masters.flatMap((name) => [`Service ${name}`, `StatefulSet ${name}`])],
   );
   assert.match(manifests, /image: own:1.*memory: 3636Mi/s);
+});
+
+test("the unit of a party's master allows the memory for the cluster's quota", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-init-test-"));
+  context.after(() => rmSync(folder, { recursive: true }));
+  context.mock.method(console, "log", () => {});
+  await refusal("--masters=a,b,c,d", `--out=${folder}/cluster`, "--quota-mib=4096", "--output=json");
+  const memoryOf = async (name: string, ...more: string[]) => {
+    const all = [`--join=${folder}/cluster/a/genesis.json`, `--out=${folder}/own`, "--write=systemd"];
+    await partyCommand().parseAsync(["new", name, ...all, ...more], { from: "user" });
+    return /^MemoryMax=(.*)$/m.exec(readFileSync(join(folder, "own", name, "kmmr.service"), "utf8"))?.[1];
+  };
+  assert.deepEqual([await memoryOf("e"), await memoryOf("f", "--quota-mib=1024")], ["6656M", "3584M"]);
 });
 
 test("the genesis says how far agreed time may be bent", async (context) => {

@@ -256,6 +256,13 @@ test("a new master keeps its keys after a refusal: who refused has the signed ch
   assert.ok(existsSync(join(cluster, "m6", "identity.key")));
 });
 
+test("a new master may take the memory for the quota in force, though the first master names a small one", async (context) => {
+  const naming = (dbSizeQuota: number) => ({ status: () => ({ dbSizeQuota }), changeMembers: () => "no" });
+  const args = ["add", "m7=10.0.0.7", "--write", "systemd"];
+  await assert.rejects(run(context, memberCommand(), args, naming(2 ** 20), naming(2 ** 33)), /: no/);
+  assert.match(readFileSync(join(cluster, "m7", "kmmr.service"), "utf8"), /^MemoryMax=1\d{4}M$/m);
+});
+
 test("no result is chosen by answering under the name of another master", async (context) => {
   const saying = (digit: string) => ({
     execution: () => ({ name: "m2", instance: 9, hash: digit.repeat(32), same: ["m3"], other: ["m1", "m4"] }),

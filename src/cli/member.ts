@@ -32,9 +32,9 @@ import { integerOption, type OutputFormat, outputOption, withExamples } from "./
 import { readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
 import {
+  laterServicesOf,
   metricsPortOf,
   type ServiceOptions,
-  servicesOf,
   startCommands,
   withServiceOptions,
 } from "./service-options.ts";
@@ -183,7 +183,7 @@ async function bringIn(
   ]);
   const authority = readAuthority(join(cluster, AUTHORITY_FOLDER), "ca", readPassphrase);
   const view = formatChange(signed, readChange(signed.change, current).says, current.changes);
-  const services = servicesOf(options, { quotaBytes: genesis.quotaBytes, masters: staying.length + 1 });
+  const services = await laterServicesOf(options, genesis, staying.length + 1);
   await writeMaster(cluster, { master, keys, genesis, authority, clientTls, isLater: true, view, services });
   const folder = join(cluster, name);
   try {

@@ -8,12 +8,12 @@ import { Command } from "commander";
 import { equalBytes } from "../base/bytes.ts";
 import { CARD_ENDING, memberFingerprint, writePartyMaster } from "../node/cards.ts";
 import { type FiledChange, formatChange, parseChange } from "../node/change-file.ts";
-import { parseGenesis } from "../node/genesis.ts";
+import { beginningOf, parseGenesis } from "../node/genesis.ts";
 import { signatoriesFor } from "../node/view-chain.ts";
 import { joined } from "../replica/signed-change.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { deploymentOf, type MasterOptions, type NamedHost, parseMaster, withMasterOptions } from "./init.ts";
-import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
+import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
 import { shellWord } from "./shell-word.ts";
@@ -33,6 +33,7 @@ import { type TargetOptions, withTargetOptions } from "./target.ts";
 interface NewOptions extends MasterOptions {
   readonly out: string;
   readonly join?: string;
+  readonly quotaMib?: number;
   readonly output: OutputFormat;
 }
 
@@ -45,7 +46,8 @@ async function makeMaster(host: NamedHost, options: NewOptions): Promise<void> {
     throw new CommandError(`${folder} is there already: keys are never overwritten`, ExitCode.usage);
   }
   const genesis = options.join === undefined ? undefined : readAs("--join ", options.join, parseGenesis);
-  const { masters, ...deployment } = deploymentOf([host], options);
+  const ofGenesis = genesis && { quotaMib: beginningOf(genesis).settings.quotaBytes / 2 ** 20 };
+  const { masters, ...deployment } = deploymentOf([host], { ...ofGenesis, ...options });
   const fingerprint = memberFingerprint(
     await writePartyMaster(out, masters[0]!, deployment, genesis, readPassphrase),
   );
@@ -141,7 +143,12 @@ export function partyCommand(): Command {
     .description("make the keys and the folder of one of your masters, and its card for the other parties")
     .argument("<master>", "HOST or NAME=HOST, with PARTY/ before it where you have several", parseMaster)
     .requiredOption("--out <folder>", "for all that is yours: the first time a new one")
-    .option("--join <genesis>", "genesis.json of the cluster that it joins, where that runs already");
+    .option("--join <genesis>", "genesis.json of the cluster that it joins, where that runs already")
+    .option(
+      "--quota-mib <mib>",
+      "the cluster's quota, for the memory that --write allows (default: that in the genesis, or 2048)",
+      integerOption(1, 2 ** 20),
+    );
   withMasterOptions(newCommand).addOption(outputOption()).action(makeMaster);
   const showCommand = new Command("show")
     .description("say what a change does that another operator has signed")

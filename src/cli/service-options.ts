@@ -1,6 +1,8 @@
 /** Options of the commands that make masters: with what each is started on its host. */
 import { type Command, InvalidArgumentError } from "commander";
+import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { packageVersion } from "../gateway/package-version.ts";
+import { beginningOf, type Genesis } from "../node/genesis.ts";
 import {
   dataFolderOf,
   HOST_FOLDER,
@@ -11,7 +13,10 @@ import {
   type ServiceKind,
   type Services,
 } from "../node/services.ts";
+import { SETTINGS } from "../replica/settings.ts";
+import { askEach } from "./call-any.ts";
 import { integerOption } from "./output-option.ts";
+import type { TargetOptions } from "./target.ts";
 
 /** Where kubeadm's etcd has its own. */
 const METRICS_PORT = 2381;
@@ -61,6 +66,22 @@ export function servicesOf(
   cluster: Pick<Services, "quotaBytes" | "masters">,
 ): Services | undefined {
   return write === undefined ? undefined : { kinds: write, image, ...cluster };
+}
+
+/**
+ * The same for a master that comes later, when the quota may have been raised. The largest one that is named counts: too much memory
+ * allowed harms nobody, and with too little a liar could have the new master killed.
+ */
+export async function laterServicesOf(
+  options: ServiceOptions & TargetOptions,
+  genesis: Genesis,
+  masters: number,
+): Promise<Services | undefined> {
+  if (options.write === undefined) return undefined;
+  const { answers } = await askEach(options, (client) => client.call(rpcs.status, {}));
+  const named = [...answers.values()].map(({ dbSizeQuota = 0 }) => dbSizeQuota);
+  const largest = Math.max(beginningOf(genesis).settings.quotaBytes, ...named);
+  return servicesOf(options, { quotaBytes: Math.min(largest, SETTINGS.quotaBytes.max), masters });
 }
 
 /** The commands that start a master on its host, once its files lie there. */
