@@ -111,9 +111,10 @@ async function run(
   return log.mock.calls.map((call) => call.arguments[0]).join("\n");
 }
 
-function without(gone: string, saidBy = [0, 1]): Answers {
+function without(gone: string, saidBy = [0, 1], staysAsLearner = false): Answers {
   const { clusterId, viewId, digest: previous } = begin.membership;
   const members = begin.members.filter(({ name }) => name !== gone);
+  if (staysAsLearner) members.push({ ...begin.members.find(({ name }) => name === gone)!, isLearner: true });
   const change = encodeViewChange({ ...begin, clusterId, viewId: viewId + 1, previous, members });
   const { signature } = signedBy(operatorSigner({ cluster }), signatoriesFor(begin, change), { change });
   const statement = successorStatement(previous, nextView(begin, { change, signature }).membership.digest);
@@ -164,6 +165,11 @@ test("a recovery takes a change that was signed, and may never have come, on the
   await assert.rejects(recovery(context, [], liar, {}), /never have come.*--trust-view 2/s);
   assert.match(await recovery(context, ["--trust-view", "2"], liar, {}), /go on: m1, m2, m3, m4\n/);
   assert.match(await recovery(context, [], liar, without("m5"), liar), /go on: m1, m2, m3, m4\n/);
+});
+
+test("a recovery names the learners that it leaves behind", async (context) => {
+  const said = await recovery(context, [], without("m5", [0, 1], true));
+  assert.match(said, /go on: m1, m2, m3, m4\n.*Learner m5 does not go on. Stop it/s);
 });
 
 test("a convicted master gives no state to a recovery, and a slandered one does", async (context) => {

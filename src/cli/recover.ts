@@ -139,6 +139,7 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
     const newest = Math.max(...[best, ...others].map(({ lastDecided }) => lastDecided));
     const missing = newest - best.lastExecuted;
     const isShort = needsOthers(signatories, signed);
+    const learners = current.members.filter(({ isLearner }) => isLearner).map(({ name }) => name);
     if (options.output === "json") {
       const { name: from, revision } = best;
       console.log(
@@ -149,6 +150,7 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
           missing,
           compared,
           confirmedBy,
+          learners,
           quotaBytes,
           warnings,
           needsOthers: isShort,
@@ -170,6 +172,10 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
       `Masters that go on: ${next.members.map(({ name }) => name).join(", ")}`,
       `Operators, of whom ${next.operators.needed} sign: ${next.operators.publicKeys.map(toHex).join(", ")}`,
       `Quota: ${formatSize(quotaBytes)}`,
+      ...learners.map(
+        (name) =>
+          `Learner ${name} does not go on. Stop it in step 1: it would go on to show the old state. After step 4 make another: kmmr member add NAME=HOST --learner`,
+      ),
       ...warnings,
     );
     console.log(`${folder} has all that ${best.name} knows, up to revision ${best.revision}.
@@ -177,7 +183,7 @@ ${words.map((line) => `${printable(line)}\n`).join("")}
 What may be lost: writes of the last moments that only the lost masters had, though clients were told that they are done.${
       missing > 0 ? `\nOf at least ${missing} instances it is known that they are missing.` : ""
     } Nobody can say which.
-Not kept: learners, settings other than the quota, and which party a key or a lease belongs to.
+Not kept: which party a key or a lease belongs to, and max-txn-ops: if you had raised that, do it again after step 4 (kmmr settings set).
 A newer backup may have more: kmmr backup verify says up to which revision. If so, begin with that (kmmr restore).
 
 To go on with this:
