@@ -102,7 +102,7 @@ test("an etcd that only its master reaches, and that comes back where a loss of 
   assert.ok(warnings.length > 0);
 });
 
-test("a key that is changed in that etcd is named and mended: in its file, or while the masters write nothing", {
+test("a key that is changed in that etcd is named and mended: in its file, or while the masters write nothing; so is a compaction", {
   skip,
 }, async (context) => {
   const folder = mkdtempSync(join(tmpdir(), "kmmr-mirror-"));
@@ -117,11 +117,11 @@ test("a key that is changed in that etcd is named and mended: in its file, or wh
       ...{ program: etcd!, folder, store: () => store },
       logger: { info: () => {}, warn: (_, fields) => reasons.push(fields?.why) },
     });
-  const [first, second] = [newMirror(), newMirror()];
+  const [first, second, third] = [newMirror(), newMirror(), newMirror()];
   const beside = new EtcdClient(`unix://${join(folder, "client.sock")}`, {}, 20_000);
   context.after(async () => {
     beside.close();
-    await Promise.all([first.stop(), second.stop()]);
+    await Promise.all([first.stop(), second.stop(), third.stop()]);
     rmSync(folder, { recursive: true });
   });
   const follows = async (mirror: Mirror, after?: string) => {
@@ -141,6 +141,11 @@ test("a key that is changed in that etcd is named and mended: in its file, or wh
   writeFileSync(file, readFileSync(file, "latin1").replaceAll("honest55", "forged55"), "latin1");
   second.start();
   await follows(second, "it differs: key55");
+
+  await beside.call(rpcs.compact, { revision: 20, physical: true });
+  await second.stop();
+  third.start();
+  await follows(third, "somebody else has compacted it");
 });
 
 test("an etcd beside a master has the same revisions, leases and compactions, and is mended when somebody writes there", {

@@ -282,6 +282,8 @@ export class Mirror {
       if (this.#isStopped) return;
     }
     const { hash = 0, compact_revision: compacted = 0 } = await client.call(rpcs.hashKv, { revision });
+    // The hashes could not be compared until the masters compact as far, which may be never.
+    if (compacted > own.value.compactRevision) throw new MadeAnew("somebody else has compacted it");
     if (compacted !== own.value.compactRevision || hash === own.value.hash) return;
     const keys = await differingKeys(client, store, revision);
     throw new MadeAnew(`it differs: ${keys.length === 0 ? "in its history" : keys.join(", ")}`);
