@@ -16,6 +16,8 @@ tests:
       - { series: 'kmmr_link_up{job="kmmr", instance="a", member="m6"}', values: "1x20 0x20" }
       - { series: 'kmmr_link_up{job="kmmr", instance="b", member="m6"}', values: "1x20 0x20" }
       - { series: 'kmmr_serving{job="kmmr", instance="a"}', values: "1x40" }
+      - { series: 'etcd_server_has_leader{job="kmmr", instance="a"}', values: "1x40" }
+      - { series: 'up{job="kmmr", instance="a"}', values: "1x40" }
     alert_rule_test:
       - eval_time: 4m
         alertname: KmmrMasterCaught
@@ -55,6 +57,8 @@ tests:
       - { series: 'kmmr_serving{job="kmmr", instance="b"}', values: "0x10" }
       - { series: 'kmmr_serving{job="kmmr", instance="l"}', values: "1x10" }
       - { series: 'etcd_server_is_learner{job="kmmr", instance="l"}', values: "1x10" }
+      - { series: 'etcd_server_has_leader{job="kmmr", instance="l"}', values: "1x10" }
+      - { series: 'up{job="kmmr", instance="a"}', values: "1x10" }
     alert_rule_test:
       - eval_time: 1m
         alertname: KmmrNoWrites
@@ -63,6 +67,24 @@ tests:
             exp_annotations:
               summary: No master serves
               description: "More masters are away than may be. Bring masters back: one is often enough."
+  - name: one cluster loses its quorum, all masters of another are down, and something else is down
+    interval: 15s
+    input_series:
+      - { series: 'up{job="few", instance="a"}', values: "1x60" }
+      - { series: 'kmmr_serving{job="few", instance="a"}', values: "1x60" }
+      - { series: 'etcd_server_has_leader{job="few", instance="a"}', values: "1x8 0x51" }
+      - { series: 'up{job="none", instance="a"}', values: "1x8 0x51" }
+      - { series: 'kmmr_serving{job="none", instance="a"}', values: "1x8 stale" }
+      - { series: 'etcd_server_has_leader{job="none", instance="a"}', values: "1x8 stale" }
+      - { series: 'up{job="other", instance="a"}', values: "0x60" }
+    alert_rule_test:
+      - { eval_time: 2m, alertname: KmmrNoWrites, exp_alerts: [] }
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="KmmrNoWrites", alertstate="firing"})
+        eval_time: 14m
+        exp_samples:
+          - { labels: '{job="few"}', value: 1 }
+          - { labels: '{job="none"}', value: 1 }
   - name: certificates end
     interval: 1m
     input_series:

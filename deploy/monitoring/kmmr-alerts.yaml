@@ -11,7 +11,14 @@ groups:
           description: "kmmr evidence list says what it did. Take its machine for an intruder's, and replace it: kmmr member replace."
 
       - alert: KmmrNoWrites
-        expr: max by (job) (kmmr_serving unless on (job, instance) (etcd_server_is_learner == 1)) == 0
+        # A master without a quorum still serves what it has, but knows no leader. And where all are down, none says anything.
+        expr: |
+          count by (job) (up and on (job, instance) last_over_time(kmmr_serving[1d]))
+            unless
+          count by (job) (
+            (kmmr_serving == 1) and on (job, instance) (etcd_server_has_leader == 1)
+              unless on (job, instance) (etcd_server_is_learner == 1)
+          )
         for: 30s
         labels: { severity: critical }
         annotations:

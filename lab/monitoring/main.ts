@@ -1,16 +1,19 @@
 /**
  * `npm run monitoring`: a real Prometheus on a cluster, with the alerts and the board of deploy/monitoring. While all is well
- * each figure is there and no alert is; then a master dies and another one lies, and their alerts come. Needs Prometheus
- * (Debian: prometheus). Exits with 1 when something is missing.
+ * each figure is there and no alert is; then masters die until no quorum is left, come back, and one lies, and their alerts come.
+ * Needs Prometheus (Debian: prometheus). Exits with 1 when something is missing.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { Command } from "commander";
 import { parse } from "yaml";
 import { z } from "zod";
+import { integerOption } from "../../src/cli/output-option.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
+import { faultsTolerated } from "../../src/consensus/membership.ts";
 import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
 import { runKmmr } from "../clusters/command.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
@@ -34,6 +37,12 @@ const OF_THE_MACHINE: ReadonlySet<string> = new Set(["KmmrSlowDisk", "KmmrLeader
 const WARM_UP_MS = 20_000;
 const PATIENCE_MS = 30_000;
 
+const { members } = new Command("monitoring")
+  .description("Tries the alerts and the board in a real Prometheus, calm and in trouble.")
+  .option("--members <n>", "masters of the cluster", integerOption(4, 10), 4)
+  .parse()
+  .opts<{ members: number }>();
+
 let problems = 0;
 
 function report(what: string, isRight: boolean): void {
@@ -56,7 +65,7 @@ async function main(): Promise<void> {
   );
   const { panels } = boardSchema.parse(JSON.parse(readFileSync(join(folder, "kmmr-dashboard.json"), "utf8")));
   const scratch = temporaryFolder();
-  const cluster = await startCluster("kmmr", { members: 4, clientTls: false, folder: scratch });
+  const cluster = await startCluster("kmmr", { members, clientTls: false, folder: scratch });
   const prometheus = await Prometheus.start(cluster, join(scratch, "prometheus"), alertsFile);
   const endpoints = `--endpoints=${cluster.members.map(({ clientUrl }) => clientUrl).join(",")}`;
   const isRaised = async (alert: string): Promise<boolean> =>
@@ -82,12 +91,20 @@ async function main(): Promise<void> {
   }
 
   const [victim, liar] = cluster.members;
-  cluster.kill(victim!.name);
+  const f = faultsTolerated(members);
+  const dying = cluster.members.slice(0, f + 1).map(({ name }) => name);
+  for (const name of dying.slice(0, f)) cluster.kill(name);
   for (const alert of ["KmmrMasterAway", "KmmrNoFaultTolerated"]) {
-    report(`a master died: ${alert}`, await comes(() => isRaised(alert)));
+    report(`${f} of ${members} died: ${alert}`, await comes(() => isRaised(alert)));
   }
-  await cluster.restart(victim!.name);
-  report("it is back", await comes(async () => !(await isRaised("KmmrMasterAway"))));
+  await runKmmr(scratch, "put", "a", "2", endpoints, `--timeout=${PATIENCE_MS}`);
+  report("the others write: no KmmrNoWrites", await comes(async () => !(await isRaised("KmmrNoWrites"))));
+  cluster.kill(dying[f]!);
+  report("one more died: KmmrNoWrites", await comes(() => isRaised("KmmrNoWrites")));
+  for (const name of dying) await cluster.restart(name);
+  for (const alert of ["KmmrMasterAway", "KmmrNoWrites"]) {
+    report(`they are back: no ${alert}`, await comes(async () => !(await isRaised(alert))));
+  }
   await runKmmr(scratch, "demo", "lie", liar!.name, "false-state");
   const client = new EtcdClient(victim!.clientUrl, {}, PATIENCE_MS);
   const isOnRecord = await comes(async () => {
