@@ -38,6 +38,22 @@ test("a full store is freed in the order of the runbooks: compact, defragment, d
   }
 });
 
+test("the sizes that alerts hold against the quota reach it when puts are refused, and fall with a compaction", async (context) => {
+  const quotaBytes = 8_192;
+  const { backend, gateway } = await startGateway(context, { quotaBytes });
+  const partsOfQuota = async (): Promise<number[]> => {
+    const lines = (await gateway.registry.metrics()).matchAll(/^etcd_mvcc_db_total_size\w+ (\d+)$/gm);
+    return [...lines].map(([, bytes]) => Math.floor(Number(bytes) / quotaBytes));
+  };
+  while (backend.store.alarms().length === 0) {
+    assert.deepEqual(await partsOfQuota(), [0, 0]);
+    put(backend, "a", VALUE);
+  }
+  assert.deepEqual(await partsOfQuota(), [1, 1]);
+  backend.execute({ type: "compact", revision: backend.store.revision });
+  assert.deepEqual(await partsOfQuota(), [0, 0]);
+});
+
 test("what there is no way to do says so, with what to do instead", async (context) => {
   const { client } = await startGateway(context);
   for (const [rpc, words] of [

@@ -119,17 +119,15 @@ function registerState(registry: Registry, context: ServiceContext): void {
     "Current backend storage quota size in bytes.",
     () => backend.status().quotaBytes,
   );
+  // Alerts hold these against the quota, and ask for a defragmentation where they differ: the file has to do with neither.
+  for (const name of ["etcd_mvcc_db_total_size_in_bytes", "etcd_mvcc_db_total_size_in_use_in_bytes"]) {
+    gauge(registry, name, "Bytes that count for the quota.", () => backend.store.quotaUsedBytes);
+  }
   gauge(
     registry,
-    "etcd_mvcc_db_total_size_in_bytes",
-    "Total size of the underlying database physically allocated in bytes.",
+    "kmmr_state_file_bytes",
+    "Size of the file of the state, in which free room is used again.",
     () => backend.status().dbSizeBytes,
-  );
-  gauge(
-    registry,
-    "etcd_mvcc_db_total_size_in_use_in_bytes",
-    "Total size of the underlying database logically in use in bytes.",
-    () => backend.status().dbSizeInUseBytes,
   );
   gauge(
     registry,
