@@ -73,8 +73,10 @@ test("whoever has given their password does what their roles allow, and nothing 
     assert.deepEqual(await client.failure(path, request), NOBODY, path);
     assert.deepEqual(await client.failure(path, request, withToken("no.7")), BAD_TOKEN, path);
   }
-  assert.deepEqual(await client.failure(`${MAINTENANCE}/Status`), NOBODY);
-  assert.ok(await client.unary(`${MAINTENANCE}/Status`, {}, alice));
+  for (const path of [`${MAINTENANCE}/Status`, "/etcdserverpb.Cluster/MemberList"]) {
+    assert.deepEqual(await client.failure(path), NOBODY, path);
+    assert.ok(await client.unary(path, {}, alice));
+  }
   assert.deepEqual((await client.unary(`${AUTH}/UserGet`, { name: "alice" }, alice)).roles, ["k"]);
   const role = await client.unary(`${AUTH}/RoleGet`, { role: "k" }, alice);
   assert.deepEqual(role.perm, [{ permType: "READWRITE", key: "k", range_end: "l" }]);

@@ -54,6 +54,7 @@ export class ClusterService {
   #memberList(message: Buffer, call: UnaryCall): void {
     const { linearizable } = decodeMessage(rpcs.memberList.request, message);
     const reply = (): void => {
+      this.#context.access.toAsk(call);
       const members = this.#context.backend.members().map((member) => ({
         ID: member.id,
         name: member.name,
