@@ -75,6 +75,20 @@ test("one candidate leads, the next one after it, and whoever observes hears of 
   assert.deepEqual(await fail("Resign", {}), { code: 2, details: '"leader" field must be provided' });
 });
 
+test("a leader who proclaims without naming a lease does not lead for ever", async (context) => {
+  const { client } = await startGateway(context);
+  const { leader } = await client.unary(`${ELECTION}/Campaign`, { name, lease: await lease(client, "1") });
+  await client.unary(`${ELECTION}/Proclaim`, { leader: { key: leader.key, rev: leader.rev }, value: "b" });
+  const { kv } = await client.unary(`${ELECTION}/Leader`, { name });
+  assert.equal((await client.unary(`${LEASE}/LeaseTimeToLive`, { ID: kv.lease })).grantedTTL, "60");
+});
+
+test("a lease below zero has the key that etcd's clients make of it", async (context) => {
+  const { client } = await startGateway(context);
+  const { key } = await client.unary(`${LOCK}/Lock`, { name, lease: await lease(client, "-26") });
+  assert.equal(key, "it/-1a");
+});
+
 async function start(context: TestContext) {
   const fixture = await startGateway(context);
   const { client, backend } = fixture;

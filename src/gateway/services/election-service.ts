@@ -7,7 +7,7 @@ import { rpcs } from "../messages/etcd-api.ts";
 import { unary } from "./context.ts";
 import { answerWith, complaint, InnerClient } from "./inner-client.ts";
 import { observing } from "./observation.ts";
-import { first, isAsItWas, prefixOf, takePlace, waitForTurn, waitingSizeBytes } from "./queue.ts";
+import { first, isAsItWas, leaseOrNew, prefixOf, takePlace, waitForTurn, waitingSizeBytes } from "./queue.ts";
 
 const { campaign, proclaim, leader, resign } = electionRpcs;
 
@@ -47,7 +47,8 @@ async function stand(client: InnerClient, name: string, lease: bigint, value: st
 }
 
 async function changeValue(client: InnerClient, own: LeaderKey | undefined, value: string): Promise<Buffer> {
-  const { key = "", lease = 0n } = present(own);
+  const { key = "", lease: brought = 0n } = present(own);
+  const lease = await leaseOrNew(client, brought);
   const { header, succeeded } = await client.ask(rpcs.txn, {
     compare: [isAsItWas(own!)],
     success: [{ request_put: { key, value, lease } }],

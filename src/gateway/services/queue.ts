@@ -51,15 +51,17 @@ export async function takePlace(
   lease: bigint,
   value: string,
 ): Promise<Place> {
-  const own = lease === 0n ? await grantLease(client) : lease;
-  const key = `${prefixOf(name)}${BigInt.asUintN(64, own).toString(16)}`;
+  const own = await leaseOrNew(client, lease);
+  const key = `${prefixOf(name)}${own.toString(16)}`;
   // No transaction with a put in each branch: the value would count twice against the size of a request.
   const { header, prev_kv: there } = await client.ask(rpcs.put, { key, value, lease: own, prev_kv: true });
   const revision = there?.create_revision ?? header?.revision ?? 0;
   return { key, lease: own, revision, header: header!, isTakenOver: there !== undefined };
 }
 
-async function grantLease(client: InnerClient): Promise<bigint> {
+/** A place without a lease would keep all others waiting for ever: who brings none gets one. */
+export async function leaseOrNew(client: InnerClient, lease: bigint): Promise<bigint> {
+  if (lease !== 0n) return lease;
   const { ID } = await client.ask(rpcs.leaseGrant, { TTL: LEASE_TTL_SECONDS });
   if (ID === undefined) throw complaint("no lease was granted");
   return ID;
