@@ -330,7 +330,7 @@ export class Listener {
           if (stream.closed) return;
           if (head.sizeBytes > HEADER_LIST_SIZE_BYTES_MAX) refuse(stream, HEADERS_TOO_LONG, 431);
           else if (type === GRPC || isGrpc(type)) this.#options.onGrpc(connection, stream, head);
-          else if (type.startsWith(GRPC)) refuse(stream, notGrpc(type), 415);
+          else if (type.startsWith(GRPC) || isForGrpc(socket, head)) refuse(stream, notGrpc(type), 415);
           else if (isJsonPath(head.path)) {
             this.#options.onJson(new Http2Exchange(connection, stream, head, this.#options.onFault));
           } else this.#answerHttp2(stream, head);
@@ -372,7 +372,12 @@ function isGrpc(contentType: string): boolean {
   return contentType.startsWith(GRPC) && (next === "+" || next === ";");
 }
 
-/** What grpc-go says about a content type that only begins like gRPC's. */
+/** Whether it names a service, on a port without TLS: with TLS etcd goes by the content type alone. */
+function isForGrpc(socket: net.Socket, { path }: RequestHead): boolean {
+  return !(socket instanceof tls.TLSSocket) && /^\/\w+\./.test(path);
+}
+
+/** What grpc-go says about a content type that is not gRPC's. */
 function notGrpc(contentType: string): GrpcStatus {
   const message = `invalid gRPC request content-type ${JSON.stringify(contentType)}`;
   return { code: GrpcCode.invalidArgument, message };

@@ -176,7 +176,13 @@ test("calls whose time is over, or no time, are not executed", async (context) =
 test("other content types and methods of HTTP are not executed", async (context) => {
   const fixture = await start(context);
   const { call } = fixture;
-  for (const type of ["application/grpc-web", "application/grpcx", "application/grpc-web+proto"]) {
+  for (const type of [
+    "application/grpc-web",
+    "application/grpcx",
+    "application/grpc-web+proto",
+    "application/json",
+    "text/plain",
+  ]) {
     assert.deepEqual(shown(await call(`${KV}/Put`, frame(putBytes("typed")), { "content-type": type })), [
       415,
       "3",
@@ -194,6 +200,19 @@ test("other content types and methods of HTTP are not executed", async (context)
   for (const type of ["application/grpc+proto", "application/grpc;charset=utf-8"]) {
     assert.equal((await call(`${KV}/Put`, frame(putBytes("ok")), { "content-type": type })).grpc, "0");
   }
+});
+
+test("binary metadata has to be base64, with its padding or without", async (context) => {
+  const fixture = await start(context);
+  const put = (key: string, value: string) =>
+    fixture.call(`${KV}/Put`, frame(putBytes(key)), { "x-bin": value });
+  for (const value of ["YQ", "YQ==", "YWI=", "+/+/"])
+    assert.equal((await put("good", value)).grpc, "0", value);
+  for (const value of ["a!aa", "Y", "YQ=", "Y===", "YQ=a"]) {
+    const text = `malformed binary metadata "${value}" in header "x-bin": illegal base64 data`;
+    assert.deepEqual(shown(await put("bad", value)), [400, "13", text]);
+  }
+  await assertAbsent(fixture, "bad");
 });
 
 test("headers that HTTP/2 forbids end their stream", async (context) => {

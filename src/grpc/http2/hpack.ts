@@ -23,6 +23,8 @@ export interface RequestHead {
   token: string | undefined;
   /** Metadata `kmmr-request`: of a client that sends the same to several servers. */
   requestName: string | undefined;
+  /** Metadata whose name ends in `-bin` and whose value is no base64. */
+  undecodable: { readonly name: string; readonly value: string } | undefined;
   /** A field that HTTP/2 forbids: the request has to be refused as a breach of the protocol. */
   malformed: boolean;
   /** Size as HTTP/2 counts it: 32 bytes more than the text for each field. */
@@ -57,11 +59,14 @@ interface FieldKind {
   readonly apply: Apply | undefined;
   /** 0 of a field that may stand anywhere, else the bit of those that must not have been seen before. */
   readonly bit: number;
+  readonly isBinary: boolean;
 }
 
 interface Field extends FieldKind {
   readonly value: string;
   readonly sizeBytes: number;
+  /** Found out once: a field of the table may be named again and again, by one byte each time. */
+  readonly isUndecodable: boolean;
 }
 
 const FORBIDDEN_BIT = 1;
@@ -83,13 +88,20 @@ const LOWER_CASE_TOKEN = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/;
 function kindOf(name: string): FieldKind {
   const apply = APPLY.get(name);
   const pseudo = PSEUDO_BITS.get(name);
-  if (pseudo !== undefined) return { name, apply, bit: pseudo };
+  if (pseudo !== undefined) return { name, apply, bit: pseudo, isBinary: false };
   const allowed = apply !== undefined || (LOWER_CASE_TOKEN.test(name) && !OF_CONNECTIONS.has(name));
-  return { name, apply, bit: allowed ? 0 : FORBIDDEN_BIT };
+  return { name, apply, bit: allowed ? 0 : FORBIDDEN_BIT, isBinary: name.endsWith("-bin") };
 }
 
-function field({ name, apply, bit }: FieldKind, value: string): Field {
-  return { name, value, sizeBytes: name.length + value.length + 32, apply, bit };
+/** With its padding or without. */
+function isBase64(text: string): boolean {
+  const rest = text.length % 4;
+  return /^[A-Za-z0-9+/]*={0,2}$/.test(text) && (text.endsWith("=") ? rest === 0 : rest !== 1);
+}
+
+function field({ name, apply, bit, isBinary }: FieldKind, value: string): Field {
+  const isUndecodable = isBinary && !isBase64(value);
+  return { name, value, sizeBytes: name.length + value.length + 32, apply, bit, isBinary, isUndecodable };
 }
 
 const STATIC_FIELDS: readonly Field[] = STATIC_TABLE.map(([name, value]) => field(kindOf(name), value));
@@ -124,6 +136,7 @@ export class HeaderDecoder {
       hasLeader: undefined,
       token: undefined,
       requestName: undefined,
+      undecodable: undefined,
       malformed: false,
       sizeBytes: 0,
     };
@@ -140,6 +153,7 @@ export class HeaderDecoder {
       const next = this.#field(first);
       head.sizeBytes += next.sizeBytes;
       next.apply?.(head, next.value);
+      if (next.isUndecodable) head.undecodable = next;
       if (next.bit === 0) seenBits = ALL_BITS;
       else if ((seenBits & next.bit) !== 0) head.malformed = true;
       else seenBits |= next.bit;

@@ -43,6 +43,12 @@ export class Dispatcher {
       refuse(stream, { code: GrpcCode.internal, message }, 400);
       return;
     }
+    if (head.undecodable !== undefined) {
+      const { name, value } = head.undecodable;
+      const message = `malformed binary metadata ${JSON.stringify(value)} in header "${name}": illegal base64 data`;
+      refuse(stream, { code: GrpcCode.internal, message }, 400);
+      return;
+    }
     if (head.method !== "POST") {
       const verb = JSON.stringify(head.method);
       const message = `Received a HEADERS frame with :method ${verb} which should be POST`;
