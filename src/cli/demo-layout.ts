@@ -73,7 +73,7 @@ export interface PrepareOptions {
   readonly readMode: "fenced" | "ordered";
   readonly logLevel: "debug" | "info" | "warn" | "error";
   /** Further keys of all masters' configs, with their values. */
-  readonly set?: ReadonlyMap<string, string>;
+  readonly set?: ReadonlyMap<string, string> | undefined;
 }
 
 /** Listens on a port to see that it is free; 0 takes any. */

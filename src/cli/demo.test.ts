@@ -213,6 +213,7 @@ test("wrong use ends with exit code 2 and says what is possible", async () => {
     [["demo", "--client-tls", "perhaps"], /Allowed choices are on, off[\s\S]*\(kmmr demo --help shows/],
     [["demo", "--ephemeral", "--set", "limits.nothing=1"], /--set limits\.nothing: unknown key/],
     [["demo", "--set", "nothing"], /Write KEY=VALUE/],
+    [["demo", "--set", "quota=1"], /"1" is no quota/],
     [["demo", "kill"], /missing required argument 'masters'[\s\S]*\(kmmr demo kill --help shows/],
     [
       ["demo", "--ephemeral", "--client-port-base", "7000", "--peer-port-base", "7003"],

@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { Command, InvalidArgumentError, Option } from "commander";
+import { Command, Option } from "commander";
 import { MIN_MEMBERS } from "../consensus/membership.ts";
 import { FolderError, makeFolder } from "../node/folder.ts";
 import { LockedError, lockFolder, type ProcessLock } from "../node/process-lock.ts";
@@ -13,6 +13,7 @@ import { askDemo, type ControlRequest, DEMO_COMMANDS, type DemoCommandName, ways
 import { type DemoLayout, isUnused, prepareDemo, removeDemo } from "./demo-layout.ts";
 import { DemoPage } from "./demo-page.ts";
 import { DemoScreen } from "./demo-screen.ts";
+import { addSetting, applySettings, type DemoSettings } from "./demo-settings.ts";
 import { defaultDemoFolder, EPHEMERAL_PREFIX, findRunningDemo } from "./demo-state.ts";
 import { DemoSupervisor } from "./demo-supervisor.ts";
 import { demoBanner } from "./demo-table.ts";
@@ -38,7 +39,7 @@ interface DemoOptions {
   readonly new?: boolean;
   readonly restore?: string;
   readonly clientTls: "on" | "off";
-  readonly set?: ReadonlyMap<string, string>;
+  readonly set?: DemoSettings;
   readonly clientPortBase?: number;
   readonly peerPortBase?: number;
   readonly readMode: "fenced" | "ordered";
@@ -184,7 +185,7 @@ async function runDemo(options: DemoOptions): Promise<void> {
   let failure: unknown;
   try {
     if (options.new === true) removeDemo(folder);
-    const layout = await prepareDemo({ ...options, folder, command: ownCommand() });
+    const layout = await prepareDemo({ ...options, set: options.set?.config, folder, command: ownCommand() });
     if (options.restore !== undefined) await restoreDemo(layout, options.restore);
     if (options.output === "table") process.stdout.write(`Starting ${layout.masters.length} masters ...\n`);
     const announce = (text: string) => {
@@ -192,7 +193,7 @@ async function runDemo(options: DemoOptions): Promise<void> {
       watch?.disturbed();
     };
     supervisor = new DemoSupervisor({ layout, ephemeral, announce });
-    const starting = supervisor.start();
+    const starting = supervisor.start().then(() => applySettings(folder, options.set));
     // Told to end while it starts: `stop` makes `starting` fail, which is then of no interest.
     starting.catch(() => {});
     const early = await Promise.race([starting, ended]);
@@ -309,17 +310,6 @@ function controlCommand(name: DemoCommandName): Command {
   ]);
 }
 
-function addSetting(
-  text: string,
-  before: ReadonlyMap<string, string> = new Map(),
-): ReadonlyMap<string, string> {
-  const [, key, value] = /^([\w.]+)=(.+)$/.exec(text) ?? [];
-  if (key === undefined || value === undefined) {
-    throw new InvalidArgumentError("Write KEY=VALUE, as limits.requestTimeoutMs=3000.");
-  }
-  return new Map([...before, [key, value]]);
-}
-
 /** The `demo` command and its own commands. */
 export function demoCommand(): Command {
   const port = integerOption(1, 65_000);
@@ -370,7 +360,7 @@ export function demoCommand(): Command {
     )
     .option(
       "--set <key=value>",
-      "a key of docs/configuration.md for all masters, as limits.progressNotifyIntervalMs=1000; may come again",
+      "a key or setting of docs/configuration.md, as limits.progressNotifyIntervalMs=1000 or quota=8MiB; may come again",
       addSetting,
     )
     .addOption(outputOption())

@@ -44,7 +44,12 @@ function shownValue(name: SettingName, value: number): string {
   return name === "quotaBytes" ? formatSize(value) : String(value);
 }
 
-type Changes = Partial<Record<SettingName, number>>;
+export type Changes = Partial<Record<SettingName, number>>;
+
+/** Whether people write a setting of the cluster so. */
+export function isSetting(shown: string): boolean {
+  return SETTING_NAMES.some((name) => SHOWN[name].name === shown);
+}
 
 /** Reads one `NAME=VALUE` on top of those before it. */
 export function parseChange(text: string, before: Changes = {}): Changes {
@@ -133,7 +138,8 @@ async function agreedBasis(options: TargetOptions) {
   );
 }
 
-async function set(values: Changes, options: SetOptions): Promise<void> {
+/** Gives the settings that are in force now; undefined where it was handed on, for other operators to sign. */
+export async function changeSettings(values: Changes, options: SetOptions): Promise<Answer | undefined> {
   const signer = operatorSigner(options);
   const { clusterId, version, keys, needed } = await agreedBasis(options);
   const change = encodeSettingsChange({ clusterId, version: version + 1, values });
@@ -143,9 +149,14 @@ async function set(values: Changes, options: SetOptions): Promise<void> {
   if (needsOthers(signatories, signed)) {
     const changes = await askViews(options);
     handOn(signatories, signed, { changes, operators, members: [] }, options.output);
-    return;
+    return undefined;
   }
-  print(await submitChange(options, signed), options.output);
+  return await submitChange(options, signed);
+}
+
+async function set(values: Changes, options: SetOptions): Promise<void> {
+  const answer = await changeSettings(values, options);
+  if (answer !== undefined) print(answer, options.output);
 }
 
 /** The `settings` command. */

@@ -1,4 +1,5 @@
 import { CLIENT_MESSAGE_SIZE_BYTES_MAX, REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
+import type { KeepAlive } from "../grpc/http2/keep-alive.ts";
 import { WASTE_LIMITS, type WasteLimits } from "../grpc/http2/waste.ts";
 import { NOISE_LIMITS, type NoiseLimits } from "./noisy-clients.ts";
 
@@ -32,6 +33,8 @@ export interface GatewayLimits {
   readonly noLeaderStreamTimeoutMs: number;
   /** A new connection has so long to say which protocol it speaks, and to finish the TLS handshake. */
   readonly handshakeTimeoutMs: number;
+  /** Pings to clients that say nothing. */
+  readonly keepAlive: KeepAlive;
   /** TLS that carries no data. */
   readonly noise: NoiseLimits;
   /** Frames of HTTP/2 that are of no use. */
@@ -57,6 +60,7 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   progressNotifyIntervalMs: 5_000,
   noLeaderStreamTimeoutMs: 3_000,
   handshakeTimeoutMs: 10_000,
+  keepAlive: { intervalMs: 7_200_000, timeoutMs: 20_000 },
   noise: NOISE_LIMITS,
   waste: WASTE_LIMITS,
 };

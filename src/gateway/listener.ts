@@ -9,6 +9,7 @@ import tls from "node:tls";
 import { Http2Connection } from "../grpc/http2/connection.ts";
 import { ErrorCode, PREFACE } from "../grpc/http2/constants.ts";
 import { encodeHeaders, type RequestHead } from "../grpc/http2/hpack.ts";
+import { keepAlive } from "../grpc/http2/keep-alive.ts";
 import type { Http2Stream } from "../grpc/http2/stream.ts";
 import { Waste } from "../grpc/http2/waste.ts";
 import type { ClientMemory, ConnectionMemory } from "../grpc/memory.ts";
@@ -340,6 +341,7 @@ export class Listener {
       },
     );
     this.#connections.add(connection);
+    keepAlive(socket, connection.sender, limits.keepAlive);
     if (socket instanceof tls.TLSSocket) socket.on("data", () => this.#noisy.read(socket));
   }
 

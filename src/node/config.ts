@@ -7,6 +7,7 @@ import { dirname, resolve } from "node:path";
 import { createSecureContext } from "node:tls";
 import { LineCounter, parseDocument } from "yaml";
 import { z } from "zod";
+import { REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { JWT_METHODS } from "../gateway/auth/jwt-methods.ts";
 import { INSPECTION_RATE_MIB } from "../replica/inspection.ts";
 import { type Address, isLoopback, parseAddress, parseEndpoint } from "./address.ts";
@@ -78,6 +79,11 @@ const limitsSchema = z.strictObject({
   checkMibPerSecond: z.number().min(0).max(1_024).default(INSPECTION_RATE_MIB),
   /** How often a watcher that asked for it hears how far it is while nothing happens. kube-apiservers wait for it. */
   progressNotifyIntervalMs: z.int().min(100).max(86_400_000).default(5_000),
+  /** etcd's --max-request-bytes. It can only be lowered: what all masters bear in one step is reckoned from it. */
+  maxRequestBytes: z.int().min(1).max(REQUEST_SIZE_BYTES_MAX).default(REQUEST_SIZE_BYTES_MAX),
+  /** etcd's --grpc-keepalive-interval and --grpc-keepalive-timeout (grpc/http2/keep-alive.ts). */
+  keepAliveIntervalMs: z.int().min(1_000).max(86_400_000).default(7_200_000),
+  keepAliveTimeoutMs: z.int().min(100).max(86_400_000).default(20_000),
 });
 
 const logSchema = z.strictObject({

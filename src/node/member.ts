@@ -6,7 +6,6 @@ import { MasterPage } from "../console/master-page.ts";
 import { ensureToken } from "../console/token.ts";
 import type { EarlyPort } from "../gateway/early-port.ts";
 import { Gateway } from "../gateway/gateway.ts";
-import { DEFAULT_LIMITS } from "../gateway/limits.ts";
 import type { SmallListener } from "../gateway/small-listener.ts";
 import { EXECUTION_RULES } from "../replica/cluster-state.ts";
 import type { TraceEvent } from "../replica/contract.ts";
@@ -25,6 +24,7 @@ import { claimDataFormat } from "./data-format.ts";
 import { doorSignatures } from "./door-signatures.ts";
 import { DurableLog } from "./durable-log.ts";
 import { useFirstStartMark } from "./first-start.ts";
+import { gatewayLimitsOf } from "./gateway-limits.ts";
 import { beginningOf, consensusOptionsOf } from "./genesis.ts";
 import { handOver } from "./hand-over.ts";
 import { HostLoop } from "./host-loop.ts";
@@ -37,7 +37,6 @@ import { type OpenedState, openState } from "./member-state.ts";
 import { Metrics } from "./metrics.ts";
 import { metricsListener } from "./metrics-listener.ts";
 import { lockMaster } from "./new-state.ts";
-import { clientConnectionsMax } from "./open-files.ts";
 import { PeerLinks } from "./peer-links.ts";
 import type { ProcessLock } from "./process-lock.ts";
 import { viewOf } from "./replica-view.ts";
@@ -198,12 +197,7 @@ export class Member {
       registry: this.#metrics.registry,
       tokens: readTokens(config),
       bcryptCost: config.bcryptCost,
-      limits: {
-        connectionsMax: Math.min(DEFAULT_LIMITS.connectionsMax, clientConnectionsMax()),
-        pendingRequestsPerClientMax: Math.ceil(config.limits.maxPendingRequests / 2),
-        clientMemorySizeBytesMax: config.limits.clientMemoryMib * 1024 * 1024,
-        progressNotifyIntervalMs: config.limits.progressNotifyIntervalMs,
-      },
+      limits: gatewayLimitsOf(config),
       logger: {
         warn: (details, message) => gatewayLog.warn(message, { ...details }),
         error: (details, message) => gatewayLog.error(message, { ...details }),
