@@ -5,7 +5,9 @@
  */
 import { CALLERS, drawAuthCall } from "./auth-generator.ts";
 import type { Operation, RevisionReference, SymbolicMessage } from "./operation.ts";
+import { QueueGenerator } from "./queue-generator.ts";
 import { RequestGenerator } from "./request-generator.ts";
+import { OWN_ANSWERS } from "./rpcs.ts";
 
 type Maker = (generator: Generator) => Operation;
 
@@ -27,6 +29,10 @@ const makers: { readonly [name: string]: readonly [number, Maker] } = {
   alarm: [0.2, (g) => g.call("alarm", { action: 0 })],
   hashKv: [0.5, (g) => g.call("hashKv", g.hashKv())],
   auth: [1.5, (g) => g.auth()],
+  queue: [2, (g) => g.queue()],
+  ownAnswer: [0.2, (g) => g.call(g.random.pick(OWN_ANSWERS), {})],
+  noMember: [0.1, (g) => g.call(g.random.pick(["memberRemove", "memberPromote"] as const), { ID: 7 })],
+  noMemberUpdate: [0.05, (g) => g.call("memberUpdate", { ID: 7, peerURLs: ["https://127.0.0.1:1"] })],
   big: [0.2, (g) => g.big()],
   watch: [2, (g) => g.watch()],
   watchCancel: [0.8, (g) => g.watchCancel()],
@@ -41,6 +47,7 @@ export class Generator extends RequestGenerator {
   #weights: readonly (readonly [number, Maker])[] = [];
   #weightSum = 0;
   #left = 0;
+  readonly #queues = new QueueGenerator();
 
   next(): Operation {
     if (this.#left === 0) this.#startEpoch();
@@ -75,6 +82,10 @@ export class Generator extends RequestGenerator {
   auth(): Operation {
     const { rpc, request } = drawAuthCall(this.random, this.key());
     return this.call(rpc, request);
+  }
+
+  queue(): Operation {
+    return this.call(...this.#queues.next(this.random));
   }
 
   /** Big values, requests above the limits, and deletes of many big values at once (watchers get fragments). */

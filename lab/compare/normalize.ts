@@ -19,6 +19,7 @@ export interface Perspective {
 
 const revisionFields = new Set([
   "revision",
+  "rev",
   "create_revision",
   "mod_revision",
   "compact_revision",

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { etcdBinaries, etcdMissingHint } from "../../src/cli/etcd-binaries.ts";
 import { ended, kmmrIn, startDemo } from "../../src/cli/testing/demo.ts";
@@ -113,6 +113,12 @@ test("a KmMR that begins with the snapshot of an etcd answers as that did, and i
     await cluster.stop();
   }
   await goOn(folder, "first.db", expected, "second.db");
+  const etcdutl = join(dirname(etcd!), "etcdutl");
+  const status = execFileSync(etcdutl, ["snapshot", "status", "second.db", "-w", "json"], {
+    cwd: folder,
+    encoding: "utf8",
+  });
+  assert.equal(JSON.parse(status).revision, expected.revision);
 
   // As the document has it, on the host of each master.
   const masters = [1, 2, 3, 4].map((i) => ({

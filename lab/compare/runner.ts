@@ -7,6 +7,7 @@ import { Coverage } from "./coverage.ts";
 import type { Message, Value } from "./message.ts";
 import { type Divergence, describe, firstDivergence, normalizeResponse } from "./normalize.ts";
 import { isLocal, isRead, type LeaseReference, type Operation, type SymbolicMessage } from "./operation.ts";
+import { type CallName, OWN_ANSWERS } from "./rpcs.ts";
 import type { Progress, Side } from "./side.ts";
 import { StreamPair } from "./watching.ts";
 
@@ -148,6 +149,7 @@ export class Runner {
       this.#sides.map((side, i) => side.call(member, rpc, requests[i]!, operation.as)),
     )) as unknown as Pair<Answer>;
     this.coverage.call(operation, requests[0]!, left);
+    if (left.ok && right.ok && OWN_ANSWERS.includes(rpc)) return;
     if (left.ok && right.ok && rpc === "leaseGrant") await this.#granted(operation.request, left, right);
     // A request that was refused need not have gone further than the door: that member may lag behind the last write.
     if (!isRead(operation) && left.ok && right.ok) this.#writer = member;
@@ -188,11 +190,13 @@ export class Runner {
   }
 
   /** Keeps in mind what later operations refer to. */
-  #learn(rpc: string, request: Message, message: Message): void {
+  #learn(rpc: CallName, request: Message, message: Message): void {
     const base = this.#sides[0].baseRevision;
     const revision = Number((message.header as Message).revision) - base;
     this.#progress.head = Math.max(this.#progress.head, revision);
     if (rpc === "put") this.#progress.keyRevisions.set(String(request.key), revision);
+    if (rpc === "campaign")
+      this.#progress.keyRevisions.set(String((message.leader as Message).key), revision);
     if (rpc === "compact") this.#progress.compacted = Number(request.revision) - base;
     if (rpc === "range") {
       for (const kv of (message.kvs ?? []) as Message[]) {
