@@ -88,8 +88,8 @@ test("nothing is well where the quota is nearly used, or a certificate ends soon
   const ahead = (usedBytes: number, end: number | string) =>
     troublesAhead(
       "m1",
-      `# HELP kmmr_quota_used_bytes What counts.
-kmmr_quota_used_bytes ${usedBytes}
+      `# HELP etcd_mvcc_db_total_size_in_use_in_bytes What counts.
+etcd_mvcc_db_total_size_in_use_in_bytes ${usedBytes}
 etcd_server_quota_backend_bytes 1000
 kmmr_certificate_end_timestamp_seconds ${end}
 `,

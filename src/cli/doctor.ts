@@ -76,7 +76,7 @@ const DAY_SECONDS = 24 * 60 * 60;
 export function troublesAhead(master: string, page: string, nowMs: number): Complaint[] {
   // Not a number where it is missing or +Inf, and then no comparison holds.
   const read = (name: string) => Number(new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1]);
-  const used = read("kmmr_quota_used_bytes") / read("etcd_server_quota_backend_bytes");
+  const used = read("etcd_mvcc_db_total_size_in_use_in_bytes") / read("etcd_server_quota_backend_bytes");
   const days = (read("kmmr_certificate_end_timestamp_seconds") - nowMs / 1000) / DAY_SECONDS;
   const troubles: Complaint[] = [];
   if (used > ALMOST_FULL) {

@@ -9,6 +9,7 @@ import tls from "node:tls";
 import { Http2Connection } from "../grpc/http2/connection.ts";
 import { ErrorCode, PREFACE } from "../grpc/http2/constants.ts";
 import { encodeHeaders, type RequestHead } from "../grpc/http2/hpack.ts";
+import { keepAlive } from "../grpc/http2/keep-alive.ts";
 import type { Http2Stream } from "../grpc/http2/stream.ts";
 import { Waste } from "../grpc/http2/waste.ts";
 import type { ClientMemory, ConnectionMemory } from "../grpc/memory.ts";
@@ -330,7 +331,7 @@ export class Listener {
           if (stream.closed) return;
           if (head.sizeBytes > HEADER_LIST_SIZE_BYTES_MAX) refuse(stream, HEADERS_TOO_LONG, 431);
           else if (type === GRPC || isGrpc(type)) this.#options.onGrpc(connection, stream, head);
-          else if (type.startsWith(GRPC)) refuse(stream, notGrpc(type), 415);
+          else if (type.startsWith(GRPC) || isForGrpc(socket, head)) refuse(stream, notGrpc(type), 415);
           else if (isJsonPath(head.path)) {
             this.#options.onJson(new Http2Exchange(connection, stream, head, this.#options.onFault));
           } else this.#answerHttp2(stream, head);
@@ -340,6 +341,7 @@ export class Listener {
       },
     );
     this.#connections.add(connection);
+    keepAlive(socket, connection.sender, limits.keepAlive);
     if (socket instanceof tls.TLSSocket) socket.on("data", () => this.#noisy.read(socket));
   }
 
@@ -372,7 +374,12 @@ function isGrpc(contentType: string): boolean {
   return contentType.startsWith(GRPC) && (next === "+" || next === ";");
 }
 
-/** What grpc-go says about a content type that only begins like gRPC's. */
+/** Whether it names a service, on a port without TLS: with TLS etcd goes by the content type alone. */
+function isForGrpc(socket: net.Socket, { path }: RequestHead): boolean {
+  return !(socket instanceof tls.TLSSocket) && /^\/\w+\./.test(path);
+}
+
+/** What grpc-go says about a content type that is not gRPC's. */
 function notGrpc(contentType: string): GrpcStatus {
   const message = `invalid gRPC request content-type ${JSON.stringify(contentType)}`;
   return { code: GrpcCode.invalidArgument, message };

@@ -108,6 +108,7 @@ export class ClusterService {
   }
 
   #list(call: UnaryCall): void {
+    this.#context.access.toAsk(call);
     const members = this.#context.backend.members().map((member) => ({
       ID: member.id,
       name: member.name,
