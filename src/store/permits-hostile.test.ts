@@ -9,7 +9,7 @@ import type { Engine } from "./engine.ts";
 import { StateWriter } from "./state-writer.ts";
 import { Store } from "./store.ts";
 import { compareOf, op, rangeOf } from "./test-kit.ts";
-import { CompareTarget, type Operation } from "./types.ts";
+import { CompareTarget, type Operation, type RequestOp } from "./types.ts";
 
 const NAMES = ["m1", "m2", "m3", "m4"];
 const hasher = new NodeHasher();
@@ -127,6 +127,15 @@ test("under rules a renewal is good for the next ones at its owner's master, and
     vote("/ any");
     assert.equal(store.renewal(7n, 100) !== undefined, party === 1);
   }
+});
+
+test("no key is put and deleted in one revision, which those that watch would take for a put", () => {
+  const { run } = open("/locks/ claim 100");
+  const put = op.put("/locks/c/ff", "north");
+  const nested = (...success: RequestOp[]) => op.txn({ success });
+  assert.equal(run(4, nested(nested(put), nested(op.delete("/locks/c/ff")))), "duplicateKey");
+  assert.equal(run(4, nested(put, op.delete("/locks/c/", "\0"))), "duplicateKey");
+  assert.equal(run(4, nested(nested(put), nested(op.delete("/locks/c/fe")))), "ok");
 });
 
 test("root cannot be given so many roles that it can do nothing", () => {

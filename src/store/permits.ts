@@ -32,7 +32,7 @@ const DOCUMENT = /^\/kmmr\/([\w.-]{1,64})\/([\w.-]{1,253})$/;
 const RESERVED_VOTES = 16;
 /** The first rules of execution that close the ways round the parties' rules. */
 const STRICT_RULES = 8;
-/** The first that know `objects` and places in decimal, end each owner's leases apart, and charge root nothing for its roles. */
+/** The first with `objects`, places in decimal, each owner's leases apart, no key changed twice, and root's roles free. */
 const STRICTER_RULES = 10;
 
 /** A master, and whose it is. */

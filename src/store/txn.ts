@@ -7,6 +7,7 @@
 import { compareBytes } from "../base/bytes.ts";
 import { OPERATION_RECORDS_MAX, REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { recordsOfRange } from "./answer-load.ts";
+import { hasDuplicateKeys } from "./duplicate-keys.ts";
 import type { KeyEntry } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { hasRoomFor } from "./lease-book.ts";
@@ -66,7 +67,25 @@ export function hasPut(txn: TxnRequest): boolean {
 /** Evaluates and checks a transaction without changing anything: the error, or what runs. */
 export function prepareTxn(space: Keyspace, txn: TxnRequest): ChosenTxn | StoreErrorCode {
   const chosen = choose(space, txn);
-  return space.work.refusal ?? checkChosen(space, chosen, { from: undefined }) ?? chosen;
+  const error = space.work.refusal ?? checkChosen(space, chosen, { from: undefined });
+  if (error !== undefined || space.permits.rules === undefined || !space.permits.isStricter)
+    return error ?? chosen;
+  // etcd lets a few put and delete one key. Its clients miss that deletion: a party could be the leader of all that observe, for ever.
+  return hasDuplicateKeys(changesOf(chosen, [])) ? StoreErrorCode.duplicateKey : chosen;
+}
+
+/** Above every key, for those are bytes. */
+const END_OF_KEYS = "\u0100";
+
+/** Adds the puts and deletes that are chosen, all on one level. */
+function changesOf({ ops, nested }: ChosenTxn, changes: RequestOp[]): RequestOp[] {
+  for (const op of ops) {
+    const isToEnd = op.type === "deleteRange" && op.deleteRange.rangeEnd === "\0";
+    if (isToEnd) changes.push({ ...op, deleteRange: { ...op.deleteRange, rangeEnd: END_OF_KEYS } });
+    else if (op.type === "put" || op.type === "deleteRange") changes.push(op);
+  }
+  for (const inner of nested) changesOf(inner, changes);
+  return changes;
 }
 
 function choose(space: Keyspace, txn: TxnRequest): ChosenTxn {
