@@ -9,7 +9,7 @@ import { RULES_KEY } from "./permits.ts";
 import { recordKey } from "./record.ts";
 import { Store } from "./store.ts";
 import { op, rangeOf, weakHasher } from "./test-kit.ts";
-import type { Operation } from "./types.ts";
+import { type Operation, SortOrder, SortTarget } from "./types.ts";
 
 const NAMES = ["m1", "m2", "m3", "m4"];
 const START_MS = 1_000_000;
@@ -337,4 +337,22 @@ test("a master whose rules were changed on its disk starts, and knows that it ne
   set.engine.commit();
   set.restart();
   assert.equal(set.store.isDamaged, true);
+});
+
+test("long values behind the first of a queue do not have the question for it refused", () => {
+  const set = new Clusterset("/locks/ claim 100");
+  set.put("m1", "/locks/a/1");
+  const long = new Uint8Array(1_500_000);
+  for (let i = 0; i < 46; i++) set.run("m4", op.put(`/locks/a/f${i}`, long));
+  // As concurrency.Mutex of etcd's client.
+  const first = rangeOf("/locks/a/", "/locks/a0", {
+    limit: 1,
+    sortTarget: SortTarget.create,
+    sortOrder: SortOrder.ascend,
+  });
+  assert.equal(
+    set.run("m2", op.txn({ success: [op.put("/locks/a/2", ""), { type: "range", range: first }] })),
+    "ok",
+  );
+  assert.equal(toByteString(set.store.range(first).kvs[0]!.value), "m1");
 });

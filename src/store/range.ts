@@ -99,12 +99,23 @@ function readCurrent(
   answer?.take(Math.ceil(count / KEYS_COUNTED_PER_RECORD), 0);
   if (countOnly || count === 0) return { revision, kvs: [], more: false, count };
   const limit = fetchLimit(request);
+  // As the first of a lock's queue is asked for: long values of those behind it must not have that refused.
+  const isChosenFirst =
+    withValue &&
+    request.limit > 0 &&
+    limit === Number.POSITIVE_INFINITY &&
+    request.sortTarget !== SortTarget.value;
   const kvs: KeyValue[] = [];
   space.index.scan(key, end, (entry) => {
-    const kv = readPaid(space, entry, withValue, answer);
+    const kv = readPaid(space, entry, withValue && !isChosenFirst, answer);
     return kv !== undefined && kvs.push(kv) < limit;
   });
-  return finish(request, kvs, count, revision, answer);
+  const result = finish(request, kvs, count, revision, answer);
+  if (!isChosenFirst) return result;
+  return {
+    ...result,
+    kvs: result.kvs.flatMap((kv) => readPaid(space, space.live(kv.key)!, true, answer) ?? []),
+  };
 }
 
 /** Undefined where it is refused, and then not read: else each of a thousand refused requests would read a long value. */
