@@ -339,11 +339,12 @@ test("a master whose rules were changed on its disk starts, and knows that it ne
   assert.equal(set.store.isDamaged, true);
 });
 
-test("long values behind the first of a queue do not have the question for it refused", () => {
+test("long keys and values behind the first of a queue do not have the question for it refused", () => {
   const set = new Clusterset("/locks/ claim 100");
   set.put("m1", "/locks/a/1");
   const long = new Uint8Array(1_500_000);
   for (let i = 0; i < 46; i++) set.run("m4", op.put(`/locks/a/f${i}`, long));
+  for (let i = 0; i < 46; i++) set.run("m4", op.put(`/locks/a/e${i}${"x".repeat(long.length)}`, ""));
   // As concurrency.Mutex of etcd's client.
   const first = rangeOf("/locks/a/", "/locks/a0", {
     limit: 1,
@@ -355,4 +356,5 @@ test("long values behind the first of a queue do not have the question for it re
     "ok",
   );
   assert.equal(toByteString(set.store.range(first).kvs[0]!.value), "m1");
+  for (const { heldSizeBytes } of set.store.rangeInParts(first)) assert.ok(heldSizeBytes < long.length);
 });

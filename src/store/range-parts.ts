@@ -32,6 +32,8 @@ const PART_LIMITS: PartLimits = { keysVisited: 4096, keysRead: 256, sizeBytes: 2
 const KEYS_MERGED = 64;
 /** For so many bytes a key counts once more there: keys and values may be large, and equal nearly to the end. */
 const MERGED_SIZE_BYTES = 4096;
+/** So many are sorted anew with each part. */
+const FEW_KEYS = 4;
 /** What the object of a key costs in memory beside its bytes. */
 const KEY_VALUE_SIZE_BYTES = 200;
 
@@ -99,8 +101,12 @@ function* sorted(walk: Walk, limit: number, fetchMax: number, compare: CompareKe
   let heldSizeBytes = 0;
   const runs: KeyValue[][] = [];
   for (;;) {
-    const run = walk.read(fetchMax - found).sort(compare);
-    found += run.length;
+    const read = walk.read(fetchMax - found);
+    found += read.length;
+    // Else the best of every part is held, and each long value is a part: whoever asks who leads would hold all that wait.
+    const before = limit <= FEW_KEYS ? runs.pop() : undefined;
+    if (before !== undefined) heldSizeBytes = 0;
+    const run = (before?.concat(read) ?? read).sort(compare);
     // What comes behind the limit in a part does so in the whole.
     if (run.length > limit) run.length = limit;
     for (const kv of run) heldSizeBytes += KEY_VALUE_SIZE_BYTES + sizeBytesOf(kv);

@@ -99,7 +99,7 @@ function readCurrent(
   answer?.take(Math.ceil(count / KEYS_COUNTED_PER_RECORD), 0);
   if (countOnly || count === 0) return { revision, kvs: [], more: false, count };
   const limit = fetchLimit(request);
-  // As the first of a lock's queue is asked for: long values of those behind it must not have that refused.
+  // As the first of a lock's queue is asked for: long keys and values behind it must not have that refused.
   const isChosenFirst =
     withValue &&
     request.limit > 0 &&
@@ -107,7 +107,8 @@ function readCurrent(
     request.sortTarget !== SortTarget.value;
   const kvs: KeyValue[] = [];
   space.index.scan(key, end, (entry) => {
-    const kv = readPaid(space, entry, withValue && !isChosenFirst, answer);
+    if (isChosenFirst) return answer?.take(1, 0) !== false && kvs.push(keyOfEntry(entry)) > 0;
+    const kv = readPaid(space, entry, withValue, answer);
     return kv !== undefined && kvs.push(kv) < limit;
   });
   const result = finish(request, kvs, count, revision, answer);
