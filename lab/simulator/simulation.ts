@@ -96,6 +96,7 @@ export class Simulation implements HostObserver {
     const { scheduler, clocks, network, doubts } = this.#cluster;
     const hosts = this.#cluster.hosts.slice(0, options.n);
     doubts.report = this.#report;
+    if (this.#cluster.ring !== undefined) this.#cluster.ring.onCut = () => this.#leaders.mishap();
     this.#bounds = new BoundsChecker(this.#cluster, options.consensus, this.#report);
     this.#faults = new Faults({
       scheduler,
@@ -271,7 +272,7 @@ export class Simulation implements HostObserver {
 
   started(member: MemberIndex, incarnation: number): void {
     this.#starts++;
-    this.#leaders.restarted();
+    this.#leaders.mishap();
     this.#wire.entered(member, this.#cluster.viewIdOf(member));
     this.#cluster.doubts.looks(member);
     this.#cluster.answered[member]!.length = 0;
@@ -341,6 +342,9 @@ export class Simulation implements HostObserver {
         this.#leaders.installed(event.regency, event.leader);
         if (event.regency >= this.#regency) this.#leader = event.leader;
         this.#regency = Math.max(this.#regency, event.regency);
+        break;
+      case "stop":
+        this.#leaders.stopped(member, event.reason);
         break;
       case "mended":
         // It executes again what came after the state that it took.

@@ -6,11 +6,11 @@ import { Leaders } from "./liveness.ts";
 /** Member 0 of four lies, and leads regencies 1, 5, 9. */
 function judge(healed: number, last: number, worked: readonly number[], restarts = 0): string {
   const leaders = new Leaders(siegeOptions("censor", 4, 1));
-  leaders.restarted();
+  leaders.mishap();
   leaders.healed(healed);
   for (let regency = 1; regency <= last; regency++) leaders.installed(regency, (regency - 1) % 4);
   for (const regency of worked) leaders.decidedIn(regency);
-  for (let i = 0; i < restarts; i++) leaders.restarted();
+  for (let i = 0; i < restarts; i++) leaders.mishap();
   const found: string[] = [];
   leaders.check(last, ({ message }) => found.push(message));
   return found.join();

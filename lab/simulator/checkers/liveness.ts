@@ -66,7 +66,9 @@ export class Leaders {
   /** Regencies in which something was decided. */
   readonly #worked = new Set<number>();
   #healed = Number.POSITIVE_INFINITY;
-  #restarts = 0;
+  #mishaps = 0;
+  /** Leaders that have handed over since, for a bundle that a liar did not sign: each falls for that once. */
+  readonly #deceived = new Set<MemberIndex>();
 
   constructor(options: SimulationOptions) {
     this.#options = options;
@@ -82,20 +84,25 @@ export class Leaders {
     this.#worked.add(regency);
   }
 
-  /** Schemes go on restarting members. */
-  restarted(): void {
-    this.#restarts++;
+  /** Schemes go on restarting members, and cutting links between correct ones. */
+  mishap(): void {
+    this.#mishaps++;
+  }
+
+  stopped(member: MemberIndex, reason: string): void {
+    if (reason.includes("without its origin's signature")) this.#deceived.add(member);
   }
 
   /** Everybody was served, and this is the newest regency. */
   healed(regency: number): void {
     this.#healed = regency;
-    this.#restarts = 0;
+    this.#mishaps = 0;
+    this.#deceived.clear();
   }
 
   /**
-   * Liars may give up their own turns, and join a correct member that still asks for another leader from before, or has
-   * restarted. That is all: each such fall has f turns at most passed over behind it (consensus/turns.ts).
+   * Liars may give up their own turns, and join a correct member that still asks for another leader from before, has
+   * restarted or lost a link. That is all: each such fall has f turns at most passed over behind it (consensus/turns.ts).
    */
   check(lastRegency: number, report: Report): void {
     const { n, faulty, views } = this.#options;
@@ -107,7 +114,7 @@ export class Leaders {
     const fallen = [...this.#worked].filter(
       (one) => one >= this.#healed && one < lastRegency && isCorrect(one),
     );
-    const fallenMax = 1 + this.#restarts;
+    const fallenMax = 1 + this.#mishaps + this.#deceived.size;
     const changesMax = (fallenMax + f) * (1 + f);
     if (fallen.length <= fallenMax && lastRegency - this.#healed <= changesMax) return;
     report({

@@ -37,6 +37,8 @@ export class SimulatedRing implements Ring {
   readonly liars: readonly MemberIndex[];
   readonly correct: readonly MemberIndex[];
   readonly standings = new Map<MemberIndex, Standing>();
+  /** Told of each link that the scheme has fail. */
+  onCut = (): void => {};
   readonly #parts: RingParts;
   readonly #make: SchemeMaker;
   #scheme: Scheme | undefined;
@@ -124,6 +126,7 @@ export class SimulatedRing implements Ring {
     const { network, scheduler } = this.#parts;
     const filter = (sender: MemberIndex, receiver: MemberIndex) => sender === from && receiver === to;
     network.filters.add(filter);
+    this.onCut();
     scheduler.after(durationMs, () => network.filters.delete(filter));
   }
 
