@@ -356,5 +356,7 @@ test("long keys and values behind the first of a queue do not have the question 
     "ok",
   );
   assert.equal(toByteString(set.store.range(first).kvs[0]!.value), "m1");
+  const keys = { type: "range", range: { ...first, keysOnly: true } } as const;
+  assert.equal(set.run("m3", op.txn({ success: [op.put("/locks/a/3", ""), keys] })), "ok");
   for (const { heldSizeBytes } of set.store.rangeInParts(first)) assert.ok(heldSizeBytes < long.length);
 });

@@ -101,10 +101,7 @@ function readCurrent(
   const limit = fetchLimit(request);
   // As the first of a lock's queue is asked for: long keys and values behind it must not have that refused.
   const isChosenFirst =
-    withValue &&
-    request.limit > 0 &&
-    limit === Number.POSITIVE_INFINITY &&
-    request.sortTarget !== SortTarget.value;
+    request.limit > 0 && limit === Number.POSITIVE_INFINITY && request.sortTarget !== SortTarget.value;
   const kvs: KeyValue[] = [];
   space.index.scan(key, end, (entry) => {
     if (isChosenFirst) return answer?.take(1, 0) !== false && kvs.push(keyOfEntry(entry)) > 0;
@@ -115,7 +112,7 @@ function readCurrent(
   if (!isChosenFirst) return result;
   return {
     ...result,
-    kvs: result.kvs.flatMap((kv) => readPaid(space, space.live(kv.key)!, true, answer) ?? []),
+    kvs: result.kvs.flatMap((kv) => readPaid(space, space.live(kv.key)!, withValue, answer, 0) ?? []),
   };
 }
 
@@ -125,9 +122,10 @@ function readPaid(
   entry: KeyEntry,
   withValue: boolean,
   answer: WorkBudget | undefined,
+  records = 1,
 ): KeyValue | undefined {
   const sizeBytes = withValue ? entry.sizeBytes - recordSizeBytes("", NO_VALUE) : entry.key.length;
-  if (answer?.take(1, sizeBytes) === false) return undefined;
+  if (answer?.take(records, sizeBytes) === false) return undefined;
   return withValue ? space.keyValue(entry) : keyOfEntry(entry);
 }
 
