@@ -2,7 +2,7 @@
  * What was wrong in a state: records that lay there otherwise than in the certified one, by key and revision. Some values
  * are secrets: a difference is for operators, and goes into no log as it is.
  */
-import { equalBytes, toByteString } from "../base/bytes.ts";
+import { equalBytes, sharedLength, toByteString } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
 import { isIndexed } from "./compaction.ts";
 import { EngineCorruptError } from "./engine.ts";
@@ -112,7 +112,5 @@ export function marksOf(
 
 function excerptOffset(one: Uint8Array, other: Uint8Array): number {
   if (Math.max(one.length, other.length) <= EXCERPT_SIZE_BYTES || equalBytes(one, other)) return 0;
-  let at = 0;
-  while (one[at] === other[at]) at++;
-  return Math.max(at - LEAD_SIZE_BYTES, 0);
+  return Math.max(sharedLength(one, other) - LEAD_SIZE_BYTES, 0);
 }
