@@ -13,7 +13,15 @@ import { NodeSigner } from "../node/crypto.ts";
 import { formatGenesis } from "../node/genesis.ts";
 import { attestCommand } from "./attest.ts";
 
-async function verified(t: TestContext, lie: string, key = "/leader", output = "text"): Promise<string> {
+const CLAIMED_MEMBERS: Record<string, number> = { members: 13, alone: 1 };
+
+async function verified(
+  t: TestContext,
+  lie: string,
+  key = "/leader",
+  output = "text",
+  asked = 4,
+): Promise<string> {
   const signers = [0, 1, 2, 3].map(() => new NodeSigner(generateKeyPairSync("ed25519").privateKey));
   const members = signers.map(({ publicKey }, i) => ({
     name: `m${i}`,
@@ -32,13 +40,16 @@ async function verified(t: TestContext, lie: string, key = "/leader", output = "
   const statement = encodeAttestation({ clusterId: 1n, challenge: "", key, found: undefined });
   let [signed, listed, told] = [0, 0, 0];
   t.mock.method(EtcdClient.prototype, "members", async () =>
-    new Array(lie === "members" && listed++ === 0 ? 13 : 4).fill({}),
+    new Array(listed++ === 0 ? (CLAIMED_MEMBERS[lie] ?? 4) : 4).fill({}),
   );
   t.mock.method(EtcdClient.prototype, "call", async (rpc: unknown) => {
     if (rpc !== kmmrRpcs.attest) return lie === "views" && told++ === 0 ? { changes: [{ change: "x" }] } : {};
     const signature = toByteString(signers[signed++]!.sign(statement));
+    const isOwn = lie === "alone" && signed === 1;
     return {
-      statement: toByteString(statement),
+      statement: toByteString(
+        isOwn ? encodeAttestation({ clusterId: 2n, challenge: "", key, found: undefined }) : statement,
+      ),
       signature: lie === "signature" && signed === 1 ? "" : signature,
     };
   });
@@ -48,7 +59,8 @@ async function verified(t: TestContext, lie: string, key = "/leader", output = "
     printed = text;
   });
   const run = (...words: string[]) => attestCommand().parseAsync(words, { from: "user" });
-  await run(key, "--output", "json", "--endpoints", members.flatMap(({ clientUrls }) => clientUrls).join());
+  const endpoints = members.slice(0, asked).flatMap(({ clientUrls }) => clientUrls);
+  await run(key, "--output", "json", "--endpoints", endpoints.join());
   writeFileSync(file, printed);
   await run("verify", file, "--genesis", genesis, ...(output === "json" ? ["--output", output] : []));
   process.exitCode = undefined;
@@ -60,6 +72,10 @@ for (const lie of ["nothing", "signature", "members", "views"]) {
     assert.match(await verified(t, lie), /^proven/);
   });
 }
+
+test("of two masters that are asked, one that says it is the only one does not make one signature enough", async (t) => {
+  await assert.rejects(verified(t, "alone", "/a", "text", 2), /it takes 2/);
+});
 
 test("an answer without a challenge is said to be of any age", async (t) => {
   assert.match(await verified(t, "nothing"), /of any age/);

@@ -2,38 +2,22 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import {
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  utimesSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { createServer as createHttpServer } from "node:http";
-import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline, Readable } from "node:stream";
-import { after, type TestContext, test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { setInterval as every } from "node:timers/promises";
-import type { Command } from "commander";
 import { fromByteString, toByteString } from "../base/bytes.ts";
 import { EtcdClient } from "../client/etcd-client.ts";
 import { encodeEvidence } from "../consensus/evidence.ts";
-import { checkpointStatement, successorStatement, writeStatement } from "../consensus/statements.ts";
+import { checkpointStatement, writeStatement } from "../consensus/statements.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
-import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
-import { decodeMessage, encodeFrame, type MessageType } from "../grpc/protobuf/message-type.ts";
-import { NodeHasher, NodeSigner } from "../node/crypto.ts";
-import { writeDeployment } from "../node/deployment.ts";
-import { LOST_DATA } from "../node/state-findings.ts";
-import { followViews, nextView, signatoriesFor } from "../node/view-chain.ts";
+import { encodeFrame } from "../grpc/protobuf/message-type.ts";
+import { NodeHasher } from "../node/crypto.ts";
 import { encodeCertified } from "../replica/checkpoint-proof.ts";
 import { decodeRequest } from "../replica/state-requests.ts";
-import { encodeViewChange } from "../replica/view-change.ts";
 import { encodeManifest, encodeMisc, leafOf, rootHash } from "../store/state-tree.ts";
 import { backupCommand } from "./backup.ts";
 import { executionCommand } from "./execution.ts";
@@ -43,90 +27,21 @@ import { operatorCommand } from "./operator.ts";
 import { recoverCommand } from "./recover.ts";
 import { saveSnapshot } from "./save-snapshot.ts";
 import { settingsCommand } from "./settings.ts";
-import { operatorSigner, signedBy } from "./signing.ts";
-
-const folder = mkdtempSync(join(tmpdir(), "kmmr-lying-"));
-after(() => rmSync(folder, { recursive: true }));
-const cluster = join(folder, "cluster");
-const masters = [1, 2, 3, 4, 5].map((i) => ({
-  ...{ name: `m${i}`, host: "127.0.0.1", listenHost: "127.0.0.1", clientListenHost: "127.0.0.1" },
-  ...{ peerPort: 10_000 + i, clientPort: 11_000 + i, dataDir: "data" },
-}));
-const begin = followViews(await writeDeployment(cluster, { masters, clientTls: true }), []);
-
-const signerOf = (member: number) =>
-  new NodeSigner(readFileSync(join(cluster, masters[member]!.name, "identity.key"), "utf8"));
-
-/** By the name of the call; a text is a refusal, and a stream is sent as it is. */
-type Answers = Record<string, (request: Record<string, unknown>) => object | string>;
-
-async function master(context: TestContext, answers: Answers): Promise<string> {
-  const all = [...Object.entries(rpcs), ...Object.entries(kmmrRpcs)];
-  const server = createServer(async (request, response) => {
-    const [name, rpc] = all.find(([, { path }]) => path === request.url)!;
-    const asked = Buffer.concat(await request.toArray()).subarray(5);
-    const answer = answers[name]?.(decodeMessage(rpc.request as MessageType, asked)) ?? {};
-    const usual = name === "status" ? { dbSizeQuota: 2 ** 31 } : {};
-    if (typeof answer === "string")
-      response.writeHead(200, { "grpc-status": 9, "grpc-message": answer }).end();
-    else if (answer instanceof Readable)
-      pipeline(answer, response.writeHead(200, { "grpc-status": 0 }), () => {});
-    else
-      response
-        .writeHead(200, { "grpc-status": 0 })
-        .end(encodeFrame(rpc.response as MessageType, { ...usual, ...answer } as never));
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  context.after(() => void server.close());
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
-
-const OWN_FILES: Record<string, string[]> = {
-  backup: ["--genesis", join(cluster, "m1", "genesis.json")],
-  settings: ["--operator-key", join(cluster, "operator", "operator.key")],
-};
-
-/** Has lost its data, and answers reads. */
-const LOST: Answers = { status: () => ({ errors: [LOST_DATA] }) };
-
-/** Says that it serves. */
-const SERVING: Answers = {};
-
-/** Gives what it prints. */
-async function run(
-  context: TestContext,
-  command: Command,
-  args: string[],
-  ...all: Answers[]
-): Promise<string> {
-  const endpoints = await Promise.all(all.map((answers) => master(context, answers)));
-  context.mock.method(EtcdClient.prototype, "serves", async function (this: EtcdClient) {
-    return (
-      command.name() !== "recover" || all.includes(LOST) || all[endpoints.indexOf(this.endpoint)] === SERVING
-    );
-  });
-  const log = context.mock.method(console, "log", () => {});
-  const own = OWN_FILES[command.name()] ?? ["--cluster", cluster];
-  await command.parseAsync([...args, ...own, "--timeout", "60000", "-e", endpoints.join()], { from: "user" });
-  return log.mock.calls.map((call) => call.arguments[0]).join("\n");
-}
-
-function without(gone: string, saidBy = [0, 1], staysAsLearner = false): Answers {
-  const { clusterId, viewId, digest: previous } = begin.membership;
-  const members = begin.members.filter(({ name }) => name !== gone);
-  if (staysAsLearner) members.push({ ...begin.members.find(({ name }) => name === gone)!, isLearner: true });
-  const change = encodeViewChange({ ...begin, clusterId, viewId: viewId + 1, previous, members });
-  const { signature } = signedBy(operatorSigner({ cluster }), signatoriesFor(begin, change), { change });
-  const statement = successorStatement(previous, nextView(begin, { change, signature }).membership.digest);
-  const witnesses = saidBy.map((member) => ({
-    member,
-    signature: toByteString(signerOf(member).sign(statement)),
-  }));
-  const changes = [{ change: toByteString(change), signature: toByteString(signature), witnesses }];
-  return { views: ({ behind }) => (behind === 1 ? { changes } : {}) };
-}
-
-const AHEAD = { status: () => ({ raftAppliedIndex: 1 }) };
+import {
+  AHEAD,
+  type Answers,
+  begin,
+  changedTo,
+  cluster,
+  folder,
+  LOST,
+  master,
+  masters,
+  run,
+  SERVING,
+  signerOf,
+  without,
+} from "./testing/lying-masters.ts";
 
 test("a recovery brings back nobody whose removal one master keeps quiet about", async (context) => {
   const out = join(folder, "quiet");
@@ -186,6 +101,15 @@ test("a convicted master gives no state to a recovery, and a slandered one does"
   assert.match(await recovery(context, [], m2, accusing(1)), /revision 0.*CONVICTED: m2.*it is not m2/s);
   assert.match(await recovery(context, [], m2, accusing(0)), /revision 9(?!.*CONVICTED)/s);
   await assert.rejects(recovery(context, [], { ...m2, ...accusing(1) }), /only masters that were convicted/);
+  // On several hosts all masters have the address of the loopback: one that others have, too, bars nobody.
+  const listedFor = (...names: string[]): Answers => ({
+    ...accusing(1),
+    views: (request, url) =>
+      changedTo(begin.members.map((one) => (names.includes(one.name) ? { ...one, clientUrls: [url] } : one)))
+        .views!(request, url),
+  });
+  await assert.rejects(recovery(context, [], listedFor("m2")), /only their addresses/);
+  assert.match(await recovery(context, [], listedFor("m1", "m2")), /CONVICTED: m2/);
 });
 
 test("one master neither sets the quota of a recovery, nor forbids it", async (context) => {

@@ -2,18 +2,21 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
 import { MemoryEngine } from "../storage/memory-engine.ts";
+import { Keyspace } from "./keyspace.ts";
 import type { PartLimits } from "./range-parts.ts";
 import { Store } from "./store.ts";
 import { operation, range } from "./test-arbitraries.test.ts";
-import { putOf, rangeOf, weakHasher } from "./test-kit.ts";
+import { op, putOf, rangeOf, weakHasher } from "./test-kit.ts";
 import {
   type KeyValue,
   type Operation,
   type RangeRequest,
   type RangeResult,
+  SortOrder,
   SortTarget,
   StoreError,
 } from "./types.ts";
+import { WorkBudget } from "./work-budget.ts";
 
 const limits: fc.Arbitrary<PartLimits> = fc.record({
   keysVisited: fc.integer({ min: 1, max: 4 }),
@@ -97,4 +100,28 @@ test("with a limit and no order etcd sorts only what it read: the first keys, an
       assert.deepEqual(gather(store, request, each), atOnce(store, request), `${limit} ${sortTarget}`);
     }
   }
+});
+
+const queue = Array.from({ length: 50 }, (_, i): Operation => ({ type: "put", put: putOf(`q${i}`, "v") }));
+const oldest = (limit: number) =>
+  rangeOf("q", "r", { limit, sortTarget: SortTarget.create, sortOrder: SortOrder.ascend });
+
+test("who asks for the first of a queue has no value behind it read", (context) => {
+  const store = newStore(queue);
+  const expected = atOnce(store, oldest(1));
+  const { mock } = context.mock.method(Keyspace.prototype, "keyValue");
+  assert.deepEqual(gather(store, oldest(1), { keysVisited: 8, keysRead: 8, sizeBytes: 100 }), expected);
+  assert.equal(mock.callCount(), 1);
+});
+
+test("a transaction pays once for a key that is first chosen and then read", (context) => {
+  const store = newStore(queue);
+  const { mock } = context.mock.method(WorkBudget.prototype, "take");
+  const paidFor = (limit: number) => {
+    mock.resetCalls();
+    execute(store, [op.txn({ success: [op.put("p", ""), { type: "range", range: oldest(limit) }] })]);
+    return mock.calls.reduce((sum, call) => sum + call.arguments[0]!, 0);
+  };
+  assert.ok(paidFor(1) >= queue.length);
+  assert.equal(paidFor(queue.length), paidFor(1));
 });

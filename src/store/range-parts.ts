@@ -16,7 +16,14 @@ import {
   scanEnd,
   sizeBytesOf,
 } from "./range.ts";
-import { type KeyValue, type RangeRequest, type RangeResult, StoreError, StoreErrorCode } from "./types.ts";
+import {
+  type KeyValue,
+  type RangeRequest,
+  type RangeResult,
+  SortTarget,
+  StoreError,
+  StoreErrorCode,
+} from "./types.ts";
 
 /** A part ends behind the first key with which it reaches one of these. */
 export interface PartLimits {
@@ -32,7 +39,7 @@ const PART_LIMITS: PartLimits = { keysVisited: 4096, keysRead: 256, sizeBytes: 2
 const KEYS_MERGED = 64;
 /** For so many bytes a key counts once more there: keys and values may be large, and equal nearly to the end. */
 const MERGED_SIZE_BYTES = 4096;
-/** So many are sorted anew with each part. */
+/** So many are sorted anew with each part, and their values read at once when they are chosen. */
 const FEW_KEYS = 4;
 /** What the object of a key costs in memory beside its bytes. */
 const KEY_VALUE_SIZE_BYTES = 200;
@@ -123,7 +130,7 @@ function* sorted(walk: Walk, limit: number, fetchMax: number, compare: CompareKe
   );
   let next = merging.next();
   for (; !next.done; next = merging.next()) yield { kvs: [], heldSizeBytes };
-  const all = next.value;
+  const all = walk.withValues(next.value);
   for (let from = 0; ; ) {
     const to = walk.endOfPart(all, from);
     const kvs = walk.asAsked(all.slice(from, to));
@@ -145,6 +152,8 @@ class Walk {
   readonly #request: RangeRequest;
   readonly #revision: number;
   readonly #end: string | undefined;
+  /** As the first of a lock's queue is asked for: the values of those behind it are never read. */
+  readonly #choosesFirst: boolean;
   #from: string;
 
   constructor(space: Keyspace, request: RangeRequest, revision: number, limits: PartLimits) {
@@ -154,6 +163,8 @@ class Walk {
     this.limits = limits;
     this.#from = request.key;
     this.#end = request.rangeEnd === "" ? `${request.key}\0` : scanEnd(request.rangeEnd);
+    const isOfFew = request.limit > 0 && request.limit <= FEW_KEYS && comparisonOf(request) !== undefined;
+    this.#choosesFirst = isOfFew && request.sortTarget !== SortTarget.value && !request.keysOnly;
     this.#checkReadable();
     if (revision === space.visibleRevision) {
       this.knownCount = space.index.countLive(request.key, this.#end);
@@ -202,8 +213,15 @@ class Walk {
 
   #keyValue(entry: KeyEntry): KeyValue | undefined {
     const isCurrent = entry.modRevision <= this.#revision && !entry.tombstone;
-    if (isCurrent && isOfIndex(this.#request)) return keyOfEntry(entry);
+    if (isCurrent && (this.#choosesFirst || isOfIndex(this.#request))) return keyOfEntry(entry);
     return this.#space.keyValueAt(entry, this.#revision);
+  }
+
+  /** The keys that were chosen, whole. */
+  withValues(kvs: KeyValue[]): KeyValue[] {
+    if (!this.#choosesFirst) return kvs;
+    this.#checkReadable();
+    return kvs.map(({ key }) => this.#space.keyValueAt(this.#space.index.get(key)!, this.#revision)!);
   }
 
   /** Passes the next part of the keys and only counts them. */
