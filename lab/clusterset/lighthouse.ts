@@ -74,7 +74,11 @@ const addressesIn = (api: Api): Promise<string> =>
   api.get("endpointslices", ".items[*].endpoints[*].addresses[*]");
 const portIn = (api: Api): Promise<string> => api.get("serviceimport/shop", ".spec.ports[*].port");
 
-/** Exports the service and attacks it, while these rules are in force. Ends with stricter ones. */
+/** The same rules for the other three alone. */
+const withoutNorth = (rules: string): string =>
+  rules.replaceAll(/^\/registry.*\/clusterset\/ .*/gm, "$& only m1 m2 m3");
+
+/** Exports the service and attacks it, while these rules are in force. In the end north is voted out. */
 export async function tryLighthouse(sites: Sites, hub: Hub, rules: string): Promise<void> {
   const west = await startAgent(sites, hub, "west");
   const east = await startAgent(sites, hub, "east");
@@ -104,11 +108,28 @@ export async function tryLighthouse(sites: Sites, hub: Hub, rules: string): Prom
     harms: async () => (await addressesIn(east)) === "",
   });
 
+  if (sites.hasRules) assert.ok(await isSeen(), "east has lost west's service");
+
   const added = additions(sites, hub, east, labels);
-  await tryAdditions(sites, added, "claim");
-  await sites.vote(rules.replaceAll(/claim 1000$/gm, "only m1 m2 m3"));
-  await tryAdditions(sites, added, "only");
+  for (const { what, key, act, harms } of added) {
+    await sites.attack({ what: `${what}, while it may export`, act, harms, passes: true });
+    if (!sites.hasRules) continue;
+    assert.match(await sites.kmmr("east", "log", key), /written +m4/);
+    console.log("ok       `kmmr log` in east names north's master, m4");
+  }
+  await sites.vote(withoutNorth(rules));
+  for (const { key } of added) await sites.client("south").call(rpcs.deleteRange, { key });
+  for (const { harms } of added)
+    await until("all is well without north's objects", async () => !(await harms().catch(() => true)));
+  console.log("ok       south has deleted what north added");
+  for (const { what, key, act, harms } of added) {
+    await sites.attack({ what: `${what}, once it is voted out`, act, harms });
+    if (sites.hasRules) continue;
+    await sites.client("north").call(rpcs.deleteRange, { key });
+    await until(`all is well without ${key}`, async () => !(await harms()));
+  }
   if (!sites.hasRules) return;
+  await assert.rejects(hub.south.kubectl("delete", slice), /permission denied/, "south may touch west's");
   assert.ok(await isSeen(), "east has lost west's service");
   await west.kubectl("delete", "serviceexport", "shop");
   await see("west ends its export, and east sees that", async () => (await addressesIn(east)) === "");
@@ -135,6 +156,7 @@ async function pose(sites: Sites, east: Api, westsKey: string): Promise<void> {
 /** An attack by a new key, which is nobody's: rules judge keys and names, not all that stands in them. */
 interface Addition extends Attack {
   readonly key: string;
+  harms(): Promise<boolean>;
 }
 
 function additions(sites: Sites, hub: Hub, east: Api, labels: object): readonly Addition[] {
@@ -161,17 +183,4 @@ function additions(sites: Sites, hub: Hub, east: Api, labels: object): readonly 
         ),
     },
   ];
-}
-
-async function tryAdditions(sites: Sites, added: readonly Addition[], rule: "claim" | "only"): Promise<void> {
-  const passes = rule === "claim";
-  for (const { what, key, act, harms } of added) {
-    await sites.attack({ what: `${what}, under \`${rule}\``, act, harms, passes });
-    if (sites.hasRules && passes) {
-      assert.match(await sites.kmmr("east", "log", key), /written +m4/);
-      console.log("ok       `kmmr log` in east names north's master, m4");
-    }
-    await sites.client("north").call(rpcs.deleteRange, { key });
-    await until(`all is well without ${key}`, async () => !(await harms()));
-  }
 }

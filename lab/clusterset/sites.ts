@@ -5,6 +5,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
+import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
+import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
 import { runProgram } from "../clients/client.ts";
 import type { Cluster, ClusterMember } from "../clusters/cluster.ts";
 import { logTail, spawnLogged, stopChild } from "../clusters/processes.ts";
@@ -124,12 +126,27 @@ export class Sites {
     console.log("ok       three sites have voted, and the rules are in force");
   }
 
-  /** Under rules it has to be refused. Without them it has to do harm: else the refusal would show nothing. */
+  /** What `kmmr rules show` says of north at east's master, which has executed all that came before. */
+  async #northAtEast() {
+    const east = this.client("east");
+    await east.call(rpcs.range, { key: "fence" });
+    const { parties = [] } = await east.call(kmmrRpcs.parties, {});
+    const { denied = 0, usedBytes = 0, shareBytes = 0 } = parties.find(({ name }) => name === "m4")!;
+    return { denied, usedBytes, shareBytes };
+  }
+
+  /** Under rules it has to be refused, and north named for it. Without them it has to do harm: else the refusal would show nothing. */
   async attack({ what, act, harms, passes = false }: Attack): Promise<void> {
     assert.ok(!(await harms()), `the harm is there before north tries to ${what}`);
     const outcome = this.hasRules && !passes ? "refused" : "done";
     if (outcome === "refused") {
+      const before = await this.#northAtEast();
       await assert.rejects(act, /permission denied|database space exceeded/, `north could ${what}`);
+      const { denied, usedBytes, shareBytes } = await this.#northAtEast();
+      assert.ok(
+        denied > before.denied || usedBytes >= shareBytes,
+        `east does not know that north tried to ${what}`,
+      );
       assert.ok(!(await harms()), `north was refused, and still could ${what}`);
     } else {
       await act();

@@ -12,6 +12,8 @@ const LINES = [
   "/leader\thold 15\r",
   "*/x#y any",
   "/o/*/ objects claim 5",
+  "/p/ claim 5 only east",
+  "/q hold 5 only east west",
   "/ none",
   "# nothing",
 ];

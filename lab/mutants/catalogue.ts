@@ -762,6 +762,18 @@ return readRange(this.#space, request);`,
     focus: { behaviours: NONE, ambushes: [], rules: true },
   },
   {
+    name: "listsForOnlyAlone",
+    rule: "claim and hold are for the parties that their rule names",
+    patches: [
+      {
+        file: "src/store/permits.ts",
+        find: "if (!isFor(rule, this.#party)) return false;",
+        replace: 'if (rule.permission.type === "any" && !isFor(rule, this.#party)) return false;',
+      },
+    ],
+    focus: { behaviours: NONE, ambushes: [], rules: true },
+  },
+  {
     name: "copiesAllDone",
     rule: "a request that is sent to all is done once",
     patches: [

@@ -26,8 +26,9 @@ export interface ExpectedRules {
 /** Of those that match the last counts. */
 function expected(rules: readonly ExpectedRule[]): ExpectedRules {
   const lines = rules.map(({ pattern, kind, parties = [] }) => {
-    const names = parties.map((member) => ` m${member}`).join("");
-    return `${pattern} ${kind}${kind === "hold" ? ` ${HOLD_MS / 1_000}` : names}\n`;
+    const words = [pattern, kind, ...(kind === "hold" ? [HOLD_MS / 1_000] : [])];
+    if (kind !== "only" && parties.length > 0) words.push("only");
+    return `${[...words, ...parties.map((member) => `m${member}`)].join(" ")}\n`;
   });
   const forms = rules.map(
     ({ pattern }) => new RegExp(`^${pattern.replaceAll("*", "[^/]+")}${pattern.endsWith("/") ? "" : "$"}`),
@@ -49,7 +50,8 @@ const SECOND = expected([
   { pattern: "k/", kind: "any" },
   { pattern: "k/*", kind: "claim" },
   { pattern: "*/00", kind: "only", parties: [1, 2] },
-  { pattern: "k/01", kind: "hold" },
+  { pattern: "k/01", kind: "hold", parties: [0, 2, 3] },
+  { pattern: "k/02", kind: "claim", parties: [1, 3] },
   { pattern: "k/03", kind: "any" },
   { pattern: "k/04", kind: "none" },
   { pattern: "l/*/", kind: "any" },

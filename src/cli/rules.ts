@@ -6,7 +6,7 @@ import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { fileProblem } from "../node/folder.ts";
 import { RULES_KEY } from "../store/permits.ts";
-import { parseWriteRules, type Rule, RulesTextError, type WriteRules } from "../store/write-rules.ts";
+import { isFor, parseWriteRules, type Rule, RulesTextError, type WriteRules } from "../store/write-rules.ts";
 import { callAny } from "./call-any.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
@@ -83,16 +83,13 @@ const toText = (bytes: string): string => Buffer.from(bytes, "latin1").toString(
 /** When a party may change a key for which this rule counts. */
 function answerOf(rule: Rule | undefined, party: string): { readonly may: boolean; readonly when: string } {
   if (rule === undefined) return { may: false, when: "no rule matches, so nobody may change it" };
-  const { permission } = rule;
+  const { permission, parties = [] } = rule;
+  if (!isFor(rule, party)) return { may: false, when: `only ${[...parties].join(" and ")} may change it` };
   switch (permission.type) {
     case "any":
       return { may: true, when: "always" };
     case "none":
       return { may: false, when: "nobody may change it" };
-    case "only":
-      return permission.parties.has(party)
-        ? { may: true, when: "always" }
-        : { may: false, when: `only ${[...permission.parties].join(" and ")} may change it` };
     case "claim":
       return { may: true, when: "unless another party has created it" };
     case "hold":
@@ -125,7 +122,7 @@ function check(file: string, key: string, { as: party, output }: CheckOptions): 
 
 async function vote(file: string, options: RulesOptions): Promise<void> {
   const { text, rules } = readRules(file);
-  const or = rules?.hasObjects ? '. If all have: "objects" needs rules of execution 10 (kmmr settings)' : "";
+  const or = rules?.hasNewWords ? ". If all have: this text needs rules of execution 10 (kmmr settings)" : "";
   const { party, isInForce } = await callAny(options, "write", async (client) => {
     const { own = "" } = await client.call(kmmrRpcs.parties, {});
     await client.call(rpcs.put, { key: `${RULES_KEY}/${own}`, value: text });

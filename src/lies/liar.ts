@@ -64,9 +64,19 @@ function confessor({ members, n }: Membership) {
 /** From now on the replica of this process lies in this way, in place of the one before. */
 export function lie(name: LieName, configFile: string): void {
   const hasher = new NodeHasher();
-  const { membership, self, signer } = readMemberFiles(loadConfig(configFile), hasher);
-  const { onTold, onLie } = confessor(membership);
-  const bend = LIES[name].make({ membership, self, signer, hasher, onTold });
+  const { signer } = readMemberFiles(loadConfig(configFile), hasher);
+  // Each view has a replica of its own, and the lie goes on in all of them.
+  const liars = new WeakMap<Replica, { readonly bend: Bend; onLie(): void }>();
+  const liarOf = (replica: Replica) => {
+    let liar = liars.get(replica);
+    if (liar === undefined) {
+      const { membership, self } = replica.seat;
+      const { onTold, onLie } = confessor(membership);
+      liar = { bend: LIES[name].make({ membership, self, signer, hasher, onTold }), onLie };
+      liars.set(replica, liar);
+    }
+    return liar;
+  };
   const operation = decodeOperation(replicas("3"));
   // It does not tell on itself.
   Proofs.prototype.convict = () => {};
@@ -82,6 +92,7 @@ export function lie(name: LieName, configFile: string): void {
       honest.push({ type: "moreWork", when: "later" });
     }
     step.call(this, input, now, honest);
+    const { bend, onLie } = liarOf(this);
     for (const output of honest) {
       const said = bent(output, bend, this.leader);
       if (said[0] !== output) onLie();

@@ -345,6 +345,11 @@ export class Replica {
     return isHeard && this.lastExecuted - learner.executed <= LEARNER_LAG_MAX;
   }
 
+  /** Its view, and its place there. */
+  get seat(): Pick<Core, "membership" | "self"> {
+    return this.#core;
+  }
+
   get regency(): number {
     return this.isLearner ? regencyOfOthers(this.#core) : this.#core.regency;
   }

@@ -8,7 +8,7 @@ import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import type { Hasher, Verifier } from "../base/crypto.ts";
 import { VIEW_CHANGE_SIZE_MAX_BYTES } from "../base/limits.ts";
 import { type Member, type Membership, MembershipError, partyOf } from "../consensus/membership.ts";
-import type { Master } from "../store/permits.ts";
+import type { Master } from "../store/parties.ts";
 import type { Store } from "../store/store.ts";
 import type { ClusterRefusal } from "./cluster-operation.ts";
 import { isApproved, type Operators, readSigned, type SignedChange, writeSigned } from "./signed-change.ts";

@@ -1,47 +1,12 @@
 /** m4 is hostile. Each test says what should hold. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import type { AuthChange } from "./auth-change.ts";
-import type { Engine } from "./engine.ts";
 import { StateWriter } from "./state-writer.ts";
-import { Store } from "./store.ts";
 import { compareOf, op, rangeOf } from "./test-kit.ts";
+import { BIG, HUB, hasher, objectOf, open } from "./testing/four-parties.ts";
 import { CompareTarget, type Operation, type RequestOp } from "./types.ts";
-
-const NAMES = ["m1", "m2", "m3", "m4"];
-const hasher = new NodeHasher();
-const BIG = new Uint8Array(1_500_000);
-
-function open(rules?: string, engine: Engine = new MemoryEngine(), quotaBytes = 2 ** 31) {
-  const store = new Store({ engine, hasher, quotaBytes });
-  const masters = new Map(NAMES.map((name, i) => [BigInt(i + 1), { name, party: name }]));
-  store.permits.parties = { masters, voters: NAMES, quorum: 3 };
-  let timeMs = 1_000_000;
-  const batch = (party: number, operations: Operation[]) => {
-    store.beginBatch(timeMs);
-    store.setAuthor(BigInt(party));
-    const results = operations.map((operation) => store.execute(operation));
-    store.endBatch();
-    store.takeBatchDigest();
-    return results.map((result) => (result.type === "error" ? result.error : "ok"));
-  };
-  const run = (party: number, operation: Operation) => batch(party, [operation])[0]!;
-  const vote = (text: string) => [1, 2, 3].map((party) => run(party, op.put(`/kmmr/rules/m${party}`, text)));
-  const wait = (steps: number, stepMs = 1_000) => {
-    for (let i = 0; i < steps; i++) {
-      timeMs += stepMs;
-      batch(1, []);
-    }
-  };
-  /** How many of 512 in a batch got as far as to be judged. */
-  const judged = (operation: Operation) =>
-    batch(4, new Array(512).fill(operation)).filter((answer) => answer === "permissionDenied").length;
-  if (rules !== undefined) vote(rules);
-  return { store, run, vote, wait, judged, get: (key: string) => store.range(rangeOf(key)).kvs[0] };
-}
 
 test("two honest parties never hold one lock", () => {
   const { run, get, store } = open("/locks/ claim 100");
@@ -74,8 +39,6 @@ test("a place in an election is not made by another party, also where its lease 
   });
   assert.equal(run(1, campaign), "permissionDenied");
 });
-
-const objectOf = (namespace: string, name: string) => JSON.stringify({ metadata: { name, namespace } });
 
 test("no object poses as another one", () => {
   const { run } = open("/slices/*/ objects claim\n/spaces/more objects only m4");
@@ -269,20 +232,6 @@ test("what a party has put before there were rules blocks no vote, and does not 
   wait(300);
   run(1, op.compact(store.revision));
   for (const party of [1, 2, 3]) assert.equal(run(party, op.put(`/${party}`, BIG)), "ok");
-});
-
-const HUB = readFileSync(new URL("../../lab/clusterset/rules.txt", import.meta.url), "latin1");
-
-test("hub: no site has the key by which apiservers compact, and each can compact alone", () => {
-  const { run, wait, store } = open(HUB, undefined, 32 << 20);
-  const object = objectOf("clusterset", "a").padEnd(BIG.length);
-  for (let i = 0; i < 12; i++) {
-    const party = 1 + (i % 4);
-    assert.equal(run(party, op.put("compact_rev_key", "0")), "permissionDenied");
-    assert.equal(run(1, op.put("/registry/configmaps/clusterset/a", object)), "ok");
-    wait(60, 5_000);
-    assert.equal(run(party, op.compact(store.revision)), "ok");
-  }
 });
 
 test("leases from before the rules do not fill the store for good", () => {

@@ -5,18 +5,19 @@
  * stands at `/kmmr/<document>` from then on. `/kmmr/rules` says who may change all other keys (write-rules.ts); without it all
  * may change all.
  */
-import { equalBytes, toByteString } from "../base/bytes.ts";
+import { toByteString } from "../base/bytes.ts";
 import { REQUEST_SIZE_BYTES_MAX, RULES_SIZE_MAX_BYTES } from "../base/limits.ts";
 import type { Authors } from "./authors.ts";
 import type { KeyEntry } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { Lease } from "./lease-book.ts";
-import { recordSizeBytes } from "./record.ts";
+import { isNewlyAgreed, type Master, type Parties } from "./parties.ts";
 import { LEASE_COST_BYTES, shareOf } from "./size-book.ts";
 import type { PutRequest } from "./types.ts";
 import {
   fitsRule,
   HISTORY_KEPT_MS,
+  isFor,
   OWN_PREFIX,
   parseWriteRules,
   type Rule,
@@ -32,23 +33,8 @@ const DOCUMENT = /^\/kmmr\/([\w.-]{1,64})\/([\w.-]{1,253})$/;
 const RESERVED_VOTES = 16;
 /** The first rules of execution that close the ways round the parties' rules. */
 const STRICT_RULES = 8;
-/** The first with `objects`, places in decimal, each owner's leases apart, no key changed twice, and root's roles free. */
+/** The first with `objects`, `claim` and `hold` for some, places in decimal, each owner's leases apart, no key changed twice, and root's roles free. */
 const STRICTER_RULES = 10;
-
-/** A master, and whose it is. */
-export interface Master {
-  readonly name: string;
-  readonly party: string;
-}
-
-/** Who the parties are: several masters may be of one. */
-export interface Parties {
-  /** Each master that has, or ever had, a vote, by its member id. */
-  readonly masters: ReadonlyMap<bigint, Master>;
-  /** The party of each member of the view in force. */
-  readonly voters: readonly string[];
-  readonly quorum: number;
-}
 
 /** A document that a quorum has voted for. */
 export interface Agreed {
@@ -186,9 +172,18 @@ export class Permits {
     return fitsRule(this.#rules.ruleFor(key)!, key, value);
   }
 
-  /** The same for a deletion: all may clear away the votes of a party that has left. */
+  /** The same for a deletion: all may clear away the votes of a party that has left, and who may claim, the claims of one that may no longer. */
   mayDelete(key: string): boolean {
-    return this.mayChange(key) || this.hasLeft(DOCUMENT.exec(key)?.[2]);
+    if (this.mayChange(key)) return true;
+    if (key.startsWith(OWN_PREFIX)) return this.hasLeft(DOCUMENT.exec(key)?.[2]);
+    const rule = this.#rules?.ruleFor(key);
+    const owner = this.partyOf(this.#space.live(key)?.owner ?? 0);
+    return (
+      rule?.permission.type === "claim" &&
+      isFor(rule, this.#party) &&
+      owner !== undefined &&
+      !isFor(rule, owner)
+    );
   }
 
   /** Whether the party has no master any more: what only it may remove would take room for ever. */
@@ -242,16 +237,13 @@ export class Permits {
   }
 
   #allows(rule: Rule, key: string): boolean {
+    if (!isFor(rule, this.#party)) return false;
     const { permission } = rule;
     switch (permission.type) {
       case "any":
         return true;
       case "none":
         return false;
-      case "only": {
-        const party = this.#party;
-        return party !== undefined && permission.parties.has(party);
-      }
       case "claim": {
         const entry = this.#space.live(key);
         if (entry !== undefined) return this.#isOwn(entry.owner);
@@ -364,31 +356,18 @@ export class Permits {
       const vote = this.#space.live(`${key}/${this.#party}`);
       if (vote === undefined) continue;
       const value = this.#space.value(vote);
-      if (!this.#isAgreed(key, value) || this.#holds(key, value)) continue;
+      if (!isNewlyAgreed(this.#space, this.parties, key, value)) continue;
       if (key !== RULES_KEY || this.#takeRules(value, this.isStricter)) agreed.push({ key, value });
     }
     this.#voted.clear();
     return agreed;
   }
 
-  #isAgreed(key: string, value: Uint8Array): boolean {
-    const { voters, quorum } = this.parties;
-    const alike = new Set([...new Set(voters)].filter((party) => this.#holds(`${key}/${party}`, value)));
-    return voters.filter((party) => alike.has(party)).length >= quorum;
-  }
-
-  /** Whether the key has this value. Only one of the same size is read. */
-  #holds(key: string, value: Uint8Array): boolean {
-    const entry = this.#space.live(key);
-    if (entry === undefined || entry.sizeBytes !== recordSizeBytes(key, value)) return false;
-    return equalBytes(this.#space.value(entry), value);
-  }
-
   /** False for a text that is none: then what was in force stays so. */
-  #takeRules(text: Uint8Array, mayHaveObjects = true): boolean {
+  #takeRules(text: Uint8Array, mayHaveNewWords = true): boolean {
     try {
       const rules = parseWriteRules(toByteString(text));
-      if (rules?.hasObjects && !mayHaveObjects) return false;
+      if (rules?.hasNewWords && !mayHaveNewWords) return false;
       this.#rules = rules;
       this.#countOwned();
       return true;

@@ -23,8 +23,6 @@ const CLAIMS_MAX = 1_000_000;
 export const OWN_PREFIX = "/kmmr/";
 
 export type Permission =
-  /** These parties. */
-  | { readonly type: "only"; readonly parties: ReadonlySet<string> }
   /** Who created the key, until it is gone; each party may have so many of them, where that is said. */
   | { readonly type: "claim"; readonly keysMax: number | undefined }
   /** Who wrote or deleted it last; others after so long without a write of theirs. */
@@ -37,8 +35,15 @@ export interface Rule {
   /** As it stands in the text, without what is behind `#`. */
   readonly text: string;
   readonly permission: Permission;
+  /** Those behind `only`, beside whom nobody has the permission. `only` by itself is `any` for them. */
+  readonly parties: ReadonlySet<string> | undefined;
   /** Whether each value has to be a Kubernetes object that is named as its key is: see `fitsRule`. */
   readonly isOfObjects: boolean;
+}
+
+/** Whether the rule's permission is one for this party. */
+export function isFor({ parties }: Rule, party: string | undefined): boolean {
+  return parties === undefined || (party !== undefined && parties.has(party));
 }
 
 /** Whether a value may stand at a key that the rule matches. An object's key ends in its namespace, if it has one, and its name; it lies right below a pattern for a tree. */
@@ -68,6 +73,8 @@ export class WriteRules {
   /** Whether some keys are held by who wrote them last, so that agreed time has to go on. */
   readonly hasHolds: boolean;
   readonly hasObjects: boolean;
+  /** Whether it has `objects`, or `only` behind `claim` or `hold`: masters before rules of execution 10 cannot read those. */
+  readonly hasNewWords: boolean;
   readonly #exact = new Map<string, Rule>();
   /** Those for all below a path, by that path, and the lengths of those, the longest first. */
   readonly #trees = new Map<string, Rule>();
@@ -80,6 +87,9 @@ export class WriteRules {
     this.all = rules;
     this.hasHolds = rules.some(({ permission }) => permission.type === "hold");
     this.hasObjects = rules.some(({ isOfObjects }) => isOfObjects);
+    this.hasNewWords =
+      this.hasObjects ||
+      rules.some(({ permission, parties }) => parties !== undefined && permission.type !== "any");
     const wild: Rule[] = [];
     for (const rule of rules) {
       if (rule.pattern.includes("*")) wild.push(rule);
@@ -179,7 +189,11 @@ function wordsOf(line: string): string[] {
 function readRule(words: readonly string[], line: number): Rule {
   const pattern = words[0]!;
   const isOfObjects = words[1] === "objects";
-  const [kind, ...rest] = words.slice(isOfObjects ? 2 : 1);
+  const terms = words.slice(isOfObjects ? 2 : 1);
+  const only = ["only", "claim", "hold"].includes(terms[0] ?? "") ? terms.indexOf("only") : -1;
+  const [kind, ...rest] = only === 0 ? ["any"] : only < 0 ? terms : terms.slice(0, only);
+  const parties = only < 0 ? undefined : new Set(terms.slice(only + 1));
+  if (parties?.size === 0) throw new RulesTextError(line, `"only" needs the names of parties`);
   if (pattern.length > PATTERN_LENGTH_MAX) {
     throw new RulesTextError(line, `a pattern of more than ${PATTERN_LENGTH_MAX} bytes`);
   }
@@ -188,7 +202,13 @@ function readRule(words: readonly string[], line: number): Rule {
   }
   if (pattern.startsWith(OWN_PREFIX))
     throw new RulesTextError(line, `what is below ${OWN_PREFIX} has rules of its own`);
-  return { pattern, text: words.join(" "), permission: readPermission(kind, rest, line), isOfObjects };
+  return {
+    pattern,
+    text: words.join(" "),
+    permission: readPermission(kind, rest, line),
+    parties,
+    isOfObjects,
+  };
 }
 
 function readPermission(kind: string | undefined, rest: readonly string[], line: number): Permission {
@@ -197,9 +217,6 @@ function readPermission(kind: string | undefined, rest: readonly string[], line:
     return permission;
   };
   switch (kind) {
-    case "only":
-      if (rest.length === 0) throw new RulesTextError(line, `"only" needs the names of parties`);
-      return { type: "only", parties: new Set(rest) };
     case "claim":
       return {
         type: "claim",

@@ -82,7 +82,7 @@ function checkRules(
       } else if (
         inForce !== undefined &&
         author !== undefined &&
-        !mayChange(inForce, key, author, event.timeMs, before.get(key))
+        !mayChange(inForce, event, author, before.get(key))
       ) {
         wrong(`${author} has changed ${key}`);
       }
@@ -96,19 +96,20 @@ function checkRules(
 
 function mayChange(
   rules: ExpectedRules,
-  key: string,
+  { key, type, timeMs: atMs }: StoredRecord,
   author: string,
-  atMs: number,
   before: Seen | undefined,
 ): boolean {
   const rule = rules.ruleFor(key);
+  const isNamed = (party: string | undefined) =>
+    rule?.parties?.some((member) => party === `m${member}`) ?? true;
+  if (!isNamed(author)) return false;
   switch (rule?.kind) {
     case "any":
-      return true;
     case "only":
-      return rule.parties!.some((member) => author === `m${member}`);
+      return true;
     case "claim":
-      return before?.exists !== true || before.owner === author;
+      return before?.exists !== true || before.owner === author || (type !== "put" && !isNamed(before.owner));
     case "hold":
       return before?.author === undefined || before.author === author || atMs >= before.atMs + HOLD_MS;
     default:

@@ -1,9 +1,11 @@
 /** Commands of kmmr, and masters of a real cluster as processes of their own, for tests. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { EtcdClient } from "../../client/etcd-client.ts";
 import type { PlannedMaster } from "../../node/deployment.ts";
+import { memberEnvironment, memberNodeFlags } from "../../node/v8-flags.ts";
 import { KMMR, kmmrIn } from "./demo.ts";
 
 /** Runs a command to its end, in this folder. */
@@ -21,6 +23,18 @@ export class TestMasters {
   start(configFile: string): void {
     const child = spawn(process.execPath, [KMMR, "node", "--config", configFile], { stdio: "ignore" });
     this.#processes.set(configFile, child);
+  }
+
+  /** Starts one as the demo does, so that it can be told to lie; it confesses by messages. */
+  startWithEar(configFile: string): ChildProcess {
+    const ear = `--import=${new URL("../../lies/ear.ts", import.meta.url)}`;
+    const command = [join(import.meta.dirname, "..", "main.ts"), "node", "--config", configFile];
+    const child = spawn(process.execPath, [...memberNodeFlags(), ear, ...command], {
+      stdio: ["ignore", "ignore", "ignore", "ipc"],
+      env: memberEnvironment(),
+    });
+    this.#processes.set(configFile, child);
+    return child;
   }
 
   async stop(configFile: string): Promise<void> {
