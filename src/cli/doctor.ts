@@ -6,7 +6,7 @@ import { CommandError, ExitCode } from "./exit-code.ts";
 import { explain } from "./explanations.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { type ScreenOptions, show, watchOption, wrapped } from "./screen.ts";
-import { askStatus, type ClusterStatus, type StatusRow } from "./status.ts";
+import { askStatus, type ClusterStatus, DISSENTED, type StatusRow } from "./status.ts";
 import { type Target, type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
 /** What is wrong with one master, and what to do. */
@@ -22,6 +22,11 @@ const ADVICE: readonly (readonly [says: RegExp, what: string | undefined, action
     /^caught:/,
     undefined,
     "Take its machine for an intruder's. kmmr evidence list; then kmmr member replace.",
+  ],
+  [
+    new RegExp(`^${DISSENTED}`),
+    "it signed another state or execution than a quorum in the last day: it was damaged, or it lies",
+    "kmmr evidence list says when. If its log names no damage at that time: kmmr member replace.",
   ],
   [/no member any more/, undefined, "Stop it, and destroy its keys."],
   [

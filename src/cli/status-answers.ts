@@ -12,6 +12,9 @@ import { commonest } from "./commonest.ts";
 import { printable } from "./table.ts";
 import type { Target } from "./target.ts";
 
+/** As the alert KmmrMasterDissented has it: the record stays for ever, also of a master that has mended itself. */
+const DISSENT_FRESH_MS = 24 * 60 * 60 * 1000;
+
 /** What one endpoint says. */
 export interface Answer {
   readonly endpoint: string;
@@ -27,6 +30,8 @@ export interface Answer {
   readonly complaints?: ReadonlyMap<string, string>;
   /** The same of results that they signed against those of a quorum. */
   readonly dissents?: ReadonlyMap<string, string>;
+  /** Those of them that came on record in the last day. */
+  readonly freshDissents?: ReadonlyMap<string, string>;
   /** Whose turn to lead it passes over. */
   readonly barred?: ReadonlyMap<string, string>;
   /** Because of whom it has no fast instances. */
@@ -63,10 +68,13 @@ async function ask(endpoint: string, tls: TlsMaterial, timeoutMs: number): Promi
     const complaints = new Map(said.map(({ member = "", what = "" }) => [member, printable(what)]));
     const keptFrom = (from: Restraint["from"]) =>
       new Map(restraints.filter(({ what }) => what === from).map(({ member = "" }) => [member, from]));
+    const byName = (records: typeof dissents) =>
+      new Map(
+        records.map(({ member = "", what = "", by = "" }) => [member, printable(`${what}; found by ${by}`)]),
+      );
     const lesser = {
-      dissents: new Map(
-        dissents.map(({ member = "", what = "", by = "" }) => [member, printable(`${what}; found by ${by}`)]),
-      ),
+      dissents: byName(dissents),
+      freshDissents: byName(dissents.filter(({ atMs = 0 }) => Date.now() - atMs < DISSENT_FRESH_MS)),
       barred: keptFrom("leading"),
       slow: keptFrom("fast_path"),
       unlinked: new Map(unlinked.map((name) => [name, "no answer to its peers"])),

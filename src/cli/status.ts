@@ -63,6 +63,9 @@ export interface ClusterStatus {
   readonly advice: string | null;
 }
 
+/** The problem of a master that has no other, for a day after it signed a result against that of a quorum. */
+export const DISSENTED = "dissented in the last day";
+
 function problemOf(answer: Answer, lag: number | null): string | null {
   if (answer.problem !== undefined) return answer.problem;
   const { errors = [], isLearner = false } = answer.status ?? {};
@@ -78,7 +81,7 @@ function isAnswerOf(answers: readonly Answer[], { id }: ListedMember): boolean {
 /** What is said against masters, by the word of more than may lie, where so many answer: one alone could slander the others. */
 function heldAgainst(
   answers: readonly Answer[],
-  kind: "caught" | "complaints" | "dissents" | "barred" | "unlinked",
+  kind: "caught" | "complaints" | "dissents" | "freshDissents" | "barred" | "unlinked",
   n: number,
 ): ReadonlyMap<string, string> {
   const lists = countedOf(answers, faultsTolerated(n)).flatMap((answer) => answer[kind] ?? []);
@@ -95,6 +98,8 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
   const caught = heldAgainst(answers, "caught", voters.length);
   const complaints = heldAgainst(answers, "complaints", voters.length);
   const dissents = heldAgainst(answers, "dissents", voters.length);
+  // Counted by itself, or a liar could make an old record new.
+  const freshDissents = heldAgainst(answers, "freshDissents", voters.length);
   const barred = heldAgainst(answers, "barred", voters.length);
   const unlinked = heldAgainst(answers, "unlinked", voters.length);
   const slow = answers.find(
@@ -104,7 +109,8 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
     const { status } = answer;
     const lag = status === undefined ? null : Math.max(0, newest - status.lastExecuted);
     const lie = caught.get(member?.name ?? "");
-    const problem = lie === undefined ? problemOf(answer, lag) : `caught: it ${lie}`;
+    const dissent = freshDissents.has(member?.name ?? "") ? DISSENTED : null;
+    const problem = lie === undefined ? (problemOf(answer, lag) ?? dissent) : `caught: it ${lie}`;
     return {
       name: printable(member?.name ?? "?"),
       endpoint: answer.endpoint,
@@ -133,13 +139,14 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
   );
   // They answer on their own hosts only, or under the id of another.
   const unseen = members.filter(
-    (member) => (caught.has(member.name) || unlinked.has(member.name)) && !asked.includes(member),
+    (member) =>
+      [caught, unlinked, freshDissents].some((held) => held.has(member.name)) && !asked.includes(member),
   );
   const heard = answers.map((answer, i) => rowOf(answer, asked[i]));
   const rows = [
     ...heard,
     ...unseen.map((member) =>
-      rowOf({ endpoint: "-", healthy: false, problem: unlinked.get(member.name) ?? "" }, member),
+      rowOf({ endpoint: "-", healthy: false, problem: unlinked.get(member.name) ?? DISSENTED }, member),
     ),
   ];
   rows.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
