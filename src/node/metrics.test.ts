@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { LinksStats } from "../transport/links.ts";
 import type { LaneStats } from "../transport/peer-link.ts";
 import { registerLinkMetrics } from "./link-metrics.ts";
-import { Metrics } from "./metrics.ts";
+import { Metrics, type MetricsSource } from "./metrics.ts";
 
 const LANE: LaneStats = {
   isUp: false,
@@ -17,10 +17,9 @@ const LANE: LaneStats = {
   connects: 0,
 };
 
-test("every series is there before anything has happened, and shows what the links count", async (context) => {
-  const names = ["m1", "m2"];
+function sourceOf(names: readonly string[]): MetricsSource {
   const zero = () => 0;
-  const metrics = new Metrics({
+  return {
     members: () => names.map((name, number) => ({ number, name })),
     nameOf: (member) => names[member]!,
     serving: () => false,
@@ -33,7 +32,42 @@ test("every series is there before anything has happened, and shows what the lin
     pending: zero,
     logBufferedBytes: zero,
     isLogDirect: () => true,
+  };
+}
+
+async function figureOf(metrics: Metrics, name: string): Promise<number> {
+  return Number(new RegExp(`^${name} (.+)$`, "m").exec(await metrics.text())?.[1]);
+}
+
+test("each master that is shut out is one fault less that is tolerated, until it is replaced", async () => {
+  const shutOut = new Set<number>();
+  const metrics = new Metrics({
+    ...sourceOf(["m1", "m2", "m3", "m4", "m5", "m6", "m7"]),
+    // Records stay, also of masters that are gone.
+    convictions: () => ({ records: [{ member: 9 }], dissents: [{ member: 0 }], shutOut }),
   });
+  assert.equal(await figureOf(metrics, "kmmr_faults_tolerated"), 2);
+  shutOut.add(3);
+  assert.equal(await figureOf(metrics, "kmmr_faults_tolerated"), 1);
+  shutOut.add(5);
+  assert.equal(await figureOf(metrics, "kmmr_faults_tolerated"), 0);
+  shutOut.clear();
+  assert.equal(await figureOf(metrics, "kmmr_faults_tolerated"), 2);
+});
+
+test("a damaged state and another execution are counted, and their mending is not", async () => {
+  const metrics = new Metrics(sourceOf(["m1"]));
+  assert.equal(await figureOf(metrics, "kmmr_state_damage_total"), 0);
+  metrics.trace({ kind: "damaged", cid: 8, what: "a record is missing", differences: [] });
+  assert.equal(await figureOf(metrics, "kmmr_state_damage_total"), 1);
+  metrics.trace({ kind: "diverged", cid: 9, operations: [], sinceBeginning: false });
+  metrics.trace({ kind: "mended", cid: 16, differences: [] });
+  assert.equal(await figureOf(metrics, "kmmr_state_damage_total"), 2);
+});
+
+test("every series is there before anything has happened, and shows what the links count", async (context) => {
+  const names = ["m1", "m2"];
+  const metrics = new Metrics(sourceOf(names));
   let stats: LinksStats = {
     peers: [{ index: 1, isUp: false, vote: LANE, bulk: LANE, malformedMessages: 0 }],
     refusedConnections: 0,
