@@ -137,3 +137,56 @@ test("a whole pass is told of, and one that is asked for comes at once", () => {
   assert.equal(inspection.report.passes, before + 1);
   assert.equal(events(cluster, "damaged").length, 0);
 });
+
+test("at a rate of 0 nothing is looked at until somebody asks, and then once", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 8, inspectionRateMib: 0 });
+  for (let i = 0; i < 30; i++) write(cluster, `k${i}`);
+  const { inspection } = cluster.nodes[VICTIM]!.replica;
+  cluster.run(11_000);
+  assert.deepEqual([inspection.report.passes, inspection.report.checkedBytes], [0, 0]);
+  inspection.ask();
+  cluster.run(100);
+  assert.equal(inspection.report.passes, 1);
+  cluster.run(11_000);
+  assert.equal(inspection.report.passes, 1);
+});
+
+test("after the first pass each master reads its state at the rate that is set for it", () => {
+  const ratesMib = [0.5, 1, 2, 4];
+  const cluster = new TestCluster(4, (member) => ({
+    checkpointInstances: 8,
+    inspectionRateMib: ratesMib[member]!,
+  }));
+  for (let i = 0; i < 64; i++) write(cluster, `k${i}`, "v".repeat(16 * 1024));
+  const passes = () => cluster.nodes.map(({ replica }) => replica.inspection.report.passes);
+  cluster.run(2_000);
+  assert.deepEqual(passes(), [1, 1, 1, 1]);
+  // Counted at the engine, where nothing else reads now: a pass reads some records more than once.
+  const reads = cluster.nodes.map(({ engine, replica }) => {
+    const read = { sizeBytes: 0, firstAtMs: 0, lastAtMs: 0 };
+    const count = (value: Uint8Array | undefined) => {
+      if (replica.inspection.report.passes > 1) return;
+      read.sizeBytes += value?.length ?? 0;
+      read.firstAtMs ||= cluster.now;
+      read.lastAtMs = cluster.now;
+    };
+    const [get, range] = [engine.get.bind(engine), engine.range.bind(engine)];
+    engine.get = (...asked) => {
+      const value = get(...asked);
+      count(value);
+      return value;
+    };
+    engine.range = (...asked) => {
+      const entries = range(...asked);
+      for (const { value } of entries) count(value);
+      return entries;
+    };
+    return read;
+  });
+  for (let i = 0; i < 300 && passes().includes(1); i++) cluster.run(100);
+  assert.ok(!passes().includes(1));
+  for (const [member, { sizeBytes, firstAtMs, lastAtMs }] of reads.entries()) {
+    const rateMib = sizeBytes / 2 ** 20 / ((lastAtMs - firstAtMs) / 1000);
+    assert.ok(Math.abs(rateMib / ratesMib[member]! - 1) < 0.2, `${rateMib} for ${ratesMib[member]}`);
+  }
+});

@@ -89,7 +89,10 @@ class Node {
 }
 
 /** Options of the replicas, and which replica runs: one with a planted bug (lab/mutants), or the real one. */
-export type TestOptions = Partial<ConsensusOptions> & { readonly replica?: typeof Replica | undefined };
+export type TestOptions = Partial<ConsensusOptions> & {
+  readonly replica?: typeof Replica | undefined;
+  readonly inspectionRateMib?: number;
+};
 
 export class TestCluster {
   readonly membership: Membership;
@@ -144,7 +147,7 @@ export class TestCluster {
   #make(self: number, state: LogRecovery["state"]): Succession {
     const node = this.nodes[self]!;
     const quotaBytes = this.quotaBytes[self];
-    const { replica, ...options } = this.#options(self);
+    const { replica, inspectionRateMib, ...options } = this.#options(self);
     return new Succession({
       genesis: this.membership,
       makeReplica: replica && ((config) => new replica(config)),
@@ -161,6 +164,7 @@ export class TestCluster {
         settings: quotaBytes === undefined ? {} : { quotaBytes },
       },
       rules: this.rules[self]!,
+      ...(inspectionRateMib === undefined ? {} : { inspectionRateMib }),
       recovery: { records: [...node.log], nextSequence: (node.log.at(-1)?.sequence ?? 0) + 1, state },
       // The least: transfers of states begin soonest. No fast instances, where a test does not ask for them.
       options: { keptCheckpoints: 1, certifyInstances: 1, ...options },
