@@ -16,6 +16,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { EtcdClient } from "../client/etcd-client.ts";
+import { readToken } from "../console/token.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { readRunning } from "./demo-state.ts";
 import { type DemoLine, ended, KMMR, kmmr, startDemo } from "./testing/demo.ts";
@@ -205,6 +206,33 @@ test("a closed standard output drops what is said, and the end of npm's shell en
     assert(performance.now() < deadlineMs, "the demo goes on 10 s after the end of its shell");
     await delay(50);
   }
+});
+
+test("as npm start runs it, the demo writes by itself, and prints an address at which its page answers", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-demo-test-"));
+  const child = spawn(process.execPath, [KMMR, "demo", "--ephemeral", "--data-dir", folder], {
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  const exit = ended(child);
+  context.after(async () => {
+    child.kill("SIGTERM");
+    await exit;
+    rmSync(folder, { recursive: true, force: true });
+  });
+  let output = "";
+  child.stdout.on("data", (chunk: Buffer) => {
+    output += chunk.toString();
+  });
+  const shown = async (what: RegExp, patienceMs: number): Promise<RegExpExecArray> => {
+    const deadlineMs = performance.now() + patienceMs;
+    while (!what.test(output) && performance.now() < deadlineMs) await delay(50);
+    return what.exec(output) ?? assert.fail(`${what} in:\n${output}`);
+  };
+  await shown(/^Ctrl-C ends all/m, 60_000);
+  const address = new URL((await shown(/^See it, .*: (http:\/\/127\.0\.0\.1:\S+)$/m, 0))[1]!);
+  assert.match(await (await fetch(address)).text(), /<title>.*KmMR/);
+  assert.equal(address.hash, `#${readToken(folder)}`, "without its token the page shows nothing");
+  await shown(/^[1-9]\d* writes\/s, \d+ failed, longest wait .*agree: [0-9a-f]{8}/m, 60_000);
 });
 
 test("wrong use ends with exit code 2 and says what is possible", async () => {
