@@ -336,6 +336,38 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
     without: patch("src/consensus/leader-change.ts", "passOn(core, regency, message);", "return;"),
   },
   {
+    name: "Convict's vote",
+    attack: "A member that was convicted goes on voting",
+    rule: "nothing that it says is heard",
+    file: "src/replica/shut-out.test.ts",
+    test: "a convicted member is not heard",
+    without: patch(
+      "src/replica/replica.ts",
+      "this.#own.proofs.tellWhy(from);\n      return;",
+      "this.#own.proofs.tellWhy(from);",
+    ),
+  },
+  {
+    name: "Lone witness",
+    attack: "A leader shows its lie to one member only, whose STOP alone replaces nobody",
+    rule: "the proof goes to all, and who has it joins the STOP at once",
+    file: "src/replica/convictions.test.ts",
+    test: "where one member alone catches the leader",
+    without: patch(
+      "src/replica/proofs.ts",
+      "} else this.#keep(conviction, evidence, core.monotonicMs);",
+      "} else this.#proofs.set(nameOf(conviction), { conviction, evidence, orderedAtMs: core.monotonicMs });",
+    ),
+  },
+  {
+    name: "Rollback",
+    attack: "A member is started on an old copy of its disk, and has forgotten what it promised",
+    rule: "the others show it what it signed last, and it goes on probation",
+    file: `${CONSENSUS}/old-disk.test.ts`,
+    test: "with an old copy of its disk goes on probation",
+    without: patch(`${CONSENSUS}/progress.ts`, "if (mayCost) remind(core, peer);", ""),
+  },
+  {
     name: "Rules held back",
     attack: "A liar never says that it knows the rules by which it would be convicted",
     rule: "a proof counts once all others know them",
@@ -358,7 +390,21 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
   {
     name: "Long-range attacks",
     attack: "Members that were removed tell a newcomer another history, with their old keys",
-    rule: "it begins with the members that its operator names; a later view counts once its own members say so",
+    rule: "it begins with the members that its operator names, and only their keys count",
+    file: "src/replica/old-keys.test.ts",
+    test: "three removed members of four make up another history",
+    without: patch(
+      "src/replica/succession.ts",
+      "const replica = makeReplica({ ...config, membership,",
+      `const oldKeys = config.genesis.members.map(({ publicKey }) => publicKey);
+      const verify = (key, ...signed) => [key, ...oldKeys].some((one) => config.verifier.verify(one, ...signed));
+      const replica = makeReplica({ ...config, verifier: { verify }, membership,`,
+    ),
+  },
+  {
+    name: "Unordered view",
+    attack: "A liar announces a change of members that the operator signed, and that was never ordered",
+    rule: "a later view counts once more than f of its own members say so",
     file: "src/replica/succession-late.test.ts",
     test: "a member begins with the operator's word alone",
     without: patch(

@@ -6,6 +6,7 @@ import { writeStatement } from "../consensus/statements.ts";
 import { decodeValue } from "../consensus/value.ts";
 import { unwrap } from "./envelope.ts";
 import { put, TestCluster, type TestOptions, testSigner } from "./testing/cluster.ts";
+import { Forge } from "./testing/forge.ts";
 import { changeTo } from "./testing/operator.ts";
 
 /** These members vote for another value, too, towards one of the others. */
@@ -112,6 +113,31 @@ test("a convicted member has no vote: without it and one more the others wait, a
   cluster.start(2);
   cluster.run(3_000);
   assert.ok(typeof cluster.results.get(still) === "object");
+});
+
+test("a convicted member is not heard, also where it learns of a proposal and votes for it", () => {
+  const cluster = withLiars([3]);
+  convict(cluster, 3);
+  cluster.run(100);
+  cluster.kill(2);
+  const forge = new Forge(cluster.membership);
+  let votes = 0;
+  // As if somebody showed it what the others say.
+  cluster.observe = (member, output) => {
+    if (member !== 1 || output.type !== "send") return;
+    const message = decodeMessage(output.bytes);
+    if (message.type !== "write") return;
+    const { regency, cid, digest } = message;
+    for (const to of [0, 1]) {
+      cluster.send(3, to, forge.write(3, regency, cid, digest));
+      cluster.send(3, to, forge.accept(3, regency, cid, digest));
+    }
+    votes += 1;
+  };
+  const waiting = cluster.submit(1, put("key", "waits"));
+  cluster.run(500);
+  assert.ok(votes > 0);
+  assert.equal(cluster.results.get(waiting), undefined);
 });
 
 test("a convicted member hears of nothing but the reason, serves nobody, and knows it after a restart", () => {
