@@ -67,6 +67,13 @@ export const OPERATION_WRITTEN_MAX_BYTES: number = 6 * MIB;
  * so that one request of 1.5 MB can hold a hundred thousand; every master would stand while it executes them.
  */
 export const TXN_OPS_TOTAL_MAX = 16_384;
+/**
+ * Keys that a lease may have before a transaction attaches more. They all go in one revision when it ends, and that
+ * cannot be refused: with those of one transaction they are no more than one operation may touch.
+ */
+export const LEASE_KEYS_MAX: number = OPERATION_RECORDS_MAX - TXN_OPS_TOTAL_MAX;
+/** The same for what their deletions write. */
+export const LEASE_KEYS_SIZE_MAX_BYTES: number = OPERATION_WRITTEN_MAX_BYTES / 2;
 /** Changes that one revision has room for in the state digest (store/record-chunks.ts). Part of its format. */
 export const CHANGES_PER_REVISION_MAX = 65_536;
 /** Records of one revision are hashed and sent together: a snapshot with a larger one is refused. */
@@ -231,7 +238,7 @@ const FITS: readonly (readonly [number, number, string])[] = [
     CHANGES_PER_REVISION_MAX,
     "all that an operation deletes and puts fits a revision",
   ],
-  [TXN_OPS_TOTAL_MAX, OPERATION_RECORDS_MAX / 2, "a lease has room for all keys of a transaction"],
+  [TXN_OPS_TOTAL_MAX, LEASE_KEYS_MAX, "a lease has room for all keys of a transaction"],
   [
     OPERATION_WRITTEN_MAX_BYTES + MAX_OPERATION_SIZE_BYTES,
     REVISION_SIZE_MAX_BYTES,

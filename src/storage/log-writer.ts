@@ -7,7 +7,7 @@
  * 0.26-0.29 ms, prepared file and fdatasync 0.17 ms, prepared file and O_DSYNC 0.11-0.16 ms.)
  */
 import { assert } from "../base/assert.ts";
-import { LOG_BUFFER_SIZE_BYTES } from "../base/limits.ts";
+import { LOG_BUFFER_SIZE_BYTES, SEGMENT_SIZE_BYTES } from "../base/limits.ts";
 import { pageAlignedBuffer, refusesDirect } from "./log-direct.ts";
 import { type LogError, LogLimitError, LogWriteError } from "./log-errors.ts";
 import { LogFiles } from "./log-files.ts";
@@ -60,9 +60,6 @@ export interface LogStats {
   readonly bufferedBytes: number;
   readonly durableSequence: number;
 }
-
-/** Default size of a segment file. */
-export const SEGMENT_SIZE_BYTES = 16 * 2 ** 20;
 
 /** An append-only log; made by `openLog`. */
 export class Log {

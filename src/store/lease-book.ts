@@ -6,19 +6,11 @@
 import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
-import { OPERATION_RECORDS_MAX, OPERATION_WRITTEN_MAX_BYTES, TXN_OPS_TOTAL_MAX } from "../base/limits.ts";
+import { LEASE_KEYS_MAX, LEASE_KEYS_SIZE_MAX_BYTES } from "../base/limits.ts";
 import { LargeMap } from "./large-map.ts";
 import { LeaseKeys } from "./lease-keys.ts";
 import { mergeRuns } from "./merge-runs.ts";
 import { recordSizeBytes } from "./record.ts";
-
-/**
- * Keys that a lease may have before a transaction attaches more. They all go in one revision when it ends, and that
- * cannot be refused: with those of one transaction they are no more than one operation may touch.
- */
-export const LEASE_KEYS_MAX: number = OPERATION_RECORDS_MAX - TXN_OPS_TOTAL_MAX;
-/** The same for what their deletions write. */
-const LEASE_KEYS_SIZE_MAX_BYTES: number = OPERATION_WRITTEN_MAX_BYTES / 2;
 
 /** Leases put in order in one go, which takes about a millisecond. */
 const LEASES_AT_ONCE = 2048;

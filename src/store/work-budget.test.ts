@@ -1,10 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { OPERATION_READ_MAX_BYTES, OPERATION_RECORDS_MAX, REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
+import {
+  LEASE_KEYS_MAX,
+  OPERATION_READ_MAX_BYTES,
+  OPERATION_RECORDS_MAX,
+  REQUEST_SIZE_BYTES_MAX,
+} from "../base/limits.ts";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Keyspace } from "./keyspace.ts";
-import { LEASE_KEYS_MAX } from "./lease-book.ts";
 import { Store } from "./store.ts";
 import { compareOf, op, rangeOf } from "./test-kit.ts";
 import type { Operation, RequestOp } from "./types.ts";
