@@ -11,6 +11,16 @@ export class DecodeError extends Error {
   override name = "DecodeError";
 }
 
+/** What `decode` reads; undefined where the bytes are of another kind. */
+export function readIf<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T | undefined {
+  try {
+    return decode(bytes);
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined;
+    throw error;
+  }
+}
+
 const MAX_SAFE_HIGH = 0x1fffff;
 
 /** A slab lives as long as the last array in it: what is kept for long has to be `unshared`. */

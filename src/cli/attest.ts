@@ -15,6 +15,7 @@ import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { viewsSchema, viewsToldBy } from "./proven-views.ts";
 import { readAs } from "./read-as.ts";
+import { quoted } from "./table.ts";
 import { type TargetOptions, withTargetOptions } from "./target.ts";
 
 const ANY_AGE =
@@ -63,8 +64,8 @@ async function ask(key: string, options: AttestOptions) {
 
 /** In quotes unless it is one plain word: whoever chooses a key must not write the verdict with it. */
 function shown(bytes: string): string {
-  const escaped = bytes.replace(/[^ -~]|["\\]/g, (byte) => `\\x${toHex(fromByteString(byte))}`);
-  return /^[^ \\]+$/.test(escaped) ? escaped : `"${escaped}"`;
+  const text = quoted(bytes);
+  return /^"[^ \\]+"$/.test(text) ? bytes : text;
 }
 
 /** What is proven, for `--output json`. */

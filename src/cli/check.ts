@@ -8,7 +8,7 @@ import { EXCERPT_SIZE_BYTES } from "../store/differences.ts";
 import { ExitCode } from "./exit-code.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { progressBar } from "./progress-bar.ts";
-import { formatSize, formatTable, printable } from "./table.ts";
+import { formatSize, formatTable, printable, quoted } from "./table.ts";
 import { type Target, type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
 interface CheckOptions extends TargetOptions {
@@ -144,22 +144,13 @@ export function differenceText({ key, revision, found, right }: ShownFinding["di
   return `${JSON.stringify(key)}, revision ${revision}: ${shownMark(found)} in place of ${shownMark(right)}`;
 }
 
-/** In quotes, and all but plain ASCII as \xNN: no byte moves the cursor, turns the line round, or looks like another. */
-function quoted(bytes: Buffer): string {
-  const text = bytes
-    .toString("latin1")
-    .replace(/["\\]/g, "\\$&")
-    .replace(/[^ -~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
-  return `"${text}"`;
-}
-
 function valueLines(label: string, mark: Mark): string[] {
   if (mark === null || mark.excerpt === null) return [];
   const { offsetBytes, base64 } = mark.excerpt;
   const bytes = Buffer.from(base64, "base64");
   const from = offsetBytes === 0 ? "" : `, from byte ${offsetBytes}`;
   const more = offsetBytes + bytes.length < mark.sizeBytes ? "..." : "";
-  return [`    ${label}${from}: ${quoted(bytes)}${more}`];
+  return [`    ${label}${from}: ${quoted(bytes.toString("latin1"))}${more}`];
 }
 
 /** The answer for people. */

@@ -6,7 +6,7 @@ import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
 import { fromByteString, toByteString, toHex } from "../base/bytes.ts";
-import { DecodeError } from "../base/codec.ts";
+import { DecodeError, readIf } from "../base/codec.ts";
 import { CallError, type EtcdClient } from "../client/etcd-client.ts";
 import { MembershipError } from "../consensus/membership.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
@@ -189,16 +189,6 @@ export function readChange(bytes: Uint8Array, before?: Basis): ReadChange {
     if (error instanceof DecodeError) {
       throw new CommandError("a change that this version of kmmr does not know", ExitCode.usage);
     }
-    throw error;
-  }
-}
-
-/** Undefined where the bytes are of another kind. */
-function readIf<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T | undefined {
-  try {
-    return decode(bytes);
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
     throw error;
   }
 }

@@ -7,6 +7,14 @@ export function printable(text: string): string {
   return text.replace(/\p{Cc}/gu, "?");
 }
 
+/** A byte string in quotes, all but plain ASCII as \xNN: no byte moves the cursor, turns the line round, or looks like another. */
+export function quoted(bytes: string): string {
+  const text = bytes
+    .replace(/["\\]/g, "\\$&")
+    .replace(/[^ -~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
+  return `"${text}"`;
+}
+
 /** Rows under a header; `rightAligned` names the columns that hold numbers. */
 export function formatTable(
   header: readonly string[],

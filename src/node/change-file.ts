@@ -5,7 +5,7 @@
  */
 import { z } from "zod";
 import { fromHex, toHex } from "../base/bytes.ts";
-import { DecodeError } from "../base/codec.ts";
+import { readIf } from "../base/codec.ts";
 import { decodeExecutionChoice } from "../replica/execution-choice.ts";
 import { decodeSettingsChange } from "../replica/settings.ts";
 import { isApproved, isPartlyApproved, type SignedChange } from "../replica/signed-change.ts";
@@ -89,11 +89,9 @@ export function parseChange(text: string, genesis: Genesis, isPartly = false): F
 /** The same operators may have another cluster, for which somebody would keep their signatures. */
 function checkCluster(change: Uint8Array, { clusterId }: Genesis): void {
   for (const decode of [decodeSettingsChange, decodeExecutionChoice, decodeRecovery]) {
-    try {
-      if (decode(change).clusterId !== clusterId) throw new GenesisError(["it is for another cluster"]);
-    } catch (error) {
-      if (!(error instanceof DecodeError)) throw error;
-    }
+    const read = readIf<{ readonly clusterId: bigint }>(decode, change);
+    if (read !== undefined && read.clusterId !== clusterId)
+      throw new GenesisError(["it is for another cluster"]);
   }
 }
 

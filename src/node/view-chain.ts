@@ -1,6 +1,6 @@
 /** The chain of views, from the genesis to the members and the operators of today: whoever tells it, it speaks for itself. */
 import { equalBytes } from "../base/bytes.ts";
-import { DecodeError } from "../base/codec.ts";
+import { DecodeError, readIf } from "../base/codec.ts";
 import { type Membership, MembershipError } from "../consensus/membership.ts";
 import { successorStatement } from "../consensus/statements.ts";
 import {
@@ -56,12 +56,7 @@ function firstView(genesis: Genesis): KnownView {
 
 /** Undefined where it is a change of another kind. */
 export function viewChangeIn(change: Uint8Array): ViewChange | undefined {
-  try {
-    return decodeViewChange(change);
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
-  }
+  return readIf(decodeViewChange, change);
 }
 
 /** Who signs this, as the operators of that view. */
