@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -23,11 +23,12 @@ async function newMaster(context: TestContext): Promise<string> {
   return join(folder, "m1", "kmmr.yaml");
 }
 
-/** Runs a master to its end; it gets the signal once it has started. */
+/** Runs a master to its end; it gets the signal once it has started and `meanwhile` is over. */
 async function run(
   nodeFlags: readonly string[],
   args: readonly string[],
   signal: NodeJS.Signals = "SIGTERM",
+  meanwhile = async () => {},
 ) {
   const child = spawn(process.execPath, [...nodeFlags, KMMR, "node", "--output=json", "--config", ...args], {
     env: { ...process.env, NODE_OPTIONS: "" },
@@ -36,7 +37,8 @@ async function run(
   let log = "";
   child.stderr.on("data", (chunk) => (log += chunk));
   // Its addresses are all that it prints there.
-  if (!args.includes("--check")) child.stdout.once("data", () => child.kill(signal));
+  if (!args.includes("--check"))
+    child.stdout.once("data", () => meanwhile().finally(() => child.kill(signal)));
   child.stdout.resume();
   await once(child, "close");
   return { end: child.signalCode ?? child.exitCode, log };
@@ -65,4 +67,31 @@ test("a heap too small for the quota is refused by --check and at the first star
   const { end, log } = await run([SMALL_HEAP], [config]);
   assert.equal(end, 0, log);
   assert.match(log, /the heap is too small for the quota/);
+});
+
+test("a second master on the folder of one that runs is refused, though its ports are free", async (context) => {
+  const config = await newMaster(context);
+  const other = join(dirname(config), "other.yaml");
+  let second: Awaited<ReturnType<typeof run>> | undefined;
+  const first = await run([LARGE_HEAP], [config], "SIGTERM", async () => {
+    const ports = [...(await freePorts(2))];
+    writeFileSync(
+      other,
+      readFileSync(config, "utf8").replace(/(?<=listen: .*:)\d+/g, () => `${ports.pop()}`),
+    );
+    second = await run([LARGE_HEAP], [other]);
+  });
+  assert.equal(first.end, 0, first.log);
+  assert.equal(second?.end, 1, second?.log);
+  assert.match(second.log, /master m1 is running already on /);
+});
+
+test("a master sets V8's flags, without which large values have the whole heap collected", async (context) => {
+  const spy = `data:text/javascript,
+    import { syncBuiltinESMExports } from "node:module";
+    import v8 from "node:v8";
+    v8.setFlagsFromString = (flag) => console.error("V8 is told", flag);
+    syncBuiltinESMExports();`;
+  const { log } = await run([LARGE_HEAP, "--import", spy], [await newMaster(context)]);
+  assert.match(log, /V8 is told --external-memory-accounted-in-global-limit/);
 });

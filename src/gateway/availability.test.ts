@@ -25,6 +25,17 @@ test("a process that cannot serve now is alive, and reads what it has for whoeve
   await assert.rejects(read(false), { details: "etcdserver: server stopped" });
 });
 
+test("a master that found its state wrong is alive, but not ready", async (context) => {
+  const { port, backend } = await startGateway(context);
+  const status = backend.status();
+  backend.status = () => ({ ...status, errors: ["some other trouble"] });
+  assert.equal(await statusOf(port, "/readyz"), 200);
+  backend.status = () => ({ ...status, errors: ["some other trouble", "alarm:CORRUPT instance 57"] });
+  assert.equal(await statusOf(port, "/readyz"), 503);
+  assert.equal(await statusOf(port, "/readyz?exclude=data_corruption"), 200);
+  assert.equal(await statusOf(port, "/livez"), 200);
+});
+
 test("what is left of a lease grows less while nobody writes", async (context) => {
   const { backend, client } = await startGateway(context);
   backend.clockAheadMs = -9_500;

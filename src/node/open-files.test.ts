@@ -4,10 +4,23 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { clientConnectionsMax } from "./open-files.ts";
 
+const CONFIG = `
+name: m1
+dataDir: data
+genesisFile: genesis.json
+identityKeyFile: identity.key
+client: { listen: "http://127.0.0.1:2379" }
+peer: { listen: "127.0.0.1:2380", certFile: peer.crt, keyFile: peer.key }
+`;
+
 test("clients get what the system's limit leaves beside the reserve", () => {
   assert.equal(clientConnectionsMax(1_048_576), 1_048_192);
   assert.equal(clientConnectionsMax(256), 128);
-  const program = `import { clientConnectionsMax } from "./src/node/open-files.ts"; console.log(clientConnectionsMax());`;
+  const program = `
+    import { parseConfig } from "./src/node/config.ts";
+    import { gatewayLimitsOf } from "./src/node/gateway-limits.ts";
+    const config = parseConfig(${JSON.stringify(CONFIG)}, "kmmr.yaml");
+    console.log(gatewayLimitsOf(config).connectionsMax);`;
   const shell = 'ulimit -n 1024 && exec "$0" --input-type=module-typescript -e "$1"';
   const cwd = fileURLToPath(new URL("../..", import.meta.url));
   const printed = execFileSync("sh", ["-c", shell, process.execPath, program], { cwd, encoding: "utf8" });
