@@ -34,7 +34,7 @@ const WAITING_BOUNDS = { operations: 50_000, sizeBytes: 64 << 20 };
  * Decisions are kept until a checkpoint covers them, some 200 MiB at most where checkpoints come as they should. Beyond
  * this they do not, and nothing more is taken until they do.
  */
-const HISTORY_SIZE_BYTES_MAX = 512 << 20;
+export const HISTORY_SIZE_BYTES_MAX: number = 512 << 20;
 
 export interface BundlingHost {
   /** Signs and sends a bundle; gives its seq. */

@@ -1,6 +1,8 @@
 /** A checkpoint's certificates as they are kept beside its state. */
+import { equalBytes } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { type CertifiedCheckpoint, decodeMessage, encodeMessage } from "../consensus/messages.ts";
+import type { Store } from "../store/store.ts";
 
 export function encodeCertified(checkpoint: CertifiedCheckpoint): Uint8Array {
   return encodeMessage({ type: "checkpointCertificate", ...checkpoint });
@@ -16,4 +18,16 @@ export function decodeCertified(bytes: Uint8Array): CertifiedCheckpoint | undefi
     if (error instanceof DecodeError) return undefined;
     throw error;
   }
+}
+
+/** What was kept before this start, with its certificates. */
+export function keptCheckpoint(store: Store, viewStart: number): CertifiedCheckpoint | undefined {
+  const kept = store.checkpoint();
+  const proof = kept && decodeCertified(kept.proof);
+  if (kept === undefined || proof === undefined) return undefined;
+  const { certificate, decision } = proof;
+  if (certificate.cid !== kept.cid || decision.cid !== kept.cid) return undefined;
+  // Members of an earlier view signed it: in this one it convinces nobody.
+  if (kept.cid < viewStart) return undefined;
+  return equalBytes(certificate.root, kept.root) ? proof : undefined;
 }

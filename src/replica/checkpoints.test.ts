@@ -107,13 +107,13 @@ test("logs stay bounded while one member is away and another keeps its CHECKPOIN
   assert.equal(cluster.nodes[LATE]!.replica.lastExecuted, cluster.nodes[0]!.replica.lastExecuted);
 });
 
-test("a member whose decisions pile up takes no writes", (context) => {
+test("a member whose decisions pile up takes no writes, until a checkpoint is stable", (context) => {
   // Each byte counts as 1,024: half a gibibyte of real decisions would take too long.
   const real = Object.getOwnPropertyDescriptor(DecisionHistory.prototype, "sizeBytes")!.get!;
   context.mock.getter(DecisionHistory.prototype, "sizeBytes", function (this: DecisionHistory) {
     return 1024 * real.call(this);
   });
-  const cluster = new TestCluster(4, { checkpointInstances: 1 });
+  const cluster = new TestCluster(4, { checkpointInstances: 1, certifyInstances: 1 });
   cluster.run(50);
   const isRefused = (value: string) => {
     const id = cluster.submit(0, put("key", value));
@@ -124,6 +124,13 @@ test("a member whose decisions pile up takes no writes", (context) => {
   cluster.drop = (_from, _to, bytes) => decodeMessage(bytes).type === "checkpoint";
   for (let i = 0; i < 4; i++) assert.ok(!isRefused("x".repeat(150_000)));
   assert.ok(isRefused("x"));
+  cluster.drop = () => false;
+  cluster.run(5_000);
+  // Its log still has all of that.
+  cluster.kill(0);
+  cluster.start(0);
+  cluster.run(5_000);
+  assert.ok(!isRefused("x"));
 });
 
 test("a member that took a state over keeps nothing of its log from before", () => {

@@ -16,7 +16,8 @@ import type {
 import { checkpointStatement } from "../consensus/statements.ts";
 import { signDecided } from "../consensus/votes.ts";
 import type { Store } from "../store/store.ts";
-import { decodeCertified, encodeCertified } from "./checkpoint-proof.ts";
+import { HISTORY_SIZE_BYTES_MAX } from "./bundling.ts";
+import { encodeCertified } from "./checkpoint-proof.ts";
 import { encodeRequest } from "./state-requests.ts";
 
 /** Instances for which one member's signatures are kept. */
@@ -302,18 +303,6 @@ export class Checkpoints {
     core.offered = checkpoint;
   }
 
-  /** What was kept before this start, with its certificates. */
-  kept(): CertifiedCheckpoint | undefined {
-    const kept = this.#host.store.checkpoint();
-    const proof = kept && decodeCertified(kept.proof);
-    if (kept === undefined || proof === undefined) return undefined;
-    const { certificate, decision } = proof;
-    if (certificate.cid !== kept.cid || decision.cid !== kept.cid) return undefined;
-    // Members of an earlier view signed it: in this one it convinces nobody.
-    if (kept.cid < this.#host.core.viewStart) return undefined;
-    return equalBytes(certificate.root, kept.root) ? proof : undefined;
-  }
-
   /** After recovery from the own log. */
   adopted(): void {
     this.#keptFrom = this.#host.core.history.first - 1;
@@ -359,6 +348,9 @@ export class Checkpoints {
   /** Sends the own newest signature again while it is not stable. */
   tick(): void {
     const { core } = this.#host;
+    // No write is taken then, and so the next checkpoint, which would cut behind this one, never comes.
+    if (core.history.sizeBytes > HISTORY_SIZE_BYTES_MAX)
+      core.history.dropUpTo(core.offered?.certificate.cid ?? 0);
     if (core.isLearner) {
       this.#askForCertificate();
       return;

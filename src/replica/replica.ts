@@ -30,6 +30,7 @@ import { Store } from "../store/store.ts";
 import { type BallotView, ballotViewOf } from "./ballot-view.ts";
 import { Broadcasts } from "./broadcasts.ts";
 import { Bundling } from "./bundling.ts";
+import { keptCheckpoint } from "./checkpoint-proof.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import { isMembersChange } from "./cluster-operation.ts";
 import { ClusterState, EXECUTION_RULES } from "./cluster-state.ts";
@@ -266,7 +267,7 @@ export class Replica {
     this.#hasState = applied.cid > 0;
     this.#divergence.begin(applied.cid, applied.executionHash);
     this.#divergence.load();
-    recover(this.#core, recovery, applied, this.#checkpoints.kept());
+    recover(this.#core, recovery, applied, keptCheckpoint(this.store, this.#core.viewStart));
     this.#checkpoints.adopted();
     this.#execution.captureStart();
   }
