@@ -157,6 +157,7 @@ export class Client {
     }
     record.returnedMs = this.#parts.scheduler.nowMs;
     if ("failed" in answer) {
+      record.failedMs = record.returnedMs;
       if (["logFull", "tooManyRequests", "requestTooLarge"].includes(answer.failed))
         record.outcome = { type: "notTaken" };
       else record.returnedMs = Number.POSITIVE_INFINITY;

@@ -372,6 +372,9 @@ export class Cluster {
       faces.push(this.#makeReal(member, new MemoryEngine(), forgotten, incarnation));
     }
     const acted = (name: string) => this.acted.set(name, (this.acted.get(name) ?? 0) + 1);
-    return new ByzantineReplica(mind, behaviours, faces, acted, { plan: this.ring, twins: this.twins });
+    const { pace } = this.#options;
+    const isCalm = pace && (() => this.scheduler.nowMs < pace.attackFromMs);
+    const together = { plan: this.ring, twins: this.twins, isCalm };
+    return new ByzantineReplica(mind, behaviours, faces, acted, together);
   }
 }

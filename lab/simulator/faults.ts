@@ -6,6 +6,7 @@ import type { CrashPoint } from "./crash-point.ts";
 import type { DiskDamage } from "./disk.ts";
 import type { Host } from "./host.ts";
 import type { Network } from "./network.ts";
+import { DOWN_MS, TURN_MS } from "./occasions.ts";
 import { NOBODY } from "./operator.ts";
 import type { SimulationOptions } from "./options.ts";
 import { type Doubts, rot } from "./rot.ts";
@@ -53,6 +54,7 @@ export class Faults {
       this.#ambushes.lay(kind);
     });
     if (this.#parts.options.faults.absenceMs > 0) this.#absences(this.#parts.options.faults.absenceMs);
+    this.#giveOccasion();
     this.#repeat("clockStep", 1_000, () => {
       for (const clock of this.#parts.clocks) clock.maybeStep();
     });
@@ -168,6 +170,24 @@ export class Faults {
     const host = (prng.chance(0.8) ? hosts[leader()] : undefined) ?? prng.pick(hosts);
     const operation = { type: "moveLeader", regency: regency(), target: prng.below(hosts.length) } as const;
     host.input({ type: "submit", id: NOBODY, operation });
+  }
+
+  #giveOccasion(): void {
+    const { hosts, scheduler, options, leader, regency } = this.#parts;
+    if (options.pace === undefined) return;
+    const { occasion, attackFromMs, returning } = options.pace;
+    if (returning !== undefined) {
+      scheduler.at(attackFromMs, () => hosts[returning]!.crash());
+      scheduler.at(attackFromMs + DOWN_MS, () => hosts[returning]!.start());
+    }
+    if (occasion !== "turns") return;
+    for (let turn = 0; turn < hosts.length; turn++) {
+      scheduler.at(attackFromMs + turn * TURN_MS, () => {
+        const target = (leader() + 1) % hosts.length;
+        const operation = { type: "moveLeader", regency: regency(), target } as const;
+        hosts[leader()]!.input({ type: "submit", id: NOBODY, operation });
+      });
+    }
   }
 
   #slowMember(): void {

@@ -33,6 +33,8 @@ export interface ClientRecord {
   outcome: Outcome | undefined;
   /** Its member's process ended before it could answer. */
   orphaned?: true;
+  /** When its member said that it has no answer. It may still be executed, so `returnedMs` does not say it. */
+  failedMs?: number;
   /** The instance in which its member executed it, when it was seen to. */
   executedIn?: number;
   /** The last instance that its member had executed when it answered from its state, without ordering anything. */

@@ -8,9 +8,8 @@ import { parseArgs } from "node:util";
 import { MUTANTS } from "../mutants/catalogue.ts";
 import type { OptionLimits, SimulationOptions } from "./options.ts";
 import { runTasks } from "./pool.ts";
-import type { SchemeName } from "./schemes/catalogue.ts";
-import { siegeOptions } from "./siege.ts";
-import { runSieges, schemesNamed } from "./siege-table.ts";
+import { type Besieger, optionsOfSiege } from "./siege.ts";
+import { besiegersNamed, runSieges } from "./siege-table.ts";
 import { optionsOf, simulationOf, type TaskResult } from "./work.ts";
 
 const USAGE = `usage: npm run simulate -- [options]
@@ -21,8 +20,10 @@ const USAGE = `usage: npm run simulate -- [options]
   --mutant NAME        plant one bug in the core
   --mutants            plant each bug in turn and report the seed that finds it (of 400 at most)
   --count              with --mutants: run all seeds and report how many find it
-  --siege NAME|all     a scheme of rushing liars against a quiet cluster: what do clients notice of it?
-  --members N          with --siege: the size of the cluster (4 and 7); with --twins, too (4)
+  --siege NAME,...     a scheme or a behaviour of rushing liars against a quiet cluster: what do clients notice of it?
+                       "all" stands for all schemes, "behaviours" for all behaviours
+  --seconds N          with --siege: how long the attack lasts (20)
+  --members N          with --siege: the size of the cluster (4 and 7; for behaviours 4); with --twins, too (4)
   --twins              seeds are the numbers of scenarios in which f members run as two processes each
   --schemes            rushing liars with a common plan in every seed; with --views they rush without a plan
   --views              members change in every seed
@@ -45,7 +46,10 @@ interface Arguments {
   readonly limits: OptionLimits;
   readonly mutants: boolean;
   readonly count: boolean;
-  readonly siege: readonly SchemeName[];
+  /** As it was given. */
+  readonly siege: string | undefined;
+  readonly besiegers: readonly Besieger[];
+  readonly seconds: number | undefined;
   readonly members: readonly number[];
   readonly twice: boolean;
   readonly keepGoing: boolean;
@@ -76,6 +80,7 @@ function readArguments(argv: readonly string[]): Arguments {
       mutants: { type: "boolean" },
       count: { type: "boolean" },
       siege: { type: "string" },
+      seconds: { type: "string" },
       twins: { type: "boolean" },
       schemes: { type: "boolean" },
       views: { type: "boolean" },
@@ -103,6 +108,11 @@ function readArguments(argv: readonly string[]): Arguments {
   }
   const members = wholeNumber(values.members, "members");
   if (members !== undefined && members < 4) throw new UsageError("--members is 4 or more");
+  const seconds = wholeNumber(values.seconds, "seconds");
+  // The rate is measured after the first three.
+  if (seconds !== undefined && seconds < 5) throw new UsageError("--seconds is 5 or more");
+  const besiegers = values.siege === undefined ? [] : besiegersNamed(values.siege);
+  const sizes = besiegers.some(({ scheme }) => scheme !== undefined) ? [4, 7] : [4];
   const seed = wholeNumber(values.seed, "seed");
   const defaultSeeds = values.mutants === true ? MUTANT_SEEDS : 100;
   return {
@@ -120,8 +130,10 @@ function readArguments(argv: readonly string[]): Arguments {
     },
     mutants: values.mutants ?? false,
     count: values.count ?? false,
-    siege: values.siege === undefined ? [] : schemesNamed(values.siege),
-    members: members === undefined ? [4, 7] : [members],
+    siege: values.siege,
+    besiegers,
+    seconds,
+    members: members === undefined ? sizes : [members],
     twice: values.doublecheck ?? false,
     keepGoing: values["keep-going"] ?? false,
     workers: Math.max(1, wholeNumber(values.workers, "workers") ?? availableParallelism()),
@@ -142,8 +154,9 @@ function replayCommand(seed: number, limits: OptionLimits): string {
 function repeatCommand(args: Arguments): string {
   const { start, seeds, limits, single, trace, mutants, count, twice, keepGoing, siege, members } = args;
   const options = [
-    ...(siege.length === 0 ? [] : ["--siege", siege.length === 1 ? siege[0] : "all"]),
-    ...(siege.length > 0 && members.length === 1 ? ["--members", members[0]] : []),
+    ...(siege === undefined ? [] : ["--siege", siege]),
+    ...(args.seconds === undefined ? [] : ["--seconds", args.seconds]),
+    ...(siege !== undefined && members.length === 1 ? ["--members", members[0]] : []),
     ...(single ? ["--seed", start] : ["--start", start, "--seeds", seeds]),
     ...(limits.twins ? ["--twins", "--members", limits.twins] : []),
     ...(limits.schemes ? ["--schemes"] : []),
@@ -315,9 +328,11 @@ async function runMutants(args: Arguments): Promise<number> {
 }
 
 async function besiege(args: Arguments): Promise<number> {
-  const { siege: schemes, members: sizes, start: seed, workers, json, trace } = args;
-  if (!trace) return runSieges({ schemes, sizes, seed, mutant: args.limits.mutant, workers, json, print });
-  return traced(siegeOptions(schemes[0]!, sizes[0]!, seed), args.limits.mutant);
+  const { besiegers, seconds, members: sizes, start: seed, workers, json, trace } = args;
+  const { mutant } = args.limits;
+  const attackMs = seconds && seconds * 1000;
+  if (!trace) return runSieges({ besiegers, attackMs, sizes, seed, mutant, workers, json, print });
+  return traced(optionsOfSiege({ ...besiegers[0]!, n: sizes[0]!, attackMs }, seed), mutant);
 }
 
 async function main(): Promise<number> {
@@ -333,7 +348,7 @@ async function main(): Promise<number> {
   const first = `seed ${args.start}: ${repeatCommand(args)}`;
   if (args.json) process.stderr.write(`${first}\n`);
   else print(first);
-  if (args.siege.length > 0) return besiege(args);
+  if (args.siege !== undefined) return besiege(args);
   if (args.mutants) return runMutants(args);
   if (args.single && args.trace)
     return traced(optionsOf({ seed: args.start, limits: args.limits }), args.limits.mutant);

@@ -9,11 +9,11 @@ import { type ConsensusOptions, DEFAULT_OPTIONS } from "../../src/consensus/opti
 import { type Focus, focusOf } from "../mutants/catalogue.ts";
 import { AMBUSHES, type AmbushKind } from "./ambush.ts";
 import { BEHAVIOURS, type BehaviourName } from "./byzantine/catalogue.ts";
-import type { PaceLimits, PaceWindow } from "./checkers/pace.ts";
 import type { ClockOptions } from "./clock.ts";
 import { drawConsensus } from "./consensus-options.ts";
 import type { DiskDamage, DiskOptions } from "./disk.ts";
 import { CALM_NETWORK, type NetworkOptions } from "./network.ts";
+import type { SiegePlan } from "./occasions.ts";
 import { drawScheme, type SchemeName } from "./schemes/catalogue.ts";
 import type { TwinRounds } from "./twins.ts";
 
@@ -103,8 +103,8 @@ export interface SimulationOptions {
   readonly rules?: true;
   /** Two processes of each liar, and who is in touch with which. */
   readonly twins?: TwinRounds;
-  /** When clients are watched for their pace, and how much of it they may lose. */
-  readonly pace?: PaceWindow & { readonly limits: PaceLimits };
+  /** When clients are watched for their pace, and how much of it they may lose. Nobody lies before the attack. */
+  readonly pace?: SiegePlan;
   /** Time within which a healed cluster has to answer everything. */
   readonly livenessMs: number;
   /** Correct members that stay dead in the liveness phase (faulty ones and these are at most f). */

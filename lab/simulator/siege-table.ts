@@ -1,10 +1,13 @@
-/** Runs every scheme against clusters of several sizes and prints what clients noticed of each. */
+/** Runs schemes and behaviours against clusters of several sizes and prints what clients noticed of each. */
+import { BEHAVIOUR_NAMES } from "./byzantine/catalogue.ts";
 import { runTasks } from "./pool.ts";
-import { SCHEME_NAMES, SCHEMES, type SchemeName } from "./schemes/catalogue.ts";
+import { SCHEME_NAMES, SCHEMES } from "./schemes/catalogue.ts";
+import type { Besieger } from "./siege.ts";
 import type { Task, TaskResult } from "./work.ts";
 
 export interface SiegeArguments {
-  readonly schemes: readonly SchemeName[];
+  readonly besiegers: readonly Besieger[];
+  readonly attackMs: number | undefined;
   readonly sizes: readonly number[];
   readonly seed: number;
   /** A bug planted in the core, or "". */
@@ -15,7 +18,7 @@ export interface SiegeArguments {
 }
 
 const COLUMNS = [
-  "scheme",
+  "siege",
   "n",
   "calm/s",
   "attacked",
@@ -28,15 +31,16 @@ const COLUMNS = [
   "log KB",
   "held KB",
   "regency",
+  "acted",
 ] as const;
-const WIDTHS = [20, 3, 7, 9, 6, 7, 6, 8, 8, 6, 8, 8, 8];
+const WIDTHS = [20, 3, 7, 9, 6, 7, 6, 8, 8, 6, 8, 8, 8, 7];
 
-/** Exit code: 1 when a scheme does harm that is not known. */
+/** Exit code: 1 when a siege does harm that is not known, or a behaviour never acted. */
 export async function runSieges(args: SiegeArguments): Promise<number> {
-  const { schemes, sizes, seed, mutant, workers, json, print } = args;
+  const { besiegers, attackMs, sizes, seed, mutant, workers, json, print } = args;
   const limits = { byzantine: "on", mutant } as const;
   const tasks: Task[] = sizes.flatMap((n) =>
-    schemes.map((scheme) => ({ seed, limits, twice: false, siege: { scheme, n } })),
+    besiegers.map((besieger) => ({ seed, limits, twice: false, siege: { ...besieger, n, attackMs } })),
   );
   if (!json) print(row(COLUMNS));
   let unknown = 0;
@@ -45,26 +49,30 @@ export async function runSieges(args: SiegeArguments): Promise<number> {
     workers,
     () => tasks.shift(),
     (result) => {
-      const { scheme } = result.task.siege!;
+      const siege = result.task.siege!;
       const isHarm = result.violations.length > 0;
-      if (isHarm) harmful.add(scheme);
-      if (isHarm && SCHEMES[scheme].open === undefined) unknown++;
+      if (isHarm && siege.scheme !== undefined) harmful.add(siege.scheme);
+      if (isHarm && knownHarm(siege) === undefined) unknown++;
       if (json) print(JSON.stringify({ ...result.task.siege, ...result, task: undefined }));
       else printSiege(result, print);
       return true;
     },
   );
-  for (const name of schemes) {
-    const { open } = SCHEMES[name];
-    if (open !== undefined && !harmful.has(name) && !json) {
-      print(`${name} does no harm here any more: take "open" away in schemes/catalogue.ts`);
+  for (const besieger of besiegers) {
+    if (knownHarm(besieger) !== undefined && !harmful.has(besieger.scheme!) && !json) {
+      print(`${besieger.scheme} does no harm here any more: take "open" away in schemes/catalogue.ts`);
     }
   }
   return unknown > 0 ? 1 : 0;
 }
 
+function knownHarm({ scheme }: Besieger): string | undefined {
+  return scheme && SCHEMES[scheme].open;
+}
+
 function printSiege({ task, pace, counts, violations }: TaskResult, print: (text: string) => void): void {
-  const { scheme, n } = task.siege!;
+  const siege = task.siege!;
+  const name = siege.scheme ?? siege.behaviour;
   if (pace !== undefined) {
     const [gapMs = 0, againMs = 0] = pace.gapsMs;
     const attacked = `${Math.round((100 * pace.attackedPerSecond) / pace.calmPerSecond)} %`;
@@ -77,8 +85,8 @@ function printSiege({ task, pace, counts, violations }: TaskResult, print: (text
     ];
     print(
       row([
-        scheme,
-        String(n),
+        name,
+        String(siege.n),
         pace.calmPerSecond.toFixed(0),
         attacked,
         least,
@@ -86,10 +94,11 @@ function printSiege({ task, pace, counts, violations }: TaskResult, print: (text
         ((counts?.logSizeBytes ?? 0) / 1000).toFixed(0),
         ((counts?.heldSizeBytes ?? 0) / 1000).toFixed(0),
         `${counts?.regency}`,
+        `${counts?.acted[name] ?? 0}`,
       ]),
     );
   }
-  const known = SCHEMES[scheme].open;
+  const known = knownHarm(siege);
   for (const { checker, message } of violations) {
     print(`  ${known === undefined ? "FAILED" : "known"}: ${checker}: ${message}`);
   }
@@ -101,11 +110,20 @@ function row(cells: readonly string[]): string {
     .join(" ");
 }
 
-/** @throws Error naming what there is */
-export function schemesNamed(text: string): readonly SchemeName[] {
-  if (text === "all") return SCHEME_NAMES;
-  const name = SCHEME_NAMES.find((known) => known === text);
-  if (name === undefined)
-    throw new Error(`no scheme is named "${text}"; there are all, ${SCHEME_NAMES.join(", ")}`);
-  return [name];
+/**
+ * @param text names with commas between them; where a scheme has a behaviour's name, that is `behaviour:NAME`
+ * @throws Error naming what there is
+ */
+export function besiegersNamed(text: string): readonly Besieger[] {
+  return text.split(",").flatMap((name): Besieger[] => {
+    if (name === "all") return SCHEME_NAMES.map((scheme) => ({ scheme }));
+    if (name === "behaviours") return BEHAVIOUR_NAMES.map((behaviour) => ({ behaviour }));
+    const scheme = SCHEME_NAMES.find((known) => known === name);
+    if (scheme !== undefined) return [{ scheme }];
+    const behaviour = BEHAVIOUR_NAMES.find((known) => known === name || `behaviour:${known}` === name);
+    if (behaviour !== undefined) return [{ behaviour }];
+    throw new Error(
+      `no siege is named "${name}"; there are all (${SCHEME_NAMES.join(", ")}) and behaviours (${BEHAVIOUR_NAMES.join(", ")})`,
+    );
+  });
 }

@@ -1,11 +1,13 @@
 /**
- * One scheme against a cluster that has nothing else to bear: default timers, a quiet network, quick disks, clients
- * that only write. What they notice of it is the scheme's, and nobody else's, doing.
+ * One scheme, or one behaviour, against a cluster that has nothing else to bear: default timers, a quiet network, quick
+ * disks, clients that only write. What they notice of it is the liars', and nobody else's, doing.
  */
 import { faultsTolerated } from "../../src/consensus/membership.ts";
 import { DEFAULT_OPTIONS } from "../../src/consensus/options.ts";
 import { AMBUSHES } from "./ambush.ts";
-import type { PaceLimits } from "./checkers/pace.ts";
+import type { BehaviourName } from "./byzantine/catalogue.ts";
+import type { PaceLimits, PaceWindow } from "./checkers/pace.ts";
+import { occasionFor } from "./occasions.ts";
 import { REQUEST_KINDS, type RequestKind, type SimulationOptions } from "./options.ts";
 import { OFTEN, SCHEMES, type SchemeEntry, type SchemeName } from "./schemes/catalogue.ts";
 
@@ -32,15 +34,81 @@ function limitsFor(f: number, role: "leader" | "follower"): PaceLimits {
   };
 }
 
-export function siegeOptions(name: SchemeName, n: number, seed: number): SimulationOptions {
+/** What the liars do. */
+export type Besieger =
+  | { readonly scheme: SchemeName; readonly behaviour?: undefined }
+  | { readonly behaviour: BehaviourName; readonly scheme?: undefined };
+
+export type Siege = Besieger & { readonly n: number; readonly attackMs?: number | undefined };
+
+/** What a siege of either kind runs. */
+export function optionsOfSiege({ scheme, behaviour, n, attackMs }: Siege, seed: number): SimulationOptions {
+  return scheme === undefined
+    ? behaviourOptions(behaviour, n, seed, attackMs)
+    : siegeOptions(scheme, n, seed, attackMs);
+}
+
+/** A short attack has a short calm time before it. */
+function windowFor(attackMs: number): PaceWindow {
+  const attackFromMs = STRIDE_MS + Math.min(CALM_MS, attackMs / 5);
+  return { calmFromMs: STRIDE_MS, attackFromMs, toMs: attackFromMs + attackMs };
+}
+
+/** The liars lead at first, and from the attack's begin they rush and lie wherever they can. */
+function behaviourOptions(
+  name: BehaviourName,
+  n: number,
+  seed: number,
+  attackMs = ATTACK_MS,
+): SimulationOptions {
+  const f = faultsTolerated(n);
+  const quiet = quietOptions(n, seed);
+  const window = windowFor(attackMs);
+  const occasion = occasionFor(name);
+  const limits = limitsFor(f, "leader");
+  const { weights } = quiet.workload;
+  return {
+    ...quiet,
+    faulty: Array.from({ length: f }, (_, member) => ({
+      member,
+      kind: "byzantine",
+      behaviours: [name],
+      zeal: 1,
+    })),
+    rushFromMs: window.attackFromMs,
+    pace: {
+      ...window,
+      occasion,
+      returning: occasion === "return" ? n - 1 : undefined,
+      limits: {
+        ...limits,
+        ...(occasion === "turns" ? { leaderChanges: limits.leaderChanges + n } : {}),
+        ...(occasion === "return" ? { logSizeBytes: OFTEN_LOG_SIZE_BYTES } : {}),
+      },
+    },
+    safetyMs: window.toMs,
+    // A client whose read hangs writes no more, which the rate shows.
+    workload: {
+      ...quiet.workload,
+      weights: occasion === "reads" ? { ...weights, put: 3, readOne: 1 } : weights,
+    },
+    consensus: { ...DEFAULT_OPTIONS, ...(occasion === "return" ? OFTEN : {}) },
+  };
+}
+
+export function siegeOptions(
+  name: SchemeName,
+  n: number,
+  seed: number,
+  attackMs = ATTACK_MS,
+): SimulationOptions {
   const f = faultsTolerated(n);
   const { role, consensus, filledKeys = 0, cutsOneOff }: SchemeEntry = SCHEMES[name];
   const limits = limitsFor(f, role);
   // Who is cut off writes nothing, and its share is nobody's fault.
   const others = (n - f - 1) / (n - f);
   const first = role === "leader" ? 0 : n - f;
-  const fromMs = STRIDE_MS + CALM_MS;
-  const toMs = fromMs + ATTACK_MS;
+  const window = windowFor(attackMs);
   return {
     ...quietOptions(n, seed),
     faulty: Array.from({ length: f }, (_, i) => ({
@@ -49,11 +117,9 @@ export function siegeOptions(name: SchemeName, n: number, seed: number): Simulat
       behaviours: [],
       zeal: 1,
     })),
-    scheme: { name, fromMs, filledKeys },
+    scheme: { name, fromMs: window.attackFromMs, filledKeys },
     pace: {
-      calmFromMs: STRIDE_MS,
-      attackFromMs: fromMs,
-      toMs,
+      ...window,
       ...(cutsOneOff ? { away: n - f - 1 } : {}),
       limits: {
         ...limits,
@@ -61,7 +127,7 @@ export function siegeOptions(name: SchemeName, n: number, seed: number): Simulat
         ...(consensus === OFTEN ? { logSizeBytes: OFTEN_LOG_SIZE_BYTES } : {}),
       },
     },
-    safetyMs: toMs,
+    safetyMs: window.toMs,
     consensus: { ...DEFAULT_OPTIONS, ...consensus },
   };
 }

@@ -18,7 +18,7 @@ import { checkLeases } from "./checkers/leases.ts";
 import { checkLinearizability } from "./checkers/linearizability.ts";
 import { awaitExpiry, checkCalm, checkLiveness, keepsLeaders, Leaders } from "./checkers/liveness.ts";
 import { StoreModel } from "./checkers/model.ts";
-import { checkPace, measurePace, type Pace } from "./checkers/pace.ts";
+import { checkActed, checkPace, measurePace, type Pace } from "./checkers/pace.ts";
 import { checkRefusals } from "./checkers/refusals.ts";
 import { judgeRules } from "./checkers/rules.ts";
 import { ShutOutChecker } from "./checkers/shut-out.ts";
@@ -205,6 +205,8 @@ export class Simulation implements HostObserver {
     const restarts = this.#starts - this.#options.n;
     const leaderChanges = Math.max(0, this.#regency - 1 - restarts);
     checkPace(this.#pace, { leaderChanges, ...this.#bounds.most }, pace.limits, this.#report);
+    const lies = this.#options.faulty.flatMap((one) => (one.kind === "byzantine" ? one.behaviours : []));
+    checkActed(lies, this.#cluster.acted, this.#report);
   }
 
   #judgeHistory(): void {

@@ -5,8 +5,7 @@ import type { Pace } from "./checkers/pace.ts";
 import type { Violation } from "./history.ts";
 import { type OptionLimits, optionsOfSeed, type SimulationOptions } from "./options.ts";
 import { withRules } from "./parties.ts";
-import type { SchemeName } from "./schemes/catalogue.ts";
-import { siegeOptions } from "./siege.ts";
+import { optionsOfSiege, type Siege } from "./siege.ts";
 import type { Simulation } from "./simulation.ts";
 import { twinOptions } from "./twins.ts";
 import type { RunCounts, Verdict } from "./verdict.ts";
@@ -17,8 +16,8 @@ export interface Task {
   readonly limits: OptionLimits;
   /** Run it twice and compare. */
   readonly twice: boolean;
-  /** A scheme against a quiet cluster of this size, instead of what the seed stands for. */
-  readonly siege?: { readonly scheme: SchemeName; readonly n: number };
+  /** An attack on a quiet cluster, instead of what the seed stands for. */
+  readonly siege?: Siege;
 }
 
 /** Of so many seeds in a row members change in one, and rules say who may write what in another. */
@@ -30,7 +29,7 @@ export function optionsOf({
   limits,
   siege,
 }: Pick<Task, "seed" | "limits" | "siege">): SimulationOptions {
-  if (siege !== undefined) return siegeOptions(siege.scheme, siege.n, seed);
+  if (siege !== undefined) return optionsOfSiege(siege, seed);
   if (limits.twins !== undefined) return twinOptions(seed, limits.twins);
   const options = optionsOfSeed(seed, limits);
   const focus = focusOf(limits.mutant);

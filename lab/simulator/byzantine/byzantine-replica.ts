@@ -25,6 +25,8 @@ export interface Together {
   readonly plan?: Plan | undefined;
   /** Without it chance says which face a member sees. */
   readonly twins?: Pick<TwinStage, "facesOf" | "saidBySecond"> | undefined;
+  /** While this holds it only listens, with both faces, and says what a correct member says. */
+  readonly isCalm?: (() => boolean) | undefined;
 }
 
 export class ByzantineReplica implements SimulatedReplica {
@@ -38,6 +40,7 @@ export class ByzantineReplica implements SimulatedReplica {
   /** Which face each member sees. */
   #faceOf: number[];
   readonly #broken: boolean[];
+  #isCalm: boolean;
 
   /**
    * @param faces the replica that keeps the member's disk, and for twins a second one that keeps none
@@ -60,6 +63,7 @@ export class ByzantineReplica implements SimulatedReplica {
     this.#broken = faces.map(() => false);
     this.#prng = mind.prng.fork();
     this.#faceOf = this.#drawFaces();
+    this.#isCalm = together.isCalm?.() ?? false;
   }
 
   get store(): StoreView {
@@ -75,6 +79,7 @@ export class ByzantineReplica implements SimulatedReplica {
   }
 
   #sees(peer: number, face: number, heard?: Uint8Array): boolean {
+    if (this.#isCalm) return face === 0 || heard !== undefined;
     const faces = this.#together.twins?.facesOf(peer, heard);
     return faces === undefined ? this.#faceOf[peer] === face : ((faces >> face) & 1) === 1;
   }
@@ -88,18 +93,28 @@ export class ByzantineReplica implements SimulatedReplica {
     this.#acted("twins");
   }
 
+  #endCalm(): void {
+    this.#isCalm = false;
+    if (this.#faces.length === 1) return;
+    // Chance might show all the same face.
+    this.#faceOf = this.#faceOf.map((_, peer) => peer % 2);
+    this.#acted("twins");
+  }
+
   step(input: ReplicaInput, now: Now, out: ReplicaOutput[]): void {
+    if (this.#isCalm && !this.#together.isCalm!()) this.#endCalm();
+    const mayAct = input.type === "tick" && !this.#isCalm;
     const mind = this.#mind;
     mind.wallMs = now.wallMs;
     if (input.type === "message") this.#hear(input.from, input.bytes, out);
-    if (input.type === "tick" && this.#faces.length > 1 && this.#prng.chance(0.005)) this.#changeFaces();
+    if (mayAct && this.#faces.length > 1 && this.#prng.chance(0.005)) this.#changeFaces();
     for (const [face, replica] of this.#faces.entries()) {
       if (!this.#meets(face, input)) continue;
       const outputs: ReplicaOutput[] = [];
       this.#stepFace(face, replica, input, now, outputs);
       for (const output of outputs) this.#pass(face, output, out);
     }
-    if (input.type === "tick") this.#act(out);
+    if (mayAct) this.#act(out);
   }
 
   #meets(face: number, input: ReplicaInput): boolean {
@@ -140,6 +155,7 @@ export class ByzantineReplica implements SimulatedReplica {
       this.#mind.hear(from, message);
       for (const { name, behaviour } of this.#behaviours) {
         const sendings = behaviour.hear?.(from, message, this.#mind) ?? [];
+        if (this.#isCalm) continue;
         if (sendings.length > 0) this.#acted(name);
         for (const sending of sendings) out.push(toOutput(sending));
       }
@@ -164,7 +180,7 @@ export class ByzantineReplica implements SimulatedReplica {
     }
     const sending: Sending = { to: output.to, lane: output.lane, message };
     this.#mind.say(sending);
-    const bent = this.#bend(sending);
+    const bent = this.#isCalm ? undefined : this.#bend(sending);
     if (bent === undefined) out.push(output);
     else for (const item of bent.slice(0, SENDINGS_MAX)) out.push(toOutput(item));
   }

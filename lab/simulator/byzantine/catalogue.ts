@@ -120,6 +120,9 @@ export type BehaviourName = keyof typeof ALL;
 /** Those that seeds draw. */
 export const BEHAVIOURS = Object.keys(MAKERS) as readonly BehaviourName[];
 
+/** All that there are. */
+export const BEHAVIOUR_NAMES = Object.keys(ALL) as readonly BehaviourName[];
+
 /** A fresh instance of the behaviour: it may remember things. */
 export function makeBehaviour(name: BehaviourName): Behaviour {
   return ALL[name]();

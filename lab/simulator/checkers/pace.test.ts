@@ -92,3 +92,17 @@ test("what clients of Byzantine members are told does not count, nor what died w
   assert.ok(measurePace([...writes(0), lost], WINDOW).longestWaitMs > 9_000);
   assert.ok(measurePace([...writes(0), { ...lost, orphaned: true }], WINDOW).longestWaitMs < 10);
 });
+
+test("a write that fails waits for ever, but at a member that returns: there until it is told", () => {
+  const waitMs = (member: number) => {
+    const failed = {
+      invokedMs: 2_000,
+      returnedMs: Number.POSITIVE_INFINITY,
+      failedMs: 2_600,
+      outcome: undefined,
+    };
+    const records = [...writes(0), ...writes(1), { ...writes(member)[0]!, ...failed }];
+    return measurePace(records, { ...WINDOW, returning: 1 }).longestWaitMs;
+  };
+  assert.deepEqual([waitMs(0), waitMs(1)], [9_000, 600]);
+});

@@ -30,6 +30,11 @@ export interface PaceWindow {
   readonly toMs: number;
   /** A correct member that the network keeps away: its clients wait for that, and not for the liars. */
   readonly away?: number;
+  /**
+   * A correct member that comes back and takes a state. Of its writes that this state has executed it can only say that it has
+   * no answer, liar or not: their wait ends with that word. Anywhere else a write that fails waits for ever.
+   */
+  readonly returning?: number | undefined;
 }
 
 export interface Pace {
@@ -51,7 +56,7 @@ const GAPS_KEPT = 3;
 
 /** @param records of all clients; those of Byzantine members are left out */
 export function measurePace(records: readonly ClientRecord[], window: PaceWindow): Pace {
-  const { calmFromMs, attackFromMs, toMs, away } = window;
+  const { calmFromMs, attackFromMs, toMs, away, returning } = window;
   const writes = records.filter(({ trusted, request }) => trusted && request.type === "write");
   const done = (fromMs: number, untilMs: number) =>
     writes.filter(({ outcome, returnedMs }) => outcome && returnedMs >= fromMs && returnedMs < untilMs);
@@ -74,7 +79,10 @@ export function measurePace(records: readonly ClientRecord[], window: PaceWindow
       ({ invokedMs, returnedMs, orphaned }) => !orphaned && invokedMs < toMs && returnedMs >= attackFromMs,
     )
     .filter(({ member }) => member !== away)
-    .map(({ invokedMs, returnedMs }) => ({ fromMs: invokedMs, toMs: Math.min(returnedMs, toMs) }));
+    .map(({ member, invokedMs, returnedMs, failedMs = returnedMs }) => ({
+      fromMs: invokedMs,
+      toMs: Math.min(member === returning ? failedMs : returnedMs, toMs),
+    }));
   const longest = longestOf(waits);
   const next = longestOf(waits.filter((wait) => wait.toMs <= longest.fromMs || wait.fromMs >= longest.toMs));
   return {
@@ -141,6 +149,18 @@ export function checkPace(pace: Pace, wear: Wear, limits: PaceLimits, report: Re
   }
   // One violation: the run is to go on, and show whether the cluster ever recovers.
   if (slow.length > 0) report({ checker: "pace", message: slow.join("; ") });
+}
+
+/** A lie that was never told has not been borne. */
+export function checkActed(
+  names: readonly string[],
+  acted: ReadonlyMap<string, number>,
+  report: Report,
+): void {
+  for (const name of new Set(names)) {
+    if (!acted.has(name))
+      report({ checker: "pace", message: `${name} never acted: this siege shows nothing` });
+  }
 }
 
 function percent(share: number): string {
