@@ -40,6 +40,8 @@ test("masters vote for rules, which then hold for the others' clients; the log n
     const folder = dirname(dirname(masters[0]!.dataDir));
     const by = (master: number, ...args: string[]) =>
       kmmr(...args, "--endpoints", masters[master - 1]!.clientUrl);
+    const mistaken = await by(1, "rules", "vote", fileOf("names/ claim only m1 m2 100\n", context));
+    assert.match(mistaken.stderr, /no party now: 100\./);
     const file = fileOf("names/ claim\n", context);
     assert.match((await by(1, "rules", "vote", file)).stdout, /^m1 has voted; too few/);
     assert.match((await by(2, "rules", "vote", file)).stdout, /^m2 has voted; too few/);

@@ -124,7 +124,14 @@ async function vote(file: string, options: RulesOptions): Promise<void> {
   const { text, rules } = readRules(file);
   const or = rules?.hasNewWords ? ". If all have: this text needs rules of execution 10 (kmmr settings)" : "";
   const { party, isInForce } = await callAny(options, "write", async (client) => {
-    const { own = "" } = await client.call(kmmrRpcs.parties, {});
+    const { own = "", parties = [] } = await client.call(kmmrRpcs.parties, {});
+    const named = new Set(rules?.all.flatMap((rule) => [...(rule.parties ?? [])]));
+    for (const { name = "" } of parties) named.delete(name);
+    // No error: that party may come later.
+    if (named.size > 0)
+      console.error(
+        `kmmr: behind "only" stands what is no party now: ${toText([...named].join(" "))}. A number stands before "only"`,
+      );
     await client.call(rpcs.put, { key: `${RULES_KEY}/${own}`, value: text });
     return { party: own, isInForce: (await readKey(client, RULES_KEY)) === text };
   });
