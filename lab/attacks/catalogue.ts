@@ -8,6 +8,7 @@ import { swingingTime } from "./leases.ts";
 import { heavyState, slowParts, withheldCheckpoints } from "./states.ts";
 import { PORT_ATTACKS } from "./strangers.ts";
 import { demoLie, leaderStays, lyingMaster, peerFlood, restartLast } from "./taken-over.ts";
+import { twins } from "./twins.ts";
 import { twoStories } from "./two-stories.ts";
 
 /** A client's attack, in a thread of its own. */
@@ -72,6 +73,10 @@ export const ATTACKS: readonly Attack[] = [
   lyingMaster("oneShort", "votes for the leader alone, so that others are one short"),
   lyingMaster("lateToOne", "a leader is late to one master, for which all have to wait"),
   lyingMaster("twoValues", "a leader proposes two values, and votes late", { isProvable: true }),
+  lyingMaster("adaptive", "a leader tries lies in all combinations, and keeps the worst", { isUneven: true }),
+  lyingMaster("delaying", "a leader tells each master what delays the decision most", { isUneven: true }),
+  lyingMaster("splitting", "a leader tells each master what splits them most", { isUneven: true }),
+  twins(),
   ...LIE_NAMES.map((name) => (name === "two-stories" ? twoStories() : demoLie(name))),
   peerFlood("reconnects", "small messages, by connections of a moment"),
   peerFlood("garbage", "bytes that are no message"),

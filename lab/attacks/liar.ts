@@ -1,7 +1,7 @@
 /**
  * Makes a real master lie: loaded before the `kmmr` command (`node --import`), it stands between this process's replica
  * and the world. The schemes are the simulator's; here a liar hears what is sent to it, and no more. It begins on
- * SIGUSR2, and asks on file descriptor 3 for what befalls others anyhow.
+ * SIGUSR2, asks on file descriptor 3 for what befalls others anyhow, and says there what it has done.
  */
 import { writeSync } from "node:fs";
 import { parseArgs } from "node:util";
@@ -12,11 +12,13 @@ import { decodeMessage, encodeMessage, type Message } from "../../src/consensus/
 import { loadConfig } from "../../src/node/config.ts";
 import { NodeHasher } from "../../src/node/crypto.ts";
 import { type MemberFiles, readMemberFiles } from "../../src/node/member-files.ts";
+import type { BallotView } from "../../src/replica/ballot-view.ts";
 import type { MemberIndex, Now, ReplicaInput, ReplicaOutput } from "../../src/replica/contract.ts";
 import { Replica } from "../../src/replica/replica.ts";
 import { Forge } from "../../src/replica/testing/forge.ts";
 import { SCHEMES, type SchemeName } from "../simulator/schemes/catalogue.ts";
 import { note, type Ring, type Scheme, type Standing } from "../simulator/schemes/scheme.ts";
+import { Favours, Hearsay } from "./hearsay.ts";
 
 /** Names the scheme to the process. */
 export const SCHEME_VARIABLE = "KMMR_LAB_SCHEME";
@@ -39,8 +41,14 @@ export interface CutRequest {
   readonly durationMs: number;
 }
 
-function ask(mishap: Mishap): void {
-  writeSync(REQUESTS_FD, `${JSON.stringify(mishap)}\n`);
+/** It has given so many more of its proposals and votes to some members and not to others. */
+export interface Uneven {
+  readonly type: "uneven";
+  readonly count: number;
+}
+
+function report(line: Mishap | Uneven): void {
+  writeSync(REQUESTS_FD, `${JSON.stringify(line)}\n`);
 }
 
 class Liar implements Ring {
@@ -56,6 +64,10 @@ class Liar implements Ring {
   readonly #scheme: Scheme;
   /** What it says of itself, until the present step carries it out. */
   readonly #said: ReplicaOutput[] = [];
+  /** What the scheme does at the end of the present step: a timer would hold its word back until the next one. */
+  readonly #soon: (() => void)[] = [];
+  readonly #hearsay = new Hearsay();
+  readonly #favours = new Favours();
   #late: { readonly atMs: number; readonly input: ReplicaInput }[] = [];
 
   constructor({ membership, self, signer }: MemberFiles, name: SchemeName) {
@@ -92,23 +104,24 @@ class Liar implements Ring {
       this.later(afterMs, () => this.tell(this.#self, to, message));
       return;
     }
-    this.#said.push(outputOf(to, message));
+    this.#said.push(this.#outputOf(to, message));
   }
 
   later(afterMs: number, run: () => void): void {
-    setTimeout(run, afterMs).unref();
+    if (afterMs === 0) this.#soon.push(run);
+    else setTimeout(run, afterMs).unref();
   }
 
   restart(member: MemberIndex, downMs: number): void {
-    ask({ type: "restart", member, downMs });
+    report({ type: "restart", member, downMs });
   }
 
   cut(from: MemberIndex, to: MemberIndex, durationMs: number): void {
-    ask({ type: "cut", from, to, durationMs });
+    report({ type: "cut", from, to, durationMs });
   }
 
-  look(): undefined {
-    throw new Error("nobody looks into the memory of real masters");
+  look(member: MemberIndex): BallotView {
+    return this.#hearsay.viewOf(member, this.standings.get(member)!);
   }
 
   step(honest: Step, input: ReplicaInput, now: Now, out: ReplicaOutput[]): void {
@@ -119,9 +132,15 @@ class Liar implements Ring {
       const due = this.#late.filter(({ atMs }) => atMs <= this.nowMs);
       this.#late = this.#late.filter(({ atMs }) => atMs > this.nowMs);
       for (const late of due) honest(late.input, now, outputs);
+      const count = this.#favours.takeUneven(this.correct.length, this.nowMs);
+      if (count > 0) report({ type: "uneven", count });
     }
     for (const said of this.#said.splice(0)) out.push(said);
     for (const output of outputs) this.#pass(output, out);
+    for (const run of this.#soon.splice(0)) {
+      run();
+      out.push(...this.#said.splice(0));
+    }
   }
 
   /** Whether the replica is to hear of it later. */
@@ -129,6 +148,7 @@ class Liar implements Ring {
     const message = read(input.bytes);
     if (message === undefined) return false;
     note(this.standings.get(input.from)!, message);
+    this.#hearsay.hear(input.from, message);
     this.#scheme.overhear?.(input.from, this.#self, message);
     const lateMs = this.#scheme.hearLater?.(this.#self, input.from, message) ?? 0;
     // The bytes of a message are only lent.
@@ -145,14 +165,17 @@ class Liar implements Ring {
     }
     const { to, lane } = output;
     const bent = this.#scheme.bend?.(this.#self, { to, lane, message });
-    if (bent === undefined) out.push(output);
-    else for (const sending of bent) out.push(outputOf(sending.to, sending.message));
+    if (bent === undefined) {
+      this.#favours.note(to, message, this.nowMs);
+      out.push(output);
+    } else for (const sending of bent) out.push(this.#outputOf(sending.to, sending.message));
   }
-}
 
-function outputOf(to: MemberIndex, message: Message): ReplicaOutput {
-  const bytes = encodeMessage(message);
-  return { type: "send", to, lane: bytes.length > VOTE_SIZE_BYTES_MAX ? "bulk" : "vote", bytes };
+  #outputOf(to: MemberIndex, message: Message): ReplicaOutput {
+    this.#favours.note(to, message, this.nowMs);
+    const bytes = encodeMessage(message);
+    return { type: "send", to, lane: bytes.length > VOTE_SIZE_BYTES_MAX ? "bulk" : "vote", bytes };
+  }
 }
 
 function read(bytes: Uint8Array): Message | undefined {

@@ -19,24 +19,32 @@ export async function stopAttacker(attacker: ChildProcess): Promise<void> {
   await stopChild(attacker, 0);
 }
 
-/**
- * Starts the member again with a file loaded first, and a pipe as file descriptor 3. Returns when it serves; it
- * ends with the arena.
- */
+/** The process of a member, with a file loaded first, and a pipe as file descriptor 3. */
+export function spawnMaster(
+  { folder }: Arena,
+  member: ClusterMember,
+  loaded: URL,
+  variables: NodeJS.ProcessEnv,
+): ChildProcess {
+  const log = openSync(join(folder, `${member.name}-replaced.log`), "a");
+  // With what it would else start once more for, and lose the pipe.
+  const flags = [...memberNodeFlags(), "--import", loaded.href];
+  return spawnBound(process.execPath, [...flags, COMMAND, "node", "--config", configFileOf(member)], {
+    stdio: ["ignore", log, log, "pipe"],
+    env: { ...memberEnvironment(), ...variables },
+  });
+}
+
+/** Starts the member again in that way. Returns when it serves; it ends with the arena. */
 export async function replaceProcess(
-  { cluster, target, folder, atEnd }: Arena,
+  arena: Arena,
   member: ClusterMember,
   loaded: URL,
   variables: NodeJS.ProcessEnv = {},
 ): Promise<ChildProcess> {
+  const { cluster, target, atEnd } = arena;
   cluster.kill(member.name);
-  const log = openSync(join(folder, `${member.name}-replaced.log`), "a");
-  // With what it would else start once more for, and lose the pipe.
-  const flags = [...memberNodeFlags(), "--import", loaded.href];
-  const child = spawnBound(process.execPath, [...flags, COMMAND, "node", "--config", configFileOf(member)], {
-    stdio: ["ignore", log, log, "pipe"],
-    env: { ...memberEnvironment(), ...variables },
-  });
+  const child = spawnMaster(arena, member, loaded, variables);
   member.pid = child.pid;
   atEnd.push(() => {
     // The cluster's owner does not know this process.

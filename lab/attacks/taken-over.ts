@@ -18,7 +18,7 @@ import { SCHEMES, type SchemeName } from "../simulator/schemes/catalogue.ts";
 import type { Arena, Attack } from "./attack.ts";
 import { calling, moveLead, unanswered } from "./calls.ts";
 import type { LinkFailure } from "./failing-links.ts";
-import { type CutRequest, type Mishap, SCHEME_VARIABLE } from "./liar.ts";
+import { type CutRequest, type Mishap, SCHEME_VARIABLE, type Uneven } from "./liar.ts";
 import { replaceProcess, stopAttacker } from "./replaced.ts";
 
 const LIAR = new URL("./liar.ts", import.meta.url);
@@ -33,6 +33,8 @@ export interface SchemeOptions
   extends Partial<Pick<Attack, "isFlood" | "isProvable" | "leastMs" | "prepare">> {
   /** Whether links of the last master fail when the scheme says so. Its own clients wait then. */
   readonly cutsLinks?: true;
+  /** Whether it has to give proposals or votes to some and not to others: a scheme that picks its lies may pick none. */
+  readonly isUneven?: true;
   /** Goes on while the master lies. */
   readonly beside?: Attack["run"];
   /** Once that is over, and restarted masters serve. */
@@ -41,7 +43,7 @@ export interface SchemeOptions
 
 /** A real master that follows one of the simulator's schemes. */
 export function lyingMaster(name: SchemeName, what: string, options: SchemeOptions = {}): Attack {
-  const { cutsLinks, beside, afterwards, ...more } = options;
+  const { cutsLinks, isUneven, beside, afterwards, ...more } = options;
   let liar: ChildProcess | undefined;
   let unlucky: ChildProcess | undefined;
   const fail = (failure: LinkFailure) =>
@@ -67,12 +69,14 @@ export function lyingMaster(name: SchemeName, what: string, options: SchemeOptio
     },
     async run(arena) {
       // The index of a member is its place in the genesis, and in the demo.
-      const { cluster, restarts, going } = arena;
+      const { cluster, restarts, going, delays } = arena;
+      let unevenCount = 0;
       let restarted = Promise.resolve();
       const failures: LinkFailure[] = [];
       createInterface({ input: liar!.stdio[3] as Readable }).on("line", (line) => {
-        const mishap = JSON.parse(line) as Mishap;
-        if (mishap.type === "restart") {
+        const mishap = JSON.parse(line) as Mishap | Uneven;
+        if (mishap.type === "uneven") unevenCount += mishap.count;
+        else if (mishap.type === "restart") {
           restarted = restarted.then(async () => {
             if (going()) await restarts.restart(cluster, cluster.members[mishap.member]!, mishap.downMs);
           });
@@ -86,6 +90,7 @@ export function lyingMaster(name: SchemeName, what: string, options: SchemeOptio
       while (going()) await sleep(50);
       for (const failure of failures) fail({ ...failure, durationMs: 0 });
       await restarted;
+      if (isUneven && unevenCount === 0) delays.add("the liar has told all the same");
       await afterwards?.(arena);
     },
   };

@@ -8,7 +8,8 @@ import type { Arena, Attack } from "./attack.ts";
 import { calling, unanswered } from "./calls.ts";
 import { demoLie } from "./taken-over.ts";
 
-const KEY = "demo/replicas";
+/** Of which the liar tells two stories. */
+export const STORY_KEY = "demo/replicas";
 const INTERVAL_MS = 500;
 
 /** With the member's own keys, at the port where the others believe it to be. */
@@ -31,7 +32,7 @@ async function lieAsEtcd({ cluster, target, going }: Arena, liar: EtcdLiar): Pro
   const { memberId } = await calling(cluster, cluster.members.at(-1)!, (client) => client.status());
   liar.lie(new Map([[memberId.toString(16), "0"]]), () => {});
   while (going()) {
-    await calling(cluster, target, (client) => client.call(rpcs.put, { key: KEY, value: "3" })).catch(
+    await calling(cluster, target, (client) => client.call(rpcs.put, { key: STORY_KEY, value: "3" })).catch(
       unanswered,
     );
     await sleep(INTERVAL_MS);
@@ -39,15 +40,15 @@ async function lieAsEtcd({ cluster, target, going }: Arena, liar: EtcdLiar): Pro
 }
 
 /** Linearizable reads at the honest members, until one revision has two values. */
-async function compareAnswers({ cluster, target, going, breaches }: Arena): Promise<void> {
+export async function compareAnswers({ cluster, target, going, breaches }: Arena): Promise<void> {
   const honest = cluster.members.filter((member) => member !== target);
   const first = new Map<number, { readonly name: string; readonly value: string }>();
   while (going()) {
     await sleep(INTERVAL_MS / 2);
     for (const member of honest) {
-      const answer = await calling(cluster, member, (client) => client.call(rpcs.range, { key: KEY })).catch(
-        unanswered,
-      );
+      const answer = await calling(cluster, member, (client) =>
+        client.call(rpcs.range, { key: STORY_KEY }),
+      ).catch(unanswered);
       const { value, mod_revision: revision } = answer?.kvs?.[0] ?? {};
       if (value === undefined || revision === undefined) continue;
       const other = first.get(revision) ?? { name: member.name, value };
