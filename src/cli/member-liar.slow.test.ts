@@ -61,25 +61,52 @@ async function travel(context: TestContext, lie: LieName, steps: readonly string
   liar.on("message", () => viewsWithLies++);
   liar.send({ lie, configFile: configOf(LIAR) });
   while (viewsWithLies === 0) await delay(50);
+  const isCaught = async () =>
+    (await kmmr(["status", "--endpoints", honestUrls().join()])).output.includes("caught");
+  while (lie === "two-stories" && !(await isCaught())) await delay(50);
 
+  const member = (...words: string[]) =>
+    kmmr([
+      "member",
+      ...words,
+      "--cluster",
+      cluster,
+      "--endpoints",
+      honestUrls().join(),
+      "--timeout",
+      `${PATIENCE_MS}`,
+    ]);
+  /** Steps that were made by way of a learner, for the command would not make them at once. */
+  const refused: string[] = [];
   for (const step of steps) {
     const [command, ...names] = step.split(" ") as [string, ...string[]];
     const goes = command === "add" ? undefined : names.shift()!;
     const [comes] = names;
-    const words = [command, ...(goes === undefined ? [] : [goes]), "--cluster", cluster];
+    const words = [command, ...(goes === undefined ? [] : [goes])];
     if (goes !== undefined && goes !== LIAR) written.set(goes, await writers.get(goes)!());
-    words.push("--endpoints", honestUrls().join(), "--timeout", `${PATIENCE_MS}`);
+    const ports = await freePorts(3);
     if (comes !== undefined) {
-      const ports = await freePorts(3);
       words.push(`${comes}=127.0.0.1`, "--master-data-dir", "data");
       words.push(...["peer", "client", "console"].map((kind, i) => `--${kind}-port=${ports[i]}`));
-      urls.set(comes, `http://127.0.0.1:${ports[1]}`);
     }
-    const { code, output } = await kmmr(["member", ...words]);
-    assert.equal(code, 0, `${step}: ${output}`);
+    let ran = await member(...words);
+    const isLearner = ran.output.includes("all writes would stop");
+    if (isLearner) {
+      refused.push(step);
+      ran = await member(...words, "--learner");
+    }
+    assert.equal(ran.code, 0, `${step}: ${ran.output}`);
     if (goes !== undefined) urls.delete(goes);
-    if (comes !== undefined) running.start(configOf(comes));
+    if (comes !== undefined) {
+      urls.set(comes, `http://127.0.0.1:${ports[1]}`);
+      running.start(configOf(comes));
+    }
     await becomeHealthy([...urls.keys()].join(" "), honestUrls());
+    if (isLearner) {
+      const promoted = await member("promote", comes!);
+      assert.equal(promoted.code, 0, promoted.output);
+      await becomeHealthy([...urls.keys()].join(" "), honestUrls());
+    }
     if (comes !== undefined) writers.set(comes, startWriter(comes, urls.get(comes)!));
     if (goes !== undefined) await running.stop(configOf(goes));
   }
@@ -102,14 +129,15 @@ async function travel(context: TestContext, lie: LieName, steps: readonly string
     convicted.push((await client.call(kmmrRpcs.convictions, {})).convictions?.length ?? 0);
   }
   assert.equal(hashes.size, 1);
-  return { viewsWithLies, convicted };
+  return { viewsWithLies, convicted, refused };
 }
 
 const LONG = { timeout: 400_000 };
 
 test("all four are replaced while the first gives newcomers a false state", LONG, async (context) => {
   const steps = ["replace m2 m5", "replace m3 m6", "replace m4 m7", "replace m1 m8"];
-  const { viewsWithLies } = await travel(context, "false-state", steps);
+  const { viewsWithLies, refused } = await travel(context, "false-state", steps);
+  assert.deepEqual(refused, []);
   assert.ok(viewsWithLies >= 3, `it lied in ${viewsWithLies} views`);
 });
 
@@ -118,7 +146,9 @@ test(
   LONG,
   async (context) => {
     const steps = ["add m5", "add m6", "add m7", "remove m2", "remove m3", "remove m1"];
-    const { convicted } = await travel(context, "two-stories", steps);
+    const { convicted, refused } = await travel(context, "two-stories", steps);
+    // Five need four votes, and only three were there.
+    assert.deepEqual(refused, ["add m5"]);
     assert.ok(convicted.length === 4 && convicted.every((proofs) => proofs > 0), `${convicted}`);
   },
 );

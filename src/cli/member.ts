@@ -25,6 +25,7 @@ import { callAny } from "./call-any.ts";
 import { checkParty } from "./card-party.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type NamedHost, parseMaster } from "./init.ts";
+import { checkQuorumStays } from "./member-quorum.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
@@ -135,6 +136,7 @@ async function bringIn(
   if (current.usedNames.has(name) || (isHere && existsSync(join(cluster, name)))) {
     throw new CommandError(`there was a master "${name}": the new one needs another name`, ExitCode.usage);
   }
+  if (options.learner !== true) await checkQuorumStays(options, current, staying);
   const place = { number: current.nextNumber, ...(options.learner === true ? { isLearner: true } : {}) };
   const before = current.members.find((member) => member.name === gone);
   if (!isHere) {

@@ -120,7 +120,7 @@ If you know that it came, add --trust-view ${viewId}. Else leave out this endpoi
 
 /** Names of the masters against which any survivor has a proof that holds. */
 export async function convictedMasters(
-  survivors: readonly Survivor[],
+  survivors: readonly Pick<Survivor, "client">[],
   current: KnownView,
 ): Promise<string[]> {
   const crypto = { verifier: new NodeVerifier(), hasher: new NodeHasher() };
