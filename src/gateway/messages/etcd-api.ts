@@ -1,8 +1,23 @@
 /**
- * etcd's API by tables: its calls, and the fields of their messages (api/etcdserverpb/rpc.proto, api/mvccpb/kv.proto).
- * The door reads and writes what is not hot by them, clients everything.
+ * etcd's API by tables. The door reads and writes what is not hot by them, clients everything.
+ * Written by `npm run api-tables` from etcd.proto: do not change it by hand.
  */
 import { type MessageType, messageType } from "../../grpc/protobuf/message-type.ts";
+
+/** One RPC: its path on the wire and its messages. */
+export interface Rpc<Request = MessageType, Response = MessageType> {
+  readonly path: string;
+  readonly request: Request;
+  readonly response: Response;
+}
+
+export function rpc<Request, Response>(
+  path: string,
+  request: Request,
+  response: Response,
+): Rpc<Request, Response> {
+  return { path: `/etcdserverpb.${path}`, request, response };
+}
 
 export const responseHeader = messageType("ResponseHeader", {
   cluster_id: [1, "unsignedId"],
@@ -75,6 +90,20 @@ const deleteRangeResponse = messageType("DeleteRangeResponse", {
   prev_kvs: [3, () => keyValue, "repeated"],
 });
 
+const requestOp = messageType("RequestOp", {
+  request_range: [1, () => rangeRequest],
+  request_put: [2, () => putRequest],
+  request_delete_range: [3, () => deleteRangeRequest],
+  request_txn: [4, (): MessageType => txnRequest],
+});
+
+const responseOp = messageType("ResponseOp", {
+  response_range: [1, () => rangeResponse],
+  response_put: [2, () => putResponse],
+  response_delete_range: [3, () => deleteRangeResponse],
+  response_txn: [4, (): MessageType => txnResponse],
+});
+
 const compare = messageType("Compare", {
   result: [1, ["EQUAL", "GREATER", "LESS", "NOT_EQUAL"]],
   target: [2, ["VERSION", "CREATE", "MOD", "VALUE", "LEASE"]],
@@ -87,38 +116,16 @@ const compare = messageType("Compare", {
   range_end: [64, "bytes"],
 });
 
-const requestOp = messageType("RequestOp", {
-  request_range: [1, () => rangeRequest],
-  request_put: [2, () => putRequest],
-  request_delete_range: [3, () => deleteRangeRequest],
-  request_txn: [4, (): MessageType => txnRequest],
-});
-
 const txnRequest = messageType("TxnRequest", {
   compare: [1, () => compare, "repeated"],
   success: [2, () => requestOp, "repeated"],
   failure: [3, () => requestOp, "repeated"],
 });
 
-const responseOp = messageType("ResponseOp", {
-  response_range: [1, () => rangeResponse],
-  response_put: [2, () => putResponse],
-  response_delete_range: [3, () => deleteRangeResponse],
-  response_txn: [4, (): MessageType => txnResponse],
-});
-
 const txnResponse = messageType("TxnResponse", {
   header: [1, () => responseHeader],
   succeeded: [2, "bool"],
   responses: [3, () => responseOp, "repeated"],
-});
-
-const leaseStatus = messageType("LeaseStatus", { ID: [1, "id"] });
-const alarmTypes = ["NONE", "NOSPACE", "CORRUPT"] as const;
-/** Also as etcd keeps it in its database. */
-export const alarmMember = messageType("AlarmMember", {
-  memberID: [1, "unsignedId"],
-  alarm: [2, alarmTypes],
 });
 
 export const watchCreateRequest = messageType("WatchCreateRequest", {
@@ -133,24 +140,10 @@ export const watchCreateRequest = messageType("WatchCreateRequest", {
 });
 
 const watchCancelRequest = messageType("WatchCancelRequest", { watch_id: [1, "int64"] });
+
 const watchProgressRequest = messageType("WatchProgressRequest", {});
 
-const watchRequest = messageType("WatchRequest", {
-  create_request: [1, () => watchCreateRequest],
-  cancel_request: [2, () => watchCancelRequest],
-  progress_request: [3, () => watchProgressRequest],
-});
-
-const watchResponse = messageType("WatchResponse", {
-  header: [1, () => responseHeader],
-  watch_id: [2, "int64"],
-  created: [3, "bool"],
-  canceled: [4, "bool"],
-  compact_revision: [5, "int64"],
-  cancel_reason: [6, "string"],
-  fragment: [7, "bool"],
-  events: [11, () => event, "repeated"],
-});
+const leaseStatus = messageType("LeaseStatus", { ID: [1, "id"] });
 
 const member = messageType("Member", {
   ID: [1, "unsignedId"],
@@ -165,27 +158,13 @@ const memberListResponse = messageType("MemberListResponse", {
   members: [2, () => member, "repeated"],
 });
 
-/** A request about one member. */
-function ofMember(name: string) {
-  return messageType(name, { ID: [1, "unsignedId"] });
-}
+/** Also as etcd keeps it in its database. */
+export const alarmMember = messageType("AlarmMember", {
+  memberID: [1, "unsignedId"],
+  alarm: [2, ["NONE", "NOSPACE", "CORRUPT"]],
+});
 
 const downgradeInfo = messageType("DowngradeInfo", { enabled: [1, "bool"], targetVersion: [2, "string"] });
-
-/** One RPC: its path on the wire and its messages. */
-export interface Rpc<Request = MessageType, Response = MessageType> {
-  readonly path: string;
-  readonly request: Request;
-  readonly response: Response;
-}
-
-export function rpc<Request, Response>(
-  path: string,
-  request: Request,
-  response: Response,
-): Rpc<Request, Response> {
-  return { path: `/etcdserverpb.${path}`, request, response };
-}
 
 export const rpcs = {
   range: rpc("KV/Range", rangeRequest, rangeResponse),
@@ -250,7 +229,7 @@ export const rpcs = {
     messageType("AlarmRequest", {
       action: [1, ["GET", "ACTIVATE", "DEACTIVATE"]],
       memberID: [2, "unsignedId"],
-      alarm: [3, alarmTypes],
+      alarm: [3, ["NONE", "NOSPACE", "CORRUPT"]],
     }),
     messageType("AlarmResponse", {
       header: [1, () => responseHeader],
@@ -329,12 +308,37 @@ export const rpcs = {
     messageType("MemberAddRequest", { peerURLs: [1, "string", "repeated"], isLearner: [2, "bool"] }),
     messageType("MemberAddResponse", { header: [1, () => responseHeader] }),
   ),
-  memberRemove: rpc("Cluster/MemberRemove", ofMember("MemberRemoveRequest"), memberListResponse),
+  memberRemove: rpc(
+    "Cluster/MemberRemove",
+    messageType("MemberRemoveRequest", { ID: [1, "unsignedId"] }),
+    memberListResponse,
+  ),
   memberUpdate: rpc(
     "Cluster/MemberUpdate",
     messageType("MemberUpdateRequest", { ID: [1, "unsignedId"], peerURLs: [2, "string", "repeated"] }),
     memberListResponse,
   ),
-  memberPromote: rpc("Cluster/MemberPromote", ofMember("MemberPromoteRequest"), memberListResponse),
-  watch: rpc("Watch/Watch", watchRequest, watchResponse),
+  memberPromote: rpc(
+    "Cluster/MemberPromote",
+    messageType("MemberPromoteRequest", { ID: [1, "unsignedId"] }),
+    memberListResponse,
+  ),
+  watch: rpc(
+    "Watch/Watch",
+    messageType("WatchRequest", {
+      create_request: [1, () => watchCreateRequest],
+      cancel_request: [2, () => watchCancelRequest],
+      progress_request: [3, () => watchProgressRequest],
+    }),
+    messageType("WatchResponse", {
+      header: [1, () => responseHeader],
+      watch_id: [2, "int64"],
+      created: [3, "bool"],
+      canceled: [4, "bool"],
+      compact_revision: [5, "int64"],
+      cancel_reason: [6, "string"],
+      fragment: [7, "bool"],
+      events: [11, () => event, "repeated"],
+    }),
+  ),
 } satisfies { readonly [name: string]: Rpc };

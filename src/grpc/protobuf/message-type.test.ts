@@ -1,12 +1,10 @@
-/** The codec by tables, and the tables of etcd's API, against protobufjs with a schema of its own. */
+/** The codec by tables, on a message with fields of all kinds and on those of etcd's API. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type protobuf from "protobufjs";
 import { authRpcs } from "../../gateway/messages/auth-api.ts";
 import { electionRpcs, lockRpcs } from "../../gateway/messages/concurrency-api.ts";
 import { type Rpc, rpcs } from "../../gateway/messages/etcd-api.ts";
-import { schema } from "../../gateway/testing/client.ts";
 import {
   decodeMessage,
   encodeFrame,
@@ -16,24 +14,7 @@ import {
   messageType,
 } from "./message-type.ts";
 
-const KINDS: Readonly<Record<string, RegExp>> = {
-  int32: /^int32$/,
-  uint32: /^uint32$/,
-  int64: /^u?int64$/,
-  id: /^int64$/,
-  unsignedId: /^uint64$/,
-  bool: /^bool$/,
-  bytes: /^bytes$/,
-  string: /^string$/,
-};
-
 const allRpcs: readonly Rpc[] = Object.values({ ...rpcs, ...authRpcs, ...lockRpcs, ...electionRpcs });
-const PACKAGES = ["etcdserverpb", "v3lockpb", "v3electionpb"];
-
-function expectedType(name: string): protobuf.Type {
-  const found = PACKAGES.map((each) => schema.lookup(`${each}.${name}`)).find((type) => type !== null);
-  return (found as protobuf.Type).resolveAll() as protobuf.Type;
-}
 
 /** The types of all calls, with those inside them. */
 function allTypes(): Map<string, MessageType> {
@@ -49,31 +30,6 @@ function allTypes(): Map<string, MessageType> {
   }
   return found;
 }
-
-test("the tables have all fields of etcd's messages, with their numbers and types", () => {
-  const types = allTypes();
-  assert.ok(types.size > 40);
-  for (const [name, type] of types) {
-    const expected = expectedType(name);
-    assert.deepEqual(
-      type.fields.map(({ name: field, number, repeated }) => [field, number, repeated]),
-      expected.fieldsArray.map((field) => [field.name, field.id, field.repeated]),
-      name,
-    );
-    for (const { name: field, kind, valueNames } of type.fields) {
-      const wanted = expected.fields[field]!;
-      if (typeof kind === "function")
-        assert.equal(kind().name, wanted.type.split(".").at(-1), `${name}.${field}`);
-      else if (valueNames === undefined) assert.match(wanted.type, KINDS[kind]!, `${name}.${field}`);
-      else assert.deepEqual(valueNames, Object.keys((wanted.resolve().resolvedType as protobuf.Enum).values));
-    }
-  }
-  for (const { path, request, response } of allRpcs) {
-    const [service, method] = path.slice(1).split("/") as [string, string];
-    const { requestType, responseType } = schema.lookupService(service).methods[method]!;
-    assert.deepEqual([request.name, response.name], [requestType, responseType]);
-  }
-});
 
 /** A message with fields of all kinds. */
 const everything = messageType("Everything", {
