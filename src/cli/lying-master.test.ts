@@ -23,6 +23,7 @@ import { backupCommand } from "./backup.ts";
 import { executionCommand } from "./execution.ts";
 import { ExitCode } from "./exit-code.ts";
 import { memberCommand } from "./member.ts";
+import { checkCaughtStayOut } from "./member-quorum.ts";
 import { operatorCommand } from "./operator.ts";
 import { recoverCommand } from "./recover.ts";
 import { saveSnapshot } from "./save-snapshot.ts";
@@ -87,15 +88,28 @@ test("a recovery names the learners that it leaves behind", async (context) => {
   assert.match(said, /go on: m1, m2, m3, m4\n.*Learner m5 does not go on. Stop it/s);
 });
 
-test("a convicted master gives no state to a recovery, and a slandered one does", async (context) => {
-  const accusing = (signer: number): Answers => {
-    const vote = (value: number) => {
-      const statement = writeStatement(begin.membership.digest, 1, 7, new Uint8Array(32).fill(value)).slice();
-      return { statement, signature: signerOf(signer).sign(statement) };
-    };
-    const evidence = toByteString(encodeEvidence({ member: 1, first: vote(1), second: vote(2) }));
-    return { convictions: () => ({ convictions: [{ evidence }] }) };
+/** Has a proof against the member, if that is the signer. */
+const accusing = (signer: number, member = 1): Answers => {
+  const vote = (value: number) => {
+    const statement = writeStatement(begin.membership.digest, 1, 7, new Uint8Array(32).fill(value)).slice();
+    return { statement, signature: signerOf(signer).sign(statement) };
   };
+  const evidence = toByteString(encodeEvidence({ member, first: vote(1), second: vote(2) }));
+  return { convictions: () => ({ convictions: [{ evidence }] }) };
+};
+
+test("no master is removed where that gives a convicted one its vote back", async (context) => {
+  const endpoints = await Promise.all([1, 2].map((liar) => master(context, accusing(liar, liar))));
+  const more = ["m6", "m7"].map((name) => ({ ...begin.members[0]!, name }));
+  const seven = { ...begin, members: [...begin.members, ...more] };
+  const remove = (name: string, at: string[]) =>
+    checkCaughtStayOut({ endpoints: at.join(), timeout: 60_000 }, seven, name);
+  await assert.rejects(remove("m1", endpoints), /a liar would vote again: replace or remove m2 first/);
+  await remove("m2", endpoints);
+  await remove("m1", endpoints.slice(1));
+});
+
+test("a convicted master gives no state to a recovery, and a slandered one does", async (context) => {
   const header = { member_id: begin.members[1]!.id, revision: 9 };
   const m2 = { status: () => ({ raftAppliedIndex: 1, header }) };
   assert.match(await recovery(context, [], m2, accusing(1)), /revision 0.*CONVICTED: m2.*it is not m2/s);

@@ -25,7 +25,7 @@ import { callAny } from "./call-any.ts";
 import { checkParty } from "./card-party.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type NamedHost, parseMaster } from "./init.ts";
-import { checkQuorumStays } from "./member-quorum.ts";
+import { checkCaughtStayOut, checkQuorumStays } from "./member-quorum.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
@@ -210,6 +210,7 @@ async function remove(name: string, options: ChangeOptions): Promise<void> {
   const signer = operatorSigner(options);
   const current = await currentView(options, genesis);
   const signed = signMembers(signer, genesis, current, withoutMember(current.members, name));
+  await checkCaughtStayOut(options, current, name);
   await order(options, current, signed, undefined, name);
 }
 

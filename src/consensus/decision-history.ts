@@ -176,12 +176,13 @@ export class DecisionHistory {
     return this.#recentByDigest.get(digestKey);
   }
 
-  add(entry: DecidedEntry): void {
+  /** @param isOfView false for the last one of the view before: the origins of its bundles are places that others have now */
+  add(entry: DecidedEntry, isOfView = true): void {
     assert(entry.cid === this.last + 1, "decisions are kept in order");
     const kept = new KeptDecision(entry);
     this.#entries.push(kept);
     this.#sizeBytes += kept.sizeBytes;
-    this.#recent.push(entry.bundles);
+    this.#recent.push(isOfView ? entry.bundles : []);
     if (this.#recent.length > RECENT) this.#recent.shift();
     this.#recentByDigest = undefined;
     if (entry.certificate !== undefined) this.#noteCertified(entry.cid);

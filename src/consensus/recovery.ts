@@ -256,7 +256,7 @@ function restoreHistory(core: Core, content: LogContent): void {
   }
   const decision = core.checkpointDecision;
   core.history.reset(cid, decision !== undefined && decision.cid === cid ? decision : undefined);
-  for (const entry of entries.reverse()) core.history.add(entry);
+  for (const entry of entries.reverse()) core.history.add(entry, entry.cid > core.viewStart);
 }
 
 /**

@@ -79,7 +79,10 @@ export class Bundling {
   submit(id: number, operation: AnyOperation, client: object = this): void {
     const hasRoom = this.#waiting.hasRoomFor(client) && this.#heavy.waiting.hasRoomFor(client);
     const isFull = this.#sent.size >= OUTBOX_MAX || !hasRoom;
-    if (this.#host.historySizeBytes() > HISTORY_SIZE_BYTES_MAX) this.#host.failed(id, "logFull");
+    // What operators have signed may be the way out.
+    const isRefusable = !("signature" in operation);
+    if (isRefusable && this.#host.historySizeBytes() > HISTORY_SIZE_BYTES_MAX)
+      this.#host.failed(id, "logFull");
     else if (isFull) this.#host.failed(id, "tooManyRequests");
     else this.add(id, operation, client, this.#recordsToRead(operation));
   }

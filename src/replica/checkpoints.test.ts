@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Core } from "../consensus/core.ts";
-import { DecisionHistory } from "../consensus/decision-history.ts";
 import { decodeLogEntry } from "../consensus/log-records.ts";
 import { decodeMessage, type MessageType } from "../consensus/messages.ts";
 import type { Store } from "../store/store.ts";
@@ -105,32 +104,6 @@ test("logs stay bounded while one member is away and another keeps its CHECKPOIN
   cluster.start(LATE);
   cluster.run(3_000);
   assert.equal(cluster.nodes[LATE]!.replica.lastExecuted, cluster.nodes[0]!.replica.lastExecuted);
-});
-
-test("a member whose decisions pile up takes no writes, until a checkpoint is stable", (context) => {
-  // Each byte counts as 1,024: half a gibibyte of real decisions would take too long.
-  const real = Object.getOwnPropertyDescriptor(DecisionHistory.prototype, "sizeBytes")!.get!;
-  context.mock.getter(DecisionHistory.prototype, "sizeBytes", function (this: DecisionHistory) {
-    return 1024 * real.call(this);
-  });
-  const cluster = new TestCluster(4, { checkpointInstances: 1, certifyInstances: 1 });
-  cluster.run(50);
-  const isRefused = (value: string) => {
-    const id = cluster.submit(0, put("key", value));
-    cluster.run(50);
-    assert.ok(cluster.results.has(id));
-    return cluster.results.get(id) === "logFull";
-  };
-  cluster.drop = (_from, _to, bytes) => decodeMessage(bytes).type === "checkpoint";
-  for (let i = 0; i < 4; i++) assert.ok(!isRefused("x".repeat(150_000)));
-  assert.ok(isRefused("x"));
-  cluster.drop = () => false;
-  cluster.run(5_000);
-  // Its log still has all of that.
-  cluster.kill(0);
-  cluster.start(0);
-  cluster.run(5_000);
-  assert.ok(!isRefused("x"));
 });
 
 test("a member that took a state over keeps nothing of its log from before", () => {

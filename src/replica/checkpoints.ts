@@ -128,6 +128,14 @@ export class Checkpoints {
     return this.#computing.length > 0 || this.#unconfirmed > 0;
   }
 
+  /** Whether no write is taken for want of a stable checkpoint, and one more may bring it: a restart takes those that were not stable. */
+  get isWantedForWrites(): boolean {
+    const { core } = this.#host;
+    if (core.history.sizeBytes <= HISTORY_SIZE_BYTES_MAX || this.#computing.length > 0 || core.onProbation)
+      return false;
+    return this.#signed[core.self]!.filter(({ cid }) => cid > (core.checkpoint?.cid ?? 0)).length < OVERDUE;
+  }
+
   /** Some slices of digest work, or of removing what compactions left. */
   work(slices: number): void {
     const { core, store } = this.#host;

@@ -2,6 +2,7 @@
 
 import type { Core } from "../consensus/core.ts";
 import { type Bundling, NOBODY } from "./bundling.ts";
+import type { Checkpoints } from "./checkpoints.ts";
 import type { ClusterOperation } from "./cluster-operation.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { Outputs } from "./outputs.ts";
@@ -17,8 +18,7 @@ export interface OwnOperationsHost {
   readonly cluster: ClusterState;
   readonly bundling: Bundling;
   readonly outputs: Outputs;
-  /** Whether a checkpoint is computed here, or was since the start. */
-  hasCaptured(): boolean;
+  readonly checkpoints: Pick<Checkpoints, "hasCaptured" | "isWantedForWrites">;
 }
 
 export class OwnOperations {
@@ -39,7 +39,7 @@ export class OwnOperations {
     if (this.#host.core.isLearner) return;
     this.#tellRules();
     this.#witness();
-    this.#askFirstCheckpoint();
+    this.#askLackingCheckpoint();
     this.proofs.order();
   }
 
@@ -63,10 +63,11 @@ export class OwnOperations {
     this.#order({ type: "witness", viewId, ownSignature: core.pen.successor(...digests) });
   }
 
-  /** A crash may take the first checkpoints of a view before they are stable, and new members have nothing to begin with. */
-  #askFirstCheckpoint(): void {
-    const { core } = this.#host;
-    if (core.viewStart === 0 || core.offered !== undefined || this.#host.hasCaptured()) return;
+  #askLackingCheckpoint(): void {
+    const { core, checkpoints } = this.#host;
+    // A crash may take the first checkpoints of a view before they are stable, and new members have nothing to begin with.
+    const lacksFirst = core.viewStart > 0 && core.offered === undefined && !checkpoints.hasCaptured;
+    if (!lacksFirst && !checkpoints.isWantedForWrites) return;
     // Questions do not pile up while nothing is decided.
     if (core.timers.lastDecidedAtMs < this.#checkpointAskedAtMs) return;
     if (core.monotonicMs - this.#checkpointAskedAtMs < ASK_CHECKPOINT_INTERVAL_MS) return;

@@ -3,10 +3,14 @@ import { test } from "node:test";
 import type { Core } from "../consensus/core.ts";
 import type { Message } from "../consensus/messages.ts";
 import { Probe } from "./probe.ts";
-import { testMembership } from "./testing/cluster.ts";
+import { put, TestCluster, testMembership } from "./testing/cluster.ts";
 
-/** The limits of member n-1, which forgot everything, after each answer: how far a member's votes go, by member. */
-function limitsAfter(n: number, answers: readonly (readonly [member: number, accepted: number])[]): number[] {
+/** The limits of member n-1, which forgot everything, after each answer: how far a member's votes, or regencies, go. */
+function limitsAfter(
+  n: number,
+  answers: readonly (readonly [member: number, accepted: number])[],
+  of: "cid" | "regency" = "cid",
+): number[] {
   const asked: Message[] = [];
   const core = {
     incarnation: 1,
@@ -22,8 +26,8 @@ function limitsAfter(n: number, answers: readonly (readonly [member: number, acc
   assert.ok(first?.type === "fence");
   const { nonce } = first;
   return answers.map(([member, accepted]) => {
-    probe.onReply(member, { type: "fenceReply", nonce, accepted, regency: 1 });
-    return core.promises.probation.limit?.cid ?? 0;
+    probe.onReply(member, { type: "fenceReply", nonce, accepted, regency: accepted });
+    return core.promises.probation.limit?.[of] ?? 0;
   });
 }
 
@@ -59,4 +63,38 @@ test("an invented height silences nobody for longer than a slow member takes to 
     ]),
     [0, 0, 10],
   );
+});
+
+test("a regency that one member once asked for keeps nobody on probation", () => {
+  const cluster = new TestCluster(4);
+  const write = (count: number) => {
+    for (let i = 0; i < count; i++) {
+      cluster.submit(0, put("k", "v"));
+      cluster.run(100);
+    }
+  };
+  write(10);
+  cluster.drop = (_, to) => to === 2;
+  cluster.run(1_200);
+  cluster.drop = () => false;
+  write(20);
+  assert.ok(cluster.traces.some(({ member, event }) => member === 2 && event.kind === "stop"));
+  cluster.kill(3);
+  cluster.start(3, "lost");
+  write(40);
+  const { regency, hasLostPromises } = cluster.nodes[3]!.replica;
+  assert.deepEqual([regency, hasLostPromises], [1, false]);
+});
+
+test("one that began does, though a single answer comes late and one lies", () => {
+  // n=7, f=2: the forgetful member, the liar 0, and 1, 2 and 3 asked for regency 5.
+  const answers = [
+    [0, 1],
+    [4, 1],
+    [5, 1],
+    [1, 5],
+    [2, 5],
+    [3, 5],
+  ] as const;
+  assert.deepEqual(limitsAfter(7, answers, "regency").slice(4), [5, 5]);
 });

@@ -46,11 +46,19 @@ export class Probe {
     if (this.#answers.size < n - f) return;
     const answers = [...this.#answers.values()];
     const silent = n - 1 - answers.length;
-    const place = Math.min(f, quorum - f - silent);
-    const highest = (values: number[]) => values.sort((a, b) => b - a)[place - 1]!;
+    const knowing = quorum - f - silent;
+    const highest = (values: number[], place: number) => values.sort((a, b) => b - a)[place - 1]!;
     core.promises.probation.limit = {
-      cid: highest(answers.map((answer) => answer.accepted)) + 1,
-      regency: highest(answers.map((answer) => answer.regency)),
+      cid:
+        highest(
+          answers.map((answer) => answer.accepted),
+          Math.min(f, knowing),
+        ) + 1,
+      // As many have asked for each regency that began. One that a single member once asked for may never come.
+      regency: highest(
+        answers.map((answer) => answer.regency),
+        knowing,
+      ),
     };
   }
 }

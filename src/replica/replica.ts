@@ -169,7 +169,7 @@ export class Replica {
       cluster: this.cluster,
       bundling: this.#bundling,
       outputs,
-      hasCaptured: () => this.#checkpoints.hasCaptured,
+      checkpoints: this.#checkpoints,
     });
     this.#broadcasts = new Broadcasts({
       core,

@@ -5,8 +5,11 @@ import {
   type CheckpointCertificate,
   type DecisionCertificate,
   decodeMessage,
+  encodeMessage,
   type Message,
 } from "../consensus/messages.ts";
+import { StateInstaller } from "../store/state-transfer.ts";
+import type { ReplicaOutput } from "./contract.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
 
 const LIAR = 0;
@@ -226,4 +229,46 @@ test("no text is made of what a reply says that it answers, where that is no req
   cluster.send(LIAR, VICTIM, { type: "stateReply", cid, request, reply: request });
   cluster.run(10);
   assert.ok(mock.calls.every((call) => (call.this as Uint8Array).length < request.length));
+});
+
+test("a false change of members that is decided while its checkpoint is put in place keeps nobody from voting", (context) => {
+  const liar = 2;
+  const cluster = new TestCluster(4, { checkpointInstances: 32, certifyInstances: 32 });
+  const decided = () => cluster.nodes[0]!.replica.lastDecided;
+  cluster.run(100);
+  cluster.kill(VICTIM);
+  // The liar keeps all decisions, as it would answer the victim.
+  const runs: Uint8Array[] = [];
+  const change = { type: "changeMembers", change: new Uint8Array(8), signature: new Uint8Array(64) } as const;
+  for (const end of [32, 64, 96]) {
+    while (decided() < end) {
+      if (decided() === 95) cluster.submit(liar, change);
+      else cluster.submit(0, put(`k${cluster.now}`, "v"));
+      cluster.run(12);
+    }
+    cluster.run(100);
+    const out: ReplicaOutput[] = [];
+    const bytes = encodeMessage({ type: "decisionsRequest", from: end - 31 });
+    const now = { monotonicMs: cluster.now, wallMs: 1_700_000_000_000 + cluster.now };
+    cluster.nodes[liar]!.succession.step({ type: "message", from: VICTIM, bytes }, now, out);
+    runs.push(...out.flatMap((output) => (output.type === "send" ? [output.bytes.slice()] : [])));
+  }
+  // It says nothing more, but for those, in the 3 ms that the victim needs.
+  cluster.alter = (from) => (from === liar ? [] : undefined);
+  const { finish } = StateInstaller.prototype;
+  const { mock } = context.mock.method(
+    StateInstaller.prototype,
+    "finish",
+    function* (this: StateInstaller, ...given: Parameters<typeof finish>) {
+      for (const run of runs) cluster.send(liar, VICTIM, run);
+      for (const untilMs = cluster.now + 3; cluster.now < untilMs; ) yield true;
+      return yield* finish.apply(this, given);
+    },
+  );
+  cluster.start(VICTIM);
+  cluster.run(3_000);
+  const id = cluster.submit(0, put("after", "v"));
+  cluster.run(2_000);
+  assert.equal(mock.callCount(), 1);
+  assert.equal(typeof cluster.results.get(id), "object");
 });

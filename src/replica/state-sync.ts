@@ -360,6 +360,8 @@ export class StateSync {
     core.checkpoint = certificate;
     core.checkpointDecision = decision;
     core.offered = checkpoint;
+    // No checkpoint stands behind the end of a view, and the instance that looked like one will never be executed here.
+    if (position.cid >= core.lastDecided) core.isEnding = false;
     if (position.cid > core.lastDecided) {
       core.lastDecided = position.cid;
       core.lastDigest = position.digest;
@@ -367,7 +369,6 @@ export class StateSync {
       core.table.read(new Reader(position.table));
       core.pool.pruneAll();
       core.history.reset(position.cid, decision);
-      core.isEnding = false;
       for (const seq of core.outbox.seqs()) {
         if (core.table.isPast(core.self, core.incarnation, seq)) core.outbox.remove(seq);
       }

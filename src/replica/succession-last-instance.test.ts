@@ -1,0 +1,79 @@
+/** What a view has of the one before, whose members had other places; and what that one still hands out. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { toByteString } from "../base/bytes.ts";
+import { decodeBundle } from "../consensus/bundle.ts";
+import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
+import { isPlain, unwrap, wrap } from "./envelope.ts";
+import { encodeRequest } from "./state-requests.ts";
+import { put, TestCluster, testHasher } from "./testing/cluster.ts";
+import { changeTo } from "./testing/operator.ts";
+
+const inSecondView = (message: Message) => wrap(2, encodeMessage(message).slice()).slice();
+
+/** The liar writes all the time, and so has a bundle in the last instance. Gives what it is sent when it asks for its bundles afterwards. */
+function askedInNextView(n: number, liar: number, next: readonly number[]): Uint8Array[] {
+  const cluster = new TestCluster(n, { certifyInstances: 16 }, [], undefined, 10);
+  cluster.run(300);
+  const own: Uint8Array[] = [];
+  cluster.observe = (member, output) => {
+    if (member !== liar || output.type !== "send" || output.to !== 2 || !isPlain(output.bytes)) return;
+    const message = decodeMessage(output.bytes);
+    if (message.type === "bundle") own.push(message.bundle.slice());
+  };
+  const asked = cluster.nodes[2]!.succession;
+  for (let i = 0; asked.membership.viewId === 1; i++) {
+    assert.ok(i < 200);
+    cluster.submit(liar, put("k", `${i}`));
+    if (i === 20) cluster.submit(2, { type: "changeMembers", ...changeTo(cluster.membership, next) });
+    cluster.run(1);
+  }
+  const sent: Uint8Array[] = [];
+  const digests = own.map((bundle) => decodeBundle(testHasher, asked.membership.digest, bundle).digest);
+  const wanted = new Set(digests.map((digest) => toByteString(digest)));
+  cluster.observe = (member, output) => {
+    const envelope = member === 2 && output.type === "send" ? unwrap(output.bytes) : undefined;
+    const message = envelope?.type === "ofView" ? decodeMessage(envelope.bytes) : undefined;
+    if (message?.type !== "bundle") return;
+    const { digest } = decodeBundle(testHasher, asked.membership.digest, message.bundle);
+    if (wanted.has(toByteString(digest))) sent.push(digest);
+  };
+  cluster.send(liar, 2, inSecondView({ type: "bundleRequest", digests }));
+  cluster.run(5);
+  return sent;
+}
+
+test("a member that has moved into a liar's place does not sign that one's last bundles as its own", () => {
+  assert.deepEqual(askedInNextView(4, 1, [1, 2, 3, 4]), []);
+});
+
+test("a question for the bundle of a place that is no more ends nobody", () => {
+  assert.deepEqual(askedInNextView(5, 4, [0, 2, 3, 4]), []);
+});
+
+test("a master that was replaced gets nothing of the state of the next view", () => {
+  const cluster = new TestCluster(4, { certifyInstances: 4, checkpointInstances: 8 }, [], undefined, 10);
+  cluster.run(300);
+  const signed = changeTo(cluster.membership, [0, 1, 2, 4]);
+  cluster.submit(0, { type: "changeMembers", ...signed });
+  cluster.run(100);
+  cluster.join(signed);
+  cluster.run(1_000);
+  for (let i = 0; i < 20; i++) {
+    cluster.submit(0, put(`secret${i}`, "rotated"));
+    cluster.run(20);
+  }
+  cluster.run(500);
+  const told = new Set<number>();
+  cluster.observe = (_, output) => {
+    if (output.type === "send" && toByteString(output.bytes).includes("rotated")) told.add(output.to);
+  };
+  for (let cid = 4; cid <= 40; cid += 4) {
+    for (let chunk = 0; chunk < 8; chunk++) {
+      const request = encodeRequest({ type: "chunkPart", chunk, offsetBytes: 0 });
+      for (const from of [1, 3]) cluster.send(from, 0, { type: "stateRequest", cid, request });
+      cluster.run(2);
+    }
+  }
+  assert.deepEqual([...told], [1]);
+});
