@@ -141,14 +141,11 @@ test("all four are replaced while the first gives newcomers a false state", LONG
   assert.ok(viewsWithLies >= 3, `it lied in ${viewsWithLies} views`);
 });
 
-test(
-  "from four to seven and back, after the first was caught; those who came later have the proof",
-  LONG,
-  async (context) => {
-    const steps = ["add m5", "add m6", "add m7", "remove m2", "remove m3", "remove m1"];
-    const { convicted, refused } = await travel(context, "two-stories", steps);
-    // Five need four votes, and only three were there.
-    assert.deepEqual(refused, ["add m5"]);
-    assert.ok(convicted.length === 4 && convicted.every((proofs) => proofs > 0), `${convicted}`);
-  },
-);
+test("from four to seven and back, after the first was caught", LONG, async (context) => {
+  const steps = ["add m5", "add m6", "add m7", "remove m2", "remove m3", "remove m1"];
+  const { convicted, refused } = await travel(context, "two-stories", steps);
+  // Five need four votes, and only three were there.
+  assert.deepEqual(refused, ["add m5"]);
+  // Those who came later have the proof, too.
+  assert.ok(convicted.length === 4 && convicted.every((proofs) => proofs > 0), `${convicted}`);
+});
