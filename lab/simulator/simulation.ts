@@ -346,7 +346,7 @@ export class Simulation implements HostObserver {
         this.#regency = Math.max(this.#regency, event.regency);
         break;
       case "stop":
-        this.#leaders.stopped(member, event.reason);
+        this.#leaders.stopped(member, event.regency, event.reason);
         break;
       case "mended":
         // It executes again what came after the state that it took.

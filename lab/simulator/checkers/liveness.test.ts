@@ -1,16 +1,24 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { BARRED } from "../../../src/consensus/turns.ts";
 import { siegeOptions } from "../siege.ts";
 import { Leaders } from "./liveness.ts";
 
 /** Member 0 of four lies, and leads regencies 1, 5, 9. */
-function judge(healed: number, last: number, worked: readonly number[], restarts = 0): string {
+function judge(
+  healed: number,
+  last: number,
+  worked: readonly number[],
+  restarts = 0,
+  barred: readonly number[] = [],
+): string {
   const leaders = new Leaders(siegeOptions("censor", 4, 1));
   leaders.mishap();
   leaders.healed(healed);
   for (let regency = 1; regency <= last; regency++) leaders.installed(regency, (regency - 1) % 4);
   for (const regency of worked) leaders.decidedIn(regency);
   for (let i = 0; i < restarts; i++) leaders.mishap();
+  for (const regency of barred) leaders.stopped(1, regency + 1, BARRED);
   const found: string[] = [];
   leaders.check(last, ({ message }) => found.push(message));
   return found.join();
@@ -20,6 +28,11 @@ test("among liars a healed cluster may lose one correct leader, and one for each
   assert.equal(judge(4, 7, [1, 2, 3, 4, 5, 7]), "");
   assert.match(judge(4, 7, [4, 6, 7]), /2 correct leaders fall at work \(at most 1\)/);
   assert.equal(judge(4, 7, [4, 6, 7], 1), "");
+});
+
+test("a turn that is passed over is no fall, though a value slipped through; it still counts as a change", () => {
+  assert.equal(judge(4, 7, [4, 6, 7], 0, [6]), "");
+  assert.match(judge(4, 9, [4, 6, 7, 8], 0, [6, 7, 8]), /at most 4 changes/);
 });
 
 test("turns in which nothing is decided come to an end, too", () => {

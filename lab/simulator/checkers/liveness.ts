@@ -3,6 +3,7 @@
  * fenced reads within the bound, no read is left without an answer, and all of these members reach the last instance.
  */
 import { faultsTolerated } from "../../../src/consensus/membership.ts";
+import { BARRED } from "../../../src/consensus/turns.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
 import type { Report } from "../history.ts";
 import type { Host } from "../host.ts";
@@ -65,6 +66,8 @@ export class Leaders {
   readonly #leaders = new Map<number, MemberIndex>();
   /** Regencies in which something was decided. */
   readonly #worked = new Set<number>();
+  /** Turns that a correct member wanted passed over from their beginning: a value may be decided before the others join it. */
+  readonly #passedOver = new Set<number>();
   #healed = Number.POSITIVE_INFINITY;
   #mishaps = 0;
   /** Leaders that have handed over since, for a bundle that a liar did not sign: each falls for that once. */
@@ -89,7 +92,9 @@ export class Leaders {
     this.#mishaps++;
   }
 
-  stopped(member: MemberIndex, reason: string): void {
+  /** A correct member asks for this regency. */
+  stopped(member: MemberIndex, regency: number, reason: string): void {
+    if (reason === BARRED) this.#passedOver.add(regency - 1);
     if (reason.includes("without its origin's signature")) this.#deceived.add(member);
   }
 
@@ -112,7 +117,7 @@ export class Leaders {
     const isCorrect = (regency: number) =>
       !faulty.some(({ member }) => member === this.#leaders.get(regency));
     const fallen = [...this.#worked].filter(
-      (one) => one >= this.#healed && one < lastRegency && isCorrect(one),
+      (one) => one >= this.#healed && one < lastRegency && isCorrect(one) && !this.#passedOver.has(one),
     );
     const fallenMax = 1 + this.#mishaps + this.#deceived.size;
     const changesMax = (fallenMax + f) * (1 + f);
