@@ -78,7 +78,7 @@ export class Membership {
     }
     const keys = new Set(members.map((member) => member.publicKey.join()));
     if (keys.size !== n) throw new MembershipError("two members have the same public key");
-    assert(viewId >= 1, "views are numbered from 1");
+    if (viewId < 1) throw new MembershipError("views are numbered from 1");
     this.clusterId = clusterId;
     this.viewId = viewId;
     this.members = members;

@@ -305,6 +305,11 @@ export class Replica {
     this.#outputs.workLater();
   }
 
+  /** Whether a state is half in place: no other replica may take the store over now. */
+  get isInstalling(): boolean {
+    return this.#stateSync.isInstalling;
+  }
+
   /** Ends what waits here: nobody will execute it. */
   giveUp(out: ReplicaOutput[]): void {
     this.#outputs.begin(out);

@@ -8,6 +8,7 @@ import {
   encodeMessage,
   type Message,
 } from "../consensus/messages.ts";
+import { StateDigest } from "../store/state-digest.ts";
 import { StateInstaller } from "../store/state-transfer.ts";
 import type { ReplicaOutput } from "./contract.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
@@ -78,8 +79,8 @@ class Attack {
   }
 }
 
-/** A victim that misses some decisions for so long, and is shown a checkpoint that nobody else hands out. */
-function assertGoesOn(missingMs: number, begun: number): void {
+/** A victim that misses decisions, and is shown a checkpoint that nobody else hands out. */
+function shownInVain(): TestCluster {
   const cluster = new TestCluster(4, { checkpointInstances: EVERY, keptCheckpoints: 4 });
   cluster.run(50);
   write(cluster, 5);
@@ -88,6 +89,11 @@ function assertGoesOn(missingMs: number, begun: number): void {
   cluster.drop = (_, to, bytes) => to === VICTIM && types.includes(decodeMessage(bytes).type);
   write(cluster, 5);
   attack.show();
+  return cluster;
+}
+
+function assertGoesOn(missingMs: number, begun: number): void {
+  const cluster = shownInVain();
   cluster.run(missingMs);
   assert.equal(transfers(cluster, "start"), begun);
   cluster.drop = () => false;
@@ -105,6 +111,16 @@ test("a checkpoint that a single member offers is no reason to stop", () => {
 
 test("after a transfer that came to nothing a member goes on from the state that it has", () => {
   assertGoesOn(13_000, 1);
+});
+
+test("once a transfer is given up, the own state is looked after again", (context) => {
+  const { mock } = context.mock.method(StateDigest.prototype, "pause");
+  const cluster = shownInVain();
+  while (transfers(cluster, "start") === 0) cluster.run(20);
+  const digest = mock.calls[0]!.this as StateDigest;
+  assert.equal(digest.certified, undefined);
+  while (transfers(cluster, "failed") === 0) cluster.run(20);
+  assert.notEqual(digest.certified, undefined);
 });
 
 /**

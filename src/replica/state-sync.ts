@@ -81,6 +81,11 @@ export class StateSync {
     return this.#transfer !== undefined;
   }
 
+  /** Whether that state is being put in place, which cannot be given up. */
+  get isInstalling(): boolean {
+    return this.#transfer?.installing !== undefined;
+  }
+
   /** The own state is wrong since about this instance: take a later one from the others. Undefined: it is right after all. */
   repair(cid: number | undefined): void {
     this.#repairFrom = cid === undefined ? 0 : Math.max(cid, 1);
@@ -115,7 +120,7 @@ export class StateSync {
 
   /** A member shows the checkpoint that it keeps: the own log does not reach far enough, or the own state is wrong. */
   onCertificate(from: number, certificate: CheckpointCertificate, decision: DecisionCertificate): void {
-    if (this.#transfer?.installing !== undefined || !this.#helps(certificate.cid)) return;
+    if (this.isInstalling || !this.#helps(certificate.cid)) return;
     this.#offers.add({ from, certificate, decision, atMs: this.#host.core.monotonicMs });
     this.#choose();
     if (this.#transfer === undefined) this.#askAll();
@@ -205,7 +210,7 @@ export class StateSync {
     }
     const own = store.checkpoint();
     // While the own state is in doubt, or a newer one is on its way, this one is as good as its certificate.
-    const isReplaced = this.#transfer?.installing !== undefined;
+    const isReplaced = this.isInstalling;
     const workBefore = store.servingWork;
     // An empty reply says: not this checkpoint (any more); ask another member or for a newer one.
     const reply =
@@ -316,6 +321,7 @@ export class StateSync {
 
   #giveUp(cid: number): void {
     this.#host.failed(cid);
+    this.#host.store.giveUpInstall();
     this.#transfer = undefined;
     expectState(this.#host.core, 0);
   }

@@ -4,7 +4,8 @@ import { test } from "node:test";
 import { toByteString } from "../base/bytes.ts";
 import { decodeBundle } from "../consensus/bundle.ts";
 import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
-import { isPlain, unwrap, wrap } from "./envelope.ts";
+import { StateInstaller } from "../store/state-transfer.ts";
+import { isPlain, unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
 import { encodeRequest } from "./state-requests.ts";
 import { put, TestCluster, testHasher } from "./testing/cluster.ts";
 import { changeTo } from "./testing/operator.ts";
@@ -76,4 +77,45 @@ test("a master that was replaced gets nothing of the state of the next view", ()
     }
   }
   assert.deepEqual([...told], [1]);
+});
+
+test("a member goes on to a later view only once the state that it was putting in place is whole", (context) => {
+  const late = 3;
+  const cluster = new TestCluster(4, { checkpointInstances: 8 });
+  const write = (count: number) => {
+    for (let i = 0; i < count; i++) {
+      cluster.submit(0, put(`k${i}`, `${cluster.now}`));
+      cluster.run(10);
+    }
+  };
+  cluster.run(100);
+  cluster.kill(late);
+  write(40);
+  let isSlow = true;
+  const { finish } = StateInstaller.prototype;
+  const { mock } = context.mock.method(
+    StateInstaller.prototype,
+    "finish",
+    function* (this: StateInstaller, ...given: Parameters<typeof finish>) {
+      while (isSlow) yield true;
+      return yield* finish.apply(this, given);
+    },
+  );
+  cluster.start(late);
+  while (mock.callCount() === 0) cluster.run(1);
+  cluster.drop = (_, to) => to === late;
+  const signed = changeTo(cluster.membership, [0, 2, 3, 4]);
+  cluster.submit(0, { type: "changeMembers", ...signed });
+  cluster.run(100);
+  cluster.join(signed);
+  cluster.run(300);
+  cluster.drop = () => false;
+  for (const from of [0, 2]) cluster.send(from, late, wrapAnnouncement([signed]));
+  cluster.run(50);
+  const { succession } = cluster.nodes[late]!;
+  assert.equal(succession.membership.viewId, 1);
+  isSlow = false;
+  write(20);
+  cluster.run(3_000);
+  assert.deepEqual([succession.membership.viewId, succession.replica.serving], [2, true]);
 });

@@ -364,8 +364,9 @@ export class Succession {
     const { signed, members } = heard;
     const { viewId } = heard.membership;
     if (heard.isNew) out.push({ type: "trace", event: { kind: "announced", viewId } });
-    if (heard.isInForce) this.#jump(signed, now, out);
-    else this.#askNewcomers(members, now, out);
+    if (!heard.isInForce) this.#askNewcomers(members, now, out);
+    // Else it is announced again, with the answer to this member's next question.
+    else if (!this.replica.isInstalling) this.#jump(signed, now, out);
   }
 
   /** Of those that this member knows there may be too few that answer. */

@@ -317,9 +317,9 @@ export class StateDigest {
     this.#begin("cleaning", { cid, revision, compactRevision, misc: new Uint8Array(0), fixed: new Map() });
   }
 
-  /** Until the next `load` or `capture` nothing leaves the engine. */
-  pause(): void {
-    this.#paused = true;
+  /** While it is paused, until the next `load` or `capture` at most, nothing leaves the engine. */
+  pause(isPaused = true): void {
+    this.#paused = isPaused;
   }
 
   /** Nothing that was computed can be kept any more: another state takes the place of this one. */

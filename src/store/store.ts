@@ -698,6 +698,11 @@ export class Store {
     return this.#digest.servingWork;
   }
 
+  /** A transfer is given up before anything was put in place: work goes on. */
+  giveUpInstall(): void {
+    this.#digest.pause(false);
+  }
+
   /** For StateInstaller alone. Until the transfer is done or given up, work rests: it would remove records. */
   installTarget(): InstallTarget {
     assert(!this.#inBatch, "a state is replaced between batches");
