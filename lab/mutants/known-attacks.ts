@@ -409,7 +409,7 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
     test: "a member begins with the operator's word alone",
     without: patch(
       "src/replica/announcements.ts",
-      "isInForce: count > membership.f };",
+      "isInForce: count > announced.liarsMax };",
       "isInForce: count > 0 };",
     ),
   },

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DecodeError } from "../base/codec.ts";
 import { Announcements } from "./announcements.ts";
-import { TestCluster, testHasher, testVerifier } from "./testing/cluster.ts";
+import { wrapAnnouncement } from "./envelope.ts";
+import { put, TestCluster, testHasher, testVerifier } from "./testing/cluster.ts";
 import { changeTo } from "./testing/operator.ts";
 import { decodeViewChange, encodeViewChange } from "./view-change.ts";
 
@@ -23,4 +24,18 @@ test("an announcement with any field at its least or most is refused, and ends n
       );
     }
   }
+});
+
+test("two liars of seven lead nobody into a view of six that was signed and never ordered", () => {
+  const cluster = new TestCluster(7);
+  cluster.run(300);
+  const announcement = wrapAnnouncement([changeTo(cluster.membership, [0, 1, 2, 3, 4, 5])]);
+  for (const liar of [4, 5]) for (const to of [0, 1, 2, 3, 6]) cluster.send(liar, to, announcement);
+  cluster.run(5);
+  const id = cluster.submit(0, put("k", "v"));
+  cluster.run(200);
+  assert.equal(typeof cluster.results.get(id), "object");
+  assert.ok(
+    cluster.nodes.every(({ succession }) => succession.membership.viewId === 1 && !succession.isRemoved),
+  );
 });

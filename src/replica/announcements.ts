@@ -10,6 +10,8 @@ interface Announced {
   readonly signed: SignedChange;
   readonly membership: Membership;
   readonly members: readonly MemberCard[];
+  /** So many of its members may lie: where it was never ordered, as many as the view before it bears. */
+  readonly liarsMax: number;
 }
 
 /** One announcement that was heard and checked. */
@@ -44,8 +46,8 @@ export class Announcements {
   }
 
   /**
-   * What the operators signed may never have been ordered: it counts once more than f of the members of that view, and so a correct
-   * one, are there. Undefined for what is no news to a member of `current`; throws DecodeError for what does not follow from there.
+   * What the operators signed may never have been ordered: it counts once more members of that view are there than
+   * may lie. Undefined for what is no news to a member of `current`; throws DecodeError for what does not follow from there.
    * @param changes all that were made since, in order
    * @param operators of `current`
    */
@@ -72,7 +74,7 @@ export class Announcements {
     for (const [member, other] of this.#byMember) {
       if (membership.placeOf(member) >= 0 && isSame(other)) count += 1;
     }
-    return { ...announced, isNew, isInForce: count > membership.f };
+    return { ...announced, isNew, isInForce: count > announced.liarsMax };
   }
 
   /** The last of these views, each of which the operators of the one before have signed. */
@@ -93,8 +95,10 @@ export class Announcements {
           isApproved(signatoriesOfView(change, view.membership, view.operators), signed, verifier));
       if (!follows) throw new DecodeError(`view ${change.viewId} does not follow from view ${viewId}`);
       this.#approved.add(key);
+      // The correct ones but this member have to be enough.
+      const liarsMax = Math.min(Math.max(membership.f, view.membership.f), membership.n - membership.f - 2);
       view = { membership, operators: change.operators };
-      announced = { signed, membership: view.membership, members: change.members };
+      announced = { signed, membership, members: change.members, liarsMax };
     }
     return announced!;
   }

@@ -151,3 +151,24 @@ test("operations that wait behind a full bundle keep no memory of what was encod
   );
   assert.ok(heldBytes < 20 << 20, `${heldBytes} bytes are held`);
 });
+
+test("what was on its way in a view goes on in the next, but for the member's word on its rules", () => {
+  const sent: number[] = [];
+  const [before, next] = [0, 1].map(
+    () =>
+      new Bundling({
+        send: (operations) => sent.push(operations.length),
+        failed() {},
+        nowMs: () => 0,
+        pausesUntilMs: () => 0,
+        recordsToRead: () => 0,
+        historySizeBytes: () => 0,
+      }),
+  );
+  before!.submit(1, put("key", "x"));
+  before!.add(2, { type: "knowRules", rules: 10 });
+  before!.close();
+  next!.takeOver(before!);
+  next!.close();
+  assert.deepEqual(sent, [2, 1]);
+});

@@ -8,7 +8,12 @@ import { unshared } from "../base/slab.ts";
 import { TransientMap } from "../base/transient-map.ts";
 import { OUTBOX_MAX } from "../consensus/outbox.ts";
 import type { BackendErrorCode, Operation } from "../store/types.ts";
-import { type AnyOperation, encodeAnyOperation, isClusterOperation } from "./cluster-operation.ts";
+import {
+  type AnyOperation,
+  encodeAnyOperation,
+  isClusterOperation,
+  isRulesWord,
+} from "./cluster-operation.ts";
 import { partsLoadBytes } from "./effort.ts";
 import { HEAVY_LOAD_BYTES, HeavyOperations } from "./heavy-operations.ts";
 import { type WaitingOperation, WaitingOperations } from "./waiting-operations.ts";
@@ -155,11 +160,13 @@ export class Bundling {
 
   /** Takes what is not executed from the one of an ended view, where it never will be: it comes first here. */
   takeOver(before: Bundling): void {
-    for (const { operations } of before.#sent.values()) {
-      for (const operation of operations) this.#waiting.add(before, operation);
-    }
+    const left = [
+      ...[...before.#sent.values()].flatMap(({ operations }) => operations),
+      ...before.#takeAll(),
+    ];
     before.#sent.clear();
-    for (const operation of before.#takeAll()) this.#waiting.add(before, operation);
+    // That word says that the member has come to a view, and is given there once enough have witnessed it (ClusterState.isNews).
+    for (const operation of left) if (!isRulesWord(operation.bytes)) this.#waiting.add(before, operation);
   }
 
   #takeAll(): WaitingOperation[] {

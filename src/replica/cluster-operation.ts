@@ -90,6 +90,11 @@ export function isMembersChange(bytes: Uint8Array): boolean {
   return bytes[0] === Tag.changeMembers;
 }
 
+/** Whether these are the bytes of a member's word on the rules that it knows. */
+export function isRulesWord(bytes: Uint8Array): boolean {
+  return bytes[0] === Tag.knowRules;
+}
+
 export function encodeClusterOperation(operation: ClusterOperation): Uint8Array {
   const writer = new Writer(128).u8(Tag[operation.type]);
   if (operation.type === "knowRules") writer.u53(operation.rules);

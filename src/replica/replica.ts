@@ -523,7 +523,8 @@ export class Replica {
     this.#divergence.tick();
     this.#stateSync.tick();
     this.inspection.tick();
-    this.#reads.tick(!this.#divergence.isWrong);
+    // Two members without a state of their view, and a liar, would be a quorum for a fence from before it.
+    this.#reads.tick(!this.#divergence.isWrong && this.lastExecuted >= this.#core.viewStart);
     if (this.serving) this.#own.tick();
     if (this.store.hasWork) this.#outputs.workLater();
   }

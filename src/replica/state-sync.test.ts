@@ -116,11 +116,19 @@ test("after a transfer that came to nothing a member goes on from the state that
 test("once a transfer is given up, the own state is looked after again", (context) => {
   const { mock } = context.mock.method(StateDigest.prototype, "pause");
   const cluster = shownInVain();
-  while (transfers(cluster, "start") === 0) cluster.run(20);
+  const runUntil = (phase: string) => {
+    for (let i = 0; transfers(cluster, phase) === 0; i++) {
+      assert.ok(i < 1_000, phase);
+      cluster.run(20);
+    }
+  };
+  const { drop } = cluster;
+  cluster.drop = (from, to, bytes) => decodeMessage(bytes).type === "stateReply" || drop(from, to, bytes);
+  runUntil("start");
   const digest = mock.calls[0]!.this as StateDigest;
-  assert.equal(digest.certified, undefined);
-  while (transfers(cluster, "failed") === 0) cluster.run(20);
-  assert.notEqual(digest.certified, undefined);
+  assert.ok(digest.certified === undefined);
+  runUntil("failed");
+  assert.ok(digest.certified !== undefined);
 });
 
 /**

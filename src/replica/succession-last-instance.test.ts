@@ -7,7 +7,7 @@ import { decodeMessage, encodeMessage, type Message } from "../consensus/message
 import { StateInstaller } from "../store/state-transfer.ts";
 import { isPlain, unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
 import { encodeRequest } from "./state-requests.ts";
-import { put, TestCluster, testHasher } from "./testing/cluster.ts";
+import { put, readKey, TestCluster, testHasher } from "./testing/cluster.ts";
 import { changeTo } from "./testing/operator.ts";
 
 const inSecondView = (message: Message) => wrap(2, encodeMessage(message).slice()).slice();
@@ -102,7 +102,8 @@ test("a member goes on to a later view only once the state that it was putting i
     },
   );
   cluster.start(late);
-  while (mock.callCount() === 0) cluster.run(1);
+  for (let i = 0; i < 1_000 && mock.callCount() === 0; i++) cluster.run(1);
+  assert.equal(mock.callCount(), 1);
   cluster.drop = (_, to) => to === late;
   const signed = changeTo(cluster.membership, [0, 2, 3, 4]);
   cluster.submit(0, { type: "changeMembers", ...signed });
@@ -118,4 +119,42 @@ test("a member goes on to a later view only once the state that it was putting i
   write(20);
   cluster.run(3_000);
   assert.deepEqual([succession.membership.viewId, succession.replica.serving], [2, true]);
+});
+
+test("a newcomer, a liar and a member that was away do not make that one serve what it had before", () => {
+  const [liar, away, newcomer] = [1, 2, 4];
+  const cluster = new TestCluster(4, { certifyInstances: 4, checkpointInstances: 8 }, [], undefined, 10);
+  cluster.run(300);
+  cluster.submit(0, put("k", "old"));
+  cluster.run(100);
+  cluster.kill(away);
+  for (let i = 0; i < 40; i++) {
+    cluster.submit(0, put("k", "new"));
+    cluster.run(10);
+  }
+  const signed = changeTo(cluster.membership, [0, liar, away, newcomer]);
+  cluster.submit(0, { type: "changeMembers", ...signed });
+  cluster.run(500);
+  // To those two the liar says that nothing was ever decided, and that the newcomer's empty state is right.
+  let execution: Extract<Message, { type: "heartbeat" }>["execution"];
+  cluster.alter = (from, to, bytes) => {
+    const envelope = unwrap(bytes.slice());
+    const message =
+      envelope.type === "ofView" && envelope.viewId === 2 ? decodeMessage(envelope.bytes) : undefined;
+    if (from === newcomer && message?.type === "heartbeat" && message.execution?.executedCid === 0)
+      execution = message.execution;
+    if (from !== liar || (to !== away && to !== newcomer) || envelope.type === "announcement")
+      return undefined;
+    if (message?.type === "fenceReply") return [inSecondView({ ...message, accepted: 0 })];
+    return message?.type === "heartbeat" ? [inSecondView({ ...message, decided: 0, execution })] : [];
+  };
+  cluster.join(signed);
+  cluster.start(away);
+  cluster.send(liar, away, wrapAnnouncement([signed]));
+  const served = new Set<string>();
+  for (let i = 0; i < 80; i++) {
+    cluster.run(50);
+    if (cluster.nodes[away]!.replica.serving) served.add(`${readKey(cluster, away, "k")[0]?.[0]}`);
+  }
+  assert.deepEqual([...served], ["new"]);
 });
