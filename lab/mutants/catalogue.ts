@@ -402,8 +402,8 @@ return readRange(this.#space, request);`,
     patches: [
       {
         file: "src/consensus/certificates.ts",
-        find: "return valid.size > this.#membership.f;",
-        replace: "return valid.size >= this.#membership.f;",
+        find: "(certificate).length > this.#membership.f;",
+        replace: "(certificate).length >= this.#membership.f;",
       },
     ],
     focus: { behaviours: ["forgedCheckpoint"], ambushes: ["amongLiars"], transfer: true },

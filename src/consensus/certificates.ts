@@ -146,12 +146,18 @@ export class CertificateChecker {
    * state over, though not to cut the log. A quorum may lack the very member that needs the state.
    */
   checkpointRoot(certificate: CheckpointCertificate): boolean {
-    const statement = checkpointStatement(this.#membership.digest, certificate.cid, certificate.root);
-    const valid = new Set<number>();
-    for (const { member, signature } of certificate.signatures) {
-      if (!valid.has(member) && this.signedBy(member, statement, signature)) valid.add(member);
+    return this.rootSignatures(certificate).length > this.#membership.f;
+  }
+
+  /** Those of its signatures that hold, one of each member. */
+  rootSignatures({ cid, root, signatures }: CheckpointCertificate): MemberSignature[] {
+    const statement = checkpointStatement(this.#membership.digest, cid, root);
+    const valid = new Map<number, MemberSignature>();
+    for (const one of signatures) {
+      if (!valid.has(one.member) && this.signedBy(one.member, statement, one.signature))
+        valid.set(one.member, one);
     }
-    return valid.size > this.#membership.f;
+    return [...valid.values()];
   }
 
   /**

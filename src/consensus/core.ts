@@ -563,6 +563,8 @@ export class Core {
     if (this.installed.isSyncing || this.disk.durableSequence < this.promises.regencySequence) return false;
     if (this.promises.previousSequence > this.disk.durableSequence) return false;
     if (this.isEnding || this.lastDecided < this.viewStart) return false;
+    // A view's first state is signed before anything follows it: after a restart it could not be hashed again, and newcomers need it.
+    if (this.viewStart > 0 && this.lastDecided === this.viewStart && this.offered === undefined) return false;
     if (this.pen.isBurned(this.regency, this.instance.cid)) return false;
     if (this.lastDecided - this.promises.loggedCertificate >= MAX_CLAIMS - 2) return false;
     // An instance at or below a certified decision is decided: it is learned, not voted on.

@@ -17,7 +17,7 @@ export interface ReplicaView {
   lastDecided(): number;
   lastExecuted(): number;
   serving(): boolean;
-  /** Whether the state is one that all members had once, if not the newest. */
+  /** Whether the state is one that all members had once, if not the newest; that of a removed master would stay old for ever. */
   isWhole(): boolean;
   /** Whether the members were changed, and this one is none of them any more. */
   isRemoved(): boolean;
@@ -46,13 +46,13 @@ export function viewOf(succession: Succession): ReplicaView {
   const replica = () => succession.replica;
   return {
     store: succession.store,
-    leader: () => replica().leader,
+    leader: () => (succession.isRemoved ? undefined : replica().leader),
     regency: () => termOf(succession.membership.viewId, replica().regency),
     lastDecided: () => replica().lastDecided,
     lastExecuted: () => replica().lastExecuted,
     serving: () => !succession.isRemoved && replica().serving,
     isRemoved: () => succession.isRemoved,
-    isWhole: () => replica().isWhole,
+    isWhole: () => !succession.isRemoved && replica().isWhole,
     isLearner: () => replica().isLearner,
     isReadyFor: ({ membership }) =>
       succession.membership.learners.every(

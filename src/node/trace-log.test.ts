@@ -26,3 +26,14 @@ test("of values that were wrong the log has the sizes and nothing else", () => {
     { cid: 4, differences: [{ key: "k", revision: 7, foundBytes: 6, rightBytes: 7 }] },
   ]);
 });
+
+test("a flood of one kind of line leaves the others in the log", (context) => {
+  context.mock.method(performance, "now", () => 5_000);
+  const lines: string[] = [];
+  const say = (message: string) => void lines.push(message);
+  const logger: Logger = { debug: say, info: say, warn: say, error: say, component: () => logger };
+  const log = new TraceLog(logger, false, String);
+  for (let i = 0; i < 200; i++) log.write({ kind: "announced", viewId: 2 });
+  log.write({ kind: "stop", regency: 1, reason: "silent" });
+  assert.deepEqual([lines.length, lines.at(-1)], [21, "wants another leader"]);
+});

@@ -38,7 +38,7 @@ const WORDS: Readonly<Partial<Record<TraceEvent["kind"], string>>> = {
   view: "members or operators have changed",
 };
 
-/** Lines of this kind in one second beyond which they are only counted: a peer must not fill our disk. */
+/** Lines of one kind in one second beyond which they are left out: a peer must not fill our disk, nor drown other kinds. */
 const LINES_PER_SECOND = 20;
 
 /** No value, and no hash of one: that of a short secret is as good as the secret. */
@@ -51,7 +51,7 @@ export class TraceLog {
   readonly #isDebug: boolean;
   readonly #nameOf: (member: number) => string;
   #second = 0;
-  #linesInSecond = 0;
+  readonly #linesInSecond = new Map<TraceEvent["kind"], number>();
   #serves = false;
   #hasServed = false;
 
@@ -76,9 +76,11 @@ export class TraceLog {
     const second = Math.floor(performance.now() / 1000);
     if (second !== this.#second) {
       this.#second = second;
-      this.#linesInSecond = 0;
+      this.#linesInSecond.clear();
     }
-    if (level !== "debug" && this.#linesInSecond++ >= LINES_PER_SECOND) return;
+    const lines = this.#linesInSecond.get(event.kind) ?? 0;
+    if (level !== "debug" && lines >= LINES_PER_SECOND) return;
+    this.#linesInSecond.set(event.kind, lines + 1);
     const { kind, ...details } = event;
     const fields: Record<string, unknown> = {};
     for (const [name, value] of Object.entries(details)) {

@@ -6,11 +6,14 @@ import type { MemberIndex, ReplicaConfig } from "./contract.ts";
 import { isApproved, type Operators, type SignedChange } from "./signed-change.ts";
 import { decodeViewChange, type MemberCard, membershipOf, signatoriesOfView } from "./view-change.ts";
 
+/** Long enough to dial a master, and to ask it. */
+const TURN_MS = 3_000;
+
 interface Announced {
   readonly signed: SignedChange;
   readonly membership: Membership;
   readonly members: readonly MemberCard[];
-  /** So many of its members may lie: where it was never ordered, as many as the view before it bears. */
+  /** So many of its members may lie: where it was never ordered, as many as any view before it bears. */
   readonly liarsMax: number;
 }
 
@@ -27,14 +30,40 @@ export class Announcements {
   readonly #byMember = new Map<MemberIndex, Announced>();
   /** Digests of views that operators were seen to have signed: a liar has each of them checked once. */
   readonly #approved = new Set<string>();
+  #turn = 0;
+  #turnAtMs = 0;
 
   constructor(config: Pick<ReplicaConfig, "hasher" | "verifier">) {
     this.#config = config;
   }
 
-  /** Members of the announced views. */
+  /** Members of the announced views; first those of the view whose turn it is. */
   get members(): readonly MemberCard[] {
-    return [...this.#byMember.values()].flatMap(({ members }) => members);
+    const views = this.#views();
+    return views.flatMap((_, i) => views[(i + this.#turn) % views.length]!.members);
+  }
+
+  /** Each once, in an order that does not depend on who spoke when. */
+  #views(): Announced[] {
+    const byDigest = new Map(
+      [...this.#byMember.values()].map((one) => [toByteString(one.membership.digest), one]),
+    );
+    return [...byDigest.keys()].sort().map((key) => byDigest.get(key)!);
+  }
+
+  /**
+   * On ticks; gives the id of another view whose turn has come. One that was never ordered gives the number of a real member to
+   * another key, and links know one key for each number.
+   */
+  nextTurn(current: Membership, monotonicMs: number): number | undefined {
+    if (this.#byMember.size < 2 || monotonicMs - this.#turnAtMs < TURN_MS) return undefined;
+    this.#turnAtMs = monotonicMs;
+    if (this.#views().length < 2) return undefined;
+    // Under their numbers others may speak now.
+    for (const member of this.#byMember.keys()) if (current.seatOf(member) < 0) this.#byMember.delete(member);
+    this.#turn += 1;
+    const views = this.#views();
+    return views[this.#turn % views.length]?.membership.viewId;
   }
 
   /** Drops what is said of this view and of those before it. */
@@ -82,6 +111,7 @@ export class Announcements {
     const { hasher, verifier } = this.#config;
     let view = { membership: current, operators };
     let announced: Announced | undefined;
+    let { f } = current;
     for (const signed of changes) {
       const change = decodeViewChange(signed.change);
       const { viewId, digest, clusterId } = view.membership;
@@ -95,8 +125,9 @@ export class Announcements {
           isApproved(signatoriesOfView(change, view.membership, view.operators), signed, verifier));
       if (!follows) throw new DecodeError(`view ${change.viewId} does not follow from view ${viewId}`);
       this.#approved.add(key);
+      f = Math.max(f, membership.f);
       // The correct ones but this member have to be enough.
-      const liarsMax = Math.min(Math.max(membership.f, view.membership.f), membership.n - membership.f - 2);
+      const liarsMax = Math.min(f, membership.n - membership.f - 2);
       view = { membership, operators: change.operators };
       announced = { signed, membership, members: change.members, liarsMax };
     }

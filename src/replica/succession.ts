@@ -78,10 +78,10 @@ export class Succession {
       ? { membership: membershipOf(change, hasher), signed: told, members: change.members }
       : own!;
     this.#isRemoved = !isNews && own !== views.current;
-    // Others may have to learn from it how the view ended in which it was the last time.
-    if (this.#isRemoved) this.#log.readLast(membership.viewId);
     const records = this.#log.recordsOf(membership.viewId);
     this.#seat = this.#take(membership, signed, members, { ...recovery, records });
+    // Others may have to learn from it how the view ended in which it was the last time.
+    if (this.#isRemoved) this.#log.readLast(membership.viewId);
   }
 
   /** The one of the newest view. */
@@ -149,13 +149,15 @@ export class Succession {
     const decisions = { type: "decisions", first, instances: [instance], links: [], certificate } as const;
     const message = encodeMessage(decisions).slice();
     let recovery = this.#recoveryOf(viewId);
-    if (viewId > this.#log.newestView) {
+    const isInLog = viewId <= this.#log.newestView;
+    if (!isInLog) {
       const { appended, first: record } = this.#log.begin(viewId, message);
       const { nextSequence: sequence } = recovery;
       out.push({ type: "append", sequence, record: appended, sync: true });
       recovery = { ...recovery, records: [{ sequence, record }], nextSequence: sequence + 1 };
     }
     if (membership.seatOf(this.#config.self) < 0) {
+      if (isInLog) this.#log.readLast(viewId - 1);
       this.#leave(viewId, out);
       return;
     }
@@ -213,7 +215,11 @@ export class Succession {
     // Votes of the last instance may have waited for the disk.
     if (input.type === "durable" && this.#past !== undefined) this.#runPast(this.#past, input, now, out);
     if (input.type === "tick" && this.#isRemoved) this.#tellEnding(now, out);
-    if (input.type === "tick") this.#forget(now);
+    if (input.type === "tick") {
+      this.#forget(now);
+      const turn = this.#announcements.nextTurn(this.membership, now.monotonicMs);
+      if (turn !== undefined) out.push({ type: "trace", event: { kind: "announced", viewId: turn } });
+    }
     while (!this.#isRemoved) {
       const { ending } = this.replica;
       if (ending === undefined) return;

@@ -74,7 +74,10 @@ export function signedCheckpoint(encoded: Uint8Array, membership: Membership): C
   const message = decodeMessage(encoded);
   if (message.type !== "checkpointCertificate") throw new BackupFileError("its root is not signed");
   const { certificate } = message;
-  if (new CertificateChecker(membership, new NodeVerifier()).checkpointRoot(certificate)) return certificate;
+  const checker = new CertificateChecker(membership, new NodeVerifier());
+  // People are told how many have signed: whatever else stands among the signatures is left out.
+  const signatures = checker.rootSignatures(certificate);
+  if (signatures.length > membership.f) return { ...certificate, signatures };
   throw new BackupFileError("too few masters of this cluster have signed its root");
 }
 
