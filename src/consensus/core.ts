@@ -462,6 +462,8 @@ export class Core {
 
   /** Asks for another leader at the end of this step. */
   accuse(reason: string): void {
+    // Without a state of its view it cannot tell what the leader owes; it still joins others.
+    if (this.lastDecided < this.viewStart && !this.isLeader) return;
     if (this.change.accusation === "" && !this.isLearner) this.change.accusation = reason;
   }
 
@@ -536,6 +538,8 @@ export class Core {
   get mayHaveForgotten(): boolean {
     if (this.promises.probation === undefined) return false;
     const { limit } = this.promises.probation;
+    // Members without a state name no instance, though the view's first one may have votes.
+    if (this.viewStart > 0 && this.history.covered <= this.viewStart) return true;
     // Under a certificate, for it is what a leader change then goes by: this member cannot report the logged WRITE
     // that one of those decisions may hang on.
     return limit === undefined || this.history.covered < limit.cid || this.regency < limit.regency;

@@ -45,20 +45,16 @@ export class Probe {
     const { n, f, quorum } = core.membership;
     if (this.#answers.size < n - f) return;
     const answers = [...this.#answers.values()];
-    const silent = n - 1 - answers.length;
+    const silent = n - (core.isLearner ? 0 : 1) - answers.length;
     const knowing = quorum - f - silent;
-    const highest = (values: number[], place: number) => values.sort((a, b) => b - a)[place - 1]!;
-    core.promises.probation.limit = {
-      cid:
-        highest(
-          answers.map((answer) => answer.accepted),
-          Math.min(f, knowing),
-        ) + 1,
-      // As many have asked for each regency that began. One that a single member once asked for may never come.
-      regency: highest(
-        answers.map((answer) => answer.regency),
-        knowing,
-      ),
-    };
+    const highest = (field: "accepted" | "regency", place: number) =>
+      answers.map((answer) => answer[field]).sort((a, b) => b - a)[place - 1]!;
+    // A learner is none of the f, and in no regency: it only has to find out that it had no vote in a later view.
+    if (core.isLearner) core.promises.probation.limit = { cid: highest("accepted", knowing) + 1, regency: 0 };
+    else {
+      // So many have asked for each regency that began. One that a single member once asked for may never come.
+      const regency = highest("regency", knowing);
+      core.promises.probation.limit = { cid: highest("accepted", Math.min(f, knowing)) + 1, regency };
+    }
   }
 }

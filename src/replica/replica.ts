@@ -126,8 +126,11 @@ export class Replica {
         decided: (entry, proposedAtMs) => this.#execution.decided(entry, proposedAtMs),
         executionHash: (cid) => this.#divergence.hashOf(cid),
         newestExecution: () => this.#execution.report(),
-        executionReported: (member, cid, hash) =>
-          this.#divergence.reported(member, cid, hash, this.#execution.last),
+        executionReported: (member, cid, hash) => {
+          // In a later view instance 0 is what those report that have no state yet.
+          if (cid > 0 || membership.viewId === 1)
+            this.#divergence.reported(member, cid, hash, this.#execution.last);
+        },
         timeIsDue: (timeMs) => this.#timeIsDue(timeMs),
         caught: (evidence) => this.#own.proofs.convict(evidence),
         effortBytesOf,

@@ -133,10 +133,16 @@ export class Succession {
   #recoveryOf(viewId: number): LogRecovery {
     const { recovery } = this.#config;
     const { nextSequence, mayHaveForgotten } = this.#seat.replica;
-    if (viewId <= this.#log.newestView) {
-      return { records: this.#log.recordsOf(viewId), nextSequence, state: recovery.state };
-    }
-    return { records: [], nextSequence, state: mayHaveForgotten ? "uncertain" : "fresh" };
+    const isInLog = viewId <= this.#log.newestView;
+    const records = isInLog ? this.#log.recordsOf(viewId) : [];
+    // Of a view that it has jumped over the log has nothing.
+    const [first] = records;
+    if (first !== undefined) return { records, nextSequence, state: recovery.state };
+    return {
+      records,
+      nextSequence,
+      state: mayHaveForgotten ? "uncertain" : isInLog ? recovery.state : "fresh",
+    };
   }
 
   /** Enters the view that follows, once the one before has ended here. */
