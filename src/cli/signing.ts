@@ -17,7 +17,7 @@ import { GENESIS_FILE, OPERATOR_FOLDER, OPERATOR_KEY_FILE } from "../node/deploy
 import { type Genesis, GenesisError, parseGenesis } from "../node/genesis.ts";
 import { checkNextMembers } from "../node/next-members.ts";
 import { decodeRecovery } from "../node/recovery-order.ts";
-import { firstMembers, followViews, type KnownView, signatoriesFor } from "../node/view-chain.ts";
+import { firstMembers, followViews, type KnownView, proveViews, signatoriesFor } from "../node/view-chain.ts";
 import { decodeExecutionChoice } from "../replica/execution-choice.ts";
 import { decodeSettingsChange, SETTING_NAMES } from "../replica/settings.ts";
 import {
@@ -107,10 +107,13 @@ export async function currentView(
 ): Promise<KnownView> {
   const changes = await askViews(options, isOld);
   try {
-    return followViews(genesis, changes);
+    const view = followViews(genesis, changes);
+    // With a change on top of one that never came, liars could announce a view that bears fewer of them (replica/announcements.ts).
+    const bearsFewer = view.membership.f < (view.past.at(-1)?.f ?? 0);
+    return bearsFewer && !isOld ? proveViews(genesis, changes) : view;
   } catch (error) {
     if (error instanceof GenesisError)
-      throw new CommandError(`the masters are of no use here: ${error.message}`);
+      throw new CommandError(`the masters are of no use here, or not yet: ${error.message}`);
     throw error;
   }
 }

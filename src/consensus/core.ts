@@ -545,17 +545,16 @@ export class Core {
     return limit === undefined || this.history.covered < limit.cid || this.regency < limit.regency;
   }
 
-  /** Whether forgotten promises still forbid votes at this instance. */
+  /** Whether forgotten promises still forbid votes at this instance. A learner gives none, but its probation ends as any does. */
   get onProbation(): boolean {
-    if (this.isLearner) return true;
-    if (this.promises.probation === undefined) return false;
+    if (this.promises.probation === undefined) return this.isLearner;
     if (this.mayHaveForgotten) return true;
     this.promises.probation = undefined;
     // Said in the log too, or it would be on probation again after its next restart; and by what certificate, for
     // that must not be forgotten either.
     this.logCertificate();
     this.appendState();
-    return false;
+    return this.isLearner;
   }
 
   /**

@@ -257,6 +257,11 @@ export class DecisionHistory {
 
   /** Takes a certificate that was checked, for a decision that has none. */
   prove(certificate: DecisionCertificate): void {
+    // Who had jumped to a view, and then came to it by its own state after all, has no entry for the view's start.
+    if (certificate.cid === this.#base) {
+      this.#baseCertificate ??= certificate;
+      this.#covered = Math.max(this.#covered, certificate.cid);
+    }
     const entry = this.get(certificate.cid);
     if (entry === undefined || !equalBytes(entry.digest, certificate.digest)) return;
     entry.certificate ??= certificate;

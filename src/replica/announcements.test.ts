@@ -5,7 +5,7 @@ import { Announcements } from "./announcements.ts";
 import { wrapAnnouncement } from "./envelope.ts";
 import { put, TestCluster, testHasher, testVerifier } from "./testing/cluster.ts";
 import { changeTo } from "./testing/operator.ts";
-import { decodeViewChange, encodeViewChange, membershipOf } from "./view-change.ts";
+import { decodeViewChange, encodeViewChange } from "./view-change.ts";
 
 test("an announcement with any field at its least or most is refused, and ends nobody", () => {
   const { membership } = new TestCluster(4);
@@ -26,14 +26,11 @@ test("an announcement with any field at its least or most is refused, and ends n
   }
 });
 
-test("two liars of seven lead nobody into a view of six or five that was signed and never ordered", () => {
+test("two liars of seven lead nobody into a view of six that was signed and never ordered", () => {
   const cluster = new TestCluster(7);
   cluster.run(300);
-  const six = changeTo(cluster.membership, [0, 1, 2, 3, 4, 5]);
-  const five = changeTo(membershipOf(decodeViewChange(six.change), testHasher), [1, 2, 3, 4, 5]);
-  for (const announcement of [[six], [six, five]].map(wrapAnnouncement)) {
-    for (const liar of [4, 5]) for (const to of [0, 1, 2, 3, 6]) cluster.send(liar, to, announcement);
-  }
+  const announcement = wrapAnnouncement([changeTo(cluster.membership, [0, 1, 2, 3, 4, 5])]);
+  for (const liar of [4, 5]) for (const to of [0, 1, 2, 3, 6]) cluster.send(liar, to, announcement);
   cluster.run(5);
   const id = cluster.submit(0, put("k", "v"));
   cluster.run(200);

@@ -13,7 +13,7 @@ interface Announced {
   readonly signed: SignedChange;
   readonly membership: Membership;
   readonly members: readonly MemberCard[];
-  /** So many of its members may lie: where it was never ordered, as many as any view before it bears. */
+  /** So many of its members may lie: where it was never ordered, as many as the view before it bears. Not as earlier ones: those may all have come. */
   readonly liarsMax: number;
 }
 
@@ -111,7 +111,6 @@ export class Announcements {
     const { hasher, verifier } = this.#config;
     let view = { membership: current, operators };
     let announced: Announced | undefined;
-    let { f } = current;
     for (const signed of changes) {
       const change = decodeViewChange(signed.change);
       const { viewId, digest, clusterId } = view.membership;
@@ -125,9 +124,8 @@ export class Announcements {
           isApproved(signatoriesOfView(change, view.membership, view.operators), signed, verifier));
       if (!follows) throw new DecodeError(`view ${change.viewId} does not follow from view ${viewId}`);
       this.#approved.add(key);
-      f = Math.max(f, membership.f);
       // The correct ones but this member have to be enough.
-      const liarsMax = Math.min(f, membership.n - membership.f - 2);
+      const liarsMax = Math.min(Math.max(view.membership.f, membership.f), membership.n - membership.f - 2);
       view = { membership, operators: change.operators };
       announced = { signed, membership, members: change.members, liarsMax };
     }

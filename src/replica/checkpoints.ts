@@ -183,12 +183,12 @@ export class Checkpoints {
   onVote(from: number, message: Extract<Message, { type: "checkpoint" }>): void {
     const { core } = this.#host;
     const { cid, root, signature } = message;
-    const isAgain = cid <= this.#reached[from]!;
+    const waits = cid <= this.#reached[from]! || cid === core.viewStart;
     this.#reached[from] = Math.max(this.#reached[from]!, cid);
     if (cid <= (core.checkpoint?.cid ?? 0)) {
       if (cid === core.checkpoint?.cid) compareRoot(core, from, message, core.checkpoint);
-      // It still waits for a quorum: somebody gave its signature to some members only.
-      if (isAgain && core.mayAnswer("checkpoint", from)) offerCheckpoint(core, from);
+      // It still waits for a quorum: somebody gave its signature to some members only. At a view's start its votes wait, too.
+      if (waits && core.mayAnswer("checkpoint", from)) offerCheckpoint(core, from);
       return;
     }
     if (this.#signed[from]!.some((signed) => signed.cid === cid)) return;

@@ -16,6 +16,7 @@ function limitsAfter(
     incarnation: 1,
     self: n - 1,
     monotonicMs: 0,
+    onProbation: true,
     promises: { probation: { limit: undefined as { cid: number; regency: number } | undefined } },
     membership: testMembership(n),
     send: (_to: number, message: Message) => asked.push(message),

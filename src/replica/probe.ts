@@ -21,7 +21,7 @@ export class Probe {
 
   tick(): void {
     const core = this.#core;
-    if (core.promises.probation === undefined) return;
+    if (!core.onProbation || core.promises.probation === undefined) return;
     if (core.monotonicMs - this.#askedAtMs < ASK_AGAIN_MS) return;
     this.#askedAtMs = core.monotonicMs;
     for (let member = 0; member < core.membership.n; member++) {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
+import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Divergence } from "./divergence.ts";
 import { unwrap, wrap } from "./envelope.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
@@ -14,14 +15,8 @@ function read(bytes: Uint8Array): (Message & { readonly viewId: number }) | unde
     : undefined;
 }
 
-function open(n: number) {
-  const cluster = new TestCluster(
-    n,
-    { certifyInstances: 4, checkpointInstances: n === 4 ? 8 : 4_096 },
-    [],
-    undefined,
-    10,
-  );
+function open(n: number, checkpointInstances = n === 4 ? 8 : 4_096) {
+  const cluster = new TestCluster(n, { certifyInstances: 4, checkpointInstances }, [], undefined, 10);
   cluster.run(300);
   const write = (count: number) => {
     for (let i = 0; i < count; i++) {
@@ -140,4 +135,105 @@ test("probation lasts beyond the first instance of a view, whatever members with
     [succession.membership.viewId, replica.lastExecuted > 0, replica.hasLostPromises],
     [2, true, true],
   );
+});
+
+function assertGoesOn(cluster: TestCluster, withinMs: number): void {
+  const id = cluster.submit(2, put("after", "v"));
+  for (let ms = 0; ms < withinMs && !cluster.results.has(id); ms += 100) cluster.run(100);
+  assert.equal(typeof cluster.results.get(id), "object");
+}
+
+test("a learner's probation is over for good, also where it is down when it is promoted", () => {
+  const { cluster, write, change } = open(4);
+  const signed = change([0, 1, 2, 3], [4]);
+  cluster.run(200);
+  cluster.join(signed);
+  cluster.run(1_200);
+  cluster.kill(4);
+  cluster.start(4, "lost");
+  cluster.run(600);
+  write(30);
+  cluster.run(600);
+  cluster.kill(4);
+  change([0, 1, 2, 3, 4]);
+  for (let i = 0; i < 500 && cluster.nodes[0]!.succession.membership.viewId < 3; i++) cluster.run(1);
+  cluster.kill(3);
+  cluster.start(4);
+  assertGoesOn(cluster, 10_000);
+});
+
+test("a second restart ends no probation", () => {
+  const { cluster, write, change } = open(4);
+  write(20);
+  change([0, 1, 2, 3]);
+  cluster.run(1_500);
+  write(30);
+  cluster.kill(1);
+  const node = cluster.nodes[1]!;
+  node.engine = new MemoryEngine();
+  cluster.drop = (_, to) => to === 1;
+  cluster.start(1, "uncertain");
+  cluster.run(50);
+  cluster.kill(1);
+  cluster.start(1);
+  cluster.drop = (_, to, bytes) => to === 1 && read(bytes)?.type === "fenceReply";
+  cluster.run(2_000);
+  assert.deepEqual([node.succession.membership.viewId, node.replica.hasLostPromises], [2, true]);
+});
+
+test("who jumped to a view, restarted, and came to it by decisions after all, votes there at once", () => {
+  const [liar, late] = [0, 1];
+  const { cluster, write, change } = open(4, 4_096);
+  cluster.run(1_000);
+  cluster.kill(late);
+  write(3);
+  let run: Uint8Array | undefined;
+  cluster.observe = (from, output) => {
+    if (from === liar && output.type === "send" && read(output.bytes)?.type === "decisions")
+      run ??= output.bytes.slice();
+  };
+  const isVote = (bytes: Uint8Array) =>
+    read(bytes)?.viewId === 2 && ["propose", "write", "accept"].includes(read(bytes)!.type);
+  cluster.drop = (from, to, bytes) => to === late || (from === liar && isVote(bytes));
+  const signed = change([0, 1, 2, 4]);
+  cluster.run(300);
+  cluster.kill(3);
+  cluster.join(signed);
+  cluster.run(500);
+  cluster.start(late);
+  cluster.send(late, liar, { type: "decisionsRequest", from: cluster.nodes[late]!.replica.lastDecided + 1 });
+  cluster.run(5);
+  cluster.kill(late);
+  // The others forget the view before.
+  cluster.now += 61_000;
+  cluster.run(100);
+  cluster.drop = (from, to, bytes) => from === liar || (to === late && read(bytes)?.type === "stateReply");
+  cluster.start(late);
+  for (let i = 0; i < 3_000 && cluster.nodes[late]!.succession.membership.viewId < 2; i++) cluster.run(1);
+  cluster.run(20);
+  cluster.kill(late);
+  cluster.start(late);
+  cluster.drop = () => false;
+  cluster.send(liar, late, run!);
+  cluster.run(1);
+  cluster.drop = (from) => from === liar;
+  assertGoesOn(cluster, 1_500);
+});
+
+test("two masters that have missed two removals come back, though a third is down", () => {
+  const { cluster, write, change } = open(7);
+  cluster.run(1_000);
+  for (const late of [3, 4]) cluster.kill(late);
+  write(3);
+  change([0, 1, 2, 3, 4, 5]);
+  cluster.run(1_500);
+  cluster.kill(6);
+  change([0, 1, 2, 3, 4]);
+  cluster.run(500);
+  cluster.kill(5);
+  cluster.now += 61_000;
+  cluster.run(100);
+  cluster.kill(0);
+  for (const late of [3, 4]) cluster.start(late);
+  assertGoesOn(cluster, 10_000);
 });

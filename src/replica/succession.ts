@@ -135,14 +135,8 @@ export class Succession {
     const { nextSequence, mayHaveForgotten } = this.#seat.replica;
     const isInLog = viewId <= this.#log.newestView;
     const records = isInLog ? this.#log.recordsOf(viewId) : [];
-    // Of a view that it has jumped over the log has nothing.
-    const [first] = records;
-    if (first !== undefined) return { records, nextSequence, state: recovery.state };
-    return {
-      records,
-      nextSequence,
-      state: mayHaveForgotten ? "uncertain" : isInLog ? recovery.state : "fresh",
-    };
+    const state = mayHaveForgotten ? "uncertain" : isInLog ? recovery.state : "fresh";
+    return { records, nextSequence, state };
   }
 
   /** Enters the view that follows, once the one before has ended here. */
