@@ -140,11 +140,6 @@ class Witness {
     if (report.regency < (this.#report?.regency ?? 0)) this.violations.push("STOPDATA for a lower regency");
     this.#report = report;
     for (const accept of this.#accepts.values()) {
-      // A quorum of WRITEs for another value, after the decided one was accepted: these steps may have more than f liars.
-      const decided = this.#decided.get(accept.cid);
-      const isOfDecided = ({ cid, regency, digest }: Promised) =>
-        cid === accept.cid && regency < accept.regency && digest === decided;
-      if (accept.digest !== decided && [...this.#accepts.values()].some(isOfDecided)) continue;
       if (!covers(report, report.claims, accept)) {
         this.violations.push(
           `STOPDATA for ${report.regency} hides ACCEPT (${accept.cid}, ${accept.regency})`,
@@ -152,8 +147,6 @@ class Witness {
       }
     }
     for (const write of this.#logged.values()) {
-      const decided = this.#decided.get(write.cid);
-      if (decided !== undefined && decided !== write.digest) continue;
       if (!covers(report, report.logged, write)) {
         this.violations.push(
           `STOPDATA for ${report.regency} hides logged WRITE (${write.cid}, ${write.regency})`,

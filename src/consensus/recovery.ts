@@ -227,8 +227,9 @@ function entryOf(core: Core, content: LogContent, cid: number, digest: Uint8Arra
   const decision = certificate ?? content.decisions.get(cid)?.certificate;
   const accepts: (AcceptSignature | undefined)[] = new Array(core.membership.n).fill(undefined);
   for (const accept of decision?.accepts ?? []) accepts[accept.member] = accept;
-  const own = content.accepts.get(cid)?.findLast((accept) => equalBytes(accept.digest, digest));
-  const logged = content.writes.get(cid)?.findLast((write) => equalBytes(write.digest, digest));
+  // A report has to name the newest vote of an instance. Where that was for another value it is kept apart (restoreClaims).
+  const own = newestIfFor(digest, content.accepts.get(cid));
+  const logged = newestIfFor(digest, content.writes.get(cid));
   return {
     cid,
     regency: decision?.regency ?? own?.regency ?? logged?.regency ?? core.regency,
@@ -338,8 +339,20 @@ function* newestOpen<T extends WriteEntry | AcceptEntry>(
 ): Iterable<T> {
   for (const [cid, ofInstance] of votes) {
     if (cid <= certified) continue;
-    const newest = ofInstance.reduce((a, b) => (b.regency >= a.regency ? b : a));
+    const newest = newestOf(ofInstance);
     const decided = core.history.get(cid);
     if (decided === undefined || !equalBytes(decided.digest, newest.digest)) yield newest;
   }
+}
+
+function newestOf<T extends WriteEntry | AcceptEntry>(votes: readonly T[]): T {
+  return votes.reduce((a, b) => (b.regency >= a.regency ? b : a));
+}
+
+function newestIfFor<T extends WriteEntry | AcceptEntry>(
+  digest: Uint8Array,
+  votes: readonly T[] | undefined,
+): T | undefined {
+  const newest = votes && newestOf(votes);
+  return newest !== undefined && equalBytes(newest.digest, digest) ? newest : undefined;
 }
