@@ -3,8 +3,9 @@ import { test } from "node:test";
 import { DecodeError } from "../base/codec.ts";
 import { Announcements } from "./announcements.ts";
 import { wrapAnnouncement } from "./envelope.ts";
-import { put, TestCluster, testHasher, testVerifier } from "./testing/cluster.ts";
-import { changeTo } from "./testing/operator.ts";
+import { soleOperator } from "./signed-change.ts";
+import { OPERATOR, OPERATOR_KEY, put, TestCluster, testHasher, testVerifier } from "./testing/cluster.ts";
+import { changeTo, signWith } from "./testing/operator.ts";
 import { decodeViewChange, encodeViewChange } from "./view-change.ts";
 
 test("an announcement with any field at its least or most is refused, and ends nobody", () => {
@@ -38,4 +39,21 @@ test("two liars of seven lead nobody into a view of six that was signed and neve
   assert.ok(
     cluster.nodes.every(({ succession }) => succession.membership.viewId === 1 && !succession.isRemoved),
   );
+});
+
+test("who has the key that a change never ordered gives a number does not speak for the real member with that number", () => {
+  const { membership } = new TestCluster(4);
+  const operators = soleOperator(OPERATOR_KEY);
+  const real = changeTo(membership, [0, 1, 2, 3, 4]);
+  const view = decodeViewChange(real.change);
+  const members = view.members.map((one) =>
+    one.number === 4 ? { ...one, tlsKeyFingerprint: "e".repeat(64) } : one,
+  );
+  const kept = signWith([OPERATOR], encodeViewChange({ ...view, members }), operators);
+  for (const before of [[], [kept]]) {
+    const announcements = new Announcements({ hasher: testHasher, verifier: testVerifier });
+    for (const change of before) announcements.take(3, [change], membership, operators);
+    announcements.take(4, [real], membership, operators);
+    assert.equal(announcements.take(1, [real], membership, operators)?.isInForce, false);
+  }
 });

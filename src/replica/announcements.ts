@@ -88,8 +88,13 @@ export class Announcements {
   ): Heard | undefined {
     const signed = changes.at(-1);
     if (signed === undefined) throw new DecodeError("an announcement of nothing");
-    const { viewId } = decodeViewChange(signed.change);
+    const { viewId, members } = decodeViewChange(signed.change);
     if (viewId <= current.viewId) return undefined;
+    // A newcomer's link proves the key that is pinned for its number. That may be of a view that was never ordered.
+    const keyIn = (cards: readonly MemberCard[]) =>
+      cards.find(({ number }) => number === from)?.tlsKeyFingerprint;
+    const meant = current.seatOf(from) < 0 ? keyIn(members) : undefined;
+    if (meant !== undefined && meant !== keyIn(this.members)) return undefined;
     const isSame = ({ signed: { change } }: Announced) => equalBytes(change, signed.change);
     const before = this.#byMember.get(from);
     const isNew = before === undefined || !isSame(before);

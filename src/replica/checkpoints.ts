@@ -119,7 +119,7 @@ export class Checkpoints {
 
   /** Fixes the state as of now; the root is computed in slices by `work`. */
   capture(cid: number, extra: Uint8Array): void {
-    this.#host.store.captureCheckpoint(cid, extra);
+    this.#host.store.captureCheckpoint(cid, extra, cid === this.#host.core.viewStart);
     this.#computing.push(cid);
   }
 

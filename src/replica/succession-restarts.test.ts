@@ -83,3 +83,17 @@ for (const how of ["it restarts after a second change", "it loses power"]) {
     assertGoesOn(cluster);
   });
 }
+
+test("the first checkpoint of a view is made also where hashing is two checkpoints behind", (context) => {
+  const cluster = new TestCluster(4, { certifyInstances: 4, checkpointInstances: 8 }, [], undefined, 10);
+  cluster.run(300);
+  const hashing = context.mock.method(Store.prototype, "work", () => true);
+  for (let i = 0; i < 20; i++) {
+    cluster.submit(2, put("k", "v"));
+    cluster.run(15);
+  }
+  cluster.submit(2, { type: "changeMembers", ...changeTo(cluster.membership, [0, 1, 2, 3], [4]) });
+  cluster.run(100);
+  hashing.mock.restore();
+  assertGoesOn(cluster);
+});

@@ -130,11 +130,13 @@ export class StateDigest {
   /**
    * Fixes the state as it is now. While another one is computed it waits, and of two that wait one is given up: the same
    * one wherever both wait, or members that are slower than checkpoints come would have none in common.
+   *
+   * @param isNeeded whether nothing goes on without this one: then the other is given up
    */
-  capture(cid: number, misc: Uint8Array): void {
+  capture(cid: number, misc: Uint8Array, isNeeded = false): void {
     this.#paused = false;
     if (this.#next !== undefined) {
-      if (rankOf(this.#next.cid) > rankOf(cid)) return;
+      if (!isNeeded && rankOf(this.#next.cid) > rankOf(cid)) return;
       this.#rows.release(this.#next.fixed);
     }
     const { revision, compactRevision } = this.#space;

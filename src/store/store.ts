@@ -633,9 +633,9 @@ export class Store {
    * Fixes the state as it is between two batches, with `extra` of the replica layer in it; `work` then
    * computes its digest. Called after the same instances on every replica.
    */
-  captureCheckpoint(cid: number, extra: Uint8Array): void {
+  captureCheckpoint(cid: number, extra: Uint8Array, isNeeded = false): void {
     assert(!this.#inBatch, "checkpoints lie between batches");
-    this.#digest.capture(cid, encodeMisc(this.#misc(extra)));
+    this.#digest.capture(cid, encodeMisc(this.#misc(extra)), isNeeded);
   }
 
   #misc(extra: Uint8Array): StateMisc {
