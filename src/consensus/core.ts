@@ -177,6 +177,8 @@ export class Core {
   lastTimestampMs = 0;
   /** The instance that ended the view before; 0 in the first one, Infinity while this member has no state of its view. */
   viewStart = 0;
+  /** Whether some have a vote in this view that had no place in the one before, and so come without a state. */
+  hasNewcomers = false;
   /** Whether the last decided value ends the view, or may: nobody votes behind it, before it is executed or ever. */
   isEnding = false;
   /** Whether a member has said that it is in a later view. */
@@ -462,8 +464,8 @@ export class Core {
 
   /** Asks for another leader at the end of this step. */
   accuse(reason: string): void {
-    // Without a state of its view it cannot tell what the leader owes; it still joins others.
-    if (this.lastDecided < this.viewStart && !this.isLeader) return;
+    // Without a state of its view it cannot tell what the leader owes, and before that is signed nothing is owed. It still joins others.
+    if ((this.lastDecided < this.viewStart || this.awaitsFirstState) && !this.isLeader) return;
     if (this.change.accusation === "" && !this.isLearner) this.change.accusation = reason;
   }
 
@@ -557,6 +559,11 @@ export class Core {
     return this.isLearner;
   }
 
+  /** Newcomers need the first state of their view, which could not be hashed again after a restart: nothing follows it until it is signed. */
+  get awaitsFirstState(): boolean {
+    return this.hasNewcomers && this.lastDecided === this.viewStart && this.offered === undefined;
+  }
+
   /**
    * Whether this member may WRITE (and, as leader, PROPOSE) in the instance in progress: the regency is on
    * disk and synchronised, the decision before (or the own ACCEPT for it) is on disk, and the ballot is not
@@ -566,8 +573,7 @@ export class Core {
     if (this.installed.isSyncing || this.disk.durableSequence < this.promises.regencySequence) return false;
     if (this.promises.previousSequence > this.disk.durableSequence) return false;
     if (this.isEnding || this.lastDecided < this.viewStart) return false;
-    // A view's first state is signed before anything follows it: after a restart it could not be hashed again, and newcomers need it.
-    if (this.viewStart > 0 && this.lastDecided === this.viewStart && this.offered === undefined) return false;
+    if (this.awaitsFirstState) return false;
     if (this.pen.isBurned(this.regency, this.instance.cid)) return false;
     if (this.lastDecided - this.promises.loggedCertificate >= MAX_CLAIMS - 2) return false;
     // An instance at or below a certified decision is decided: it is learned, not voted on.

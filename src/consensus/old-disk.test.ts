@@ -66,3 +66,25 @@ for (const [role, member] of [
   test(`${role} with a fresh log, as if first-start was copied again, goes on probation, and is not convicted`, () =>
     comesBack(member, "fresh"));
 }
+
+test("a vote of its own from hundreds of regencies ago puts nobody on probation", () => {
+  const [liar, victim] = [3, 2];
+  const cluster = new TestCluster(4);
+  cluster.run(200);
+  const accepts = new Map<number, Uint8Array>();
+  cluster.drop = (from, _, bytes) => {
+    const message = decodeMessage(bytes.slice());
+    if (message.type === "accept" && from === victim) accepts.set(message.regency, bytes.slice());
+    return message.type === "accept";
+  };
+  cluster.submit(0, put("k", "v"));
+  cluster.run(10);
+  for (let i = 0; i < 1_500 && accepts.size < 260; i++) {
+    cluster.handOver((cluster.nodes[0]!.replica.regency - 1) % 4);
+    cluster.run(10);
+  }
+  assert.equal(accepts.size, 260);
+  cluster.send(liar, victim, { type: "reminder", said: [...accepts.values()].slice(0, 1) });
+  cluster.run(5);
+  assert.equal(cluster.nodes[victim]!.replica.hasLostPromises, false);
+});

@@ -65,6 +65,11 @@ class Signed {
     return this.allows(first, second, digest) || !this.has(first, second);
   }
 
+  /** Also where the name is too old to be remembered. */
+  mayHave(first: number, second: number): boolean {
+    return this.has(first, second) || !isAfter(first, second, this.#forgotten);
+  }
+
   has(first: number, second: number): boolean {
     return this.#find(first, second) !== undefined;
   }
@@ -126,9 +131,9 @@ export class Pen {
     else if (this.#writes.allows(regency, cid, digest)) this.#logged.allows(regency, cid, digest);
   }
 
-  /** Whether this ACCEPT or logged WRITE has a record. */
+  /** Whether this ACCEPT or logged WRITE has a record, or is older than some that have: what an old disk lacks is newer than all it holds. */
   hasPromised({ type, cid, regency }: Pick<PromisedVote, "type" | "cid" | "regency">): boolean {
-    return (type === "accept" ? this.#accepts : this.#logged).has(regency, cid);
+    return (type === "accept" ? this.#accepts : this.#logged).mayHave(regency, cid);
   }
 
   // ---- after a restart

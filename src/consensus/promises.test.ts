@@ -8,7 +8,6 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { replicasWith } from "../../lab/mutants/plant.ts";
 import { toHex } from "../base/bytes.ts";
-import type { TraceEvent } from "../replica/contract.ts";
 import type { ForgedBundle, ForgedValue } from "../replica/testing/forge.ts";
 import { Solo } from "../replica/testing/solo.ts";
 import { decodeStopDataBody, type LoggedWrite, type Message, type StopDataBody } from "./messages.ts";
@@ -98,16 +97,11 @@ function covers(
  * decided is no promise: no other value is possible there (as long as no more than f members lie).
  */
 class Witness {
-  readonly #decided = new Map<number, string>();
   readonly #votes = new Map<string, string>();
   readonly #accepts = new Map<string, Promised>();
   readonly #logged = new Map<string, Promised>();
   #report: StopDataBody | undefined;
   readonly violations: string[] = [];
-
-  see(event: TraceEvent): void {
-    if (event.kind === "decided") this.#decided.set(event.cid, toHex(event.digest));
-  }
 
   hear(message: Message): void {
     if (message.type === "write" || message.type === "accept") this.#hearVote(message);
@@ -126,7 +120,6 @@ class Witness {
       }
     }
     const key = `${type} (${cid}, ${ballot})`;
-    if (this.#decided.get(cid) === digest) return;
     const before = this.#votes.get(key);
     if (before !== undefined && before !== digest) this.violations.push(`two ${key}`);
     this.#votes.set(key, digest);
@@ -223,7 +216,6 @@ function play(
         solo.run(250);
         break;
     }
-    for (const event of solo.traces) witness.see(event);
     for (const { message } of solo.sent) witness.hear(message);
     said += solo.said("accept").length + solo.said("stopData").length;
     logged += solo.said("write").filter((write) => write.logged !== undefined).length;

@@ -18,6 +18,7 @@ import { signDecided } from "../consensus/votes.ts";
 import type { Store } from "../store/store.ts";
 import { HISTORY_SIZE_BYTES_MAX } from "./bundling.ts";
 import { encodeCertified } from "./checkpoint-proof.ts";
+import { isDisputed, type Signed } from "./signed-roots.ts";
 import { encodeRequest } from "./state-requests.ts";
 
 /** Instances for which one member's signatures are kept. */
@@ -26,7 +27,7 @@ const KEPT_PER_MEMBER = 8;
  * With so many own checkpoints that are not stable, more than f equal roots do, the own among them. A quorum may never
  * come: one member is away, and a faulty one keeps its signatures back.
  */
-const OVERDUE = 3;
+export const OVERDUE = 3;
 /** Records that one slice of digest work looks at. */
 const WORK_BUDGET_RECORDS = 256;
 /**
@@ -36,12 +37,6 @@ const WORK_BUDGET_RECORDS = 256;
 const HURRY_SIZE_BYTES: number = 64 << 20;
 /** So many times as many while the next checkpoint waits already: it is then too slow for what is written. */
 const BEHIND_FACTOR = 4;
-
-interface Signed {
-  readonly cid: number;
-  readonly root: Uint8Array;
-  readonly signature: Uint8Array;
-}
 
 export interface CheckpointHost {
   readonly core: Core;
@@ -212,12 +207,17 @@ export class Checkpoints {
       this.#stable(certificate);
       return;
     }
-    if (cid <= (core.checkpoint?.cid ?? 0) || !this.#signed[core.self]!.some((own) => own.cid === cid))
-      return;
+    const own = this.#signed[core.self]!.find((signed) => signed.cid === cid);
+    if (cid <= (core.checkpoint?.cid ?? 0) || own === undefined) return;
     const statement = checkpointStatement(core.membership.digest, cid, root);
     for (const { member, signature } of signatures) {
-      if (this.#signed[member]?.some((signed) => signed.cid === cid) !== false) continue;
-      if (core.checker.signedBy(member, statement, signature)) this.#add(member, { cid, root, signature });
+      const kept = this.#signed[member];
+      const before = kept?.find((signed) => signed.cid === cid);
+      // A liar may have given this member another root than all others: the one that is right takes its place.
+      const isNews = before === undefined || (equalBytes(root, own.root) && !equalBytes(root, before.root));
+      if (kept === undefined || !isNews || !core.checker.signedBy(member, statement, signature)) continue;
+      if (before !== undefined) kept.splice(kept.indexOf(before), 1);
+      this.#add(member, { cid, root, signature });
     }
     // Those that can sign the decision again may be too few by now.
     if (this.#uncertified !== cid || decision.cid !== cid || !core.checker.decision(decision)) return;
@@ -239,7 +239,9 @@ export class Checkpoints {
     const own = this.#signed[core.self]!.filter((signed) => signed.cid > stable);
     // With the first one of a view new members begin, and perhaps there is no quorum without them.
     const isDue = own.length >= OVERDUE || cid === core.viewStart;
-    const isUrgent = this.#host.isChosen() || (isDue && !own.some(this.#isDisputed));
+    const isUrgent =
+      this.#host.isChosen() ||
+      (isDue && !own.some((one) => isDisputed(this.#signed, one, core.membership.f)));
     const ownRoot = isUrgent ? own.find((signed) => signed.cid === cid)?.root : undefined;
     const byRoot = new Map<string, MemberSignature[]>();
     for (let member = 0; member < this.#signed.length; member++) {
@@ -260,21 +262,6 @@ export class Checkpoints {
       return;
     }
   }
-
-  /**
-   * Whether more than f members, and so a correct one, have signed another root there. Then as many may have executed something
-   * otherwise as agree. Each half would take the other's state in place of its own, and nobody could tell any more which was right.
-   */
-  readonly #isDisputed = ({ cid, root }: Signed): boolean => {
-    const counts = new Map<string, number>();
-    for (const signed of this.#signed) {
-      const other = signed.find((candidate) => candidate.cid === cid)?.root;
-      if (other === undefined || equalBytes(other, root)) continue;
-      const key = toByteString(other);
-      counts.set(key, (counts.get(key) ?? 0) + 1);
-    }
-    return [...counts.values()].some((count) => count > this.#host.core.membership.f);
-  };
 
   #stable(certificate: CheckpointCertificate): void {
     const { core } = this.#host;

@@ -69,6 +69,8 @@ const TOLD_TO_LEARNERS: ReadonlySet<Message["type"]> = new Set([
 /** A learner that is this close has its state: what is missing comes within moments. */
 const LEARNER_LAG_MAX = 256;
 const LEARNER_SILENT_MAX_MS = 5_000;
+/** Of digest work in one turn, where nothing goes on without it: some milliseconds. */
+const URGENT_SLICES = 8;
 
 /** How a view ended, as those show it who know it to those that are late. */
 export interface Ending {
@@ -551,10 +553,12 @@ export class Replica {
     const { monotonicMs } = this.#core;
     const { lastDecidedAtMs } = this.#core.timers;
     this.#spareTime.noteAsked(lastDecidedAtMs);
-    const slices = this.#spareTime.take(monotonicMs);
+    // All writes wait for it then.
+    const isUrgent = this.#core.awaitsFirstState;
+    const slices = isUrgent ? URGENT_SLICES : this.#spareTime.take(monotonicMs);
     if (slices > 0) this.#checkpoints.work(slices);
     // While others ask, their next request or tick is soon enough.
-    if (this.store.hasWork && !this.#spareTime.isBusy(monotonicMs)) this.#outputs.workLater();
+    if (this.store.hasWork && (isUrgent || !this.#spareTime.isBusy(monotonicMs))) this.#outputs.workLater();
   }
 
   /** Whether a lease waits for agreed time to go on. */

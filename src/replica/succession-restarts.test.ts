@@ -1,12 +1,13 @@
 /** A correct master restarts just as another one is replaced, and the liar, whose votes are needed then, falls silent. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeMessage } from "../consensus/messages.ts";
+import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
+import { checkpointStatement } from "../consensus/statements.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Table } from "../store/engine.ts";
 import { Store } from "../store/store.ts";
-import { unwrap } from "./envelope.ts";
-import { put, TestCluster } from "./testing/cluster.ts";
+import { unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
+import { put, TestCluster, testSigner } from "./testing/cluster.ts";
 import { changeTo } from "./testing/operator.ts";
 
 const LIAR = 0;
@@ -92,8 +93,66 @@ test("the first checkpoint of a view is made also where hashing is two checkpoin
     cluster.submit(2, put("k", "v"));
     cluster.run(15);
   }
-  cluster.submit(2, { type: "changeMembers", ...changeTo(cluster.membership, [0, 1, 2, 3], [4]) });
+  cluster.submit(2, { type: "changeMembers", ...changeTo(cluster.membership, [0, 1, 2, 3, 4]) });
   cluster.run(100);
   hashing.mock.restore();
+  assertGoesOn(cluster);
+});
+
+test("while it is hashed nobody accuses the leader, and without a newcomer nobody waits for it", (context) => {
+  for (const next of [
+    [0, 1, 2, 3, 4],
+    [0, 1, 2, 3],
+  ]) {
+    const cluster = new TestCluster(4, { certifyInstances: 32 }, [], undefined, 10);
+    cluster.run(300);
+    const hashing = context.mock.method(Store.prototype, "work", () => false);
+    cluster.submit(2, { type: "changeMembers", ...changeTo(cluster.membership, next) });
+    cluster.run(20);
+    const id = cluster.submit(2, put("k", "v"));
+    cluster.run(1_500);
+    assert.equal(cluster.results.has(id), next.length === 4);
+    assert.ok(!cluster.traces.some(({ event }) => event.kind === "stop"));
+    hashing.mock.restore();
+  }
+});
+
+test("a liar that gives one member another root for a view's first state does not keep it from voting", () => {
+  const [victim, late] = [1, 2];
+  const cluster = new TestCluster(4, { certifyInstances: 32 }, [], undefined, 10);
+  cluster.run(300);
+  cluster.kill(late);
+  cluster.alter = (from, to, bytes) => {
+    const envelope = unwrap(bytes.slice());
+    if (from !== LIAR || envelope.type !== "ofView") return undefined;
+    if (envelope.viewId === 1) return to === late ? [] : undefined;
+    const message = decodeMessage(envelope.bytes);
+    if (["propose", "write", "accept"].includes(message.type)) return [];
+    if (to !== victim || !message.type.startsWith("checkpoint")) return undefined;
+    if (message.type !== "checkpoint") return [];
+    const root = new Uint8Array(32).fill(7);
+    const statement = checkpointStatement(
+      cluster.nodes[LIAR]!.succession.membership.digest,
+      message.cid,
+      root,
+    );
+    return [
+      wrap(
+        2,
+        encodeMessage({ ...message, root, signature: testSigner(LIAR).sign(statement) }).slice(),
+      ).slice(),
+    ];
+  };
+  const signed = changeTo(cluster.membership, [0, 1, 2, 4]);
+  cluster.submit(victim, { type: "changeMembers", ...signed });
+  cluster.run(500);
+  cluster.kill(GONE);
+  cluster.join(signed);
+  cluster.run(3_000);
+  // It takes the state, as the newcomer has, and so neither of them signs a root.
+  cluster.start(late);
+  cluster.send(LIAR, late, wrapAnnouncement([signed]));
+  cluster.run(1_000);
+  cluster.drop = (from) => from === LIAR;
   assertGoesOn(cluster);
 });

@@ -5,6 +5,7 @@
 import { MAX_BODIES_SIZE_BYTES, MAX_CLAIMS, QUEUE_SIZE_BYTES_MAX } from "../../../src/base/limits.ts";
 import type { ConsensusOptions } from "../../../src/consensus/options.ts";
 import { OUTBOX_MAX } from "../../../src/consensus/outbox.ts";
+import { OVERDUE } from "../../../src/replica/checkpoints.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
 import type { Holdings } from "../../../src/replica/holdings.ts";
 import type { Report } from "../history.ts";
@@ -33,6 +34,8 @@ export interface Held extends Holdings {
   readonly recovered: number;
   /** The most instances that it was behind. While it catches up it skips checkpoints, and holds what another one kept beside its own. */
   readonly missed?: number;
+  /** Whether somebody lies: while a member is away he can have only every third checkpoint become stable (replica/checkpoints.ts). */
+  readonly isAmongLiars?: boolean;
   readonly queuedSizeBytes: { readonly vote: number; readonly bulk: number };
 }
 
@@ -40,7 +43,8 @@ export interface Held extends Holdings {
 export function beyondBounds(held: Held, options: ConsensusOptions): Map<string, string> {
   const { decisions, pooled, outbox, queuedSizeBytes: queued } = held;
   const interval = options.checkpointInstances + options.certifyInstances;
-  const kept = (options.keptCheckpoints + CHECKPOINTS_UNSTABLE) * interval + MAX_CLAIMS;
+  const stride = held.isAmongLiars === true ? OVERDUE : 1;
+  const kept = (options.keptCheckpoints * stride + CHECKPOINTS_UNSTABLE) * interval + MAX_CLAIMS;
   const pooledSizeBytes = pooled.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   const rows: readonly (readonly [what: string, unit: string, is: number, most: number])[] = [
     ["decisions", "", decisions.count, kept + Math.min(held.missed ?? 0, kept) + held.recovered],
@@ -121,6 +125,7 @@ export class BoundsChecker {
     this.#missed.set(member, missed);
     const held = {
       missed,
+      isAmongLiars: this.#cluster.byzantine.size > 0,
       ...holdings,
       recovered: this.#recovered,
       logSizeBytes: host.log.neededSizeBytes,

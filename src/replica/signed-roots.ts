@@ -1,0 +1,27 @@
+/** What members have signed of checkpoints that are not stable yet. */
+import { equalBytes, toByteString } from "../base/bytes.ts";
+
+export interface Signed {
+  readonly cid: number;
+  readonly root: Uint8Array;
+  readonly signature: Uint8Array;
+}
+
+/**
+ * Whether more than f members, and so a correct one, have signed another root there. Then as many may have executed something
+ * otherwise as agree. Each half would take the other's state in place of its own, and nobody could tell any more which was right.
+ */
+export function isDisputed(
+  byMember: readonly (readonly Signed[])[],
+  { cid, root }: Signed,
+  f: number,
+): boolean {
+  const counts = new Map<string, number>();
+  for (const signed of byMember) {
+    const other = signed.find((candidate) => candidate.cid === cid)?.root;
+    if (other === undefined || equalBytes(other, root)) continue;
+    const key = toByteString(other);
+    counts.set(key, (counts.get(key) ?? 0) + 1);
+  }
+  return [...counts.values()].some((count) => count > f);
+}
