@@ -177,8 +177,6 @@ export class Core {
   lastTimestampMs = 0;
   /** The instance that ended the view before; 0 in the first one, Infinity while this member has no state of its view. */
   viewStart = 0;
-  /** Whether some have a vote in this view that had no place in the one before, and so come without a state. */
-  hasNewcomers = false;
   /** Whether the last decided value ends the view, or may: nobody votes behind it, before it is executed or ever. */
   isEnding = false;
   /** Whether a member has said that it is in a later view. */
@@ -559,9 +557,9 @@ export class Core {
     return this.isLearner;
   }
 
-  /** Newcomers need the first state of their view, which could not be hashed again after a restart: nothing follows it until it is signed. */
+  /** Who is new or late needs the first state of a view, which could not be hashed again after a restart: nothing follows it until it is signed. */
   get awaitsFirstState(): boolean {
-    return this.hasNewcomers && this.lastDecided === this.viewStart && this.offered === undefined;
+    return this.viewStart > 0 && this.lastDecided === this.viewStart && this.offered === undefined;
   }
 
   /**

@@ -315,10 +315,6 @@ export class Execution {
     // A state of an earlier view is none to go on from: this member takes one of its own view.
     const isOfView = membership.viewId === core.membership.viewId;
     core.viewStart = isOfView ? startCid : Number.POSITIVE_INFINITY;
-    const before = cluster.views.withId(membership.viewId - 1);
-    core.hasNewcomers = membership.members.some(
-      (_, place) => before?.seatOf(membership.numberOf(place)) === -1,
-    );
     const r = new Reader((isOfView ? store.getMeta(ROW_NAME) : undefined) ?? this.#beginning);
     const position = decodeAppliedPosition(r.bytes());
     checkpoints.readCounters(r);

@@ -99,22 +99,18 @@ test("the first checkpoint of a view is made also where hashing is two checkpoin
   assertGoesOn(cluster);
 });
 
-test("while it is hashed nobody accuses the leader, and without a newcomer nobody waits for it", (context) => {
-  for (const next of [
-    [0, 1, 2, 3, 4],
-    [0, 1, 2, 3],
-  ]) {
-    const cluster = new TestCluster(4, { certifyInstances: 32 }, [], undefined, 10);
-    cluster.run(300);
-    const hashing = context.mock.method(Store.prototype, "work", () => false);
-    cluster.submit(2, { type: "changeMembers", ...changeTo(cluster.membership, next) });
-    cluster.run(20);
-    const id = cluster.submit(2, put("k", "v"));
-    cluster.run(1_500);
-    assert.equal(cluster.results.has(id), next.length === 4);
-    assert.ok(!cluster.traces.some(({ event }) => event.kind === "stop"));
-    hashing.mock.restore();
-  }
+test("it is hashed at once though clients ask, also where nobody is new, and meanwhile nobody accuses the leader", (context) => {
+  const cluster = new TestCluster(4, { certifyInstances: 32 }, [], undefined, 10);
+  cluster.run(300);
+  const { mock } = context.mock.method(Store.prototype, "work", (_records: number) => false);
+  cluster.submit(2, { type: "changeMembers", ...changeTo(cluster.membership, [0, 1, 2, 3]) });
+  cluster.run(20);
+  const id = cluster.submit(2, put("k", "v"));
+  mock.resetCalls();
+  cluster.run(1_500);
+  assert.ok(mock.callCount() > 0 && mock.calls.every(({ arguments: [records] }) => records > 1_000));
+  assert.equal(cluster.results.has(id), false);
+  assert.ok(!cluster.traces.some(({ event }) => event.kind === "stop"));
 });
 
 test("a liar that gives one member another root for a view's first state does not keep it from voting", () => {

@@ -99,7 +99,13 @@ export class Views {
   /** Each master that has, or ever had, a vote, by its member id. */
   get masters(): ReadonlyMap<bigint, Master> {
     const members = this.#views.flatMap(({ membership }) => membership.members);
-    return new Map(members.map((member) => [member.id, { name: member.name, party: partyOf(member) }]));
+    const present = new Set(this.current.membership.members.map(({ id }) => id));
+    return new Map(
+      members.map((member) => [
+        member.id,
+        { name: member.name, party: partyOf(member), isGone: !present.has(member.id) },
+      ]),
+    );
   }
 
   /** Takes up what is in the store. */

@@ -1,5 +1,6 @@
 /** Whose the masters are, and when enough of them agree on a document. */
 import { equalBytes } from "../base/bytes.ts";
+import type { KeyEntry } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { recordSizeBytes } from "./record.ts";
 
@@ -7,6 +8,8 @@ import { recordSizeBytes } from "./record.ts";
 export interface Master {
   readonly name: string;
   readonly party: string;
+  /** Whether it was removed or replaced. */
+  readonly isGone?: boolean;
 }
 
 /** Who the parties are: several masters may be of one. */
@@ -18,14 +21,24 @@ export interface Parties {
   readonly quorum: number;
 }
 
-/** Whether a quorum has this value as its vote at `<key>/<party>`, and it does not stand at `key` yet. */
+/**
+ * Whether a quorum has this value as its vote at `<key>/<party>`, and it does not stand at `key` yet.
+ *
+ * @param masterOf where it is given, votes from before the last agreement and those of masters that are gone do not count: an
+ * intruder could else leave one at each master that he has had, and who stays after a removal could bring old rules back
+ */
 export function isNewlyAgreed(
   space: Keyspace,
   { voters, quorum }: Parties,
   key: string,
   value: Uint8Array,
+  masterOf?: (author: number) => Master | undefined,
 ): boolean {
-  const alike = new Set([...new Set(voters)].filter((party) => holds(space, `${key}/${party}`, value)));
+  const agreedAt = space.live(key)?.modRevision ?? 0;
+  const isOld = ({ modRevision, author }: KeyEntry) =>
+    masterOf !== undefined && (modRevision <= agreedAt || masterOf(author)?.isGone === true);
+  const counts = (vote: string) => holds(space, vote, value) && !isOld(space.live(vote)!);
+  const alike = new Set([...new Set(voters)].filter((party) => counts(`${key}/${party}`)));
   return voters.filter((party) => alike.has(party)).length >= quorum && !holds(space, key, value);
 }
 

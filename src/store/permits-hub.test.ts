@@ -104,3 +104,29 @@ test("a list needs names, and stands behind claim and hold alone", () => {
   ])
     assert.throws(() => parseWriteRules(text), /^RulesTextError: line 1/, text);
 });
+
+test("a party that is voted out holds nothing longer by ending its lease", () => {
+  const { run, vote, wait } = open("/leader hold 20");
+  run(4, op.grant(4n, 1e6));
+  run(4, op.put("/leader", "", { lease: 4n }));
+  vote("/leader hold 20 only m1 m2 m3");
+  wait(19);
+  assert.equal(run(4, op.revoke(4n)), "ok");
+  wait(1);
+  assert.equal(run(1, op.put("/leader", "")), "ok");
+});
+
+test("old votes bring no old rules back when the parties are fewer", () => {
+  const { run, store } = open();
+  const all = [1, 2, 3, 4, 5, 6, 7];
+  const masters = new Map(all.map((party) => [BigInt(party), { name: `m${party}`, party: `m${party}` }]));
+  store.permits.parties = { masters, voters: all.map((party) => `m${party}`), quorum: 5 };
+  const vote = (parties: number[], text: string) => {
+    for (const party of parties) run(party, op.put(`/kmmr/rules/m${party}`, text));
+  };
+  vote(all, "/ any");
+  vote([1, 4, 5, 6, 7], "/ only m1");
+  store.permits.parties = { masters, voters: ["m1", "m2", "m3", "m4"], quorum: 3 };
+  vote([4], "/ any");
+  assert.equal(run(4, op.put("/a", "")), DENIED);
+});

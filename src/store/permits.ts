@@ -249,8 +249,12 @@ export class Permits {
         if (entry !== undefined) return this.#isOwn(entry.owner);
         return permission.keysMax === undefined || this.#claims(rule, permission.keysMax);
       }
-      case "hold":
-        return this.#isFree(this.#space.index.get(key), permission.durationMs);
+      case "hold": {
+        const entry = this.#space.index.get(key);
+        // Who is off the list could else hold it once more, by ending its lease.
+        if (entry?.tombstone === true && !isFor(rule, this.partyOf(entry.author))) return true;
+        return this.#isFree(entry, permission.durationMs);
+      }
     }
   }
 
@@ -356,7 +360,8 @@ export class Permits {
       const vote = this.#space.live(`${key}/${this.#party}`);
       if (vote === undefined) continue;
       const value = this.#space.value(vote);
-      if (!isNewlyAgreed(this.#space, this.parties, key, value)) continue;
+      const masterOf = this.isStricter ? (author: number) => this.masterOf(author) : undefined;
+      if (!isNewlyAgreed(this.#space, this.parties, key, value, masterOf)) continue;
       if (key !== RULES_KEY || this.#takeRules(value, this.isStricter)) agreed.push({ key, value });
     }
     this.#voted.clear();
