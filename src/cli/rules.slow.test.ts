@@ -42,6 +42,7 @@ test("masters vote for rules, which then hold for the others' clients; the log n
       kmmr(...args, "--endpoints", masters[master - 1]!.clientUrl);
     const mistaken = await by(1, "rules", "vote", fileOf("names/ claim only m1 m2 100\n", context));
     assert.match(mistaken.stderr, /no party now: 100\./);
+    await by(4, "rules", "vote", fileOf("/ any\n", context));
     const file = fileOf("names/ claim\n", context);
     assert.match((await by(1, "rules", "vote", file)).stdout, /^m1 has voted; too few/);
     assert.match((await by(2, "rules", "vote", file)).stdout, /^m2 has voted; too few/);
@@ -54,7 +55,7 @@ test("masters vote for rules, which then hold for the others' clients; the log n
 
     const shown = await kmmr("rules", "show", "--data-dir", folder);
     assert.match(shown.stdout, /^names\/ claim\n/);
-    assert.match(shown.stdout, /m4 +1 +none.* 0\n/);
+    assert.match(shown.stdout, /m4 +1 +too long ago: vote again.* 0\n/);
     assert.match(shown.stdout, /m1 +1 +for what is in force.* 1\n/, "it was denied once");
     assert.match(shown.stdout, /m3 +1 +for what is in force/);
     const log = await kmmr("log", "names/a", "--data-dir", folder, "--output", "json");

@@ -39,13 +39,21 @@ async function ask(options: TargetOptions) {
     const { quorum = 0, parties = [] } = await client.call(kmmrRpcs.parties, {});
     const text = await readKey(client, RULES_KEY);
     const votes = [];
-    for (const { name = "", masters = 0, usedBytes = 0, shareBytes = 0, denied = 0 } of parties) {
+    for (const {
+      name = "",
+      masters = 0,
+      usedBytes = 0,
+      shareBytes = 0,
+      denied = 0,
+      isVoteVoid = false,
+    } of parties) {
       votes.push({
         party: name,
         masters,
         usedBytes,
         shareBytes,
         denied,
+        isVoteVoid,
         vote: await readKey(client, `${RULES_KEY}/${name}`),
       });
     }
@@ -56,9 +64,16 @@ async function ask(options: TargetOptions) {
 async function show(options: RulesOptions): Promise<void> {
   const { quorum, text, votes } = await ask(options);
   const isInForce = text !== undefined && parseWriteRules(text) !== undefined;
-  const parties = votes.map(({ vote, ...party }) => ({
+  const parties = votes.map(({ vote, isVoteVoid, ...party }) => ({
     ...party,
-    vote: vote === undefined ? "none" : vote === text ? "for what is in force" : "for another text",
+    vote:
+      vote === undefined
+        ? "none"
+        : vote === text
+          ? "for what is in force"
+          : isVoteVoid
+            ? "too long ago: vote again"
+            : "for another text",
   }));
   if (options.output === "json") {
     console.log(JSON.stringify({ rules: isInForce ? toText(text) : null, quorum, parties }));
@@ -122,7 +137,9 @@ function check(file: string, key: string, { as: party, output }: CheckOptions): 
 
 async function vote(file: string, options: RulesOptions): Promise<void> {
   const { text, rules } = readRules(file);
-  const or = rules?.hasNewWords ? ". If all have: this text needs rules of execution 10 (kmmr settings)" : "";
+  const or = rules?.hasNewWords
+    ? ". If nobody is: this text needs rules of execution 10 (kmmr settings)"
+    : "";
   const { party, isInForce } = await callAny(options, "write", async (client) => {
     const { own = "", parties = [] } = await client.call(kmmrRpcs.parties, {});
     const named = new Set(rules?.all.flatMap((rule) => [...(rule.parties ?? [])]));
@@ -138,7 +155,7 @@ async function vote(file: string, options: RulesOptions): Promise<void> {
   if (options.output === "json") console.log(JSON.stringify({ party, isInForce }));
   else
     console.log(
-      `${party} has voted; ${isInForce ? "these rules are in force" : `too few have voted alike so far${or}`}`,
+      `${party} has voted; ${isInForce ? "these rules are in force" : `too few have voted alike so far: kmmr rules show says who is missing${or}`}`,
     );
 }
 

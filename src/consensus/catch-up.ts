@@ -349,10 +349,11 @@ export function signCertifying(core: Core, idle: boolean): void {
   const cid = isEnding ? lastDecided : lastDecided - (lastDecided % core.options.certifyInstances);
   if (cid <= history.certified || (cid === lastDecided && !idle && !isEnding)) return;
   const entry = history.get(cid);
-  if (entry === undefined || entry.loggedIn !== entry.regency || entry.accepts[core.self] !== undefined)
-    return;
-  const message = signDecided(core, cid);
-  if (message !== undefined) core.broadcast(message);
+  if (entry === undefined || entry.loggedIn !== entry.regency || core.lag.toldDecided === cid) return;
+  const message = entry.accepts[core.self]?.late === false ? undefined : signDecided(core, cid);
+  if (message === undefined) return;
+  core.lag.toldDecided = cid;
+  core.broadcast(message);
 }
 
 /** Sees to it that certificates keep up with decisions, so that no leader change has much to report. */

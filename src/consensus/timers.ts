@@ -21,6 +21,8 @@ export class Lag {
   /** How long the answer may take before another member is asked. */
   decisionsWaitMs: number;
   certificateAskedAtMs = 0;
+  /** The last certifying instance whose DECIDED went to all. That one is signed says nothing of it: a liar may have asked for it. */
+  toldDecided = 0;
   /** Counts the members that were asked, so that each has its turn. */
   catchUpTurn = 0;
 

@@ -1,6 +1,5 @@
 /** Whose the masters are, and when enough of them agree on a document. */
 import { equalBytes } from "../base/bytes.ts";
-import type { KeyEntry } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { recordSizeBytes } from "./record.ts";
 
@@ -24,21 +23,18 @@ export interface Parties {
 /**
  * Whether a quorum has this value as its vote at `<key>/<party>`, and it does not stand at `key` yet.
  *
- * @param masterOf where it is given, votes from before the last agreement and those of masters that are gone do not count: an
- * intruder could else leave one at each master that he has had, and who stays after a removal could bring old rules back
+ * @param isVoid whether a party's vote has to be cast again
  */
 export function isNewlyAgreed(
   space: Keyspace,
   { voters, quorum }: Parties,
   key: string,
   value: Uint8Array,
-  masterOf?: (author: number) => Master | undefined,
+  isVoid: (party: string) => boolean,
 ): boolean {
-  const agreedAt = space.live(key)?.modRevision ?? 0;
-  const isOld = ({ modRevision, author }: KeyEntry) =>
-    masterOf !== undefined && (modRevision <= agreedAt || masterOf(author)?.isGone === true);
-  const counts = (vote: string) => holds(space, vote, value) && !isOld(space.live(vote)!);
-  const alike = new Set([...new Set(voters)].filter((party) => counts(`${key}/${party}`)));
+  const alike = new Set(
+    [...new Set(voters)].filter((party) => !isVoid(party) && holds(space, `${key}/${party}`, value)),
+  );
   return voters.filter((party) => alike.has(party)).length >= quorum && !holds(space, key, value);
 }
 

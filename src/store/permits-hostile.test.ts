@@ -177,6 +177,8 @@ test("with a clock bound of 6 s a leader's jumps stop neither takeover nor compa
 test("after a restore held keys are free, and claimed ones frozen until a vote", () => {
   const old = open("/names/ claim\n/leader hold 20");
   for (const key of ["/names/a", "/leader"]) old.run(1, op.put(key, "m1"));
+  // Nobody can tell afterwards whether an intruder left these.
+  for (const party of [1, 2]) old.run(party, op.put(`/kmmr/rules/m${party}`, "/ only m4"));
   const engine = new MemoryEngine();
   const writer = new StateWriter({ engine, hasher, compactRevision: -1 });
   for (const { kv, sub } of old.store.events(1, 100))
@@ -184,6 +186,8 @@ test("after a restore held keys are free, and claimed ones frozen until a vote",
   writer.end();
   engine.commit();
   const { run, vote } = open(undefined, engine);
+  run(4, op.put("/kmmr/rules/m4", "/ only m4"));
+  assert.equal(run(4, op.put("/other", "")), "permissionDenied");
   assert.equal(run(4, op.put("/leader", "")), "ok");
   assert.equal(run(1, op.delete("/names/a")), "permissionDenied");
   vote("/names/a only m1");

@@ -360,12 +360,26 @@ export class Permits {
       const vote = this.#space.live(`${key}/${this.#party}`);
       if (vote === undefined) continue;
       const value = this.#space.value(vote);
-      const masterOf = this.isStricter ? (author: number) => this.masterOf(author) : undefined;
-      if (!isNewlyAgreed(this.#space, this.parties, key, value, masterOf)) continue;
+      if (!isNewlyAgreed(this.#space, this.parties, key, value, (party) => this.isVoid(key, party))) continue;
       if (key !== RULES_KEY || this.#takeRules(value, this.isStricter)) agreed.push({ key, value });
     }
     this.#voted.clear();
     return agreed;
+  }
+
+  /**
+   * Whether the party's vote on the document at `key` is from before the last agreement or a restore, or of a master that is gone. An
+   * intruder could else leave one at each master that he has had, and who stays after removals could bring old rules back.
+   */
+  isVoid(key: string, party: string): boolean {
+    const vote = this.#space.live(`${key}/${party}`);
+    if (!this.isStricter || vote === undefined) return false;
+    const master = this.masterOf(vote.author);
+    return (
+      master === undefined ||
+      master.isGone === true ||
+      vote.modRevision <= (this.#space.live(key)?.modRevision ?? 0)
+    );
   }
 
   /** False for a text that is none: then what was in force stays so. */

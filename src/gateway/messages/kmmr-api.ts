@@ -85,6 +85,8 @@ const party = messageType("Party", {
   shareBytes: [4, "int64"],
   /** How many of its operations the master that answers has denied since it started. */
   denied: [5, "int64"],
+  /** Whether its vote on the rules counts no more, and has to be cast again. */
+  isVoteVoid: [6, "bool"],
 });
 
 const change = messageType("Change", {

@@ -1,7 +1,9 @@
 /** Whose the masters are, which of them changed a key, and what they sign about one. */
+
 import { toByteString } from "../../base/bytes.ts";
 import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
 import type { Method } from "../../grpc/server/method.ts";
+import { RULES_KEY } from "../../store/permits.ts";
 import { attestationOf, CHALLENGE_SIZE_MAX_BYTES, encodeAttestation } from "../attestation.ts";
 import { REQUEST_TOO_LARGE, STORE_STATUS } from "../errors.ts";
 import { kmmrRpcs } from "../messages/kmmr-api.ts";
@@ -24,7 +26,8 @@ export function partyMethods(context: ServiceContext): readonly Method[] {
           const { usedBytes, part } = permits.shareOf(name);
           const shareBytes = Math.floor(part * backend.store.quotaBytes);
           const votes = voters.filter((voter) => voter === name).length;
-          return { name, masters: votes, usedBytes, shareBytes, denied: permits.deniedOf(name) };
+          const isVoteVoid = permits.isVoid(RULES_KEY, name);
+          return { name, masters: votes, usedBytes, shareBytes, denied: permits.deniedOf(name), isVoteVoid };
         });
         const own = masters.get(backend.memberId)?.party ?? "";
         const header = context.responseHeader(context.revision);
