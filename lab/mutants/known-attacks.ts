@@ -404,7 +404,7 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
   {
     name: "Unordered view",
     attack: "A liar announces a change of members that the operator signed, and that was never ordered",
-    rule: "a later view counts once more than f of its own members say so",
+    rule: "a later view counts once more of its own members say so than may lie in it or in the view before",
     file: "src/replica/succession-late.test.ts",
     test: "a member begins with the operator's word alone",
     without: patch(

@@ -55,7 +55,7 @@ test("masters vote for rules, which then hold for the others' clients; the log n
 
     const shown = await kmmr("rules", "show", "--data-dir", folder);
     assert.match(shown.stdout, /^names\/ claim\n/);
-    assert.match(shown.stdout, /m4 +1 +too long ago: vote again.* 0\n/);
+    assert.match(shown.stdout, /m4 +1 +void: vote again.* 0\n/);
     assert.match(shown.stdout, /m1 +1 +for what is in force.* 1\n/, "it was denied once");
     assert.match(shown.stdout, /m3 +1 +for what is in force/);
     const log = await kmmr("log", "names/a", "--data-dir", folder, "--output", "json");

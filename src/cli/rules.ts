@@ -72,7 +72,7 @@ async function show(options: RulesOptions): Promise<void> {
         : vote === text
           ? "for what is in force"
           : isVoteVoid
-            ? "too long ago: vote again"
+            ? "void: vote again"
             : "for another text",
   }));
   if (options.output === "json") {
@@ -138,7 +138,7 @@ function check(file: string, key: string, { as: party, output }: CheckOptions): 
 async function vote(file: string, options: RulesOptions): Promise<void> {
   const { text, rules } = readRules(file);
   const or = rules?.hasNewWords
-    ? ". If nobody is: this text needs rules of execution 10 (kmmr settings)"
+    ? ". If nobody is missing, this text needs rules of execution 10 (kmmr settings)"
     : "";
   const { party, isInForce } = await callAny(options, "write", async (client) => {
     const { own = "", parties = [] } = await client.call(kmmrRpcs.parties, {});
@@ -147,7 +147,7 @@ async function vote(file: string, options: RulesOptions): Promise<void> {
     // No error: that party may come later.
     if (named.size > 0)
       console.error(
-        `kmmr: behind "only" stands what is no party now: ${toText([...named].join(" "))}. A number stands before "only"`,
+        `kmmr: behind "only" stands what is no party now: ${toText([...named].join(" "))}. If that is a number, it belongs before "only"`,
       );
     await client.call(rpcs.put, { key: `${RULES_KEY}/${own}`, value: text });
     return { party: own, isInForce: (await readKey(client, RULES_KEY)) === text };

@@ -462,7 +462,7 @@ export class Core {
 
   /** Asks for another leader at the end of this step. */
   accuse(reason: string): void {
-    // Without a state of its view it cannot tell what the leader owes, and before that is signed nothing is owed. It still joins others.
+    // Without a state of its view it cannot judge the leader, and until the first one is signed none can propose. It still joins others.
     if ((this.lastDecided < this.viewStart || this.awaitsFirstState) && !this.isLeader) return;
     if (this.change.accusation === "" && !this.isLearner) this.change.accusation = reason;
   }
@@ -538,7 +538,7 @@ export class Core {
   get mayHaveForgotten(): boolean {
     if (this.promises.probation === undefined) return false;
     const { limit } = this.promises.probation;
-    // Members without a state name no instance, though the view's first one may have votes.
+    // Members without a state answer the probe with no instance, though this one may have voted in the view's first.
     if (this.viewStart > 0 && this.history.covered <= this.viewStart) return true;
     // Under a certificate, for it is what a leader change then goes by: this member cannot report the logged WRITE
     // that one of those decisions may hang on.

@@ -13,7 +13,7 @@ interface Announced {
   readonly signed: SignedChange;
   readonly membership: Membership;
   readonly members: readonly MemberCard[];
-  /** So many of its members may lie: where it was never ordered, as many as the view before it bears. Not as earlier ones: those may all have come. */
+  /** So many of its members may lie: its own f, or that of the view before if larger, for it may never have been ordered. */
   readonly liarsMax: number;
 }
 
@@ -129,7 +129,7 @@ export class Announcements {
           isApproved(signatoriesOfView(change, view.membership, view.operators), signed, verifier));
       if (!follows) throw new DecodeError(`view ${change.viewId} does not follow from view ${viewId}`);
       this.#approved.add(key);
-      // The correct ones but this member have to be enough.
+      // Capped, so that its correct members without this one are still more.
       const liarsMax = Math.min(Math.max(view.membership.f, membership.f), membership.n - membership.f - 2);
       view = { membership, operators: change.operators };
       announced = { signed, membership, members: change.members, liarsMax };

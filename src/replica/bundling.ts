@@ -37,7 +37,7 @@ const WAITING_BOUNDS = { operations: 50_000, sizeBytes: 64 << 20 };
 
 /**
  * Decisions are kept until a checkpoint covers them, some 200 MiB at most where checkpoints come as they should. Beyond
- * this they do not, and nothing more is taken until they do.
+ * this they do not, and nothing more is taken until they do, but what operators have signed.
  */
 export const HISTORY_SIZE_BYTES_MAX: number = 512 << 20;
 
@@ -165,7 +165,7 @@ export class Bundling {
       ...before.#takeAll(),
     ];
     before.#sent.clear();
-    // That word says that the member has come to a view, and is given there once enough have witnessed it (ClusterState.isNews).
+    // A word on the rules also says that its member has come to that view: in the next one it is given anew (ClusterState.isNews).
     for (const operation of left) if (!isRulesWord(operation.bytes)) this.#waiting.add(before, operation);
   }
 

@@ -32,7 +32,7 @@ export const OVERDUE = 3;
 const WORK_BUDGET_RECORDS = 256;
 /**
  * It looks at as many again for each of these bytes of decisions that are kept until a checkpoint covers them: at 512 MiB
- * nothing more is taken (bundling.ts).
+ * no more writes are taken (bundling.ts).
  */
 const HURRY_SIZE_BYTES: number = 64 << 20;
 /** So many times as many while the next checkpoint waits already: it is then too slow for what is written. */
@@ -123,7 +123,7 @@ export class Checkpoints {
     return this.#computing.length > 0 || this.#unconfirmed > 0;
   }
 
-  /** Whether no write is taken for want of a stable checkpoint, and one more may bring it: a restart takes those that were not stable. */
+  /** Whether writes are refused for want of a stable checkpoint, and fewer than OVERDUE own ones wait: a restart loses those. */
   get isWantedForWrites(): boolean {
     const { core } = this.#host;
     if (core.history.sizeBytes <= HISTORY_SIZE_BYTES_MAX || this.#computing.length > 0 || core.onProbation)

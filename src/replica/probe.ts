@@ -21,6 +21,7 @@ export class Probe {
 
   tick(): void {
     const core = this.#core;
+    // Reading onProbation ends a probation that is over; nothing else does that for a learner.
     if (!core.onProbation || core.promises.probation === undefined) return;
     if (core.monotonicMs - this.#askedAtMs < ASK_AGAIN_MS) return;
     this.#askedAtMs = core.monotonicMs;
@@ -34,7 +35,7 @@ export class Probe {
   /**
    * Forgetting is a fault, so among the others at most f-1 are faulty. An ACCEPT of this member in instance c followed
    * the decision of c-1, which a quorum accepted or logged: at least `quorum - f` correct others did, and all of them
-   * but the silent ones say so. Hence one above what so many of the answers reach. Never above the f-th highest:
+   * but the silent ones say so. Hence one above what so many of the answers reach. For a member's instance never above the f-th highest:
    * up to f-1 answers may be invented, and an invented height must not silence this member for ever. While some are
    * silent their places may be needed, so that what counts is found anew with each answer.
    */

@@ -6,6 +6,7 @@ import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Divergence } from "./divergence.ts";
 import { unwrap, wrap } from "./envelope.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
+import { assertGoesOn } from "./testing/going-on.ts";
 import { changeTo } from "./testing/operator.ts";
 
 function read(bytes: Uint8Array): (Message & { readonly viewId: number }) | undefined {
@@ -137,12 +138,6 @@ test("probation lasts beyond the first instance of a view, whatever members with
   );
 });
 
-function assertGoesOn(cluster: TestCluster, withinMs: number): void {
-  const id = cluster.submit(2, put("after", "v"));
-  for (let ms = 0; ms < withinMs && !cluster.results.has(id); ms += 100) cluster.run(100);
-  assert.equal(typeof cluster.results.get(id), "object");
-}
-
 test("a learner's probation is over for good, also where it is down when it is promoted", () => {
   const { cluster, write, change } = open(4);
   const signed = change([0, 1, 2, 3], [4]);
@@ -159,7 +154,7 @@ test("a learner's probation is over for good, also where it is down when it is p
   for (let i = 0; i < 500 && cluster.nodes[0]!.succession.membership.viewId < 3; i++) cluster.run(1);
   cluster.kill(3);
   cluster.start(4);
-  assertGoesOn(cluster, 10_000);
+  assertGoesOn(cluster, 2, 10_000);
 });
 
 test("a second restart ends no probation", () => {
@@ -217,7 +212,7 @@ test("who jumped to a view, restarted, and came to it by decisions after all, vo
   cluster.send(liar, late, run!);
   cluster.run(1);
   cluster.drop = (from) => from === liar;
-  assertGoesOn(cluster, 1_500);
+  assertGoesOn(cluster, 2, 1_500);
 });
 
 test("two masters that have missed two removals come back, though a third is down", () => {
@@ -235,5 +230,5 @@ test("two masters that have missed two removals come back, though a third is dow
   cluster.run(100);
   cluster.kill(0);
   for (const late of [3, 4]) cluster.start(late);
-  assertGoesOn(cluster, 10_000);
+  assertGoesOn(cluster, 2, 10_000);
 });

@@ -4,7 +4,8 @@ import { test } from "node:test";
 import { FIRST_RULES } from "../node/genesis.ts";
 import type { ClusterRefusal } from "./cluster-operation.ts";
 import { isPlain } from "./envelope.ts";
-import { put, TestCluster } from "./testing/cluster.ts";
+import { TestCluster } from "./testing/cluster.ts";
+import { assertGoesOn } from "./testing/going-on.ts";
 import { changeTo } from "./testing/operator.ts";
 import { NOT_SAID } from "./view-readiness.ts";
 
@@ -34,12 +35,6 @@ function change(cluster: TestCluster, numbers: readonly number[]): ClusterRefusa
   return refusal;
 }
 
-function assertGoesOn(cluster: TestCluster): void {
-  const id = cluster.submit(CORRECT, put("after", "v"));
-  for (let waited = 0; waited < 150 && !cluster.results.has(id); waited++) cluster.run(100);
-  assert.equal(typeof cluster.results.get(id), "object");
-}
-
 function isProven(cluster: TestCluster): boolean {
   const views = cluster.nodes[CORRECT]!.replica.cluster.viewsBehind(1);
   return views.every(({ witnesses, neededWitnesses }) => witnesses.length >= neededWitnesses);
@@ -65,7 +60,7 @@ test("a second change waits for the correct member that has missed the first", (
   }
   cluster.kill(4);
   cluster.start(2);
-  assertGoesOn(cluster);
+  assertGoesOn(cluster, CORRECT);
   assert.equal(refusal, "notReady");
 });
 
@@ -76,7 +71,7 @@ test("a liar that says nothing in a view does not keep itself from being replace
   cluster.run(5_000);
   assert.equal(change(cluster, [1, 2, 4, 5]), undefined);
   cluster.run(3_000);
-  assertGoesOn(cluster);
+  assertGoesOn(cluster, CORRECT);
   assert.ok(isProven(cluster));
 });
 
@@ -91,7 +86,7 @@ test("nor do two of seven, one after the other", () => {
     assert.equal(change(cluster, numbers), undefined);
     cluster.run(6_000);
   }
-  assertGoesOn(cluster);
+  assertGoesOn(cluster, CORRECT);
 });
 
 test("no change takes away so many members that a liar can keep back the last witness", () => {

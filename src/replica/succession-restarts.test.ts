@@ -8,6 +8,7 @@ import { Table } from "../store/engine.ts";
 import { Store } from "../store/store.ts";
 import { unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
 import { put, TestCluster, testSigner } from "./testing/cluster.ts";
+import { assertGoesOn } from "./testing/going-on.ts";
 import { changeTo } from "./testing/operator.ts";
 
 const LIAR = 0;
@@ -16,12 +17,6 @@ const GONE = 3;
 function typeOf(bytes: Uint8Array): string {
   const envelope = unwrap(bytes);
   return envelope.type === "ofView" ? decodeMessage(envelope.bytes).type : envelope.type;
-}
-
-function assertGoesOn(cluster: TestCluster): void {
-  const id = cluster.submit(2, put("after", "v"));
-  for (let i = 0; i < 100 && !cluster.results.has(id); i++) cluster.run(100);
-  assert.equal(typeof cluster.results.get(id), "object");
 }
 
 test("a restart while the first state of a view is hashed leaves the newcomer one to begin with", (context) => {
@@ -39,7 +34,7 @@ test("a restart while the first state of a view is hashed leaves the newcomer on
   hashing.mock.restore();
   cluster.start(1);
   cluster.join(signed);
-  assertGoesOn(cluster);
+  assertGoesOn(cluster, 2);
 });
 
 function copyOf(engine: MemoryEngine): MemoryEngine {
@@ -81,7 +76,7 @@ for (const how of ["it restarts after a second change", "it loses power"]) {
     cluster.run(20);
     cluster.drop = (from) => from === LIAR;
     cluster.join(signed);
-    assertGoesOn(cluster);
+    assertGoesOn(cluster, 2);
   });
 }
 
@@ -96,7 +91,7 @@ test("the first checkpoint of a view is made also where hashing is two checkpoin
   cluster.submit(2, { type: "changeMembers", ...changeTo(cluster.membership, [0, 1, 2, 3, 4]) });
   cluster.run(100);
   hashing.mock.restore();
-  assertGoesOn(cluster);
+  assertGoesOn(cluster, 2);
 });
 
 test("it is hashed at once though clients ask, also where nobody is new, and meanwhile nobody accuses the leader", (context) => {
@@ -150,5 +145,5 @@ test("a liar that gives one member another root for a view's first state does no
   cluster.send(LIAR, late, wrapAnnouncement([signed]));
   cluster.run(1_000);
   cluster.drop = (from) => from === LIAR;
-  assertGoesOn(cluster);
+  assertGoesOn(cluster, 2);
 });

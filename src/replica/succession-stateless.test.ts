@@ -9,6 +9,7 @@ import { isPlain, wrapAnnouncement } from "./envelope.ts";
 import type { SignedChange } from "./signed-change.ts";
 import { encodeRequest } from "./state-requests.ts";
 import { put, readKey, TestCluster } from "./testing/cluster.ts";
+import { assertGoesOn } from "./testing/going-on.ts";
 import { changeTo } from "./testing/operator.ts";
 
 const LIAR = 0;
@@ -46,12 +47,6 @@ function restart(cluster: TestCluster): void {
   cluster.run(100);
 }
 
-function assertGoesOn(cluster: TestCluster): void {
-  const id = cluster.submit(1, put("after", "v"));
-  for (let waited = 0; waited < 150 && !cluster.results.has(id); waited++) cluster.run(100);
-  assert.equal(typeof cluster.results.get(id), "object");
-}
-
 const CASES: Record<string, Missed> = {
   "a few decisions": { writes: 2 },
   "more decisions than are kept": { writes: 100 },
@@ -66,7 +61,7 @@ for (const [what, missed] of Object.entries(CASES)) {
       cluster.now += 120_000;
       cluster.run(100);
       cluster.start(2);
-      assertGoesOn(cluster);
+      assertGoesOn(cluster, 1);
     });
   }
 }
@@ -78,7 +73,7 @@ test("nobody is led into a view of which there is no state to take", () => {
   // The liar's word, and a question that member 1 cannot answer from its log.
   cluster.send(LIAR, 2, wrapAnnouncement([signed]));
   cluster.send(2, 1, { type: "acceptRequest", cid: 1_000 });
-  assertGoesOn(cluster);
+  assertGoesOn(cluster, 1);
 });
 
 test("questions for the state of the view before are answered within a budget", () => {
@@ -125,7 +120,7 @@ for (const restarts of [false, true]) {
     cluster.alter = (from) => (from === LIAR ? [] : undefined);
     if (restarts) restart(cluster);
     cluster.start(2);
-    assertGoesOn(cluster);
+    assertGoesOn(cluster, 1);
     assert.deepEqual(readKey(cluster, 4, "gap"), [["v", 1]]);
   });
 }

@@ -320,9 +320,9 @@ export class Succession {
     // How the view ended is what the last certificate of it shows.
     const isLast = this.#log.isLast(viewId, asked);
     const isKnown = first === undefined || past?.replica.hasDecisionsFrom(first) === true;
+    const isLaterState = message.type === "stateRequest" && this.replica.offersState;
     // One that is shut out gets no data. It is led to this view, and told why there.
     // Nor does one that was removed get a state of this view, which the replica of the one before would hand out.
-    const isLaterState = message.type === "stateRequest" && this.replica.offersState;
     const isServed = !this.#isShutOut(from) && !(isLaterState && this.membership.seatOf(from) < 0);
     // Until this view has a state to hand out the store keeps that of the one before.
     if (isServed && !isLast && past !== undefined && place >= 0 && (isKnown || !this.replica.offersState)) {

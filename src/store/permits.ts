@@ -33,7 +33,7 @@ const DOCUMENT = /^\/kmmr\/([\w.-]{1,64})\/([\w.-]{1,253})$/;
 const RESERVED_VOTES = 16;
 /** The first rules of execution that close the ways round the parties' rules. */
 const STRICT_RULES = 8;
-/** The first with `objects`, `claim` and `hold` for some, places in decimal, each owner's leases apart, no key changed twice, and root's roles free. */
+/** The first with `objects`, `claim` and `hold` for some, places in decimal, each owner's leases apart, no key changed twice, void votes, and root's roles free. */
 const STRICTER_RULES = 10;
 
 /** A document that a quorum has voted for. */

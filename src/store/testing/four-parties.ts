@@ -9,7 +9,7 @@ import type { Operation } from "../types.ts";
 
 /** The ready-made rules. */
 export const HUB = readFileSync(new URL("../../../lab/clusterset/rules.txt", import.meta.url), "latin1");
-export const NAMES = ["m1", "m2", "m3", "m4"];
+const NAMES = ["m1", "m2", "m3", "m4"];
 export const hasher = new NodeHasher();
 export const BIG = new Uint8Array(1_500_000);
 
