@@ -118,13 +118,19 @@ export function measureAgreement(clients: number, puts: number, rounds: number, 
   return costs.reduce((least, cost) => (cost.cpuUs < least.cpuUs ? cost : least));
 }
 
-/** The least processor time of a put with so many rules and without any, of rounds in turn. */
+/**
+ * The least processor time of a put with so many rules and without any, of rounds in turn; the mean of three clusters each, for two that
+ * are alike differ by a tenth.
+ */
 function compareRules(clients: number, puts: number, rounds: number, rules: number) {
-  const runs = [new AgreementRun(), new AgreementRun(rules)];
+  const counts = [0, rules, rules, 0, 0, rules];
+  const runs = counts.map((count) => new AgreementRun(count));
   for (const run of runs) run.measure(puts, clients);
   const costs = Array.from({ length: rounds }, () => runs.map((run) => run.measure(puts, clients).cpuUs));
-  const least = (of: number) => Math.min(...costs.map((cost) => cost[of]!));
-  return { without: least(0), withThem: least(1) };
+  const least = counts.map((_, run) => Math.min(...costs.map((cost) => cost[run]!)));
+  const mean = (count: number) =>
+    least.reduce((sum, us, run) => sum + (counts[run] === count ? us : 0), 0) / 3;
+  return { without: mean(0), withThem: mean(rules) };
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? "").href) {
@@ -134,7 +140,7 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? "").href) {
       ([name, value]) => `${name} ${value.toFixed(name === "cpuUs" ? 0 : 2)}`,
     );
     process.stdout.write(`each put of ${clients} at a time, all ${MASTERS} masters: ${figures.join(", ")}\n`);
-    const { without, withThem } = compareRules(clients, 1_000, 30, RULES);
+    const { without, withThem } = compareRules(clients, clients === 1 ? 400 : 1_000, 25, RULES);
     process.stdout.write(`  with ${RULES} rules ${withThem.toFixed(0)} us, without ${without.toFixed(0)}\n`);
     if (withThem > RULES_COST_MAX * without) process.exitCode = 3;
   }

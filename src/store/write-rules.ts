@@ -119,6 +119,7 @@ export class WriteRules {
   #wildOf(key: string): Rule | undefined {
     let first: WildRule | undefined;
     for (const length of this.#headLengths) {
+      if (length > 0 && key[length - 1] !== "/") continue;
       const found = this.#wild.get(key.slice(0, length))?.find(({ rule }) => matches(rule.pattern, key));
       if (found !== undefined && (first === undefined || found.rank < first.rank)) first = found;
     }
