@@ -75,7 +75,9 @@ export class WriteRules {
   readonly hasObjects: boolean;
   /** Whether it has `objects`, or `only` behind `claim` or `hold`: masters before rules of execution 10 cannot read those. */
   readonly hasNewWords: boolean;
+  /** Those for one key, and the lengths of these: to hash a key takes longer than all else here. */
   readonly #exact = new Map<string, Rule>();
+  readonly #exactLengths: ReadonlySet<number>;
   /** Those for all below a path, by that path, and the lengths of those, the longest first. */
   readonly #trees = new Map<string, Rule>();
   readonly #treeLengths: readonly number[];
@@ -96,6 +98,7 @@ export class WriteRules {
       else if (rule.pattern.endsWith("/")) this.#trees.set(rule.pattern, rule);
       else this.#exact.set(rule.pattern, rule);
     }
+    this.#exactLengths = new Set([...this.#exact.keys()].map(({ length }) => length));
     const lengths = new Set([...this.#trees.keys()].map(({ length }) => length));
     this.#treeLengths = [...lengths].sort((a, b) => b - a);
     wild.sort((a, b) => b.pattern.length - a.pattern.length || (a.pattern < b.pattern ? 1 : -1));
@@ -110,7 +113,8 @@ export class WriteRules {
 
   /** The rule that counts for a key; undefined where there is none, and so nobody may change it. */
   ruleFor(key: string): Rule | undefined {
-    const plain = this.#exact.get(key) ?? this.#treeOf(key);
+    const exact = this.#exactLengths.has(key.length) ? this.#exact.get(key) : undefined;
+    const plain = exact ?? this.#treeOf(key);
     const wild = this.#wildOf(key);
     if (plain === undefined || wild === undefined) return plain ?? wild;
     return wild.pattern.length > plain.pattern.length ? wild : plain;
