@@ -111,6 +111,8 @@ function mayChange(
     case "claim":
       return before?.exists !== true || before.owner === author || (type !== "put" && !isNamed(before.owner));
     case "hold":
+      // What a party has deleted that is no longer named, nobody holds.
+      if (before?.exists === false && !isNamed(before.author)) return true;
       return before?.author === undefined || before.author === author || atMs >= before.atMs + HOLD_MS;
     default:
       return false;
