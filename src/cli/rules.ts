@@ -61,19 +61,18 @@ async function ask(options: TargetOptions) {
   });
 }
 
+function stanceOf(vote: string | undefined, inForce: string | undefined, isVoid: boolean): string {
+  if (vote === undefined) return "none";
+  if (vote === inForce) return "for what is in force";
+  return isVoid ? "void: vote again" : "for another text";
+}
+
 async function show(options: RulesOptions): Promise<void> {
   const { quorum, text, votes } = await ask(options);
   const isInForce = text !== undefined && parseWriteRules(text) !== undefined;
   const parties = votes.map(({ vote, isVoteVoid, ...party }) => ({
     ...party,
-    vote:
-      vote === undefined
-        ? "none"
-        : vote === text
-          ? "for what is in force"
-          : isVoteVoid
-            ? "void: vote again"
-            : "for another text",
+    vote: stanceOf(vote, text, isVoteVoid),
   }));
   if (options.output === "json") {
     console.log(JSON.stringify({ rules: isInForce ? toText(text) : null, quorum, parties }));

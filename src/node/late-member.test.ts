@@ -4,13 +4,11 @@ import { test } from "node:test";
 import { wrapAnnouncement } from "../replica/envelope.ts";
 import { soleOperator } from "../replica/signed-change.ts";
 import { OPERATOR, OPERATOR_KEY, put, TestCluster } from "../replica/testing/cluster.ts";
-import { changeTo, signWith } from "../replica/testing/operator.ts";
+import { changeTo, fingerprintOf, signWith } from "../replica/testing/operator.ts";
 import { decodeViewChange, encodeViewChange } from "../replica/view-change.ts";
 import type { Genesis } from "./genesis.ts";
 import { viewOf } from "./replica-view.ts";
 import { Roster } from "./roster.ts";
-
-const keyOf = (number: number) => number.toString(16).padStart(64, "0");
 
 test("a change that was signed and never ordered does not keep a late master from the real newcomer", () => {
   const [liar, late] = [1, 2];
@@ -29,7 +27,7 @@ test("a change that was signed and never ordered does not keep a late master fro
     name: "first",
     id: 99n,
     publicKey: new Uint8Array(32).fill(99),
-    tlsKeyFingerprint: keyOf(99),
+    tlsKeyFingerprint: fingerprintOf(99),
   };
   const members = view.members.map((member) => (member.number === 4 ? { ...member, ...other } : member));
   const lie = wrapAnnouncement([
@@ -45,7 +43,10 @@ test("a change that was signed and never ordered does not keep a late master fro
   write();
   cluster.start(late);
   const { succession } = cluster.nodes[late]!;
-  const first = [0, 1, 2, 3].map((number) => ({ peerHost: "host", tlsKeyFingerprint: keyOf(number) }));
+  const first = [0, 1, 2, 3].map((number) => ({
+    peerHost: "host",
+    tlsKeyFingerprint: fingerprintOf(number),
+  }));
   const roster = new Roster({ members: first } as unknown as Genesis, succession);
   // As the process does: links change when the replica says so.
   let peers = roster.peersOf(late);
@@ -57,12 +58,12 @@ test("a change that was signed and never ordered does not keep a late master fro
     pinned.add(peers.find(({ index }) => index === 4)?.tlsKeyFingerprint);
   };
   const isLinked = (peer: number) =>
-    peers.some(({ index, tlsKeyFingerprint }) => index === peer && tlsKeyFingerprint === keyOf(peer));
+    peers.some(({ index, tlsKeyFingerprint }) => index === peer && tlsKeyFingerprint === fingerprintOf(peer));
   cluster.drop = (from, to, bytes) =>
     (from === liar && bytes !== lie) || (from === late && !isLinked(to)) || (to === late && !isLinked(from));
   cluster.send(liar, late, lie);
   cluster.run(8_000);
-  assert.deepEqual([...pinned], [keyOf(99), keyOf(4)]);
+  assert.deepEqual([...pinned], [fingerprintOf(99), fingerprintOf(4)]);
   assert.deepEqual([succession.membership.viewId, succession.replica.serving], [2, true]);
 });
 

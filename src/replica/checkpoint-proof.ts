@@ -1,6 +1,6 @@
 /** A checkpoint's certificates as they are kept beside its state. */
 import { equalBytes } from "../base/bytes.ts";
-import { DecodeError } from "../base/codec.ts";
+import { readIf } from "../base/codec.ts";
 import { type CertifiedCheckpoint, decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import type { Store } from "../store/store.ts";
 
@@ -10,14 +10,9 @@ export function encodeCertified(checkpoint: CertifiedCheckpoint): Uint8Array {
 
 /** Undefined for bytes that are none. No signature is checked. */
 export function decodeCertified(bytes: Uint8Array): CertifiedCheckpoint | undefined {
-  try {
-    const proof = decodeMessage(bytes);
-    if (proof.type !== "checkpointCertificate") return undefined;
-    return { certificate: proof.certificate, decision: proof.decision };
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
-  }
+  const proof = readIf(decodeMessage, bytes);
+  if (proof?.type !== "checkpointCertificate") return undefined;
+  return { certificate: proof.certificate, decision: proof.decision };
 }
 
 /** What was kept before this start, with its certificates. */

@@ -14,7 +14,8 @@ import { unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
 import type { SignedChange } from "./signed-change.ts";
 import { encodeRequest } from "./state-requests.ts";
 import { put, readKey, TestCluster, testSigner, testVerifier } from "./testing/cluster.ts";
-import { changeTo, operatorsOf, signWith, viewChange } from "./testing/operator.ts";
+import { change } from "./testing/going-on.ts";
+import { operatorsOf, signWith, viewChange } from "./testing/operator.ts";
 
 const REMOVED = [0, 1, 2];
 /** The one that is left of the first four hands on what the others make up. */
@@ -31,23 +32,17 @@ function write(cluster: TestCluster, value: string, count: number): void {
   }
 }
 
-function change(cluster: TestCluster, numbers: readonly number[]): SignedChange {
-  const signed = changeTo(cluster.nodes[ACCOMPLICE]!.succession.membership, numbers);
-  const id = cluster.submit(ACCOMPLICE, { type: "changeMembers", ...signed });
-  for (let waited = 0; waited < 100 && !cluster.clusterResults.has(id); waited++) cluster.run(20);
-  assert.deepEqual(cluster.clusterResults.get(id), { refusal: undefined });
-  cluster.run(100);
-  return signed;
-}
+const replace = (cluster: TestCluster, numbers: readonly number[]) =>
+  change(cluster, ACCOMPLICE, numbers, 20);
 
 /** Replaces three of the first four, and gives the change that adds the newcomer. */
 function replaceThree(cluster: TestCluster): SignedChange {
   for (const gone of REMOVED) {
-    cluster.join(change(cluster, [gone + 1, gone + 2, gone + 3, gone + 4]));
+    cluster.join(replace(cluster, [gone + 1, gone + 2, gone + 3, gone + 4]));
     cluster.run(300);
     cluster.kill(gone);
   }
-  return change(cluster, [ACCOMPLICE, ...CORRECT, NEWCOMER]);
+  return replace(cluster, [ACCOMPLICE, ...CORRECT, NEWCOMER]);
 }
 
 /** The checkpoint and the decisions that the first member hands out now. */

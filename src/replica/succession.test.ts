@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage } from "../consensus/messages.ts";
 import { unwrap } from "./envelope.ts";
-import type { SignedChange } from "./signed-change.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
+import { change } from "./testing/going-on.ts";
 import { changeTo } from "./testing/operator.ts";
 
 function viewOf(cluster: TestCluster, node: number): string {
@@ -56,15 +56,6 @@ function load(cluster: TestCluster, rounds: number, members: readonly number[]):
   }
   for (let waited = 0; waited < 10 && ids.some((id) => !cluster.results.has(id)); waited++) cluster.run(300);
   return ids.filter((id) => typeof cluster.results.get(id) !== "object").length;
-}
-
-function change(cluster: TestCluster, by: number, numbers: readonly number[]): SignedChange {
-  const signed = changeTo(cluster.nodes[by]!.succession.membership, numbers);
-  const id = cluster.submit(by, { type: "changeMembers", ...signed });
-  for (let waited = 0; waited < 10 && !cluster.clusterResults.has(id); waited++) cluster.run(200);
-  assert.deepEqual(cluster.clusterResults.get(id), { refusal: undefined });
-  cluster.run(100);
-  return signed;
 }
 
 test("from four members to seven and back, one at a time", () => {

@@ -42,7 +42,7 @@ function cardOf(number: number, isLearner: boolean): MemberCard {
     publicKey: new Uint8Array(32).fill(number),
     peerHost: `10.0.0.${number}`,
     peerPort: 2380,
-    tlsKeyFingerprint: number.toString(16).padStart(64, "0"),
+    tlsKeyFingerprint: fingerprintOf(number),
     clientUrls: [`https://10.0.0.${number}:2379`],
   };
 }
@@ -74,4 +74,9 @@ export function changeTo(
 ): SignedChange {
   const operators = soleOperator(OPERATOR_KEY);
   return signWith([OPERATOR], viewChange(current, numbers, operators, learners), operators);
+}
+
+/** Of the link key that changes give the member with this number. */
+export function fingerprintOf(number: number): string {
+  return number.toString(16).padStart(64, "0");
 }
