@@ -762,6 +762,30 @@ return readRange(this.#space, request);`,
     focus: { behaviours: NONE, ambushes: [], rules: true },
   },
   {
+    name: "objectsOfAnyName",
+    rule: "an object has the name that its key ends in",
+    patches: [
+      {
+        file: "src/store/object-name.ts",
+        find: "is(soleField(metadata, 1), name) && ",
+        replace: "",
+      },
+    ],
+    focus: { behaviours: NONE, ambushes: [], rules: true },
+  },
+  {
+    name: "leasesOfAll",
+    rule: "under rules a lease serves its owner alone",
+    patches: [
+      {
+        file: "src/store/permits.ts",
+        find: "return this.#rules === undefined || this.#isOwn(owner);",
+        replace: "return true;",
+      },
+    ],
+    focus: { behaviours: NONE, ambushes: [], leases: true, rules: true },
+  },
+  {
     name: "listsForOnlyAlone",
     rule: "claim and hold are for the parties that their rule names",
     patches: [

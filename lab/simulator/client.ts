@@ -57,6 +57,7 @@ export class Client {
       parts.trusted,
       parts.prng.fork(),
       parts.options,
+      parts.records,
     );
   }
 

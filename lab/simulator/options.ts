@@ -48,8 +48,8 @@ export interface WorkloadOptions {
   readonly patienceMs: number;
   readonly weights: Readonly<Record<RequestKind, number>>;
   readonly leaseTtlSecondsMax: number;
-  /** Whether every second transaction has its put in a nested one. */
-  readonly nests?: true;
+  /** Whether clients try ways round rules: puts in nested transactions, objects of other names, leases of others. */
+  readonly triesRules?: true;
 }
 
 /** Mean times between two faults of a kind, over the cluster; 0 switches the kind off. */

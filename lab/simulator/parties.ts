@@ -9,12 +9,15 @@ import type { Scheduler } from "./scheduler.ts";
 /** Members vote again after this time, and then ever more seldom: a vote may be lost with its member. */
 const VOTE_INTERVAL_MS = 150;
 export const HOLD_MS = 1_000;
+/** Part of the seeds in which the first votes come late: only before rules are compactions and requests to all done. */
+const LATE_SHARE = 0.25;
 
 /** Who may change a key, as the checker knows it. */
 interface ExpectedRule {
   readonly pattern: string;
   readonly kind: "only" | "claim" | "hold" | "any" | "none";
   readonly parties?: readonly MemberIndex[];
+  readonly objects?: true;
 }
 
 /** A text of rules, and what it means. */
@@ -25,8 +28,13 @@ export interface ExpectedRules {
 
 /** Of those that match the last counts. */
 function expected(rules: readonly ExpectedRule[]): ExpectedRules {
-  const lines = rules.map(({ pattern, kind, parties = [] }) => {
-    const words = [pattern, kind, ...(kind === "hold" ? [HOLD_MS / 1_000] : [])];
+  const lines = rules.map(({ pattern, kind, parties = [], objects }) => {
+    const words = [
+      pattern,
+      ...(objects ? ["objects"] : []),
+      kind,
+      ...(kind === "hold" ? [HOLD_MS / 1_000] : []),
+    ];
     if (kind !== "only" && parties.length > 0) words.push("only");
     return `${[...words, ...parties.map((member) => `m${member}`)].join(" ")}\n`;
   });
@@ -46,21 +54,28 @@ const FIRST = expected([
   { pattern: "l/", kind: "any" },
 ]);
 
+/** With the words that need rules of execution 10, which a liar can keep from coming into force. */
 const SECOND = expected([
   { pattern: "k/", kind: "any" },
   { pattern: "k/*", kind: "claim" },
-  { pattern: "*/00", kind: "only", parties: [1, 2] },
+  { pattern: "*/00", kind: "only", parties: [1, 2], objects: true },
   { pattern: "k/01", kind: "hold", parties: [0, 2, 3] },
   { pattern: "k/02", kind: "claim", parties: [1, 3] },
-  { pattern: "k/03", kind: "any" },
+  { pattern: "k/03", kind: "any", objects: true },
   { pattern: "k/04", kind: "none" },
+  { pattern: "k/05", kind: "claim", objects: true },
   { pattern: "l/*/", kind: "any" },
 ]);
 
 /** All that members vote for. */
 export const VOTED_RULES: readonly ExpectedRules[] = [FIRST, SECOND];
 
-/** The same seed with rules. Without compactions: no party may make one of what is that young. */
+/** Whether some of these want objects at the key. */
+export function isForObjects(key: string): boolean {
+  return VOTED_RULES.some((rules) => rules.ruleFor(key)?.objects);
+}
+
+/** The same seed with rules. */
 export function withRules(options: SimulationOptions): SimulationOptions {
   const { workload, disk } = options;
   return {
@@ -68,8 +83,7 @@ export function withRules(options: SimulationOptions): SimulationOptions {
     // Decisions are kept from the last state that was written: in longer runs there would be more than are expected.
     disk: { ...disk, flushMeanMs: Math.min(disk.flushMeanMs, 500) },
     safetyMs: Math.max(options.safetyMs, 3 * HOLD_MS),
-    // No request goes to all where parties have rules.
-    workload: { ...workload, broadcasters: 0, nests: true, weights: { ...workload.weights, compact: 0 } },
+    workload: { ...workload, triesRules: true },
     rules: true,
   };
 }
@@ -85,7 +99,13 @@ export function voteForRules(
   intervalMs = VOTE_INTERVAL_MS,
 ): void {
   const { seed, safetyMs } = options;
-  const { text } = scheduler.nowMs > safetyMs / 3 && new Prng(seed).chance(0.5) ? SECOND : FIRST;
+  const prng = new Prng(seed);
+  const { text } = prng.chance(0.5) && scheduler.nowMs > safetyMs / 3 ? SECOND : FIRST;
+  const fromMs = prng.chance(LATE_SHARE) ? Math.floor(safetyMs / 4) : 0;
+  if (scheduler.nowMs < fromMs) {
+    scheduler.at(fromMs, () => voteForRules(hosts, scheduler, options));
+    return;
+  }
   for (const host of hosts.filter(({ running }) => running)) {
     vote(host, host.member, text);
     vote(host, (host.member + 1) % hosts.length, `# by ${host.member}`);

@@ -3,16 +3,23 @@ import { fromByteString } from "../../src/base/bytes.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import { type Compare, CompareResult, CompareTarget, type PutRequest } from "../../src/store/types.ts";
 import { LEASED_PREFIX } from "./checkers/exactly-once.ts";
+import { refusalOf } from "./checkers/refusals.ts";
 import { byzantineMark } from "./checkers/validity.ts";
 import type { ClientRecord, ClientRequest } from "./history.ts";
+import { drawObject } from "./objects.ts";
 import { REQUEST_KINDS, type RequestKind, type WorkloadOptions } from "./options.ts";
+import { isForObjects } from "./parties.ts";
 import { plainRange } from "./store-view.ts";
 
 /** Leases that one client tends at a time. */
 const LEASES_MAX = 4;
+/** Part of the requests that are about a lease of another member, once there are rules. */
+const FOREIGN_SHARE = 0.06;
 
 export class Workload {
   readonly #client: number;
+  readonly #member: number;
+  readonly #records: readonly ClientRecord[];
   readonly #prng: Prng;
   readonly #options: WorkloadOptions;
   readonly #mark: string;
@@ -24,8 +31,20 @@ export class Workload {
   #revision = 1;
   #counter = 0;
 
-  /** @param trusted false for a client of a Byzantine member: its values carry that member's mark */
-  constructor(client: number, member: number, trusted: boolean, prng: Prng, options: WorkloadOptions) {
+  /**
+   * @param trusted false for a client of a Byzantine member: its values carry that member's mark
+   * @param records of all clients, from which it learns of their leases
+   */
+  constructor(
+    client: number,
+    member: number,
+    trusted: boolean,
+    prng: Prng,
+    options: WorkloadOptions,
+    records: readonly ClientRecord[] = [],
+  ) {
+    this.#member = member;
+    this.#records = records;
     this.#client = client;
     this.#prng = prng;
     this.#options = options;
@@ -37,6 +56,14 @@ export class Workload {
   }
 
   next(): ClientRequest {
+    const foreign =
+      this.#options.triesRules && this.#prng.chance(FOREIGN_SHARE) ? this.#foreignLease() : undefined;
+    if (foreign !== undefined) {
+      return this.#useLease(
+        this.#prng.pick(["leasedPut", "leaseKeepAlive", "leaseRevoke"] as const),
+        foreign,
+      );
+    }
     let at = this.#prng.below(this.#weightTotal);
     for (const kind of this.#kinds) {
       at -= this.#options.weights[kind];
@@ -95,10 +122,25 @@ export class Workload {
       const ttlSeconds = prng.between(1, this.#options.leaseTtlSecondsMax);
       return { type: "write", operation: { type: "leaseGrant", id, ttlSeconds } };
     }
-    const id = prng.pick(this.#leases);
+    return this.#useLease(kind, prng.pick(this.#leases));
+  }
+
+  /** One of the newest leases of other members. None until somebody was denied something: agreed-leases.ts counts on that. */
+  #foreignLease(): bigint | undefined {
+    const told = this.#records.filter(({ trusted }) => trusted);
+    if (!told.some((record) => refusalOf(record) === "permissionDenied")) return undefined;
+    const ids = told.flatMap(({ member, outcome }) =>
+      member !== this.#member && outcome?.type === "written" && outcome.result.type === "leaseGrant"
+        ? [outcome.result.id]
+        : [],
+    );
+    return ids.length === 0 ? undefined : this.#prng.pick(ids.slice(-LEASES_MAX));
+  }
+
+  #useLease(kind: "leasedPut" | "leaseKeepAlive" | "leaseRevoke", id: bigint): ClientRequest {
     if (kind === "leasedPut") {
       // Two keys a lease and client, so that keys move from lease to lease.
-      const key = `${LEASED_PREFIX}${this.#client}/${prng.below(2 * LEASES_MAX)}`;
+      const key = `${LEASED_PREFIX}${this.#client}/${this.#prng.below(2 * LEASES_MAX)}`;
       return { type: "write", operation: { type: "put", put: this.#putRequest(key, id) } };
     }
     if (kind === "leaseRevoke") this.#leases = this.#leases.filter((lease) => lease !== id);
@@ -112,7 +154,9 @@ export class Workload {
   #putRequest(key: string, lease: bigint): PutRequest {
     const tag = `${this.#mark}c${this.#client}.${++this.#counter}|`;
     const padding = ".".repeat(this.#prng.below(Math.max(1, this.#options.valueSizeBytesMax - tag.length)));
-    const value = fromByteString(tag + padding);
+    // What a liar puts begins with its mark, and so is never an object.
+    const isObject = this.#options.triesRules && this.#mark === "" && isForObjects(key);
+    const value = fromByteString(isObject ? drawObject(this.#prng, tag, key) : tag + padding);
     return { key, value, lease, prevKv: this.#prng.chance(0.3), ignoreValue: false, ignoreLease: false };
   }
 
@@ -130,7 +174,7 @@ export class Workload {
     const put = { type: "put", put: this.#putRequest(key, 0n) } as const;
     const range = { type: "range", range: plainRange(key, "") } as const;
     const nested = { type: "txn", txn: { compare: [], success: [put], failure: [] } } as const;
-    const success = [this.#options.nests && this.#counter % 2 === 0 ? nested : put];
+    const success = [this.#options.triesRules && this.#counter % 2 === 0 ? nested : put];
     return {
       type: "write",
       operation: { type: "txn", txn: { compare: [compare], success, failure: [range] } },

@@ -21,10 +21,14 @@ export interface AuthoredRun {
   revisionsOf(cid: number): readonly [number, number] | undefined;
 }
 
-/** Reports each change that is put down to another member or time. */
+/**
+ * Reports each change that is put down to another member or time.
+ * @param fromRevision before it requests to all may have been done, which are not read off the wire: only times are judged there
+ */
 export function checkAuthors(
   run: AuthoredRun,
   masterOf: (author: number) => string | undefined,
+  fromRevision: number,
   report: Report,
 ): void {
   for (let cid = 1; cid <= run.lastCid; cid++) {
@@ -35,6 +39,7 @@ export function checkAuthors(
         const wrong = (what: string) =>
           report({ checker: "authors", message: `instance ${cid}, ${describeEvent(event)}: ${what}` });
         if (event.timeMs !== batch.timestampMs) wrong(`at ${event.timeMs}, not at ${batch.timestampMs}`);
+        if (revision < fromRevision) continue;
         const author = masterOf(event.author);
         // The end of a lease is by nobody: agreed-leases.ts judges it.
         if (AGREED.test(event.key) || (author === undefined && event.type === "delete")) continue;

@@ -6,6 +6,7 @@
 import type { ClientRecord, Report } from "../history.ts";
 import type { Change } from "./changes.ts";
 import { LEASED_PREFIX } from "./exactly-once.ts";
+import { refusalOf } from "./refusals.ts";
 
 export interface LeaseRules {
   /** Largest distance between a believed batch timestamp and true time: it counts at the grant and at the end. */
@@ -78,7 +79,7 @@ function collectLeases(records: readonly ClientRecord[]): Map<bigint, LeaseHisto
     if (record.request.type !== "write") continue;
     const { operation } = record.request;
     const result = record.trusted && record.outcome?.type === "written" ? record.outcome.result : undefined;
-    if (operation.type === "leaseRevoke") {
+    if (operation.type === "leaseRevoke" && refusalOf(record) !== "permissionDenied") {
       const lease = of(operation.id);
       lease.revokedMs = Math.min(lease.revokedMs, record.invokedMs);
     }

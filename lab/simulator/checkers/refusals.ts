@@ -26,13 +26,15 @@ export function refusalOf({ outcome }: ClientRecord): string | undefined {
   return outcome?.type === "written" && outcome.result.type === "error" ? outcome.result.error : undefined;
 }
 
-function compactedAt({ request }: ClientRecord): number | undefined {
+/** The revision up to which it asks for a compaction, if it does. */
+export function compactedAt({ request }: ClientRecord): number | undefined {
   return request.type === "write" && request.operation.type === "compact"
     ? request.operation.revision
     : undefined;
 }
 
-function mayHaveCompacted(record: ClientRecord): boolean {
+/** Whether it asks for a compaction, and was not told that there is none. */
+export function mayHaveCompacted(record: ClientRecord): boolean {
   return (
     compactedAt(record) !== undefined &&
     record.outcome?.type !== "notTaken" &&
