@@ -30,6 +30,8 @@ export interface Focus {
   /** Behaviours of the Byzantine member; empty: none is Byzantine. */
   readonly behaviours: readonly BehaviourName[];
   readonly ambushes: readonly AmbushKind[];
+  /** The size of the cluster, where 4 are too few. */
+  readonly members?: number;
   /** More leases, tighter clocks. */
   readonly leases?: boolean;
   /** More crashes, of all members at once too. */
@@ -582,6 +584,38 @@ return readRange(this.#space, request);`,
       },
     ],
     focus: { behaviours: NONE, ambushes: [], views: true, crashes: true },
+  },
+  {
+    name: "announcedAnything",
+    rule: "an announcement of members that make no cluster is refused, and ends nobody (L107)",
+    patches: [
+      {
+        file: "src/replica/announcements.ts",
+        find: "if (error instanceof MembershipError) throw new DecodeError(error.message);",
+        replace: "",
+      },
+    ],
+    focus: { behaviours: ["falseAnnouncements"], ambushes: [], views: true },
+  },
+  {
+    name: "unorderedViewBelieved",
+    rule: "a view that may never have been ordered has as many liars as the one before (L111)",
+    patches: [
+      {
+        file: "src/replica/announcements.ts",
+        find: "count > announced.liarsMax",
+        replace: "count > membership.f",
+      },
+    ],
+    focus: { behaviours: ["unorderedViews"], ambushes: [], views: true, members: 7 },
+  },
+  {
+    name: "reminderBelieved",
+    rule: "only its own signature tells a member that it has forgotten something",
+    patches: [
+      { file: "src/consensus/reminder.ts", find: "if (!isOwn(core, message)) {", replace: "if (false) {" },
+    ],
+    focus: { behaviours: ["falseReminders"], ambushes: [] },
   },
   {
     name: "shutOutExecuted",

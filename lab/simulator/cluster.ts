@@ -12,6 +12,7 @@ import { Broadcaster } from "./broadcaster.ts";
 import { ByzantineMind } from "./byzantine/behaviour.ts";
 import { BentReplica } from "./byzantine/bent-replica.ts";
 import { ByzantineReplica } from "./byzantine/byzantine-replica.ts";
+import { lyingAboutViews } from "./byzantine/view-liar.ts";
 import { type Guilty, Judge } from "./checkers/judge.ts";
 import { byzantineMark } from "./checkers/validity.ts";
 import { type Position, Witness } from "./checkers/witness.ts";
@@ -38,6 +39,8 @@ const NO_DISK: DiskOptions = { syncMinMs: 0, syncMeanMs: 0, stallChance: 0, stal
 /** Nobody signs as the operator here. */
 const NO_OPERATOR = new Uint8Array(32).fill(255);
 
+type Liar = Extract<FaultyMember, { kind: "byzantine" }>;
+
 /** Wraps what arrives, so that the run can be told from another one. */
 export type DeliveryWatch = (to: MemberIndex, from: MemberIndex, bytes: Uint8Array) => void;
 
@@ -57,6 +60,7 @@ export class Cluster {
   readonly byzantine: ReadonlySet<MemberIndex>;
   /** How often each behaviour of a Byzantine member did something. */
   readonly acted = new Map<string, number>();
+  readonly #count = (name: string) => this.acted.set(name, (this.acted.get(name) ?? 0) + 1);
   /** Where members change. */
   readonly operator: Operator | undefined;
   readonly #successions = new Map<MemberIndex, Succession>();
@@ -280,8 +284,8 @@ export class Cluster {
   ): SimulatedReplica {
     const faulty = this.#options.faulty.find((f) => f.member === member);
     if (this.operator !== undefined) {
-      const bent = faulty?.kind === "byzantine" ? this.#bent(faulty) : undefined;
-      return this.#makeSuccession(member, bent, engine, recovery, incarnation);
+      const liar = faulty?.kind === "byzantine" ? faulty : undefined;
+      return this.#makeSuccession(member, liar, engine, recovery, incarnation);
     }
     if (faulty?.kind === "byzantine")
       return this.#makeByzantine(member, faulty, engine, recovery, incarnation);
@@ -308,7 +312,7 @@ export class Cluster {
   /** A member in a cluster whose members change. */
   #makeSuccession(
     member: MemberIndex,
-    makeReplica: SuccessionConfig["makeReplica"],
+    liar: Liar | undefined,
     engine: MemoryEngine,
     recovery: LogRecovery,
     incarnation: number,
@@ -316,7 +320,7 @@ export class Cluster {
     const succession = new Succession({
       genesis: this.membership,
       told: this.operator?.told.get(member),
-      makeReplica,
+      makeReplica: liar && this.#bent(liar),
       self: member,
       signer: this.#signers[member]!,
       verifier: this.#verifier,
@@ -329,7 +333,7 @@ export class Cluster {
     });
     this.#successions.set(member, succession);
     return {
-      step: (input, now, out) => succession.step(input, now, out),
+      step: liar ? this.#lyingStep(succession, liar) : (input, now, out) => succession.step(input, now, out),
       store: succession.store,
       inspection: { ask: () => succession.replica.inspection.ask() },
       get lastExecuted() {
@@ -341,9 +345,16 @@ export class Cluster {
     };
   }
 
+  #lyingStep(succession: Succession, liar: Liar): SimulatedReplica["step"] {
+    const keys = [...this.byzantine].map((member) => this.#signers[member]!);
+    const view = () => succession.membership;
+    const mind = { prng: this.#prng.fork(), view, keys, signed: this.operator!.everSigned };
+    return lyingAboutViews(succession.step.bind(succession), liar, mind, this.#count);
+  }
+
   /** Lies in each view anew, below what tells one view from another. */
-  #bent({ behaviours, zeal }: Extract<FaultyMember, { kind: "byzantine" }>): SuccessionConfig["makeReplica"] {
-    const { byzantine, acted } = this;
+  #bent({ behaviours, zeal }: Liar): SuccessionConfig["makeReplica"] {
+    const { byzantine } = this;
     const [signers, hasher] = [this.#signers, this.#hasher];
     const prng = this.#prng.fork();
     return (config) => {
@@ -351,14 +362,13 @@ export class Cluster {
       const places = [...byzantine].map((other) => [membership.placeOf(other), signers[other]!] as const);
       const accomplices = new Map(places.filter(([place]) => place >= 0));
       const mind = new ByzantineMind(self, membership, accomplices, hasher, prng, zeal);
-      const count = (name: string) => acted.set(name, (acted.get(name) ?? 0) + 1);
-      return new BentReplica(config, (face) => new ByzantineReplica(mind, behaviours, [face], count));
+      return new BentReplica(config, (face) => new ByzantineReplica(mind, behaviours, [face], this.#count));
     };
   }
 
   #makeByzantine(
     member: MemberIndex,
-    { behaviours, zeal }: Extract<FaultyMember, { kind: "byzantine" }>,
+    { behaviours, zeal }: Liar,
     engine: MemoryEngine,
     recovery: LogRecovery,
     incarnation: number,
@@ -371,10 +381,9 @@ export class Cluster {
       const forgotten: LogRecovery = { records: [], nextSequence: 1, state: "fresh" };
       faces.push(this.#makeReal(member, new MemoryEngine(), forgotten, incarnation));
     }
-    const acted = (name: string) => this.acted.set(name, (this.acted.get(name) ?? 0) + 1);
     const { pace } = this.#options;
     const isCalm = pace && (() => this.scheduler.nowMs < pace.attackFromMs);
     const together = { plan: this.ring, twins: this.twins, isCalm };
-    return new ByzantineReplica(mind, behaviours, faces, acted, together);
+    return new ByzantineReplica(mind, behaviours, faces, this.#count, together);
   }
 }

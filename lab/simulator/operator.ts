@@ -51,9 +51,11 @@ export class Operator {
   /** Changes that were signed, by the digest of the view that each makes. */
   readonly #signed = new Map<string, SignedChange>();
   /** The same of those that nobody may take. */
-  readonly #forged = new Set<string>();
+  readonly #void = new Set<string>();
   /** What new members were given to begin with. */
   readonly told = new Map<MemberIndex, SignedChange>();
+  /** All that was signed, rightly or not, ordered or not: liars get to know it. */
+  readonly everSigned: SignedChange[] = [];
   #isOver = false;
 
   constructor(parts: OperatorParts) {
@@ -73,7 +75,7 @@ export class Operator {
   #look(): void {
     const { scheduler, newest } = this.#parts;
     const view = newest();
-    assert(!this.#forged.has(toHex(view.digest)), "no view is made with keys that are in force no more");
+    assert(!this.#void.has(toHex(view.digest)), "no view is made with past keys, or without being ordered");
     const signed = this.#signed.get(toHex(view.digest));
     if (signed !== undefined) this.#startNew(view, signed);
     scheduler.after(LOOK_INTERVAL_MS, () => this.#look());
@@ -108,6 +110,10 @@ export class Operator {
     const mayRemove = members.length > MIN_MEMBERS;
     // One at a time: who came last must have its state.
     if ([...this.told.keys()].some((member) => members.includes(member) && !hosts[member]!.serving)) return;
+    if (mayRemove && prng.chance(0.2)) {
+      this.#draft(view, members.toSpliced(prng.below(members.length), 1));
+      return;
+    }
     if (prng.chance(0.3)) {
       this.#order(this.#sign(view, members, this.#drawOperators()), members);
       return;
@@ -128,9 +134,15 @@ export class Operator {
     const gone = removes || replaces ? prng.pick(members) : -1;
     const staying = members.filter((member) => member !== gone);
     const n = staying.length + (removes ? 0 : 1);
+    const coming = removes ? staying : [...staying, next];
     // Fewer members bear fewer that are faulty.
-    if (staying.filter((member) => faulty.has(member)).length > faultsTolerated(n)) return;
-    this.#order(this.#sign(view, removes ? staying : [...staying, next]), members);
+    if (staying.filter((member) => faulty.has(member)).length > faultsTolerated(n)) this.#draft(view, coming);
+    else this.#order(this.#sign(view, coming), members);
+  }
+
+  /** A change that is signed, and thought better of. Liars only show it: they could have it ordered, as anybody can. */
+  #draft(view: Membership, members: readonly MemberIndex[]): void {
+    this.#sign(view, members, undefined, undefined, true);
   }
 
   #order(signed: SignedChange, members: readonly MemberIndex[]): void {
@@ -169,6 +181,7 @@ export class Operator {
     members: readonly MemberIndex[],
     operators: Operators = this.#operatorsOf(view),
     learners: readonly MemberIndex[] = view.learners,
+    isDraft = false,
   ): SignedChange {
     const { clusterId, viewId, digest: previous } = view;
     const next = {
@@ -200,9 +213,11 @@ export class Operator {
     );
     const digest = toHex(membershipOf(next, this.#hasher).digest);
     // The same change may have been signed rightly before.
-    if (!isForged) this.#forged.delete(digest);
-    else if (!this.#signed.has(digest)) this.#forged.add(digest);
-    if (!isForged) this.#signed.set(digest, signed);
+    if (!isForged && !isDraft) {
+      this.#void.delete(digest);
+      this.#signed.set(digest, signed);
+    } else if (!this.#signed.has(digest)) this.#void.add(digest);
+    this.everSigned.push(signed);
     return signed;
   }
 

@@ -217,7 +217,7 @@ function drawSafetyMs(prng: Prng, focus: Focus | undefined, transfer: boolean): 
 
 function drawSize(prng: Prng, focus: Focus | undefined): number {
   const n = prng.below(1000);
-  if (focus !== undefined || n < 800) return 4;
+  if (focus !== undefined || n < 800) return focus?.members ?? 4;
   return n < 870 ? 5 : n < 920 ? 6 : n < 985 ? 7 : 10;
 }
 

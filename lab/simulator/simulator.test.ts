@@ -5,7 +5,7 @@ import { MUTANTS } from "../mutants/catalogue.ts";
 import { BEHAVIOURS, makeBehaviour } from "./byzantine/catalogue.ts";
 import { type OptionLimits, optionsOfSeed } from "./options.ts";
 import { Simulation } from "./simulation.ts";
-import { runTask } from "./work.ts";
+import { optionsOf, runTask } from "./work.ts";
 
 const ORDINARY: OptionLimits = { byzantine: "mixed", mutant: "" };
 const SEEDS = 20;
@@ -25,9 +25,13 @@ test(`${SEEDS} seeds, half of them with f Byzantine members, break no rule`, asy
   assert.ok(decided > 10 * SEEDS, `${decided} instances decided`);
 });
 
-test("a member that hears one other has checkpoints become stable, though a newer one comes before each answer", async () => {
+test("a member that hears one other has checkpoints become stable, though a newer one comes before each answer", () => {
   const limits: OptionLimits = { byzantine: "on", mutant: "", rules: true };
-  assert.deepEqual((await runTask({ seed: 5_044_698, limits, twice: false })).violations, []);
+  // The liar that this seed had when it found that.
+  const behaviours = ["silentHelp", "forgedCertificates", "badSignature"] as const;
+  const faulty = [{ member: 2, kind: "byzantine", behaviours, zeal: 1 }] as const;
+  const options = { ...optionsOf({ seed: 5_044_698, limits }), faulty };
+  assert.deepEqual(new Simulation(options).run().violations, []);
 });
 
 test("one seed is always the same run, and another seed another one", () => {
@@ -86,6 +90,6 @@ test("at most f members are faulty in any seed, and every second seed has f liar
 test("what a mutant's seeds look for exists", () => {
   for (const { name, focus } of MUTANTS) {
     for (const behaviour of focus.behaviours) assert.ok(makeBehaviour(behaviour), `${name}: ${behaviour}`);
-    assert.equal(optionsOfSeed(1, { byzantine: "mixed", mutant: name }).n, 4);
+    assert.equal(optionsOfSeed(1, { byzantine: "mixed", mutant: name }).n, focus.members ?? 4);
   }
 });

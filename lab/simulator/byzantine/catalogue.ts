@@ -13,6 +13,7 @@ import {
 } from "./conspiracy.ts";
 import { farFence, unstableCheckpoints } from "./false-positions.ts";
 import { fieldChanges, usedUpCounters } from "./field-changes.ts";
+import { falseReminders, falseShown } from "./hearsay.ts";
 import {
   borrowedClaim,
   falseCertificate,
@@ -36,9 +37,11 @@ import {
   wrongSync,
   wrongTimestamp,
 } from "./proposing.ts";
+import { askFirst, idleQuestions } from "./questions.ts";
 import { hiddenBundles, oversizedBundle, oversizedValue } from "./sizes.ts";
 import { slander } from "./slander.ts";
 import { falseChunks, falseDecisionClaim, forgedCheckpoint, shortCertificate } from "./state-lies.ts";
+import { isOfViews, type ViewBehaviourName } from "./view-lies.ts";
 import {
   badSignature,
   doubleVote,
@@ -106,6 +109,10 @@ const MAKERS = {
   mixedOffers,
   fieldChanges,
   usedUpCounters,
+  falseReminders,
+  falseShown,
+  askFirst,
+  idleQuestions,
   /** Sends bytes that are no messages; done by the wrapper, for it needs no message. */
   garbage: (): Behaviour => ({}),
   /** Two real replicas with one key, each in touch with some of the members; done by the wrapper. */
@@ -113,17 +120,18 @@ const MAKERS = {
 } satisfies Record<string, () => Behaviour>;
 
 /** Beside those, what only a trial asks for: seeds draw `wrongSync`, which does the same among other things. */
-const ALL = { ...MAKERS, secondSync };
+export const ALL_MAKERS = { ...MAKERS, secondSync };
 
-export type BehaviourName = keyof typeof ALL;
+export type BehaviourName = keyof typeof ALL_MAKERS | ViewBehaviourName;
 
 /** Those that seeds draw. */
 export const BEHAVIOURS = Object.keys(MAKERS) as readonly BehaviourName[];
 
-/** All that there are. */
-export const BEHAVIOUR_NAMES = Object.keys(ALL) as readonly BehaviourName[];
+/** All that need no change of members. */
+export const BEHAVIOUR_NAMES = Object.keys(ALL_MAKERS) as readonly BehaviourName[];
 
 /** A fresh instance of the behaviour: it may remember things. */
 export function makeBehaviour(name: BehaviourName): Behaviour {
-  return ALL[name]();
+  // Those are told above the replica (view-liar.ts).
+  return isOfViews(name) ? {} : ALL_MAKERS[name]();
 }
