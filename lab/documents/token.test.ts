@@ -5,7 +5,13 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { test } from "node:test";
+import { readOperatorKey } from "../../src/cli/operator-key.ts";
+import { signMembers } from "../../src/cli/signing.ts";
 import { KMMR } from "../../src/cli/testing/demo.ts";
+import { formatChange, parseChange } from "../../src/node/change-file.ts";
+import { formatGenesis, parseGenesis } from "../../src/node/genesis.ts";
+import { TokenSigner } from "../../src/node/token-key.ts";
+import { followViews } from "../../src/node/view-chain.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
 import { commandsOf } from "./commands.ts";
 
@@ -52,11 +58,24 @@ function printedIn(document: string): string[] {
     .filter((command) => command.includes("pkcs11-tool "));
 }
 
-test("an operator's key is made in a token, and signs", { skip }, async () => {
+test("an operator's key is made in a token, and signs a change of ten masters", { skip }, async () => {
   const { file, run } = newToken();
   for (const command of printedIn("configuration.md")) await run(command);
   // It is written only after a signature was good.
-  assert.ok(existsSync(file("token.json")));
+  const publicKey = new TokenSigner(readFileSync(file("token.json"), "utf8")).publicKey;
+  await run("kmmr init --masters a,b,c,d,e,f,g,h,i,j --out cluster");
+  const made = parseGenesis(readFileSync(file("cluster/operator/genesis.json"), "utf8"));
+  // Both have to sign: the first one has handed the file on.
+  const first = readOperatorKey("", file("cluster/operator/operator.key"));
+  const genesis = { ...made, operators: { needed: 2, publicKeys: [first.publicKey, publicKey] } };
+  writeFileSync(file("cluster/operator/genesis.json"), formatGenesis(genesis));
+  const current = followViews(genesis, []);
+  const begun = signMembers(first, genesis, current, current.members.slice(1));
+  assert.ok(begun.change.length > 1024, "pkcs11-tool hands no more to a token in one piece");
+  writeFileSync(file("members.change"), formatChange(begun, "", []));
+  await run("kmmr party sign members.change --operator-key token.json");
+  const { signed } = parseChange(readFileSync(file("members.change"), "utf8"), genesis);
+  assert.equal(followViews(genesis, [signed]).members.length, 9);
 });
 
 test("the authority of certificates moves into a token", { skip }, async () => {

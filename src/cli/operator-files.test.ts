@@ -59,7 +59,6 @@ test("a key in a token signs by a command, and one that signs with another key i
   assert.ok(new NodeVerifier().verify(publicKey, statement, key.sign(statement)));
   const byFiles = (command: string) => tokenKey(formatTokenKey(publicKey, command));
   assert.deepEqual(byFiles(`${signWith} < {in} > {out}`).sign(statement), key.sign(statement));
-  assert.throws(() => byFiles("false pkcs11-tool {in}").sign(Buffer.alloc(1025)), /1024 at most/);
   const other = await run(["token", "other.json", "--public-key", "ab".repeat(32), "--sign-with", signWith]);
   assert.match(other.stderr, /has signed with another key than the one in the file/);
   const broken = await run(["token", "other.json", "--public-key", digits, "--sign-with", "exit 7"]);

@@ -1,12 +1,14 @@
 /** The keys that operators sign with: a file, one under a passphrase, or one that says how a hardware token signs. */
 import type { Signer } from "../base/crypto.ts";
-import { KeyError, NodeSigner } from "../node/crypto.ts";
+import { KeyError, NodeHasher, NodeSigner } from "../node/crypto.ts";
 import { isProtected, unprotectKey } from "../node/protected-key.ts";
 import { isTokenKey, TokenSigner } from "../node/token-key.ts";
+import { shortened } from "../replica/signed-change.ts";
 import { CommandError } from "./exit-code.ts";
 import { readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
 
+/** Signs changes. One in a token signs the digest of a long one, which `orShortened` takes for it. */
 export interface OperatorKey extends Signer {
   readonly publicKey: Uint8Array;
 }
@@ -29,9 +31,9 @@ export function readOperatorKey(option: string, file: string): OperatorKey {
 /** What signs by the text of a token's file. What goes wrong there ends the command with a message. */
 export function tokenKey(text: string): OperatorKey {
   const token = new TokenSigner(text);
-  const sign = (statement: Uint8Array) => {
+  const sign = (change: Uint8Array) => {
     try {
-      return token.sign(statement);
+      return token.sign(shortened(change, new NodeHasher()));
     } catch (error) {
       throw error instanceof KeyError ? new CommandError(error.message) : error;
     }

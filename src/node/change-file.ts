@@ -8,9 +8,9 @@ import { fromHex, toHex } from "../base/bytes.ts";
 import { readIf } from "../base/codec.ts";
 import { decodeExecutionChoice } from "../replica/execution-choice.ts";
 import { decodeSettingsChange } from "../replica/settings.ts";
-import { isApproved, isPartlyApproved, type SignedChange } from "../replica/signed-change.ts";
+import { isApproved, isPartlyApproved, orShortened, type SignedChange } from "../replica/signed-change.ts";
 import { decodeViewChange, type ViewChange } from "../replica/view-change.ts";
-import { NodeVerifier } from "./crypto.ts";
+import { NodeHasher, NodeVerifier } from "./crypto.ts";
 import { type Genesis, GenesisError } from "./genesis.ts";
 import { checkNextMembers } from "./next-members.ts";
 import { decodeRecovery } from "./recovery-order.ts";
@@ -82,7 +82,8 @@ export function parseChange(text: string, genesis: Genesis, isPartly = false): F
     checkNextMembers(firstMembers(genesis), current, nextView(current, filed.signed).members);
   if (isPartly) checkCluster(filed.signed.change, genesis);
   const signatories = signatoriesFor(current, filed.signed.change);
-  if ((isPartly ? isPartlyApproved : isApproved)(signatories, filed.signed, new NodeVerifier())) return filed;
+  const verifier = orShortened(new NodeVerifier(), new NodeHasher());
+  if ((isPartly ? isPartlyApproved : isApproved)(signatories, filed.signed, verifier)) return filed;
   throw new GenesisError(["the operators of the cluster have not signed this, or too few of them"]);
 }
 

@@ -65,7 +65,7 @@ export interface Genesis {
  * With these rules of execution (replica/cluster-state.ts) new clusters begin. Later ones wait for the word of every master, and a liar
  * must not keep away those by which it is convicted, a lost operator replaced, or a change of members made safe.
  */
-export const FIRST_RULES = 10;
+export const FIRST_RULES = 11;
 
 /** With less, a proposal that a busy machine has held up would be taken for one with a false time. */
 export const CLOCK_BOUND_MS = { min: 1_000, max: 60_000 } as const;

@@ -12,9 +12,6 @@ import { fromHex, toHex } from "../base/bytes.ts";
 import { SIGNATURE_SIZE_BYTES, type Signer } from "../base/crypto.ts";
 import { KeyError, NodeVerifier } from "./crypto.ts";
 
-/** More than that pkcs11-tool hands to the token in parts, which Ed25519 does not allow. */
-const TOOL_MAX_BYTES = 1024;
-
 const SCHEMA = z.strictObject({
   publicKey: z.string().regex(/^[0-9a-f]{64}$/, "this is no Ed25519 key of 64 hexadecimal digits"),
   /** For the shell. */
@@ -52,12 +49,8 @@ export function signByCommand(command: string, statement: Uint8Array): Uint8Arra
     ? runWithFiles(command, statement)
     : spawnSync("sh", ["-c", command], { input: statement, stdio: ["pipe", "pipe", "inherit"] });
   if (status !== 0) {
-    const hint =
-      statement.length > TOOL_MAX_BYTES && command.includes("pkcs11-tool")
-        ? `\nThese are ${statement.length} bytes, and pkcs11-tool 0.23 signs ${TOOL_MAX_BYTES} at most: name another program as signWith in the key's file, or use another key`
-        : "";
     const end = signal ?? `exit code ${status}`;
-    throw new KeyError(`the command that signs ended with ${end}: ${command}${hint}`);
+    throw new KeyError(`the command that signs ended with ${end}: ${command}`);
   }
   const signature = new Uint8Array(stdout);
   if (signature.length !== SIGNATURE_SIZE_BYTES) {

@@ -6,6 +6,7 @@ import { successorStatement } from "../consensus/statements.ts";
 import {
   isApproved,
   type Operators,
+  orShortened,
   type Signatories,
   type SignedChange,
   signatoriesOf,
@@ -98,7 +99,7 @@ function follow<Change extends SignedChange>(
   changes: readonly Change[],
   check: (before: Membership, next: Membership, signed: Change) => void,
 ): KnownView {
-  const verifier = new NodeVerifier();
+  const verifier = orShortened(new NodeVerifier(), new NodeHasher());
   return changes.reduce((current, signed) => {
     const next = nextView(current, signed);
     const { viewId } = next.membership;

@@ -3,7 +3,7 @@ import { equalBytes, toByteString } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { type Membership, MembershipError } from "../consensus/membership.ts";
 import type { MemberIndex, ReplicaConfig } from "./contract.ts";
-import { isApproved, type Operators, type SignedChange } from "./signed-change.ts";
+import { isApproved, type Operators, orShortened, type SignedChange } from "./signed-change.ts";
 import { decodeViewChange, type MemberCard, membershipOf, signatoriesOfView } from "./view-change.ts";
 
 /** Long enough to dial a master, and to ask it. */
@@ -113,7 +113,8 @@ export class Announcements {
 
   /** The last of these views, each of which the operators of the one before have signed. */
   #follow(changes: readonly SignedChange[], current: Membership, operators: Operators): Announced {
-    const { hasher, verifier } = this.#config;
+    const { hasher } = this.#config;
+    const verifier = orShortened(this.#config.verifier, hasher);
     let view = { membership: current, operators };
     let announced: Announced | undefined;
     for (const signed of changes) {

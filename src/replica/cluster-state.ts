@@ -40,7 +40,7 @@ import { type WitnessedChange, Witnesses } from "./witnesses.ts";
  * The newest rules of execution that this program knows. Whoever changes what an operation does, or which are refused,
  * adds one, and leaves what was before in place for `ClusterState.rules` below it: masters are upgraded one by one.
  */
-export const EXECUTION_RULES = 10;
+export const EXECUTION_RULES = 11;
 /** The first rules with users and roles. */
 const AUTH_RULES = 2;
 /** The first rules by which a lease ends a moment after its time. */
@@ -55,6 +55,8 @@ export const DISSENT_RULES = 7;
 const EARLIER_STATEMENT_SIZE_BYTES: number = 128 << 10;
 /** The first rules by which a change of members waits until no liar is needed for it (view-readiness.ts). */
 const READY_RULES = 9;
+/** The first rules by which a signature over the digest of a long change counts (signed-change.ts). */
+export const SHORTENED_RULES = 11;
 
 /** Least agreed time between two checkpoints out of turn. */
 const CHECKPOINT_ASKED_MS = 10_000;
@@ -348,7 +350,7 @@ export class ClusterState {
     known: readonly number[] = this.#known,
   ): View | ClusterRefusal {
     const { views, membership } = this.#options;
-    const view = views.read(signed, this.#operators, rules >= RESCUE_RULES);
+    const view = views.read(signed, this.#operators, rules >= RESCUE_RULES, rules >= SHORTENED_RULES);
     if (typeof view === "string" || rules < READY_RULES) return view;
     return whyNotReady(membership, view.membership, known) ?? view;
   }

@@ -1,12 +1,12 @@
 /** The operators' keys are those that the view in force names, for all that they sign, and for who learns of it late. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RESCUE_RULES } from "./cluster-state.ts";
+import { RESCUE_RULES, SHORTENED_RULES } from "./cluster-state.ts";
 import { unwrap, wrapAnnouncement } from "./envelope.ts";
 import { encodeExecutionChoice } from "./execution-choice.ts";
 import { encodeSettingsChange } from "./settings.ts";
-import { type Operators, type SignedChange, soleOperator } from "./signed-change.ts";
-import { OPERATOR, OPERATOR_KEY, put, TestCluster } from "./testing/cluster.ts";
+import { type Operators, type SignedChange, shortened, soleOperator } from "./signed-change.ts";
+import { OPERATOR, OPERATOR_KEY, put, TestCluster, testHasher, testOperator } from "./testing/cluster.ts";
 import { operatorsOf, signWith, viewChange } from "./testing/operator.ts";
 import { decodeViewChange, encodeViewChange } from "./view-change.ts";
 
@@ -172,4 +172,34 @@ test("a master that holds back newer rules is named, and keeps no rescue from a 
   }
   assert.deepEqual(cluster.nodes[0]!.replica.cluster.holdingBack, ["m3"]);
   assert.equal(order(cluster, 0, "changeMembers", rescue(cluster, [0, 1, 2, 201, 202])), undefined);
+});
+
+test("a signature over the digest of a long change counts once all know that, and who was away follows", () => {
+  const cluster = new TestCluster(
+    4,
+    { certifyInstances: 4, checkpointInstances: 8 },
+    [],
+    FIRST,
+    SHORTENED_RULES - 1,
+  );
+  cluster.run(50);
+  const many = operatorsOf(1, [OPERATOR, ...Array.from({ length: 15 }, (_, i) => 201 + i)]);
+  const byToken = (operators: Operators, signs = operators) => {
+    const changeTo = (next: Operators) =>
+      viewChange(cluster.nodes[0]!.succession.membership, [0, 1, 2, 3], next);
+    const { change, signature } = signWith([OPERATOR], changeTo(operators), FIRST, operators);
+    assert.ok(change.length > 1024);
+    signature.set(testOperator.sign(shortened(changeTo(signs), testHasher)));
+    return order(cluster, 0, "changeMembers", { change, signature });
+  };
+  assert.equal(byToken(many), "badSignature", "as earlier versions say");
+  cluster.upgrade(SHORTENED_RULES);
+  assert.equal(byToken(many, { ...many, needed: 2 }), "badSignature");
+  cluster.kill(2);
+  cluster.run(3_000);
+  assert.equal(byToken(many), undefined);
+  cluster.run(70_000);
+  cluster.start(2, "lost");
+  cluster.run(5_000);
+  assert.deepEqual(cluster.nodes[2]!.replica.cluster.operators, many);
 });

@@ -4,8 +4,8 @@
  */
 
 import { equalBytes } from "../base/bytes.ts";
-import { DecodeError, type Reader, type Writer } from "../base/codec.ts";
-import { SIGNATURE_SIZE_BYTES, type Verifier } from "../base/crypto.ts";
+import { DecodeError, type Reader, Writer } from "../base/codec.ts";
+import { type Hasher, SIGNATURE_SIZE_BYTES, type Verifier } from "../base/crypto.ts";
 import { JOINT_SIGNATURE_MAX_BYTES, OPERATORS_MAX } from "../base/limits.ts";
 
 export interface Operators {
@@ -30,6 +30,25 @@ export interface Signatories {
 }
 
 const PUBLIC_KEY_SIZE_BYTES = 32;
+/** More than that pkcs11-tool hands to a token in parts, which Ed25519 does not allow. Only changes of views are longer. */
+const SHORT_CHANGE_MAX_BYTES = 1024;
+const LONG_CHANGE_DOMAIN = "kmmr/long-change/1";
+
+/** What a key in a token signs for a change: a short one itself, of a long one the digest. */
+export function shortened(change: Uint8Array, hasher: Hasher): Uint8Array {
+  if (change.length <= SHORT_CHANGE_MAX_BYTES) return change;
+  return new Writer(64).byteString(LONG_CHANGE_DOMAIN).raw(hasher.hash(change)).finish();
+}
+
+/** Takes signatures over a change, and those over what `shortened` makes of it. */
+export function orShortened(verifier: Verifier, hasher: Hasher): Verifier {
+  return {
+    verify: (publicKey, change, signature) =>
+      verifier.verify(publicKey, change, signature) ||
+      (change.length > SHORT_CHANGE_MAX_BYTES &&
+        verifier.verify(publicKey, shortened(change, hasher), signature)),
+  };
+}
 
 export function soleOperator(publicKey: Uint8Array): Operators {
   return { needed: 1, publicKeys: [publicKey] };

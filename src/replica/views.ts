@@ -11,7 +11,14 @@ import { type Member, type Membership, MembershipError, partyOf } from "../conse
 import type { Master } from "../store/parties.ts";
 import type { Store } from "../store/store.ts";
 import type { ClusterRefusal } from "./cluster-operation.ts";
-import { isApproved, type Operators, readSigned, type SignedChange, writeSigned } from "./signed-change.ts";
+import {
+  isApproved,
+  type Operators,
+  orShortened,
+  readSigned,
+  type SignedChange,
+  writeSigned,
+} from "./signed-change.ts";
 import {
   decodeViewChange,
   type MemberCard,
@@ -124,9 +131,16 @@ export class Views {
    * The next view that this makes, or why it makes none.
    * @param inForce whose word it is until then
    * @param knowsRescue whether all members know that kind of change: to earlier versions it is malformed
+   * @param knowsShortened the same of a signature over the digest, which is a bad one to them
    */
-  read(signed: SignedChange, inForce: Operators, knowsRescue: boolean): View | ClusterRefusal {
-    const { hasher, verifier } = this.#options;
+  read(
+    signed: SignedChange,
+    inForce: Operators,
+    knowsRescue: boolean,
+    knowsShortened: boolean,
+  ): View | ClusterRefusal {
+    const { hasher, verifier: plain } = this.#options;
+    const verifier = knowsShortened ? orShortened(plain, hasher) : plain;
     const { membership: current } = this.current;
     let change: ViewChange;
     let membership: Membership;
