@@ -3,9 +3,13 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
+import { parseEndpoint } from "../node/address.ts";
+import { loadConfig } from "../node/config.ts";
 import { writeDeployment } from "../node/deployment.ts";
 import { writeFirstStartMark } from "../node/first-start.ts";
 import { freePorts } from "./free-ports.ts";
@@ -94,4 +98,28 @@ test("a master sets V8's flags, without which large values have the whole heap c
     syncBuiltinESMExports();`;
   const { log } = await run([LARGE_HEAP, "--import", spy], [await newMaster(context)]);
   assert.match(log, /V8 is told --external-memory-accounted-in-global-limit/);
+});
+
+test("a master that stops keeps its client port to its end: gRPC would wait longer after each refusal", async (context) => {
+  const config = await newMaster(context);
+  const address = parseEndpoint(loadConfig(config).client.listen)!;
+  const open = async () => {
+    const socket = connect(address.port, address.host).on("error", () => {});
+    context.after(() => socket.destroy());
+    await once(socket, "connect");
+    return socket.resume();
+  };
+  const countRefusals = async (last: Socket) => {
+    let count = 0;
+    for (; !last.closed; await delay(50)) await open().catch(() => count++);
+    return count;
+  };
+  let refusals: Promise<number> | undefined;
+  const { end, log } = await run([LARGE_HEAP], [config], "SIGTERM", async () => {
+    // A connection that says nothing keeps it for a second.
+    refusals = countRefusals(await open());
+  });
+  // One may come just as the port changes hands.
+  assert.ok((await refusals!) <= 1, `${await refusals} were refused`);
+  assert.equal(end, 0, log);
 });

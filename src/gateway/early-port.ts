@@ -1,6 +1,7 @@
 /**
  * The client port, taken before a master has loaded its code and opened its state. Each time that gRPC is refused it waits longer until it
  * tries again, soon for many seconds. A connection that is merely not greeted yet is of use as soon as the master is.
+ * One that stops keeps the port in the same way to its end, so that gRPC's first and shortest pauses are not used up by then.
  */
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
@@ -24,6 +25,12 @@ export class EarlyPort {
       () => early,
       () => undefined,
     );
+  }
+
+  /** Frees the port, and ends those that wait. */
+  close(): void {
+    this.#server.close();
+    for (const socket of this.#waiting) socket.destroy();
   }
 
   /** Gives those that wait, and all that come, to a server that does not listen. Returns the one that does. */

@@ -4,7 +4,7 @@ import { toHex } from "../base/bytes.ts";
 import { Writer } from "../base/codec.ts";
 import { MasterPage } from "../console/master-page.ts";
 import { ensureToken } from "../console/token.ts";
-import type { EarlyPort } from "../gateway/early-port.ts";
+import { EarlyPort } from "../gateway/early-port.ts";
 import { Gateway } from "../gateway/gateway.ts";
 import type { SmallListener } from "../gateway/small-listener.ts";
 import { EXECUTION_RULES } from "../replica/cluster-state.ts";
@@ -367,13 +367,16 @@ export class Member {
     this.#tlsWatch.stop();
     await handOver(this.#succession, (input) => this.#loop.input(input));
     const patience = setTimeout(() => this.#backend.stop(), STOP_PATIENCE_MS);
-    await Promise.all([this.#gateway.close(), this.#metricsListener.close(), this.#page?.close()]);
+    const closed = Promise.all([this.#gateway.close(), this.#metricsListener.close(), this.#page?.close()]);
+    const { host, port } = parseEndpoint(this.#config.client.listen)!;
+    const [kept] = await Promise.all([EarlyPort.take(host, port), closed]);
     clearTimeout(patience);
     this.#backend.stop();
     this.#loop.stop();
     await this.#peerLinks.close();
     await this.#log.close();
     await this.#state.close(this.#succession.store.keepIndex());
+    kept?.close();
     this.#lock.release();
   }
 }
