@@ -1,6 +1,5 @@
 /** `kmmr backup`: a file with all that the cluster holds, which nobody has to believe: more than f masters have signed it. */
 import { closeSync, existsSync, openSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { constants, getPriority, setPriority } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { Command } from "commander";
 import { toHex } from "../base/bytes.ts";
@@ -14,6 +13,7 @@ import { syncDirectory } from "../storage/log-segment.ts";
 import { decodeMisc } from "../store/state-tree.ts";
 import { findRunningDemo } from "./demo-state.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
+import { takeLowestPriority } from "./lowest-priority.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { progressBar } from "./progress-bar.ts";
 import { askProvenViews } from "./proven-views.ts";
@@ -28,8 +28,6 @@ const INSTALLED_GENESIS = "/etc/kmmr/genesis.json";
 const DATED_NAME = /^kmmr-\d{8}T\d{6}Z\.backup$/;
 /** Nobody writes any more to one that was not changed for so long: its process was killed. */
 const BROKEN_OFF_MS = 60 * 60 * 1000;
-/** As `nice` does it. */
-const NICENESS = 10;
 
 interface BackupOptions extends TargetOptions {
   readonly genesis?: string;
@@ -102,7 +100,7 @@ async function backup(target: string, options: BackupOptions): Promise<void> {
   if (existsSync(file))
     throw new CommandError(`${file} is there already, and is not overwritten`, ExitCode.usage);
   // It mostly runs on a master's host, whose clients come first.
-  setPriority(Math.min(getPriority() + NICENESS, constants.priority.PRIORITY_LOW));
+  takeLowestPriority();
   const removed = keep === undefined ? [] : removeBrokenOff(target);
   const saved = await saveState(file, recipients, options);
   if (keep !== undefined) removed.push(...removeOld(target, keep, basename(file)));
@@ -282,7 +280,7 @@ export function backupCommand(): Command {
       "--rate-mib <number>",
       "read so much in a second at most, so that clients notice little",
       integerOption(1, 1e5),
-      4,
+      2,
     )
     .addOption(outputOption())
     .action(backup);

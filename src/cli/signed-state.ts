@@ -22,6 +22,8 @@ const SIGNED_WITHIN_MS = 300_000;
 const CALL_TIMEOUT_MS = 30_000;
 /** Parts that are asked for at a time. */
 const REQUESTS_AT_ONCE = 4;
+/** Small chunks are asked for together, up to this size: all writers wait while a master reads, hashes and sends an answer. */
+const TOGETHER_MAX_BYTES = 256 * 1024;
 /** Half of what a master keeps of chunks that it has read: with more it reads and hashes a whole chunk again for each of its parts. */
 const AT_ONCE_MAX_BYTES = 8 * 2 ** 20;
 /** The masters sign the time with the state. This machine's clock may be off by so much. */
@@ -270,14 +272,14 @@ function sizeOf(leaves: readonly Child[]): number {
   return leaves.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
 }
 
-/** Small ones in groups that fit into one answer. */
+/** Small ones in groups, each for one answer. */
 function together(leaves: readonly Child[]): Child[][] {
   const groups: Child[][] = [];
   let leftBytes = 0;
   for (const leaf of leaves) {
     if (groups.length === 0 || leaf.sizeBytes > leftBytes) {
       groups.push([]);
-      leftBytes = SIGNED_PARTS_SIZE_BYTES;
+      leftBytes = TOGETHER_MAX_BYTES;
     }
     groups.at(-1)!.push(leaf);
     leftBytes -= leaf.sizeBytes;

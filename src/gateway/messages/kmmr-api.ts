@@ -101,7 +101,7 @@ const change = messageType("Change", {
   sizeBytes: [6, "int64"],
 });
 
-/** What one answer has of a signed state: as much as is read and hashed in about a millisecond. */
+/** What one answer has of a signed state at most. To read, hash and send so much takes some milliseconds. */
 export const SIGNED_PARTS_SIZE_BYTES: number = 1 << 20;
 
 export const kmmrRpcs = {
