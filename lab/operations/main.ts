@@ -10,7 +10,7 @@ import { keepFolder, spawnBound, temporaryFolder } from "../clusters/processes.t
 import { missingForNetwork } from "../experiments/network.ts";
 import { buildClient } from "../robustness/build.ts";
 import { MISSED, timed } from "./figures.ts";
-import { firstPut, install, newestTag } from "./versions.ts";
+import { earlierVersion, firstPut, install } from "./versions.ts";
 
 const STEPS = ["start", "upgrade", "certificates", "replace", "backup"] as const;
 type Step = (typeof STEPS)[number];
@@ -48,9 +48,9 @@ async function run(steps: readonly Step[], options: Options): Promise<void> {
   const later = await timed("installed", async () => install(folder, options.to));
   let earlier = later;
   if (steps.includes("upgrade")) {
-    const from = options.from ?? newestTag();
+    const from = options.from ?? earlierVersion();
     console.log(
-      `the earlier version: ${from ?? "there is no tag and no --from, so THE SAME ONE is restarted"}`,
+      `the earlier version: ${from ?? "there is no history and no --from, so THE SAME ONE is restarted"}`,
     );
     if (from !== undefined) earlier = install(folder, from);
   }
@@ -69,7 +69,7 @@ await new Command("npm run operations --")
   .addArgument(new Argument("[steps...]").choices(STEPS).default(STEPS, "all"))
   .option(
     "--from <version>",
-    "the earlier one: a git ref, a packed file, or a folder that is ready to run (default: the newest tag)",
+    "the earlier one: a git ref, a packed file, or a folder that is ready to run (default: the newest tag, or the last commit with older rules)",
   )
   .option("--to <version>", "the later one, in the same way (default: these sources, packed and installed)")
   .option("--convert", "the earlier one has other formats: convert them, and do not go back")

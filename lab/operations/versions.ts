@@ -14,13 +14,18 @@ function run(cwd: string, program: string, ...parameters: readonly string[]): vo
   execFileSync(program, parameters, { cwd, stdio: "pipe" });
 }
 
-/** The last release before this commit; undefined where there is none, or no history. */
-export function newestTag(): string | undefined {
-  const { status, stdout } = spawnSync("git", ["describe", "--tags", "--abbrev=0", "HEAD^"], {
-    cwd: root,
-    encoding: "utf8",
-  });
-  return status === 0 ? stdout.trim() : undefined;
+/** What it prints; undefined where it fails, or finds nothing. */
+function askGit(...parameters: readonly string[]): string | undefined {
+  const { status, stdout } = spawnSync("git", parameters, { cwd: root, encoding: "utf8" });
+  return status === 0 && stdout.trim() !== "" ? stdout.trim() : undefined;
+}
+
+/** The last release before this commit; until there is one, the last commit with older rules of execution. Undefined without a history. */
+export function earlierVersion(): string | undefined {
+  return (
+    askGit("describe", "--tags", "--abbrev=0", "HEAD^") ??
+    askGit("log", "-1", "--format=%p", "-GEXECUTION_RULES =", "--", "src/replica/cluster-state.ts")
+  );
 }
 
 /** A new folder with the sources of a git ref, or with those that lie here. */

@@ -565,7 +565,7 @@ export class Core {
   /**
    * Whether this member may WRITE (and, as leader, PROPOSE) in the instance in progress: the regency is on
    * disk and synchronised, the decision before (or the own ACCEPT for it) is on disk, and the ballot is not
-   * one in which it may have voted unknowingly before a restart (design 4, rules a and b).
+   * one in which it may have voted unknowingly before a restart (docs/protocol.md, "What is on disk, and when").
    */
   get mayWrite(): boolean {
     if (this.installed.isSyncing || this.disk.durableSequence < this.promises.regencySequence) return false;

@@ -143,7 +143,7 @@ export function recover(
     core.pen.restoreStopData(regency, body);
   }
   if (log.state === "fresh") return;
-  // The ballots in which a WRITE or PROPOSE may be forgotten: neither is synced (design 4, rule b).
+  // The ballots in which a WRITE or PROPOSE may be forgotten: neither is synced (docs/protocol.md, "What is on disk, and when").
   let lastKnown = Math.max(core.lastDecided, content.state?.lastDecided ?? 0);
   for (const votes of [content.writes, content.accepts, content.decisions]) {
     for (const cid of votes.keys()) lastKnown = Math.max(lastKnown, cid);
