@@ -9,6 +9,7 @@ import { pathToFileURL } from "node:url";
 import { NodeHasher, NodeSigner, NodeVerifier } from "../../src/node/crypto.ts";
 import type { ReplicaOutput } from "../../src/replica/contract.ts";
 import { put } from "../../src/replica/testing/cluster.ts";
+import { op } from "../../src/store/test-kit.ts";
 import type { Operation, OperationResult } from "../../src/store/types.ts";
 import { SimulatedMasters } from "./simulated-masters.ts";
 
@@ -17,7 +18,7 @@ const KEYS = 2_000;
 const RULES = 100;
 /** Beyond this ratio of a put with them to one without, the command exits with 3. */
 const RULES_COST_MAX = 1.05;
-const VALUE = "v".repeat(256);
+const VALUE = new Uint8Array(256).fill(118);
 /** What things take in the simulated time, about as on one machine with a good disk. */
 const LINK_MS = 0.15;
 const DISK_MS = 0.6;
@@ -73,7 +74,7 @@ class AgreementRun {
     for (let self = 0; self < MASTERS; self++) {
       assert.notEqual(ask(self, put(`/kmmr/rules/m${self}`, text)), "error");
     }
-    assert.equal(ask(2, put("/registry/kind-1/any/name", VALUE)), "error", "rules are in force");
+    assert.equal(ask(2, put("/registry/kind-1/any/name", "")), "error", "rules are in force");
   }
 
   #counted<T>(kind: Kind, result: T): T {
@@ -91,7 +92,7 @@ class AgreementRun {
   #begin(): void {
     const number = this.#begun++;
     const key = `/registry/pods/namespace-${number % 20}/pod-${number % KEYS}`;
-    this.#masters.submit(number % MASTERS, put(key, VALUE), () => {
+    this.#masters.submit(number % MASTERS, op.put(key, VALUE), () => {
       this.#answered++;
       if (this.#begun < this.#wanted) this.#begin();
     });
@@ -100,13 +101,14 @@ class AgreementRun {
   /** Puts so many, and gives what each took. */
   measure(puts: number, clients: number): AgreementCost {
     for (const kind of KINDS) this.#counts[kind] = 0;
-    const before = process.threadCpuUsage();
+    // Nothing here waits. The thread's own time is counted in steps of 4 ms on some kernels, which is more than rules cost in a round.
+    const startedMs = performance.now();
     this.#wanted += puts;
     for (let client = 0; client < clients; client++) this.#begin();
     this.#masters.runUntil(() => this.#answered >= this.#wanted);
-    const { user, system } = process.threadCpuUsage(before);
+    const tookMs = performance.now() - startedMs;
     const each = Object.fromEntries(KINDS.map((kind) => [kind, this.#counts[kind] / puts]));
-    return { ...(each as Record<Kind, number>), cpuUs: (user + system) / puts };
+    return { ...(each as Record<Kind, number>), cpuUs: (1000 * tookMs) / puts };
   }
 }
 
@@ -125,7 +127,7 @@ export function measureAgreement(clients: number, puts: number, rounds: number, 
 function compareRules(clients: number, puts: number, rounds: number, rules: number) {
   const counts = [0, rules, rules, 0, 0, rules];
   const runs = counts.map((count) => new AgreementRun(count));
-  for (const run of runs) run.measure(puts, clients);
+  for (const run of runs) run.measure(KEYS, clients);
   const costs = Array.from({ length: rounds }, () => runs.map((run) => run.measure(puts, clients).cpuUs));
   const least = counts.map((_, run) => Math.min(...costs.map((cost) => cost[run]!)));
   const mean = (count: number) =>
@@ -140,8 +142,8 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? "").href) {
       ([name, value]) => `${name} ${value.toFixed(name === "cpuUs" ? 0 : 2)}`,
     );
     process.stdout.write(`each put of ${clients} at a time, all ${MASTERS} masters: ${figures.join(", ")}\n`);
-    const { without, withThem } = compareRules(clients, clients === 1 ? 400 : 1_000, 25, RULES);
-    process.stdout.write(`  with ${RULES} rules ${withThem.toFixed(0)} us, without ${without.toFixed(0)}\n`);
+    const { without, withThem } = compareRules(clients, clients === 1 ? 100 : 512, 80, RULES);
+    process.stdout.write(`  with ${RULES} rules ${withThem.toFixed(1)} us, without ${without.toFixed(1)}\n`);
     if (withThem > RULES_COST_MAX * without) process.exitCode = 3;
   }
 }

@@ -69,3 +69,20 @@ test("a master's process starts once more, with its heap's limit and the allocat
   assert.equal(run({ MALLOC_ARENA_MAX: "3", NODE_OPTIONS: "--max-old-space-size=900" }), "3 0");
   rmSync(dirname(file), { recursive: true });
 });
+
+test("ticks keep their shape over collections, without which V8 makes each one the slow way", () => {
+  const program = `
+    import { setV8Flags } from "./src/node/v8-flags.ts";
+    setV8Flags();
+    for (let i = 0; i < 3; i++) {
+      for (let k = 0; k < 20; k++) await new Promise(process.nextTick);
+      await new Promise(setImmediate);
+      for (let k = 0; k < 3; k++) gc();
+    }
+    new Function("f", "%DebugPrint(f)")(process.nextTick);`;
+  const flags = ["--expose-gc", "--allow-natives-syntax", "--input-type=module-typescript"];
+  const cwd = fileURLToPath(new URL("../..", import.meta.url));
+  const printed = execFileSync(process.execPath, [...flags, "-e", program], { cwd, encoding: "utf8" });
+  assert.match(printed, /DefineKeyedOwnPropertyInLiteral MONOMORPHIC/);
+  assert.doesNotMatch(printed, /DefineKeyedOwnPropertyInLiteral MEGAMORPHIC/);
+});

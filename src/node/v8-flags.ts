@@ -1,4 +1,5 @@
 /** What V8 does by itself is made for pages in a browser. These settings are for a master. */
+import { executionAsyncResource } from "node:async_hooks";
 import { totalmem } from "node:os";
 import { setFlagsFromString } from "node:v8";
 
@@ -16,11 +17,18 @@ const RUNTIME_FLAGS = [
 ] as const;
 
 /**
+ * One of the objects that `process.nextTick` makes. Once none is alive at a collection V8 forgets their shape, and from then on makes each of
+ * them the slow way: 600 ns instead of 100, several times for each message.
+ */
+const keptTicks: object[] = [];
+
+/**
  * Sets what can be set in a running process. To be called before the work begins. A V8 without one of these flags says
  * so on stderr ("Error: unrecognized flag ...") and goes on.
  */
 export function setV8Flags(): void {
   for (const flag of RUNTIME_FLAGS) setFlagsFromString(flag);
+  process.nextTick(() => keptTicks.push(executionAsyncResource()));
   // Node has these behind getters, which compiled code calls at each use: 1 % of a master's time.
   for (const name of ["Buffer", "performance", "process"] as const) {
     Object.defineProperty(globalThis, name, { value: globalThis[name], writable: true });

@@ -190,3 +190,25 @@ test("after the first pass each master reads its state at the rate that is set f
     assert.ok(Math.abs(rateMib / ratesMib[member]! - 1) < 0.2, `${rateMib} for ${ratesMib[member]}`);
   }
 });
+
+test("while requests come without a pause a pass takes four times as long, and ends", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 8, inspectionRateMib: 2 });
+  for (let i = 0; i < 32; i++) write(cluster, `k${i}`, "v".repeat(16 * 1024));
+  cluster.run(2_000);
+  const { inspection } = cluster.nodes[0]!.replica;
+  const passMs = (isLoaded: boolean) => {
+    const { passes } = inspection.report;
+    cluster.run(7_000);
+    let lastedMs = 0;
+    for (let i = 0; i < 2_000 && inspection.report.passes === passes; i++) {
+      if (isLoaded) cluster.fence(0);
+      cluster.run(5);
+      const { checkedBytes, totalBytes } = inspection.report;
+      if (checkedBytes < totalBytes) lastedMs += 5;
+    }
+    assert.equal(inspection.report.passes, passes + 1);
+    return lastedMs;
+  };
+  const ratio = passMs(true) / passMs(false);
+  assert.ok(ratio > 3 && ratio < 5, `${ratio}`);
+});

@@ -14,6 +14,8 @@ export const INSPECTION_RATE_MIB = 1.5;
 /** What was on the disk while nobody looked is read sooner than the rest, and what somebody waits for sooner still. */
 const FIRST_RATE_MIB = 16;
 const ASKED_RATE_MIB = 64;
+/** While requests come without a pause they have the thread first: so much of the set rate is left then. */
+const LOADED_SHARE = 1 / 4;
 /** A small state is not looked at without end. */
 const PAUSE_MS = 10_000;
 /**
@@ -29,6 +31,8 @@ export interface InspectionHost {
   readonly outputs: Outputs;
   /** What is looked at in a second when nobody waits for it; 0: nothing. A value counts for 1 KiB more than it has. */
   readonly rateMib: number;
+  /** Whether requests come without a pause. */
+  isLoaded(): boolean;
   /** Whether the state is whole as far as anybody knows, and not being replaced. */
   isSettled(): boolean;
   damaged(damage: Damage): void;
@@ -87,7 +91,9 @@ export class Inspection {
 
   get #rateMib(): number {
     if (this.#isAsked) return ASKED_RATE_MIB;
-    return this.#passes === 0 ? Math.max(FIRST_RATE_MIB, this.#host.rateMib) : this.#host.rateMib;
+    const { rateMib } = this.#host;
+    if (this.#passes === 0) return Math.max(FIRST_RATE_MIB, rateMib);
+    return this.#host.isLoaded() ? LOADED_SHARE * rateMib : rateMib;
   }
 
   /** Looks at some of it. */

@@ -261,6 +261,7 @@ export class Replica {
       store,
       outputs,
       rateMib: config.inspectionRateMib ?? INSPECTION_RATE_MIB,
+      isLoaded: () => this.#spareTime.isLoaded(core.monotonicMs),
       isSettled: () => this.#mayExecute(),
       damaged: (damage) => this.#divergence.damaged(damage),
     });
@@ -549,10 +550,9 @@ export class Replica {
   }
 
   #workInSpareTime(): void {
+    this.#spareTime.noteAsked(this.#core.timers.lastDecidedAtMs);
     if (!this.store.hasWork) return;
     const { monotonicMs } = this.#core;
-    const { lastDecidedAtMs } = this.#core.timers;
-    this.#spareTime.noteAsked(lastDecidedAtMs);
     // All writes wait for it then.
     const isUrgent = this.#core.awaitsFirstState;
     const slices = isUrgent ? URGENT_SLICES : this.#spareTime.take(monotonicMs);

@@ -2,6 +2,8 @@
 
 /** Whoever has asked or been answered so shortly before asks again soon. */
 const BUSY_MS = 100;
+/** With a request in each such time there is no pause to speak of. */
+const LOADED_MS = 10;
 /** A slice comes only so often then: each of the messages behind an answer may have to wait for one. */
 const BUSY_INTERVAL_MS = 8;
 /** Where it comes later than that it is larger, up to so many times. */
@@ -18,6 +20,10 @@ export class SpareTime {
 
   isBusy(nowMs: number): boolean {
     return nowMs - this.#askedAtMs < BUSY_MS;
+  }
+
+  isLoaded(nowMs: number): boolean {
+    return nowMs - this.#askedAtMs < LOADED_MS;
   }
 
   /** How many slices of such work may be done now: 0 where the last ones were just before. */

@@ -25,6 +25,8 @@ export class Authors {
   readonly #numbers = new Map<bigint, number>();
   /** By number. */
   readonly #authors: (Author | undefined)[] = [undefined];
+  /** Another one whenever a number may stand for another member than before. */
+  edition = 0;
 
   constructor(rows: Rows) {
     this.#rows = rows;
@@ -68,6 +70,7 @@ export class Authors {
   #add(author: Author): number {
     const number = this.#authors.length;
     this.#authors.push(author);
+    this.edition++;
     this.#numbers.set(author.memberId, number);
     return number;
   }
@@ -76,6 +79,7 @@ export class Authors {
   load(): void {
     this.#numbers.clear();
     this.#authors.length = 1;
+    this.edition++;
     // In the order of their rows, which is that in which they were added.
     for (const { number: row, value } of this.#rows.entries(RowTable.author, 0, Number.POSITIVE_INFINITY)) {
       const reader = new Reader(value);

@@ -11,7 +11,7 @@ import type { Authors } from "./authors.ts";
 import type { KeyEntry } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { Lease } from "./lease-book.ts";
-import { isNewlyAgreed, type Master, type Parties } from "./parties.ts";
+import { AuthorParties, isNewlyAgreed, type Master, type Parties } from "./parties.ts";
 import { LEASE_COST_BYTES, shareOf } from "./size-book.ts";
 import type { PutRequest } from "./types.ts";
 import {
@@ -53,6 +53,7 @@ export class Permits {
   isStricter = true;
   readonly #space: Keyspace;
   readonly #authors: Authors;
+  #known: AuthorParties | undefined;
   #rules: WriteRules | undefined;
   /** Documents on which the operation that is executed has a vote. */
   readonly #voted = new Set<string>();
@@ -137,10 +138,14 @@ export class Permits {
     counts?.set(owner, (counts.get(owner) ?? 0) + change);
   }
 
+  get #whose(): AuthorParties {
+    if (!this.#known?.isOf(this.parties, this.#authors)) this.#known = undefined;
+    return (this.#known ??= new AuthorParties(this.parties, this.#authors));
+  }
+
   /** The master that records and leases name by this number; undefined for nobody. */
   masterOf(author: number): Master | undefined {
-    const member = this.#authors.memberOf(author);
-    return member === undefined ? undefined : this.parties.masters.get(member);
+    return this.#whose.masterOf(author);
   }
 
   partyOf(author: number): string | undefined {
@@ -167,9 +172,9 @@ export class Permits {
 
   /** The same for a put, whose value the rule may judge, too: one that is kept unseen fits none. */
   mayPut({ key, value }: PutRequest): boolean {
-    if (!this.mayChange(key)) return false;
-    if (!this.#rules?.hasObjects || key.startsWith(OWN_PREFIX)) return true;
-    return fitsRule(this.#rules.ruleFor(key)!, key, value);
+    if (this.#rules === undefined || key.startsWith(OWN_PREFIX)) return this.mayChange(key);
+    const rule = this.#rules.ruleFor(key);
+    return rule !== undefined && this.#allows(rule, key) && fitsRule(rule, key, value);
   }
 
   /** The same for a deletion: all may clear away the votes of a party that has left, and who may claim, the claims of one that may no longer. */
@@ -309,23 +314,20 @@ export class Permits {
     const party = this.#party;
     if (!this.isStrict || party === undefined) return false;
     let bytes = this.#restoredBytes.get(party) ?? 0;
-    for (let author = 1; author <= this.#authors.count; author++) {
-      if (!this.#isOwn(author)) continue;
+    for (const author of this.#whose.authorsOf(party)) {
       bytes += this.#space.leases.countOf(author) * LEASE_COST_BYTES + (this.#voteBytes.get(author) ?? 0);
     }
-    return bytes >= quotaBytes * this.shareOf(party).part;
+    return bytes >= quotaBytes * this.#whose.partOf(party);
   }
 
   /** What a party's keys, leases and changes take, and the part of the quota that it may use: as many as it has votes. */
   shareOf(party: string): { readonly usedBytes: number; readonly part: number } {
     const { sizes, leases } = this.#space;
-    const { voters } = this.parties;
     let usedBytes = this.isStrict ? (this.#restoredBytes.get(party) ?? 0) : 0;
-    for (let author = 1; author <= this.#authors.count; author++) {
-      if (this.partyOf(author) !== party) continue;
+    for (const author of this.#whose.authorsOf(party)) {
       usedBytes += sizes.bytesOf(author) + leases.countOf(author) * LEASE_COST_BYTES;
     }
-    return { usedBytes, part: voters.filter((voter) => voter === party).length / voters.length };
+    return { usedBytes, part: this.#whose.partOf(party) };
   }
 
   /** The operation that is executed was denied. */

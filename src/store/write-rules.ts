@@ -81,6 +81,8 @@ export class WriteRules {
   /** Those for all below a path, by that path, and the lengths of those, the longest first. */
   readonly #trees = new Map<string, Rule>();
   readonly #treeLengths: readonly number[];
+  /** The one that was found last: the next key mostly begins alike, which is seen without a hash. */
+  #lastTree: Rule | undefined;
   /** By what stands before the first `*`, and the lengths of that: most keys begin otherwise, and that is soon seen. */
   readonly #wild = new Map<string, WildRule[]>();
   readonly #headLengths: readonly number[];
@@ -133,8 +135,12 @@ export class WriteRules {
   #treeOf(key: string): Rule | undefined {
     for (const length of this.#treeLengths) {
       if (key[length - 1] !== "/") continue;
+      const last = this.#lastTree;
+      if (last?.pattern.length === length && key.startsWith(last.pattern)) return last;
       const rule = this.#trees.get(key.slice(0, length));
-      if (rule !== undefined) return rule;
+      if (rule === undefined) continue;
+      this.#lastTree = rule;
+      return rule;
     }
     return undefined;
   }

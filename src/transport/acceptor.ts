@@ -8,6 +8,7 @@ import { Gate } from "./gate.ts";
 import { encodeHello, parseHello, peerFingerprint } from "./identity.ts";
 import { PeerAddresses } from "./peer-addresses.ts";
 import type { Quota } from "./quota.ts";
+import { readInto } from "./read-into.ts";
 import { type LinkCredentials, tlsOptions } from "./tls.ts";
 
 /** What an acceptor needs to know, and whom it tells. */
@@ -197,7 +198,7 @@ export class Acceptor {
         else if (reason !== "closed") this.#failedHandshakes++;
       },
     });
-    socket.on("data", (chunk: Buffer) => connection.receive(chunk));
+    readInto(socket, (bytes) => connection.receive(bytes));
     return connection;
   }
 }

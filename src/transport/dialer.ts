@@ -7,6 +7,7 @@ import { type CloseReason, Connection, type LaneTerms } from "./connection.ts";
 import { Gate } from "./gate.ts";
 import { encodeHello, parseHello, peerFingerprint } from "./identity.ts";
 import { Quota } from "./quota.ts";
+import { readBuffer } from "./read-into.ts";
 
 /** A restarted peer is found again within this time. Cheap: a refused connection costs some 50 us. */
 const MAX_DELAY_MS = 150;
@@ -18,11 +19,6 @@ const PROVEN_AFTER_MS = 2000;
 /** Of the thread, what the handshakes of one lane may take. With a correct peer one takes 1 ms. */
 const HANDSHAKE_MS_PER_SECOND = 10;
 const HANDSHAKE_MS_AT_ONCE = 50;
-/**
- * All dialed connections are read into this, without an allocation for each read, for what is read is taken in before
- * the next one. (Accepted ones offer no such choice.)
- */
-const readBuffer = Buffer.allocUnsafeSlow(64 * 1024);
 
 /** What a dialer needs to know, and whom it tells. */
 export interface DialerOptions {

@@ -337,17 +337,23 @@ describe("links", { concurrency: false }, () => {
 
   it("read no more from a flooding peer than its quota, however small its messages, and lose nothing of it", async () => {
     const vote = { ...LINK_LIMITS.vote, maxReceivedBytesPerSecond: 2_000_000, messageCostBytes: 1000 };
-    const ports = [await freePort(), await freePort()];
-    const [a, b] = await Promise.all([start(0, ports), start(1, ports, { limits: { vote } })]);
-    await until(() => a.links.isUp(1) && b.links.isUp(0), "both up");
-    const startMs = performance.now();
-    for (let i = 0; i < 900; i++) a.links.send(1, "vote", new Uint8Array(200));
-    await until(() => b.received.length === 900, "all received");
-    // 180,000 bytes, but a million as they are counted: half of that at once, the rest in 250 ms.
-    assert.ok(performance.now() - startMs > 150, "the flood was slowed down");
-    assert.ok(b.links.stats().peers[0]!.vote.throttled > 0);
-    assert.deepEqual(b.events, ["up 0"]);
-    await Promise.all([stop(a), stop(b)]);
+    // Who has dialed and who has accepted read in different ways.
+    for (const [from, to] of [
+      [0, 1],
+      [1, 0],
+    ] as const) {
+      const ports = [await freePort(), await freePort()];
+      const [a, b] = await Promise.all([start(from, ports), start(to, ports, { limits: { vote } })]);
+      await until(() => a.links.isUp(to) && b.links.isUp(from), "both up");
+      const startMs = performance.now();
+      for (let i = 0; i < 900; i++) a.links.send(to, "vote", new Uint8Array(200));
+      await until(() => b.received.length === 900, "all received");
+      // 180,000 bytes, but a million as they are counted: half of that at once, the rest in 250 ms.
+      assert.ok(performance.now() - startMs > 150, "the flood was slowed down");
+      assert.ok(b.links.stats().peers[0]!.vote.throttled > 0);
+      assert.deepEqual(b.events, [`up ${from}`]);
+      await Promise.all([stop(a), stop(b)]);
+    }
   });
 
   it("read large messages only as far as their sender has earned them", async () => {
