@@ -59,6 +59,8 @@ test("a key in a token signs by a command, and one that signs with another key i
   assert.ok(new NodeVerifier().verify(publicKey, statement, key.sign(statement)));
   const byFiles = (command: string) => tokenKey(formatTokenKey(publicKey, command));
   assert.deepEqual(byFiles(`${signWith} < {in} > {out}`).sign(statement), key.sign(statement));
+  const long = Buffer.alloc(1025);
+  assert.ok(new NodeVerifier().verify(publicKey, long, key.sign(long)), "whole, which all rules take");
   const other = await run(["token", "other.json", "--public-key", "ab".repeat(32), "--sign-with", signWith]);
   assert.match(other.stderr, /has signed with another key than the one in the file/);
   const broken = await run(["token", "other.json", "--public-key", digits, "--sign-with", "exit 7"]);

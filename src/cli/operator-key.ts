@@ -8,7 +8,7 @@ import { CommandError } from "./exit-code.ts";
 import { readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
 
-/** Signs changes. One in a token signs the digest of a long one, which `orShortened` takes for it. */
+/** Signs changes. One behind pkcs11-tool signs the digest of a long one, which `orShortened` takes for it. */
 export interface OperatorKey extends Signer {
   readonly publicKey: Uint8Array;
 }
@@ -33,7 +33,8 @@ export function tokenKey(text: string): OperatorKey {
   const token = new TokenSigner(text);
   const sign = (change: Uint8Array) => {
     try {
-      return token.sign(shortened(change, new NodeHasher()));
+      // Not for all: a digest counts from rules 11 on, which a liar can hold back in an older cluster.
+      return token.sign(token.isLimited ? shortened(change, new NodeHasher()) : change);
     } catch (error) {
       throw error instanceof KeyError ? new CommandError(error.message) : error;
     }

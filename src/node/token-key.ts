@@ -70,6 +70,11 @@ export class TokenSigner implements Signer {
     this.#command = signWith;
   }
 
+  /** Whether the command signs only what is short. */
+  get isLimited(): boolean {
+    return this.#command.includes("pkcs11-tool");
+  }
+
   /** The command may ask for a PIN at the terminal. @throws KeyError */
   sign(statement: Uint8Array): Uint8Array {
     const signature = signByCommand(this.#command, statement);

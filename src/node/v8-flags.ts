@@ -6,10 +6,11 @@ import { setFlagsFromString } from "node:v8";
 const RUNTIME_FLAGS = [
   // A member with one client runs each part of the protocol a few hundred times a second: with V8's own counts
   // (400 calls for Maglev, 3000 for Turbofan, 500 after a change of types) it takes half a minute until it is as
-  // quick as it gets, and as long after each restart.
-  "--invocation-count-for-maglev=100",
-  "--invocation-count-for-turbofan=500",
-  "--minimum-invocations-after-ic-update=100",
+  // quick as it gets, and as long after each restart. V8 counts the code that is run, so the many checks that return at once
+  // take longest.
+  "--invocation-count-for-maglev=30",
+  "--invocation-count-for-turbofan=150",
+  "--minimum-invocations-after-ic-update=50",
   // Without it V8 collects the whole heap for every 64 MiB of buffers, which is every 64 large values.
   "--external-memory-accounted-in-global-limit",
   // After one burst in which requests wait for long V8 would make all later ones old at once, and with them all that they refer to.

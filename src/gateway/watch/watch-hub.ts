@@ -22,6 +22,9 @@ import type { Watcher } from "./watcher.ts";
  * shared; a change after a pause goes out at once.
  */
 const PUMP_INTERVAL_MS = 8;
+/** Each stream that got something is a write to a socket. Behind many of those the next delivery waits so long for each, up to a limit. */
+const STREAM_INTERVAL_MS = 1.5;
+const PUMP_INTERVAL_MS_MAX = 24;
 /** Watchers are fed for so long, then it is others' turn. */
 const PUMP_MS = 2;
 /** The same for watchers of streams that are closed. */
@@ -43,6 +46,10 @@ const REVISION_HELD_SIZE_BYTES = 4 * HELD_SIZE_BYTES;
 const RESPONSE_OVERHEAD_BYTES = 512 * 1024;
 const PROGRESS_JITTER = 0.1;
 
+function pumpIntervalMs(streamCount: number): number {
+  return Math.min(Math.max(PUMP_INTERVAL_MS, STREAM_INTERVAL_MS * streamCount), PUMP_INTERVAL_MS_MAX);
+}
+
 export class WatchHub {
   readonly watchersPerStreamMax: number;
   readonly bufferSizeBytesMax: number;
@@ -63,6 +70,7 @@ export class WatchHub {
   readonly #lane: Lane;
   readonly #idle: () => void;
   #pumpedAtMs = Number.NEGATIVE_INFINITY;
+  #fedStreamCount = 0;
   #pumpScheduled = false;
   #closed = false;
   /** Events sent, of all watchers. */
@@ -234,9 +242,9 @@ export class WatchHub {
   #schedulePump(): void {
     if (this.#pumpScheduled || this.#closed) return;
     this.#pumpScheduled = true;
-    const sinceMs = performance.now() - this.#pumpedAtMs;
-    if (sinceMs >= PUMP_INTERVAL_MS) setImmediate(this.#runPump);
-    else setTimeout(this.#runPump, PUMP_INTERVAL_MS - sinceMs);
+    const leftMs = this.#pumpedAtMs + pumpIntervalMs(this.#fedStreamCount) - performance.now();
+    if (leftMs <= 0) setImmediate(this.#runPump);
+    else setTimeout(this.#runPump, leftMs);
   }
 
   readonly #runPump = (): void => {
@@ -252,6 +260,7 @@ export class WatchHub {
     if (this.isDelivering || this.#closed || this.#context.revision === this.#delivered) return;
     if (this.#context.backend.unavailable() !== undefined) return;
     this.#pumpedAtMs = performance.now();
+    this.#fedStreamCount = 0;
     // It may begin in a later turn: until then nobody has more than before.
     this.#deliveredSoon = this.#delivered;
     this.#delivery = this.#deliver();
@@ -329,6 +338,7 @@ export class WatchHub {
   *#flush(): Generator<void, void, void> {
     const streams = this.#touchedStreams;
     this.#touchedStreams = [];
+    this.#fedStreamCount += streams.length;
     for (const stream of streams) {
       stream.attempt(() => stream.flush());
       yield;

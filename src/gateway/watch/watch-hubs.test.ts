@@ -112,3 +112,30 @@ test("a watcher that comes while others are about to get something new has all f
   while (!seen.includes("d")) await new Promise((resolve) => setImmediate(resolve));
   assert.deepEqual(seen, ["a", "b", "c", "d"]);
 });
+
+test("the more streams a delivery has written to, the longer the next one waits, up to a limit", async (context) => {
+  context.mock.method(performance, "now", () => 1_000);
+  const timers = context.mock.method(globalThis, "setTimeout");
+  const all = encodeMessage(rpcs.watch.request, { create_request: { key: "\0", range_end: "\0" } });
+  const waitMs = async (count: number) => {
+    const backend = new LocalBackend();
+    const hubs = new WatchHubs(new ServiceContext(backend, DEFAULT_LIMITS), new Turns());
+    let written = 0;
+    for (let i = 0; i < count; i++)
+      hubs
+        .open(
+          callOf("one", () => written++),
+          false,
+        )
+        .message(all);
+    put(backend, "first");
+    for (let turn = 0; turn < 100 && written < 2 * count; turn++) await new Promise(setImmediate);
+    assert.equal(written, 2 * count, "after a pause at once");
+    timers.mock.resetCalls();
+    put(backend, "second");
+    const [timer] = timers.mock.calls;
+    hubs.close();
+    return timer?.arguments[1];
+  };
+  assert.deepEqual([await waitMs(1), await waitMs(10), await waitMs(100)], [8, 15, 24]);
+});
