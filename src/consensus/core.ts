@@ -6,7 +6,7 @@
 
 import { assert } from "../base/assert.ts";
 import { toByteString } from "../base/bytes.ts";
-import { DecodeError } from "../base/codec.ts";
+import { readIf } from "../base/codec.ts";
 import type { Hasher, Signer, Verifier } from "../base/crypto.ts";
 import { MAX_BODIES_SIZE_BYTES, MAX_CLAIMS } from "../base/limits.ts";
 import { TransientMap } from "../base/transient-map.ts";
@@ -593,14 +593,8 @@ export class Core {
 
   /** Keeps a value of the instance in progress; undefined when the bytes are none. */
   keepEncodedValue(encoded: Uint8Array): KeptValue | undefined {
-    let value: Value;
-    try {
-      value = decodeValue(encoded);
-    } catch (error) {
-      if (!(error instanceof DecodeError)) throw error;
-      return undefined;
-    }
-    return this.keepValue(encoded, value);
+    const value = readIf(decodeValue, encoded);
+    return value && this.keepValue(encoded, value);
   }
 
   /** Keeps a value of the instance in progress. */

@@ -3,7 +3,7 @@
  * stops.ts.
  */
 import { toByteString } from "../base/bytes.ts";
-import { DecodeError } from "../base/codec.ts";
+import { DecodeError, readIf } from "../base/codec.ts";
 import { STOP_DATA_SIZE_BYTES, SYNC_AMONG_VOTES_SIZE_BYTES } from "../base/limits.ts";
 import type { CheckedCollect } from "./change.ts";
 import { compareReports, compareWithVotes, falseReport, isFirstSync, unsoundSync } from "./contradictions.ts";
@@ -195,13 +195,8 @@ function isSigned({ checker, membership }: Core, { member, body, signature }: Co
 
 /** The report inside a signed collect, or undefined when a correct member cannot have made it. */
 function checkCollect(core: Core, collect: Collect, regency: number): StopDataBody | undefined {
-  let body: StopDataBody;
-  try {
-    body = decodeStopDataBody(collect.body);
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    return undefined;
-  }
+  const body = readIf(decodeStopDataBody, collect.body);
+  if (body === undefined) return undefined;
   // Bound to this regency: a report of another one says nothing about this one (W2).
   if (body.regency !== regency) return undefined;
   const part = falsePartOf(body, core.checker);

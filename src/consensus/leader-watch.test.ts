@@ -276,3 +276,29 @@ test("whoever slows one leader after the other does not make members patient", (
   }
   assert.ok(Math.max(...tookMs) < 2 * tookMs[0]!, `replaced after ${tookMs.join(", ")} ms`);
 });
+
+test("a member that once asked for another leader has witnesses for a while, and not for ever", () => {
+  const cluster = new TestCluster();
+  cluster.run(200);
+  const stop = { ...new Forge(cluster.membership).stop(1, 2), mayNotVote: false };
+  for (const to of [0, 2, 3]) cluster.send(1, to, encodeMessage(stop));
+  const handedOver = () => {
+    let count = 0;
+    cluster.drop = (from, to, bytes) => {
+      if (to !== 0 || decodeMessage(bytes).type !== "bundle") return false;
+      if (from !== 1) count++;
+      return from === 1;
+    };
+    cluster.submit(1, put("key", "value"));
+    // Without witnesses it is handed over, too, but later.
+    cluster.run(50);
+    cluster.drop = () => false;
+    cluster.run(500);
+    return count;
+  };
+  cluster.run(15_000);
+  assert.ok(handedOver() > 0);
+  cluster.run(6_000);
+  assert.equal(handedOver(), 0);
+  assert.equal(cluster.nodes[0]!.replica.regency, 1);
+});

@@ -19,6 +19,11 @@ import type { Value } from "./value.ts";
 const HAND_OVER_AFTER_MS = 100;
 /** Where the leader says that it lacks what it was given or had before, it is given that again after so long. */
 const HAND_OVER_AGAIN_MS = 500;
+/**
+ * An origin has witnesses for so long after its last STOP. Each of its bundles costs them a signature check, and a STOP after one
+ * hiccup stays as long as the leader. A leader that waits for the end of it gains what it may hold back once.
+ */
+const WITNESSED_MS = 20_000;
 /** Bytes that one heartbeat of the leader makes this member hand over at most, unless one bundle is larger. */
 const HAND_OVER_SIZE_BYTES = 1 << 20;
 /** Bundles that are handed over at once: the leader checks a signature for each. */
@@ -185,7 +190,9 @@ export function onLeaderHolds(core: Core, held: readonly HeldRun[]): void {
  * member knows how long the leader takes for them.
  */
 export function witness(core: Core, origin: number): void {
-  if (core.isLeader || origin === core.leader || !core.change.stops.has(origin)) return;
+  const stop = core.change.stops.get(origin);
+  if (core.isLeader || origin === core.leader || stop === undefined) return;
+  if (core.monotonicMs - stop.heardAtMs > WITNESSED_MS) return;
   if (core.mayAnswer("witness", origin, 10)) handOver(core, origin, 0);
 }
 

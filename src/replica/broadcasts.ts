@@ -3,7 +3,7 @@
  * is decided, whichever master has handed that in.
  */
 import { toByteString } from "../base/bytes.ts";
-import { DecodeError } from "../base/codec.ts";
+import { readIf } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
 import { MAX_OPERATION_SIZE_BYTES } from "../base/limits.ts";
 import type { Core } from "../consensus/core.ts";
@@ -292,12 +292,7 @@ export class Broadcasts {
   #read(bytes: Uint8Array): BroadcastRequest | undefined {
     // Until all know such requests they are to all what they are to the oldest version. No correct master sends one.
     if (this.#host.cluster.rules < BROADCAST_RULES) return undefined;
-    try {
-      return decodeBroadcast(bytes);
-    } catch (error) {
-      if (error instanceof DecodeError) return undefined;
-      throw error;
-    }
+    return readIf(decodeBroadcast, bytes);
   }
 
   #refusalOf({ name }: BroadcastRequest, master: number): BackendErrorCode | undefined {

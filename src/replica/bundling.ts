@@ -3,7 +3,12 @@
  * bundle is executed.
  */
 
-import { BUNDLE_SIZE_BYTES, MAX_OPERATION_SIZE_BYTES, MAX_OPERATIONS_PER_BUNDLE } from "../base/limits.ts";
+import {
+  BUNDLE_SIZE_BYTES,
+  HISTORY_SIZE_BYTES_MAX,
+  MAX_OPERATION_SIZE_BYTES,
+  MAX_OPERATIONS_PER_BUNDLE,
+} from "../base/limits.ts";
 import { unshared } from "../base/slab.ts";
 import { TransientMap } from "../base/transient-map.ts";
 import { OUTBOX_MAX } from "../consensus/outbox.ts";
@@ -34,12 +39,6 @@ const RECORD_LOAD_BYTES = 512;
 const RECORDS_MAX = IN_FLIGHT_LOAD_BYTES / RECORD_LOAD_BYTES;
 /** Light operations that wait for a bundle, and heavy ones; beyond it the door is told to refuse. One client can take half of it. */
 const WAITING_BOUNDS = { operations: 50_000, sizeBytes: 64 << 20 };
-
-/**
- * Decisions are kept until a checkpoint covers them, some 200 MiB at most where checkpoints come as they should. Beyond
- * this they do not, and nothing more is taken until they do, but what operators have signed.
- */
-export const HISTORY_SIZE_BYTES_MAX: number = 512 << 20;
 
 export interface BundlingHost {
   /** Signs and sends a bundle; gives its seq. */

@@ -4,6 +4,7 @@
  */
 import { equalBytes, toByteString } from "../base/bytes.ts";
 import type { Reader, Writer } from "../base/codec.ts";
+import { HISTORY_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { offerCheckpoint } from "../consensus/catch-up.ts";
 import type { Core } from "../consensus/core.ts";
 import { compareRoot } from "../consensus/dissent.ts";
@@ -16,7 +17,6 @@ import type {
 import { checkpointStatement } from "../consensus/statements.ts";
 import { signDecided } from "../consensus/votes.ts";
 import type { Store } from "../store/store.ts";
-import { HISTORY_SIZE_BYTES_MAX } from "./bundling.ts";
 import { encodeCertified } from "./checkpoint-proof.ts";
 import { isDisputed, type Signed } from "./signed-roots.ts";
 import { encodeRequest } from "./state-requests.ts";

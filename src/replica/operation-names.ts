@@ -1,5 +1,5 @@
 /** Operations as a report names them: what they do and to which key, and no value. */
-import { DecodeError } from "../base/codec.ts";
+import { readIf } from "../base/codec.ts";
 import type { Bundle } from "../consensus/bundle.ts";
 import { decodeOperation } from "../store/operation.ts";
 import type { Operation, RequestOp } from "../store/types.ts";
@@ -32,12 +32,7 @@ export function mayWrite(bytes: Uint8Array, key: string): boolean {
 }
 
 function read(bytes: Uint8Array): Operation | undefined {
-  try {
-    return isBroadcast(bytes) ? decodeBroadcast(bytes).operation : decodeOperation(bytes);
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
-  }
+  return isBroadcast(bytes) ? readIf(decodeBroadcast, bytes)?.operation : readIf(decodeOperation, bytes);
 }
 
 function touches(operation: Operation | RequestOp, key: string): boolean {
