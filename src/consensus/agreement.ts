@@ -122,12 +122,17 @@ function considerWrite(core: Core): void {
       falseProposal(core, asProposed(core, proposal));
     }
     if (doubt === undefined) noteTime(core, proposal);
+    else instance.wasDoubtful = true;
   }
   // The leader could else pick who may vote, and where it keeps its own vote back the others would wait for that.
   const isVouched = ballot.writes.count(proposal.digestKey) > core.membership.f;
   if (proposal.verdict === "doubtful") {
     const isSettled = isVouched ? !isLeap(core, proposal) : doubtAbout(core, proposal) === undefined;
     if (isSettled) proposal.verdict = "valid";
+    // Where others were first it may be this member's clock that is wrong.
+    if (isSettled && !isVouched && instance.proposalSeenAtMs > 0) {
+      core.watch.heldBackMs += core.monotonicMs - instance.proposalSeenAtMs;
+    }
   }
   if (proposal.verdict !== "valid") return;
   const kept = instance.values.get(proposal.digestKey)!;

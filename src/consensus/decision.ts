@@ -104,7 +104,7 @@ function tellDecided(core: Core, cid: number): void {
 export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   const digestKey = toByteString(entry.digest);
   const promised = promisedIn(core.instance, digestKey);
-  const { proposalSeenAtMs, bodiesHereAtMs } = core.instance;
+  const { proposalSeenAtMs, bodiesHereAtMs, wasDoubtful } = core.instance;
   const isFromLeader = core.instance.find(core.regency)?.proposal?.signature !== undefined;
   const sequence = core.disk.append(
     {
@@ -129,7 +129,7 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
     type: "trace",
     event: { kind: "decided", cid: entry.cid, regency: entry.regency, digest: entry.digest, fast },
   });
-  noteDecision(core, entry, { seenAtMs: proposalSeenAtMs, bodiesHereAtMs });
+  noteDecision(core, entry, { seenAtMs: proposalSeenAtMs, bodiesHereAtMs, wasDoubtful });
   // What was only learned from others makes up for nothing.
   if (promised !== undefined) noteGiven(core, entry.bundles, isFromLeader);
   measureProgress(core);

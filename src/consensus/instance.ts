@@ -195,6 +195,8 @@ export class Instance {
   missingSinceMs = 0;
   /** When the last body came that was not here with its proposal; 0 where all were. */
   bodiesHereAtMs = 0;
+  /** Whether a proposal was doubtful when it came. */
+  wasDoubtful = false;
   fetchedAtMs = 0;
   fetchTurn = 0;
   /** When this member first held a proposal of the current ballot, for round-trip measurement. */

@@ -270,8 +270,10 @@ export function noteProposal(core: Core, value: Value): void {
   if (core.isLeader || core.installed.sync?.bindings.has(value.cid) === true) return;
   let waitedMs = -1;
   for (let origin = 0; origin < core.membership.n; origin++) {
-    if (watch.passedOverMs[origin] === 0 && !isAmong(origin, value.bundles)) continue;
-    if (core.pool.next(origin) !== undefined) waitedMs = Math.max(waitedMs, owedMs(core, origin));
+    if (core.pool.next(origin) === undefined) continue;
+    // A full value excuses that a bundle is left out, and not the time before it.
+    const owed = owedMs(core, origin);
+    if (owed > 0 || isAmong(origin, value.bundles)) waitedMs = Math.max(waitedMs, owed);
   }
   if (waitedMs >= 0) watch.noteWait(waitedMs, core.monotonicMs);
 }
@@ -280,12 +282,13 @@ export function noteProposal(core: Core, value: Value): void {
  * An instance is decided, and `lastDecidedAtMs` is still that of the one before: notes what the leader could have proposed
  * and did not.
  *
- * @param proposal when it was seen here, 0 where it was not, and when the last body came that was not here then, or 0
+ * @param proposal when it was seen here, 0 where it was not; when the last body came that was not here then, or 0; and whether
+ * this member's vote waited for its clock, or for others who found the time right
  */
 export function noteDecision(
   core: Core,
   { bundles, value }: DecidedEntry,
-  proposal: { readonly seenAtMs: number; readonly bodiesHereAtMs: number },
+  proposal: { readonly seenAtMs: number; readonly bodiesHereAtMs: number; readonly wasDoubtful: boolean },
 ): void {
   const { watch, options, monotonicMs: now } = core;
   const before = core.timers.lastDecidedAtMs;
@@ -295,8 +298,11 @@ export function noteDecision(
     // A leader sees to it that bodies are there (late-bodies.ts): what they are late is its doing, not the others'.
     const bodiesLateMs = Math.max(0, proposal.bodiesHereAtMs - proposal.seenAtMs);
     watch.heldBackMs += bodiesLateMs;
-    watch.agreements = Math.min(watch.agreements + 1, AGREEMENT_INSTANCES);
-    watch.agreementMs += (now - proposal.seenAtMs - bodiesLateMs - watch.agreementMs) / watch.agreements;
+    // With a time that is just too far ahead a leader could else stretch the measure by which it is judged.
+    if (!proposal.wasDoubtful) {
+      watch.agreements = Math.min(watch.agreements + 1, AGREEMENT_INSTANCES);
+      watch.agreementMs += (now - proposal.seenAtMs - bodiesLateMs - watch.agreementMs) / watch.agreements;
+    }
   }
   for (let origin = 0; origin < core.membership.n; origin++) {
     const next = core.pool.next(origin);

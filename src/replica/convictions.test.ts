@@ -3,15 +3,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { equalBytes } from "../base/bytes.ts";
 import { Writer } from "../base/codec.ts";
+import type { Core } from "../consensus/core.ts";
 import {
   decodeEvidence,
   type Evidence,
   encodeEvidence,
   isProven,
   readEvidence,
+  withExhibit,
 } from "../consensus/evidence.ts";
 import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import { checkpointStatement, writeStatement } from "../consensus/statements.ts";
+import { valueDigest } from "../consensus/value.ts";
 import { encodeClusterOperation } from "./cluster-operation.ts";
 import { put, TestCluster, testHasher, testSigner, testVerifier } from "./testing/cluster.ts";
 import { Forge, WALL_START_MS } from "./testing/forge.ts";
@@ -203,4 +206,23 @@ test("where one member alone catches the leader, all others have joined its STOP
   cluster.run(1);
   assert.deepEqual([...stopping].sort(), [1, 2, 3]);
   assert.deepEqual(convicted(cluster), [[], [], [], []]);
+});
+
+test("while nothing is decided a proof is ordered once, and not again each second", () => {
+  const cluster = new TestCluster(4, {}, [], undefined, 10);
+  cluster.run(300);
+  cluster.kill(2);
+  const junk = new Uint8Array(100_000).fill(255);
+  const statement = writeStatement(cluster.membership.digest, 1, 1, valueDigest(testHasher, junk)).slice();
+  const evidence = withExhibit({ member: 3, statement, signature: testSigner(3).sign(statement) }, junk);
+  cluster.send(3, 0, { type: "proof", evidence: encodeEvidence(evidence) });
+  cluster.drop = (_from, to) => to === 3;
+  cluster.run(1);
+  cluster.kill(3);
+  cluster.run(5_000);
+  const { outbox } = cluster.nodes[0]!.replica.seat as Core;
+  assert.equal(Math.floor(outbox.sizeBytes / junk.length), 1);
+  cluster.start(2);
+  cluster.run(5_000);
+  assert.deepEqual([...cluster.nodes[0]!.replica.cluster.convictions.shutOut], [3]);
 });

@@ -35,7 +35,7 @@ import type { Outputs } from "./outputs.ts";
 import type { WriteTrail } from "./write-trail.ts";
 
 /** Where that row stands in the store. */
-const ROW_NAME = "replica/position";
+export const ROW_NAME = "replica/position";
 /** Bytes executed in one go, and instances: a member that has much to execute hears others in between. */
 const SLICE_SIZE_BYTES = 1 << 20;
 const SLICE_INSTANCES = 256;

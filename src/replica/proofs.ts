@@ -146,6 +146,8 @@ export class Proofs {
     for (const proof of this.#proofs.values()) {
       if (!cluster.admits(proof.evidence)) continue;
       if (proof.orderedAtMs > 0 && core.monotonicMs - proof.orderedAtMs < ORDER_INTERVAL_MS) continue;
+      // Copies do not pile up while nothing is decided.
+      if (core.outbox.sizeBytes > 0 && core.timers.lastDecidedAtMs < proof.orderedAtMs) continue;
       proof.orderedAtMs = core.monotonicMs;
       this.#host.order({ type: "convict", evidence: proof.evidence });
       return;

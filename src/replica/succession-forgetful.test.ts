@@ -232,3 +232,34 @@ test("two masters that have missed two removals come back, though a third is dow
   for (const late of [3, 4]) cluster.start(late);
   assertGoesOn(cluster, 2, 10_000);
 });
+
+test("a master whose state was set aside signs nothing anew in a view that its log was cut behind", () => {
+  const { cluster, write, change } = open(4);
+  const reports: Message[] = [];
+  let authority: Message | undefined;
+  cluster.observe = (member, output) => {
+    const message = output.type === "send" && output.to === 1 ? read(output.bytes) : undefined;
+    if (message?.viewId !== 1) return;
+    if (message.type === "authority") authority ??= message;
+    if (message.type === "stopData" && member === 3) reports.push(message);
+  };
+  write(5);
+  cluster.handOver(0);
+  write(10);
+  change([0, 1, 2, 3]);
+  write(50);
+  cluster.kill(3);
+  cluster.nodes[3]!.engine = new MemoryEngine();
+  cluster.start(3);
+  cluster.run(20);
+  const before = reports.length;
+  assert.ok(before > 0 && authority !== undefined);
+  assert.equal(cluster.nodes[3]!.succession.membership.viewId, 1);
+  cluster.send(1, 3, authority);
+  cluster.run(1_500);
+  assert.equal(reports.length, before, "a second report would convict it");
+  write(10);
+  cluster.run(500);
+  const { replica } = cluster.nodes[3]!;
+  assert.ok(replica.serving && !replica.hasLostPromises);
+});

@@ -79,7 +79,8 @@ export class Succession {
       : own!;
     this.#isRemoved = !isNews && own !== views.current;
     const records = this.#log.recordsOf(membership.viewId);
-    this.#seat = this.#take(membership, signed, members, { ...recovery, records });
+    const state = this.#log.isCutBehind(membership.viewId) ? "uncertain" : recovery.state;
+    this.#seat = this.#take(membership, signed, members, { ...recovery, records, state });
     // Others may have to learn from it how the view ended in which it was the last time.
     if (this.#isRemoved) this.#log.readLast(membership.viewId);
   }

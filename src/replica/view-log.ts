@@ -3,6 +3,7 @@ import { assert } from "../base/assert.ts";
 import type { Store } from "../store/store.ts";
 import type { LogRecord, ReplicaConfig } from "./contract.ts";
 import { certifiedEnd, unsignedEnd, unwrap, wrapEnding } from "./envelope.ts";
+import { ROW_NAME } from "./execution.ts";
 import { PastDecisions } from "./past-decisions.ts";
 import { PastView } from "./past-view.ts";
 import type { Views } from "./views.ts";
@@ -68,6 +69,14 @@ export class ViewLog {
       store: this.#store,
       verifier: this.#config.verifier,
     });
+  }
+
+  /** Whether the state is lost, and the log was cut and has later views than this one: what was promised in this one may be gone. */
+  isCutBehind(viewId: number): boolean {
+    if (this.#store.getMeta(ROW_NAME) !== undefined) return false;
+    const [first] = this.#config.recovery.records;
+    for (const _ of this.recordsOf(viewId));
+    return (first?.sequence ?? 1) > 1 && this.newestView > viewId;
   }
 
   /** Reads how the view ended that was this master's last one. */

@@ -1,0 +1,71 @@
+/** Ways in which a leader could be slow, and have an excuse. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { put, TestCluster, testHasher } from "../replica/testing/cluster.ts";
+import { Forge } from "../replica/testing/forge.ts";
+import { encodeOperation } from "../store/operation.ts";
+import { decodeBundle } from "./bundle.ts";
+import type { Core } from "./core.ts";
+
+const CORRECT = [1, 2, 3];
+
+/** Member 0 leads, and will lie; each of the others has a client that writes without a pause. */
+function open() {
+  const cluster = new TestCluster(4, { certifyInstances: 32, keptCheckpoints: 4 });
+  cluster.run(300);
+  const cores = cluster.nodes.map(({ replica }) => replica.seat as Core);
+  const waiting = new Map<number, number>();
+  const run = (durationMs: number) => {
+    for (let ms = 0; ms < durationMs; ms++) {
+      for (const member of CORRECT) {
+        const id = waiting.get(member);
+        if (id !== undefined && !cluster.results.has(id)) continue;
+        waiting.set(member, cluster.submit(member, put(`of${member}`, "v")));
+      }
+      cluster.run(1);
+    }
+  };
+  run(200);
+  const liar = cores[0]!;
+  liar.accuse = () => {};
+  return { cluster, cores, liar, take: liar.pool.take.bind(liar.pool), run };
+}
+
+test("a leader that waits, and then proposes full values of its own, is replaced", () => {
+  const { cluster, cores, liar, take, run } = open();
+  const forge = new Forge(cluster.membership);
+  const operations = new Array(256).fill(encodeOperation({ type: "noop" }));
+  let [fullCount, seq] = [0, 0];
+  liar.pool.take = (...asked) => {
+    if (fullCount === 8) {
+      fullCount = 0;
+      return take(...asked);
+    }
+    if (cluster.now - liar.timers.lastDecidedAtMs < 600) return [];
+    fullCount++;
+    return [++seq, ++seq].map((each) => {
+      const { message, encoded, reference } = forge.bundle(0, each, { incarnation: 5, operations });
+      for (const member of CORRECT) cluster.send(0, member, message);
+      liar.keepBundle(decodeBundle(testHasher, cluster.membership.digest, encoded));
+      return reference;
+    });
+  };
+  run(1_500);
+  assert.equal(cores[1]!.leader, 1);
+});
+
+test("a leader whose times are just too far ahead does not stretch the measure of agreement, and answers for the wait", () => {
+  const { cores, liar, take, run } = open();
+  const { watch } = cores[1]!;
+  let [agreementMs, heldBackMs] = [0, 0];
+  liar.pool.take = (...asked) => {
+    agreementMs = Math.max(agreementMs, watch.agreementMs);
+    heldBackMs = Math.max(heldBackMs, watch.heldBackMs);
+    const bundles = take(...asked);
+    if (bundles.length > 0) liar.timeMs += liar.options.clockBoundMs + 2 + Math.floor(watch.agreementMs);
+    return bundles;
+  };
+  run(2_000);
+  assert.ok(agreementMs < 4, `${agreementMs}`);
+  assert.ok(cores[1]!.leader === 1 || heldBackMs > 20, `${heldBackMs}`);
+});
