@@ -64,6 +64,8 @@ export class Checkpoints {
   /** The log and the history reach back to this checkpoint. */
   #keptFrom = 0;
   #sentAtMs = 0;
+  /** The record of the log that holds the first certificate that became stable here. */
+  #firstStableSequence = 0;
   /** A quorum has signed this checkpoint, and the ACCEPTs for its decision are not there yet; 0 for none. */
   #uncertified = 0;
   #acceptsAskedAtMs = 0;
@@ -298,6 +300,11 @@ export class Checkpoints {
     core.offered = checkpoint;
   }
 
+  /** Whether a loss of power leaves a certificate here, if there is one: a liar may have given its signature to nobody else. */
+  get isDurable(): boolean {
+    return this.#host.core.disk.durableSequence >= this.#firstStableSequence;
+  }
+
   /** After recovery from the own log. */
   adopted(): void {
     this.#keptFrom = this.#host.core.history.first - 1;
@@ -322,6 +329,7 @@ export class Checkpoints {
   #cut(): void {
     const { core } = this.#host;
     const sequence = core.appendState();
+    this.#firstStableSequence ||= sequence;
     const newest = this.#stableBefore.at(-1)!;
     const all = this.#reached.every(
       (cid, member) => cid >= newest || member === core.self || core.peers[member]!.isShutOut,

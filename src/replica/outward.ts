@@ -1,5 +1,7 @@
 /** What a replica of one view wants, as the host knows it: members by their numbers, bytes with the mark of the view. */
+
 import type { Membership } from "../consensus/membership.ts";
+import { decodeMessage } from "../consensus/messages.ts";
 import type { ReplicaOutput, TraceEvent } from "./contract.ts";
 import { wrap } from "./envelope.ts";
 
@@ -40,4 +42,14 @@ function outwardEvent(event: TraceEvent, membership: Membership): TraceEvent {
     return { ...event, member: membership.numberOf(event.member) };
   if (event.kind === "regency") return { ...event, leader: membership.numberOf(event.leader) };
   return event;
+}
+
+/**
+ * Whether an output may leave a view that the log shows to have ended. What was promised in later ones is read from the log once it has ended
+ * again. And no read is fenced there: a member that has lost its state does not know how far the view went.
+ */
+export function fitsEndedView(output: ReplicaOutput): boolean {
+  if (output.type !== "send") return output.type !== "truncate";
+  const type = output.lane === "vote" ? decodeMessage(output.bytes).type : undefined;
+  return type !== "fence" && type !== "fenceReply";
 }

@@ -341,6 +341,10 @@ export class Replica {
     return this.#core.offered !== undefined;
   }
 
+  get offersStateDurably(): boolean {
+    return this.offersState && this.#checkpoints.isDurable;
+  }
+
   // ---- what the host and the door look at
 
   /** Whether this one follows without a vote. */

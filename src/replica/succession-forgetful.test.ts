@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Divergence } from "./divergence.ts";
-import { unwrap, wrap } from "./envelope.ts";
+import { isPlain, unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
 import { assertGoesOn } from "./testing/going-on.ts";
 import { changeTo } from "./testing/operator.ts";
@@ -262,4 +262,69 @@ test("a master whose state was set aside signs nothing anew in a view that its l
   cluster.run(500);
   const { replica } = cluster.nodes[3]!;
   assert.ok(replica.serving && !replica.hasLostPromises);
+});
+
+test("a master whose state was set aside fences no read in a view that has ended, neither its own nor another's", () => {
+  const { cluster, write, change } = open(4);
+  const [late, emptied, liar] = [0, 1, 3];
+  cluster.handOver(late);
+  write(10);
+  const oldLog = [...cluster.nodes[liar]!.log];
+  cluster.drop = (from, to) => from === late || to === late;
+  change([0, 1, 2, 3], [4]);
+  write(70);
+  cluster.drop = (from, to) => from === 2 || to === 2;
+  for (const member of [emptied, liar]) {
+    cluster.kill(member);
+    cluster.nodes[member]!.engine = new MemoryEngine();
+  }
+  Object.assign(cluster.nodes[liar]!, { log: oldLog, durable: 0, asked: 0 });
+  cluster.start(emptied);
+  cluster.start(liar);
+  cluster.run(500);
+  const reads = [cluster.fence(late), cluster.fence(emptied)];
+  cluster.run(500);
+  assert.equal(cluster.nodes[late]!.succession.membership.viewId, 1);
+  for (const id of reads) assert.notEqual(cluster.results.get(id), "fenced");
+});
+
+test("a view is not announced before the certificate of its first state is on disk", () => {
+  const { cluster } = open(4);
+  const [liar, witness, late] = [0, 1, 2];
+  cluster.kill(late);
+  for (let i = 0; i < 40; i++) {
+    cluster.submit(witness, put("k", `${i}`));
+    cluster.run(15);
+  }
+  const held: Uint8Array[] = [];
+  cluster.alter = (from, to, bytes) => {
+    if (from !== liar || isPlain(bytes)) return undefined;
+    if (to === witness) held.push(bytes.slice());
+    return [];
+  };
+  const signed = changeTo(cluster.membership, [0, 1, 2, 4]);
+  cluster.submit(witness, { type: "changeMembers", ...signed });
+  cluster.run(400);
+  cluster.kill(3);
+  // The liar's signature goes to one member, whose disk takes its time.
+  cluster.stallDisk(witness, true);
+  const isGiven = (bytes: Uint8Array) => ["checkpoint", "decided"].includes(read(bytes)?.type ?? "");
+  cluster.alter = (from, to, bytes) =>
+    from === liar && !(to === witness && isGiven(bytes)) ? [] : undefined;
+  for (const bytes of held.filter(isGiven)) cluster.send(liar, witness, bytes);
+  const { succession } = cluster.nodes[witness]!;
+  for (let ms = 0; ms < 1_500 && !succession.replica.offersState; ms++) cluster.run(1);
+  assert.ok(succession.replica.offersState);
+  let announcements = 0;
+  cluster.observe = (member, output) => {
+    if (member !== witness || output.type !== "send") return;
+    if (unwrap(output.bytes.slice()).type === "announcement") announcements++;
+  };
+  cluster.start(late);
+  cluster.send(liar, late, wrapAnnouncement([signed]));
+  cluster.run(1_000);
+  assert.equal(announcements, 0);
+  cluster.stallDisk(witness, false);
+  cluster.run(3_000);
+  assert.equal(cluster.nodes[late]!.succession.membership.viewId, 2);
 });

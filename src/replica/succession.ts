@@ -16,7 +16,7 @@ import { Store } from "../store/store.ts";
 import { Announcements } from "./announcements.ts";
 import type { LogRecovery, MemberIndex, Now, ReplicaInput, ReplicaOutput } from "./contract.ts";
 import { type Envelope, isPlain, unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
-import { outward } from "./outward.ts";
+import { fitsEndedView, outward } from "./outward.ts";
 import { type Ending, Replica } from "./replica.ts";
 import type { Operators, SignedChange } from "./signed-change.ts";
 import type { SuccessionConfig } from "./succession-config.ts";
@@ -264,9 +264,8 @@ export class Succession {
   #runIn({ membership, replica }: Seat, input: ReplicaInput, now: Now, out: ReplicaOutput[]): void {
     const inner = this.#inner;
     replica.step(input, now, inner);
-    // What was promised in a later view is read from the log once this one has ended again.
     const isBack = membership.viewId < this.#log.newestView;
-    outward(isBack ? inner.filter(({ type }) => type !== "truncate") : inner, membership, out);
+    outward(isBack ? inner.filter(fitsEndedView) : inner, membership, out);
     inner.length = 0;
   }
 
@@ -342,7 +341,7 @@ export class Succession {
 
   /** Who believes it leaves its view for good: so there has to be a state for it, or its signature for one would never come. */
   #announce(to: MemberIndex, viewId: number, out: ReplicaOutput[]): void {
-    if (!this.#isRemoved && !this.replica.offersState) return;
+    if (!this.#isRemoved && !this.replica.offersStateDurably) return;
     const changes = this.replica.cluster.views.changesBehind(viewId);
     if (changes.length === 0 || changes.length > ANNOUNCED_VIEWS_MAX) return;
     const announcement = wrapAnnouncement(changes);
