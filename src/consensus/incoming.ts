@@ -209,7 +209,7 @@ function recordProposal(core: Core, from: number, message: Propose, ballot: Ball
     compareProposal(core, from, message, ballot);
     return;
   }
-  if (message.regency === core.regency) noteProposal(core, kept.value);
+  if (message.regency === core.regency && ballot.vouchedAtMs === 0) noteProposal(core, kept.value);
   recordLeadersWrite(core, from, message, kept.digest, kept.digestKey, ballot);
 }
 

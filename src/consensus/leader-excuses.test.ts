@@ -6,6 +6,8 @@ import { Forge } from "../replica/testing/forge.ts";
 import { encodeOperation } from "../store/operation.ts";
 import { decodeBundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
+import { decodeMessage, type Message } from "./messages.ts";
+import { valueDigest } from "./value.ts";
 
 const CORRECT = [1, 2, 3];
 
@@ -15,8 +17,9 @@ function open() {
   cluster.run(300);
   const cores = cluster.nodes.map(({ replica }) => replica.seat as Core);
   const waiting = new Map<number, number>();
-  const run = (durationMs: number) => {
+  const run = (durationMs: number, each = () => {}) => {
     for (let ms = 0; ms < durationMs; ms++) {
+      each();
       for (const member of CORRECT) {
         const id = waiting.get(member);
         if (id !== undefined && !cluster.results.has(id)) continue;
@@ -68,4 +71,36 @@ test("a leader whose times are just too far ahead does not stretch the measure o
   run(2_000);
   assert.ok(agreementMs < 4, `${agreementMs}`);
   assert.ok(cores[1]!.leader === 1 || heldBackMs > 20, `${heldBackMs}`);
+});
+
+test("a leader does not keep the measure of agreement stretched by times that are too far ahead", () => {
+  const { cores, liar, take, run } = open();
+  for (const member of CORRECT) cores[member]!.watch.agreementMs = 100;
+  liar.pool.take = (...asked) => {
+    const bundles = take(...asked);
+    if (bundles.length > 0) liar.timeMs += liar.options.clockBoundMs + 2;
+    return bundles;
+  };
+  run(1_000);
+  assert.ok(cores[1]!.watch.agreementMs < 10, `${cores[1]!.watch.agreementMs}`);
+});
+
+test("a leader that gives one member its PROPOSE, and the others only a late WRITE, is replaced", () => {
+  const { cluster, cores, run } = open();
+  const forge = new Forge(cluster.membership);
+  const late = new Map<number, { readonly atMs: number; readonly write: Message }>();
+  cluster.alter = (from, to, bytes) => {
+    const message = from === 0 ? decodeMessage(bytes) : undefined;
+    if (message?.type === "write") return [];
+    if (message?.type !== "propose" || to === 1) return undefined;
+    const write = forge.write(0, message.regency, message.cid, valueDigest(testHasher, message.value));
+    if (!late.has(message.cid)) late.set(message.cid, { atMs: cluster.now + 600, write });
+    return [];
+  };
+  run(2_000, () => {
+    for (const { atMs, write } of late.values()) {
+      if (atMs === cluster.now) for (const to of [2, 3]) cluster.send(0, to, write);
+    }
+  });
+  assert.equal(cores[1]!.leader, 1);
 });

@@ -263,8 +263,8 @@ function isAmong(origin: number, bundles: readonly { readonly origin: number }[]
   return false;
 }
 
-/** The leader's first PROPOSE for the instance in progress is here: notes how long that took it. */
-export function noteProposal(core: Core, value: Value): void {
+/** The leader's first PROPOSE for the instance in progress is here, or the others' votes in its place: notes how long that took it. */
+export function noteProposal(core: Core, value: Pick<Value, "cid" | "bundles">): void {
   const { watch } = core;
   watch.begin(core.regency, core.monotonicMs);
   if (core.isLeader || core.installed.sync?.bindings.has(value.cid) === true) return;
@@ -298,10 +298,11 @@ export function noteDecision(
     // A leader sees to it that bodies are there (late-bodies.ts): what they are late is its doing, not the others'.
     const bodiesLateMs = Math.max(0, proposal.bodiesHereAtMs - proposal.seenAtMs);
     watch.heldBackMs += bodiesLateMs;
-    // With a time that is just too far ahead a leader could else stretch the measure by which it is judged.
-    if (!proposal.wasDoubtful) {
+    const tookMs = now - proposal.seenAtMs - bodiesLateMs;
+    // With a time that is just too far ahead a leader could else stretch the measure by which it is judged, or keep it stretched.
+    if (!proposal.wasDoubtful || tookMs < watch.agreementMs) {
       watch.agreements = Math.min(watch.agreements + 1, AGREEMENT_INSTANCES);
-      watch.agreementMs += (now - proposal.seenAtMs - bodiesLateMs - watch.agreementMs) / watch.agreements;
+      watch.agreementMs += (tookMs - watch.agreementMs) / watch.agreements;
     }
   }
   for (let origin = 0; origin < core.membership.n; origin++) {
@@ -331,13 +332,20 @@ export function noteDecision(
   }
 }
 
+/** Whether the wait for this instance's value is counted already. */
+function isProposed({ instance, regency }: Core): boolean {
+  const ballot = instance.find(regency);
+  return ballot !== undefined && (ballot.proposal !== undefined || ballot.vouchedAtMs > 0);
+}
+
 /** Whether the leader has held requests back for more than half as long as it may. */
 export function isDragging(core: Core): boolean {
   const { watch, monotonicMs: now } = core;
   if (core.installed.isSyncing) return false;
   watch.begin(core.regency, now);
-  const isProposed = core.instance.find(core.regency)?.proposal !== undefined;
-  const owed = isProposed ? [] : core.peers.map((_, origin) => owedMs(core, origin) - watch.usualMs(now));
+  const owed = isProposed(core)
+    ? []
+    : core.peers.map((_, origin) => owedMs(core, origin) - watch.usualMs(now));
   return (
     watch.heldBackMs + Math.max(0, ...owed) > (core.options.heldBackLimitMs * core.timers.timeoutFactor) / 2
   );
@@ -367,7 +375,7 @@ export function complaint(core: Core): string | undefined {
   const limitMs = options.heldBackLimitMs * timeoutFactor;
   watch.heldBackMs = Math.min(watch.heldBackMs, HELD_BACK_MAX * limitMs);
   const heldBackMs =
-    watch.heldBackMs + (proposal === undefined ? Math.max(0, owed - watch.usualMs(core.monotonicMs)) : 0);
+    watch.heldBackMs + (isProposed(core) ? 0 : Math.max(0, owed - watch.usualMs(core.monotonicMs)));
   // One that was too slow has to make up for all of it, or this member goes on asking for another one.
   if (heldBackMs <= (watch.wasTooSlow ? 0 : limitMs)) {
     watch.wasTooSlow = false;

@@ -12,6 +12,7 @@ import { VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import type { Ballot, KeptValue } from "./instance.ts";
+import { noteProposal } from "./leader-watch.ts";
 import { encodeMessage } from "./messages.ts";
 import { REQUESTS_MAX } from "./patience.ts";
 import { valueDigest } from "./value.ts";
@@ -62,7 +63,11 @@ export function followVoters(core: Core): void {
     return;
   const vouched = ballot.writes.winner(core.membership.f + 1);
   if (vouched === undefined || vouched.digestKey === ballot.proposal?.digestKey) return;
-  if (ballot.vouchedAtMs === 0) ballot.vouchedAtMs = core.monotonicMs;
+  if (ballot.vouchedAtMs === 0) {
+    ballot.vouchedAtMs = core.monotonicMs;
+    // Else a leader could be as slow as it likes, with a WRITE in place of its PROPOSE.
+    if (ballot.proposal === undefined) noteProposal(core, { cid: instance.cid, bundles: [] });
+  }
   const { digest, digestKey } = vouched;
   const kept = instance.values.get(digestKey) ?? takeOffered(core, digestKey);
   if (kept !== undefined) {
