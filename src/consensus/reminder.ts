@@ -65,12 +65,14 @@ function recall(core: Core, message: Extract<Message, { type: "write" }>): void 
 
 /** Whether it is a promise that this member should know of, and does not. */
 function isNews(core: Core, message: Message): boolean {
+  // A member whose state was set aside begins at 0, and its log has rightly lost what lies before the checkpoint.
+  const decided = Math.max(core.lastDecided, core.checkpoint?.cid ?? 0);
   switch (message.type) {
     case "write":
       if (message.logged === undefined) return false;
-      return message.cid > core.lastDecided && !core.pen.hasPromised(message);
+      return message.cid > decided && !core.pen.hasPromised(message);
     case "accept":
-      return message.cid > core.lastDecided && !core.pen.hasPromised(message);
+      return message.cid > decided && !core.pen.hasPromised(message);
     case "stopData":
       return decodeStopDataBody(message.body).regency > core.regency;
     default:

@@ -1,6 +1,8 @@
-/** A checkpoint's certificates as they are kept beside its state. */
+/** A checkpoint's certificates as they are kept beside its state, and shown. */
 import { equalBytes } from "../base/bytes.ts";
 import { readIf } from "../base/codec.ts";
+import { offerCheckpoint } from "../consensus/catch-up.ts";
+import type { Core } from "../consensus/core.ts";
 import { type CertifiedCheckpoint, decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import type { Store } from "../store/store.ts";
 
@@ -25,4 +27,11 @@ export function keptCheckpoint(store: Store, viewStart: number): CertifiedCheckp
   // Members of an earlier view signed it: in this one it convinces nobody.
   if (kept.cid < viewStart) return undefined;
   return equalBytes(certificate.root, kept.root) ? proof : undefined;
+}
+
+/** Shows the certificate to a member that lacks signatures; also where a loss of power took the state, for nobody else may have them. */
+export function showCheckpoint(core: Core, to: number): void {
+  const { offered, checkpoint: certificate, checkpointDecision: decision } = core;
+  if (offered !== undefined) offerCheckpoint(core, to);
+  else if (certificate && decision) core.send(to, { type: "checkpointCertificate", certificate, decision });
 }

@@ -5,7 +5,6 @@
 import { equalBytes, toByteString } from "../base/bytes.ts";
 import type { Reader, Writer } from "../base/codec.ts";
 import { HISTORY_SIZE_BYTES_MAX } from "../base/limits.ts";
-import { offerCheckpoint } from "../consensus/catch-up.ts";
 import type { Core } from "../consensus/core.ts";
 import { compareRoot } from "../consensus/dissent.ts";
 import type {
@@ -17,7 +16,7 @@ import type {
 import { checkpointStatement } from "../consensus/statements.ts";
 import { signDecided } from "../consensus/votes.ts";
 import type { Store } from "../store/store.ts";
-import { encodeCertified } from "./checkpoint-proof.ts";
+import { encodeCertified, showCheckpoint } from "./checkpoint-proof.ts";
 import { isDisputed, type Signed } from "./signed-roots.ts";
 import { encodeRequest } from "./state-requests.ts";
 
@@ -185,7 +184,7 @@ export class Checkpoints {
     if (cid <= (core.checkpoint?.cid ?? 0)) {
       if (cid === core.checkpoint?.cid) compareRoot(core, from, message, core.checkpoint);
       // It still waits for a quorum: somebody gave its signature to some members only. At a view's start its votes wait, too.
-      if (waits && core.mayAnswer("checkpoint", from)) offerCheckpoint(core, from);
+      if (waits && core.mayAnswer("checkpoint", from)) showCheckpoint(core, from);
       return;
     }
     if (this.#signed[from]!.some((signed) => signed.cid === cid)) return;
@@ -317,6 +316,7 @@ export class Checkpoints {
     this.#uncertified = 0;
     this.#stableBefore = [];
     this.#keptFrom = core.checkpoint?.cid ?? 0;
+    this.#firstStableSequence ||= core.promises.previousSequence;
     // Where this member came late the history begins anew: what the log has from before led to a state that is gone.
     if (core.history.first > this.#keptFrom) this.#cutLog(core.appendState());
   }

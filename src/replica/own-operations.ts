@@ -67,7 +67,9 @@ export class OwnOperations {
     const { core, checkpoints } = this.#host;
     // A crash may take the first checkpoints of a view before they are stable, and new members have nothing to begin with.
     const lacksFirst = core.viewStart > 0 && core.offered === undefined && !checkpoints.hasCaptured;
-    if (!lacksFirst && !checkpoints.isWantedForWrites) return;
+    // A probation ends with a further instance, which an idle cluster would not have.
+    const waitsForInstance = (core.promises.probation?.limit?.cid ?? 0) > core.lastDecided;
+    if (!lacksFirst && !waitsForInstance && !checkpoints.isWantedForWrites) return;
     // Questions do not pile up while nothing is decided.
     if (core.timers.lastDecidedAtMs < this.#checkpointAskedAtMs) return;
     if (core.monotonicMs - this.#checkpointAskedAtMs < ASK_CHECKPOINT_INTERVAL_MS) return;

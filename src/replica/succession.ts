@@ -54,6 +54,8 @@ export class Succession {
   readonly #log: ViewLog;
   /** Whether this master is no member any more: it votes no more, and tells those that are late how its view ended. */
   #isRemoved: boolean;
+  /** See ViewLog.isCutBehind. The log is whole for its newest view all the same. */
+  readonly #beganBehindLog: boolean;
   #toldAllAtMs = 0;
   #startedAtMs: number | undefined;
   readonly #linked = new Set<MemberIndex>();
@@ -79,7 +81,8 @@ export class Succession {
       : own!;
     this.#isRemoved = !isNews && own !== views.current;
     const records = this.#log.recordsOf(membership.viewId);
-    const state = this.#log.isCutBehind(membership.viewId) ? "uncertain" : recovery.state;
+    this.#beganBehindLog = this.#log.isCutBehind(membership.viewId);
+    const state = this.#beganBehindLog ? "uncertain" : recovery.state;
     this.#seat = this.#take(membership, signed, members, { ...recovery, records, state });
     // Others may have to learn from it how the view ended in which it was the last time.
     if (this.#isRemoved) this.#log.readLast(membership.viewId);
@@ -136,7 +139,8 @@ export class Succession {
     const { nextSequence, mayHaveForgotten } = this.#seat.replica;
     const isInLog = viewId <= this.#log.newestView;
     const records = isInLog ? this.#log.recordsOf(viewId) : [];
-    const state = mayHaveForgotten ? "uncertain" : isInLog ? recovery.state : "fresh";
+    const isWhole = this.#beganBehindLog && viewId === this.#log.newestView;
+    const state = mayHaveForgotten && !isWhole ? "uncertain" : isInLog ? recovery.state : "fresh";
     return { records, nextSequence, state };
   }
 
