@@ -647,7 +647,7 @@ export class Core {
       if (value.fetchedSizeBytes <= MAX_BODIES_SIZE_BYTES) mayBeVotedFor = true;
     }
     if (missingSinceMs > 0) {
-      this.lateBodies.patience.noteWait(bundle.origin, this.monotonicMs - missingSinceMs);
+      this.lateBodies.patience.noteWait(bundle.origin, missingSinceMs, this.monotonicMs);
     }
     if (!mayBeVotedFor) return false;
     this.wanted.delete(key);

@@ -7,7 +7,7 @@ import type { DecidedEntry } from "./decision-history.ts";
 import { decidedByAll, noteOutcome } from "./fast-path.ts";
 import { replayFuture } from "./incoming.ts";
 import type { Instance, KeptValue } from "./instance.ts";
-import { noteDecision } from "./leader-watch.ts";
+import { isAmong, noteDecision } from "./leader-watch.ts";
 import { noteLateProposal } from "./left-out.ts";
 import type { AcceptSignature, DecisionCertificate } from "./messages.ts";
 import { bodyToLog, signDecided } from "./votes.ts";
@@ -147,7 +147,7 @@ function noteNeverCame(core: Core, bundles: readonly Bundle[]): void {
   if (ballot.proposal === undefined) noteLateProposal(core, ballot);
   for (const { origin, digest } of bundles) {
     if (!core.wanted.has(toByteString(digest))) continue;
-    core.lateBodies.patience.noteWait(origin, now - instance.missingSinceMs);
+    core.lateBodies.patience.noteWait(origin, instance.missingSinceMs, now);
   }
 }
 
@@ -158,7 +158,10 @@ function noteNeverCame(core: Core, bundles: readonly Bundle[]): void {
 function noteGiven(core: Core, bundles: readonly Bundle[], isFromLeader: boolean): void {
   const { lateProposals, lateBodies, leader, watch } = core;
   if (isFromLeader) lateProposals.noteDecision(leader, watch.agreementMs);
-  for (const { origin } of bundles) lateBodies.patience.noteDecision(origin, watch.agreementMs);
+  // Once an instance: an origin could else make up for any wait with a few more bundles.
+  for (let origin = 0; origin < core.membership.n; origin++) {
+    if (isAmong(origin, bundles)) lateBodies.patience.noteDecision(origin, watch.agreementMs);
+  }
 }
 
 /**

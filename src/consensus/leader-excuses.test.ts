@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { put, TestCluster, testHasher } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
 import { encodeOperation } from "../store/operation.ts";
+import { op } from "../store/test-kit.ts";
 import { decodeBundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { decodeMessage, type Message } from "./messages.ts";
@@ -104,3 +105,40 @@ test("a leader that gives one member its PROPOSE, and the others only a late WRI
   });
   assert.equal(cores[1]!.leader, 1);
 });
+
+for (const [what, smallCount, sizeBytes] of [
+  ["behind small bundles that make up for it", 8, 0],
+  ["and large ones", 1, 1_000_000],
+] as const) {
+  test(`a leader that gives bodies to one member alone, ${what}, does not stretch the measure of agreement`, () => {
+    const { cluster, cores, liar, take, run } = open();
+    const forge = new Forge(cluster.membership);
+    let seq = 0;
+    const give = (members: readonly number[], valueSizeBytes: number) => {
+      const operations = [encodeOperation(op.put("k", new Uint8Array(valueSizeBytes)))];
+      const { message, encoded, reference } = forge.bundle(0, ++seq, { incarnation: 5, operations });
+      liar.keepBundle(decodeBundle(testHasher, cluster.membership.digest, encoded));
+      for (const member of members) cluster.send(0, member, message);
+      return reference;
+    };
+    liar.pool.take = (...asked) => {
+      const bundles = take(...asked);
+      if (bundles.length === 0) return bundles;
+      const isHidden = seq > 0 && (sizeBytes === 0 || seq === smallCount);
+      for (let i = 0; i < smallCount; i++) bundles.push(give(CORRECT, 0));
+      return isHidden ? [...bundles, give([3], sizeBytes)] : bundles;
+    };
+    cluster.drop = (from, _to, bytes) => {
+      const message = from === 0 ? decodeMessage(bytes) : undefined;
+      return ["accept", "decided", "decisions"].includes(message?.type ?? "");
+    };
+    cluster.alter = (from, _to, bytes) =>
+      from === 0 && decodeMessage(bytes).type === "bundle" ? [] : undefined;
+    let agreementMs = 0;
+    run(1_500, () => {
+      agreementMs = Math.max(agreementMs, cores[1]!.watch.agreementMs);
+    });
+    assert.ok(agreementMs < 10, `${agreementMs}`);
+    assert.ok(cores[1]!.lastDecided > 200, `${cores[1]!.lastDecided}`);
+  });
+}

@@ -258,7 +258,8 @@ function owedMs(core: Core, origin: number): number {
   );
 }
 
-function isAmong(origin: number, bundles: readonly { readonly origin: number }[]): boolean {
+/** Whether one of the bundles is of this origin. */
+export function isAmong(origin: number, bundles: readonly { readonly origin: number }[]): boolean {
   for (const bundle of bundles) if (bundle.origin === origin) return true;
   return false;
 }

@@ -98,7 +98,7 @@ export function followVoters(core: Core): void {
 /** The value of the current ballot is here, by the leader's PROPOSE or by asking: notes for how long others had it before. */
 export function noteLateProposal(core: Core, { vouchedAtMs }: Ballot): void {
   if (vouchedAtMs === 0) return;
-  core.lateProposals.noteWait(core.leader, core.monotonicMs - vouchedAtMs);
+  core.lateProposals.noteWait(core.leader, vouchedAtMs, core.monotonicMs);
 }
 
 function takeOffered(core: Core, digestKey: string): KeptValue | undefined {

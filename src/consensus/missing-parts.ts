@@ -14,7 +14,7 @@ import { lateMs } from "./outbox.ts";
 export function askForInstance(core: Core): void {
   const { instance, monotonicMs: now, options } = core;
   if (instance.missingSinceMs === 0) return;
-  const isKnownLate = lacksLate(core);
+  const isKnownLate = lacksBodyOf(core, (origin) => core.lateBodies.patience.isUsedUp(origin));
   // What comes in another order than usual is here in a moment: this is looked at with each message.
   if (!isKnownLate && now - instance.missingSinceMs < options.fetchDelayMs) return;
   if (isKnownLate) askVoters(core);
@@ -23,6 +23,8 @@ export function askForInstance(core: Core): void {
   const isLate = now - instance.missingSinceMs >= waitMs || (instance.fetchTurn === 0 && isKnownLate);
   if (!isLate || now - instance.fetchedAtMs < 2 * waitMs) return;
   instance.fetchedAtMs = now;
+  // A leader could else have all go round in vain, and that time would count as what agreement takes.
+  if (instance.fetchTurn > 0 || lacksBodyOf(core, (origin) => origin === core.leader)) askVoters(core);
   const turn = instance.fetchTurn++;
   // The leader first, then everyone in turn: up to f of them may not answer.
   const target = memberInTurn(core, core.leader + turn);
@@ -48,11 +50,11 @@ function askVoters(core: Core): void {
   }
 }
 
-/** Whether a body is missing whose origin has kept this member waiting before. */
-function lacksLate(core: Core): boolean {
-  const { instance, lateBodies } = core;
+/** Whether a body is missing whose origin is such a one. */
+function lacksBodyOf(core: Core, isSuch: (origin: number) => boolean): boolean {
+  const { instance } = core;
   for (const { origin, digest } of instance.find(core.regency)?.proposal?.value?.bundles ?? []) {
-    if (lateBodies.patience.isUsedUp(origin) && !instance.bodies.has(toByteString(digest))) return true;
+    if (isSuch(origin) && !instance.bodies.has(toByteString(digest))) return true;
   }
   return false;
 }

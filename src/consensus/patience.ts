@@ -42,13 +42,17 @@ export class Fading {
 /** Who keeps this member waiting, instance after instance. */
 export class Patience {
   readonly #waitedMs: number[];
+  readonly #countedUntilMs: number[];
 
   constructor(n: number) {
     this.#waitedMs = new Array(n).fill(0);
+    this.#countedUntilMs = new Array(n).fill(0);
   }
 
-  /** Something of this member was waited for. */
-  noteWait(member: number, waitedMs: number): void {
+  /** Something of this member was waited for. A time in which several things were counts once. */
+  noteWait(member: number, sinceMs: number, nowMs: number): void {
+    const waitedMs = nowMs - Math.max(sinceMs, this.#countedUntilMs[member]!);
+    this.#countedUntilMs[member] = nowMs;
     this.#waitedMs[member] = Math.min(this.#waitedMs[member]! + waitedMs, HELD_AGAINST_MAX_MS);
   }
 

@@ -315,7 +315,7 @@ export class Checkpoints {
     this.#computing = [];
     this.#uncertified = 0;
     this.#stableBefore = [];
-    this.#keptFrom = core.checkpoint?.cid ?? 0;
+    this.#keptFrom = core.offered?.certificate.cid ?? 0;
     this.#firstStableSequence ||= core.promises.previousSequence;
     // Where this member came late the history begins anew: what the log has from before led to a state that is gone.
     if (core.history.first > this.#keptFrom) this.#cutLog(core.appendState());

@@ -363,8 +363,11 @@ export class StateSync {
     this.#transfer = undefined;
     this.#repairFrom = 0;
     this.#offers.trustAll();
-    core.checkpoint = certificate;
-    core.checkpointDecision = decision;
+    // The log may be cut behind a newer one, which alone stands for the votes that went with it.
+    if ((core.checkpoint?.cid ?? 0) <= Math.max(certificate.cid, core.lastDecided)) {
+      core.checkpoint = certificate;
+      core.checkpointDecision = decision;
+    }
     core.offered = checkpoint;
     // No checkpoint stands behind the end of a view, and the instance that looked like one will never be executed here.
     if (position.cid >= core.lastDecided) core.isEnding = false;

@@ -104,3 +104,46 @@ test("a newcomer that alone had a liar's signature for the first state shows it 
   cluster.drop = () => false;
   assertWrites();
 });
+
+test("who takes an older state than its log was cut behind still reports the newer checkpoint, and is not convicted", () => {
+  const { cluster, write, waitFor } = open();
+  const [ahead, behind, victim] = [1, 2, 3];
+  const keptAt = (member: number) => cluster.nodes[member]!.replica.store.checkpoint()?.cid ?? 0;
+  const node = cluster.nodes[victim]!;
+  const typeOf = (bytes: Uint8Array) => decodeMessage(bytes).type;
+  write(30);
+  const before = keptAt(behind);
+  for (let i = 0; i < 20 && keptAt(behind) === before; i++) write(1);
+  // No later checkpoint becomes stable at one member.
+  const isLate = (to: number, bytes: Uint8Array) => to === behind && typeOf(bytes).startsWith("checkpoint");
+  cluster.drop = (_from, to, bytes) => isLate(to, bytes);
+  write(2);
+  cluster.kill(victim);
+  write(24);
+  for (let i = 0; i < 20 && keptAt(ahead) !== cluster.nodes[ahead]!.replica.lastDecided; i++) {
+    write(1);
+    cluster.run(150);
+  }
+  cluster.drop = (from, to, bytes) => isLate(to, bytes) || (from === victim && typeOf(bytes) === "bundle");
+  cluster.start(victim);
+  waitFor(() => node.replica.lastExecuted >= keptAt(ahead), "it has the newer state");
+  cluster.run(3);
+  cluster.kill(victim);
+  node.engine = new MemoryEngine();
+  const withheld = (from: number) => [
+    "decisions",
+    "reminder",
+    from === behind ? "" : "checkpointCertificate",
+  ];
+  cluster.drop = (from, to, bytes) =>
+    isLate(to, bytes) || (to === victim && withheld(from).includes(typeOf(bytes)));
+  cluster.start(victim);
+  waitFor(() => node.replica.lastExecuted > 20, "it has the older state");
+  assert.ok(node.replica.lastExecuted < keptAt(ahead));
+  cluster.handOver(cluster.nodes.findIndex(({ replica }) => replica.isLeading));
+  cluster.run(600);
+  cluster.drop = () => false;
+  cluster.run(1_500);
+  assert.deepEqual([...cluster.nodes[ahead]!.replica.cluster.convictions.shutOut], []);
+  assert.ok(node.replica.serving);
+});

@@ -139,7 +139,7 @@ export class Succession {
     const { nextSequence, mayHaveForgotten } = this.#seat.replica;
     const isInLog = viewId <= this.#log.newestView;
     const records = isInLog ? this.#log.recordsOf(viewId) : [];
-    const isWhole = this.#beganBehindLog && viewId === this.#log.newestView;
+    const isWhole = this.#beganBehindLog && viewId === this.#log.newestView && viewId === this.#log.lastView;
     const state = mayHaveForgotten && !isWhole ? "uncertain" : isInLog ? recovery.state : "fresh";
     return { records, nextSequence, state };
   }

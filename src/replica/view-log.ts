@@ -16,6 +16,8 @@ export class ViewLog {
   readonly #views: Views;
   /** Newest view of which there are records from before this start. */
   newestView = 1;
+  /** That of the last of them: an earlier one where a start has got no further, and what it found wrong with the log is noted there. */
+  lastView = 1;
   /** How a view ended, as a message of it. */
   #ending: { readonly viewId: number; readonly cid: number; readonly message: Uint8Array } | undefined;
   /** That view, where this master has restarted since. */
@@ -40,6 +42,7 @@ export class ViewLog {
       const envelope = unwrap(record);
       if (envelope.type === "announcement") continue;
       this.newestView = Math.max(this.newestView, envelope.viewId);
+      this.lastView = envelope.viewId;
       if (envelope.type === "ending" && envelope.viewId === viewId + 1) {
         // A crash took the end of the state: this member has to leave the view once more, and may be alone in it.
         yield { sequence, record: certifiedEnd(envelope.bytes) };
