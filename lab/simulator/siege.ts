@@ -155,7 +155,8 @@ export function quietOptions(n: number, seed: number): SimulationOptions {
       noticeDelayMs: 20,
       inFlightMax: 100_000,
     },
-    disk: { syncMinMs: 0.5, syncMeanMs: 0.5, stallChance: 0, stallMs: 0, flushMeanMs: 500 },
+    // The time to a flush is drawn without a bound, and a log is cut only behind one: a longer mean makes logs too long by chance.
+    disk: { syncMinMs: 0.5, syncMeanMs: 0.5, stallChance: 0, stallMs: 0, flushMeanMs: 200 },
     clock: { skewMaxMs: 1, driftMaxPpm: 0, stepChancePerSecond: 0 },
     workload: {
       clientsPerMember: n > 4 ? 1 : 2,
