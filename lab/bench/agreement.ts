@@ -5,6 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
+import { Session } from "node:inspector/promises";
 import { pathToFileURL } from "node:url";
 import { NodeHasher, NodeSigner, NodeVerifier } from "../../src/node/crypto.ts";
 import type { ReplicaOutput } from "../../src/replica/contract.ts";
@@ -18,6 +19,9 @@ const KEYS = 2_000;
 const RULES = 100;
 /** Beyond this ratio of a put with them to one without, the command exits with 3. */
 const RULES_COST_MAX = 1.05;
+/** The same for the share of the time that these files take where there are no rules. */
+const UNUSED_SHARE_MAX = 0.03;
+const FILES_OF_RULES = /\/src\/store\/(permits|parties|write-rules|authors)\.ts$/;
 const VALUE = new Uint8Array(256).fill(118);
 /** What things take in the simulated time, about as on one machine with a good disk. */
 const LINK_MS = 0.15;
@@ -135,6 +139,30 @@ function compareRules(clients: number, puts: number, rounds: number, rules: numb
   return { without: mean(0), withThem: mean(rules) };
 }
 
+/** The share of a put's time that is spent in the code for rules, and in what that calls, by a profile: there is no version without it. */
+async function shareOfRules(clients: number, puts: number, rules: number): Promise<number> {
+  const run = new AgreementRun(rules);
+  run.measure(KEYS, clients);
+  const session = new Session();
+  session.connect();
+  await session.post("Profiler.enable");
+  await session.post("Profiler.setSamplingInterval", { interval: 200 });
+  await session.post("Profiler.start");
+  run.measure(puts, clients);
+  const { nodes } = (await session.post("Profiler.stop")).profile;
+  session.disconnect();
+  const below = new Set<number>();
+  let [all, ofRules] = [0, 0];
+  // Callers come before those that they call.
+  for (const { id, callFrame, hitCount = 0, children = [] } of nodes) {
+    all += hitCount;
+    if (!below.has(id) && !FILES_OF_RULES.test(callFrame.url)) continue;
+    ofRules += hitCount;
+    for (const child of children) below.add(child);
+  }
+  return ofRules / all;
+}
+
 if (import.meta.url === pathToFileURL(process.argv[1] ?? "").href) {
   for (const clients of [1, 64]) {
     const cost = measureAgreement(clients, 5_000, 5);
@@ -144,6 +172,12 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? "").href) {
     process.stdout.write(`each put of ${clients} at a time, all ${MASTERS} masters: ${figures.join(", ")}\n`);
     const { without, withThem } = compareRules(clients, clients === 1 ? 100 : 512, 80, RULES);
     process.stdout.write(`  with ${RULES} rules ${withThem.toFixed(1)} us, without ${without.toFixed(1)}\n`);
-    if (withThem > RULES_COST_MAX * without) process.exitCode = 3;
+    const puts = clients === 1 ? 2_000 : 20_000;
+    const [used, unused] = [await shareOfRules(clients, puts, RULES), await shareOfRules(clients, puts, 0)];
+    const [usedPercent, unusedPercent] = [used, unused].map((share) => (100 * share).toFixed(1));
+    process.stdout.write(
+      `  by a profile their code takes ${usedPercent} %, without rules ${unusedPercent} %\n`,
+    );
+    if (withThem > RULES_COST_MAX * without || unused > UNUSED_SHARE_MAX) process.exitCode = 3;
   }
 }
