@@ -23,19 +23,21 @@ export function askForInstance(core: Core): void {
   const isLate = now - instance.missingSinceMs >= waitMs || (instance.fetchTurn === 0 && isKnownLate);
   if (!isLate || now - instance.fetchedAtMs < 2 * waitMs) return;
   instance.fetchedAtMs = now;
-  // A leader could else have all go round in vain, and that time would count as what agreement takes.
-  if (instance.fetchTurn > 0 || lacksBodyOf(core, (origin) => origin === core.leader)) askVoters(core);
   const turn = instance.fetchTurn++;
   // The leader first, then everyone in turn: up to f of them may not answer.
   const target = memberInTurn(core, core.leader + turn);
   for (const digestKey of wantedValues(core)) askForParts(core, target, digestKey);
+  // A leader could else have all go round in vain, and that time would count as what agreement takes.
+  if (turn > 0 || lacksBodyOf(core, (origin) => origin === core.leader)) askVoters(core, target);
 }
 
 /**
  * Asks those that vote for the proposal for its bodies: they have them. The leader need not answer where it is the origin
  * that is late, or helps it.
+ *
+ * @param asked who has just been asked
  */
-function askVoters(core: Core): void {
+function askVoters(core: Core, asked = -1): void {
   const { instance, leader, self, membership } = core;
   const ballot = instance.find(core.regency);
   const proposed = ballot?.proposal?.digestKey;
@@ -46,7 +48,7 @@ function askVoters(core: Core): void {
   ballot.areVotersAsked = true;
   for (let i = 0; i < membership.f; i++) {
     const member = voters[(instance.cid + i) % voters.length]!;
-    if (member !== self) askForParts(core, member, proposed);
+    if (member !== self && member !== asked) askForParts(core, member, proposed);
   }
 }
 
