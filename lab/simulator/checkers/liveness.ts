@@ -95,6 +95,8 @@ export class Leaders {
   /** A correct member asks for this regency. */
   stopped(member: MemberIndex, regency: number, reason: string): void {
     if (reason === BARRED) this.#passedOver.add(regency - 1);
+    // A move that an operator asked for in the time of faults may be ordered after it, and ends each turn up to the one named.
+    if (/was asked to hand over|has named another one/.test(reason)) this.#mishaps++;
     if (reason.includes("without its origin's signature")) this.#deceived.add(member);
   }
 
