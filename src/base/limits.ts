@@ -161,7 +161,7 @@ export const LOG_BUFFER_SIZE_BYTES: number = 128 * MIB;
  * Decisions are kept until a checkpoint covers them, some 200 MiB at most where checkpoints come as they should. Beyond
  * this they do not, and nothing more is taken until they do, but what operators have signed.
  */
-export const HISTORY_SIZE_BYTES_MAX: number = 512 << 20;
+export const HISTORY_SIZE_BYTES_MAX: number = 512 * MIB;
 /** So many waiting bytes, and no more requests are taken. */
 export const LOG_OVERLOAD_SIZE_BYTES: number = 64 * MIB;
 /** So many, and a member takes over no more decisions. */

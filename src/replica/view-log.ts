@@ -78,8 +78,9 @@ export class ViewLog {
   isCutBehind(viewId: number): boolean {
     if (this.#store.getMeta(ROW_NAME) !== undefined) return false;
     const [first] = this.#config.recovery.records;
+    if ((first?.sequence ?? 1) <= 1) return false;
     for (const _ of this.recordsOf(viewId));
-    return (first?.sequence ?? 1) > 1 && this.newestView > viewId;
+    return this.newestView > viewId;
   }
 
   /** Reads how the view ended that was this master's last one. */
