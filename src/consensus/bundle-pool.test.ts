@@ -330,8 +330,17 @@ test("no origin is left out of as many values in a row as would have the leader 
       table.advance(taken);
       pool.prune(taken);
       for (const { origin } of taken) servedIn[origin] = value;
-      assert.ok(value - Math.min(...servedIn) < 2 * ORIGINS);
+      for (const [origin, sizeBytes] of sizesBytes.entries()) {
+        const mayMiss = bundlesMax >= ORIGINS && sizeBytes * ORIGINS <= valueSizeBytes ? 1 : 3 * ORIGINS - 1;
+        assert.ok(value - servedIn[origin]! <= mayMiss);
+      }
     }
   });
-  fc.assert(law, { examples: [[[4_096, 4_096, 4_096, valueSizeBytes - 1_000], 512]] });
+  const full = valueSizeBytes - 1_000;
+  fc.assert(law, {
+    examples: [
+      [[4_096, 4_096, 4_096, full], 512],
+      [[full, full, full, 400_000], 512],
+    ],
+  });
 });

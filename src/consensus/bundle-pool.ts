@@ -41,6 +41,15 @@ function heldBytesOf({ encoded, operations }: Bundle): number {
   return encoded.length + OPERATION_OVERHEAD_BYTES * operations.length;
 }
 
+/** Whether a value has room for such a bundle of each of `n` origins. A leader leaves it out of one value at most. */
+export function isLight(bundle: Bundle, n: number, bundlesMax: number, sizeBytesMax: number): boolean {
+  return n <= bundlesMax && n * loadBytesOf(bundle) <= sizeBytesMax;
+}
+
+function shareOf(bundle: Bundle): number {
+  return Math.max(loadBytesOf(bundle), SHARE_SIZE_BYTES);
+}
+
 export class BundlePool {
   readonly #origins: OriginPool[];
   readonly #byDigest = new TransientMap<string, Bundle>();
@@ -230,6 +239,15 @@ export class BundlePool {
     const served = new Set<number>();
     const leftOut: number[] = [];
     let takenBytes = 0;
+    const add = (bundle: Bundle) => {
+      const { origin, incarnation, seq, digest, encoded } = bundle;
+      references.push({ origin, incarnation, seq, sizeBytes: encoded.length, digest });
+      this.#credit[origin] = Math.max(0, this.#credit[origin]! - shareOf(bundle));
+      served.add(origin);
+      takenBytes += loadBytesOf(bundle);
+      next[origin] = this.#origins[origin]!.bySeq.get(seq + 1);
+    };
+    for (const bundle of this.#lightFirst(bundlesMax, sizeBytesMax, isReady)) add(bundle);
     this.#preferOverdue();
     while (open.size > 0) {
       for (let i = 0; i < n; i++) {
@@ -242,21 +260,14 @@ export class BundlePool {
             open.delete(origin);
             break;
           }
-          const { incarnation, seq, digest, encoded } = bundle;
-          const loadBytes = loadBytesOf(bundle);
-          const isFull = references.length >= bundlesMax || takenBytes + loadBytes > sizeBytesMax;
+          const isFull = references.length >= bundlesMax || takenBytes + loadBytesOf(bundle) > sizeBytesMax;
           if (isFull && references.length > 0) {
             open.delete(origin);
             if (!served.has(origin)) leftOut.push(origin);
             break;
           }
-          const share = Math.max(loadBytes, SHARE_SIZE_BYTES);
-          if (this.#credit[origin]! < share) break;
-          this.#credit[origin]! -= share;
-          references.push({ origin, incarnation, seq, sizeBytes: encoded.length, digest });
-          served.add(origin);
-          takenBytes += loadBytes;
-          next[origin] = this.#origins[origin]!.bySeq.get(seq + 1);
+          if (this.#credit[origin]! < shareOf(bundle)) break;
+          add(bundle);
         }
       }
     }
@@ -267,9 +278,19 @@ export class BundlePool {
     return references;
   }
 
+  /** Where a light bundle had no room in the last value, all such come first. So the value after this one is free for a heavy one. */
+  #lightFirst(bundlesMax: number, sizeBytesMax: number, isReady: (bundle: Bundle) => boolean): Bundle[] {
+    if (this.#missed.every((missed) => missed === 0)) return [];
+    const n = this.#origins.length;
+    const light = this.#origins
+      .flatMap((_, origin) => this.next(origin)?.bundle ?? [])
+      .filter((bundle) => isLight(bundle, n, bundlesMax, sizeBytesMax) && isReady(bundle));
+    return light.some(({ origin }) => this.#missed[origin]! > 0) ? light : [];
+  }
+
   /**
    * Who has missed n values comes first, whatever it has earned. A bundle that fills a value would else wait for hundreds of small
-   * ones, and the others replace a leader that leaves it out of 2n (leader-watch.ts).
+   * ones, and the others replace a leader that leaves it out of 3n (leader-watch.ts).
    */
   #preferOverdue(): void {
     const most = Math.max(...this.#missed);

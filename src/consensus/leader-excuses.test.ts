@@ -12,8 +12,8 @@ import { valueDigest } from "./value.ts";
 
 const CORRECT = [1, 2, 3];
 
-/** Member 0 leads, and will lie; each of the others has a client that writes without a pause. */
-function open() {
+/** Member 0 leads, and will lie; each of `writers` has a client that writes without a pause. */
+function open(writers = CORRECT) {
   const cluster = new TestCluster(4, { certifyInstances: 32, keptCheckpoints: 4 });
   cluster.run(300);
   const cores = cluster.nodes.map(({ replica }) => replica.seat as Core);
@@ -21,7 +21,7 @@ function open() {
   const run = (durationMs: number, each = () => {}) => {
     for (let ms = 0; ms < durationMs; ms++) {
       each();
-      for (const member of CORRECT) {
+      for (const member of writers) {
         const id = waiting.get(member);
         if (id !== undefined && !cluster.results.has(id)) continue;
         waiting.set(member, cluster.submit(member, put(`of${member}`, "v")));
@@ -35,17 +35,17 @@ function open() {
   return { cluster, cores, liar, take: liar.pool.take.bind(liar.pool), run };
 }
 
-test("a leader that waits, and then proposes full values of its own, is replaced", () => {
-  const { cluster, cores, liar, take, run } = open();
+/** The liar puts so many full values of its own before each right one, each when `isDue`. */
+function floodFirst({ cluster, liar, take }: ReturnType<typeof open>, count: number, isDue: () => boolean) {
   const forge = new Forge(cluster.membership);
   const operations = new Array(256).fill(encodeOperation({ type: "noop" }));
   let [fullCount, seq] = [0, 0];
   liar.pool.take = (...asked) => {
-    if (fullCount === 8) {
+    if (fullCount === count) {
       fullCount = 0;
       return take(...asked);
     }
-    if (cluster.now - liar.timers.lastDecidedAtMs < 600) return [];
+    if (!isDue()) return [];
     fullCount++;
     return [++seq, ++seq].map((each) => {
       const { message, encoded, reference } = forge.bundle(0, each, { incarnation: 5, operations });
@@ -54,7 +54,21 @@ test("a leader that waits, and then proposes full values of its own, is replaced
       return reference;
     });
   };
+}
+
+test("a leader that waits, and then proposes full values of its own, is replaced", () => {
+  const opened = open();
+  const { cluster, cores, liar, run } = opened;
+  floodFirst(opened, 8, () => cluster.now - liar.timers.lastDecidedAtMs >= 600);
   run(1_500);
+  assert.equal(cores[1]!.leader, 1);
+});
+
+test("a leader that puts many full values of its own before each write of a lone writer is replaced", () => {
+  const opened = open([1]);
+  const { cores, run } = opened;
+  floodFirst(opened, 7, () => true);
+  for (let ms = 0; ms < 4_000 && cores[1]!.leader === 0; ms += 100) run(100);
   assert.equal(cores[1]!.leader, 1);
 });
 

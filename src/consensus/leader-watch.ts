@@ -5,8 +5,8 @@
 
 import { toByteString } from "../base/bytes.ts";
 import { RATION_BYTES_PER_SECOND, VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
-import { loadBytesOf } from "./bundle.ts";
-import type { Pooled } from "./bundle-pool.ts";
+import { type Bundle, loadBytesOf } from "./bundle.ts";
+import { isLight, type Pooled } from "./bundle-pool.ts";
 import type { Core } from "./core.ts";
 import type { DecidedEntry } from "./decision-history.ts";
 import { isSpread } from "./late-bodies.ts";
@@ -35,8 +35,8 @@ const HAND_OVER_MAX = 8;
 const HANDED_OVER_SIZE_MIN_BYTES = 8 << 10;
 /** The leader's own bundles are gone through so often at most: it can have thousands wait, and heartbeats are always heard. */
 const OWN_HELD_INTERVAL_MS = 10;
-/** Full values that may leave out an origin's next bundle, for each member: the leader goes round (BundlePool.take). */
-const FULL_VALUES_PER_MEMBER = 2;
+/** Full values that may leave out an origin's next bundle, for each member: the leader goes round (BundlePool.take). One, of a light bundle. */
+const FULL_VALUES_PER_MEMBER = 3;
 /** What a leader may take to propose beside the time that the members take to agree. */
 const PROPOSE_MS = 2;
 /** A leader sees at its next tick that an origin's pause is over. */
@@ -319,7 +319,7 @@ export function noteDecision(
     const isFull =
       bundles.length >= options.batchBundlesMax ||
       loadBytes + loadBytesOf(next.bundle) > options.batchSizeBytesMax;
-    if (isFull && ++watch.fullValues[origin]! <= FULL_VALUES_PER_MEMBER * core.membership.n) {
+    if (isFull && ++watch.fullValues[origin]! <= fullValuesMax(core, next.bundle)) {
       watch.passedOverMs[origin] = 0;
     } else if (watch.passedOverMs[origin] === 0) {
       watch.passedOverMs[origin] = Math.max(since, before, core.installed.readyAtMs);
@@ -331,6 +331,12 @@ export function noteDecision(
   for (let origin = 0; origin < core.membership.n; origin++) {
     if (core.pace.pausesUntilMs(origin) > now) watch.passedOverMs[origin] = 0;
   }
+}
+
+function fullValuesMax({ membership: { n }, options }: Core, bundle: Bundle): number {
+  return isLight(bundle, n, options.batchBundlesMax, options.batchSizeBytesMax)
+    ? 1
+    : FULL_VALUES_PER_MEMBER * n;
 }
 
 /** Whether the wait for this instance's value is counted already. */
