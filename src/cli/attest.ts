@@ -90,8 +90,8 @@ function describe({ key, found }: Attestation): string {
   const { owner, author, createRevision, modRevision, changedAtMs, valueHash } = found;
   return [
     `${shown(key)} has a value with the SHA-256 ${toHex(valueHash)}`,
-    `created by ${shown(owner || "all")} at revision ${createRevision}`,
-    `changed last by ${shown(author || "all")} at revision ${modRevision}, ${new Date(changedAtMs).toISOString()}`,
+    `created by ${owner ? shown(owner) : "no single party"} at revision ${createRevision}`,
+    `changed last by ${author ? shown(author) : "no single party"} at revision ${modRevision}, ${new Date(changedAtMs).toISOString()}`,
   ].join("\n  ");
 }
 

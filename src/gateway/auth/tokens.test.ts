@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AuthBook } from "../../store/auth-book.ts";
+import { op } from "../../store/test-kit.ts";
+import { open } from "../../store/testing/four-parties.ts";
 import type { Backend, Signatures } from "../backend.ts";
 import { LocalBackend } from "../testing/local-backend.ts";
 import { SimpleTokens } from "./tokens.ts";
@@ -23,4 +25,21 @@ test("a token has one spelling, so that it is remembered once", () => {
   const token = tokens.issue({ name: "root", authRevision: 7 });
   assert.equal(tokens.callerOf(token, auth)?.name, "root");
   assert.equal(tokens.callerOf(`${" ".repeat(1_000)}${token}`, auth), undefined);
+});
+
+test("under rules a token of another party's master is no good: its client would vote as this party", () => {
+  const { store, run } = open();
+  const { clusterId, signatures: own } = new LocalBackend();
+  const signatures: Signatures = { ...own, isTrusted: () => true, isSigned: () => true };
+  const doorOf = (memberId: bigint) =>
+    new SimpleTokens({ clusterId, memberId, signatures, store } as Backend);
+  const auth = { revision: 7, isCurrent: () => true } as unknown as AuthBook;
+  const masters = new Map(store.permits.parties.masters).set(5n, { name: "m5", party: "m1" });
+  store.permits.parties = { ...store.permits.parties, masters };
+  const door = doorOf(1n);
+  const tokens = [1n, 5n, 4n].map((id) => doorOf(id).issue({ name: "root", authRevision: 7 }));
+  const taken = () => tokens.map((token) => door.callerOf(token, auth) !== undefined);
+  assert.deepEqual(taken(), [true, true, true]);
+  for (const party of [1, 2, 3]) run(party, op.put(`/kmmr/rules/m${party}`, "/ any"));
+  assert.deepEqual(taken(), [true, true, false]);
 });

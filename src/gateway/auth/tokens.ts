@@ -1,6 +1,6 @@
 /**
  * What a client shows after it has given its password once. The master that checked the password signs the token, and all
- * others take its word: nothing of it is in the state, and it is good at every master at once.
+ * others take its word: nothing of it is in the state, and it is good at every master at once. Under rules only at those of its party.
  *
  * As etcd's simple tokens it is good for five minutes, and where it is used for five minutes more each time.
  */
@@ -60,12 +60,21 @@ export class SimpleTokens implements TokenKind {
     if (known === undefined) return undefined;
     // Whoever used one often enough would else stay root after the master that lied for them is gone.
     const isAlive = now - known.usedAtMs < LIFE_MS && this.#backend.signatures.isTrusted(known.issuer);
-    if (!isAlive || !auth.isCurrent(known.name, known.authRevision)) {
+    if (!isAlive || this.#isForeign(known.issuer) || !auth.isCurrent(known.name, known.authRevision)) {
       this.#known.delete(token);
       return undefined;
     }
     known.usedAtMs = now;
     return { name: known.name, authRevision: auth.revision };
+  }
+
+  /** Whether rules are in force and that master is another party's: whom it calls root would write, and vote, as this one. */
+  #isForeign(issuer: bigint): boolean {
+    const { memberId, store } = this.#backend;
+    const { rules, parties } = store.permits;
+    if (rules === undefined || issuer === memberId) return false;
+    const party = parties.masters.get(issuer)?.party;
+    return party === undefined || party !== parties.masters.get(memberId)?.party;
   }
 
   #learn(token: string, now: number): KnownToken | undefined {
