@@ -133,6 +133,12 @@ export function decodeLogEntry(bytes: Uint8Array): LogEntry {
   return entry;
 }
 
+/** What a record says of probation; undefined for the kinds that say nothing, which are not decoded. */
+export function probationIn(record: Uint8Array): boolean | undefined {
+  const entry = record[0] === CODES.state ? decodeLogEntry(record) : undefined;
+  return entry?.type === "state" ? entry.onProbation : undefined;
+}
+
 function readEntry(r: Reader): LogEntry {
   const code = r.u8();
   switch (code) {

@@ -295,6 +295,11 @@ export class Replica {
     return this.#core.mayHaveForgotten;
   }
 
+  /** Before the first step: the log ends on probation, perhaps in another view. */
+  keepProbation(): void {
+    this.#core.promises.probation ??= { limit: undefined };
+  }
+
   /** Sequence of the next record that it appends to the log. */
   get nextSequence(): number {
     return this.#core.disk.nextSequence;

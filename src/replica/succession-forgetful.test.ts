@@ -176,6 +176,34 @@ test("a second restart ends no probation", () => {
   assert.deepEqual([node.succession.membership.viewId, node.replica.hasLostPromises], [2, true]);
 });
 
+test("a probation outlasts a loss of power that leaves the state in the next view, and the log in the one before", () => {
+  const lost = 3;
+  const { cluster, write, change } = open(4, 4_096);
+  write(2);
+  change([0, 1, 2, 3]);
+  cluster.run(100);
+  write(2);
+  cluster.handOver(0);
+  write(4);
+  cluster.kill(lost);
+  cluster.observe = (member, output) => {
+    if (member !== lost || output.type !== "append") return;
+    if (unwrap(output.record).type === "ending") cluster.stallDisk(lost, true);
+  };
+  cluster.drop = (_, to, bytes) => to === lost && read(bytes)?.type === "reminder";
+  cluster.start(lost, "lost");
+  const node = cluster.nodes[lost]!;
+  for (let ms = 0; ms < 1_000 && !node.diskStalls; ms++) cluster.run(1);
+  cluster.crash(lost);
+  Object.assign(node, { asked: node.durable, diskStalls: false });
+  cluster.start(lost);
+  const atStart = [node.succession.membership.viewId, node.replica.hasLostPromises];
+  cluster.run(1_500);
+  assert.deepEqual([...cluster.nodes[0]!.replica.cluster.convictions.shutOut], []);
+  assert.deepEqual(atStart, [2, true]);
+  assert.ok(node.replica.serving && !node.replica.hasLostPromises);
+});
+
 test("who jumped to a view, restarted, and came to it by decisions after all, votes there at once", () => {
   const [liar, late] = [0, 1];
   const { cluster, write, change } = open(4, 4_096);

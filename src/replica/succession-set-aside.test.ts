@@ -7,8 +7,8 @@ import { isPlain, unwrap, wrapAnnouncement } from "./envelope.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
 import { changeTo } from "./testing/operator.ts";
 
-function open() {
-  const cluster = new TestCluster(4, { certifyInstances: 4, checkpointInstances: 8 }, [], undefined, 10);
+function open(checkpointInstances = 8) {
+  const cluster = new TestCluster(4, { certifyInstances: 4, checkpointInstances }, [], undefined, 10);
   cluster.run(300);
   const write = (count: number) => {
     for (let i = 0; i < count; i++) {
@@ -39,6 +39,39 @@ test("two masters whose states were set aside in a later view vote again, for th
   setAside(2);
   setAside(3);
   cluster.run(2_000);
+  assertWrites();
+});
+
+test("a master whose state was set aside votes at once in a view that began while it was down", () => {
+  const { cluster, write, setAside, assertWrites } = open();
+  const change = () => {
+    const signed = changeTo(cluster.nodes[1]!.succession.membership, [0, 1, 2, 3]);
+    cluster.submit(1, { type: "changeMembers", ...signed });
+  };
+  change();
+  write(40);
+  cluster.kill(2);
+  change();
+  write(10);
+  cluster.kill(3);
+  setAside(2);
+  cluster.run(1_000);
+  assert.equal(cluster.nodes[2]!.succession.membership.viewId, 3);
+  assertWrites();
+});
+
+test("a probation that has ended in a later view does not come back when the state is set aside", () => {
+  const { cluster, write, setAside, assertWrites } = open(4_096);
+  cluster.submit(1, { type: "changeMembers", ...changeTo(cluster.membership, [0, 1, 2, 3]) });
+  write(40);
+  cluster.kill(2);
+  cluster.start(2, "lost");
+  cluster.run(1_000);
+  write(10);
+  cluster.run(300);
+  assert.ok(!cluster.nodes[2]!.replica.hasLostPromises);
+  cluster.kill(3);
+  setAside(2);
   assertWrites();
 });
 

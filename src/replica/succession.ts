@@ -54,8 +54,6 @@ export class Succession {
   readonly #log: ViewLog;
   /** Whether this master is no member any more: it votes no more, and tells those that are late how its view ended. */
   #isRemoved: boolean;
-  /** See ViewLog.isCutBehind. The log is whole for its newest view all the same. */
-  readonly #beganBehindLog: boolean;
   #toldAllAtMs = 0;
   #startedAtMs: number | undefined;
   readonly #linked = new Set<MemberIndex>();
@@ -81,9 +79,9 @@ export class Succession {
       : own!;
     this.#isRemoved = !isNews && own !== views.current;
     const records = this.#log.recordsOf(membership.viewId);
-    this.#beganBehindLog = this.#log.isCutBehind(membership.viewId);
-    const state = this.#beganBehindLog ? "uncertain" : recovery.state;
+    const state = this.#log.isCutBehind(membership.viewId) ? "uncertain" : recovery.state;
     this.#seat = this.#take(membership, signed, members, { ...recovery, records, state });
+    if (this.#log.endsOnProbation) this.replica.keepProbation();
     // Others may have to learn from it how the view ended in which it was the last time.
     if (this.#isRemoved) this.#log.readLast(membership.viewId);
   }
@@ -137,9 +135,12 @@ export class Succession {
   #recoveryOf(viewId: number): LogRecovery {
     const { recovery } = this.#config;
     const { nextSequence, mayHaveForgotten } = this.#seat.replica;
-    const isInLog = viewId <= this.#log.newestView;
+    const { newestView, endsOnProbation } = this.#log;
+    const isInLog = viewId <= newestView;
     const records = isInLog ? this.#log.recordsOf(viewId) : [];
-    const isWhole = this.#beganBehindLog && viewId === this.#log.newestView && viewId === this.#log.lastView;
+    // Who began behind its log is past that here: from its newest view on the log speaks for itself.
+    const reachesLog = this.membership.viewId < newestView && viewId >= newestView;
+    const isWhole = reachesLog && recovery.state === "clean" && !endsOnProbation;
     const state = mayHaveForgotten && !isWhole ? "uncertain" : isInLog ? recovery.state : "fresh";
     return { records, nextSequence, state };
   }

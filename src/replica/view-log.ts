@@ -1,5 +1,6 @@
 /** The log of one master through all its views: what each of them wrote, and how the view before the newest one ended. */
 import { assert } from "../base/assert.ts";
+import { probationIn } from "../consensus/log-records.ts";
 import type { Store } from "../store/store.ts";
 import type { LogRecord, ReplicaConfig } from "./contract.ts";
 import { certifiedEnd, unsignedEnd, unwrap, wrapEnding } from "./envelope.ts";
@@ -16,8 +17,8 @@ export class ViewLog {
   readonly #views: Views;
   /** Newest view of which there are records from before this start. */
   newestView = 1;
-  /** That of the last of them: an earlier one where a start has got no further, and what it found wrong with the log is noted there. */
-  lastView = 1;
+  /** The last word of those records, in whichever view: after a crash the state may be in another one. */
+  endsOnProbation = false;
   /** How a view ended, as a message of it. */
   #ending: { readonly viewId: number; readonly cid: number; readonly message: Uint8Array } | undefined;
   /** That view, where this master has restarted since. */
@@ -42,7 +43,8 @@ export class ViewLog {
       const envelope = unwrap(record);
       if (envelope.type === "announcement") continue;
       this.newestView = Math.max(this.newestView, envelope.viewId);
-      this.lastView = envelope.viewId;
+      const onProbation = envelope.type === "ofView" ? probationIn(envelope.bytes) : undefined;
+      this.endsOnProbation = onProbation ?? this.endsOnProbation;
       if (envelope.type === "ending" && envelope.viewId === viewId + 1) {
         // A crash took the end of the state: this member has to leave the view once more, and may be alone in it.
         yield { sequence, record: certifiedEnd(envelope.bytes) };
