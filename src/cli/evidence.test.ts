@@ -154,3 +154,26 @@ test("kmmr evidence show prints what one master signed, and fails where there is
   ]);
   await assert.rejects(show("m3"), { code: 1, stderr: /there is no proof against m3/ });
 });
+
+test("kmmr evidence list does not take the word of a liar that is named first", async (context) => {
+  const gateways = [await startGateway(context), await startGateway(context), await startGateway(context)];
+  const signed = { statement: new Uint8Array(8), signature: new Uint8Array(64) };
+  for (const [index, { backend }] of gateways.entries()) {
+    backend.nameOf = (member?: number) => `m${member}`;
+    const member = index === 0 ? 2 : 1;
+    const evidence = { member, first: signed, second: signed };
+    backend.convictions.push({
+      member,
+      what: "voted twice",
+      atMs: 1_000,
+      by: 0,
+      evidence,
+    } as ConvictionRecord);
+  }
+  const endpoints = gateways.map(({ port }) => `http://127.0.0.1:${port}`);
+  const list = [KMMR, "evidence", "list", "--endpoints", endpoints.join(",")];
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, list);
+  assert.match(stdout, /m1 +voted twice/);
+  assert.doesNotMatch(stdout, /m2/);
+  assert.ok(stderr.includes(`NOT CONFIRMED: only ${endpoints[0]} says that m2 was caught`), stderr);
+});

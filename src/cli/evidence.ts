@@ -1,19 +1,20 @@
 import { Command, InvalidArgumentError } from "commander";
 import { z } from "zod";
-import { equalBytes, toHex } from "../base/bytes.ts";
+import { equalBytes, fromByteString, toHex } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
+import { CallError, type EtcdClient } from "../client/etcd-client.ts";
 import { decodeEvidence, isProven, readEvidence, statementsOf, viewOf } from "../consensus/evidence.ts";
 import type { Membership } from "../consensus/membership.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { NodeHasher, NodeVerifier } from "../node/crypto.ts";
 import { type Genesis, GenesisError, parseGenesis } from "../node/genesis.ts";
 import { proveViews } from "../node/view-chain.ts";
-import { callAny } from "./call-any.ts";
+import { askEach } from "./call-any.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { provenViews, viewsSchema } from "./proven-views.ts";
 import { readAs } from "./read-as.ts";
-import { formatTable } from "./table.ts";
+import { formatTable, printable } from "./table.ts";
 import { type TargetOptions, withTargetOptions } from "./target.ts";
 
 interface EvidenceOptions extends TargetOptions {
@@ -32,19 +33,42 @@ const proofSchema = z.object({
 type Proof = z.infer<typeof proofSchema>;
 const documentSchema = z.object({ caught: z.array(proofSchema), views: viewsSchema });
 
-async function ask(options: TargetOptions): Promise<Proof[]> {
-  const { convictions = [], dissents = [] } = await callAny(options, "read", (client) =>
-    client.call(kmmrRpcs.convictions, {}),
-  );
-  return [...convictions, ...dissents].map(
-    ({ member = "", what = "", atMs = 0, by = "", evidence = "" }) => ({
-      master: member,
-      what,
-      at: new Date(atMs).toISOString(),
-      by,
-      evidence: Buffer.from(evidence, "latin1").toString("hex"),
-    }),
-  );
+/** A proof as masters have told it. */
+interface ToldProof extends Proof {
+  /** Whether most of the endpoints that answer tell it alike. */
+  readonly confirmed: boolean;
+}
+
+async function proofsOf(client: EtcdClient): Promise<Proof[]> {
+  const { convictions = [], dissents = [] } = await client.call(kmmrRpcs.convictions, {});
+  return [...convictions, ...dissents].map(({ member = "", what = "", atMs = 0, by = "", evidence = "" }) => {
+    const at = new Date(atMs);
+    if (Number.isNaN(at.getTime())) throw new CallError("tells a proof of a time that there is not");
+    return { master: member, what, at: at.toISOString(), by, evidence: toHex(fromByteString(evidence)) };
+  });
+}
+
+/** Asks all endpoints, for the first may be the liar: it could hide its own proof, or make one up. Warns of what few tell. */
+async function ask(options: TargetOptions): Promise<ToldProof[]> {
+  const { answers, problems } = await askEach(options, proofsOf);
+  if (answers.size === 0)
+    throw new CommandError(["no endpoint did it:", ...problems].join("\n"), ExitCode.failure);
+  const tellers = new Map<string, Set<string>>();
+  for (const [endpoint, proofs] of answers) {
+    for (const text of proofs.map((proof) => JSON.stringify(proof))) {
+      tellers.set(text, (tellers.get(text) ?? new Set<string>()).add(endpoint));
+    }
+  }
+  return [...tellers].map(([text, endpoints]) => {
+    const proof = JSON.parse(text) as Proof;
+    const confirmed = 2 * endpoints.size > answers.size;
+    if (!confirmed) {
+      console.error(
+        `NOT CONFIRMED: only ${[...endpoints].join(", ")} says that ${printable(proof.master)} was caught. Check it with kmmr evidence verify`,
+      );
+    }
+    return { ...proof, confirmed };
+  });
 }
 
 async function print(caught: readonly Proof[], options: TargetOptions): Promise<void> {
@@ -53,16 +77,17 @@ async function print(caught: readonly Proof[], options: TargetOptions): Promise<
 
 async function list(options: EvidenceOptions): Promise<void> {
   const caught = await ask(options);
+  const confirmed = caught.filter((proof) => proof.confirmed);
   if (options.output === "json") await print(caught, options);
   else if (caught.length === 0) console.log("no master was caught");
-  else {
-    const rows = caught.map(({ at, master, what, by }) => [at, master, what, by]);
+  else if (confirmed.length > 0) {
+    const rows = confirmed.map(({ at, master, what, by }) => [at, master, what, by]);
     process.stdout.write(formatTable(["WHEN", "MASTER", "WHAT IT DID", "FOUND BY"], rows));
   }
 }
 
 async function show(master: string, options: EvidenceOptions): Promise<void> {
-  const caught = (await ask(options)).filter((proof) => proof.master === master);
+  const caught = (await ask(options)).filter((proof) => proof.master === master && proof.confirmed);
   if (caught.length === 0) throw new CommandError(`there is no proof against ${master}`, ExitCode.failure);
   if (options.output === "json") {
     await print(caught, options);
@@ -71,7 +96,7 @@ async function show(master: string, options: EvidenceOptions): Promise<void> {
   for (const { at, what, by, evidence } of caught) {
     const statements = statementsOf(decodeEvidence(Buffer.from(evidence, "hex")));
     const which = statements.length === 1 ? "this" : "both of these";
-    console.log(`${at}  ${master} ${what}; found by ${by}. It signed ${which}:`);
+    console.log(printable(`${at}  ${master} ${what}; found by ${by}. It signed ${which}:`));
     for (const { statement, signature } of statements) {
       console.log(`  statement ${toHex(statement)}\n  signature ${toHex(signature)}`);
     }

@@ -152,7 +152,9 @@ export class Consensus {
     const { message, encoded } = encodeBundleMessage(body, signature);
     core.outbox.add(seq, digest, message, core.monotonicMs);
     core.broadcastBytes(message, laneFor(message), core.leader);
-    core.keepBundle(readBundle(encoded, () => digest));
+    const bundle = readBundle(encoded, () => digest);
+    core.made.add(bundle);
+    core.keepBundle(bundle);
     return seq;
   }
 

@@ -213,6 +213,8 @@ export class Core {
   readonly peers: Peer[];
   /** Bundles that came from their origin itself, so that a bad signature in one is its fault. */
   readonly direct = new WeakSet<Bundle>();
+  /** Bundles that this process has signed; not their copies that came from others. */
+  readonly made = new WeakSet<Bundle>();
   /** Bundles whose signatures were found right at no sender's cost. */
   readonly #paidFor = new WeakSet<Bundle>();
   /** Digests of bodies that values at hand name and that are not here yet, with those values. */

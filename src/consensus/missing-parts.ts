@@ -154,12 +154,12 @@ function isUnderWay(core: Core, { origin, incarnation, seq }: Bundle, to: number
 }
 
 /**
- * The bytes of a bundle for another member. Own bundles of before a restart come back from others, by a value that a
- * quorum stands for and perhaps with a signature that is none; whoever gets one from here takes it as its origin's.
+ * The bytes of a bundle for another member. Own bundles come back from others, after a restart or in a run of decisions,
+ * by a value that a quorum stands for and perhaps with a signature that is none; whoever gets one from here takes it as its origin's.
  */
 function asHandedOn(core: Core, bundle: Bundle): Uint8Array {
-  const { origin, incarnation, encoded } = bundle;
-  if (origin !== core.self || incarnation === core.incarnation || core.validBundle(bundle)) return encoded;
+  const { origin, encoded } = bundle;
+  if (origin !== core.self || core.made.has(bundle) || core.validBundle(bundle)) return encoded;
   const signature = core.pen.earlierBundle(bundle);
   if (signature === undefined) return encoded;
   const signed = encoded.slice();

@@ -244,7 +244,7 @@ export class Pen {
     return this.#signer.sign(bundleStatement(this.#membership, { incarnation, seq, digest }));
   }
 
-  /** A bundle of an earlier life, which came back in a value that a quorum stands for: this member made it. */
+  /** A bundle, mostly of an earlier life, which came back in a value that a quorum stands for: this member made it. */
   earlierBundle(bundle: Pick<Bundle, "incarnation" | "seq" | "digest">): Uint8Array | undefined {
     const { incarnation, seq, digest } = bundle;
     if (!this.#earlierBundles.allowsLate(incarnation, seq, digest)) {
