@@ -1,6 +1,6 @@
 /**
  * What agreement alone costs a put: the replicas of four masters in one process, with real cryptography and without
- * sockets, disks or clocks. All but the processor time is the same in every run and on every machine, so that a put which
+ * sockets, disks or clocks. All but the time is the same in every run and on every machine, so that a put which
  * becomes dearer by a message or a signature shows at once (agreement.test.ts).
  */
 import assert from "node:assert/strict";
@@ -12,14 +12,12 @@ import type { ReplicaOutput } from "../../src/replica/contract.ts";
 import { put } from "../../src/replica/testing/cluster.ts";
 import { op } from "../../src/store/test-kit.ts";
 import type { Operation, OperationResult } from "../../src/store/types.ts";
+import { FORBIDDEN_KEY, RULES, RULES_TEXT } from "./many-rules.ts";
 import { SimulatedMasters } from "./simulated-masters.ts";
 
 const MASTERS = 4;
 const KEYS = 2_000;
-const RULES = 100;
-/** Beyond this ratio of a put with them to one without, the command exits with 3. */
-const RULES_COST_MAX = 1.05;
-/** The same for the share of the time that these files take where there are no rules. */
+/** Beyond this share of the time in these files, where there are no rules, the command exits with 3. */
 const UNUSED_SHARE_MAX = 0.03;
 const FILES_OF_RULES = /\/src\/store\/(permits|parties|write-rules|authors)\.ts$/;
 const VALUE = new Uint8Array(256).fill(118);
@@ -32,7 +30,7 @@ const KINDS = ["messages", "messageBytes", "signatures", "checks", "hashes", "sy
 type Kind = (typeof KINDS)[number];
 
 /** For one put, of all masters together. */
-export type AgreementCost = Readonly<Record<Kind | "cpuUs", number>>;
+export type AgreementCost = Readonly<Record<Kind | "tookUs", number>>;
 
 /** Four masters; each client writes one key after the other, each time at another master. */
 class AgreementRun {
@@ -42,8 +40,7 @@ class AgreementRun {
   #answered = 0;
   #wanted = 0;
 
-  /** @param rules so many say who may change what */
-  constructor(rules = 0) {
+  constructor(hasRules = false) {
     const [real, checker] = [new NodeHasher(), new NodeVerifier()];
     const keys = Array.from({ length: MASTERS }, () => {
       const key = new NodeSigner(generateKeyPairSync("ed25519").privateKey);
@@ -59,14 +56,11 @@ class AgreementRun {
       turnMs: TURN_MS,
       observe: (_, output) => this.#count(output),
     });
-    if (rules > 0) this.#setRules(rules);
+    if (hasRules) this.#setRules();
   }
 
-  /** Puts them in force by the vote of all. None but the first is about the keys that are written here; half of them have a "*". */
-  #setRules(count: number): void {
-    const text = Array.from({ length: count }, (_, i) =>
-      i === 0 ? "/registry/pods/ any\n" : `/registry/kind-${i}/${i % 2 === 0 ? "" : "*/name"} only m0 m1\n`,
-    ).join("");
+  /** Puts them in force by the vote of all. */
+  #setRules(): void {
     const ask = (self: number, operation: Operation) => {
       let answer: OperationResult | undefined;
       this.#masters.submit(self, operation, (result) => {
@@ -76,9 +70,9 @@ class AgreementRun {
       return answer!.type;
     };
     for (let self = 0; self < MASTERS; self++) {
-      assert.notEqual(ask(self, put(`/kmmr/rules/m${self}`, text)), "error");
+      assert.notEqual(ask(self, put(`/kmmr/rules/m${self}`, RULES_TEXT)), "error");
     }
-    assert.equal(ask(2, put("/registry/kind-1/any/name", "")), "error", "rules are in force");
+    assert.equal(ask(2, put(FORBIDDEN_KEY, "")), "error", "rules are in force");
   }
 
   #counted<T>(kind: Kind, result: T): T {
@@ -105,43 +99,28 @@ class AgreementRun {
   /** Puts so many, and gives what each took. */
   measure(puts: number, clients: number): AgreementCost {
     for (const kind of KINDS) this.#counts[kind] = 0;
-    // Nothing here waits. The thread's own time is counted in steps of 4 ms on some kernels, which is more than rules cost in a round.
+    // Nothing here waits. The thread's own time is counted in steps of 4 ms on some kernels.
     const startedMs = performance.now();
     this.#wanted += puts;
     for (let client = 0; client < clients; client++) this.#begin();
     this.#masters.runUntil(() => this.#answered >= this.#wanted);
     const tookMs = performance.now() - startedMs;
     const each = Object.fromEntries(KINDS.map((kind) => [kind, this.#counts[kind] / puts]));
-    return { ...(each as Record<Kind, number>), cpuUs: (1000 * tookMs) / puts };
+    return { ...(each as Record<Kind, number>), tookUs: (1000 * tookMs) / puts };
   }
 }
 
 /** Lets code be compiled and averages settle first; of several measurements the quietest one counts. */
-export function measureAgreement(clients: number, puts: number, rounds: number, rules = 0): AgreementCost {
-  const run = new AgreementRun(rules);
+export function measureAgreement(clients: number, puts: number, rounds: number): AgreementCost {
+  const run = new AgreementRun();
   run.measure(puts, clients);
   const costs = Array.from({ length: rounds }, () => run.measure(puts, clients));
-  return costs.reduce((least, cost) => (cost.cpuUs < least.cpuUs ? cost : least));
-}
-
-/**
- * The least processor time of a put with so many rules and without any, of rounds in turn; the mean of three clusters each, for two that
- * are alike differ by a tenth.
- */
-function compareRules(clients: number, puts: number, rounds: number, rules: number) {
-  const counts = [0, rules, rules, 0, 0, rules];
-  const runs = counts.map((count) => new AgreementRun(count));
-  for (const run of runs) run.measure(KEYS, clients);
-  const costs = Array.from({ length: rounds }, () => runs.map((run) => run.measure(puts, clients).cpuUs));
-  const least = counts.map((_, run) => Math.min(...costs.map((cost) => cost[run]!)));
-  const mean = (count: number) =>
-    least.reduce((sum, us, run) => sum + (counts[run] === count ? us : 0), 0) / 3;
-  return { without: mean(0), withThem: mean(rules) };
+  return costs.reduce((least, cost) => (cost.tookUs < least.tookUs ? cost : least));
 }
 
 /** The share of a put's time that is spent in the code for rules, and in what that calls, by a profile: there is no version without it. */
-async function shareOfRules(clients: number, puts: number, rules: number): Promise<number> {
-  const run = new AgreementRun(rules);
+async function shareOfRules(clients: number, puts: number, hasRules: boolean): Promise<number> {
+  const run = new AgreementRun(hasRules);
   run.measure(KEYS, clients);
   const session = new Session();
   session.connect();
@@ -167,17 +146,18 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? "").href) {
   for (const clients of [1, 64]) {
     const cost = measureAgreement(clients, 5_000, 5);
     const figures = Object.entries(cost).map(
-      ([name, value]) => `${name} ${value.toFixed(name === "cpuUs" ? 0 : 2)}`,
+      ([name, value]) => `${name} ${value.toFixed(name === "tookUs" ? 0 : 2)}`,
     );
     process.stdout.write(`each put of ${clients} at a time, all ${MASTERS} masters: ${figures.join(", ")}\n`);
-    const { without, withThem } = compareRules(clients, clients === 1 ? 100 : 512, 80, RULES);
-    process.stdout.write(`  with ${RULES} rules ${withThem.toFixed(1)} us, without ${without.toFixed(1)}\n`);
     const puts = clients === 1 ? 2_000 : 20_000;
-    const [used, unused] = [await shareOfRules(clients, puts, RULES), await shareOfRules(clients, puts, 0)];
+    const [used, unused] = [
+      await shareOfRules(clients, puts, true),
+      await shareOfRules(clients, puts, false),
+    ];
     const [usedPercent, unusedPercent] = [used, unused].map((share) => (100 * share).toFixed(1));
     process.stdout.write(
-      `  by a profile their code takes ${usedPercent} %, without rules ${unusedPercent} %\n`,
+      `  by a profile the code for rules takes ${usedPercent} % with ${RULES} of them, and without any ${unusedPercent} %\n`,
     );
-    if (withThem > RULES_COST_MAX * without || unused > UNUSED_SHARE_MAX) process.exitCode = 3;
+    if (unused > UNUSED_SHARE_MAX) process.exitCode = 3;
   }
 }

@@ -9,7 +9,7 @@ import { temporaryFolder } from "../clusters/processes.ts";
 import { startCluster } from "../clusters/start.ts";
 import { type Measurement, measure } from "./measurement.ts";
 import { BenchExit, type BenchOptions, parseOptions, UsageError } from "./options.ts";
-import { type Ratio, ratioOf } from "./ratio.ts";
+import { ratioOf, said } from "./ratio.ts";
 import { Session } from "./session.ts";
 import { median } from "./summary.ts";
 import type { Workload } from "./workload.ts";
@@ -59,10 +59,6 @@ async function inTurns(sessions: readonly Session[], workload: Workload, options
     }
   }
   return [...measured.values()];
-}
-
-function said({ middle, low, high }: Ratio): string {
-  return `${middle.toFixed(2)} (${low.toFixed(2)} to ${high.toFixed(2)})`;
 }
 
 /** Prints one workload; false where it has become slower. */

@@ -15,3 +15,8 @@ export function ratioOf(above: readonly number[], below: readonly number[]): Rat
   const doubt = 2 * Math.sqrt(variance / logs.length);
   return { middle: Math.exp(mean), low: Math.exp(mean - doubt), high: Math.exp(mean + doubt) };
 }
+
+/** As people read it: `0.99 (0.97 to 1.01)`. */
+export function said({ middle, low, high }: Ratio): string {
+  return `${middle.toFixed(2)} (${low.toFixed(2)} to ${high.toFixed(2)})`;
+}

@@ -2,6 +2,7 @@
  * What members send for an instance: PROPOSE, WRITE, ACCEPT, DECIDED and bundles. It is recorded here, looked at for lies, and not
  * acted upon: `advance` (agreement.ts) does whatever the state allows then, so that the order of arrival does not matter.
  */
+
 import { equalBytes, toByteString } from "../base/bytes.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
 import {
@@ -21,6 +22,7 @@ import type { AcceptSignature, Message } from "./messages.ts";
 import { INCARNATION_AHEAD_MAX_MS } from "./origin-table.ts";
 import { compareDecided, keepAccept, keepWrite } from "./second-votes.ts";
 import { readShown, showOther } from "./shown-votes.ts";
+import { HANDING_OVER } from "./turns.ts";
 import { valueDigest } from "./value.ts";
 import { voteForDecided } from "./vote-again.ts";
 
@@ -312,7 +314,7 @@ export function onUnsigned(core: Core, bundle: Bundle): void {
   if (!core.isLeader || ballot?.proposal === undefined || ballot.writes.winner(core.quorum)) return;
   const { value } = ballot.proposal;
   if (value?.bundles.some(({ digest }) => equalBytes(digest, bundle.digest))) {
-    core.accuse("this leader proposed a bundle without its origin's signature and hands over");
+    core.accuse(HANDING_OVER.deceived);
   }
 }
 

@@ -18,6 +18,12 @@ const MOVE_KNOWN_MS = 500;
 
 /** No new failure of that leader. */
 export const BARRED = "this leader failed a short while ago";
+/** Why a correct leader gives up its turn. */
+export const HANDING_OVER = {
+  asked: "this leader was asked to hand over",
+  passedOver: "the leader before has named another one",
+  deceived: "this leader proposed a bundle without its origin's signature and hands over",
+} as const;
 
 interface Bar {
   readonly durationMs: number;
@@ -71,7 +77,7 @@ export function endTurn(core: Core, next: number): void {
 
 /** A regency has begun: only now is a turn passed over, never once its leader is at work. */
 export function beginTurn(core: Core): void {
-  if (core.isLeader && isMoving(core)) core.accuse("the leader before has named another one");
+  if (core.isLeader && isMoving(core)) core.accuse(HANDING_OVER.passedOver);
   // Members may have barred different ones, and liars join each of them: all turns would be passed over.
   const mayPass = core.regency - core.turns.workedIn <= core.membership.f;
   if (mayPass && barred(core).includes(core.leader)) core.accuse(BARRED);
@@ -106,6 +112,5 @@ export function moveOn(core: Core): void {
   const isKnown = core.peers.every(
     ({ linked, execution }) => !linked || (execution?.executedCid ?? 0) >= move.cid,
   );
-  if (isKnown || core.monotonicMs - move.atMs >= MOVE_KNOWN_MS)
-    core.accuse("this leader was asked to hand over");
+  if (isKnown || core.monotonicMs - move.atMs >= MOVE_KNOWN_MS) core.accuse(HANDING_OVER.asked);
 }

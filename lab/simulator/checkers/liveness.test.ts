@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BARRED } from "../../../src/consensus/turns.ts";
+import { BARRED, HANDING_OVER } from "../../../src/consensus/turns.ts";
 import { siegeOptions } from "../siege.ts";
 import { Leaders } from "./liveness.ts";
 
@@ -11,6 +11,7 @@ function judge(
   worked: readonly number[],
   restarts = 0,
   barred: readonly number[] = [],
+  reason: string = BARRED,
 ): string {
   const leaders = new Leaders(siegeOptions("censor", 4, 1));
   leaders.mishap();
@@ -18,7 +19,7 @@ function judge(
   for (let regency = 1; regency <= last; regency++) leaders.installed(regency, (regency - 1) % 4);
   for (const regency of worked) leaders.decidedIn(regency);
   for (let i = 0; i < restarts; i++) leaders.mishap();
-  for (const regency of barred) leaders.stopped(1, regency + 1, BARRED);
+  for (const regency of barred) leaders.stopped(1, regency + 1, reason);
   const found: string[] = [];
   leaders.check(last, ({ message }) => found.push(message));
   return found.join();
@@ -28,6 +29,11 @@ test("among liars a healed cluster may lose one correct leader, and one for each
   assert.equal(judge(4, 7, [1, 2, 3, 4, 5, 7]), "");
   assert.match(judge(4, 7, [4, 6, 7]), /2 correct leaders fall at work \(at most 1\)/);
   assert.equal(judge(4, 7, [4, 6, 7], 1), "");
+});
+
+test("a leader that hands over as an operator has asked is no fall; one that is found slow is", () => {
+  assert.equal(judge(4, 7, [4, 6, 7], 0, [6], HANDING_OVER.asked), "");
+  assert.match(judge(4, 7, [4, 6, 7], 0, [6], "the leader is slow"), /2 correct leaders fall/);
 });
 
 test("a turn that is passed over is no fall, though a value slipped through; it still counts as a change", () => {

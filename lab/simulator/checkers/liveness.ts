@@ -3,7 +3,7 @@
  * fenced reads within the bound, no read is left without an answer, and all of these members reach the last instance.
  */
 import { faultsTolerated } from "../../../src/consensus/membership.ts";
-import { BARRED } from "../../../src/consensus/turns.ts";
+import { BARRED, HANDING_OVER } from "../../../src/consensus/turns.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
 import type { Report } from "../history.ts";
 import type { Host } from "../host.ts";
@@ -96,8 +96,8 @@ export class Leaders {
   stopped(member: MemberIndex, regency: number, reason: string): void {
     if (reason === BARRED) this.#passedOver.add(regency - 1);
     // A move that an operator asked for in the time of faults may be ordered after it, and ends each turn up to the one named.
-    if (/was asked to hand over|has named another one/.test(reason)) this.#mishaps++;
-    if (reason.includes("without its origin's signature")) this.#deceived.add(member);
+    if (reason === HANDING_OVER.asked || reason === HANDING_OVER.passedOver) this.#mishaps++;
+    if (reason === HANDING_OVER.deceived) this.#deceived.add(member);
   }
 
   /** Everybody was served, and this is the newest regency. */
