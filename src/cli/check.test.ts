@@ -31,3 +31,17 @@ test("both values are shown, in plain ASCII, and no more of them than a correct 
     `    right, from byte 1000: "${"x".repeat(256)}"...`,
   ]);
 });
+
+test("a time that is none does not end the command", () => {
+  assert.equal(findingsOf({ findings: [{ foundAtMs: 9e15, mendedAtMs: 9e15 }] }, 0).length, 1);
+});
+
+test("two that go by one name are told apart by their endpoints", () => {
+  const right = { name: "m2", result: "right", checkedBytes: 1, findings: [], problem: null } as const;
+  const text = checkText([
+    { ...right, endpoint: "a:1", result: "mended" },
+    { ...right, endpoint: "b:1" },
+  ]);
+  assert.match(text, /m2 at a:1 .* was wrong/);
+  assert.match(text, /m2 at b:1 .* all right/);
+});

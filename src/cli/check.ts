@@ -19,6 +19,10 @@ interface CheckOptions extends TargetOptions {
 const ASK_INTERVAL_MS = 250;
 /** Without any progress for so long a check is given up here; the master goes on with it. */
 const STALLED_MS = 60_000;
+/** A master that lies can seem to get on for ever. */
+const DURATION_MAX_MS = 3_600_000;
+/** The last that a Date holds. */
+const TIME_MAX_MS = 8.64e15;
 const SHORT_HASH_DIGITS = 8;
 
 type Reply = MessageOf<typeof kmmrRpcs.checkState.response.specs>;
@@ -70,7 +74,7 @@ function markOf({ sizeBytes = 0, hash = "", excerpt = "", offsetBytes = 0 }: Sen
 }
 
 function timeOf(ms: number): string {
-  return new Date(ms).toISOString();
+  return new Date(Math.min(Math.max(ms, 0), TIME_MAX_MS)).toISOString();
 }
 
 /** What a master has found wrong with its state; new is what it found after a time. */
@@ -103,10 +107,11 @@ async function checkOne(
     const before = await ask(false);
     const members = await client.members().catch(() => []);
     name = members.find(({ id }) => id === before.header?.member_id)?.name ?? name;
-    const sinceMs = Math.max(0, ...(before.findings ?? []).map(({ foundAtMs = 0 }) => foundAtMs));
+    const sinceMs = (before.findings ?? []).reduce((last, { foundAtMs = 0 }) => Math.max(last, foundAtMs), 0);
     let reply = await ask(true);
     let movedAtMs = performance.now();
-    while (reply.isAsked === true && performance.now() - movedAtMs < STALLED_MS) {
+    const endMs = movedAtMs + DURATION_MAX_MS;
+    while (reply.isAsked === true && performance.now() < Math.min(movedAtMs + STALLED_MS, endMs)) {
       await delay(ASK_INTERVAL_MS);
       const next = await ask(false);
       if (next.checkedBytes !== reply.checkedBytes) movedAtMs = performance.now();
@@ -154,7 +159,13 @@ function valueLines(label: string, mark: Mark): string[] {
 }
 
 /** The answer for people. */
-export function checkText(masters: readonly CheckedMaster[]): string {
+export function checkText(checked: readonly CheckedMaster[]): string {
+  // Each says itself who it is, so a liar may go by another's name.
+  const masters = checked.map((master) =>
+    checked.some((other) => other !== master && other.name === master.name)
+      ? { ...master, name: `${master.name} at ${master.endpoint}` }
+      : master,
+  );
   const rows = masters.map(({ name, result, checkedBytes, problem }) => [
     name,
     problem === null ? formatSize(checkedBytes) : "-",

@@ -132,7 +132,8 @@ export class Mirror {
     const pause = async () => {
       await nextTurn();
       if (this.#isStopped) throw new EtcdProcessError("the master ends");
-      if (file.isGone) throw new EtcdProcessError("the state was replaced while it was copied");
+      if (file.isGone)
+        throw new EtcdProcessError("the state was replaced, or much of it compacted, while it was copied");
     };
     try {
       to = await open(path, "w", 0o600);

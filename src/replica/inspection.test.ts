@@ -212,3 +212,23 @@ test("while requests come without a pause a pass takes four times as long, and e
   const ratio = passMs(true) / passMs(false);
   assert.ok(ratio > 3 && ratio < 5, `${ratio}`);
 });
+
+test("a pass that begins while a snapshot keeps garbage on the disk waits, and does not call all right", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 8 });
+  for (let i = 0; i < 30; i++) write(cluster, `k${i}`);
+  const { store, inspection } = cluster.nodes[VICTIM]!.replica;
+  const snapshot = store.fixHistory();
+  write(cluster, "k0");
+  cluster.submit(0, op.compact(store.revision));
+  // The altered record is no longer among the newest, and its chunk is not hashed again.
+  for (let i = 0; i < 10; i++) write(cluster, `large${i}`, "v".repeat(900_000));
+  for (let i = 0; i < 20; i++) write(cluster, `later${i}`);
+  cluster.run(2_000);
+  alter(cluster, "k3");
+  const { passes } = inspection.report;
+  inspection.ask();
+  cluster.run(1_000);
+  assert.equal(inspection.report.passes, passes);
+  snapshot.release();
+  untilMended(cluster, "k3");
+});

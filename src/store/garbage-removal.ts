@@ -25,13 +25,22 @@ function keyAt(keys: Uint8Array, index: number): Uint8Array {
   return keys.subarray(index * RECORD_KEY_SIZE_BYTES, (index + 1) * RECORD_KEY_SIZE_BYTES);
 }
 
+/** Keeps everything in the engine, until it is released or too much waits for that. */
+export interface Hold {
+  isBroken(): boolean;
+  release(): void;
+}
+
 export class GarbageRemoval {
   readonly #engine: Engine;
   #queue: ChunkGarbage[] = [];
   #head = 0;
   /** Keys of the first chunk that are removed already. */
   #removed = 0;
-  #holds = 0;
+  readonly #holds = new Set<Hold>();
+  /** What compactions have taken out of the quota since the queue was last worked off. */
+  #waitingBytes = 0;
+  #isTooMuch = false;
 
   constructor(engine: Engine) {
     this.#engine = engine;
@@ -39,15 +48,21 @@ export class GarbageRemoval {
 
   /** Whether there is something to remove, and nobody for whom it has to stay. */
   get isDue(): boolean {
-    return this.#holds === 0 && !this.isEmpty;
+    return this.#holds.size === 0 && !this.isEmpty;
   }
 
-  /** Keeps everything in the engine until what is returned is called, once. */
-  hold(): () => void {
-    this.#holds++;
-    return () => {
-      this.#holds--;
-    };
+  hold(): Hold {
+    const hold: Hold = { isBroken: () => !this.#holds.has(hold), release: () => this.#holds.delete(hold) };
+    if (!this.#isTooMuch) this.#holds.add(hold);
+    return hold;
+  }
+
+  /** A compaction has made so much garbage. Beyond the bound nobody holds it up: no quota counts it, and it fills the disk. */
+  expect(sizeBytes: number, waitingMaxBytes: number): void {
+    this.#waitingBytes += sizeBytes;
+    if (this.#waitingBytes <= waitingMaxBytes || this.isEmpty) return;
+    this.#isTooMuch = true;
+    this.#holds.clear();
   }
 
   get isEmpty(): boolean {
@@ -97,5 +112,7 @@ export class GarbageRemoval {
     this.#queue = [];
     this.#head = 0;
     this.#removed = 0;
+    this.#waitingBytes = 0;
+    this.#isTooMuch = false;
   }
 }

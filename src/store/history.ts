@@ -4,6 +4,7 @@
  */
 import { storedRecords } from "./chunk-reader.ts";
 import type { Engine } from "./engine.ts";
+import type { Hold } from "./garbage-removal.ts";
 import { type KeyIndex, lastVersionAt } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { decodeRecord, recordKey, type StoredRecord } from "./record.ts";
@@ -57,23 +58,23 @@ export class FixedHistory {
   readonly #space: Keyspace;
   readonly #engine: Engine;
   readonly #loadCount: number;
-  readonly #release: () => void;
+  readonly #hold: Hold;
   /** For each record at or below the compaction that the engine has, in order, whether it is garbage: eight a byte. */
   readonly #garbage: number[] = [];
 
-  /** `release` is called when nothing is read any more: until then no record leaves the engine. */
-  constructor(space: Keyspace, engine: Engine, release: () => void) {
+  /** `hold` is released when nothing is read any more: until then no record leaves the engine. */
+  constructor(space: Keyspace, engine: Engine, hold: Hold) {
     this.#space = space;
     this.#engine = engine;
-    this.#release = release;
+    this.#hold = hold;
     this.revision = space.revision;
     this.compactRevision = space.compactRevision;
     this.#loadCount = space.loadCount;
   }
 
-  /** Another state has taken the place of this one. */
+  /** Another state has taken the place of this one, or too much was compacted since. */
   get isGone(): boolean {
-    return this.#space.loadCount !== this.#loadCount;
+    return this.#space.loadCount !== this.#loadCount || this.#hold.isBroken();
   }
 
   /** The first time; throws StoreError `compacted` when a compaction comes between: then another one has to be begun. */
@@ -108,6 +109,6 @@ export class FixedHistory {
   }
 
   release(): void {
-    this.#release();
+    this.#hold.release();
   }
 }

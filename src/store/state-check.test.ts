@@ -140,3 +140,23 @@ test("a pass ends although another checkpoint comes after each of its steps", ()
   });
   assert.equal(found, undefined);
 });
+
+test("snapshots that overlap keep no more than a quota of garbage on the disk", () => {
+  const engine = new MemoryEngine();
+  const store = open(engine);
+  store.quotaBytes = 10_000;
+  let snapshot = store.fixHistory();
+  let broken = 0;
+  for (let cid = 1; cid <= 200; cid++) {
+    execute(store, 1, [op.put("k", "v".repeat(1000)), op.compact(store.revision)]);
+    if (snapshot.isGone) broken++;
+    const next = store.fixHistory();
+    snapshot.release();
+    snapshot = next;
+    keepNow(store, cid);
+  }
+  const rows = engine.range(Table.record, NO_EXTRA, END, 1e6);
+  const sizeBytes = rows.reduce((sum, row) => sum + row.value.length, 0);
+  assert.ok(sizeBytes < 2 * store.quotaBytes, `${sizeBytes} bytes, of which ${store.quotaUsedBytes} count`);
+  assert.ok(broken > 0 && broken < 50);
+});

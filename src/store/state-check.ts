@@ -38,6 +38,8 @@ export interface StateCheckParts {
   readonly reader: ChunkReader;
   /** Undefined while there is none, or nothing can be said for now. */
   readonly certified: () => CertifiedState | undefined;
+  /** Whether there is one, whatever can be said for now. */
+  readonly hasCheckpoint: () => boolean;
   /** Whether rows of this chunk may have changed since. */
   readonly hasChanged: (chunk: number) => boolean;
 }
@@ -83,9 +85,9 @@ export class StateCheck {
   }
 
   *#everything(): Generator<number, Damage | string | undefined> {
-    const [, nodes, ...above] = this.#parts.certified()?.tree ?? newLayer();
     this.#checkedBytes = 0;
     this.#totalBytes = 0;
+    const [, nodes, ...above] = (yield* this.#certified())?.tree ?? newLayer();
     for (const node of above.at(-1)!.values()) this.#totalBytes += node?.sizeBytes ?? 0;
     for (const node of [...nodes!.keys()].sort((a, b) => a - b)) {
       for (let chunk = node * NODE_CHILDREN; chunk < (node + 1) * NODE_CHILDREN; chunk++) {
@@ -94,6 +96,13 @@ export class StateCheck {
       }
     }
     return (yield* this.#strangers()) ?? (yield* this.#recent());
+  }
+
+  /** Waits until something can be said; undefined only where there is no checkpoint. */
+  *#certified(): Generator<number, CertifiedState | undefined> {
+    const { certified, hasCheckpoint } = this.#parts;
+    while (hasCheckpoint() && certified() === undefined) yield 0;
+    return certified();
   }
 
   /** One chunk as the checkpoint has it by then: a later one may take its place in the middle. */

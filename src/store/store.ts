@@ -159,6 +159,7 @@ export class Store {
       leases: this.#leases,
       reader: this.#digest.reader,
       certified: () => this.#digest.certified,
+      hasCheckpoint: () => this.#digest.kept !== undefined,
       hasChanged: (chunk) => this.#digest.hasChanged(chunk),
     });
     // Where the engine writes behind, whoever opens it has done this already, and given it time to write.
@@ -427,7 +428,9 @@ export class Store {
     if (revision > this.revision) return refusal(StoreErrorCode.futureRevision);
     const { permits, work } = this.#space;
     if (!permits.mayCompact(revision)) return refusal(work.refusal ?? StoreErrorCode.permissionDenied);
+    const usedBytes = this.quotaUsedBytes;
     this.#space.compact(revision);
+    this.#digest.removal.expect(usedBytes - this.quotaUsedBytes, this.quotaBytes);
     this.#changes.addCompaction(revision);
     return { type: "compact", revision: this.revision };
   }

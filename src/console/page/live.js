@@ -67,7 +67,7 @@ async function readEvents(response, take) {
     const messages = (rest + part).split("\n\n");
     rest = messages.pop() ?? "";
     for (const message of messages) {
-      const [, name = "message", data = ""] = /^(?:event: (.*)\n)?data: (.*)$/.exec(message) ?? [];
+      const [, name = "message", data = ""] = /^(?:event: (.*)\n)?data: ([^\n]*)$/.exec(message) ?? [];
       take(name, data);
     }
   }

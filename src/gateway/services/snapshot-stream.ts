@@ -4,7 +4,6 @@ import { decodeMessage } from "../../grpc/protobuf/message-type.ts";
 import { bytesFieldSize, numberFieldSize, writer } from "../../grpc/protobuf/proto-writer.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import { StoreError, StoreErrorCode } from "../../store/types.ts";
-import { BACKEND_STATUS } from "../errors.ts";
 import { rpcs } from "../messages/etcd-api.ts";
 import { SnapshotFile } from "../snapshot/snapshot-file.ts";
 import { type Frames, PacedAnswer } from "./answer-stream.ts";
@@ -17,6 +16,11 @@ const DURATION_MAX_MS = 3_600_000;
 const TOO_SLOW: GrpcStatus = {
   code: GrpcCode.deadlineExceeded,
   message: "the snapshot was not read within an hour: take it over a faster connection",
+};
+const GONE: GrpcStatus = {
+  code: GrpcCode.unavailable,
+  message:
+    "the state was replaced, or a whole quota was compacted, while the snapshot was read: take it again",
 };
 
 /** Frame of a SnapshotResponse. */
@@ -50,7 +54,7 @@ export class SnapshotStream extends PacedAnswer<void> {
     let remainingBytes = file.sizeBytes;
     for (const piece of file.pieces()) {
       if (file.isGone) {
-        this.call.fail(BACKEND_STATUS.stopped);
+        this.call.fail(GONE);
         return;
       }
       if (piece === undefined) yield undefined;

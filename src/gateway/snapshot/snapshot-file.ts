@@ -51,7 +51,7 @@ export class SnapshotFile {
     this.#history = store.fixHistory();
   }
 
-  /** The state was replaced by another one: nothing can be read of it any more. */
+  /** See FixedHistory.isGone: nothing can be read any more. */
   get isGone(): boolean {
     return this.#history.isGone;
   }
