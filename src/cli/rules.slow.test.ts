@@ -33,6 +33,20 @@ test("a file of rules says who may change a key, and what is wrong with it", asy
   assert.match(wrong.stderr, /rules.txt: line 2: behind the pattern stands/);
 });
 
+test("a file of rules that looks otherwise than it reads is refused", async (context) => {
+  const check = (text: string) => kmmr("rules", "check", fileOf(text, context), "w/a", "--as", "north");
+  for (const line of [
+    "w/ only west north #\rw/ only west        ",
+    "w/a only north #\x1b[2K",
+    "w\u200b/ only west",
+  ]) {
+    const { code, stderr } = await check(`w/b any\n${line}\n`);
+    assert.equal(code, 2);
+    assert.match(stderr, /line 2: a character that cannot be seen/);
+  }
+  assert.equal((await check("w/\tany # f\u00fcr alle\r\n")).code, 0);
+});
+
 test("masters vote for rules, which then hold for the others' clients; the log names who wrote", async (context) => {
   const { child, line } = await startDemo("--ephemeral", "--client-tls", "off");
   try {

@@ -17,10 +17,19 @@ interface RulesOptions extends TargetOptions {
   readonly output: OutputFormat;
 }
 
+/** Another party may have written the text: with these a terminal or an editor shows other rules than the masters read. */
+const UNSEEN = /(?![\t\n ]|\r\n)[\p{Cc}\p{Z}\p{Default_Ignorable_Code_Point}]/gu;
+
 /** The text of a file as the store has it, and its rules. */
 function readRules(file: string): { readonly text: string; readonly rules: WriteRules | undefined } {
   try {
     const text = readFileSync(file, "latin1");
+    const [before = "", behind] = toText(text).split(UNSEEN, 2);
+    if (behind !== undefined)
+      throw new RulesTextError(
+        before.split("\n").length,
+        "a character that cannot be seen (cat -v shows it)",
+      );
     return { text, rules: parseWriteRules(text) };
   } catch (error) {
     const problem = error instanceof RulesTextError ? error.message : fileProblem(error);
@@ -79,7 +88,9 @@ async function show(options: RulesOptions): Promise<void> {
     return;
   }
   process.stdout.write(
-    isInForce ? `${toText(text).trimEnd()}\n\n` : "no rules are in force: all may change all\n\n",
+    isInForce
+      ? `${toText(text).replace(UNSEEN, "?").trimEnd()}\n\n`
+      : "no rules are in force: all may change all\n\n",
   );
   const rows = parties.map(({ party, masters, vote, usedBytes, shareBytes, denied }) => [
     party,
