@@ -344,3 +344,21 @@ test("no origin is left out of as many values in a row as would have the leader 
     ],
   });
 });
+
+test("two origins that put a light bundle in the place of a heavy one, in turn, keep no full one waiting", () => {
+  const [n, valueSizeBytes, patient] = [7, 2 << 20, 3];
+  const table = new OriginTable(n);
+  const pool = new BundlePool(n, table, 2 * valueSizeBytes);
+  const beginAnew = (origin: number, incarnation: number) => {
+    pool.add(makeBundle(origin, incarnation, 1, 4_096), 0);
+    pool.add(makeBundle(origin, incarnation, 2, valueSizeBytes), 0);
+  };
+  pool.add(makeBundle(patient, 1, 1, valueSizeBytes - 1_000), 0);
+  for (let value = 1; value <= 3 * n; value++) {
+    beginAnew(5 + (value % 2), value);
+    const taken = pool.take(512, valueSizeBytes);
+    table.advance(taken);
+    pool.prune(taken);
+  }
+  assert.equal(table.at(patient).seq, 1);
+});

@@ -61,6 +61,8 @@ export class BundlePool {
   readonly #credit: number[];
   /** Values in a row that had no room for each origin. */
   readonly #missed: number[];
+  /** Whether the last value had no room for a light bundle. Not by what waits now: an origin can put a light one in a heavy one's place. */
+  #owesLight = false;
 
   constructor(n: number, table: OriginTable, sizeBytesMax: number) {
     this.#origins = Array.from({ length: n }, () => ({
@@ -271,6 +273,7 @@ export class BundlePool {
         }
       }
     }
+    this.#owesLight = leftOut.some((origin) => isLight(next[origin]!.bundle, n, bundlesMax, sizeBytesMax));
     this.#turn = leftOut[0] ?? (this.#turn + 1) % n;
     for (let origin = 0; origin < n; origin++) {
       this.#missed[origin] = leftOut.includes(origin) ? this.#missed[origin]! + 1 : 0;
@@ -280,12 +283,11 @@ export class BundlePool {
 
   /** Where a light bundle had no room in the last value, all such come first. So the value after this one is free for a heavy one. */
   #lightFirst(bundlesMax: number, sizeBytesMax: number, isReady: (bundle: Bundle) => boolean): Bundle[] {
-    if (this.#missed.every((missed) => missed === 0)) return [];
+    if (!this.#owesLight) return [];
     const n = this.#origins.length;
-    const light = this.#origins
+    return this.#origins
       .flatMap((_, origin) => this.next(origin)?.bundle ?? [])
       .filter((bundle) => isLight(bundle, n, bundlesMax, sizeBytesMax) && isReady(bundle));
-    return light.some(({ origin }) => this.#missed[origin]! > 0) ? light : [];
   }
 
   /**
