@@ -113,7 +113,9 @@ async function checkOne(
     const endMs = movedAtMs + DURATION_MAX_MS;
     while (reply.isAsked === true && performance.now() < Math.min(movedAtMs + STALLED_MS, endMs)) {
       await delay(ASK_INTERVAL_MS);
-      const next = await ask(false);
+      let next = await ask(false);
+      // A master forgets the question where the members change.
+      if (next.isAsked !== true && next.checkedAtMs === before.checkedAtMs) next = await ask(true);
       if (next.checkedBytes !== reply.checkedBytes) movedAtMs = performance.now();
       reply = next;
       progress((reply.checkedBytes ?? 0) / Math.max(reply.totalBytes ?? 0, 1));

@@ -28,7 +28,7 @@ const proofSchema = z.object({
   at: z.string(),
   by: z.string(),
   /** Hexadecimal. */
-  evidence: z.string().regex(/^([0-9a-f]{2})+$/),
+  evidence: z.string().regex(/^[0-9a-f]*$/),
 });
 type Proof = z.infer<typeof proofSchema>;
 const documentSchema = z.object({ caught: z.array(proofSchema), views: viewsSchema });

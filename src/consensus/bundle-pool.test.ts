@@ -331,7 +331,9 @@ test("no origin is left out of as many values in a row as would have the leader 
       pool.prune(taken);
       for (const { origin } of taken) servedIn[origin] = value;
       for (const [origin, sizeBytes] of sizesBytes.entries()) {
-        const mayMiss = bundlesMax >= ORIGINS && sizeBytes * ORIGINS <= valueSizeBytes ? 1 : 3 * ORIGINS - 1;
+        const preferred = servedIn.filter((last) => last > servedIn[origin]!).length;
+        const isLight = bundlesMax >= ORIGINS && sizeBytes * ORIGINS <= valueSizeBytes;
+        const mayMiss = isLight ? 1 : ORIGINS + 2 * preferred;
         assert.ok(value - servedIn[origin]! <= mayMiss);
       }
     }

@@ -292,7 +292,7 @@ export class BundlePool {
 
   /**
    * Who has missed n values comes first, whatever it has earned. A bundle that fills a value would else wait for hundreds of small
-   * ones, and the others replace a leader that leaves it out of 3n (leader-watch.ts).
+   * ones, and the others replace a leader that leaves it out for much longer (leader-watch.ts).
    */
   #preferOverdue(): void {
     const most = Math.max(...this.#missed);

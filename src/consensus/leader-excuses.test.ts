@@ -72,6 +72,24 @@ test("a leader that puts many full values of its own before each write of a lone
   assert.equal(cores[1]!.leader, 1);
 });
 
+test("a leader that floods alone answers for leaving a heavy bundle out of ten values", () => {
+  const opened = open([]);
+  const { cluster, cores, run } = opened;
+  for (let i = 0; i < 50; i++) {
+    cluster.submit(1, put("warm", "v"));
+    run(5);
+  }
+  floodFirst(opened, 14, () => true);
+  for (let i = 0; i < 400; i++) cluster.submit(1, put(`k${i}`, "v"));
+  let isHeldAgainstIt = false;
+  run(150, () => {
+    const { fullValues, passedOverMs } = cores[1]!.watch;
+    const isHeavy = (cores[1]!.pool.next(1)?.bundle.operations.length ?? 0) > 128;
+    isHeldAgainstIt ||= isHeavy && fullValues[1]! <= 10 && passedOverMs[1]! > 0;
+  });
+  assert.ok(isHeldAgainstIt);
+});
+
 test("a leader whose times are just too far ahead does not stretch the measure of agreement, and answers for the wait", () => {
   const { cores, liar, take, run } = open();
   const { watch } = cores[1]!;

@@ -35,8 +35,6 @@ const HAND_OVER_MAX = 8;
 const HANDED_OVER_SIZE_MIN_BYTES = 8 << 10;
 /** The leader's own bundles are gone through so often at most: it can have thousands wait, and heartbeats are always heard. */
 const OWN_HELD_INTERVAL_MS = 10;
-/** Full values that may leave out an origin's next bundle, for each member: the leader goes round (BundlePool.take). One, of a light bundle. */
-const FULL_VALUES_PER_MEMBER = 3;
 /** What a leader may take to propose beside the time that the members take to agree. */
 const PROPOSE_MS = 2;
 /** A leader sees at its next tick that an origin's pause is over. */
@@ -64,8 +62,9 @@ export class LeaderWatch {
   #regency = 0;
   /** Since when the leader owes each origin's next bundle, where it has decided others instead; 0 where it has not. */
   readonly passedOverMs: number[];
-  /** Full values in a row that left that bundle out. */
+  /** Full values in a row that left that bundle out, and the origins that had something in them. */
   readonly fullValues: number[];
+  readonly preferred: Set<number>[];
   /** For how long the leader has held requests back in all, beyond what is usual; a quick one makes up for it. */
   heldBackMs = 0;
   /** Whether that was more than it may be, and is not made up for yet. */
@@ -89,6 +88,7 @@ export class LeaderWatch {
   constructor(n: number) {
     this.passedOverMs = new Array(n).fill(0);
     this.fullValues = new Array(n).fill(0);
+    this.preferred = Array.from({ length: n }, () => new Set());
   }
 
   /** A new leader owes nothing yet. */
@@ -319,7 +319,7 @@ export function noteDecision(
     const isFull =
       bundles.length >= options.batchBundlesMax ||
       loadBytes + loadBytesOf(next.bundle) > options.batchSizeBytesMax;
-    if (isFull && ++watch.fullValues[origin]! <= fullValuesMax(core, next.bundle)) {
+    if (isFull && isExcused(core, next.bundle, bundles)) {
       watch.passedOverMs[origin] = 0;
     } else if (watch.passedOverMs[origin] === 0) {
       watch.passedOverMs[origin] = Math.max(since, before, core.installed.readyAtMs);
@@ -333,10 +333,15 @@ export function noteDecision(
   }
 }
 
-function fullValuesMax({ membership: { n }, options }: Core, bundle: Bundle): number {
-  return isLight(bundle, n, options.batchBundlesMax, options.batchSizeBytesMax)
-    ? 1
-    : FULL_VALUES_PER_MEMBER * n;
+/** Counts a full value that leaves the bundle out; whether a correct leader may have done so. */
+function isExcused({ watch, membership, options }: Core, left: Bundle, taken: readonly Bundle[]): boolean {
+  const count = ++watch.fullValues[left.origin]!;
+  const preferred = watch.preferred[left.origin]!;
+  if (count === 1) preferred.clear();
+  for (const { origin } of taken) preferred.add(origin);
+  if (isLight(left, membership.n, options.batchBundlesMax, options.batchSizeBytesMax)) return count === 1;
+  // It is overdue after n values, and then waits two at most for each other origin (BundlePool.take).
+  return count <= membership.n + 2 * preferred.size;
 }
 
 /** Whether the wait for this instance's value is counted already. */

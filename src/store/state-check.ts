@@ -180,7 +180,7 @@ export class StateCheck {
     return undefined;
   }
 
-  /** What lies where the checkpoint has nothing. Nothing is said of what it has no word on for now. */
+  /** What lies where the checkpoint has nothing. */
   *#strangers(): Generator<number, string | undefined> {
     const { engine, reader, certified } = this.#parts;
     const isFree = (...chunks: number[]) => {
@@ -189,14 +189,17 @@ export class StateCheck {
     };
     for (const { chunk: group, readBytes } of storedChunks(engine, Table.record)) {
       yield ROW_COST_BYTES + readBytes;
+      yield* this.#certified();
       if (!isFree(group)) continue;
       for (const { chunk: part, readBytes } of storedParts(engine, ...revisionsOf(group))) {
+        yield* this.#certified();
         const [first] = isFree(group, part) ? reader.stored(part, certified()!.kept.revision) : [];
         if (first !== undefined && first.length > 0) return differs(part);
         yield ROW_COST_BYTES + readBytes;
       }
     }
     for (const { chunk, readBytes } of storedChunks(engine, Table.row)) {
+      yield* this.#certified();
       const wrong = isFree(chunk) ? this.#rowsNow(chunk, new Uint8Array(0)) : undefined;
       if (wrong !== undefined) return wrong;
       yield ROW_COST_BYTES + readBytes;
