@@ -363,7 +363,9 @@ export class Checkpoints {
     if (uncertified > core.history.wanted) this.#considerStable(core.history.wanted);
     if (uncertified !== 0) this.#considerStable(uncertified);
     if (this.#uncertified !== 0) this.#askForAccepts(this.#uncertified);
-    if (core.monotonicMs - this.#sentAtMs < 10 * core.options.resendIntervalMs) return;
+    // Who came late to a view has missed the others' signatures of its first state, and does not vote until it is shown them.
+    const intervals = core.awaitsFirstState ? 1 : 10;
+    if (core.monotonicMs - this.#sentAtMs < intervals * core.options.resendIntervalMs) return;
     this.#sentAtMs = core.monotonicMs;
     const newest = this.#signed[core.self]!.at(-1);
     if (newest === undefined || newest.cid <= (core.checkpoint?.cid ?? 0)) return;

@@ -254,3 +254,16 @@ test("the one member that has the first state of a view hands it out once the ne
   cluster.run(5000);
   write(cluster, [1, 2, 5]);
 });
+
+test("who comes to a view a moment late, and has missed the one other signature of its first state, soon votes", () => {
+  const cluster = new TestCluster(4);
+  cluster.run(100);
+  const late = 2;
+  cluster.drop = (from, to, bytes) => to === late || (from === LIAR && !isPlain(bytes));
+  cluster.submit(1, { type: "changeMembers", ...changeTo(cluster.membership, [LIAR, 1, late, 4]) });
+  cluster.run(50);
+  cluster.drop = (from) => from === LIAR;
+  cluster.run(1_000);
+  const { membership, replica } = cluster.nodes[late]!.succession;
+  assert.deepEqual([membership.viewId, replica.offersState], [2, true]);
+});
