@@ -63,7 +63,7 @@ export function takeReply(installer: StateInstaller, request: TransferRequest, r
       installer.addNode(request.level, request.number, reply);
       break;
     case "chunkPart":
-      installer.addChunkPart(request.chunk, request.offsetBytes, reply);
+      installer.addChunkPart(request.chunk, request.offsetBytes, reply, STATE_PART_SIZE_BYTES);
       break;
   }
 }

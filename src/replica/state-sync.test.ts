@@ -11,6 +11,7 @@ import {
 import { StateDigest } from "../store/state-digest.ts";
 import { StateInstaller } from "../store/state-transfer.ts";
 import type { ReplicaOutput } from "./contract.ts";
+import { decodeRequest } from "./state-requests.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
 
 const LIAR = 0;
@@ -295,4 +296,41 @@ test("a false change of members that is decided while its checkpoint is put in p
   cluster.run(2_000);
   assert.equal(mock.callCount(), 1);
   assert.equal(typeof cluster.results.get(id), "object");
+});
+
+/**
+ * The liar votes no more, so nothing is decided, and no newer checkpoint comes, until the victim has a state. It answers requests for
+ * chunks so late, and with so many bytes at most. Gives the time until a write is done.
+ */
+function standstillMs(lateMs: number, sizeMaxBytes: number): number {
+  const cluster = new TestCluster(4, { checkpointInstances: EVERY });
+  cluster.run(50);
+  cluster.kill(VICTIM);
+  write(cluster, 40, 200);
+  const held: { readonly untilMs: number; readonly message: Message }[] = [];
+  cluster.alter = (from, _to, bytes) => {
+    if (from !== 2) return undefined;
+    const message = decodeMessage(bytes);
+    if (message.type !== "stateReply") return [];
+    if (decodeRequest(message.request)?.type !== "chunkPart") return undefined;
+    const reply = message.reply.subarray(0, sizeMaxBytes);
+    held.push({ untilMs: cluster.now + lateMs, message: { ...message, reply } });
+    return [];
+  };
+  cluster.start(VICTIM);
+  const startMs = cluster.now;
+  const id = cluster.submit(1, put("after", "v"));
+  while (typeof cluster.results.get(id) !== "object" && cluster.now - startMs < 5_000) {
+    cluster.run(10);
+    while (held.length > 0 && held[0]!.untilMs <= cluster.now) cluster.send(2, VICTIM, held.shift()!.message);
+  }
+  return cluster.now - startMs;
+}
+
+test("a liar that hands out a chunk byte by byte keeps nobody from a state", () => {
+  assert.ok(standstillMs(30, 1) < 2_000);
+});
+
+test("a liar that hands out each chunk just in time is not asked for a third of them", () => {
+  assert.ok(standstillMs(480, Number.POSITIVE_INFINITY) < 2_000);
 });

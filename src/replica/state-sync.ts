@@ -24,7 +24,7 @@ import {
   SERVED_RECORDS_PER_UNIT,
   takeReply,
 } from "./state-requests.ts";
-import { noteSupplier, noteWait, slowest, type Transfer, waitsAfter } from "./transfer.ts";
+import { leastAsked, noteSupplier, noteWait, slowest, type Transfer, waitsAfter } from "./transfer.ts";
 
 /** Requests under way at once. */
 const REQUESTS_MAX = 8;
@@ -333,14 +333,12 @@ export class StateSync {
     return supplier === undefined || supplier < 0 || transfer.useless.has(supplier) ? undefined : supplier;
   }
 
-  /** Members in turn; those that were of no use are asked again only when nobody else is left. */
+  /** Members in turn, of those that owe the fewest answers: else all requests end up waiting for the slowest. */
   #nextMember(transfer: Transfer): number {
     const { membership, self } = this.#host.core;
-    for (let i = 0; i < membership.n; i++) {
-      this.#turn = (this.#turn + 1) % membership.n;
-      if (this.#turn !== self && !transfer.useless.has(this.#turn)) break;
-    }
-    if (this.#turn === self) this.#turn = (this.#turn + 1) % membership.n;
+    const inTurn = Array.from({ length: membership.n }, (_, i) => (this.#turn + 1 + i) % membership.n);
+    const others = inTurn.filter((member) => member !== self);
+    this.#turn = leastAsked(transfer, others);
     return this.#turn;
   }
 

@@ -52,6 +52,13 @@ export function slowest(waitedMs: ReadonlyMap<number, number>, f: number): numbe
   return [...waitedMs.keys()].sort((a, b) => waitedMs.get(b)! - waitedMs.get(a)!).slice(0, f);
 }
 
+/** The first of these members that owes the fewest answers; one that was of no use only when nobody else is left. */
+export function leastAsked({ asked, useless }: Transfer, members: readonly number[]): number {
+  const owed = (member: number) => [...asked.values()].filter((each) => each.member === member).length;
+  const useful = members.filter((member) => !useless.has(member));
+  return useful.sort((a, b) => owed(a) - owed(b))[0] ?? members[0]!;
+}
+
 /** Notes who sent a part of a chunk. */
 export function noteSupplier(transfer: Transfer, request: TransferRequest, from: number): void {
   if (request.type !== "chunkPart") return;

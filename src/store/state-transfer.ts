@@ -244,14 +244,19 @@ export class StateInstaller {
   /**
    * Takes the bytes of a chunk from an offset on. Parts that come twice or out of turn are ignored. Throws
    * TransferError when the chunk, now complete, is not the certified one; all of it is then asked for again.
+   *
+   * @param sizeMinBytes of each part but the last: a liar could else draw a chunk out byte by byte
    */
-  addChunkPart(chunk: number, offsetBytes: number, part: Uint8Array): void {
+  addChunkPart(chunk: number, offsetBytes: number, part: Uint8Array, sizeMinBytes = 0): void {
     const wanted = this.#wanted.get(chunk);
     if (wanted === undefined || offsetBytes !== wanted.receivedBytes || part.length === 0) return;
     const { leaf, bytes } = wanted;
     if (offsetBytes + part.length > bytes.length) {
       wanted.receivedBytes = 0;
       throw new TransferError(`chunk ${chunk} is longer than its leaf says`);
+    }
+    if (part.length < Math.min(sizeMinBytes, bytes.length - offsetBytes)) {
+      throw new TransferError(`a part of chunk ${chunk} is too short`);
     }
     bytes.set(part, offsetBytes);
     wanted.receivedBytes += part.length;
