@@ -309,7 +309,7 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
     rule: "they do not double on the way there",
     file: `${CONSENSUS}/turns.test.ts`,
     test: "a liar that was named many turns ahead",
-    without: patch("src/consensus/leader-change.ts", " || isMoving(core)", ""),
+    without: patch("src/consensus/leader-change.ts", " || isMoving(core) || endsEarly(core)", ""),
   },
   {
     name: "Framed result",

@@ -77,7 +77,7 @@ export function onAuthority(core: Core, from: number, authority: AuthorityCertif
 /** Enters a regency on its (checked) certificate of authority. */
 export function installRegency(core: Core, authority: AuthorityCertificate): void {
   // Else a liar could name another one that comes many turns later, and all would have patience with that for a minute.
-  const keepsTimeouts = core.installed.hasDecided || isMoving(core);
+  const keepsTimeouts = core.installed.hasDecided || isMoving(core) || endsEarly(core);
   endTurn(core, authority.regency);
   setRegency(core, authority);
   core.timers.timeoutFactor = keepsTimeouts
@@ -94,6 +94,14 @@ export function installRegency(core: Core, authority: AuthorityCertificate): voi
   core.broadcast({ type: "authority", authority });
   reportStopData(core);
   beginTurn(core);
+}
+
+/**
+ * Whether the regency ends before its shortest timeout: then none was too short. A liar can have each correct leader hand over at
+ * once (`onUnsigned`), and would have the longest timeouts in its own turn.
+ */
+function endsEarly({ installed, options, timers, monotonicMs }: Core): boolean {
+  return monotonicMs - installed.installedAtMs < options.leaderUnlinkedTimeoutMs * timers.timeoutFactor;
 }
 
 /** The part that recovery repeats from the log. */

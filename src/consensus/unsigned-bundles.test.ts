@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
+import { decodeMessage } from "./messages.ts";
 
 for (const n of [4, 7]) {
   test(`${n} members: an origin that sends each another bundle without its signature costs one leader at most`, () => {
@@ -38,4 +39,26 @@ test("what an origin sends after the bundle with which it is found out is checke
   cluster.run(150);
   assert.ok(cluster.results.has(id));
   assert.ok(cluster.nodes[1]!.replica.regency <= 2);
+});
+
+test("an origin that deceives each leader as its turn begins has no longer timeouts in its own", () => {
+  const cluster = new TestCluster(7);
+  const forge = new Forge(cluster.membership);
+  cluster.run(50);
+  const faulty = 6;
+  const deceive = (leader: number) =>
+    cluster.send(faulty, leader, forge.bundle(faulty, 1, { incarnation: 1000 + leader, signer: 0 }).message);
+  let next = 1;
+  cluster.observe = (_, output) => {
+    if (output.type !== "trace" || output.event.kind !== "regency") return;
+    if (output.event.leader === next && next !== faulty) deceive(next++);
+  };
+  cluster.alter = (from, _, bytes) =>
+    from === faulty && decodeMessage(bytes).type === "propose" ? [] : undefined;
+  deceive(0);
+  cluster.run(1);
+  const id = cluster.submit(1, put("key", "of a client"));
+  cluster.run(2_000);
+  assert.equal(cluster.nodes[1]!.replica.regency, 8);
+  assert.ok(cluster.results.has(id));
 });
