@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
-import { decodeMessage, encodeMessage } from "./messages.ts";
+import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
 
 const LIAR = 2;
 const AWAY = 3;
@@ -63,4 +63,70 @@ test("who knows what was decided, and gets no more of it, asks all that are ahea
   };
   cluster.run(3000);
   assert.deepEqual([...new Set(asked)].sort(), [0, 1, LIAR]);
+});
+
+type Run = Extract<Message, { type: "decisions" }>;
+type Lie = { readonly afterMs: number; readonly from: number; readonly message: Message };
+
+/**
+ * How long nothing is written, up to 10 s, after the last member was away for four runs and a few instances, and the liars vote no more.
+ *
+ * @param lies what liars send in place of a run; `decided` makes the true DECIDED of an instance
+ */
+function standstillMs(
+  n: number,
+  liars: readonly number[],
+  lies: (asked: number, run: Run, decided: (cid: number) => Message) => Lie[],
+): number {
+  const away = n - 1;
+  const cluster = new TestCluster(n, { checkpointInstances: 100_000 });
+  const forge = new Forge(cluster.membership);
+  cluster.run(50);
+  cluster.drop = (from, to) => from === away || to === away;
+  while (cluster.nodes[0]!.replica.lastDecided < 4 * 256 + 40) {
+    cluster.submit(0, put("key", "value"));
+    cluster.run(4);
+  }
+  cluster.drop = () => false;
+  const digests = new Map(
+    cluster.traces.flatMap(({ event }) => (event.kind === "decided" ? [[event.cid, event.digest]] : [])),
+  );
+  const held: (Lie & { readonly atMs: number })[] = [];
+  cluster.alter = (from, _to, bytes) => {
+    if (!liars.includes(from)) return undefined;
+    const message = decodeMessage(bytes);
+    if (message.type !== "decisions") return message.type === "heartbeat" ? undefined : [];
+    const told = lies(from, message, (cid) => forge.decided(from, cid, digests.get(cid)!));
+    held.push(...told.map((lie) => ({ ...lie, atMs: cluster.now + lie.afterMs })));
+    return [];
+  };
+  const since = cluster.now;
+  const id = cluster.submit(0, put("key", "last"));
+  while (!cluster.results.has(id) && cluster.now - since < 10_000) {
+    for (const { atMs, from, message } of held) if (atMs === cluster.now) cluster.send(from, away, message);
+    cluster.run(1);
+  }
+  return cluster.now - since;
+}
+
+test("a liar that says just in time what was decided, and proves nothing, is not asked again and again", () => {
+  const waitedMs = standstillMs(4, [LIAR], (from, { first }, decided) => [
+    { afterMs: 185, from, message: decided(first) },
+  ]);
+  assert.ok(waitedMs < 450, `${waitedMs} ms`);
+});
+
+test("two liars of seven that answer for each other, one instance at a time, are not the only ones that are asked", () => {
+  let afterMs = 100;
+  const waitedMs = standstillMs(7, [4, 5], (asked, run, decided) => {
+    const [instance, ...rest] = run.instances;
+    const one = { ...run, instances: [instance!], links: rest.map(({ value }) => value) };
+    // Each answer doubles the time for the next one.
+    afterMs = Math.min(1.8 * afterMs, 1_900) | 0;
+    return [
+      { afterMs, from: asked, message: decided(run.first + 1) },
+      { afterMs, from: asked === 4 ? 5 : 4, message: one },
+    ];
+  });
+  assert.ok(waitedMs < 1_000, `${waitedMs} ms`);
 });

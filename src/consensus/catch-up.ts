@@ -87,11 +87,11 @@ function saysDecided(core: Core, member: number): boolean {
 /** Asks a member that is ahead for decisions: the one from which they come fastest. */
 export function askDecisions(core: Core): void {
   const { monotonicMs: now, peers } = core;
-  for (const [member, peer] of peers.entries()) {
+  for (const peer of peers) {
     if (!peer.owesDecisions) continue;
     peer.owesDecisions = false;
-    // Whoever keeps a member waiting that the others need is asked seldom from now on.
-    if (saysDecided(core, member) || core.lag.behindSinceMs === 0) continue;
+    // Whoever keeps a member waiting that the others need is asked seldom from now on, whatever it says in the end.
+    if (core.lag.behindSinceMs === 0) continue;
     // A learner's question waits there while there is nothing to tell.
     const waitedMs = now - Math.max(peer.decisionsAskedAtMs, core.lag.behindSinceMs);
     peer.decisionCostMs = Math.max(peer.decisionCostMs, waitedMs);

@@ -24,16 +24,23 @@ import {
   SERVED_RECORDS_PER_UNIT,
   takeReply,
 } from "./state-requests.ts";
-import { leastAsked, noteSupplier, noteWait, slowest, type Transfer, waitsAfter } from "./transfer.ts";
+import {
+  ANSWER_TIMEOUT_MS,
+  hasWhomToAsk,
+  inTurnAfter,
+  leastAsked,
+  nextTurn,
+  noteSupplier,
+  noteWait,
+  slowest,
+  type Transfer,
+  waitsAfter,
+} from "./transfer.ts";
 
 /** Requests under way at once. */
 const REQUESTS_MAX = 8;
-/** An unanswered request goes to another member after this long. */
-const ANSWER_TIMEOUT_MS = 500;
 /** A member that needs a state asks for a certificate this often. */
 const CERTIFICATE_INTERVAL_MS = 500;
-/** Where no member has the checkpoint all are asked again after this long. */
-const TRY_AGAIN_MS = 50;
 /** A transfer without progress for this long is given up; the next certificate starts another. */
 const STALL_MS = 10_000;
 /**
@@ -144,12 +151,17 @@ export class StateSync {
     return this.#repairFrom > 0 || cid > this.#host.core.lastDecided;
   }
 
-  /** Begins a transfer where there is none. Only a checkpoint that more than f members offer takes the place of another. */
+  /** Begins a transfer where there is none. One that more than f members offer gives way only to a newer such one. */
   #choose(): void {
     const now = this.#host.core.monotonicMs;
     const choice = this.#offers.choose(now);
     const current = this.#transfer;
-    if (choice === undefined || (current !== undefined && !choice.isShared)) return;
+    if (choice === undefined) return;
+    if (current !== undefined && !choice.isShared) {
+      const offers = choice.offers.filter(({ certificate }) => this.#helps(certificate.cid));
+      this.#beginAny({ offers: inTurnAfter(current, offers, now), isShared: false });
+      return;
+    }
     const { certificate } = choice.offers[0]!;
     if (current !== undefined && isSame(current.certificate, certificate)) current.isShared = true;
     else if (current?.isShared !== true || current.certificate.cid < certificate.cid) this.#beginAny(choice);
@@ -191,6 +203,7 @@ export class StateSync {
       useless: new Set([...unlinked, ...slowest(waitedMs, core.membership.f)]),
       waitedMs,
       suppliers: new Map(),
+      turn: nextTurn(this.#transfer, core.monotonicMs),
       progressAtMs: core.monotonicMs,
       triedAtMs: 0,
       isComparing: false,
@@ -297,12 +310,7 @@ export class StateSync {
       transfer.useless.add(member);
       noteWait(transfer, { atMs, member }, core.monotonicMs);
     }
-    // Nobody has it any more: another one is shown soon, and until then each round of questions is for nothing.
-    if (transfer.useless.size >= core.membership.n - 1) {
-      if (core.monotonicMs - transfer.triedAtMs < TRY_AGAIN_MS) return;
-      transfer.triedAtMs = core.monotonicMs;
-      transfer.useless.clear();
-    }
+    if (!hasWhomToAsk(transfer, core.membership, core.monotonicMs)) return;
     const requests = installer.requests(REQUESTS_MAX);
     transfer.isComparing = requests.length === 0;
     if (transfer.isComparing) {

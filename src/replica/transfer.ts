@@ -1,6 +1,14 @@
 /** One transfer of a state, as far as it is (state-sync.ts). */
 import type { CheckpointCertificate, DecisionCertificate } from "../consensus/messages.ts";
 import type { StateInstaller, TransferRequest } from "../store/state-transfer.ts";
+import { isSame, type Offer } from "./checkpoint-offers.ts";
+
+/** An unanswered request goes to another member after this long. */
+export const ANSWER_TIMEOUT_MS = 500;
+/** Where no member has the checkpoint all are asked again after this long. */
+const TRY_AGAIN_MS = 50;
+/** Checkpoints that single members offer are fetched in turns, for such a member alone sets the pace. */
+const FIRST_TURN_MS = 1000;
 
 interface Asked {
   readonly member: number;
@@ -23,6 +31,8 @@ export interface Transfer {
   readonly waitedMs: Map<number, number>;
   /** Who sent the parts of a chunk that are here; -1 for several members, none of which is to blame then. */
   readonly suppliers: Map<number, number>;
+  /** When it gives way to what another member offers, unless it is shared. */
+  readonly turn: { readonly endsAtMs: number; readonly lengthMs: number };
   progressAtMs: number;
   /** When members that were of no use were last given another chance. */
   triedAtMs: number;
@@ -57,6 +67,31 @@ export function leastAsked({ asked, useless }: Transfer, members: readonly numbe
   const owed = (member: number) => [...asked.values()].filter((each) => each.member === member).length;
   const useful = members.filter((member) => !useless.has(member));
   return useful.sort((a, b) => owed(a) - owed(b))[0] ?? members[0]!;
+}
+
+/** Gives those that were of no use another chance where that is due; false while there is nobody to ask. */
+export function hasWhomToAsk(transfer: Transfer, { n, f }: { n: number; f: number }, nowMs: number): boolean {
+  const left = n - 1 - transfer.useless.size;
+  if (left > f) return true;
+  // With none left another checkpoint is shown soon. Up to f may all be liars: correct members, too, drop requests when they get too many.
+  if (nowMs - transfer.triedAtMs < (left > 0 ? ANSWER_TIMEOUT_MS : TRY_AGAIN_MS)) return left > 0;
+  transfer.triedAtMs = nowMs;
+  transfer.useless.clear();
+  return true;
+}
+
+/** Each is twice as long as the one before, so that one is long enough for any state. */
+export function nextTurn(before: Transfer | undefined, nowMs: number): Transfer["turn"] {
+  const lengthMs = before === undefined || before.isShared ? FIRST_TURN_MS : 2 * before.turn.lengthMs;
+  return { endsAtMs: nowMs + lengthMs, lengthMs };
+}
+
+/** Other checkpoints than that of this transfer, the next member's first; none before its turn has ended. */
+export function inTurnAfter(current: Transfer, offers: readonly Offer[], nowMs: number): Offer[] {
+  if (current.isShared || nowMs < current.turn.endsAtMs) return [];
+  const others = offers.filter(({ certificate }) => !isSame(certificate, current.certificate));
+  const isLater = ({ from }: Offer) => Number(from > current.from);
+  return others.sort((a, b) => isLater(b) - isLater(a) || a.from - b.from);
 }
 
 /** Notes who sent a part of a chunk. */
