@@ -203,6 +203,7 @@ export class StateSync {
       useless: new Set([...unlinked, ...slowest(waitedMs, core.membership.f)]),
       waitedMs,
       suppliers: new Map(),
+      beginners: new Map(),
       turn: nextTurn(this.#transfer, core.monotonicMs),
       progressAtMs: core.monotonicMs,
       triedAtMs: 0,
@@ -321,7 +322,7 @@ export class StateSync {
       const bytes = encodeRequest(request);
       const key = keyOf(bytes);
       if (asked.has(key)) continue;
-      const member = this.#supplierOf(transfer, request) ?? this.#nextMember(transfer);
+      const member = this.#supplierOf(transfer, request) ?? this.#nextMember(transfer, request);
       asked.set(key, { member, atMs: core.monotonicMs });
       core.send(member, { type: "stateRequest", cid: certificate.cid, request: bytes });
     }
@@ -342,11 +343,11 @@ export class StateSync {
   }
 
   /** Members in turn, of those that owe the fewest answers: else all requests end up waiting for the slowest. */
-  #nextMember(transfer: Transfer): number {
+  #nextMember(transfer: Transfer, request: TransferRequest): number {
     const { membership, self } = this.#host.core;
     const inTurn = Array.from({ length: membership.n }, (_, i) => (this.#turn + 1 + i) % membership.n);
     const others = inTurn.filter((member) => member !== self);
-    this.#turn = leastAsked(transfer, others);
+    this.#turn = leastAsked(transfer, others, request);
     return this.#turn;
   }
 
@@ -364,7 +365,6 @@ export class StateSync {
 
   #finish({ certificate, decision, installer }: Transfer, extra: Uint8Array): void {
     const { core } = this.#host;
-    const checkpoint = { certificate, decision };
     const position = decodeAppliedPosition(new Reader(extra).bytes());
     this.#transfer = undefined;
     this.#repairFrom = 0;
@@ -374,7 +374,7 @@ export class StateSync {
       core.checkpoint = certificate;
       core.checkpointDecision = decision;
     }
-    core.offered = checkpoint;
+    core.offered = { certificate, decision };
     // No checkpoint stands behind the end of a view, and the instance that looked like one will never be executed here.
     if (position.cid >= core.lastDecided) core.isEnding = false;
     if (position.cid > core.lastDecided) {

@@ -31,6 +31,8 @@ export interface Transfer {
   readonly waitedMs: Map<number, number>;
   /** Who sent the parts of a chunk that are here; -1 for several members, none of which is to blame then. */
   readonly suppliers: Map<number, number>;
+  /** By chunk, who sent its first part, each time that it was begun. */
+  readonly beginners: Map<number, readonly number[]>;
   /** When it gives way to what another member offers, unless it is shared. */
   readonly turn: { readonly endsAtMs: number; readonly lengthMs: number };
   progressAtMs: number;
@@ -62,11 +64,17 @@ export function slowest(waitedMs: ReadonlyMap<number, number>, f: number): numbe
   return [...waitedMs.keys()].sort((a, b) => waitedMs.get(b)! - waitedMs.get(a)!).slice(0, f);
 }
 
-/** The first of these members that owes the fewest answers; one that was of no use only when nobody else is left. */
-export function leastAsked({ asked, useless }: Transfer, members: readonly number[]): number {
+/**
+ * The first of these members that owes the fewest answers; one that was of no use only when nobody else is left. Who has begun
+ * a chunk more often comes last for it: a liar could else spoil it with each further chance, and leave the end to another.
+ */
+export function leastAsked(transfer: Transfer, members: readonly number[], request: TransferRequest): number {
+  const { asked, useless } = transfer;
+  const beginners = request.type === "chunkPart" ? (transfer.beginners.get(request.chunk) ?? []) : [];
+  const begun = (member: number) => beginners.filter((each) => each === member).length;
   const owed = (member: number) => [...asked.values()].filter((each) => each.member === member).length;
   const useful = members.filter((member) => !useless.has(member));
-  return useful.sort((a, b) => owed(a) - owed(b))[0] ?? members[0]!;
+  return useful.sort((a, b) => begun(a) - begun(b) || owed(a) - owed(b))[0] ?? members[0]!;
 }
 
 /** Gives those that were of no use another chance where that is due; false while there is nobody to ask. */
@@ -97,6 +105,9 @@ export function inTurnAfter(current: Transfer, offers: readonly Offer[], nowMs: 
 /** Notes who sent a part of a chunk. */
 export function noteSupplier(transfer: Transfer, request: TransferRequest, from: number): void {
   if (request.type !== "chunkPart") return;
+  const { beginners } = transfer;
+  if (request.offsetBytes === 0)
+    beginners.set(request.chunk, [...(beginners.get(request.chunk) ?? []), from]);
   const before = request.offsetBytes === 0 ? from : transfer.suppliers.get(request.chunk);
   transfer.suppliers.set(request.chunk, before === from ? from : -1);
 }
