@@ -101,8 +101,8 @@ export class StateSync {
   tick(): void {
     const { core } = this.#host;
     if (this.#transfer !== undefined) {
-      // There may be one that more members offer.
-      if (!this.#transfer.isShared) this.#askAll();
+      // There may be one that more members offer, and those that offered this one may keep it no more.
+      this.#askAll();
       this.#advance();
       return;
     }
@@ -151,20 +151,19 @@ export class StateSync {
     return this.#repairFrom > 0 || cid > this.#host.core.lastDecided;
   }
 
-  /** Begins a transfer where there is none. One that more than f members offer gives way only to a newer such one. */
+  /** Begins a transfer where there is none, or where the one under way has to give way. */
   #choose(): void {
     const now = this.#host.core.monotonicMs;
     const choice = this.#offers.choose(now);
     const current = this.#transfer;
     if (choice === undefined) return;
-    if (current !== undefined && !choice.isShared) {
-      const offers = choice.offers.filter(({ certificate }) => this.#helps(certificate.cid));
-      this.#beginAny({ offers: inTurnAfter(current, offers, now), isShared: false });
-      return;
-    }
-    const { certificate } = choice.offers[0]!;
-    if (current !== undefined && isSame(current.certificate, certificate)) current.isShared = true;
-    else if (current?.isShared !== true || current.certificate.cid < certificate.cid) this.#beginAny(choice);
+    const offers = choice.offers.filter(({ certificate }) => this.#helps(certificate.cid));
+    const newest = choice.isShared ? choice.offers[0]!.certificate : undefined;
+    if (current === undefined) this.#beginAny(choice);
+    else if (newest !== undefined && isSame(current.certificate, newest))
+      current.sharedCid = Math.max(current.sharedCid, newest.cid);
+    else if ((newest?.cid ?? 0) > current.sharedCid) this.#beginAny(choice);
+    else this.#beginAny({ offers: inTurnAfter(current, offers, now), isShared: false });
   }
 
   /** Begins a transfer of the first of these checkpoints whose certificates are sound. */
@@ -197,14 +196,14 @@ export class StateSync {
       from,
       certificate,
       decision,
-      isShared,
+      sharedCid: isShared ? certificate.cid : (this.#transfer?.sharedCid ?? 0),
       installer: new StateInstaller(this.#host.store, certificate.root, this.#transfer?.installer),
       asked: new Map(),
       useless: new Set([...unlinked, ...slowest(waitedMs, core.membership.f)]),
       waitedMs,
       suppliers: new Map(),
       beginners: new Map(),
-      turn: nextTurn(this.#transfer, core.monotonicMs),
+      turn: nextTurn(isShared ? undefined : this.#transfer, core.monotonicMs),
       progressAtMs: core.monotonicMs,
       triedAtMs: 0,
       isComparing: false,
@@ -302,7 +301,7 @@ export class StateSync {
       // The state that was being replaced is still whole; where it is too old to go on from, asking for decisions
       // brings a certificate again.
       this.#giveUp(certificate.cid);
-      if (!transfer.isShared) this.#offers.distrust(transfer.from, core.monotonicMs);
+      if (transfer.sharedCid !== certificate.cid) this.#offers.distrust(transfer.from, core.monotonicMs);
       return;
     }
     for (const [key, { atMs, member }] of asked) {

@@ -20,8 +20,11 @@ export interface Transfer {
   readonly from: number;
   readonly certificate: CheckpointCertificate;
   readonly decision: DecisionCertificate;
-  /** Whether more than f members offer it. */
-  isShared: boolean;
+  /**
+   * The newest checkpoint that more than f members have offered, during this transfer or those whose place it took; 0 for none.
+   * Only a newer such one takes its place before its turn has ended.
+   */
+  sharedCid: number;
   readonly installer: StateInstaller;
   /** Requests under way, by their bytes in hexadecimal. */
   readonly asked: Map<string, Asked>;
@@ -33,7 +36,7 @@ export interface Transfer {
   readonly suppliers: Map<number, number>;
   /** By chunk, who sent its first part, each time that it was begun. */
   readonly beginners: Map<number, readonly number[]>;
-  /** When it gives way to what another member offers, unless it is shared. */
+  /** When it gives way to what another member offers, unless more than f members offer it then. */
   readonly turn: { readonly endsAtMs: number; readonly lengthMs: number };
   progressAtMs: number;
   /** When members that were of no use were last given another chance. */
@@ -90,13 +93,13 @@ export function hasWhomToAsk(transfer: Transfer, { n, f }: { n: number; f: numbe
 
 /** Each is twice as long as the one before, so that one is long enough for any state. */
 export function nextTurn(before: Transfer | undefined, nowMs: number): Transfer["turn"] {
-  const lengthMs = before === undefined || before.isShared ? FIRST_TURN_MS : 2 * before.turn.lengthMs;
+  const lengthMs = before === undefined ? FIRST_TURN_MS : 2 * before.turn.lengthMs;
   return { endsAtMs: nowMs + lengthMs, lengthMs };
 }
 
 /** Other checkpoints than that of this transfer, the next member's first; none before its turn has ended. */
 export function inTurnAfter(current: Transfer, offers: readonly Offer[], nowMs: number): Offer[] {
-  if (current.isShared || nowMs < current.turn.endsAtMs) return [];
+  if (nowMs < current.turn.endsAtMs) return [];
   const others = offers.filter(({ certificate }) => !isSame(certificate, current.certificate));
   const isLater = ({ from }: Offer) => Number(from > current.from);
   return others.sort((a, b) => isLater(b) - isLater(a) || a.from - b.from);
