@@ -1,5 +1,4 @@
 /** Floods the peer ports that a master's key opens by connections of a moment, one after the other. */
-import { once } from "node:events";
 import { connect } from "node:tls";
 import { encodeFrames, FRAME_HEADER_SIZE_BYTES } from "../../src/transport/frame.ts";
 import { encodeHello } from "../../src/transport/identity.ts";
@@ -24,6 +23,7 @@ export async function reconnect(
     socket.on("error", () => {});
     socket.on("data", () => {});
     socket.once("secureConnect", () => socket.end(flood));
-    await once(socket, "close");
+    // Not `once` of node:events, which rejects where a master resets the connection.
+    await new Promise((resolve) => socket.once("close", resolve));
   }
 }
