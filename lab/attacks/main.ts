@@ -106,8 +106,9 @@ async function tryAttack(
     const harm = harmOf(attack, seen);
     tried.push({ attack, kind, seen, harm });
     const known = KNOWN[attack.name];
-    if (kind === "kmmr" && harm.length > 0 && known === undefined) {
-      exit = isOutage(attack, seen) ? AttacksExit.outage : AttacksExit.harm;
+    if (kind === "kmmr" && harm.length > 0) {
+      if (isOutage(attack, seen)) exit = AttacksExit.outage;
+      else if (known === undefined) exit = AttacksExit.harm;
     }
     if (args.json) {
       process.stdout.write(`${JSON.stringify({ attack: attack.name, on: kind, ...seen, harm, known })}\n`);
