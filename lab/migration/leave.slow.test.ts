@@ -9,7 +9,7 @@ import { etcdBinaries } from "../../src/cli/etcd-binaries.ts";
 import { kmmr } from "../../src/cli/testing/demo.ts";
 import { configFileOf } from "../clusters/cluster.ts";
 import { startKmmr } from "../clusters/kmmr.ts";
-import { stopChild, temporaryFolder } from "../clusters/processes.ts";
+import { isAlive, stopChild, temporaryFolder } from "../clusters/processes.ts";
 import { ControlPlane } from "../kubernetes/control-plane.ts";
 
 const hasKubernetes = existsSync(join(process.env.KUBERNETES_BIN_DIR ?? kubernetesFolder, "kube-apiserver"));
@@ -26,8 +26,10 @@ test("after kmmr leave a kube-apiserver goes on as it is, with its objects and t
   const plane = new ControlPlane(kubernetesBinaries(), { ...cluster, members: [own] }, folder);
   context.after(() => plane.stop().then(() => cluster.stop()));
   const kubectl = (command: string) => plane.kubectl(plane.apiServers[0]!, command.split(" "));
+  // Ends with the test's time, which else would leave its process running.
+  const pause = (ms: number) => sleep(ms, undefined, { signal: context.signal });
   const untilReady = async () => {
-    while ((await kubectl("get --raw /readyz").catch(() => "")) !== "ok") await sleep(500);
+    while ((await kubectl("get --raw /readyz").catch(() => "")) !== "ok") await pause(500);
   };
   const VERSION = "-o jsonpath={.metadata.resourceVersion}";
   await plane.startApiServers();
@@ -42,7 +44,10 @@ test("after kmmr leave a kube-apiserver goes on as it is, with its objects and t
   // The lease of the kube-apiserver may end just then.
   if (left.stderr.includes("written meanwhile")) left = await leave();
   assert.equal(left.code, 0, left.stderr);
+  const pid = own.pid!;
   for (const { name } of cluster.members) cluster.kill(name);
+  // Until then it has the port that etcd is to take.
+  while (isAlive(pid)) await pause(10);
   const { start, revision } = JSON.parse(left.stdout) as { start: string; revision: number };
   plane.startBeside("etcd", "sh", ["-c", start]);
 
