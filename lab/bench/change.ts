@@ -10,6 +10,7 @@ import { startCluster } from "../clusters/start.ts";
 import { type Measurement, measure } from "./measurement.ts";
 import { BenchExit, type BenchOptions, parseOptions, UsageError } from "./options.ts";
 import { ratioOf, said } from "./ratio.ts";
+import { runMain } from "./run-main.ts";
 import { Session } from "./session.ts";
 import { median } from "./summary.ts";
 import type { Workload } from "./workload.ts";
@@ -122,10 +123,4 @@ async function main([checkout = "--help", ...given]: readonly string[]): Promise
   return compare(resolve(checkout), options);
 }
 
-try {
-  process.exitCode = await main(process.argv.slice(2));
-} catch (error) {
-  process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n`);
-  process.exitCode = error instanceof UsageError ? BenchExit.usage : BenchExit.failure;
-}
-process.exit();
+await runMain(main);

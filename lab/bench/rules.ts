@@ -10,6 +10,7 @@ import { FORBIDDEN_KEY, RULES, RULES_TEXT } from "./many-rules.ts";
 import { type Measurement, measure } from "./measurement.ts";
 import { BenchExit, type BenchOptions, parseOptions, UsageError } from "./options.ts";
 import { ratioOf, said } from "./ratio.ts";
+import { runMain } from "./run-main.ts";
 import { Session } from "./session.ts";
 import { encodePut } from "./wire.ts";
 import type { Workload } from "./workload.ts";
@@ -89,10 +90,4 @@ async function main(given: readonly string[]): Promise<number> {
   }
 }
 
-try {
-  process.exitCode = await main(process.argv.slice(2));
-} catch (error) {
-  process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n`);
-  process.exitCode = error instanceof UsageError ? BenchExit.usage : BenchExit.failure;
-}
-process.exit();
+await runMain(main);

@@ -5,24 +5,18 @@ import { STATE_PART_SIZE_BYTES } from "../base/limits.ts";
 import { decodeMessage } from "../consensus/messages.ts";
 import { decodeRequest } from "./state-requests.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
+import { writeKeys } from "./testing/writes.ts";
 
 const LIAR = 2;
 const VICTIM = 3;
 const EVERY = 4;
-
-function write(cluster: TestCluster, count: number): void {
-  for (let i = 0; i < count; i++) {
-    cluster.submit(1, put(`key${i}`, "v"));
-    cluster.run(10);
-  }
-}
 
 test("a checkpoint that more than f members have offered, and only a liar still keeps, gives way", () => {
   const cluster = new TestCluster(4, { checkpointInstances: EVERY });
   cluster.run(50);
   cluster.kill(VICTIM);
   cluster.submit(1, put("large", "x".repeat(STATE_PART_SIZE_BYTES + 1)));
-  write(cluster, 10 * EVERY);
+  writeKeys(cluster, 10 * EVERY);
   // The liar stays with the checkpoint that all keep, and holds back its signatures of further ones.
   const signed = new Map<number, Uint8Array>();
   let votes = true;
@@ -33,9 +27,9 @@ test("a checkpoint that more than f members have offered, and only a liar still 
     if (from !== LIAR || message.type === "stateReply") return undefined;
     return votes ? undefined : [];
   };
-  for (let i = 0; i < 3 * EVERY && signed.size < 2; i++) write(cluster, 1);
+  for (let i = 0; i < 3 * EVERY && signed.size < 2; i++) writeKeys(cluster, 1);
   // The start of the victim takes an instance, too.
-  write(cluster, EVERY - 2);
+  writeKeys(cluster, EVERY - 2);
   cluster.start(VICTIM);
   const hasBegun = () => cluster.traces.some(({ event }) => event.kind === "transfer");
   for (let i = 0; i < 1_000 && !hasBegun(); i++) cluster.run(1);
@@ -53,7 +47,7 @@ test("a checkpoint that more than f members have offered, and only a liar still 
     held.push({ untilMs: cluster.now + 200, bytes: bytes.slice() });
     return [];
   };
-  write(cluster, 1);
+  writeKeys(cluster, 1);
   votes = false;
   assert.equal(signed.size, 3);
   const startMs = cluster.now;

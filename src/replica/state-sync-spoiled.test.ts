@@ -5,16 +5,10 @@ import { STATE_PART_SIZE_BYTES } from "../base/limits.ts";
 import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import { decodeRequest } from "./state-requests.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
+import { writeKeys } from "./testing/writes.ts";
 
 const LIAR = 2;
 const VICTIM = 3;
-
-function write(cluster: TestCluster, count: number): void {
-  for (let i = 0; i < count; i++) {
-    cluster.submit(1, put(`key${i}`, "v"));
-    cluster.run(10);
-  }
-}
 
 test("a liar does not spoil a chunk with each further chance that it gets", () => {
   const cluster = new TestCluster(4, { checkpointInstances: 4 });
@@ -22,7 +16,7 @@ test("a liar does not spoil a chunk with each further chance that it gets", () =
   cluster.kill(VICTIM);
   for (let i = 0; i < 3; i++) {
     cluster.submit(1, put("large", "x".repeat(STATE_PART_SIZE_BYTES + 1)));
-    write(cluster, 64);
+    writeKeys(cluster, 64);
   }
   // Only the liar and member 0 keep the next checkpoint, and nobody the one after it.
   let first = 0;
@@ -35,7 +29,7 @@ test("a liar does not spoil a chunk with each further chance that it gets", () =
     const isLost = newest === first ? from === LIAR && to !== 0 : from === LIAR || to === LIAR;
     return isLost ? [] : undefined;
   };
-  for (let i = 0; i < 12 && newest === first; i++) write(cluster, 1);
+  for (let i = 0; i < 12 && newest === first; i++) writeKeys(cluster, 1);
   // It votes no more. Of a large chunk it sends a wrong first part, and nothing else.
   let spoiled = 0;
   cluster.alter = (from, to, bytes) => {

@@ -9,17 +9,11 @@ import {
 } from "../consensus/messages.ts";
 import { decodeRequest } from "./state-requests.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
+import { overwriteKeys } from "./testing/writes.ts";
 
 const VICTIM = 3;
 /** Instances between checkpoints. */
 const EVERY = 4;
-
-function write(cluster: TestCluster, count: number, operations = 1): void {
-  for (let i = 0; i < count; i++) {
-    for (let j = 0; j < operations; j++) cluster.submit(1, put(`key${(i * 7 + j) % 50}`, `value${i}`));
-    cluster.run(10);
-  }
-}
 
 /**
  * The liar votes no more, so nothing is decided, and no newer checkpoint comes, until the victim has a state. It answers requests for
@@ -29,7 +23,7 @@ function standstillMs(lateMs: number, sizeMaxBytes: number): number {
   const cluster = new TestCluster(4, { checkpointInstances: EVERY });
   cluster.run(50);
   cluster.kill(VICTIM);
-  write(cluster, 40, 200);
+  overwriteKeys(cluster, 40, 200);
   const held: { readonly untilMs: number; readonly message: Message }[] = [];
   cluster.alter = (from, _to, bytes) => {
     if (from !== 2) return undefined;
@@ -89,7 +83,7 @@ test("where no newer checkpoint comes, a moment of silence of the correct member
   const cluster = new TestCluster(4, { checkpointInstances: EVERY });
   cluster.run(50);
   cluster.kill(VICTIM);
-  write(cluster, 40, 200);
+  overwriteKeys(cluster, 40, 200);
   const unlucky = new Set([0, 1]);
   let lostAtMs = 0;
   const waitedMs = behindSlowLiarMs(cluster, (from) => {
@@ -103,7 +97,7 @@ test("a liar that has left the correct members with different checkpoints does n
   const cluster = new TestCluster(4, { checkpointInstances: EVERY });
   cluster.run(50);
   cluster.kill(VICTIM);
-  write(cluster, 40, 200);
+  overwriteKeys(cluster, 40, 200);
   // Its signature of the next one goes to member 0 alone, that of the one after it to nobody.
   let first = 0;
   let newest = 0;
@@ -114,7 +108,7 @@ test("a liar that has left the correct members with different checkpoints does n
     newest = message.cid;
     return message.cid === first && to === 0 ? undefined : [];
   };
-  for (let i = 0; i < 3 * EVERY && newest === first; i++) write(cluster, 1);
+  for (let i = 0; i < 3 * EVERY && newest === first; i++) overwriteKeys(cluster, 1);
   const waitedMs = behindSlowLiarMs(
     cluster,
     () => false,

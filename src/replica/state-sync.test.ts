@@ -12,18 +12,12 @@ import { StateDigest } from "../store/state-digest.ts";
 import { StateInstaller } from "../store/state-transfer.ts";
 import type { ReplicaOutput } from "./contract.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
+import { overwriteKeys } from "./testing/writes.ts";
 
 const LIAR = 0;
 const VICTIM = 3;
 /** Instances between checkpoints. */
 const EVERY = 4;
-
-function write(cluster: TestCluster, count: number, operations = 1): void {
-  for (let i = 0; i < count; i++) {
-    for (let j = 0; j < operations; j++) cluster.submit(1, put(`key${(i * 7 + j) % 50}`, `value${i}`));
-    cluster.run(10);
-  }
-}
 
 function transfers(cluster: TestCluster, phase: string): number {
   const isOne = ({ member, event }: TestCluster["traces"][number]) =>
@@ -83,11 +77,11 @@ class Attack {
 function shownInVain(): TestCluster {
   const cluster = new TestCluster(4, { checkpointInstances: EVERY, keptCheckpoints: 4 });
   cluster.run(50);
-  write(cluster, 5);
+  overwriteKeys(cluster, 5);
   const attack = new Attack(cluster);
   const types = ["propose", "write", "accept", "decisions"];
   cluster.drop = (_, to, bytes) => to === VICTIM && types.includes(decodeMessage(bytes).type);
-  write(cluster, 5);
+  overwriteKeys(cluster, 5);
   attack.show();
   return cluster;
 }
@@ -97,7 +91,7 @@ function assertGoesOn(missingMs: number, begun: number): void {
   cluster.run(missingMs);
   assert.equal(transfers(cluster, "start"), begun);
   cluster.drop = () => false;
-  write(cluster, 20);
+  overwriteKeys(cluster, 20);
   cluster.run(500);
   const { replica } = cluster.nodes[VICTIM]!;
   assert.equal(replica.lastExecuted, replica.lastDecided);
@@ -138,13 +132,13 @@ test("once a transfer is given up, the own state is looked after again", (contex
 function assertComesBack(phase: "start" | "failed", answers: (cluster: TestCluster) => boolean): void {
   const cluster = new TestCluster(4, { checkpointInstances: EVERY });
   cluster.run(50);
-  write(cluster, 2);
+  overwriteKeys(cluster, 2);
   cluster.kill(VICTIM);
   // Some two dozen chunks of state.
-  write(cluster, 40, 40);
+  overwriteKeys(cluster, 40, 40);
   const attack = new Attack(cluster);
   attack.answers = () => answers(cluster);
-  write(cluster, 2 * EVERY);
+  overwriteKeys(cluster, 2 * EVERY);
   cluster.drop = (from, to, bytes) =>
     from !== LIAR &&
     decodeMessage(bytes).type === "checkpointCertificate" &&
@@ -178,14 +172,14 @@ test("a liar that hands its state out in a trickle holds nobody up for long", ()
 test("messages that came for what lies behind one state are forgotten when another one is fetched", () => {
   const cluster = new TestCluster(4, { checkpointInstances: EVERY });
   cluster.run(50);
-  write(cluster, 2);
+  overwriteKeys(cluster, 2);
   cluster.kill(VICTIM);
-  write(cluster, 10 * EVERY);
+  overwriteKeys(cluster, 10 * EVERY);
   cluster.start(VICTIM);
   cluster.drop = (_, to, bytes) => to === VICTIM && decodeMessage(bytes).type === "stateReply";
   let most = 0;
   for (let i = 0; i < 20; i++) {
-    write(cluster, EVERY);
+    overwriteKeys(cluster, EVERY);
     cluster.run(500);
     most = Math.max(most, cluster.nodes[VICTIM]!.replica.holdings().messagesAhead);
   }
@@ -203,7 +197,7 @@ function assertOutrunsSlowLiar(checkpointInstances: number, isEmpty: boolean, un
   const cluster = new TestCluster(4, { checkpointInstances });
   cluster.run(50);
   cluster.kill(VICTIM);
-  write(cluster, 3 * checkpointInstances, 20);
+  overwriteKeys(cluster, 3 * checkpointInstances, 20);
   const toLose = new Set(unlucky);
   const held: { readonly untilMs: number; readonly message: Message }[] = [];
   cluster.alter = (from, _to, bytes) => {
@@ -217,7 +211,7 @@ function assertOutrunsSlowLiar(checkpointInstances: number, isEmpty: boolean, un
   cluster.start(VICTIM);
   const { replica } = cluster.nodes[VICTIM]!;
   for (let i = 0; i < 1_000 && !replica.serving; i++) {
-    write(cluster, 1, 20);
+    overwriteKeys(cluster, 1, 20);
     while (held.length > 0 && held[0]!.untilMs <= cluster.now)
       cluster.send(LIAR, VICTIM, held.shift()!.message);
   }
@@ -237,7 +231,7 @@ test("no text is made of what a reply says that it answers, where that is no req
   const cluster = new TestCluster(4, { checkpointInstances: EVERY });
   cluster.run(50);
   cluster.kill(VICTIM);
-  write(cluster, 40);
+  overwriteKeys(cluster, 40);
   let cid = 0;
   cluster.drop = (from, _to, bytes) => {
     const message = decodeMessage(bytes);
