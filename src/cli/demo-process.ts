@@ -9,7 +9,7 @@ import type { LieName } from "../lies/lies.ts";
 import { memberEnvironment, memberNodeFlags } from "../node/v8-flags.ts";
 
 /** A master that does not end by itself within this time is killed. */
-const STOP_TIMEOUT_MS = 3_000;
+const STOP_TIMEOUT_MS = 5_000;
 
 /** What a supervised master says of itself, at each change. */
 const masterReportSchema = z.object({

@@ -19,7 +19,7 @@ import { type OutputFormat, outputOption, withExamples } from "./output-option.t
 import { onNpmEnded } from "./parent-watch.ts";
 
 /** A member that does not end by itself within this time is ended. */
-const STOP_TIMEOUT_MS = 5_000;
+const STOP_TIMEOUT_MS = 10_000;
 const REPORT_INTERVAL_MS = 100;
 
 interface NodeOptions {

@@ -7,8 +7,9 @@ import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { startDemo, tlsOf } from "./testing/demo.ts";
 
 const WRITERS = 24;
+const HELD_MS = 1_100;
 
-test("a master that is told to end refuses no write that is done", async () => {
+test("a master that is told to end refuses no write that is done, also where agreement takes over a second", async () => {
   const { child, line } = await startDemo("--ephemeral");
   try {
     const { masters, endpoints } = line;
@@ -30,7 +31,11 @@ test("a master that is told to end refuses no write that is done", async () => {
     };
     const writers = Promise.all(Array.from({ length: WRITERS }, (_, writer) => write(writer)));
     while (done < 10 * WRITERS) await delay(5);
+    const held = masters.slice(2);
+    for (const { pid } of held) process.kill(pid, "SIGSTOP");
     process.kill(masters[1]!.pid, "SIGTERM");
+    await delay(HELD_MS);
+    for (const { pid } of held) process.kill(pid, "SIGCONT");
     await writers;
     client.close();
     const other = new EtcdClient(endpoints[0]!, tls, 8_000);

@@ -168,12 +168,12 @@ export class Gateway {
     this.#listener.renewTls(settings);
   }
 
-  /** Ends all calls and connections. */
-  async close(): Promise<void> {
+  /** Ends all calls and connections, but none while `isAnswering` says that requests wait for agreement. */
+  async close(isAnswering = (): boolean => false): Promise<void> {
     clearInterval(this.#monitor);
     this.#hubs.abort("stopped", false);
     this.#hubs.close();
-    await this.#listener.close(CLOSE_GRACE_MS);
+    await this.#listener.close(CLOSE_GRACE_MS, isAnswering);
     this.#deadlines.stop();
   }
 

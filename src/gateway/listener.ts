@@ -137,19 +137,20 @@ export class Listener {
     if (this.#handshakes !== undefined) this.#handshakes.secureContext = secureContextOf(settings);
   }
 
-  /** Stops listening, tells clients to go away and closes what is still open after the grace time. */
-  async close(graceMs: number): Promise<void> {
+  /** Stops listening, tells clients to go away and closes what is still open after the grace time: a later one while `isAnswering`. */
+  async close(graceMs: number, isAnswering: () => boolean): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     // Who is in its handshake now would miss the word to go away, and lose its requests at the end.
     this.hold(true);
     for (const connection of this.#connections) connection.goAway();
     this.#http1.closeIdleConnections();
-    const timer = setTimeout(() => {
+    const timer = setInterval(() => {
+      if (isAnswering()) return;
       for (const socket of this.#sockets) socket.destroy();
       this.#handshakes?.destroy();
     }, graceMs);
     await closed;
-    clearTimeout(timer);
+    clearInterval(timer);
     this.#noisy.stop();
   }
 

@@ -47,8 +47,8 @@ import { warnOfSettings } from "./settings-warnings.ts";
 import { StateFindings } from "./state-findings.ts";
 import { TraceLog } from "./trace-log.ts";
 
-/** Within the time that the door gives its connections: what has no answer by then is told so. */
-const STOP_PATIENCE_MS = 800;
+/** What has no answer by then is told so, and no client tries that again: long enough for a leader change, and over before the door's third second. */
+const STOP_PATIENCE_MS = 2_800;
 
 /** What a member is made of once its files were read. */
 interface MemberParts {
@@ -367,7 +367,12 @@ export class Member {
     this.#tlsWatch.stop();
     await handOver(this.#succession, (input) => this.#loop.input(input));
     const patience = setTimeout(() => this.#backend.stop(), STOP_PATIENCE_MS);
-    const closed = Promise.all([this.#gateway.close(), this.#metricsListener.close(), this.#page?.close()]);
+    const isAnswering = () => this.#backend.pendingCount > 0;
+    const closed = Promise.all([
+      this.#gateway.close(isAnswering),
+      this.#metricsListener.close(),
+      this.#page?.close(),
+    ]);
     const { host, port } = parseEndpoint(this.#config.client.listen)!;
     const [kept] = await Promise.all([EarlyPort.take(host, port), closed]);
     clearTimeout(patience);

@@ -4,12 +4,10 @@ import { totalmem } from "node:os";
 import { setFlagsFromString } from "node:v8";
 
 const RUNTIME_FLAGS = [
-  // A member with one client runs each part of the protocol a few hundred times a second: with V8's own counts
-  // (400 calls for Maglev, 3000 for Turbofan, 500 after a change of types) it takes half a minute until it is as
-  // quick as it gets, and as long after each restart. V8 counts the code that is run, so the many checks that return at once
-  // take longest.
+  // A master with one client runs each part of the protocol a few hundred times a second: with V8's own counts (400 calls for
+  // Maglev, 500 after a change of types) it is slow for long after each start. Turbofan keeps its 3000: with 150 it took nearly
+  // half of all processor time just when a master had to catch up, and a restart under load twice as long.
   "--invocation-count-for-maglev=30",
-  "--invocation-count-for-turbofan=150",
   "--minimum-invocations-after-ic-update=50",
   // Without it V8 collects the whole heap for every 64 MiB of buffers, which is every 64 large values.
   "--external-memory-accounted-in-global-limit",
