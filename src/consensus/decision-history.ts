@@ -20,7 +20,7 @@ import {
 import type { Value } from "./value.ts";
 
 /** Newest decisions whose bundles stay at hand, for members that lack a body. */
-const RECENT = 16;
+export const RECENT_DECISIONS = 16;
 
 /** What a decision takes in memory beside its value and its bodies, about. */
 const DECISION_SIZE_BYTES = 1024;
@@ -40,6 +40,9 @@ export interface DecidedEntry {
   readonly loggedIn: number;
   readonly certificate: DecisionCertificate | undefined;
 }
+
+/** What the history needs of a decision, beside its bodies. */
+export type BareDecision = Omit<DecidedEntry, "value" | "bundles">;
 
 /**
  * A decision as the history keeps it, for thousands of instances: value and bodies as they are sent, and once a
@@ -65,13 +68,12 @@ export class KeptDecision {
     );
   }
 
-  constructor(entry: DecidedEntry) {
+  constructor(entry: BareDecision, bodies: readonly Uint8Array[]) {
     this.cid = entry.cid;
     this.regency = entry.regency;
     this.digest = entry.digest;
-    // Own ones lie among other messages, of which a peer can have any number made.
     this.encodedValue = unshared(entry.encodedValue);
-    this.bodies = entry.bundles.map((bundle) => unshared(bundle.encoded));
+    this.bodies = bodies;
     this.claim = entry.claim;
     this.loggedIn = entry.loggedIn;
     this.certificate = entry.certificate;
@@ -178,13 +180,22 @@ export class DecisionHistory {
 
   /** @param isOfView false for the last one of the view before: the origins of its bundles are places that others have now */
   add(entry: DecidedEntry, isOfView = true): void {
+    // Own ones lie among other messages, of which a peer can have any number made.
+    this.addOld(
+      entry,
+      entry.bundles.map((bundle) => unshared(bundle.encoded)),
+    );
+    this.#recent.push(isOfView ? entry.bundles : []);
+    if (this.#recent.length > RECENT_DECISIONS) this.#recent.shift();
+    this.#recentByDigest = undefined;
+  }
+
+  /** The same for one that is not among the recent ones, so that its bodies need not be read. They are kept as they are. */
+  addOld(entry: BareDecision, bodies: readonly Uint8Array[]): void {
     assert(entry.cid === this.last + 1, "decisions are kept in order");
-    const kept = new KeptDecision(entry);
+    const kept = new KeptDecision(entry, bodies);
     this.#entries.push(kept);
     this.#sizeBytes += kept.sizeBytes;
-    this.#recent.push(isOfView ? entry.bundles : []);
-    if (this.#recent.length > RECENT) this.#recent.shift();
-    this.#recentByDigest = undefined;
     if (entry.certificate !== undefined) this.#noteCertified(entry.cid);
   }
 

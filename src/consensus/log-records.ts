@@ -84,7 +84,8 @@ function writeBody(body: InstanceBody | undefined, w: Writer): void {
 
 function readBody(r: Reader): InstanceBody | undefined {
   if (!r.boolean()) return undefined;
-  return { value: r.bytes().slice(), bundles: r.list(MAX_BUNDLES_PER_VALUE, () => r.bytes().slice()) };
+  // No copies: they are nearly all of the record, and a start reads tens of thousands.
+  return { value: r.bytes(), bundles: r.list(MAX_BUNDLES_PER_VALUE, () => r.bytes()) };
 }
 
 export function encodeLogEntry(entry: LogEntry): Uint8Array {
@@ -125,7 +126,7 @@ export function encodeLogEntry(entry: LogEntry): Uint8Array {
   return w.finishShared();
 }
 
-/** Throws DecodeError: the log checks its records itself, so this means another version wrote them. */
+/** Bodies are views of the bytes. Throws DecodeError: the log checks its records itself, so this means another version wrote them. */
 export function decodeLogEntry(bytes: Uint8Array): LogEntry {
   const r = new Reader(bytes);
   const entry = readEntry(r);

@@ -8,7 +8,7 @@ import { sendAccept } from "./agreement.ts";
 import { decodeBundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { install } from "./decision.ts";
-import type { DecidedEntry } from "./decision-history.ts";
+import { type DecidedEntry, RECENT_DECISIONS } from "./decision-history.ts";
 import { sendLogged } from "./fast-path.ts";
 import { setRegency } from "./leader-change.ts";
 import { decodeLogEntry, type InstanceBody, type LogEntry } from "./log-records.ts";
@@ -217,8 +217,21 @@ function append<T>(byInstance: Map<number, T[]>, cid: number, item: T): void {
   else before.push(item);
 }
 
+interface LoggedDecision extends Omit<DecidedEntry, "bundles"> {
+  readonly bodies: readonly Uint8Array[];
+}
+
+function withBundles(core: Core, { bodies, ...entry }: LoggedDecision): DecidedEntry {
+  return { ...entry, bundles: bodies.map((body) => decodeBundle(core.hasher, core.membership.digest, body)) };
+}
+
 /** The decided instance `cid` with this digest, as far as the log holds it. */
-function entryOf(core: Core, content: LogContent, cid: number, digest: Uint8Array): DecidedEntry | undefined {
+function entryOf(
+  core: Core,
+  content: LogContent,
+  cid: number,
+  digest: Uint8Array,
+): LoggedDecision | undefined {
   const body = content.bodies.get(`${cid}:${toByteString(digest)}`);
   if (body === undefined) return undefined;
   const stable = core.checkpointDecision;
@@ -236,7 +249,7 @@ function entryOf(core: Core, content: LogContent, cid: number, digest: Uint8Arra
     digest,
     encodedValue: body.value,
     value: decodeValue(body.value),
-    bundles: body.bundles.map((bundle) => decodeBundle(core.hasher, core.membership.digest, bundle)),
+    bodies: body.bundles,
     accepts,
     claim: own && { regency: own.regency, writes: own.writes },
     loggedIn: logged?.regency ?? 0,
@@ -246,7 +259,7 @@ function entryOf(core: Core, content: LogContent, cid: number, digest: Uint8Arra
 
 /** Instances that are executed already, as far back as the log holds them without a gap. */
 function restoreHistory(core: Core, content: LogContent): void {
-  const entries: DecidedEntry[] = [];
+  const entries: LoggedDecision[] = [];
   let digest = core.lastDigest;
   let cid = core.lastDecided;
   for (; cid > 0; cid--) {
@@ -257,7 +270,10 @@ function restoreHistory(core: Core, content: LogContent): void {
   }
   const decision = core.checkpointDecision;
   core.history.reset(cid, decision !== undefined && decision.cid === cid ? decision : undefined);
-  for (const entry of entries.reverse()) core.history.add(entry, entry.cid > core.viewStart);
+  for (const entry of entries.reverse()) {
+    if (entry.cid <= core.lastDecided - RECENT_DECISIONS) core.history.addOld(entry, entry.bodies);
+    else core.history.add(withBundles(core, entry), entry.cid > core.viewStart);
+  }
 }
 
 /**
@@ -282,7 +298,7 @@ function replayDecisions(core: Core, content: LogContent): void {
     const decision = content.decisions.get(cid);
     const entry = decision && entryOf(core, content, cid, decision.certificate.digest);
     if (entry === undefined || !equalBytes(entry.value.previousDigest, core.lastDigest)) return;
-    install(core, entry);
+    install(core, withBundles(core, entry));
   }
 }
 

@@ -210,24 +210,37 @@ export function isUnwritten(bytes: Buffer, at: number, { previousMark }: Segment
   return at >= end || (bytes[at] === 0 && bytes.compare(ZERO_SECTOR, 0, end - at, at, end) === 0);
 }
 
-/** The records of a batch that was checked before; copies, so that they do not keep the segment in memory. */
+/** The records of a batch that was checked before: in one copy of it, so that they do not keep the segment in memory. */
 export function* recordsOf(bytes: Buffer, at: number, header: BatchHeader): Generator<Uint8Array> {
   const payload = gathered(bytes, at, header.payloadSizeBytes);
   let position = 0;
   for (let i = 0; i < header.recordCount; i++) {
     const start = position + RECORD_HEADER_SIZE_BYTES;
     position = start + payload.readUInt32BE(position);
-    yield new Uint8Array(payload.subarray(start, position));
+    yield new Uint8Array(payload.buffer, payload.byteOffset + start, position - start);
   }
 }
 
 /** Whether the records' lengths fill the payload exactly. */
-export function recordsFit(bytes: Buffer, at: number, header: BatchHeader): boolean {
-  const payload = gathered(bytes, at, header.payloadSizeBytes);
+export function recordsFit(
+  bytes: Buffer,
+  at: number,
+  { recordCount, payloadSizeBytes }: BatchHeader,
+): boolean {
   let position = 0;
-  for (let i = 0; i < header.recordCount; i++) {
-    if (position + RECORD_HEADER_SIZE_BYTES > payload.length) return false;
-    position += RECORD_HEADER_SIZE_BYTES + payload.readUInt32BE(position);
+  for (let i = 0; i < recordCount; i++) {
+    if (position + RECORD_HEADER_SIZE_BYTES > payloadSizeBytes) return false;
+    let sizeBytes = 0;
+    // Byte by byte, for a mark may stand inside a length.
+    for (let k = 0; k < RECORD_HEADER_SIZE_BYTES; k++)
+      sizeBytes = 256 * sizeBytes + bytes[at + offsetOf(position++)]!;
+    position += sizeBytes;
   }
-  return position === payload.length;
+  return position === payloadSizeBytes;
+}
+
+/** Where in its batch a byte of the payload stands after `spread`. */
+function offsetOf(position: number): number {
+  const content = BATCH_HEADER_SIZE_BYTES - MARK_SIZE_BYTES + position;
+  return content + MARK_SIZE_BYTES * (1 + Math.floor(content / SECTOR_CONTENT_BYTES));
 }
