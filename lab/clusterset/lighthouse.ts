@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { type Api, type Hub, NAMESPACE, startOwnCluster } from "./apis.ts";
 import { goProgram, moduleFile } from "./programs.ts";
-import { type Attack, type Site, type Sites, see, until } from "./sites.ts";
+import { type Site, type Sites, see, until } from "./sites.ts";
 
 const SLICES = `/registry/endpointslices/${NAMESPACE}/`;
 const SHOP_ADDRESS = "10.96.0.80";
@@ -19,6 +19,8 @@ const UNREADABLE = {
   endpoints: 0,
 };
 const PORTS = [{ port: 443 }];
+const SOURCE_CLUSTER = "multicluster.kubernetes.io/source-cluster";
+const SOURCE_NAMESPACE = "lighthouse.submariner.io/sourceNamespace";
 
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 /**
@@ -102,6 +104,7 @@ export async function tryLighthouse(sites: Sites, hub: Hub, rules: string): Prom
     harms: async () => (await portIn(east)) === "666",
   });
   await pose(sites, east, `${SLICES}${slice.split("/")[1]}`);
+  await forgeLabels(sites, hub, east, labels);
   await sites.attack({
     what: "delete west's endpoints",
     act: () => hub.north.kubectl("delete", slice),
@@ -110,24 +113,7 @@ export async function tryLighthouse(sites: Sites, hub: Hub, rules: string): Prom
 
   if (sites.hasRules) assert.ok(await isSeen(), "east has lost west's service");
 
-  const added = additions(sites, hub, east, labels);
-  for (const { what, key, act, harms } of added) {
-    await sites.attack({ what: `${what}, while it may export`, act, harms, passes: true });
-    if (!sites.hasRules) continue;
-    assert.match(await sites.kmmr("east", "log", key), /written +m4/);
-    console.log("ok       `kmmr log` in east names north's master, m4");
-  }
-  await sites.vote(withoutNorth(rules));
-  for (const { key } of added) await sites.client("south").call(rpcs.deleteRange, { key });
-  for (const { harms } of added)
-    await until("all is well without north's objects", async () => !(await harms().catch(() => true)));
-  console.log("ok       south has deleted what north added");
-  for (const { what, key, act, harms } of added) {
-    await sites.attack({ what: `${what}, once it is voted out`, act, harms });
-    if (sites.hasRules) continue;
-    await sites.client("north").call(rpcs.deleteRange, { key });
-    await until(`all is well without ${key}`, async () => !(await harms()));
-  }
+  await breakLists(sites, hub, rules);
   if (!sites.hasRules) return;
   await assert.rejects(hub.south.kubectl("delete", slice), /permission denied/, "south may touch west's");
   assert.ok(await isSeen(), "east has lost west's service");
@@ -153,34 +139,61 @@ async function pose(sites: Sites, east: Api, westsKey: string): Promise<void> {
   await until("east has west's endpoints again", async () => (await addressesIn(east)) === address);
 }
 
-/** An attack by a new key, which is nobody's: rules judge keys and names, not all that stands in them. */
-interface Addition extends Attack {
-  readonly key: string;
-  harms(): Promise<boolean>;
+/** North adds objects under names of its own, which say by labels and annotations that they are of west's service. */
+async function forgeLabels(sites: Sites, hub: Hub, east: Api, labels: object): Promise<void> {
+  const harms = async () => (await addressesIn(east)).includes(NORTH_ADDRESS);
+  const forged = {
+    "add endpoints in west's name": labels,
+    "add endpoints to west's service in its own name": { ...labels, [SOURCE_CLUSTER]: "north" },
+  };
+  for (const [what, labels] of Object.entries(forged)) {
+    await sites.attack({ what, act: () => createSlice(hub.north, "forged", labels, NORTH_ADDRESS), harms });
+    if (sites.hasRules) continue;
+    await hub.north.kubectl("delete", "endpointslice/forged");
+    await until("east is rid of north's endpoints", async () => !(await harms()));
+  }
+  const annotations = { "multicluster.kubernetes.io/service-name": "shop", [SOURCE_NAMESPACE]: NAMESPACE };
+  const spec = { type: "ClusterSetIP", ports: [{ port: 667 }] };
+  await sites.attack({
+    what: "replace west's service by one of another name",
+    act: () =>
+      hub.north.create(
+        "multicluster.x-k8s.io/v1alpha1",
+        "ServiceImport",
+        { name: "forged", annotations },
+        { spec },
+      ),
+    harms: async () => (await portIn(east)) === "667",
+  });
+  const own = { ...labels, [SOURCE_CLUSTER]: "north", [SOURCE_NAMESPACE]: "north" };
+  await createSlice(hub.north, "own", own, NORTH_ADDRESS);
+  await hub.north.kubectl("delete", "endpointslice/own");
+  console.log("ok       north may export into a namespace of its own");
 }
 
-function additions(sites: Sites, hub: Hub, east: Api, labels: object): readonly Addition[] {
+/** Rules judge names and labels, not all that stands in an object: against this it helps only to vote north out. */
+async function breakLists(sites: Sites, hub: Hub, rules: string): Promise<void> {
+  const what = "break lists with an object that cannot be read";
+  const key = `${SLICES}rubbish`;
   const north = sites.client("north");
-  return [
-    {
-      what: "add endpoints in west's name",
-      key: `${SLICES}forged`,
-      act: () => createSlice(hub.north, "forged", labels, NORTH_ADDRESS),
-      harms: async () => (await addressesIn(east)).includes(NORTH_ADDRESS),
-    },
-    {
-      what: "break lists with an object that cannot be read",
-      key: `${SLICES}rubbish`,
-      act: () =>
-        north.call(rpcs.put, {
-          key: `${SLICES}rubbish`,
-          value: JSON.stringify(UNREADABLE),
-        }),
-      harms: () =>
-        addressesIn(hub.east).then(
-          () => false,
-          () => true,
-        ),
-    },
-  ];
+  const act = () => north.call(rpcs.put, { key, value: JSON.stringify(UNREADABLE) });
+  const harms = () =>
+    addressesIn(hub.east).then(
+      () => false,
+      () => true,
+    );
+  const clearAway = async () => {
+    await sites.client("south").call(rpcs.deleteRange, { key });
+    await until("all is well without north's object", async () => !(await harms()));
+  };
+  await sites.attack({ what: `${what}, while it may export`, act, harms, passes: true });
+  if (sites.hasRules) {
+    assert.match(await sites.kmmr("east", "log", key), /written +m4/);
+    console.log("ok       `kmmr log` in east names north's master, m4");
+  }
+  await sites.vote(withoutNorth(rules));
+  await clearAway();
+  console.log("ok       south has deleted what north added");
+  await sites.attack({ what: `${what}, once it is voted out`, act, harms });
+  if (!sites.hasRules) await clearAway();
 }

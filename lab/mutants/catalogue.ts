@@ -800,9 +800,21 @@ return readRange(this.#space, request);`,
     rule: "an object has the name that its key ends in",
     patches: [
       {
-        file: "src/store/object-name.ts",
+        file: "src/store/kubernetes-object.ts",
         find: "is(soleField(metadata, 1), name) && ",
         replace: "",
+      },
+    ],
+    focus: { behaviours: NONE, ambushes: [], rules: true },
+  },
+  {
+    name: "labelsOfAll",
+    rule: "an object has only labels that its party may give",
+    patches: [
+      {
+        file: "src/store/label-rules.ts",
+        find: "rule?.parties?.has(party) === false",
+        replace: "rule?.parties?.size === 0",
       },
     ],
     focus: { behaviours: NONE, ambushes: [], rules: true },

@@ -21,6 +21,20 @@ const FITTING: readonly Form[] = [
   (tag, namespace, name) => json(tag, `"spec":{${metadata("x", "x")}},${metadata(namespace, name)}`),
   (tag, namespace, name) => protobuf(tag, field(1, name) + field(3, namespace)),
   (tag, _, name) => protobuf(tag, field(1, name) + field(3, "")),
+  (tag, _, name) => labelled(tag, name, `"labels":{"free":"site"}`),
+];
+
+/** The rules give the label `site=a` to these members, and no other value of it to anybody. */
+export const LABELLERS: readonly number[] = [1, 3];
+const labelled = (tag: string, name: string, maps: string) =>
+  json(tag, `"metadata":{"name":"${name}",${maps}}`);
+const entry = (number: number, name: string, value: string) =>
+  field(number, field(1, name) + field(2, value));
+
+const LABELLED: readonly Form[] = [
+  (tag, _, name) => labelled(tag, name, `"labels":{"free":"b","site":"a"}`),
+  (tag, _, name) => labelled(tag, name, `"annotations":{"site":"a"}`),
+  (tag, _, name) => protobuf(tag, field(1, name) + field(3, "") + entry(11, "site", "a")),
 ];
 
 /** No object, that of another key, or one that some reader takes for that. */
@@ -34,7 +48,11 @@ const UNFITTING: readonly Form[] = [
   (tag, namespace, name) => protobuf(tag, field(1, `${name}0`) + field(3, namespace)),
   (tag, _, name) => protobuf(tag, field(1, name) + field(3, "x")),
   (tag, namespace, name) => protobuf(tag, field(1, name) + field(3, namespace) + field(1, "x")),
+  (tag, _, name) => labelled(tag, name, `"labels":{"site":"b"}`),
+  (tag, _, name) => protobuf(tag, field(1, name) + field(3, "") + entry(12, "site", "b")),
 ];
+
+const FITTING_FOR_SOME = [...FITTING, ...LABELLED];
 
 function make(form: Form, tag: string, key: string): string {
   const [namespace = "", name = ""] = key.split("/");
@@ -43,12 +61,13 @@ function make(form: Form, tag: string, key: string): string {
 
 /** A value for a key `<namespace>/<name>` that fits it, or nearly does. */
 export function drawObject(prng: Prng, tag: string, key: string): string {
-  return make(prng.pick(prng.chance(FITTING_SHARE) ? FITTING : UNFITTING), tag, key);
+  return make(prng.pick(prng.chance(FITTING_SHARE) ? FITTING_FOR_SOME : UNFITTING), tag, key);
 }
 
-/** Whether the value was made to fit this key. */
-export function fitsKey(key: string, value: Uint8Array): boolean {
+/** Whether the value was made to fit this key, where the party puts it. */
+export function fitsKey(key: string, value: Uint8Array, party: string | undefined): boolean {
   const text = toByteString(value);
   const tag = TAG.exec(text)?.[0];
-  return tag !== undefined && FITTING.some((form) => make(form, tag, key) === text);
+  const forms = LABELLERS.some((member) => party === `m${member}`) ? FITTING_FOR_SOME : FITTING;
+  return tag !== undefined && forms.some((form) => make(form, tag, key) === text);
 }

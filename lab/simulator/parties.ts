@@ -3,6 +3,7 @@ import { fromByteString } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { MemberIndex } from "../../src/replica/contract.ts";
 import type { Host } from "./host.ts";
+import { LABELLERS } from "./objects.ts";
 import type { SimulationOptions } from "./options.ts";
 import type { Scheduler } from "./scheduler.ts";
 
@@ -41,6 +42,8 @@ function expected(rules: readonly ExpectedRule[]): ExpectedRules {
   const forms = rules.map(
     ({ pattern }) => new RegExp(`^${pattern.replaceAll("*", "[^/]+")}${pattern.endsWith("/") ? "" : "$"}`),
   );
+  if (rules.some(({ objects }) => objects))
+    lines.push("label site none\n", `label site=a only m${LABELLERS.join(" m")}\n`);
   return { text: lines.join(""), ruleFor: (key) => rules.findLast((_, i) => forms[i]!.test(key)) };
 }
 
@@ -54,7 +57,7 @@ const FIRST = expected([
   { pattern: "l/", kind: "any" },
 ]);
 
-/** With the words that need rules of execution 10, which a liar can keep from coming into force. */
+/** With the words that need newer rules of execution, which a liar can keep from coming into force. */
 const SECOND = expected([
   { pattern: "k/", kind: "any" },
   { pattern: "k/*", kind: "claim" },

@@ -33,6 +33,16 @@ test("a file of rules says who may change a key, and what is wrong with it", asy
   assert.match(wrong.stderr, /rules.txt: line 2: behind the pattern stands/);
 });
 
+test("a file of rules says who may give a label", async (context) => {
+  const file = fileOf("a/ objects any\nlabel site none\nlabel site=west only west\n", context);
+  const check = (party: string) =>
+    kmmr("rules", "check", file, "a/b", "--as", party, "--label", "x=y", "site=west");
+  assert.equal((await check("west")).code, 0);
+  const { code, stdout } = await check("east");
+  assert.equal(code, 1);
+  assert.match(stdout, /may not give the label site=west\nby the rule "label site=west only west"/);
+});
+
 test("a file of rules that looks otherwise than it reads is refused", async (context) => {
   const check = (text: string) => kmmr("rules", "check", fileOf(text, context), "w/a", "--as", "north");
   for (const line of [

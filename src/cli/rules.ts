@@ -105,8 +105,16 @@ async function show(options: RulesOptions): Promise<void> {
 
 const toText = (bytes: string): string => Buffer.from(bytes, "latin1").toString();
 
+interface Verdict {
+  readonly may: boolean;
+  readonly when: string;
+  /** That which says so. */
+  readonly rule?: { readonly text: string } | undefined;
+  readonly isOfObjects?: boolean;
+}
+
 /** When a party may change a key for which this rule counts. */
-function answerOf(rule: Rule | undefined, party: string): { readonly may: boolean; readonly when: string } {
+function answerOf(rule: Rule | undefined, party: string): Verdict {
   if (rule === undefined) return { may: false, when: "no rule matches, so nobody may change it" };
   const { permission, parties = [] } = rule;
   if (!isFor(rule, party)) return { may: false, when: `only ${[...parties].join(" and ")} may change it` };
@@ -127,19 +135,36 @@ function answerOf(rule: Rule | undefined, party: string): { readonly may: boolea
 
 interface CheckOptions {
   readonly as: string;
+  readonly label?: readonly string[];
   readonly output: OutputFormat;
 }
 
-function check(file: string, key: string, { as: party, output }: CheckOptions): void {
-  const { rules } = readRules(file);
-  const rule = rules?.ruleFor(Buffer.from(key).toString("latin1"));
-  const { may, when } =
-    rules === undefined ? { may: true, when: "the file has no rules" } : answerOf(rule, party);
+/** The rule that decides whether the party may put an object with these labels at the key, and what it says. */
+function verdictOf(
+  rules: WriteRules | undefined,
+  key: string,
+  { as: party, label = [] }: CheckOptions,
+): Verdict {
+  if (rules === undefined) return { may: true, when: "the file has no rules" };
+  const rule = rules.ruleFor(Buffer.from(key).toString("latin1"));
+  const answer = answerOf(rule, party);
+  const isOfObjects = answer.may && rule?.isOfObjects === true;
+  for (const each of isOfObjects ? label : []) {
+    const [name = "", value = ""] = each.split("=");
+    const against = rules.labels.ruleAgainst(party, name, value);
+    if (against !== undefined)
+      return { may: false, when: `it may not give the label ${each}`, rule: against };
+  }
+  return { ...answer, rule, isOfObjects };
+}
+
+function check(file: string, key: string, options: CheckOptions): void {
+  const { as: party, output } = options;
+  const { may, when, rule, isOfObjects } = verdictOf(readRules(file).rules, key, options);
   if (output === "json") console.log(JSON.stringify({ key, party, may, when, rule: rule?.text ?? null }));
   else {
     console.log(`${party} ${may ? "may" : "may not"} change ${key}: ${when}`);
-    if (may && rule?.isOfObjects)
-      console.log("its value has to be a Kubernetes object of that namespace and name");
+    if (isOfObjects) console.log("its value has to be a Kubernetes object of that namespace and name");
     if (rule !== undefined) console.log(`by the rule "${toText(rule.text)}"`);
   }
   if (!may) process.exitCode = ExitCode.failure;
@@ -147,12 +172,13 @@ function check(file: string, key: string, { as: party, output }: CheckOptions): 
 
 async function vote(file: string, options: RulesOptions): Promise<void> {
   const { text, rules } = readRules(file);
-  const or = rules?.hasNewWords
-    ? ". If nobody is missing, this text needs rules of execution 10 (kmmr settings)"
-    : "";
+  const needed = rules?.executionRulesMin ?? 0;
+  const or =
+    needed > 0 ? `. If nobody is missing, this text needs rules of execution ${needed} (kmmr settings)` : "";
   const { party, isInForce } = await callAny(options, "write", async (client) => {
     const { own = "", parties = [] } = await client.call(kmmrRpcs.parties, {});
-    const named = new Set(rules?.all.flatMap((rule) => [...(rule.parties ?? [])]));
+    const all = rules === undefined ? [] : [...rules.all, ...rules.labels.all];
+    const named = new Set(all.flatMap((rule) => [...(rule.parties ?? [])]));
     for (const { name = "" } of parties) named.delete(name);
     // No error: that party may come later.
     if (named.size > 0)
@@ -180,6 +206,7 @@ export function rulesCommand(): Command {
     .argument("<file>")
     .argument("<key>")
     .requiredOption("--as <party>", "who wants to change it")
+    .option("--label <name=value...>", "labels or annotations of the object that it wants to put there")
     .addOption(outputOption())
     .action(check);
   withExamples(

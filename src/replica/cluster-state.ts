@@ -40,7 +40,7 @@ import { type WitnessedChange, Witnesses } from "./witnesses.ts";
  * The newest rules of execution that this program knows. Whoever changes what an operation does, or which are refused,
  * adds one, and leaves what was before in place for `ClusterState.rules` below it: masters are upgraded one by one.
  */
-export const EXECUTION_RULES = 11;
+export const EXECUTION_RULES = 12;
 /** The first rules with users and roles. */
 const AUTH_RULES = 2;
 /** The first rules by which a lease ends a moment after its time. */
@@ -197,7 +197,7 @@ export class ClusterState {
     store.quotaBytes = this.#settings.quotaBytes;
     store.maxTxnOps = this.#settings.maxTxnOps;
     store.hasAuth = this.#rules >= AUTH_RULES;
-    store.permits.follow(this.#rules);
+    store.permits.executionRules = this.#rules;
     store.leaseGraceMs = this.#rules >= LEASE_GRACE_RULES ? LEASE_GRACE_MS : 0;
     const { membership, views } = this.#options;
     const voters = membership.members.map(partyOf);

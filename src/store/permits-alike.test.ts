@@ -72,7 +72,7 @@ test("masters that ran on, were started anew and took the state over execute ali
       return operationOf(NAMES[i]!, prng, stores[0]!.revision);
     });
     const outcomes = stores.map((store) => {
-      store.permits.isStrict = batch > BATCHES / 4;
+      store.permits.executionRules = batch > BATCHES / 4 ? 12 : 7;
       store.permits.parties = {
         ...store.permits.parties,
         voters: batch % 50 < 40 ? NAMES : NAMES.with(3, "m5"),

@@ -62,7 +62,7 @@ test("no object poses as another one", () => {
 
 test("rules of objects do not come into force before all masters know them", () => {
   const { store, vote } = open();
-  store.permits.follow(9);
+  store.permits.executionRules = 9;
   vote("/slices/*/ objects claim");
   assert.equal(store.permits.rules, undefined);
 });
@@ -155,7 +155,7 @@ test("refused compactions are paid for", () => {
   const { store, judged } = open("/ none");
   const count = judged(op.compact(store.revision));
   assert.ok(count > 0 && count < 50, `${count}`);
-  store.permits.isStrict = false;
+  store.permits.executionRules = 7;
   assert.equal(judged(op.compact(store.revision)), 512);
 });
 
@@ -222,7 +222,7 @@ test("nobody writes under another's lease by keeping it", () => {
   run(1, op.put("/a", "m1", { lease: 1n }));
   assert.equal(run(4, op.put("/a", "m4", { ignoreLease: true })), "permissionDenied");
   assert.equal(run(1, op.put("/a", "m1", { ignoreLease: true })), "ok");
-  store.permits.isStrict = false;
+  store.permits.executionRules = 7;
   assert.equal(run(4, op.put("/a", "m4", { ignoreLease: true })), "ok");
 });
 

@@ -87,7 +87,7 @@ test("the claim of a party that is voted out can be deleted and not written: it 
 
 test("a list behind claim or hold comes into force only where all masters can read it", () => {
   const { vote, store } = open();
-  store.permits.follow(9);
+  store.permits.executionRules = 9;
   vote("/a/ hold 5 only m1");
   assert.equal(store.permits.rules, undefined);
   vote("/a/ only m1");

@@ -48,9 +48,8 @@ export class Permits {
   parties: Parties = { masters: new Map(), voters: [], quorum: 1 };
   /** Agreed time of the first batch after a time in which nothing could be ordered. */
   resumedAtMs = 0;
-  /** Whether all members execute by STRICT_RULES or later, and by STRICTER_RULES. Part of the replicated state, which the replica keeps. */
-  isStrict = true;
-  isStricter = true;
+  /** The rules of execution that all members go by. Part of the replicated state, which the replica keeps. */
+  executionRules: number = Number.POSITIVE_INFINITY;
   readonly #space: Keyspace;
   readonly #authors: Authors;
   #known: AuthorParties | undefined;
@@ -77,10 +76,12 @@ export class Permits {
     return this.#rules;
   }
 
-  /** All members execute by these rules of execution from now on. */
-  follow(executionRules: number): void {
-    this.isStrict = executionRules >= STRICT_RULES;
-    this.isStricter = executionRules >= STRICTER_RULES;
+  get isStrict(): boolean {
+    return this.executionRules >= STRICT_RULES;
+  }
+
+  get isStricter(): boolean {
+    return this.executionRules >= STRICTER_RULES;
   }
 
   /** Takes up the rules that stand in the state. */
@@ -174,7 +175,8 @@ export class Permits {
   mayPut({ key, value }: PutRequest): boolean {
     if (this.#rules === undefined || key.startsWith(OWN_PREFIX)) return this.mayChange(key);
     const rule = this.#rules.ruleFor(key);
-    return rule !== undefined && this.#allows(rule, key) && fitsRule(rule, key, value);
+    if (rule === undefined || !this.#allows(rule, key) || !fitsRule(rule, key, value)) return false;
+    return !rule.isOfObjects || this.#rules.labels.allow(this.#party ?? "", value);
   }
 
   /** The same for a deletion: all may clear away the votes of a party that has left, and who may claim, the claims of one that may no longer. */
@@ -363,7 +365,7 @@ export class Permits {
       if (vote === undefined) continue;
       const value = this.#space.value(vote);
       if (!isNewlyAgreed(this.#space, this.parties, key, value, (party) => this.isVoid(key, party))) continue;
-      if (key !== RULES_KEY || this.#takeRules(value, this.isStricter)) agreed.push({ key, value });
+      if (key !== RULES_KEY || this.#takeRules(value, this.executionRules)) agreed.push({ key, value });
     }
     this.#voted.clear();
     return agreed;
@@ -385,10 +387,10 @@ export class Permits {
   }
 
   /** False for a text that is none: then what was in force stays so. */
-  #takeRules(text: Uint8Array, mayHaveNewWords = true): boolean {
+  #takeRules(text: Uint8Array, executionRules = Number.POSITIVE_INFINITY): boolean {
     try {
       const rules = parseWriteRules(toByteString(text));
-      if (rules?.hasNewWords && !mayHaveNewWords) return false;
+      if (rules !== undefined && rules.executionRulesMin > executionRules) return false;
       this.#rules = rules;
       this.#countOwned();
       return true;

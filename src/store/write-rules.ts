@@ -1,10 +1,12 @@
 /**
  * Which party may change which keys, where masters belong to parties that do not trust each other: a text with a rule a line, a
  * pattern and who may change what it matches. `*` in a pattern is one part of a path, and a `/` at its end stands for all below.
- * Of the patterns that match the longest counts; what none matches nobody may change.
+ * Of the patterns that match the longest counts; what none matches nobody may change. Lines that begin with `label` are about what
+ * stands in objects (label-rules.ts).
  */
 import { RULES_SIZE_MAX_BYTES } from "../base/limits.ts";
-import { isObjectNamed } from "./object-name.ts";
+import { isObjectNamed } from "./kubernetes-object.ts";
+import { isLabelLine, LabelRules } from "./label-rules.ts";
 
 const RULES_MAX = 1_000;
 /** Of those with a `*`: all of them are looked at for each key. */
@@ -18,6 +20,9 @@ const HOLD_MAX_SECONDS = 240;
 /** kube-apiserver compacts what is five minutes old. */
 export const HISTORY_KEPT_MS: number = HOLD_MAX_SECONDS * 1_000;
 const CLAIMS_MAX = 1_000_000;
+/** The first rules of execution with `objects`, and with `only` behind `claim` or `hold`; and the first with `label`. */
+const OBJECT_RULES = 10;
+const LABEL_RULES = 12;
 
 /** Votes of the parties, and what they have agreed on (permits.ts). */
 export const OWN_PREFIX = "/kmmr/";
@@ -72,9 +77,10 @@ export class WriteRules {
   readonly all: readonly Rule[];
   /** Whether some keys are held by who wrote them last, so that agreed time has to go on. */
   readonly hasHolds: boolean;
-  readonly hasObjects: boolean;
-  /** Whether it has `objects`, or `only` behind `claim` or `hold`: masters before rules of execution 10 cannot read those. */
-  readonly hasNewWords: boolean;
+  /** They count for keys under a rule with `objects`. */
+  readonly labels: LabelRules;
+  /** Masters that execute by earlier rules than these cannot read all its words. */
+  readonly executionRulesMin: number;
   /** Those for one key, and the lengths of these: to hash a key takes longer than all else here. */
   readonly #exact = new Map<string, Rule>();
   readonly #exactLengths: ReadonlySet<number>;
@@ -87,13 +93,15 @@ export class WriteRules {
   readonly #wild = new Map<string, WildRule[]>();
   readonly #headLengths: readonly number[];
 
-  constructor(rules: readonly Rule[]) {
+  constructor(rules: readonly Rule[], labels: LabelRules) {
     this.all = rules;
+    this.labels = labels;
     this.hasHolds = rules.some(({ permission }) => permission.type === "hold");
-    this.hasObjects = rules.some(({ isOfObjects }) => isOfObjects);
-    this.hasNewWords =
-      this.hasObjects ||
-      rules.some(({ permission, parties }) => parties !== undefined && permission.type !== "any");
+    const hasObjectsOrLists = rules.some(
+      ({ isOfObjects, permission, parties }) =>
+        isOfObjects || (parties !== undefined && permission.type !== "any"),
+    );
+    this.executionRulesMin = labels.names.length > 0 ? LABEL_RULES : hasObjectsOrLists ? OBJECT_RULES : 0;
     const wild: Rule[] = [];
     for (const rule of rules) {
       if (rule.pattern.includes("*")) wild.push(rule);
@@ -174,10 +182,18 @@ export function parseWriteRules(text: string): WriteRules | undefined {
     throw new RulesTextError(1, `more than ${RULES_SIZE_MAX_BYTES} bytes`);
   const rules = new Map<string, Rule>();
   const lines = text.split("\n");
+  const labels = new LabelRules();
+  let labelLine = 0;
   let wildCount = 0;
   for (let i = 0; i < lines.length; i++) {
     const words = wordsOf(lines[i]!);
     if (words.length === 0) continue;
+    if (isLabelLine(words)) {
+      labelLine = i + 1;
+      const problem = labels.add(words);
+      if (problem !== undefined) throw new RulesTextError(labelLine, problem);
+      continue;
+    }
     const rule = readRule(words, i + 1);
     if (rules.has(rule.pattern))
       throw new RulesTextError(i + 1, `there is a rule for ${rule.pattern} already`);
@@ -187,7 +203,13 @@ export function parseWriteRules(text: string): WriteRules | undefined {
     if (wildCount > WILD_RULES_MAX)
       throw new RulesTextError(i + 1, `more than ${WILD_RULES_MAX} patterns with "*"`);
   }
-  return rules.size === 0 ? undefined : new WriteRules([...rules.values()]);
+  const all = [...rules.values()];
+  if (labelLine > 0 && !all.some(({ isOfObjects }) => isOfObjects))
+    throw new RulesTextError(
+      labelLine,
+      `labels are looked at only under a rule with "objects", and there is none`,
+    );
+  return rules.size === 0 ? undefined : new WriteRules(all, labels);
 }
 
 /** A `#` begins a comment at the beginning of a word only: keys may have one inside. */

@@ -103,8 +103,12 @@ function checkRules(
         !mayChange(inForce, event, author, before.get(key), forgotten)
       ) {
         wrong(`${author} has changed ${key}`);
-      } else if (event.type === "put" && inForce?.ruleFor(key)?.objects && !fitsKey(key, event.value)) {
-        wrong(`${author} has put at ${key} what is no object of that name`);
+      } else if (
+        event.type === "put" &&
+        inForce?.ruleFor(key)?.objects &&
+        !fitsKey(key, event.value, author)
+      ) {
+        wrong(`${author} has put at ${key} what is no object of that name, or has a label of others`);
       }
       const { owner, exists = false } = before.get(key) ?? {};
       const isPut = event.type === "put";
@@ -168,7 +172,7 @@ function checkDenials(
       .every(
         (rule) =>
           (rule?.kind === "any" || (rule?.kind === "only" && rule.parties!.includes(member))) &&
-          (!rule.objects || fitsKey(key, value)),
+          (!rule.objects || fitsKey(key, value, `m${member}`)),
       );
     if (isAllowed)
       report({ checker: "rules", message: `${describeRecord(record)}: refused, though it is allowed` });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { fromByteString } from "../base/bytes.ts";
-import { isObjectNamed } from "./object-name.ts";
+import { isObjectNamed, labelsOf } from "./kubernetes-object.ts";
 
 const isOwn = (value: string, name = "own") => isObjectNamed(fromByteString(value), "space", name);
 const field = (number: number, bytes: string) => String.fromCharCode((number << 3) | 2, bytes.length) + bytes;
@@ -68,6 +68,61 @@ test("whatever else stands in JSON, the name is that which a parser finds", () =
     fc.property(members, metadata, (rest, metadata) => {
       const value = Buffer.from(JSON.stringify({ ...rest, metadata })).toString("latin1");
       assert.equal(isOwn(value), metadata.name === "own" && metadata.namespace === "space");
+    }),
+  );
+});
+
+const sites = (value: string) => labelsOf(fromByteString(value), ["site"])?.map(({ value }) => value);
+const entry = (name: string, value: string) => field(1, name) + field(2, value);
+
+test("labels and annotations in protobuf are read where Go can find no others", () => {
+  const having = (maps: string) => sites(stored(field(1, METADATA + maps)));
+  assert.deepEqual(having(""), []);
+  const both =
+    field(11, entry("a", "site")) + field(11, entry("site", "west")) + field(12, entry("site", ""));
+  assert.deepEqual(having(both), ["west", ""]);
+  assert.deepEqual(having(field(11, "\x0a\x84\x00site\x12\x04west")), ["west"], "a long way to write 4");
+  for (const [what, maps] of Object.entries({
+    twice: field(11, entry("site", "north")) + field(11, entry("site", "west")),
+    "the value first": field(11, field(2, "west") + field(1, "site")),
+    "a second name": field(11, entry("free", "west") + field(1, "site")),
+    "a second value": field(11, entry("site", "north") + field(2, "west")),
+    "no value": field(11, field(1, "site")),
+    "another wire type": field(11, "\x08\x04site\x12\x04west"),
+    "a value that goes on behind its entry": `${field(11, `${field(1, "site")}\x12\x02`)}\x38\x30`,
+    "a map that is a number": "\x58\x00",
+    "nothing in it": field(12, ""),
+  }))
+    assert.equal(having(maps), undefined, what);
+});
+
+test("labels and annotations in JSON are read where no parser can find others", () => {
+  const having = (maps: string) => sites(`{"metadata":{${NAMES},${maps}}}`);
+  assert.deepEqual(having('"labels":{},"annotations":{"a":"\\"site\\":\\"x \\\\","site":"west"}'), ["west"]);
+  for (const [what, maps] of Object.entries({
+    twice: '"labels":{"site":"north","site":"west"}',
+    "two maps": '"labels":{},"labels":{"site":"west"}',
+    "a capital": '"Labels":{"site":"west"}',
+    "an escape in the name": '"labels":{"sit\\u0065":"west"}',
+    "an escape in the value": '"labels":{"site":"wes\\u0074"}',
+    "no string": '"labels":{"site":null}',
+    "a long value": `"annotations":{"site":"${"w".repeat(254)}"}`,
+  }))
+    assert.equal(having(maps), undefined, what);
+});
+
+test("whatever else stands in JSON, the labels are those which a parser finds", () => {
+  const others = fc.dictionary(fc.constantFrom("a", "site2", "labels"), fc.string({ unit: "binary" }));
+  const site = fc.record({ site: fc.constantFrom("west", "") }, { requiredKeys: [] });
+  const map = fc.tuple(others, site, others).map(([a, b, c]) => ({ ...a, ...b, ...c }));
+  const maps = fc.record({ annotations: map, x: fc.jsonValue(), labels: map }, { requiredKeys: [] });
+  fc.assert(
+    fc.property(maps, maps, (spec, metadata) => {
+      const value = Buffer.from(JSON.stringify({ spec, metadata })).toString("latin1");
+      assert.deepEqual(
+        sites(value),
+        [metadata.labels, metadata.annotations].flatMap((map) => map?.site ?? []),
+      );
     }),
   );
 });

@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { op } from "./test-kit.ts";
+import { HUB, open } from "./testing/four-parties.ts";
+import { parseWriteRules } from "./write-rules.ts";
+
+const DENIED = "permissionDenied";
+const SITE = "multicluster.kubernetes.io/source-cluster";
+const SPACE = "lighthouse.submariner.io/sourceNamespace";
+
+const put = (key: string, maps: object) =>
+  op.put(key, JSON.stringify({ metadata: { name: key.split("/").at(-1), ...maps } }));
+
+test("a label is given by whom its line names; one for the value counts before one for the name", () => {
+  const { run } = open(
+    "/a/ objects any\n/b/ any\nlabel site only m1\nlabel site=east only m2\nlabel site= any",
+  );
+  const answers = (key: string, labels: object) => [1, 2].map((party) => run(party, put(key, { labels })));
+  assert.deepEqual(answers("/a/x", { site: "west" }), ["ok", DENIED]);
+  assert.deepEqual(answers("/a/x", { site: "east" }), [DENIED, "ok"]);
+  assert.deepEqual(answers("/a/x", { site: "", free: "east" }), ["ok", "ok"]);
+  assert.deepEqual(answers("/b/x", { site: "east" }), ["ok", "ok"], "no rule for objects");
+});
+
+test("hub: north exports in its own name into its own namespace, and nothing else", () => {
+  const { run } = open(HUB);
+  const north = (maps: object) => run(4, put("/registry/endpointslices/clusterset/x", maps));
+  const own = { [SITE]: "north", [SPACE]: "north" };
+  assert.equal(north({ labels: own }), "ok");
+  const forged = [
+    { [SITE]: "west" },
+    { [SITE]: "nowhere" },
+    { [SPACE]: "clusterset" },
+    { [SPACE]: "kube-system" },
+    { "kubernetes.io/service-name": "shop" },
+  ];
+  for (const label of forged) {
+    assert.equal(north({ labels: { ...own, ...label } }), DENIED);
+    assert.equal(north({ labels: own, annotations: label }), DENIED);
+  }
+});
+
+test("rules for labels come into force only where all masters can read them", () => {
+  const { vote, store } = open();
+  store.permits.executionRules = 11;
+  vote("/a/ objects any\nlabel site none");
+  assert.equal(store.permits.rules, undefined);
+  store.permits.executionRules = 12;
+  vote("/a/ objects any\nlabel site none");
+  assert.notEqual(store.permits.rules, undefined);
+});
+
+test("a line for a label says what is wrong with it", () => {
+  const many = Array.from({ length: 17 }, (_, i) => `label n${i} none`).join("\n");
+  for (const [text, problem] of [
+    ["label site", /line 2: behind the label stands/],
+    ["label site only", /behind the label stands/],
+    ["label site claim", /behind the label stands/],
+    ["label site none m1", /behind the label stands/],
+    ["label site=* none", /without "\*"/],
+    ['label site="a" none', /or quotes/],
+    ["label a=b=c none", /NAME=VALUE/],
+    ["label =b none", /NAME=VALUE/],
+    ["label site none\nlabel site any", /line 3: there is a rule for the label site already/],
+    [many, /more than 16 names/],
+  ] as const)
+    assert.throws(() => parseWriteRules(`/a/ objects any\n${text}`), problem, text);
+  assert.throws(() => parseWriteRules("/a/ any\nlabel site none"), /only under a rule with "objects"/);
+});
+
+test("a key may still be called label", () => {
+  assert.equal(parseWriteRules("label only m1")?.ruleFor("label")?.text, "label only m1");
+});
