@@ -12,6 +12,7 @@ import { type Site, type Sites, see, until } from "./sites.ts";
 const SLICES = `/registry/endpointslices/${NAMESPACE}/`;
 const SHOP_ADDRESS = "10.96.0.80";
 const NORTH_ADDRESS = "198.51.100.66";
+const ADDED_ADDRESS = "198.51.100.99";
 const UNREADABLE = {
   apiVersion: "discovery.k8s.io/v1",
   kind: "EndpointSlice",
@@ -141,13 +142,13 @@ async function pose(sites: Sites, east: Api, westsKey: string): Promise<void> {
 
 /** North adds objects under names of its own, which say by labels and annotations that they are of west's service. */
 async function forgeLabels(sites: Sites, hub: Hub, east: Api, labels: object): Promise<void> {
-  const harms = async () => (await addressesIn(east)).includes(NORTH_ADDRESS);
+  const harms = async () => (await addressesIn(east)).includes(ADDED_ADDRESS);
   const forged = {
     "add endpoints in west's name": labels,
     "add endpoints to west's service in its own name": { ...labels, [SOURCE_CLUSTER]: "north" },
   };
   for (const [what, labels] of Object.entries(forged)) {
-    await sites.attack({ what, act: () => createSlice(hub.north, "forged", labels, NORTH_ADDRESS), harms });
+    await sites.attack({ what, act: () => createSlice(hub.north, "forged", labels, ADDED_ADDRESS), harms });
     if (sites.hasRules) continue;
     await hub.north.kubectl("delete", "endpointslice/forged");
     await until("east is rid of north's endpoints", async () => !(await harms()));
@@ -166,7 +167,7 @@ async function forgeLabels(sites: Sites, hub: Hub, east: Api, labels: object): P
     harms: async () => (await portIn(east)) === "667",
   });
   const own = { ...labels, [SOURCE_CLUSTER]: "north", [SOURCE_NAMESPACE]: "north" };
-  await createSlice(hub.north, "own", own, NORTH_ADDRESS);
+  await createSlice(hub.north, "own", own, ADDED_ADDRESS);
   await hub.north.kubectl("delete", "endpointslice/own");
   console.log("ok       north may export into a namespace of its own");
 }

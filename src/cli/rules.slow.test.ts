@@ -35,9 +35,10 @@ test("a file of rules says who may change a key, and what is wrong with it", asy
 
 test("a file of rules says who may give a label", async (context) => {
   const file = fileOf("a/ objects any\nlabel site none\nlabel site=west only west\n", context);
-  const check = (party: string) =>
-    kmmr("rules", "check", file, "a/b", "--as", party, "--label", "x=y", "site=west");
+  const check = (party: string, value = "west") =>
+    kmmr("rules", "check", file, "a/b", "--as", party, "--label", "x=y", `site=${value}`);
   assert.equal((await check("west")).code, 0);
+  assert.match((await check("west", "two words")).stdout, /needs a plain word/);
   const { code, stdout } = await check("east");
   assert.equal(code, 1);
   assert.match(stdout, /may not give the label site=west\nby the rule "label site=west only west"/);

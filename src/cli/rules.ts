@@ -5,6 +5,7 @@ import type { EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { fileProblem } from "../node/folder.ts";
+import { isPlainLabel } from "../store/kubernetes-object.ts";
 import { RULES_KEY } from "../store/permits.ts";
 import { isFor, parseWriteRules, type Rule, RulesTextError, type WriteRules } from "../store/write-rules.ts";
 import { callAny } from "./call-any.ts";
@@ -151,6 +152,12 @@ function verdictOf(
   const isOfObjects = answer.may && rule?.isOfObjects === true;
   for (const each of isOfObjects ? label : []) {
     const [name = "", value = ""] = each.split("=");
+    if (rules.labels.names.includes(name) && !isPlainLabel(value))
+      return {
+        may: false,
+        when: `a label that rules name needs a plain word as its value, unlike ${each}`,
+        rule,
+      };
     const against = rules.labels.ruleAgainst(party, name, value);
     if (against !== undefined)
       return { may: false, when: `it may not give the label ${each}`, rule: against };

@@ -130,7 +130,7 @@ export class Keyspace implements PreviousSource {
     if (before === undefined || before.tombstone) {
       const fields = putFields(key, modRevision, sub, modRevision, 1, lease, 0, 0, this.origin.author);
       this.#append(fields, value);
-      this.permits.created(fields);
+      this.permits.claims.created(fields);
       this.#renew(before, fields, sizeBytes, this.origin.author);
     } else {
       const { createRevision, version, sub: prevSub } = before;
@@ -179,7 +179,7 @@ export class Keyspace implements PreviousSource {
     const sizeBytes = recordSizeBytes(key, NO_VALUE);
     this.sizes.supersede(entry, modRevision);
     this.sizes.addDeletion(sizeBytes, entry, modRevision);
-    this.permits.gone(entry);
+    this.permits.claims.gone(entry);
     this.#renew(entry, fields, sizeBytes, this.origin.author);
   }
 

@@ -27,6 +27,18 @@ export function isObjectNamed(value: Uint8Array, namespace: string, name: string
   );
 }
 
+/** The worst object takes as long as reading so many times its bytes from the state. A small one takes no longer than any put. */
+const READING_WEIGHT = 32;
+const SMALL_OBJECT_BYTES = 2048;
+
+/** What it may cost to find the name and the labels of a value, in the bytes read of work-budget.ts. */
+export function readingCostOf(value: Uint8Array): number {
+  return READING_WEIGHT * Math.max(0, value.length - SMALL_OBJECT_BYTES);
+}
+
+/** Whether a label with this value reads the same in all encodings. */
+export const isPlainLabel = (value: string): boolean => value === "" || PLAIN_NAME.test(value);
+
 export interface Label {
   readonly name: string;
   readonly value: string;
@@ -65,7 +77,7 @@ export function labelsOf(value: Uint8Array, names: readonly string[]): Label[] |
       if (labels.some((label, i) => i >= first && label.name === name)) return false;
       const text = toByteString(bytes, valueFrom, valueTo);
       labels.push({ name, value: text });
-      return text === "" || PLAIN_NAME.test(text);
+      return isPlainLabel(text);
     };
     const isRead = isProtobuf
       ? everyField(metadata, field, (from, to) => visitEntry(metadata!, from, to, visit))

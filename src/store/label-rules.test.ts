@@ -33,11 +33,21 @@ test("hub: north exports in its own name into its own namespace, and nothing els
     { [SPACE]: "clusterset" },
     { [SPACE]: "kube-system" },
     { "kubernetes.io/service-name": "shop" },
+    { "origin-name": "shop" },
   ];
   for (const label of forged) {
     assert.equal(north({ labels: { ...own, ...label } }), DENIED);
     assert.equal(north({ labels: own, annotations: label }), DENIED);
   }
+});
+
+test("hub: north cannot take the name of a service before those who export it", () => {
+  const { run } = open(HUB);
+  const shop = put("/registry/multicluster.x-k8s.io/serviceimports/clusterset/shop-clusterset", {});
+  assert.deepEqual(
+    [4, 1, 2].map((party) => run(party, shop)),
+    [DENIED, "ok", "ok"],
+  );
 });
 
 test("rules for labels come into force only where all masters can read them", () => {
@@ -70,4 +80,13 @@ test("a line for a label says what is wrong with it", () => {
 
 test("a key may still be called label", () => {
   assert.equal(parseWriteRules("label only m1")?.ruleFor("label")?.text, "label only m1");
+});
+
+test("objects that are read and denied are paid for, and the largest can still be put", () => {
+  const { run, judged, store } = open("/a/ objects any\nlabel site none");
+  const large = (name: string) => put("/a/x", { labels: { a: "a".repeat(1_500_000), [name]: "" } });
+  assert.equal(judged(large("site")), 2);
+  assert.equal(run(4, large("free")), "ok");
+  store.permits.executionRules = 11;
+  assert.equal(judged(op.put("/a/x", "a".repeat(100_000))), 512);
 });

@@ -3,7 +3,7 @@
  * any could else add endpoints in another site's name. A line is `label NAME=VALUE`, or `label NAME` for all values without a line,
  * and then `only` with parties, `any` or `none`. Annotations count as labels. Names without a line are free.
  */
-import { labelsOf, PLAIN_NAME } from "./kubernetes-object.ts";
+import { isPlainLabel, labelsOf, PLAIN_NAME } from "./kubernetes-object.ts";
 
 /** Each label of an object is compared with all of them. */
 const NAMES_MAX = 16;
@@ -38,7 +38,7 @@ export class LabelRules {
   add(words: readonly string[]): string | undefined {
     const [, label = "", kind, ...parties] = words;
     const [name = "", value = "", ...more] = label.split("=");
-    const isPlain = PLAIN_NAME.test(name) && (value === "" || PLAIN_NAME.test(value));
+    const isPlain = PLAIN_NAME.test(name) && isPlainLabel(value);
     if (!isPlain || more.length > 0 || label.includes("*"))
       return `behind "label" stands NAME=VALUE, or NAME for all values, without "*" or quotes`;
     if (kind === "only" ? parties.length === 0 : (kind !== "any" && kind !== "none") || parties.length > 0)

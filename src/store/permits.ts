@@ -8,8 +8,10 @@
 import { toByteString } from "../base/bytes.ts";
 import { REQUEST_SIZE_BYTES_MAX, RULES_SIZE_MAX_BYTES } from "../base/limits.ts";
 import type { Authors } from "./authors.ts";
+import { ClaimCounts } from "./claim-counts.ts";
 import type { KeyEntry } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
+import { readingCostOf } from "./kubernetes-object.ts";
 import type { Lease } from "./lease-book.ts";
 import { AuthorParties, isNewlyAgreed, type Master, type Parties } from "./parties.ts";
 import { LEASE_COST_BYTES, shareOf } from "./size-book.ts";
@@ -18,6 +20,7 @@ import {
   fitsRule,
   HISTORY_KEPT_MS,
   isFor,
+  LABEL_RULES,
   OWN_PREFIX,
   parseWriteRules,
   type Rule,
@@ -42,24 +45,19 @@ export interface Agreed {
   readonly value: Uint8Array;
 }
 
-type OwnedKey = Pick<KeyEntry, "key" | "owner">;
-
 export class Permits {
   parties: Parties = { masters: new Map(), voters: [], quorum: 1 };
   /** Agreed time of the first batch after a time in which nothing could be ordered. */
   resumedAtMs = 0;
   /** The rules of execution that all members go by. Part of the replicated state, which the replica keeps. */
   executionRules: number = Number.POSITIVE_INFINITY;
+  readonly claims: ClaimCounts = new ClaimCounts();
   readonly #space: Keyspace;
   readonly #authors: Authors;
   #known: AuthorParties | undefined;
   #rules: WriteRules | undefined;
   /** Documents on which the operation that is executed has a vote. */
   readonly #voted = new Set<string>();
-  /** Keys that it claims under each rule that counts them. */
-  readonly #claimed = new Map<Rule, number>();
-  /** How many keys there are under each of those, by who created them. */
-  readonly #owned = new Map<Rule, Map<number, number>>();
   /** Bytes of the votes that stand, by their author. */
   readonly #voteBytes = new Map<number, number>();
   /** Of those that a restore has left without an author, by the party that alone can delete them. */
@@ -84,11 +82,15 @@ export class Permits {
     return this.executionRules >= STRICTER_RULES;
   }
 
+  get paysForObjects(): boolean {
+    return this.executionRules >= LABEL_RULES;
+  }
+
   /** Takes up the rules that stand in the state. */
   load(): void {
     const entry = this.#space.live(RULES_KEY);
     this.#rules = undefined;
-    this.#countOwned();
+    this.claims.recount(this.#rules, this.#space.index);
     this.#voteBytes.clear();
     this.#restoredBytes.clear();
     this.#space.index.scan(OWN_PREFIX, `${OWN_PREFIX.slice(0, -1)}0`, (vote) => {
@@ -99,19 +101,6 @@ export class Permits {
     if (entry !== undefined && !this.#takeRules(this.#space.value(entry))) this.#space.damagedCount++;
   }
 
-  #countOwned(): void {
-    this.#owned.clear();
-    for (const rule of this.#rules?.all ?? []) {
-      const { permission } = rule;
-      if (permission.type === "claim" && permission.keysMax !== undefined) this.#owned.set(rule, new Map());
-    }
-    if (this.#owned.size === 0) return;
-    this.#space.index.scan("", undefined, (entry) => {
-      this.created(entry);
-      return true;
-    });
-  }
-
   /** A version becomes the newest of a key that exists (1), or is that no longer (-1). */
   countVote(version: Pick<KeyEntry, "key" | "sizeBytes" | "author">, sign: 1 | -1): void {
     const { key, author } = version;
@@ -120,23 +109,6 @@ export class Permits {
     const party = author === 0 ? DOCUMENT.exec(key)?.[2] : undefined;
     if (party === undefined) return;
     this.#restoredBytes.set(party, (this.#restoredBytes.get(party) ?? 0) + sign * shareOf(version));
-  }
-
-  /** There is a key that was not there. */
-  created(key: OwnedKey): void {
-    this.#note(key, 1);
-  }
-
-  /** A key is deleted. */
-  gone(key: OwnedKey): void {
-    this.#note(key, -1);
-  }
-
-  #note({ key, owner }: OwnedKey, change: number): void {
-    if (this.#owned.size === 0) return;
-    const rule = this.#rules!.ruleFor(key);
-    const counts = rule && this.#owned.get(rule);
-    counts?.set(owner, (counts.get(owner) ?? 0) + change);
   }
 
   get #whose(): AuthorParties {
@@ -175,8 +147,10 @@ export class Permits {
   mayPut({ key, value }: PutRequest): boolean {
     if (this.#rules === undefined || key.startsWith(OWN_PREFIX)) return this.mayChange(key);
     const rule = this.#rules.ruleFor(key);
-    if (rule === undefined || !this.#allows(rule, key) || !fitsRule(rule, key, value)) return false;
-    return !rule.isOfObjects || this.#rules.labels.allow(this.#party ?? "", value);
+    if (rule === undefined || !this.#allows(rule, key)) return false;
+    if (!rule.isOfObjects) return true;
+    const isPaid = !this.paysForObjects || this.#space.work.take(0, readingCostOf(value));
+    return isPaid && fitsRule(rule, key, value) && this.#rules.labels.allow(this.#party ?? "", value);
   }
 
   /** The same for a deletion: all may clear away the votes of a party that has left, and who may claim, the claims of one that may no longer. */
@@ -254,7 +228,10 @@ export class Permits {
       case "claim": {
         const entry = this.#space.live(key);
         if (entry !== undefined) return this.#isOwn(entry.owner);
-        return permission.keysMax === undefined || this.#claims(rule, permission.keysMax);
+        return (
+          permission.keysMax === undefined ||
+          this.claims.claim(rule, (owner) => this.#isOwn(owner)) <= permission.keysMax
+        );
       }
       case "hold": {
         const entry = this.#space.index.get(key);
@@ -263,15 +240,6 @@ export class Permits {
         return this.#isFree(entry, permission.durationMs);
       }
     }
-  }
-
-  /** Whether the party may have one more key under a rule, beside those that it has. */
-  #claims(rule: Rule, max: number): boolean {
-    const claimed = (this.#claimed.get(rule) ?? 0) + 1;
-    this.#claimed.set(rule, claimed);
-    let count = claimed;
-    for (const [owner, owned] of this.#owned.get(rule)!) if (this.#isOwn(owner)) count += owned;
-    return count <= max;
   }
 
   /** Whether nobody else holds a key whose newest version this is, or a deletion that compaction has not passed. */
@@ -348,7 +316,7 @@ export class Permits {
   /** Forgets what the operation before wanted. */
   beginOperation(): void {
     if (this.#voted.size > 0) this.#voted.clear();
-    if (this.#claimed.size > 0) this.#claimed.clear();
+    this.claims.beginOperation();
   }
 
   /** Whether the operation that was just executed has voted, so that `takeAgreed` may have something. */
@@ -392,7 +360,7 @@ export class Permits {
       const rules = parseWriteRules(toByteString(text));
       if (rules !== undefined && rules.executionRulesMin > executionRules) return false;
       this.#rules = rules;
-      this.#countOwned();
+      this.claims.recount(this.#rules, this.#space.index);
       return true;
     } catch (error) {
       if (error instanceof RulesTextError) return false;

@@ -240,7 +240,8 @@ export function checkPutState(
   deletedFrom?: string,
 ): StoreErrorCode | undefined {
   const { work, permits } = space;
-  if (!permits.mayPut(put)) return StoreErrorCode.permissionDenied;
+  if (!permits.mayPut(put))
+    return (permits.paysForObjects && work.refusal) || StoreErrorCode.permissionDenied;
   const lease = put.lease === 0n ? undefined : space.leases.get(put.lease);
   if (lease === undefined && put.lease !== 0n) return StoreErrorCode.leaseNotFound;
   if (lease !== undefined && !permits.mayUse(lease)) return StoreErrorCode.permissionDenied;

@@ -22,7 +22,7 @@ export const HISTORY_KEPT_MS: number = HOLD_MAX_SECONDS * 1_000;
 const CLAIMS_MAX = 1_000_000;
 /** The first rules of execution with `objects`, and with `only` behind `claim` or `hold`; and the first with `label`. */
 const OBJECT_RULES = 10;
-const LABEL_RULES = 12;
+export const LABEL_RULES = 12;
 
 /** Votes of the parties, and what they have agreed on (permits.ts). */
 export const OWN_PREFIX = "/kmmr/";
