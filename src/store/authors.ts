@@ -12,6 +12,8 @@ import { type Rows, RowTable } from "./rows.ts";
  */
 const SHARE = 1 / 5;
 const AHEAD_MS = 10_000;
+/** Who is overdrawn still gets a little in each batch: that must not add up to a debt that lasts for hours. */
+export const DEBT_MAX_MS: number = AHEAD_MS + 5_000;
 
 interface Author {
   readonly memberId: bigint;
@@ -46,10 +48,11 @@ export class Authors {
   }
 
   /** Notes that the clients of this member had all masters work for so long, at this agreed time. */
-  spend(number: number, workMs: number, timeMs: number): void {
+  spend(number: number, workMs: number, timeMs: number, debtMaxMs: number): void {
     const author = this.#authors[number];
     if (author === undefined || workMs <= 0) return;
-    author.usedUntilMs = Math.max(author.usedUntilMs, timeMs) + Math.ceil(workMs / SHARE);
+    const untilMs = Math.max(author.usedUntilMs, timeMs) + Math.ceil(workMs / SHARE);
+    author.usedUntilMs = Math.min(untilMs, timeMs + debtMaxMs);
     this.#put(author);
   }
 

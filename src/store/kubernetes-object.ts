@@ -31,9 +31,9 @@ export function isObjectNamed(value: Uint8Array, namespace: string, name: string
 const READING_WEIGHT = 32;
 const SMALL_OBJECT_BYTES = 2048;
 
-/** What it may cost to find the name and the labels of a value, in the bytes read of work-budget.ts. */
-export function readingCostOf(value: Uint8Array): number {
-  return READING_WEIGHT * Math.max(0, value.length - SMALL_OBJECT_BYTES);
+/** What it may cost to find the name and the labels of a value, in the bytes read of work-budget.ts. Only the first of an operation may be free. */
+export function readingCostOf(value: Uint8Array, isFirst: boolean): number {
+  return READING_WEIGHT * Math.max(0, value.length - (isFirst ? SMALL_OBJECT_BYTES : 0));
 }
 
 /** Whether a label with this value reads the same in all encodings. */

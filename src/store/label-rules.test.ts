@@ -90,3 +90,19 @@ test("objects that are read and denied are paid for, and the largest can still b
   store.permits.executionRules = 11;
   assert.equal(judged(op.put("/a/x", "a".repeat(100_000))), 512);
 });
+
+test("many small objects in one transaction are paid for as one large one is", () => {
+  const { judged } = open("/a/ objects any\nlabel site none");
+  const small = Array.from({ length: 100 }, (_, i) => put(`/a/${i}`, { labels: { a: "a".repeat(1_900) } }));
+  assert.ok(judged(op.txn({ success: [...small, op.put("/none", "")] })) < 25);
+});
+
+test("what a client has overdrawn in small requests does not keep objects out for long after it", () => {
+  const { run, wait } = open("/a/ objects any\n/b/ any");
+  for (let i = 0; i < 500; i++) run(2, op.put(`/b/${i}`, ""));
+  for (let i = 0; i < 1_500; i++) run(4, op.txn({ success: [op.delete("/b/", "/b0"), op.put("/none", "")] }));
+  const large = put("/a/x", { labels: { a: "a".repeat(40_000) } });
+  assert.equal(run(4, large), "tooManyRequests");
+  wait(6);
+  assert.equal(run(4, large), "ok");
+});

@@ -58,6 +58,8 @@ export class Permits {
   #rules: WriteRules | undefined;
   /** Documents on which the operation that is executed has a vote. */
   readonly #voted = new Set<string>();
+  /** How many of its objects were read. */
+  #objectCount = 0;
   /** Bytes of the votes that stand, by their author. */
   readonly #voteBytes = new Map<number, number>();
   /** Of those that a restore has left without an author, by the party that alone can delete them. */
@@ -82,6 +84,7 @@ export class Permits {
     return this.executionRules >= STRICTER_RULES;
   }
 
+  /** Whether reading objects is work that their author pays for; and then his debt has a bound. */
   get paysForObjects(): boolean {
     return this.executionRules >= LABEL_RULES;
   }
@@ -149,7 +152,8 @@ export class Permits {
     const rule = this.#rules.ruleFor(key);
     if (rule === undefined || !this.#allows(rule, key)) return false;
     if (!rule.isOfObjects) return true;
-    const isPaid = !this.paysForObjects || this.#space.work.take(0, readingCostOf(value));
+    const cost = readingCostOf(value, this.#objectCount++ === 0);
+    const isPaid = !this.paysForObjects || this.#space.work.take(0, cost);
     return isPaid && fitsRule(rule, key, value) && this.#rules.labels.allow(this.#party ?? "", value);
   }
 
@@ -316,6 +320,7 @@ export class Permits {
   /** Forgets what the operation before wanted. */
   beginOperation(): void {
     if (this.#voted.size > 0) this.#voted.clear();
+    this.#objectCount = 0;
     this.claims.beginOperation();
   }
 

@@ -11,7 +11,7 @@ import { recordsToRead } from "./answer-load.ts";
 import { AuthBook } from "./auth-book.ts";
 import type { AuthChange } from "./auth-change.ts";
 import { AuthChecks } from "./auth-checks.ts";
-import { Authors } from "./authors.ts";
+import { Authors, DEBT_MAX_MS } from "./authors.ts";
 import { ChangeDigest } from "./change-digest.ts";
 import { Differences } from "./differences.ts";
 import { type Engine, EngineCorruptError, Table } from "./engine.ts";
@@ -300,7 +300,8 @@ export class Store {
     if (result.type === "error" && result.error === StoreErrorCode.permissionDenied) permits.noteDenied();
     // Not by the result: the master that answers may refuse an answer to what all have done.
     if (permits.hasVotes && this.revision !== revision) this.#putAgreed();
-    this.#authors.spend(origin.author, work.takeUnpaidMs(), this.timeMs);
+    const debtMaxMs = permits.paysForObjects ? DEBT_MAX_MS : Number.POSITIVE_INFINITY;
+    this.#authors.spend(origin.author, work.takeUnpaidMs(), this.timeMs, debtMaxMs);
     return result;
   }
 
