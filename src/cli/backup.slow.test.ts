@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
   mkdirSync,
@@ -13,10 +14,11 @@ import {
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { promisify } from "node:util";
 import { checkpointStatement } from "../consensus/statements.ts";
 import { SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
 import { startGateway } from "../gateway/testing/fixture.ts";
-import { parseSecretKeys } from "../node/backup/age.ts";
+import { newAgeKey, parseSecretKeys } from "../node/backup/age.ts";
 import { encodeProof } from "../node/backup/backup-file.ts";
 import { openBackup } from "../node/backup/open-backup.ts";
 import { NodeHasher, NodeSigner } from "../node/crypto.ts";
@@ -24,10 +26,10 @@ import { writeDeployment } from "../node/deployment.ts";
 import { toMembership } from "../node/genesis.ts";
 import { restore } from "../node/restore.ts";
 import { encodeCertified } from "../replica/checkpoint-proof.ts";
-import { leafOf } from "../store/state-tree.ts";
+import { decodeMisc, leafOf } from "../store/state-tree.ts";
 import type { Store } from "../store/store.ts";
 import { deleteOf, putOf } from "../store/test-kit.ts";
-import { kmmr, startDemo } from "./testing/demo.ts";
+import { KMMR, kmmr, startDemo } from "./testing/demo.ts";
 
 /** A new cluster whose masters sign what a door of one process holds. */
 async function prepare(context: TestContext) {
@@ -123,7 +125,7 @@ test("a backup of a state that goes on changing is that which was signed last, a
   const restored = await restore({ file, configFiles: [configs[0]!], secretKeys });
   assert.ok(restored.isUnproven, "no genesis was named");
   const ofSnapshot = await restore({ file: snapshot, configFiles: [configs[1]!] });
-  assert.deepEqual(ofSnapshot, { ...restored, isUnproven: false });
+  assert.deepEqual(ofSnapshot, { ...restored, isUnproven: false, signed: undefined });
   assert.equal(restored.keys, store.keyCount);
 });
 
@@ -206,6 +208,49 @@ test("nobody adds to what was signed, or puts another kind of file in its place"
   const replaced = await kmmr("restore", file, "--config", configs[0]!, "--genesis", genesisFile);
   assert.match(replaced.stderr, /no masters have signed it/);
   assert.equal(replaced.code, 1);
+});
+
+test("verify and restore say when, in which cluster and view, and by whom it was signed, whatever else the file says", async (context) => {
+  const { folder, backend, flags, configs, genesisFile } = await prepare(context);
+  backend.clockAheadMs = 3_600_000;
+  backend.execute({ type: "put", put: putOf("a", "1") });
+  const file = join(folder, "state.backup");
+  assert.equal((await kmmr("backup", file, ...flags)).code, 0);
+  const whole = readFileSync(file);
+  const { proof } = openBackup(
+    { sizeBytes: whole.length, read: (at, size) => whole.subarray(at, at + size) },
+    {},
+  )!;
+  const { clusterId } = JSON.parse(proof.genesis) as { clusterId: string };
+  const genesis = proof.genesis.replace(clusterId, "0000000000000bad");
+  writeFileSync(file, Buffer.concat([whole, encodeProof({ ...proof, genesis }, whole.length)]));
+  const time = new Date(decodeMisc(proof.misc).timeMs).toISOString();
+  const said = new RegExp(`${time}.*2 of the 4 masters of cluster ${clusterId} in view 1: m1, m2\n`, "s");
+  assert.match((await kmmr("backup", "verify", file, "--genesis", genesisFile)).stdout, said);
+  assert.match((await kmmr("restore", file, "--config", configs[0]!, "--genesis", genesisFile)).stdout, said);
+});
+
+test("the line for cron in docs/backup.md makes a backup", async (context) => {
+  const document = readFileSync(join(import.meta.dirname, "../../docs/backup.md"), "utf8");
+  const printed = /^\d+ \* \* \* \* root (.*)$/m.exec(document)![1]!;
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-backups-"));
+  context.after(() => rmSync(folder, { recursive: true }));
+  const { child, line } = await startDemo("--ephemeral");
+  context.after(() => child.kill("SIGTERM"));
+  const { dataDir, clientUrl } = line.masters[0]!;
+  assert.match(clientUrl, /^https:/);
+  const { secret, recipient } = newAgeKey();
+  const command = printed
+    .replaceAll("/etc/kmmr", join(dataDir, ".."))
+    .replace("/var/backups/kmmr", folder)
+    .replace("https://127.0.0.1:2379", clientUrl)
+    .replace("age1...", recipient);
+  const programs = `kmmr() { "${process.execPath}" "${KMMR}" "$@"; }; logger() { exit 1; }`;
+  await promisify(execFile)("/bin/sh", ["-c", `${programs}; ${command}`], { env: {} });
+  const [file, key] = [join(folder, readdirSync(folder)[0]!), join(folder, "backup.key")];
+  writeFileSync(key, secret);
+  assert.match((await kmmr("backup", "verify", file)).stderr, /it is encrypted/);
+  assert.match((await kmmr("backup", "verify", file, "--identity", key)).stdout, /whole/);
 });
 
 test("the backup that was just made stays, whatever the clock said before, and a broken off one goes", async (context) => {

@@ -1,10 +1,19 @@
 /** `kmmr backup`: a file with all that the cluster holds, which nobody has to believe: more than f masters have signed it. */
-import { closeSync, existsSync, openSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { Command } from "commander";
 import { toHex } from "../base/bytes.ts";
 import { AgeError, newAgeKey, parseRecipient, parseSecretKeys } from "../node/backup/age.ts";
-import { type BackupFile, BackupFileError, signersOf } from "../node/backup/backup-file.ts";
+import { type BackupFile, BackupFileError, type Signed, signersOf } from "../node/backup/backup-file.ts";
 import { BackupWriter, PART_ENDING } from "../node/backup/backup-writer.ts";
 import { fileSource, openBackup } from "../node/backup/open-backup.ts";
 import { errorCode, fileProblem } from "../node/folder.ts";
@@ -19,7 +28,7 @@ import { progressBar } from "./progress-bar.ts";
 import { askProvenViews } from "./proven-views.ts";
 import { readAs } from "./read-as.ts";
 import { type FetchedState, fetchSignedState } from "./signed-state.ts";
-import { formatSize } from "./table.ts";
+import { formatSize, printable } from "./table.ts";
 import { type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
 /** Where `kmmr init` has it put. */
@@ -79,12 +88,11 @@ function removeOld(folder: string, keep: number, fresh: string): string[] {
 
 /** Before a new one is written: they may be what fills the disk. Gives their names. */
 function removeBrokenOff(folder: string): string[] {
-  const brokenOff = readdirSync(folder).filter(
-    (name) =>
-      DATED_NAME.test(name.replace(PART_ENDING, "")) &&
-      name.endsWith(PART_ENDING) &&
-      Date.now() - statSync(join(folder, name)).mtimeMs > BROKEN_OFF_MS,
-  );
+  const brokenOff = readdirSync(folder).filter((name) => {
+    if (!PART_ENDING.test(name) || !DATED_NAME.test(name.replace(PART_ENDING, ""))) return false;
+    const found = lstatSync(join(folder, name), { throwIfNoEntry: false });
+    return found?.isFile() === true && Date.now() - found.mtimeMs > BROKEN_OFF_MS;
+  });
   for (const name of brokenOff) rmSync(join(folder, name));
   return brokenOff;
 }
@@ -149,15 +157,7 @@ async function saveState(
       progress: (part) => bar.note(0, part),
     });
     const { certificate, misc, chunks, endpoint, root, signatures } = fetched;
-    const proof = {
-      genesis: formatGenesis(genesis),
-      views,
-      certificate,
-      misc,
-      chunks,
-      savedAtMs: Date.now(),
-    };
-    const sizeBytes = into.finish(proof);
+    const sizeBytes = into.finish({ genesis: formatGenesis(genesis), views, certificate, misc, chunks });
     isDone = true;
     return { revision: decodeMisc(misc).revision, root: toHex(root), signatures, sizeBytes, endpoint };
   } catch (error) {
@@ -213,6 +213,12 @@ export function backupKeysOf({ identity, genesis }: OpenOptions) {
   };
 }
 
+/** Who has signed a backup. Without a trusted genesis the names are anybody's text. */
+export function signedText({ signers, masters, clusterId, viewId }: Signed): string {
+  const names = printable(signers.join(", "));
+  return `signed by ${signers.length} of the ${masters} masters of cluster ${clusterId} in view ${viewId}: ${names}`;
+}
+
 function verifyFile(file: string, options: OpenOptions & KeyOptions): void {
   const keys = backupKeysOf(options);
   const bar = progressBar(1);
@@ -235,19 +241,16 @@ function verifyFile(file: string, options: OpenOptions & KeyOptions): void {
     bar.end();
   }
   if (found === undefined) throw new CommandError(`${file}: it is no file that kmmr backup has written`);
-  const { certificate, genesis, proof, signers } = found;
+  const { certificate, proof, signed } = found;
   const { revision } = decodeMisc(proof.misc);
-  const savedAt = new Date(proof.savedAtMs).toISOString();
-  const clusterId = genesis.clusterId.toString(16).padStart(16, "0");
   const root = toHex(certificate.root);
   const isProven = keys.genesis !== undefined;
   if (options.output === "json") {
-    const [signatures, masters] = signers;
-    console.log(JSON.stringify({ file, clusterId, revision, savedAt, root, signatures, masters, isProven }));
+    console.log(JSON.stringify({ file, revision, root, ...signed, isProven }));
     return;
   }
-  console.log(`${file}: whole, all up to revision ${revision}, saved ${savedAt}
-State ${root}, signed by ${signers[0]} of the ${signers[1]} masters of cluster ${clusterId}`);
+  console.log(`${file}: whole, all up to revision ${revision}, as of ${signed.time}
+State ${root}, ${signedText(signed)}`);
   if (!isProven)
     console.log("Who these are the file says itself: with --genesis you know that they are yours");
 }

@@ -9,16 +9,12 @@ import { join } from "node:path";
 import { pipeline, Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { setInterval as every } from "node:timers/promises";
-import { fromByteString, toByteString } from "../base/bytes.ts";
+import { toByteString } from "../base/bytes.ts";
 import { EtcdClient } from "../client/etcd-client.ts";
 import { encodeEvidence } from "../consensus/evidence.ts";
-import { checkpointStatement, writeStatement } from "../consensus/statements.ts";
+import { writeStatement } from "../consensus/statements.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { encodeFrame } from "../grpc/protobuf/message-type.ts";
-import { NodeHasher } from "../node/crypto.ts";
-import { encodeCertified } from "../replica/checkpoint-proof.ts";
-import { decodeRequest } from "../replica/state-requests.ts";
-import { encodeManifest, encodeMisc, leafOf, rootHash } from "../store/state-tree.ts";
 import { backupCommand } from "./backup.ts";
 import { executionCommand } from "./execution.ts";
 import { ExitCode } from "./exit-code.ts";
@@ -37,11 +33,11 @@ import {
   folder,
   LOST,
   master,
-  masters,
   run,
   SERVING,
   signerOf,
   without,
+  withState,
 } from "./testing/lying-masters.ts";
 
 test("a recovery brings back nobody whose removal one master keeps quiet about", async (context) => {
@@ -110,7 +106,7 @@ test("no master is removed where that gives a convicted one its vote back", asyn
 });
 
 test("a convicted master gives no state to a recovery, and a slandered one does", async (context) => {
-  const header = { member_id: begin.members[1]!.id, revision: 9 };
+  const header = { cluster_id: begin.membership.clusterId, member_id: begin.members[1]!.id, revision: 9 };
   const m2 = { status: () => ({ raftAppliedIndex: 1, header }) };
   assert.match(await recovery(context, [], m2, accusing(1)), /revision 0.*CONVICTED: m2.*it is not m2/s);
   assert.match(await recovery(context, [], m2, accusing(0)), /revision 9(?!.*CONVICTED)/s);
@@ -236,43 +232,9 @@ test("an answer that drips keeps nobody waiting for ever", { timeout: 20_000 }, 
   await assert.rejects(client.status(), /no answer in time/);
 });
 
-/** Has a signed state of one chunk, of which it hands out what `cut` leaves. */
-function withState(cut = (rest: Uint8Array) => rest): Answers {
-  const [cid, chunk, hasher] = [8, new Uint8Array(500), new NodeHasher()];
-  const misc = encodeMisc({
-    revision: 7,
-    compactRevision: 0,
-    timeMs: Date.now(),
-    resumedAtMs: 0,
-    rowCount: 0,
-    extra: new Uint8Array(0),
-  });
-  const manifest = { misc, top: { level: 0, nodes: [leafOf(hasher, 0, chunk)] } };
-  const root = rootHash(hasher, manifest);
-  const signatures = masters.map((_, member) => ({
-    member,
-    signature: signerOf(member).sign(checkpointStatement(begin.membership.digest, cid, root)),
-  }));
-  const decision = { cid, regency: 1, digest: root, accepts: [] };
-  const content = ([part]: string[]) => {
-    if (part === undefined) return encodeCertified({ certificate: { cid, root, signatures }, decision });
-    const request = decodeRequest(fromByteString(part));
-    return request?.type === "chunkPart"
-      ? cut(chunk.subarray(request.offsetBytes))
-      : encodeManifest(manifest);
-  };
-  return {
-    signState: () => ({ instance: cid }),
-    signedState: ({ parts = [] }) => ({
-      instance: cid,
-      contents: [toByteString(content(parts as string[]))],
-    }),
-  };
-}
-
 const BACKUP_LIES: Record<string, Answers> = {
-  "empty parts": withState((rest) => rest.subarray(0, 0)),
-  "parts of one byte": withState((rest) => rest.subarray(0, 1)),
+  "empty parts": withState({ cut: (rest) => rest.subarray(0, 0) }),
+  "parts of one byte": withState({ cut: (rest) => rest.subarray(0, 1) }),
   "bytes that are no message": { views: () => Readable.from([Buffer.of(0, 0, 0, 0, 1, 0xff)]) },
   "no instance": { signState: () => ({ instance: 0 }) },
   "an instance that never comes": { signState: () => ({ instance: 2 ** 50 }) },

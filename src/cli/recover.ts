@@ -9,7 +9,7 @@ import { formatChange } from "../node/change-file.ts";
 import { ConfigError } from "../node/config.ts";
 import { GENESIS_FILE } from "../node/deployment.ts";
 import { hashOfFile } from "../node/file-hash.ts";
-import { fileProblem } from "../node/folder.ts";
+import { errorCode, fileProblem } from "../node/folder.ts";
 import { formatGenesis, type Genesis, GenesisError, randomId } from "../node/genesis.ts";
 import { LockedError } from "../node/process-lock.ts";
 import { encodeRecovery, RECOVERY_FILES } from "../node/recovery-order.ts";
@@ -45,10 +45,10 @@ const snapshotMaxBytes = (quotaBytes: number): number => 4 * quotaBytes + 64 * 2
 
 /** Whose state is taken, who goes on, and what the operator has to know of that. Throws CommandError. */
 async function plan(clients: readonly EtcdClient[], genesis: Genesis, options: RecoverOptions) {
-  const { survivors, serving, lostCount } = await askMasters(clients);
+  const { survivors, serving, lostCount, strangers } = await askMasters(clients, genesis.clusterId);
   const current = await newestView(survivors, genesis, options.trustView);
   const { n, f } = current.membership;
-  const warnings: string[] = [];
+  const warnings = strangers.map((line) => `LEFT OUT: ${line}`);
   if (serving.length > 0 && !isQuorumLost(lostCount, n, true)) {
     if (serving.length > f && survivors.length < quorumSize(n)) {
       throw new CommandError(
@@ -61,7 +61,7 @@ async function plan(clients: readonly EtcdClient[], genesis: Genesis, options: R
       );
     }
     const claim = `by the word of ${serving.join(", ")} alone the cluster still serves`;
-    if (serving.length === clients.length)
+    if (serving.length === clients.length - strangers.length)
       throw new CommandError(`${claim}: name all masters in --endpoints`);
     warnings.push(
       `WARNING: ${claim}. That is a lie, or the others cannot be reached from here: look at their hosts before you go on`,
@@ -99,6 +99,17 @@ async function plan(clients: readonly EtcdClient[], genesis: Genesis, options: R
   return { current, best, others, quotaBytes, warnings };
 }
 
+/** Who owns the folder above can put another folder in the place of the new one, with links in it. */
+function writeNew(file: string, text: string): void {
+  try {
+    writeFileSync(file, text, { flag: "wx" });
+  } catch (error) {
+    throw new CommandError(
+      `${file}: ${errorCode(error) === "EEXIST" ? "is there already" : fileProblem(error)}`,
+    );
+  }
+}
+
 async function recover(folder: string, options: RecoverOptions): Promise<void> {
   const { genesisAfter } = await import("../node/recovery.ts");
   const { endpoints, tls, timeoutMs } = targetOf(options);
@@ -121,7 +132,7 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
     const { clockBoundMs } = genesis;
     const nonce = randomId();
     const next = { ...genesisAfter(current, quotaBytes, nonce), clockBoundMs };
-    writeFileSync(genesisFile, formatGenesis(next));
+    writeNew(genesisFile, formatGenesis(next));
     await saveSnapshot(best.client, stateFile, snapshotMaxBytes(quotaBytes)).catch((error: unknown) => {
       rmSync(folder, { recursive: true });
       throw error instanceof CommandError
@@ -141,7 +152,7 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
     const signatories = signatoriesFor(current, change);
     const signed = signedBy(signer, signatories, { change });
     const changeFile = join(folder, RECOVERY_FILES.change);
-    writeFileSync(changeFile, formatChange(signed, readChange(change).says, current.changes));
+    writeNew(changeFile, formatChange(signed, readChange(change).says, current.changes));
     const compared = await Promise.all(
       others.map(async (other) => ({ endpoint: other.name, agrees: (await agrees(best, other)) ?? null })),
     );

@@ -2,7 +2,7 @@
 import { Command } from "commander";
 import { ConfigError } from "../node/config.ts";
 import type { RestoredState, RestoreOptions } from "../node/restore.ts";
-import { backupKeysOf, type OpenOptions, withOpenOptions } from "./backup.ts";
+import { backupKeysOf, type OpenOptions, signedText, withOpenOptions } from "./backup.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { progressBar } from "./progress-bar.ts";
@@ -69,6 +69,8 @@ async function restoreCommandAction(file: string, options: RestoreCommandOptions
       "kmmr: whose backup this is the file says itself: with --genesis you know that it is yours\n",
     );
   }
+  const { signed } = restored;
+  if (signed !== undefined) process.stdout.write(`A backup as of ${signed.time}, ${signedText(signed)}\n`);
   process.stdout.write(`Restored ${restoredText(restored)}.
 State ${restored.root}
 Every master has to begin with this same state: restore the file on each host, then start them all.

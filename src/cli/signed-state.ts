@@ -30,6 +30,10 @@ const AT_ONCE_MAX_BYTES = 8 * 2 ** 20;
 const CLOCK_OFF_MS = 5 * 60_000;
 /** A state that changes faster than it can be taken is given up: after so many rounds that end with no less left than an earlier one. */
 const ROUNDS_MAX = 100;
+/** What has changed is appended again. One master may bring so many times the size of the state, and so much beside. */
+const APPENDED_STATES_MAX = 4;
+const APPENDED_SPARE_BYTES = 32 * 2 ** 20;
+const TOO_FAST = "what it holds changes faster than it can be read: raise --rate-mib";
 const hasher = new NodeHasher();
 
 /** The state that is handed out is another one by now. */
@@ -118,6 +122,9 @@ class Fetch {
   /** Those of the last tree, by their hashes: the next one has most of them, too. */
   #nodes = new Map<string, Uint8Array>();
   #leftBytes = Number.POSITIVE_INFINITY;
+  #appendedBytes = 0;
+  /** Of the last round, as it was signed. */
+  #cid = -1;
   readonly #startedAtMs = performance.now();
   readonly #startedWallMs = Date.now();
 
@@ -140,7 +147,7 @@ class Fetch {
         else inVain += 1;
       }
     }
-    throw new CallError("what it holds changes faster than it can be read: raise --rate-mib");
+    throw new CallError(TOO_FAST);
   }
 
   async #ask(
@@ -168,7 +175,9 @@ class Fetch {
 
   async #tree(after: number): Promise<Tree> {
     const { certificate, instance } = await this.#certificate(after);
-    const { root, signatures } = signedCheckpoint(certificate, this.#options.membership);
+    const { cid, root, signatures } = signedCheckpoint(certificate, this.#options.membership);
+    if (cid <= this.#cid) throw new BackupFileError("says that it has a newer state, and shows none");
+    this.#cid = cid;
     const manifest = decodeManifest(await this.#part(instance, { type: "manifest" }));
     if (!equalBytes(rootHash(hasher, manifest), root))
       throw new BackupFileError("shows another state than was signed");
@@ -227,6 +236,9 @@ class Fetch {
           if (!isChunk(leaf, bytes)) {
             throw new BackupFileError(`hands out a wrong part (${toHex(leaf.hash).slice(0, 8)})`);
           }
+          this.#appendedBytes += bytes.length;
+          if (this.#appendedBytes > APPENDED_STATES_MAX * totalBytes + APPENDED_SPARE_BYTES)
+            throw new CallError(TOO_FAST);
           this.#written.set(leaf.number, { ...leaf, offsetBytes: this.#options.write(bytes) });
           this.#leftBytes -= leaf.sizeBytes;
         }

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import { fromByteString, toByteString, toHex } from "../base/bytes.ts";
 import { DecodeError, readIf } from "../base/codec.ts";
+import { MAX_MEMBERS } from "../base/limits.ts";
 import { CallError, type EtcdClient } from "../client/etcd-client.ts";
 import { MembershipError } from "../consensus/membership.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
@@ -41,6 +42,9 @@ import type { TargetOptions } from "./target.ts";
 
 /** Enough for thousands of views; a liar would never end. */
 const VIEW_ANSWERS_MAX = 64;
+/** They are kept before they are checked. One has a few kilobytes. */
+const VIEWS_MAX = 4096;
+const VIEWS_SIZE_MAX_BYTES = 32 * 2 ** 20;
 
 /** The genesis in a folder that `kmmr init` has made, or in that of a master. */
 export function genesisIn(cluster: string): Genesis {
@@ -80,10 +84,15 @@ export async function askViews(options: TargetOptions, isOld = false): Promise<W
 /** The same of one master. Throws CallError. */
 export async function viewsOf(client: EtcdClient, isOld: boolean): Promise<WitnessedChange[]> {
   const changes: WitnessedChange[] = [];
+  let sizeBytes = 0;
   for (let i = 0; i < VIEW_ANSWERS_MAX; i++) {
     const request = { behind: changes.length + 1, serializable: isOld };
     const answer = await client.call(kmmrRpcs.views, request);
     for (const { change = "", signature = "", witnesses = [], neededWitnesses = 0 } of answer.changes ?? []) {
+      sizeBytes += change.length + signature.length;
+      for (const witness of witnesses) sizeBytes += witness.signature?.length ?? 0;
+      if (changes.length >= VIEWS_MAX || witnesses.length > MAX_MEMBERS || sizeBytes > VIEWS_SIZE_MAX_BYTES)
+        throw new CallError("tells of views more than there can be: leave out its endpoint");
       changes.push({
         change: fromByteString(change),
         signature: fromByteString(signature),

@@ -7,7 +7,7 @@ import { decodeEvidence, isDissent, isProven, readEvidence, viewOf } from "../co
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { NodeHasher, NodeVerifier } from "../node/crypto.ts";
-import { type Genesis, GenesisError } from "../node/genesis.ts";
+import { formatId, type Genesis, GenesisError } from "../node/genesis.ts";
 import { LOST_DATA } from "../node/state-findings.ts";
 import { followViews, type KnownView, proveViews } from "../node/view-chain.ts";
 import { SETTINGS } from "../replica/settings.ts";
@@ -34,21 +34,30 @@ interface Found {
   /** Endpoints that answer reads. */
   readonly serving: readonly string[];
   readonly lostCount: number;
+  /** A line for each endpoint of another cluster, which counts for nothing above. */
+  readonly strangers: readonly string[];
 }
 
 /** Throws CommandError where none has a state. */
-export async function askMasters(clients: readonly EtcdClient[]): Promise<Found> {
+export async function askMasters(clients: readonly EtcdClient[], clusterId: bigint): Promise<Found> {
+  const strangers: string[] = [];
   const serving: string[] = [];
   let lostCount = 0;
   const found = await Promise.all(
     clients.map(async (client): Promise<Survivor | string> => {
       try {
         const answer = await client.call(rpcs.status, {});
-        if (await client.serves()) serving.push(client.endpoint);
         const { errors = [], raftIndex = 0, raftAppliedIndex = 0, dbSizeQuota = 0, header } = answer;
+        // A host that missed an earlier recovery has the old cluster, whose instances count higher.
+        if (header?.cluster_id !== clusterId) {
+          const line = `${client.endpoint} is of another cluster (${formatId(header?.cluster_id ?? 0n)}) than --cluster (${formatId(clusterId)})`;
+          strangers.push(line);
+          return `  ${line}`;
+        }
+        if (await client.serves()) serving.push(client.endpoint);
         if (errors.includes(LOST_DATA)) lostCount += 1;
         const reason = errors.find((error) => error === LOST_DATA || error.includes("CORRUPT"));
-        if (reason !== undefined) return `  ${client.endpoint}: ${reason}`;
+        if (reason !== undefined) return `  ${client.endpoint}: ${printable(reason)}`;
         return {
           client,
           name: client.endpoint,
@@ -67,7 +76,7 @@ export async function askMasters(clients: readonly EtcdClient[]): Promise<Found>
   const [best, ...others] = found
     .filter((one) => typeof one !== "string")
     .sort((a, b) => b.lastExecuted - a.lastExecuted);
-  if (best !== undefined) return { survivors: [best, ...others], serving, lostCount };
+  if (best !== undefined) return { survivors: [best, ...others], serving, lostCount, strangers };
   throw new CommandError(
     ["no master that answers has a state: begin a new cluster with a backup (kmmr restore)", ...found].join(
       "\n",

@@ -10,7 +10,8 @@ import { encodeFrame, type MessageOf } from "../grpc/protobuf/message-type.ts";
 import { GrpcCode } from "../grpc/status.ts";
 import { CLIENT_ID_SIZE_BYTES } from "../replica/broadcast-request.ts";
 import { AnswerCount } from "./answer-count.ts";
-import { CallError, decodeAnswer, EtcdClient, type TlsMaterial } from "./etcd-client.ts";
+import { decodeAnswer } from "./decode-answer.ts";
+import { CallError, EtcdClient, type TlsMaterial } from "./etcd-client.ts";
 import { RequestError } from "./request-error.ts";
 
 export type TxnRequest = MessageOf<typeof rpcs.txn.request.specs>;

@@ -8,17 +8,12 @@ import { get as httpsGet } from "node:https";
 import { unescape as percentDecoded } from "node:querystring";
 import { type Rpc, rpcs } from "../gateway/messages/etcd-api.ts";
 import { formatRequestName, REQUEST_NAME_HEADER } from "../gateway/request-name.ts";
-import {
-  decodeMessage,
-  encodeFrame,
-  type MessageOf,
-  type MessageType,
-} from "../grpc/protobuf/message-type.ts";
-import { ProtoError } from "../grpc/protobuf/proto-reader.ts";
+import { encodeFrame, type MessageOf, type MessageType } from "../grpc/protobuf/message-type.ts";
 import { PREFIX_SIZE_BYTES } from "../grpc/protobuf/proto-writer.ts";
 import { GrpcCode, TOOK_TRAILER } from "../grpc/status.ts";
 import type { RequestName } from "../replica/broadcast-request.ts";
 import { CallError, connectError } from "./call-error.ts";
+import { decodeAnswer } from "./decode-answer.ts";
 import { type Dial, dialerOf } from "./dial.ts";
 
 export { CallError };
@@ -338,15 +333,6 @@ export class EtcdClient {
         resolve(undefined);
       });
     });
-  }
-}
-
-/** Throws CallError: who asks several masters goes on without this one. */
-export function decodeAnswer<Response>(type: MessageType<Response>, bytes: Buffer): MessageOf<Response> {
-  try {
-    return decodeMessage(type, bytes);
-  } catch (error) {
-    throw error instanceof ProtoError ? new CallError("the answer cannot be read", SENT) : error;
   }
 }
 

@@ -221,7 +221,8 @@ export function randomId(): bigint {
   return value === 0n ? 1n : value;
 }
 
-function formatId(value: bigint): string {
+/** As a genesis has it. */
+export function formatId(value: bigint): string {
   return value.toString(16).padStart(16, "0");
 }
 

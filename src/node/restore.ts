@@ -14,7 +14,7 @@ import { type RestoredChange, type RestoredLease, UnfitStateError } from "../sto
 import { StateWriter } from "../store/state-writer.ts";
 import { Store } from "../store/store.ts";
 import { AgeError } from "./backup/age.ts";
-import { BackupFileError } from "./backup/backup-file.ts";
+import { BackupFileError, type Signed } from "./backup/backup-file.ts";
 import { BackupReader } from "./backup/backup-reader.ts";
 import { type BackupKeys, fileSource, openBackup } from "./backup/open-backup.ts";
 import { NodeHasher } from "./crypto.ts";
@@ -50,6 +50,8 @@ export interface RestoredState {
   readonly wasCorrupt: boolean;
   /** Whether the file alone says whose backup it is: no genesis was named. */
   readonly isUnproven: boolean;
+  /** Undefined for a snapshot of etcd. */
+  readonly signed: Signed | undefined;
 }
 
 const READ_SIZE_BYTES = 4 * 1024 * 1024;
@@ -183,6 +185,7 @@ async function build(
       sizeBytes,
       wasCorrupt: reader.isCorrupt,
       isUnproven: reader instanceof BackupReader && genesis === undefined,
+      signed: reader instanceof BackupReader ? reader.signed : undefined,
     };
   } finally {
     await engine.close();

@@ -7,17 +7,20 @@ import { join } from "node:path";
 import { pipeline, Readable } from "node:stream";
 import { after, type TestContext } from "node:test";
 import type { Command } from "commander";
-import { toByteString } from "../../base/bytes.ts";
+import { fromByteString, toByteString } from "../../base/bytes.ts";
 import { EtcdClient } from "../../client/etcd-client.ts";
-import { successorStatement } from "../../consensus/statements.ts";
+import { checkpointStatement, successorStatement } from "../../consensus/statements.ts";
 import { rpcs } from "../../gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../../gateway/messages/kmmr-api.ts";
 import { decodeMessage, encodeFrame, type MessageType } from "../../grpc/protobuf/message-type.ts";
-import { NodeSigner } from "../../node/crypto.ts";
+import { NodeHasher, NodeSigner } from "../../node/crypto.ts";
 import { writeDeployment } from "../../node/deployment.ts";
 import { LOST_DATA } from "../../node/state-findings.ts";
 import { followViews, nextView, signatoriesFor } from "../../node/view-chain.ts";
+import { encodeCertified } from "../../replica/checkpoint-proof.ts";
+import { decodeRequest } from "../../replica/state-requests.ts";
 import { encodeViewChange } from "../../replica/view-change.ts";
+import { encodeManifest, encodeMisc, leafOf, rootHash } from "../../store/state-tree.ts";
 import { operatorSigner, signedBy } from "../signing.ts";
 
 export const folder = mkdtempSync(join(tmpdir(), "kmmr-lying-"));
@@ -41,7 +44,8 @@ export async function master(context: TestContext, answers: Answers): Promise<st
     const [name, rpc] = all.find(([, { path }]) => path === request.url)!;
     const asked = Buffer.concat(await request.toArray()).subarray(5);
     const answer = answers[name]?.(decodeMessage(rpc.request as MessageType, asked), url) ?? {};
-    const usual = name === "status" ? { dbSizeQuota: 2 ** 31 } : {};
+    const header = { cluster_id: begin.membership.clusterId };
+    const usual = name === "status" ? { header, dbSizeQuota: 2 ** 31 } : {};
     if (typeof answer === "string")
       response.writeHead(200, { "grpc-status": 9, "grpc-message": answer }).end();
     else if (answer instanceof Readable)
@@ -107,3 +111,41 @@ export function changedTo(members: typeof begin.members, saidBy = [0, 1]): Answe
 }
 
 export const AHEAD = { status: () => ({ raftAppliedIndex: 1 }) };
+
+/** Has a signed state of these chunks, of which it hands out what `cut` leaves. */
+export function withState({
+  cid = 8,
+  chunks = [new Uint8Array(500)],
+  cut = (rest: Uint8Array) => rest,
+} = {}): Answers {
+  const hasher = new NodeHasher();
+  const misc = encodeMisc({
+    revision: 7,
+    compactRevision: 0,
+    timeMs: Date.now(),
+    resumedAtMs: 0,
+    rowCount: 0,
+    extra: new Uint8Array(0),
+  });
+  const manifest = { misc, top: { level: 0, nodes: chunks.map((chunk, i) => leafOf(hasher, i, chunk)) } };
+  const root = rootHash(hasher, manifest);
+  const signatures = masters.map((_, member) => ({
+    member,
+    signature: signerOf(member).sign(checkpointStatement(begin.membership.digest, cid, root)),
+  }));
+  const decision = { cid, regency: 1, digest: root, accepts: [] };
+  const content = ([part]: string[]) => {
+    if (part === undefined) return encodeCertified({ certificate: { cid, root, signatures }, decision });
+    const request = decodeRequest(fromByteString(part));
+    return request?.type === "chunkPart"
+      ? cut(chunks[request.chunk]!.subarray(request.offsetBytes))
+      : encodeManifest(manifest);
+  };
+  return {
+    signState: () => ({ instance: cid }),
+    signedState: ({ parts = [] }) => ({
+      instance: cid,
+      contents: [Buffer.from(content(parts as string[])).toString("latin1")],
+    }),
+  };
+}

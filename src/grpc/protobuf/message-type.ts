@@ -4,7 +4,7 @@
  * both mean the same. A message that is there and empty is `{}`.
  */
 import { assert } from "../../base/assert.ts";
-import { type MessageShape, ProtoReader } from "./proto-reader.ts";
+import { type MessageShape, ProtoError, ProtoReader } from "./proto-reader.ts";
 import { PREFIX_SIZE_BYTES, ProtoWriter, varint64Size, varintSize } from "./proto-writer.ts";
 
 /**
@@ -101,17 +101,24 @@ function goName(name: string): string {
  *
  * @param keepUnknown whether fields that the type does not have come too, as `?NUMBER` with their bytes as they are; for
  *   trusted senders only, for there may be very many
+ * @param itemsMax of all lists together: an empty item is two bytes here, and dozens in the heap
  * @throws ProtoError when they are none, in the words of etcd
  */
 export function decodeMessage<Specs>(
   type: MessageType<Specs>,
   bytes: Buffer,
   keepUnknown = false,
+  itemsMax: number = bytes.length,
 ): MessageOf<Specs> {
-  return readFields(type, new ProtoReader(bytes), keepUnknown) as MessageOf<Specs>;
+  return readFields(type, new ProtoReader(bytes), { keepUnknown, itemsLeft: itemsMax }) as MessageOf<Specs>;
 }
 
-function readFields(type: MessageType, reader: ProtoReader, keepUnknown: boolean): AnyMessage {
+interface Reading {
+  readonly keepUnknown: boolean;
+  itemsLeft: number;
+}
+
+function readFields(type: MessageType, reader: ProtoReader, reading: Reading): AnyMessage {
   const message: Record<string, unknown> = {};
   while (reader.at < reader.end) {
     const tag = reader.tag();
@@ -119,10 +126,13 @@ function readFields(type: MessageType, reader: ProtoReader, keepUnknown: boolean
     if (field === undefined) {
       const start = reader.at;
       reader.skip(tag, type.shape);
-      if (keepUnknown) message[`?${Math.floor(tag / 8)}`] = reader.bytes.toString("latin1", start, reader.at);
+      if (reading.keepUnknown)
+        message[`?${Math.floor(tag / 8)}`] = reader.bytes.toString("latin1", start, reader.at);
       continue;
     }
-    const value = readValue(field, reader, keepUnknown);
+    if (field.repeated && --reading.itemsLeft < 0)
+      throw new ProtoError(`proto: ${type.name}: too many items`);
+    const value = readValue(field, reader, reading);
     if (field.repeated) ((message[field.name] ??= []) as unknown[]).push(value);
     else if (isDefault(value)) delete message[field.name];
     else message[field.name] = value;
@@ -130,7 +140,7 @@ function readFields(type: MessageType, reader: ProtoReader, keepUnknown: boolean
   return message;
 }
 
-function readValue({ kind }: Field, reader: ProtoReader, keepUnknown: boolean): Scalar | AnyMessage {
+function readValue({ kind }: Field, reader: ProtoReader, reading: Reading): Scalar | AnyMessage {
   switch (kind) {
     case "int32":
       return reader.int32();
@@ -151,7 +161,7 @@ function readValue({ kind }: Field, reader: ProtoReader, keepUnknown: boolean): 
     default: {
       const outerEnd = reader.end;
       reader.end = reader.open();
-      const value = readFields(kind(), reader, keepUnknown);
+      const value = readFields(kind(), reader, reading);
       reader.end = outerEnd;
       return value;
     }

@@ -165,6 +165,11 @@ export class AgeWriter {
     return this.#take(true);
   }
 
+  /** The content of the file that was written, for which this needs no secret key. Throws as `openAge` does. */
+  open(source: BoltSource): BoltSource {
+    return contentOf(source, this.head.length, this.#key);
+  }
+
   #take(isLast: boolean): Buffer {
     const chunk = sealed(this.#key, nonceOf(this.#chunk, isLast), this.#held.subarray(0, this.#heldBytes));
     this.#chunk++;
@@ -222,8 +227,11 @@ export function openAge(source: BoltSource, secretKeys: readonly Uint8Array[]): 
   const header = readHeader(source.read(0, HEADER_SIZE_MAX_BYTES));
   const fileKey = fileKeyOf(header, secretKeys);
   const nonce = source.read(header.sizeBytes, NONCE_SIZE_BYTES);
-  const key = derived(fileKey, nonce, "payload");
-  const first = header.sizeBytes + NONCE_SIZE_BYTES;
+  return contentOf(source, header.sizeBytes + NONCE_SIZE_BYTES, derived(fileKey, nonce, "payload"));
+}
+
+/** @param first where the chunks begin */
+function contentOf(source: BoltSource, first: number, key: Uint8Array): BoltSource {
   const sealedChunkBytes = CHUNK_SIZE_BYTES + TAG_SIZE_BYTES;
   const count = Math.ceil((source.sizeBytes - first) / sealedChunkBytes);
   const sizeBytes = source.sizeBytes - first - count * TAG_SIZE_BYTES;

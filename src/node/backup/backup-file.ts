@@ -14,10 +14,10 @@ import type { Membership } from "../../consensus/membership.ts";
 import { type CheckpointCertificate, decodeMessage } from "../../consensus/messages.ts";
 import type { BoltSource } from "../../gateway/snapshot/bolt-reader.ts";
 import type { WitnessedChange } from "../../replica/witnesses.ts";
-import { type Child, leafOf, rootHash } from "../../store/state-tree.ts";
+import { type Child, decodeMisc, leafOf, rootHash } from "../../store/state-tree.ts";
 import { hashNodes, newLayer, topOf } from "../../store/tree-layers.ts";
 import { NodeHasher, NodeVerifier } from "../crypto.ts";
-import { type Genesis, GenesisError, parseGenesis } from "../genesis.ts";
+import { formatId, type Genesis, GenesisError, parseGenesis } from "../genesis.ts";
 import { proveViews } from "../view-chain.ts";
 
 /** The file is damaged, of another kind, or not signed; the message says what of it. */
@@ -26,7 +26,7 @@ export class BackupFileError extends Error {
 }
 
 /** With this it begins. */
-export const BACKUP_HEAD: Buffer = Buffer.from("kmmr/backup/1\n");
+export const BACKUP_HEAD: Buffer = Buffer.from("kmmr/backup/2\n");
 const HEAD_SIZE_BYTES = BACKUP_HEAD.length;
 /** Its last bytes: where the proof begins. */
 const END_SIZE_BYTES = 8;
@@ -54,9 +54,21 @@ export interface SignedState {
 }
 
 export interface BackupProof extends SignedState {
-  readonly savedAtMs: number;
   /** Ascending. */
   readonly chunks: readonly StoredChunk[];
+}
+
+/** What the signatures of a backup say beside its state. */
+export interface Signed {
+  /** The agreed time of the state, as in ISO 8601. */
+  readonly time: string;
+  /** In hexadecimal. */
+  readonly clusterId: string;
+  /** The file chooses where its chain of views ends: this may be one whose masters were replaced long ago. */
+  readonly viewId: number;
+  /** Names of the masters that have signed, and how many there are. */
+  readonly signers: readonly string[];
+  readonly masters: number;
 }
 
 /** The masters of the newest view that is proven. Throws BackupFileError. */
@@ -94,9 +106,9 @@ export function isChunk({ number, hash }: Child, bytes: Uint8Array): boolean {
 
 /** What stands behind the chunks, which end at this offset. */
 export function encodeProof(proof: BackupProof, offsetBytes: number): Uint8Array {
-  const { genesis, views, certificate, misc, savedAtMs, chunks } = proof;
+  const { genesis, views, certificate, misc, chunks } = proof;
   const w = new Writer(4096 + chunks.length * 64);
-  w.bytes(Buffer.from(genesis)).u53(savedAtMs);
+  w.bytes(Buffer.from(genesis));
   w.list(views, ({ change, signature, witnesses }) => {
     w.bytes(change).bytes(signature);
     w.list(witnesses, (witness) => w.u8(witness.member).raw(witness.signature));
@@ -111,7 +123,6 @@ export function encodeProof(proof: BackupProof, offsetBytes: number): Uint8Array
 function readProof(bytes: Uint8Array): BackupProof {
   const r = new Reader(bytes);
   const genesis = Buffer.from(r.bytes()).toString();
-  const savedAtMs = r.u53();
   const views = r.list(CHANGES_MAX, () => ({
     change: r.copiedBytes(),
     signature: r.copiedBytes(),
@@ -127,17 +138,15 @@ function readProof(bytes: Uint8Array): BackupProof {
     offsetBytes: r.u53(),
   }));
   r.end();
-  return { genesis, savedAtMs, views, certificate, misc, chunks };
+  return { genesis, views, certificate, misc, chunks };
 }
 
 /** A backup whose hashes are those that were signed; each chunk is held against them when it is read. */
 export class BackupFile {
   readonly #source: BoltSource;
   readonly proof: BackupProof;
-  readonly genesis: Genesis;
   readonly certificate: CheckpointCertificate;
-  /** How many masters have signed it, and how many there are. */
-  readonly signers: readonly [signed: number, all: number];
+  readonly signed: Signed;
 
   /**
    * Throws BackupFileError.
@@ -147,16 +156,23 @@ export class BackupFile {
     this.#source = source;
     try {
       this.proof = readProof(proofBytes(source));
-      this.genesis = parseGenesis(this.proof.genesis);
       const { views, certificate, misc, chunks } = this.proof;
-      const membership = signersOf(trusted ?? this.genesis, views);
+      const membership = signersOf(trusted ?? parseGenesis(this.proof.genesis), views);
       this.certificate = signedCheckpoint(certificate, membership);
-      this.signers = [this.certificate.signatures.length, membership.n];
       // Of two with one number the root would cover only the last.
       const isOnce = new Set(chunks.map(({ number }) => number)).size === chunks.length;
       if (!isOnce || !equalBytes(rootOf(misc, chunks), this.certificate.root)) {
         throw new BackupFileError("its hashes are not those that were signed");
       }
+      const time = new Date(decodeMisc(misc).timeMs);
+      if (Number.isNaN(time.getTime())) throw new DecodeError("a time that there is not");
+      this.signed = {
+        time: time.toISOString(),
+        clusterId: formatId(membership.clusterId),
+        viewId: membership.viewId,
+        signers: this.certificate.signatures.map(({ member }) => membership.members[member]!.name),
+        masters: membership.n,
+      };
     } catch (error) {
       if (error instanceof DecodeError || error instanceof GenesisError) {
         throw new BackupFileError("it is damaged or cut off: take another copy");

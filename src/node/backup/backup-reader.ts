@@ -10,7 +10,7 @@ import type { RestoredChange, RestoredLease } from "../../store/restored-state.t
 import { isRowChunk, Rows, RowTable } from "../../store/rows.ts";
 import { decodeMisc, rowsOfChunk, type StateMisc } from "../../store/state-tree.ts";
 import { NodeHasher } from "../crypto.ts";
-import type { BackupFile } from "./backup-file.ts";
+import type { BackupFile, Signed } from "./backup-file.ts";
 
 /** In a chunk each row stands behind its number. */
 const NUMBER_SIZE_BYTES = 8;
@@ -35,6 +35,10 @@ export class BackupReader {
     }
     engine.commit();
     this.#rows = new Rows(engine, new ChangeDigest(new NodeHasher()));
+  }
+
+  get signed(): Signed {
+    return this.#file.signed;
   }
 
   /** As with SnapshotReader. */

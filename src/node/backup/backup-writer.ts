@@ -1,14 +1,16 @@
 /** Writes the file of a backup. It has its name once all of it is on the disk, and was read from there again. */
-import { createHash } from "node:crypto";
-import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeSync } from "node:fs";
+import { createHash, randomBytes } from "node:crypto";
+import { closeSync, fsyncSync, linkSync, openSync, renameSync, rmSync, writeSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { syncDirectory } from "../../storage/log-segment.ts";
 import { hashOfOpenFile } from "../file-hash.ts";
+import { errorCode } from "../folder.ts";
 import { AgeWriter } from "./age.ts";
-import { BACKUP_HEAD, BackupFileError, type BackupProof, encodeProof } from "./backup-file.ts";
+import { BACKUP_HEAD, BackupFile, BackupFileError, type BackupProof, encodeProof } from "./backup-file.ts";
+import { fileSource } from "./open-backup.ts";
 
 /** What is not whole yet has this behind its name. */
-export const PART_ENDING = ".part";
+export const PART_ENDING: RegExp = /(\.[0-9a-f]{16})?\.part$/;
 /** The disk may be that of a master's log, whose writes would wait behind a gigabyte at the end. */
 const SYNC_EVERY_BYTES = 8 * 2 ** 20;
 
@@ -27,8 +29,9 @@ export class BackupWriter {
   /** @param recipients public keys (age.ts); none leaves the file readable for everybody who gets it */
   constructor(path: string, recipients: readonly Uint8Array[]) {
     this.#path = resolve(path);
-    this.#partPath = this.#path + PART_ENDING;
-    this.#descriptor = openSync(this.#partPath, "w+", 0o600);
+    this.#partPath = `${this.#path}.${randomBytes(8).toString("hex")}.part`;
+    // A new file: whoever can write to the folder could have laid a link there, or a file that he can read.
+    this.#descriptor = openSync(this.#partPath, "wx+", 0o600);
     this.#age = recipients.length === 0 ? undefined : new AgeWriter(recipients);
     if (this.#age !== undefined) this.#put(this.#age.head);
     this.write(BACKUP_HEAD);
@@ -52,7 +55,10 @@ export class BackupWriter {
     this.#syncedBytes = this.#sizeBytes;
   }
 
-  /** Ends the file and reads it again; gives its size. Throws BackupFileError when the disk has another one. */
+  /**
+   * Ends the file, reads it again and holds every chunk against the signed root; gives its size. Throws BackupFileError when
+   * that fails, or the name is taken.
+   */
   finish(proof: BackupProof): number {
     this.write(encodeProof(proof, this.#offsetBytes));
     if (this.#age !== undefined) this.#put(this.#age.end());
@@ -60,7 +66,15 @@ export class BackupWriter {
     if (!hashOfOpenFile(this.#descriptor).equals(this.#hash.digest())) {
       throw new BackupFileError("the disk gives back other bytes than were written: take another one");
     }
-    renameSync(this.#partPath, this.#path);
+    const source = fileSource(this.#descriptor);
+    for (const _ of new BackupFile(this.#age?.open(source) ?? source).verify());
+    try {
+      renameToNew(this.#partPath, this.#path);
+    } catch (error) {
+      throw errorCode(error) === "EEXIST"
+        ? new BackupFileError("is there already, and is not overwritten")
+        : error;
+    }
     syncDirectory(dirname(this.#path));
     closeSync(this.#descriptor);
     return this.#sizeBytes;
@@ -71,4 +85,17 @@ export class BackupWriter {
     closeSync(this.#descriptor);
     rmSync(this.#partPath, { force: true });
   }
+}
+
+/** Throws EEXIST where a rename would overwrite. */
+function renameToNew(from: string, to: string): void {
+  try {
+    linkSync(from, to);
+  } catch (error) {
+    if (errorCode(error) === "EEXIST") throw error;
+    // Some disks have no hard links: there an empty file takes the name first.
+    closeSync(openSync(to, "wx", 0o600));
+    renameSync(from, to);
+  }
+  rmSync(from, { force: true });
 }

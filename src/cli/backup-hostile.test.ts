@@ -1,0 +1,191 @@
+/** Backups and recoveries, where a master lies or somebody else can write to the folder. */
+import assert from "node:assert/strict";
+import fs, {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import { dirname, join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { fromByteString } from "../base/bytes.ts";
+import { EtcdClient } from "../client/etcd-client.ts";
+import { rpcs } from "../gateway/messages/etcd-api.ts";
+import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
+import { newAgeKey } from "../node/backup/age.ts";
+import { BackupWriter } from "../node/backup/backup-writer.ts";
+import { RECOVERY_FILES } from "../node/recovery-order.ts";
+import { decodeRequest } from "../replica/state-requests.ts";
+import { backupCommand } from "./backup.ts";
+import { recoverCommand } from "./recover.ts";
+import { viewsOf } from "./signing.ts";
+import { type Answers, folder, master, run, withState } from "./testing/lying-masters.ts";
+
+const newPath = (): string => join(mkdtempSync(join(folder, "out")), "new");
+const backup = (context: TestContext, args: string[], ...all: Answers[]) =>
+  run(context, backupCommand(), [...args, "--rate-mib", "1000"], ...all);
+const many = <Item>(count: number, item: Item): Item[] => new Array<Item>(count).fill(item);
+
+async function clientOf(context: TestContext, answers: Answers): Promise<EtcdClient> {
+  const client = new EtcdClient(await master(context, answers), {}, 60_000);
+  context.after(() => client.close());
+  return client;
+}
+
+test("no answer is decoded whose lists would fill the heap", async (context) => {
+  const client = await clientOf(context, {
+    status: () => ({ errors: many(70_000, "") }),
+    views: () => ({ changes: many(700, { witnesses: many(100, {}) }) }),
+    convictions: () => ({ dissents: many(70_000, {}) }),
+    signedState: () => ({ contents: many(70_000, "") }),
+  });
+  const refusal = { name: "CallError", message: /cannot be read/ };
+  await assert.rejects(client.call(rpcs.status, {}), refusal);
+  await assert.rejects(client.call(kmmrRpcs.views, {}), refusal);
+  await assert.rejects(client.call(kmmrRpcs.convictions, {}), refusal);
+  await assert.rejects(client.call(kmmrRpcs.signedState, {}), refusal);
+});
+
+test("of all answers together only so many views, witnesses and bytes are kept", async (context) => {
+  const large = "x".repeat(2 ** 22);
+  for (const [answersMax, changes] of [
+    [2, many(3000, {})],
+    [1, [{ witnesses: many(32, {}) }]],
+    [3, [{ change: large, signature: large, witnesses: [{ signature: large }] }]],
+  ] as const) {
+    let answers = 0;
+    const client = await clientOf(context, { views: () => (++answers > answersMax ? {} : { changes }) });
+    await assert.rejects(
+      viewsOf(client, false).then(() => {}),
+      { name: "CallError", message: /more than there can be/ },
+    );
+  }
+});
+
+test("a backup is not written through a link that waits for it, nor into the file of another run", async (context) => {
+  const [file, victim] = [newPath(), newPath()];
+  writeFileSync(victim, "mine");
+  symlinkSync(victim, `${file}.part`);
+  const other = new BackupWriter(file, []);
+  await backup(context, [file], withState());
+  other.write(Buffer.from("of another run"));
+  other.giveUp();
+  assert.equal(readFileSync(victim, "latin1"), "mine");
+  assert.ok(!readFileSync(file).includes("of another run"));
+  assert.equal(statSync(file).mode & 0o777, 0o600);
+  assert.deepEqual(readdirSync(dirname(file)).sort(), ["new", "new.part"]);
+});
+
+for (const hasLinks of [true, false]) {
+  test(`a backup overwrites no file that came meanwhile, on a disk ${hasLinks ? "with" : "without"} hard links`, async (context) => {
+    if (!hasLinks) {
+      const link = context.mock.method(fs, "linkSync", () => {
+        throw Object.assign(new Error("not here"), { code: "EPERM" });
+      });
+      syncBuiltinESMExports();
+      context.after(() => {
+        link.mock.restore();
+        syncBuiltinESMExports();
+      });
+    }
+    const file = newPath();
+    const cut = (rest: Uint8Array) => {
+      writeFileSync(file, "mine");
+      return rest;
+    };
+    await assert.rejects(backup(context, [file], withState({ cut })), /is there already/);
+    assert.equal(readFileSync(file, "latin1"), "mine");
+    rmSync(file);
+    await backup(context, [file], withState());
+    assert.ok(statSync(file).size > 500);
+    assert.deepEqual(readdirSync(dirname(file)), ["new"]);
+  });
+}
+
+test("what a killed backup has left is cleared away, and a link to nowhere stops nothing", async (context) => {
+  const backups = dirname(newPath());
+  const killed = new BackupWriter(join(backups, "kmmr-20250101T000000Z.backup"), []);
+  context.after(() => killed.giveUp());
+  const part = readdirSync(backups)[0]!;
+  utimesSync(join(backups, part), 0, 0);
+  symlinkSync("nowhere", join(backups, part.replace("2025", "2024")));
+  const said = await backup(context, [backups, "--keep", "1", "-o", "json"], withState());
+  assert.deepEqual(JSON.parse(said).removed, [part]);
+});
+
+test("a file whose chunks are not the signed ones when it is read again is no backup, encrypted or not", async (context) => {
+  const { write } = BackupWriter.prototype;
+  context.mock.method(BackupWriter.prototype, "write", function (this: BackupWriter, bytes: Uint8Array) {
+    return write.call(this, bytes.length === 500 ? bytes.with(0, 1) : bytes);
+  });
+  for (const flags of [[], ["--encrypt-to", newAgeKey().recipient]]) {
+    const file = newPath();
+    await assert.rejects(backup(context, [file, ...flags], withState()), /damaged at byte/);
+    assert.deepEqual(readdirSync(dirname(file)), []);
+  }
+});
+
+/** Hands out the first chunk of a signed state, and then says that it has another one. */
+function replacing(cidOf: (round: number) => number, sizeBytes: number, instanceOf = cidOf): Answers {
+  let round = 0;
+  let state: Answers;
+  return {
+    signState: () => ({ instance: 1 }),
+    signedState: (request, url) => {
+      const [part] = (request.parts ?? []) as string[];
+      if (part === undefined) {
+        round += 1;
+        const chunks = [new Uint8Array(sizeBytes).fill(round), new Uint8Array(2 ** 20)];
+        state = withState({ cid: cidOf(round), chunks });
+      }
+      const asked = part === undefined ? undefined : decodeRequest(fromByteString(part));
+      if (asked?.type === "chunkPart" && asked.chunk === 1) return {};
+      return { ...(state.signedState!(request, url) as object), instance: instanceOf(round) };
+    },
+  };
+}
+
+test("a master that goes back to an earlier signed state is left at once, whatever instance it names", async (context) => {
+  const file = newPath();
+  const liar = replacing(
+    (round) => 9 - (round % 2),
+    10_000,
+    (round) => 100 + round,
+  );
+  await backup(context, [file], liar, withState());
+  assert.ok(statSync(file).size < 30_000, `${statSync(file).size} bytes`);
+});
+
+test("a master that begins anew with each signed state does not fill the disk", async (context) => {
+  const file = newPath();
+  await backup(
+    context,
+    [file],
+    replacing((round) => round, 2 ** 20),
+    withState(),
+  );
+  assert.ok(statSync(file).size < 41 * 2 ** 20, `${statSync(file).size} bytes`);
+});
+
+test("a recovery leaves out and names a host that has another cluster", async (context) => {
+  const old = { status: () => ({ header: { cluster_id: 5n, revision: 9 }, raftAppliedIndex: 9 }) };
+  const recover = (...all: Answers[]) => run(context, recoverCommand(), [newPath()], ...all);
+  assert.match(await recover(old, {}), /revision 0.*LEFT OUT: http\S+ is of another cluster \(0+5\)/s);
+  await assert.rejects(recover(old), /no master that answers has a state.*another cluster/s);
+});
+
+test("a recovery is not written through a link that was laid meanwhile", async (context) => {
+  const [out, victim] = [newPath(), newPath()];
+  writeFileSync(victim, "mine");
+  const snapshot = () => {
+    symlinkSync(victim, join(out, RECOVERY_FILES.change));
+    return {};
+  };
+  await assert.rejects(run(context, recoverCommand(), [out], { snapshot }), /is there already/);
+  assert.equal(readFileSync(victim, "latin1"), "mine");
+});
