@@ -17,7 +17,7 @@ import { LmdbEngine } from "../storage/lmdb-engine.ts";
 import { markBeginning } from "../store/beginning.ts";
 import { StateWriter } from "../store/state-writer.ts";
 import { Store } from "../store/store.ts";
-import { MigrationError, OldEtcd } from "./old-etcd.ts";
+import { type ClusterPin, MigrationError, OldEtcd } from "./old-etcd.ts";
 
 export interface MigrationOptions {
   /** Of one member, or of several that take each other's place. */
@@ -32,6 +32,10 @@ export interface MigrationOptions {
   readonly progress: (step: number, part: number) => void;
   /** Told once all is there, and what comes is followed. */
   readonly following: (since: number, revision: number) => void;
+}
+
+interface Move extends MigrationOptions {
+  readonly pin: ClusterPin;
 }
 
 export const MIGRATION_STEPS = 4;
@@ -58,8 +62,9 @@ const HASH_RECORDS = 1024;
 const OLDEST = [3, 4] as const;
 const TAKEN_BACK = "etcd takes writes again: the migration was given up (kmmr migrate abort)";
 
-/** Resolves once etcd has refused writes and all that it held is here. Throws MigrationError, CallError, and as `makeStates`. */
-export async function migrate(options: MigrationOptions): Promise<MigratedState> {
+/** Resolves once etcd has refused writes and all that it held is here. Throws MigrationError, UnfitStateError, and as `makeStates`. */
+export async function migrate(given: MigrationOptions): Promise<MigratedState> {
+  const options: Move = { ...given, pin: {} };
   return await makeStates(options.configFiles, async (path, quotaBytes, promise) => {
     const engine = new LmdbEngine({ path });
     try {
@@ -69,7 +74,7 @@ export async function migrate(options: MigrationOptions): Promise<MigratedState>
       checkQuota(store, quotaBytes);
       promise();
       options.following(since, store.revision);
-      return await new Follower(options, store).run(since, quotaBytes);
+      return await new Follower(options, store, quotaBytes).run(since);
     } finally {
       await engine.close();
     }
@@ -78,16 +83,17 @@ export async function migrate(options: MigrationOptions): Promise<MigratedState>
 
 /** Has one member after the other do it, for as long as that may help. Throws MigrationError, and what `use` throws. */
 async function withEtcd<T>(
-  options: MigrationOptions,
+  options: Move,
   use: (etcd: OldEtcd) => Promise<T>,
   patienceMs = PATIENCE_MS,
 ): Promise<T> {
-  const { endpoints, tls, timeoutMs } = options;
+  const { endpoints, tls, timeoutMs, pin } = options;
   let failsSinceMs = performance.now();
   for (let turn = 0; ; turn++) {
     const startMs = performance.now();
-    const etcd = new OldEtcd(endpoints[turn % endpoints.length]!, tls, timeoutMs);
+    const etcd = new OldEtcd(endpoints[turn % endpoints.length]!, tls, timeoutMs, pin);
     try {
+      await etcd.refuseMaster();
       return await use(etcd);
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
@@ -107,7 +113,7 @@ async function withEtcd<T>(
 }
 
 /** Writes a snapshot into the engine; gives the revision at which its history begins. */
-async function begin(options: MigrationOptions, engine: LmdbEngine, file: string): Promise<number> {
+async function begin(options: Move, engine: LmdbEngine, file: string): Promise<number> {
   const { progress } = options;
   // What is wrong from the start does not become right.
   await withEtcd(options, (etcd) => etcd.state(), 0);
@@ -155,42 +161,41 @@ function checkEtcd(version: string, isCorrupt: boolean): void {
 }
 
 class Follower {
-  readonly #options: MigrationOptions;
+  readonly #options: Move;
   readonly #store: Store;
+  readonly #quotaBytes: number;
   /** The last revision, once etcd refuses writes. */
   #last: number | undefined;
   #endedAtMs = 0;
   #hashed = 0;
 
-  constructor(options: MigrationOptions, store: Store) {
+  constructor(options: Move, store: Store, quotaBytes: number) {
     this.#options = options;
     this.#store = store;
+    this.#quotaBytes = quotaBytes;
   }
 
   get #isAtEnd(): boolean {
     return this.#last !== undefined && this.#store.revision >= this.#last;
   }
 
-  async run(since: number, quotaBytes: number): Promise<MigratedState> {
+  async run(since: number): Promise<MigratedState> {
     const store = this.#store;
     while (!this.#isAtEnd) await withEtcd(this.#options, (etcd) => this.#follow(etcd));
     if (store.revision !== this.#last) throw new MigrationError("etcd went back: begin anew on all hosts");
     const leases = await withEtcd(this.#options, async (etcd) => {
-      const [found, users, { isHeld, revision }] = await Promise.all([
+      const [found, { isHeld, revision }] = await Promise.all([
         etcd.leases(),
-        etcd.authRevision(),
         etcd.state(),
+        this.#checkUsers(etcd),
       ]);
       this.#checkHeld(isHeld, revision);
-      if (users !== 0 && users !== store.auth.revision) {
-        throw new MigrationError("users or roles were changed meanwhile: begin anew on all hosts");
-      }
       return found;
     });
     store.beginBatch(0);
     store.repeatLeases(leases);
     store.endBatch();
-    checkQuota(store, quotaBytes);
+    checkQuota(store, this.#quotaBytes);
     const marking = markBeginning(store);
     let marked = marking.next();
     while (!marked.done) marked = marking.next();
@@ -232,9 +237,22 @@ class Follower {
     store.beginBatch(0);
     for (const [, ofRevision] of Map.groupBy(changes, ({ revision }) => revision)) store.repeat(ofRevision);
     store.endBatch();
+    // Not only at the end, when all hosts would fail with an etcd that refuses writes.
+    checkQuota(store, this.#quotaBytes);
   }
 
-  /** Until it is at the end: whether etcd still takes writes, and between that the digest of what is here. */
+  /** No watch tells of users: they are those of the snapshot. */
+  async #checkUsers(etcd: OldEtcd): Promise<void> {
+    const [there, here] = [await etcd.auth(), this.#store.auth];
+    if (there === undefined) return;
+    if (there.isEnabled !== here.isEnabled || (there.revision !== 0 && there.revision !== here.revision)) {
+      throw new MigrationError(
+        "users or roles were changed meanwhile, or auth was enabled or disabled: begin anew on all hosts",
+      );
+    }
+  }
+
+  /** Until it is at the end: whether etcd still takes writes, and between that its users and the digest of what is here. */
   async #look(etcd: OldEtcd, signal: AbortSignal): Promise<void> {
     let hashAtMs = 0;
     while (!signal.aborted && !this.#isAtEnd) {
@@ -245,6 +263,7 @@ class Follower {
         this.#endedAtMs = performance.now();
       } else if (this.#last !== undefined) this.#checkHeld(isHeld, revision);
       if (this.#last === undefined && performance.now() >= hashAtMs) {
+        await this.#checkUsers(etcd);
         await this.#hash();
         hashAtMs = performance.now() + HASH_MS;
       }

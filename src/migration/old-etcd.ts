@@ -4,6 +4,8 @@ import { fromByteString } from "../base/bytes.ts";
 import { CallError, EtcdClient, type TlsMaterial } from "../client/etcd-client.ts";
 import { authRpcs } from "../gateway/messages/auth-api.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
+import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
+import { GrpcCode } from "../grpc/status.ts";
 import type { RestoredChange } from "../store/restored-state.ts";
 
 /**
@@ -22,6 +24,20 @@ export class MigrationError extends Error {
   override name = "MigrationError";
 }
 
+/** A master of KmMR answers where etcd was expected. */
+export class NotEtcdError extends MigrationError {
+  override name = "NotEtcdError";
+}
+
+/** The cluster that answered first, shared by all who must hear of the same one. */
+export interface ClusterPin {
+  id?: bigint;
+}
+
+interface Answer {
+  readonly header?: { readonly cluster_id?: bigint };
+}
+
 export interface EtcdState {
   readonly version: string;
   readonly revision: number;
@@ -33,9 +49,11 @@ export interface EtcdState {
 
 export class OldEtcd {
   readonly #client: EtcdClient;
+  readonly #pin: ClusterPin;
   readonly endpoint: string;
 
-  constructor(endpoint: string, tls: TlsMaterial, timeoutMs: number) {
+  constructor(endpoint: string, tls: TlsMaterial, timeoutMs: number, pin: ClusterPin = {}) {
+    this.#pin = pin;
     this.endpoint = endpoint;
     this.#client = new EtcdClient(endpoint, tls, timeoutMs);
   }
@@ -44,14 +62,40 @@ export class OldEtcd {
     this.#client.close();
   }
 
-  /** Throws CallError. */
+  /** A master answers all of etcd's calls, with etcd's certificate: only its own calls tell. Throws NotEtcdError, CallError. */
+  async refuseMaster(): Promise<void> {
+    try {
+      await this.#client.call(kmmrRpcs.software, {});
+    } catch (error) {
+      if (isUnknownCall(error)) return;
+      // Who refuses the call for want of rights knows it.
+      if (!(error instanceof CallError) || error.code === undefined || error.mayBeDone) throw error;
+    }
+    throw new NotEtcdError(`${this.endpoint} is a master of KmMR, not etcd`);
+  }
+
+  /** For each answer, since the client connects anew by itself. Throws MigrationError, CallError. */
+  async #checked<T extends Answer>(coming: T | Promise<T>): Promise<T> {
+    const answer = await coming;
+    const id = answer.header?.cluster_id ?? 0n;
+    if (id === 0n) return answer;
+    this.#pin.id ??= id;
+    if (id === this.#pin.id) return answer;
+    await this.refuseMaster();
+    throw new MigrationError(
+      `${this.endpoint} is of another cluster than the etcd that was followed: name members of one etcd with --from, and begin anew`,
+    );
+  }
+
+  /** Throws CallError, MigrationError. */
   async state(): Promise<EtcdState> {
-    const { version, revision, errors } = await this.#client.status();
+    const status = () => this.#checked(this.#client.call(rpcs.status, {}));
+    const { version = "", header, errors = [] } = await status();
     const alarms = errors.filter((text) => /alarm:\s*CORRUPT/.test(text));
     const isHeld = alarms.some((text) => /memberID:\s*(\d+)/.exec(text)?.[1] === String(HOLDER));
     // The revision may be from before the alarm.
-    const last = isHeld ? (await this.#client.status()).revision : revision;
-    return { version, revision: last, isHeld, isCorrupt: alarms.length > (isHeld ? 1 : 0) };
+    const revision = (isHeld ? (await status()).header : header)?.revision ?? 0;
+    return { version, revision, isHeld, isCorrupt: alarms.length > (isHeld ? 1 : 0) };
   }
 
   /** Has all of etcd refuse writes from now on, or take them again. Throws CallError. */
@@ -80,6 +124,7 @@ export class OldEtcd {
     let held: RestoredChange[] = [];
     let sub = 0;
     for await (const answer of this.#client.follow(rpcs.watch, { create_request: request }, signal)) {
+      await this.#checked(answer);
       const { compact_revision: compacted = 0, canceled = false, cancel_reason: why = "" } = answer;
       if (compacted > 0) {
         throw new MigrationError(
@@ -105,22 +150,37 @@ export class OldEtcd {
     }
   }
 
-  /** All leases with the time that they were granted for, in the order of their ids. Throws CallError. */
+  /** All leases with the time that they were granted for, in the order of their ids. Throws CallError, MigrationError. */
   async leases(): Promise<{ readonly id: bigint; readonly ttlSeconds: number }[]> {
-    const { leases = [] } = await this.#client.call(rpcs.leaseLeases, {});
+    const { leases = [] } = await this.#checked(this.#client.call(rpcs.leaseLeases, {}));
     const ids = leases.map(({ ID = 0n }) => ID).sort((a, b) => (a < b ? -1 : 1));
     const found: { id: bigint; ttlSeconds: number }[] = [];
     for (let at = 0; at < ids.length; at += LEASES_AT_ONCE) {
       const some = ids.slice(at, at + LEASES_AT_ONCE);
-      const times = await Promise.all(some.map((ID) => this.#client.call(rpcs.leaseTimeToLive, { ID })));
+      const times = await Promise.all(
+        some.map((ID) => this.#checked(this.#client.call(rpcs.leaseTimeToLive, { ID }))),
+      );
       for (const [i, { grantedTTL: ttlSeconds = 0 }] of times.entries())
         found.push({ id: some[i]!, ttlSeconds });
     }
     return found;
   }
 
-  /** Counts the changes of users and roles. Throws CallError. */
-  async authRevision(): Promise<number> {
-    return (await this.#client.call(authRpcs.authStatus, {})).authRevision ?? 0;
+  /**
+   * `revision` counts the changes of users and roles, but not `auth enable`. Undefined where etcd does not tell, as 3.4. Throws
+   * CallError, MigrationError.
+   */
+  async auth(): Promise<{ readonly isEnabled: boolean; readonly revision: number } | undefined> {
+    try {
+      const answer = await this.#checked(this.#client.call(authRpcs.authStatus, {}));
+      return { isEnabled: answer.enabled ?? false, revision: answer.authRevision ?? 0 };
+    } catch (error) {
+      if (isUnknownCall(error)) return undefined;
+      throw error;
+    }
   }
+}
+
+function isUnknownCall(error: unknown): boolean {
+  return error instanceof CallError && error.code === GrpcCode.unimplemented;
 }

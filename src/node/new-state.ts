@@ -47,12 +47,14 @@ export async function makeStates<T>(
   const locks = [];
   /** In folders that are locked: another process may make a state in the others. */
   const building: string[] = [];
-  let isPromised = false;
+  /** Those for which a master may have been enabled, also after a try before this one. */
+  const promised = new Set<string>();
   try {
     for (const { config } of configs) {
       makeDataDir(config);
       locks.push(await lockFolder(config.dataDir, `master ${config.name}`));
       building.push(join(config.dataDir, BUILDING_FOLDER));
+      if (existsSync(building.at(-1)!)) promised.add(building.at(-1)!);
       makeFolder(building.at(-1)!);
       // It may be started now, and wait (lockMaster).
       giveToMaster(config, [config.dataDir]);
@@ -60,7 +62,7 @@ export async function makeStates<T>(
     const [first, ...others] = building;
     rmSync(join(first!, DATA_FILE), { force: true });
     const made = await make(first!, quotaBytes, () => {
-      isPromised = true;
+      for (const path of building) promised.add(path);
     });
     for (const other of others) copyDurably(first!, other);
     for (const { config } of configs) giveToMaster(config, [config.dataDir]);
@@ -71,7 +73,7 @@ export async function makeStates<T>(
     return made;
   } finally {
     for (const path of building)
-      rmSync(isPromised ? join(path, DATA_FILE) : path, { recursive: true, force: true });
+      rmSync(promised.has(path) ? join(path, DATA_FILE) : path, { recursive: true, force: true });
     for (const lock of locks) lock.release();
   }
 }
