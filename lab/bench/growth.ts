@@ -21,14 +21,14 @@ export const GROWTH_TEXTS: Readonly<Record<GrowthName, { title: string; below: s
     title: `More watchers, ${WATCHED_PUTS_PER_SECOND} puts a second`,
     below: "watchers of all keys",
   },
-  "by-members": { title: "More members, 64 puts in flight", below: "members: KmMR/etcd" },
+  "by-members": { title: "More masters, 64 puts in flight", below: "processes: KmMR/etcd" },
 };
 
 const PANELS: Readonly<Record<string, (figures: Figures) => number>> = {
   "a put, mean, ms": ({ latency }) => latency.meanMs,
   "a put, p99, ms": ({ latency }) => latency.p99Ms,
-  "processor time of a put, all members, µs": (figures) => figures.cpuMicrosecondsPerOperation,
-  "memory of a member, MiB": (figures) => figures.rssBytesPerMember / 2 ** 20,
+  "processor time of a put, all processes, µs": (figures) => figures.cpuMicrosecondsPerOperation,
+  "memory of a process, MiB": (figures) => figures.rssBytesPerMember / 2 ** 20,
 };
 
 /** Of one round at each point, by the point's label. */

@@ -68,7 +68,8 @@ async function measureAll(options: BenchOptions): Promise<Report> {
   }
   const sizes = { kmmr: options.members, etcd: options.etcdMembers };
   const clusters = options.clusters.map(
-    (name) => `${run.descriptions[name] ?? name} with ${sizes[name]} members`,
+    (name) =>
+      `${run.descriptions[name] ?? name} with ${sizes[name]} ${name === "kmmr" ? "masters" : "members"}`,
   );
   const { clientTls, keys, valueBytes, rounds, durationMs } = options;
   return {

@@ -16,7 +16,7 @@ export interface Report {
   readonly durationS: number;
   readonly command: string;
   readonly machine: Machine;
-  /** Such as "KmMR with 4 members beside etcd 3.7.4 with 3 members". */
+  /** Such as "KmMR with 4 masters beside etcd 3.7.4 with 3 members". */
   readonly clusters: string;
   readonly load: Pick<BenchOptions, "clientTls" | "keys" | "valueBytes" | "rounds" | "durationMs">;
   readonly findings: readonly Finding[];
@@ -50,7 +50,7 @@ export function resultsOf(reports: readonly Report[]) {
 export function describeRun({ startedAt, clusters, machine, load, errors }: Report): string {
   return (
     `Measured on ${startedAt.slice(0, 10)}: ${clusters}, all on ${machine.processors} processors (${machine.processorModel}).\n` +
-    `TLS between members, ${load.clientTls ? "and" : "not"} to clients. ${formatRate(load.keys)} keys of ${load.valueBytes} bytes. ` +
+    `TLS between processes, ${load.clientTls ? "and" : "not"} to clients. ${formatRate(load.keys)} keys of ${load.valueBytes} bytes. ` +
     `Rounds: ${load.rounds} of ${load.durationMs / 1000} s.` +
     (machine.dataInMemory ? " The data lay in memory, where a sync costs nothing; set TMPDIR." : "") +
     (errors.length > 0 ? " A part of this run failed." : "")

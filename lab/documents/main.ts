@@ -26,6 +26,7 @@ const SKIPPED: readonly (readonly [RegExp, string])[] = [
   [/^helm |\bkubectl .*\bkmmr\b/, "is for a cluster of Kubernetes"],
   [/\.\.\.|\bFILE\b|^kmmr .* --[\w-]+$/, "names an option or leaves something out"],
   [/^kmmr \w+$/, "names a command"],
+  [/^kmmr member replace .*:3001 /, "needs a tunnel to a master, and has a test of its own"],
   [/^kmmr party (show|sign)/, "needs a change that others have signed, and has a test of its own"],
   [
     /^(kmmr operator (passphrase|token)|kmmr certificates replace --public-key|pkcs11-tool) /,

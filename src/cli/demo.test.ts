@@ -18,8 +18,10 @@ import { setTimeout as delay } from "node:timers/promises";
 import { EtcdClient } from "../client/etcd-client.ts";
 import { readToken } from "../console/token.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
+import { packageVersion } from "../gateway/package-version.ts";
 import { readRunning } from "./demo-state.ts";
-import { type DemoLine, ended, KMMR, kmmr, startDemo } from "./testing/demo.ts";
+import type { StatusRow } from "./status.ts";
+import { AT_A_TERMINAL, type DemoLine, ended, KMMR, kmmr, kmmrIn, startDemo } from "./testing/demo.ts";
 import { readTlsFiles } from "./tls-files.ts";
 
 function isAlive(pid: number): boolean {
@@ -58,11 +60,15 @@ test("an ephemeral demo with TLS: one line, reads and writes, kill and start, SI
   const put = await kmmr("put", "a", "1", ...flags(line));
   assert.equal(put.stdout, "OK (revision 2)\n", put.stderr);
 
-  const leader = (
-    JSON.parse((await kmmr("status", ...flags(line), "-o", "json")).stdout) as {
-      members: { name: string; leader: boolean }[];
-    }
-  ).members.find((member) => member.leader)!.name;
+  const watch = spawn(process.execPath, [KMMR, "status", "--watch", ...flags(line), "-o", "json"]);
+  const looks: StatusRow[][] = [];
+  for await (const look of createInterface({ input: watch.stdout })) {
+    if (looks.push((JSON.parse(look) as { members: StatusRow[] }).members) === 2) break;
+  }
+  watch.kill();
+  const versions = looks.map((rows) => rows.map(({ version }) => version));
+  assert.deepEqual(versions, Array(2).fill(Array(4).fill(packageVersion())), "two looks at four masters");
+  const leader = looks[1]!.find((row) => row.leader)!.name;
   const killed = await kmmr("demo", "kill", leader, "--data-dir", folder);
   assert.equal(killed.code, 0, killed.stderr);
   const again = await kmmr("demo", "kill", leader, "--data-dir", folder);
@@ -70,7 +76,12 @@ test("an ephemeral demo with TLS: one line, reads and writes, kill and start, SI
   assert.equal(again.code, 1);
   const second = await kmmr("put", "a", "2", ...flags(line));
   assert.equal(second.stdout, "OK (revision 3)\n", second.stderr);
-  assert.equal((await kmmr("status", ...flags(line))).code, 1);
+  // The row of an endpoint without a name is wider than a terminal.
+  const endpoints = [...line.endpoints, "https://127.0.0.1:9"];
+  const status = await kmmrIn(folder, ["status", ...flags({ ...line, endpoints })], AT_A_TERMINAL);
+  assert.equal(status.code, 1, status.stderr);
+  assert.doesNotMatch(status.stdout, /.{81}/);
+  assert.match(status.stdout, /^https:\S+:9 .*\n {2}\S/m);
   const other = line.endpoints[line.masters.findIndex(({ name }) => name !== leader)]!;
   const client = new EtcdClient(
     other,

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { LOST_DATA } from "../node/state-findings.ts";
 import { diagnose, troublesAhead } from "./doctor.ts";
 import { wrapped } from "./screen.ts";
-import { summarize } from "./status.ts";
+import { statusText, summarize } from "./status.ts";
 
 const members = [1, 2, 3, 4].map((i) => ({
   ...{ id: BigInt(i), name: `m${i}`, clientUrls: [`http://10.0.0.${i}:2379`], isLearner: false },
@@ -71,6 +71,31 @@ test("on one host alone nothing is promised of the others, and one of them that 
   const status = summarize([{ ...own, caught }]);
   assert.deepEqual([status.exitCode, status.localOnly], [1, 2]);
   assert.equal(diagnose(status).complaints[0]?.master, "m3");
+});
+
+test("a master that does not serve says nothing of a quorum of those that were not asked", () => {
+  const local = members.map((member) => ({ ...member, clientUrls: ["https://127.0.0.1:2379"] }));
+  const idle = (i: number, error: string) => ({ ...answerOf(i, [error], false), members: local });
+  const corrupt = idle(1, "memberID:1 alarm:CORRUPT ");
+  const unlinked = new Map(["m2", "m3", "m4"].map((name) => [name, "no answer"]));
+  const { members: _, ...withoutList } = idle(1, LOST_DATA);
+  for (const answers of [
+    [corrupt],
+    [{ ...idle(1, "etcdserver: no leader"), unlinked }],
+    [withoutList],
+    [corrupt, { ...answerOf(2), members: local }],
+  ]) {
+    const status = summarize(answers);
+    assert.equal(status.exitCode, 4);
+    for (const text of [statusText(status), diagnose(status).verdict]) {
+      assert.match(text, /^\S+ does not serve; .* cannot be seen from here: ask on another host/m);
+      assert.doesNotMatch(text, /no quorum/i);
+    }
+  }
+  // The two that are left are too few, whatever they do.
+  assert.equal(summarize([corrupt, idle(2, "etcdserver: no leader")]).exitCode, 3);
+  const allNamed = [withoutList, down(2), down(3), down(4)];
+  assert.match(diagnose(summarize(allNamed)).verdict, /^NO QUORUM: 3 of 4/);
 });
 
 test("a master that was caught hides neither behind another's id, nor behind its own list of members", () => {

@@ -6,7 +6,7 @@ import { CommandError, ExitCode } from "./exit-code.ts";
 import { explain } from "./explanations.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { type ScreenOptions, show, watchOption, wrapped } from "./screen.ts";
-import { askStatus, type ClusterStatus, DISSENTED, type StatusRow } from "./status.ts";
+import { askStatus, type ClusterStatus, DISSENTED, nameOf, type StatusRow } from "./status.ts";
 import { type Target, type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
 /** What is wrong with one master, and what to do. */
@@ -59,8 +59,6 @@ const ADVICE: readonly (readonly [says: RegExp, what: string | undefined, action
     "Start it, or its host. It catches up by itself.",
   ],
 ];
-
-const nameOf = ({ name, endpoint }: StatusRow): string => (name === "?" ? endpoint : name);
 
 function complaintOf(row: StatusRow): Complaint {
   const { problem } = row;
@@ -196,7 +194,7 @@ export function doctorCommand(): Command {
       "1  the cluster works, and needs somebody; or nothing is known of that text",
       "2  wrong use",
       "3  no quorum",
-      "4  no endpoint answered",
+      "4  unknown: no endpoint answered, or too few masters could be asked",
     ],
   );
 }

@@ -10,7 +10,7 @@ export const ExitCode = {
   /** `kmmr status`: no quorum. `kmmr node`: the log is damaged where it must not be. */
   severe: 3,
   /**
-   * `kmmr status`: none of the given endpoints answered, so that nothing is known of the cluster. `kmmr put`: no answer,
+   * `kmmr status`: no endpoint answered, or too few masters could be asked to know of a quorum. `kmmr put`: no answer,
    * so that nobody here knows whether it was done.
    */
   unknown: 4,

@@ -2,18 +2,21 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
+import { gunzipSync } from "node:zlib";
 import { parseEndpoint } from "../node/address.ts";
 import { loadConfig } from "../node/config.ts";
 import { writeDeployment } from "../node/deployment.ts";
 import { writeFirstStartMark } from "../node/first-start.ts";
+import { openLog } from "../storage/log.ts";
+import { segmentPath } from "../storage/log-segment.ts";
 import { freePorts } from "./free-ports.ts";
-import { KMMR } from "./testing/demo.ts";
+import { AT_A_TERMINAL, KMMR, kmmr, kmmrIn } from "./testing/demo.ts";
 import { fourMasters } from "./testing/masters.ts";
 
 const SMALL_HEAP = "--max-old-space-size=600";
@@ -122,4 +125,26 @@ test("a master that stops keeps its client port to its end: gRPC would wait long
   // One may come just as the port changes hands.
   assert.ok((await refusals!) <= 1, `${await refusals} were refused`);
   assert.equal(end, 0, log);
+});
+
+test("kmmr convert makes an earlier log one that opens, with a bar at a terminal", async (context) => {
+  const config = await newMaster(context);
+  const folder = join(dirname(config), "data", "log");
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  // As storage/log-conversion.test.ts describes it.
+  const written = gunzipSync(readFileSync(join(import.meta.dirname, "../storage/testdata/log-format-1.gz")));
+  const size = 4096;
+  for (let at = 0; at < written.length; at += size)
+    writeFileSync(segmentPath(folder, 2 + at / size), written.subarray(at, at + size));
+  const { code, stdout, stderr } = await kmmrIn(folder, ["convert", "--config", config], AT_A_TERMINAL);
+  assert.deepEqual([code, stdout], [0, "The log is converted: start this master.\n"], stderr);
+  const [, first, ...later] = stderr.split("\r");
+  assert.match(first!, /^\[#+\.+\] \d\d %$/);
+  assert.deepEqual(later.slice(-2), [`[${"#".repeat(20)}] 100 %`, "\x1b[K"], "it fills, and is wiped");
+  const options = { owner: Uint8Array.of(7), segmentSizeBytes: size, onFailure: assert.ifError };
+  const { log, recovery } = openLog(folder, options);
+  assert.equal([...recovery.records].at(-1)?.sequence, 20);
+  await log.close();
+  const again = await kmmr("convert", "--config", config, "--output", "json");
+  assert.deepEqual(again, { code: 0, stdout: '{"converted":0}\n', stderr: "" });
 });

@@ -77,7 +77,7 @@ async function ask(endpoint: string, tls: TlsMaterial, timeoutMs: number): Promi
       freshDissents: byName(dissents.filter(({ atMs = 0 }) => Date.now() - atMs < DISSENT_FRESH_MS)),
       barred: keptFrom("leading"),
       slow: keptFrom("fast_path"),
-      unlinked: new Map(unlinked.map((name) => [name, "no answer to its peers"])),
+      unlinked: new Map(unlinked.map((name) => [name, "no answer to other masters"])),
     };
     const known = { ...(version && { version }), ...(members && { members }) };
     return { endpoint, status, healthy, serves, caught, complaints, ...lesser, ...known };

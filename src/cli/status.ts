@@ -66,6 +66,12 @@ export interface ClusterStatus {
 /** The problem of a master that has no other, for a day after it signed a result against that of a quorum. */
 export const DISSENTED = "dissented in the last day";
 
+/** No cluster has fewer. */
+const FEWEST_MASTERS = 4;
+
+/** Its endpoint, where nobody has said who the members are. */
+export const nameOf = ({ name, endpoint }: StatusRow): string => (name === "?" ? endpoint : name);
+
 function problemOf(answer: Answer, lag: number | null): string | null {
   if (answer.problem !== undefined) return answer.problem;
   const { errors = [], isLearner = false } = answer.status ?? {};
@@ -168,7 +174,7 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
     };
   }
   const voting = heard.filter(({ learner }) => !learner);
-  const n = Math.max(voters.length, voting.length);
+  const n = Math.max(voters.length || FEWEST_MASTERS, voting.length);
   const quorum = quorumSize(n);
   const tolerated = faultsTolerated(n) - caught.size;
   const healthyCount = voting.filter((row) => row.healthy).length;
@@ -179,16 +185,21 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
   const hasQuorum = healthyCount >= quorum || serving >= Math.min(counted.length, faultsTolerated(n) + 1);
   const lostCount = answers.filter(({ status }) => status?.errors.includes(LOST_DATA)).length;
   const isLost = isQuorumLost(lostCount, n, hasQuorum);
+  const known = { rows, healthyCount, localOnly, quorum, tolerated };
+  const idle = heard.filter(({ healthy }, i) => !healthy && answers[i]!.serves !== true);
+  // Those that were not asked may be writing, also where this one has no link to them: it may be the one that is cut off.
+  const unasked = voters.filter((member) => !asked.includes(member) && !caught.has(member.name)).length;
+  const mayServe = unasked + voting.filter((row) => !idle.includes(row)).length;
+  const isOpen = voters.length === 0 ? voting.length < FEWEST_MASTERS : unasked > 0 && mayServe >= quorum;
+  if (isOpen && idle.length > 0 && !hasQuorum && !isLost && tolerated >= 0)
+    return { ...known, exitCode: ExitCode.unknown, advice: askElsewhere(idle) };
   const exitCode = allHealthy ? ExitCode.ok : hasQuorum && !isLost ? ExitCode.failure : ExitCode.severe;
-  return {
-    rows,
-    healthyCount,
-    localOnly,
-    quorum,
-    tolerated,
-    exitCode,
-    advice: isLost ? lossOf(lostCount, n) : null,
-  };
+  return { ...known, exitCode, advice: isLost ? lossOf(lostCount, n) : null };
+}
+
+function askElsewhere(idle: readonly StatusRow[]): string {
+  const who = idle.length === 1 ? `${nameOf(idle[0]!)} does` : `${idle.map(nameOf).join(", ")} do`;
+  return `${who} not serve; whether the other masters do cannot be seen from here: ask on another host`;
 }
 
 /**
@@ -211,7 +222,7 @@ function lossOf(count: number, n: number): string {
 const DETAILS: readonly string[] = ["ENDPOINT", "VIEW", "REGENCY", "INSTANCE"];
 const NUMBERS: readonly string[] = ["VIEW", "REGENCY", "INSTANCE", "REVISION", "LAG", "DB SIZE"];
 const COLUMNS: Readonly<Record<string, (row: StatusRow) => string | number | null>> = {
-  NAME: (row) => (row.name === "?" ? row.endpoint : row.name),
+  NAME: nameOf,
   ENDPOINT: (row) => row.endpoint,
   VERSION: (row) => row.version,
   LEADER: (row) => (row.leader ? "yes" : ""),
@@ -323,7 +334,7 @@ export function statusCommand(): Command {
       "1  some are not, a quorum is",
       "2  wrong use",
       "3  no quorum",
-      "4  no endpoint answered",
+      "4  unknown: no endpoint answered, or too few masters could be asked",
     ],
   );
 }

@@ -1,20 +1,32 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
-import { startDemo, tlsOf } from "./testing/demo.ts";
+import { type DemoLine, startDemo, tlsOf } from "./testing/demo.ts";
 
 const WRITERS = 24;
 const HELD_MS = 1_100;
 
-test("a master that is told to end refuses no write that is done, also where agreement takes over a second", async () => {
+/** Waits until the master has logged that. */
+async function logs({ dataDir }: DemoLine["masters"][number], what: RegExp): Promise<void> {
+  const read = () => readFileSync(join(dataDir, "..", "kmmr.log"), "utf8");
+  const deadlineMs = performance.now() + 10_000;
+  while (!what.test(read()) && performance.now() < deadlineMs) await delay(20);
+  assert.match(read(), what);
+}
+
+test("a master that is told to end refuses no write that is done, also if that takes over a second, and one that leads hands over first", async () => {
   const { child, line } = await startDemo("--ephemeral");
   try {
     const { masters, endpoints } = line;
     const tls = tlsOf(line);
-    const client = new EtcdClient(endpoints[1]!, tls, 8_000);
+    for (const master of masters) await logs(master, /ready to serve/);
+    // The last in the turn to lead: it is not missed below.
+    const client = new EtcdClient(endpoints[3]!, tls, 8_000);
     let done = 0;
     const refused: string[] = [];
     const write = async (writer: number): Promise<void> => {
@@ -31,9 +43,9 @@ test("a master that is told to end refuses no write that is done, also where agr
     };
     const writers = Promise.all(Array.from({ length: WRITERS }, (_, writer) => write(writer)));
     while (done < 10 * WRITERS) await delay(5);
-    const held = masters.slice(2);
+    const held = masters.slice(1, 3);
     for (const { pid } of held) process.kill(pid, "SIGSTOP");
-    process.kill(masters[1]!.pid, "SIGTERM");
+    process.kill(masters[3]!.pid, "SIGTERM");
     await delay(HELD_MS);
     for (const { pid } of held) process.kill(pid, "SIGCONT");
     await writers;
@@ -44,6 +56,16 @@ test("a master that is told to end refuses no write that is done, also where agr
       assert.deepEqual(kvs, [], `${key} was refused, and is there`);
     }
     other.close();
+    const leads = await Promise.all(
+      endpoints.slice(0, 3).map(async (endpoint) => {
+        const asked = new EtcdClient(endpoint, tls, 8_000);
+        const { leaderId, memberId } = await asked.status().finally(() => asked.close());
+        return leaderId === memberId;
+      }),
+    );
+    const leader = masters[leads.indexOf(true)]!;
+    process.kill(leader.pid, "SIGTERM");
+    await logs(leader, /stopping.*hands over","msg":"wants another leader"/s);
   } finally {
     child.kill("SIGTERM");
     if (child.exitCode === null) await once(child, "exit");

@@ -32,6 +32,11 @@ export function kmmrIn(
   });
 }
 
+/** An environment in which a command takes its outputs for a terminal. */
+export const AT_A_TERMINAL: Readonly<Record<string, string>> = {
+  NODE_OPTIONS: "--import=data:text/javascript,process.stdout.isTTY=process.stderr.isTTY=true",
+};
+
 /** What `kmmr demo --output json` says first. */
 export interface DemoLine {
   readonly endpoints: readonly string[];
