@@ -172,6 +172,20 @@ test("a master that begins anew with each signed state does not fill the disk", 
   assert.ok(statSync(file).size < 41 * 2 ** 20, `${statSync(file).size} bytes`);
 });
 
+test("a backup goes on where the state shrinks while it is read", async (context) => {
+  const chunks = Array.from({ length: 40 }, (_, i) => new Uint8Array(2 ** 20).fill(i));
+  const large = withState({ cid: 8, chunks: chunks.slice(1) });
+  const small = withState({ cid: 16, chunks: [new Uint8Array(100)] });
+  let sentBytes = 0;
+  const signedState: Answers["signedState"] = (request) => {
+    if (sentBytes > 37 * 2 ** 20) return request.instance === 8 ? { instance: 16 } : small.signedState!(request);
+    const answer = large.signedState!(request);
+    sentBytes += (answer.contents ?? []).join("").length;
+    return answer;
+  };
+  await backup(context, [newPath()], { ...large, signedState });
+});
+
 test("a recovery leaves out and names a host that has another cluster", async (context) => {
   const old = { status: () => ({ header: { cluster_id: 5n, revision: 9 }, raftAppliedIndex: 9 }) };
   const recover = (...all: Answers[]) => run(context, recoverCommand(), [newPath()], ...all);

@@ -123,6 +123,8 @@ class Fetch {
   #nodes = new Map<string, Uint8Array>();
   #leftBytes = Number.POSITIVE_INFINITY;
   #appendedBytes = 0;
+  /** Of all signed states so far: a compaction may leave a small one. */
+  #largestBytes = 0;
   /** Of the last round, as it was signed. */
   #cid = -1;
   readonly #startedAtMs = performance.now();
@@ -226,6 +228,7 @@ class Fetch {
       return before === undefined || !equalBytes(before.hash, hash);
     });
     const totalBytes = sizeOf(leaves);
+    this.#largestBytes = Math.max(this.#largestBytes, totalBytes);
     this.#leftBytes = sizeOf(wanted);
     await inOrder(
       together(wanted),
@@ -237,7 +240,7 @@ class Fetch {
             throw new BackupFileError(`hands out a wrong part (${toHex(leaf.hash).slice(0, 8)})`);
           }
           this.#appendedBytes += bytes.length;
-          if (this.#appendedBytes > APPENDED_STATES_MAX * totalBytes + APPENDED_SPARE_BYTES)
+          if (this.#appendedBytes > APPENDED_STATES_MAX * this.#largestBytes + APPENDED_SPARE_BYTES)
             throw new CallError(TOO_FAST);
           this.#written.set(leaf.number, { ...leaf, offsetBytes: this.#options.write(bytes) });
           this.#leftBytes -= leaf.sizeBytes;
