@@ -16,7 +16,7 @@ import { ExecutionChecker } from "./checkers/execution.ts";
 import { LeaseNotes } from "./checkers/lease-notes.ts";
 import { checkLeases } from "./checkers/leases.ts";
 import { checkLinearizability } from "./checkers/linearizability.ts";
-import { awaitExpiry, checkCalm, checkLiveness, keepsLeaders, Leaders } from "./checkers/liveness.ts";
+import { awaitExpiry, checkLiveness, keepsLeaders, Leaders } from "./checkers/liveness.ts";
 import { StoreModel } from "./checkers/model.ts";
 import { checkActed, checkPace, measurePace, type Pace } from "./checkers/pace.ts";
 import { checkRefusals } from "./checkers/refusals.ts";
@@ -158,8 +158,7 @@ export class Simulation implements HostObserver {
     const { delayTailChance, delayTailMs } = this.#options.network;
     if (delayTailChance > 0) scheduler.run(startMs + delayTailMs, this.#stop);
     if (keepsLeaders(this.#options)) scheduler.run(stopsHeardMs, this.#stop);
-    const healedRegency = this.#regency;
-    this.#leaders.healed(healedRegency);
+    this.#leaders.healed(this.#regency);
     const waiting = waits();
     const core = [...this.#core(), ...this.#cluster.learners];
     for (const client of [...clients, ...this.#cluster.broadcasters]) client.stop();
@@ -188,7 +187,7 @@ export class Simulation implements HostObserver {
       this.#report,
     );
     if (!this.#stop()) awaitExpiry(core, scheduler, this.#options, this.#report);
-    if (keepsLeaders(this.#options)) checkCalm(healedRegency, this.#regency, this.#report);
+    if (keepsLeaders(this.#options)) this.#leaders.checkCalm(this.#regency, this.#report);
     else this.#leaders.check(this.#regency, this.#report);
   }
 

@@ -2,12 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DecodeError } from "../base/codec.ts";
-import { TestCluster, testSigner, testVerifier } from "../replica/testing/cluster.ts";
+import { TestCluster, testVerifier } from "../replica/testing/cluster.ts";
 import { Solo } from "../replica/testing/solo.ts";
 import { readEvidence } from "./evidence.ts";
 import type { Fault, SignedStatement } from "./fault.ts";
-import { decodeMessage, encodeMessage, encodeStopDataBody, type Message } from "./messages.ts";
-import { stopDataStatement } from "./statements.ts";
+import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
 
 /** The faults that are noticed from here on. */
 function faultsOf(solo: Solo, act: () => void): Fault[] {
@@ -244,11 +243,12 @@ test("a SYNC again, and one that its leader did not sign, are nothing against th
   assert.equal(solo.replica.leader, 1);
 });
 
-test("a member that repeats a late report pays for the search among its votes", () => {
-  const cluster = new TestCluster();
-  const body = encodeStopDataBody({ regency: 0, decided: undefined, claims: [], logged: [] });
-  const signature = testSigner(3).sign(stopDataStatement(cluster.membership.digest, body));
-  for (let i = 0; i < 200; i++) cluster.send(3, 0, { type: "stopData", body, signature });
-  cluster.run(1);
-  assert.ok(cluster.nodes[0]!.replica.overview().members[3]!.refusedWork > 0);
+test("copies of a late report cost nothing; who sends two in turn pays for the search among its votes", () => {
+  const solo = new Solo({ self: 3 });
+  solo.receive(2, syncOf(solo, 3, [0, 1, 2]));
+  const [older, newer] = [solo.forge.stopData(0, 1), solo.forge.stopData(0, 2)];
+  for (let i = 0; i < 200; i++) solo.receive(0, newer);
+  assert.equal(solo.complaints.join(), "");
+  for (let i = 0; i < 100; i++) solo.receive(0, older, newer);
+  assert.deepEqual(solo.complaints, ["0: causes too much work"]);
 });

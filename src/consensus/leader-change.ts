@@ -2,7 +2,7 @@
  * The synchronisation phase of Mod-SMaRt: STOPDATA and SYNC (docs/protocol.md, "Leader change"). How it comes to one is in
  * stops.ts.
  */
-import { toByteString } from "../base/bytes.ts";
+import { equalBytes, toByteString } from "../base/bytes.ts";
 import { DecodeError, readIf } from "../base/codec.ts";
 import { STOP_DATA_SIZE_BYTES, SYNC_AMONG_VOTES_SIZE_BYTES } from "../base/limits.ts";
 import type { CheckedCollect } from "./change.ts";
@@ -174,6 +174,9 @@ export function onStopData(core: Core, from: number, message: Extract<Message, {
   // One that comes when the regency is over is of no use, and may be a lie all the same.
   const isLate = regency < core.regency;
   if (!isLate && !core.isLeader) return;
+  const peer = core.peers[from]!;
+  // A correct member repeats its report until it has a SYNC, and a link that was stalled brings all those copies at once.
+  if (isLate && peer.lateReport !== undefined && equalBytes(peer.lateReport, message.body)) return;
   const before = isLate ? undefined : core.change.collects.get(from);
   if (before !== undefined) {
     compareReports(core, regency, before.collect, collect);
@@ -187,7 +190,8 @@ export function onStopData(core: Core, from: number, message: Extract<Message, {
   if (report === undefined) return;
   compareWithVotes(core, collect, report);
   if (isLate) {
-    // It is not kept, so that it may come again and again.
+    // Only the last one is kept, so that two may come in turn again and again.
+    peer.lateReport = message.body;
     core.budget.charge(from, LATE_REPORT_UNITS);
     return;
   }

@@ -36,6 +36,18 @@ test("a leader that hands over as an operator has asked is no fall; one that is 
   assert.match(judge(4, 7, [4, 6, 7], 0, [6], "the leader is slow"), /2 correct leaders fall/);
 });
 
+test("where nobody lies a healed cluster changes its leader only in the steps of an operator's move", () => {
+  const leaders = new Leaders(siegeOptions("censor", 4, 1));
+  const found: string[] = [];
+  leaders.stopped(3, 9, HANDING_OVER.asked);
+  leaders.healed(8);
+  leaders.stopped(0, 10, HANDING_OVER.passedOver);
+  leaders.stopped(2, 11, "the leader is slow");
+  leaders.stopped(2, 12, HANDING_OVER.asked);
+  for (const last of [8, 9, 10, 12]) leaders.checkCalm(last, ({ message }) => found.push(message));
+  assert.deepEqual(found, ["the healed cluster goes on from regency 10 to 12, though nobody lies"]);
+});
+
 test("a turn that is passed over is no fall, though a value slipped through; it still counts as a change", () => {
   assert.equal(judge(4, 7, [4, 6, 7], 0, [6]), "");
   assert.match(judge(4, 9, [4, 6, 7, 8], 0, [6, 7, 8]), /at most 4 changes/);

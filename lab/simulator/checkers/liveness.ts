@@ -59,7 +59,7 @@ function clocksAgree({ clock, consensus }: SimulationOptions): boolean {
   return 4 * clock.skewMaxMs < consensus.requestTimeoutMs;
 }
 
-/** Who led a healed cluster in which some lie, from when everybody was served. */
+/** Who led a healed cluster, from when everybody was served. */
 export class Leaders {
   readonly #options: SimulationOptions;
   /** By regency. */
@@ -68,6 +68,8 @@ export class Leaders {
   readonly #worked = new Set<number>();
   /** Turns that a correct member wanted passed over from their beginning: a value may be decided before the others join it. */
   readonly #passedOver = new Set<number>();
+  /** Regencies that the leader before has asked for because an operator moved the lead. */
+  readonly #moved = new Set<number>();
   #healed = Number.POSITIVE_INFINITY;
   #mishaps = 0;
   /** Leaders that have handed over since, for a bundle that a liar did not sign: each falls for that once. */
@@ -96,7 +98,10 @@ export class Leaders {
   stopped(member: MemberIndex, regency: number, reason: string): void {
     if (reason === BARRED) this.#passedOver.add(regency - 1);
     // A move that an operator asked for in the time of faults may be ordered after it, and ends each turn up to the one named.
-    if (reason === HANDING_OVER.asked || reason === HANDING_OVER.passedOver) this.#mishaps++;
+    if (reason === HANDING_OVER.asked || reason === HANDING_OVER.passedOver) {
+      this.#mishaps++;
+      this.#moved.add(regency);
+    }
     if (reason === HANDING_OVER.deceived) this.#deceived.add(member);
   }
 
@@ -131,15 +136,20 @@ export class Leaders {
         `and ${fallen.length} correct leaders fall at work (at most ${fallenMax})`,
     });
   }
-}
 
-/** A cluster in which everybody was served, and to which nothing happens any more, keeps its leader. */
-export function checkCalm(healedRegency: number, lastRegency: number, report: Report): void {
-  if (lastRegency === healedRegency) return;
-  report({
-    checker: "liveness",
-    message: `the healed cluster goes on from regency ${healedRegency} to ${lastRegency}, though nobody lies`,
-  });
+  /**
+   * A cluster in which everybody was served, and to which nothing happens any more, keeps its leader. Only a move that an operator
+   * asked for before may still be carried out: clients are served while it waits, and between its steps.
+   */
+  checkCalm(lastRegency: number, report: Report): void {
+    let regency = this.#healed;
+    while (regency < lastRegency && this.#moved.has(regency + 1)) regency++;
+    if (regency === lastRegency) return;
+    report({
+      checker: "liveness",
+      message: `the healed cluster goes on from regency ${regency} to ${lastRegency}, though nobody lies`,
+    });
+  }
 }
 
 /** Leases that nobody keeps alive any more have to go, though nobody asks for anything. */
