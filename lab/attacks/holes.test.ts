@@ -31,7 +31,10 @@ test("each guard that docs/holes.md names exists", () => {
   for (const [hole, , guards] of rows) {
     for (const guard of guards!.split("; ").filter((each) => !runs.has(each))) {
       const [, file, title] = /^`(.+)`: "(.+)"$/.exec(guard) ?? [];
-      const titles = file === undefined ? [] : read(file.startsWith("lab/") ? file : `src/${file}`).match(/^ *(test|it)\(.*/gm);
+      const titles =
+        file === undefined
+          ? []
+          : read(file.startsWith("lab/") ? file : `src/${file}`).match(/^ *(test|it)\(.*/gm);
       assert.ok(
         titles?.some((line) => line.includes(title!)),
         `${hole}: ${guard} is gone; name what guards it now in docs/holes.md`,

@@ -108,6 +108,8 @@ function readArguments(argv: readonly string[]): Arguments {
   }
   const members = wholeNumber(values.members, "members");
   if (members !== undefined && members < 4) throw new UsageError("--members is 4 or more");
+  if (members !== undefined && values.siege === undefined && values.twins !== true)
+    throw new UsageError("--members goes with --siege or --twins: other seeds draw their size");
   const seconds = wholeNumber(values.seconds, "seconds");
   // The rate is measured after the first three.
   if (seconds !== undefined && seconds < 5) throw new UsageError("--seconds is 5 or more");

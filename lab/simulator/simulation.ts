@@ -96,7 +96,8 @@ export class Simulation implements HostObserver {
     const { scheduler, clocks, network, doubts } = this.#cluster;
     const hosts = this.#cluster.hosts.slice(0, options.n);
     doubts.report = this.#report;
-    if (this.#cluster.ring !== undefined) this.#cluster.ring.onCut = () => this.#leaders.mishap();
+    const { ring } = this.#cluster;
+    if (ring !== undefined) ring.onCut = () => this.#leaders.cut(scheduler.nowMs);
     this.#bounds = new BoundsChecker(this.#cluster, options.consensus, this.#report);
     this.#faults = new Faults({
       scheduler,
@@ -186,7 +187,7 @@ export class Simulation implements HostObserver {
       },
       this.#report,
     );
-    if (!this.#stop()) awaitExpiry(core, scheduler, this.#options, this.#report);
+    if (!this.#stop()) awaitExpiry(core, scheduler, this.#options, () => this.#leaders.cutAtMs, this.#report);
     if (keepsLeaders(this.#options)) this.#leaders.checkCalm(this.#regency, this.#report);
     else this.#leaders.check(this.#regency, this.#report);
   }

@@ -34,6 +34,12 @@ test("a member that hears one other has checkpoints become stable, though a newe
   assert.deepEqual(new Simulation(options).run().violations, []);
 });
 
+test("leases that were due while a scheme left no quorum have their whole time again, and then end", () => {
+  const options = optionsOf({ seed: 12_214_479, limits: { ...ORDINARY, rules: true } });
+  assert.equal(options.scheme?.name, "oldStops");
+  assert.deepEqual(new Simulation(options).run().violations, []);
+});
+
 test("one seed is always the same run, and another seed another one", () => {
   const fingerprints = [41, 42].map((seed) => {
     const options = optionsOfSeed(seed, ORDINARY);

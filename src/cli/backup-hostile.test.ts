@@ -178,7 +178,8 @@ test("a backup goes on where the state shrinks while it is read", async (context
   const small = withState({ cid: 16, chunks: [new Uint8Array(100)] });
   let sentBytes = 0;
   const signedState: Answers["signedState"] = (request) => {
-    if (sentBytes > 37 * 2 ** 20) return request.instance === 8 ? { instance: 16 } : small.signedState!(request);
+    if (sentBytes > 37 * 2 ** 20)
+      return request.instance === 8 ? { instance: 16 } : small.signedState!(request);
     const answer = large.signedState!(request);
     sentBytes += (answer.contents ?? []).join("").length;
     return answer;

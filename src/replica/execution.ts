@@ -52,6 +52,8 @@ export interface ExecutionHost {
   readonly trail: WriteTrail;
   /** Who waits for the operations of this own bundle; undefined where nobody does. */
   arrived(seq: number): Awaited | undefined;
+  /** Nobody will know here what comes of the operation with this id. */
+  giveUp(id: number): void;
   answer(id: number, result: OperationResult, cid: number): void;
   answerCluster(id: number, result: ClusterResult): void;
   /** The operators say whose execution is right. */
@@ -211,26 +213,33 @@ export class Execution {
     const awaited = own ? this.#host.arrived(seq) : undefined;
     store.setAuthor(core.membership.members[origin]!.id);
     let changes = 0;
-    for (let i = 0; i < operations.length; i++) {
-      const bytes = operations[i]!;
-      const id = awaited?.ids[i];
-      const { revision } = store;
-      if (isClusterOperation(bytes)) {
-        changes += 1;
-        const refusal = changes > 1 ? "tooMany" : this.#executeCluster(bytes, origin, cid);
-        if (id !== undefined) this.#host.answerCluster(id, { refusal });
-      } else if (isBroadcast(bytes)) {
-        this.#host.broadcasts.execute(bytes, origin, id);
-      } else {
-        const result = store.executeBytes(bytes, awaited !== undefined);
-        if (awaited !== undefined && id !== undefined) {
-          if (result.type === "leaseKeepAlive" || result.type === "leaseGrant") {
-            store.noteRenewal(result.id, awaited.sentAtMs);
+    let i = 0;
+    try {
+      for (; i < operations.length; i++) {
+        const bytes = operations[i]!;
+        const id = awaited?.ids[i];
+        const { revision } = store;
+        if (isClusterOperation(bytes)) {
+          changes += 1;
+          const refusal = changes > 1 ? "tooMany" : this.#executeCluster(bytes, origin, cid);
+          if (id !== undefined) this.#host.answerCluster(id, { refusal });
+        } else if (isBroadcast(bytes)) {
+          this.#host.broadcasts.execute(bytes, origin, id);
+        } else {
+          const result = store.executeBytes(bytes, awaited !== undefined);
+          if (awaited !== undefined && id !== undefined) {
+            if (result.type === "leaseKeepAlive" || result.type === "leaseGrant") {
+              store.noteRenewal(result.id, awaited.sentAtMs);
+            }
+            this.#host.answer(id, result, cid);
           }
-          this.#host.answer(id, result, cid);
         }
+        trail.note(cid, first + i, revision);
       }
-      trail.note(cid, first + i, revision);
+    } catch (error) {
+      // It has met a damaged record. This bundle is on its way no more, so it is not given up with those that are.
+      for (const id of awaited?.ids.slice(i) ?? []) this.#host.giveUp(id);
+      throw error;
     }
   }
 

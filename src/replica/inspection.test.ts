@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { fromByteString, toByteString } from "../base/bytes.ts";
 import type { Difference } from "../store/differences.ts";
-import { type EngineEntry, Table } from "../store/engine.ts";
+import { EngineCorruptError, type EngineEntry, Table } from "../store/engine.ts";
 import { op, rangeOf } from "../store/test-kit.ts";
 import type { TraceEvent } from "./contract.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
@@ -231,4 +231,23 @@ test("a pass that begins while a snapshot keeps garbage on the disk waits, and d
   assert.equal(inspection.report.passes, passes);
   snapshot.release();
   untilMended(cluster, "k3");
+});
+
+test("a write whose own execution meets the damage is given up, like all that are on their way", () => {
+  const cluster = new TestCluster();
+  write(cluster, "key");
+  cluster.run(200);
+  const { store } = cluster.nodes[VICTIM]!.replica;
+  const { executeBytes } = store;
+  let count = 0;
+  store.executeBytes = (...args) => {
+    if (++count === 2) throw new EngineCorruptError("a record is missing");
+    return executeBytes.apply(store, args);
+  };
+  const ids = ["a", "b", "c"].map((key) => cluster.submit(VICTIM, put(key, "right")));
+  cluster.run(200);
+  assert.equal(events(cluster, "damaged").length, 1);
+  const [first, ...rest] = ids.map((id) => cluster.results.get(id));
+  assert.equal(typeof first, "object");
+  assert.deepEqual(rest, ["timeout", "timeout"]);
 });

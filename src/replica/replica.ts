@@ -196,6 +196,7 @@ export class Replica {
       cluster: this.cluster,
       broadcasts: this.#broadcasts,
       arrived: (seq) => this.#bundling.arrived(seq),
+      giveUp: (id) => this.#reads.failed(id, "timeout"),
       answer: (id, result, cid) => {
         if (id >= 0) outputs.push({ type: "result", id, result });
         else this.#reads.ordered(id, cid);

@@ -72,6 +72,8 @@ export class Leaders {
   readonly #moved = new Set<number>();
   #healed = Number.POSITIVE_INFINITY;
   #mishaps = 0;
+  /** When a scheme last cut a link. */
+  cutAtMs = 0;
   /** Leaders that have handed over since, for a bundle that a liar did not sign: each falls for that once. */
   readonly #deceived = new Set<MemberIndex>();
 
@@ -92,6 +94,11 @@ export class Leaders {
   /** Schemes go on restarting members, and cutting links between correct ones. */
   mishap(): void {
     this.#mishaps++;
+  }
+
+  cut(nowMs: number): void {
+    this.cutAtMs = nowMs;
+    this.mishap();
   }
 
   /** A correct member asks for this regency. */
@@ -152,11 +159,16 @@ export class Leaders {
   }
 }
 
-/** Leases that nobody keeps alive any more have to go, though nobody asks for anything. */
+/**
+ * Leases that nobody keeps alive any more have to go, though nobody asks for anything.
+ *
+ * @param cutAtMs when a scheme last cut a link between correct members
+ */
 export function awaitExpiry(
   core: readonly Host[],
   scheduler: Scheduler,
   { workload, consensus, clock }: SimulationOptions,
+  cutAtMs: () => number,
   report: Report,
 ): void {
   const gone = () => core.every(({ store }) => store === undefined || store.leases().length === 0);
@@ -164,6 +176,8 @@ export function awaitExpiry(
   const slackMs = consensus.clockBoundMs + clock.skewMaxMs;
   const waitMs = Math.max(2, workload.leaseTtlSecondsMax) * 1000 + 2 * slackMs + 5_000;
   scheduler.run(scheduler.nowMs + waitMs, gone);
+  // Beside f liars a cut leaves no quorum, and a lease that is due meanwhile gets its whole time again: once.
+  scheduler.run(Math.max(scheduler.nowMs, cutAtMs() + waitMs), gone);
   if (gone()) return;
   const left = core.map((host) => `member ${host.member}: ${host.store?.leases().length ?? 0}`).join(", ");
   report({ checker: "leases", message: `leases are left ${waitMs} ms after the last request: ${left}` });
