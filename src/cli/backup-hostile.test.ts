@@ -177,10 +177,10 @@ test("a backup goes on where the state shrinks while it is read", async (context
   const large = withState({ cid: 8, chunks: chunks.slice(1) });
   const small = withState({ cid: 16, chunks: [new Uint8Array(100)] });
   let sentBytes = 0;
-  const signedState: Answers["signedState"] = (request) => {
+  const signedState: Answers["signedState"] = (request, url) => {
     if (sentBytes > 37 * 2 ** 20)
-      return request.instance === 8 ? { instance: 16 } : small.signedState!(request);
-    const answer = large.signedState!(request);
+      return request.instance === 8 ? { instance: 16 } : small.signedState!(request, url);
+    const answer = large.signedState!(request, url) as { contents?: string[] };
     sentBytes += (answer.contents ?? []).join("").length;
     return answer;
   };
