@@ -15,7 +15,7 @@ export function isObjectNamed(value: Uint8Array, namespace: string, name: string
   if (beginsWith(value, PROTOBUF_MARK)) {
     const metadata = metadataOf(value);
     const is = (field: Uint8Array | undefined, text: string) =>
-      field?.length === text.length && beginsWith(field, text);
+      field !== undefined && isAt(field, 0, field.length, text);
     const own = soleField(metadata, 3);
     return is(soleField(metadata, 1), name) && (own?.length === 0 || is(own, namespace));
   }
@@ -94,7 +94,7 @@ function isAt(bytes: Uint8Array, from: number, to: number, text: string): boolea
 }
 
 function beginsWith(bytes: Uint8Array | undefined, text: string): boolean {
-  return bytes !== undefined && bytes.length >= text.length && toByteString(bytes, 0, text.length) === text;
+  return bytes !== undefined && bytes.length >= text.length && isAt(bytes, 0, text.length, text);
 }
 
 const Wire = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
@@ -209,7 +209,7 @@ function soleMember(json: Uint8Array | undefined, name: string): Uint8Array | un
     let isSame = at - from === name.length;
     for (let i = 0; isSame && i < name.length; i++) isSame = (json[from + i]! | SMALL) === name.charCodeAt(i);
     if (!isSame) continue;
-    if (found !== undefined || toByteString(json, from, at) !== name) return undefined;
+    if (found !== undefined || !isAt(json, from, at, name)) return undefined;
     found = json.subarray(at + 2);
   }
   return undefined;
