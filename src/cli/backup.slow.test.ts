@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
   mkdirSync,
@@ -13,6 +13,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
+import { createInterface } from "node:readline";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { checkpointStatement } from "../consensus/statements.ts";
@@ -29,7 +30,7 @@ import { encodeCertified } from "../replica/checkpoint-proof.ts";
 import { decodeMisc, leafOf } from "../store/state-tree.ts";
 import type { Store } from "../store/store.ts";
 import { deleteOf, putOf } from "../store/test-kit.ts";
-import { KMMR, kmmr, startDemo } from "./testing/demo.ts";
+import { ended, KMMR, kmmr, startDemo } from "./testing/demo.ts";
 
 /** A new cluster whose masters sign what a door of one process holds. */
 async function prepare(context: TestContext) {
@@ -270,6 +271,41 @@ test("the backup that was just made stays, whatever the clock said before, and a
   const { file, removed } = JSON.parse(saved.stdout) as { file: string; removed: string[] };
   assert.deepEqual(removed.sort(), [broken, ahead]);
   assert.deepEqual(readdirSync(backups).sort(), [running, basename(file)].sort());
+});
+
+test("backups on a schedule go on after one that failed, and the newest are kept", async (context) => {
+  const { folder, backend, flags } = await prepare(context);
+  const backups = join(folder, "backups");
+  const wrong = await kmmr("backup", backups, "--every", "1s", ...flags);
+  assert.deepEqual([wrong.code, /--every is for a folder/.test(wrong.stderr)], [2, true]);
+  mkdirSync(backups);
+  for (const time of ["0s", "60", "15d"])
+    assert.match((await kmmr("backup", backups, "--every", time, ...flags)).stderr, /a time such as 30m/);
+  const { askCheckpoint } = backend;
+  let asked = 0;
+  backend.askCheckpoint = (done) => {
+    backend.execute({ type: "put", put: putOf("a", "1") });
+    if (++asked === 2) queueMicrotask(() => done("timeout"));
+    else askCheckpoint(done);
+  };
+  const words = ["backup", backups, "--every=1s", "--keep=2", "--output=json", ...flags];
+  const child = spawn(process.execPath, [KMMR, ...words]);
+  context.after(() => child.kill("SIGKILL"));
+  let said = "";
+  child.stderr.on("data", (text) => (said += text));
+  const saved: { file: string; revision: number; removed: string[] }[] = [];
+  for await (const line of createInterface(child.stdout)) if (saved.push(JSON.parse(line)) === 3) break;
+  child.kill("SIGTERM");
+  assert.equal(await ended(child), 0);
+  assert.deepEqual(
+    saved.map(({ revision, removed }) => [revision, removed]),
+    [
+      [2, []],
+      [4, []],
+      [5, [basename(saved[0]!.file)]],
+    ],
+  );
+  assert.match(said, /no master hands out a signed state.*failed; the next try is in 1 s\n/s);
 });
 
 test("a folder keeps the newest backups of a running cluster, which another one begins with", async (context) => {

@@ -27,6 +27,7 @@ import { integerOption, type OutputFormat, outputOption, withExamples } from "./
 import { progressBar } from "./progress-bar.ts";
 import { askProvenViews } from "./proven-views.ts";
 import { readAs } from "./read-as.ts";
+import { intervalOption, repeat } from "./schedule.ts";
 import { type FetchedState, fetchSignedState } from "./signed-state.ts";
 import { formatSize, printable } from "./table.ts";
 import { type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
@@ -42,6 +43,8 @@ interface BackupOptions extends TargetOptions {
   readonly genesis?: string;
   readonly encryptTo?: readonly string[];
   readonly keep?: number;
+  /** In milliseconds. */
+  readonly every?: number;
   readonly rateMib: number;
   readonly output: OutputFormat;
 }
@@ -101,8 +104,9 @@ async function backup(target: string, options: BackupOptions): Promise<void> {
   const { keep, output } = options;
   const recipients = recipientsOf(options.encryptTo);
   const isFolder = statSync(target, { throwIfNoEntry: false })?.isDirectory() === true;
-  if (keep !== undefined && !isFolder) {
-    throw new CommandError(`--keep is for a folder, and ${target} is none: make it first`, ExitCode.usage);
+  if ((keep ?? options.every) !== undefined && !isFolder) {
+    const flag = keep === undefined ? "--every" : "--keep";
+    throw new CommandError(`${flag} is for a folder, and ${target} is none: make it first`, ExitCode.usage);
   }
   const file = isFolder ? join(target, datedName(new Date())) : target;
   if (existsSync(file))
@@ -279,6 +283,7 @@ export function backupCommand(): Command {
       "keep so many of the backups in the folder, and remove older ones",
       integerOption(1, 1e6),
     )
+    .option("--every <time>", "stay, and save one so often, such as 30m, 6h or 1d", intervalOption)
     .option(
       "--rate-mib <number>",
       "read so much in a second at most, so that clients notice little",
@@ -286,7 +291,11 @@ export function backupCommand(): Command {
       2,
     )
     .addOption(outputOption())
-    .action(backup);
+    .action((file: string, options: BackupOptions) =>
+      options.every === undefined
+        ? backup(file, options)
+        : repeat(options.every, () => backup(file, options)),
+    );
   const key = new Command("key")
     .description("make a key pair to which backups are encrypted; age reads it, too")
     .argument("<file>", "a new file for the secret key")
@@ -308,7 +317,7 @@ export function backupCommand(): Command {
     command,
     [
       "kmmr backup state.backup                      # of the running demo",
-      "kmmr backup /var/backups/kmmr --keep 30 --encrypt-to age1...  --endpoints https://127.0.0.1:2379 --cacert ...",
+      "kmmr backup /var/backups/kmmr --every 1h --keep 48 --encrypt-to age1...  --endpoints https://127.0.0.1:2379 --cacert ...",
       "kmmr restore state.backup --config /etc/kmmr/kmmr.yaml        # into a new cluster",
     ],
     ["0  saved and checked", "1  not saved: the text says why", "2  wrong use"],
