@@ -26,13 +26,16 @@ import {
 } from "./state-requests.ts";
 import {
   ANSWER_TIMEOUT_MS,
+  firstTurn,
   hasWhomToAsk,
   inTurnAfter,
+  isToBlame,
   leastAsked,
   nextTurn,
   noteSupplier,
   noteWait,
   slowest,
+  supplierOf,
   type Transfer,
   waitsAfter,
 } from "./transfer.ts";
@@ -163,11 +166,15 @@ export class StateSync {
     else if (newest !== undefined && isSame(current.certificate, newest))
       current.sharedCid = Math.max(current.sharedCid, newest.cid);
     else if ((newest?.cid ?? 0) > current.sharedCid) this.#beginAny(choice);
-    else this.#beginAny({ offers: inTurnAfter(current, offers, now), isShared: false });
+    else {
+      const { f } = this.#host.core.membership;
+      const turn = nextTurn(current, offers, f, now);
+      this.#beginAny({ offers: inTurnAfter(current, offers, f, now), isShared: false }, turn);
+    }
   }
 
   /** Begins a transfer of the first of these checkpoints whose certificates are sound. */
-  #beginAny({ offers, isShared }: Choice): void {
+  #beginAny({ offers, isShared }: Choice, turn = firstTurn(this.#host.core.monotonicMs)): void {
     const { core } = this.#host;
     for (const offer of offers) {
       const { from, certificate, decision } = offer;
@@ -176,7 +183,7 @@ export class StateSync {
         core.checker.checkpointRoot(certificate) &&
         core.checker.decision(decision);
       if (isSound) {
-        this.#begin(offer, isShared);
+        this.#begin(offer, isShared, turn);
         return;
       }
       this.#offers.drop(from);
@@ -184,7 +191,7 @@ export class StateSync {
     }
   }
 
-  #begin({ from, certificate, decision }: Offer, isShared: boolean): void {
+  #begin({ from, certificate, decision }: Offer, isShared: boolean, turn: Transfer["turn"]): void {
     const { core } = this.#host;
     this.#host.started(certificate.cid);
     expectState(core, certificate.cid);
@@ -203,7 +210,7 @@ export class StateSync {
       waitedMs,
       suppliers: new Map(),
       beginners: new Map(),
-      turn: nextTurn(isShared ? undefined : this.#transfer, core.monotonicMs),
+      turn,
       progressAtMs: core.monotonicMs,
       triedAtMs: 0,
       isComparing: false,
@@ -267,9 +274,7 @@ export class StateSync {
         transfer.progressAtMs = Math.min(core.monotonicMs, transfer.progressAtMs + boughtMs);
       } catch (error) {
         if (!(error instanceof TransferError)) throw error;
-        // A wrong part in front of a right one is found out with the last one only.
-        const isMixed = request.type === "chunkPart" && transfer.suppliers.get(request.chunk) === -1;
-        if (!isMixed) {
+        if (isToBlame(transfer, request, error)) {
           transfer.useless.add(from);
           core.report("untrue", from, `state transfer: ${error.message}`);
         }
@@ -321,7 +326,7 @@ export class StateSync {
       const bytes = encodeRequest(request);
       const key = keyOf(bytes);
       if (asked.has(key)) continue;
-      const member = this.#supplierOf(transfer, request) ?? this.#nextMember(transfer, request);
+      const member = supplierOf(transfer, request) ?? this.#nextMember(transfer, request);
       asked.set(key, { member, atMs: core.monotonicMs });
       core.send(member, { type: "stateRequest", cid: certificate.cid, request: bytes });
     }
@@ -332,13 +337,6 @@ export class StateSync {
     this.#host.store.giveUpInstall();
     this.#transfer = undefined;
     expectState(this.#host.core, 0);
-  }
-
-  /** The rest of a chunk comes from whoever sent its beginning, so that a liar is known as one. */
-  #supplierOf(transfer: Transfer, request: TransferRequest): number | undefined {
-    if (request.type !== "chunkPart" || request.offsetBytes === 0) return undefined;
-    const supplier = transfer.suppliers.get(request.chunk);
-    return supplier === undefined || supplier < 0 || transfer.useless.has(supplier) ? undefined : supplier;
   }
 
   /** Members in turn, of those that owe the fewest answers: else all requests end up waiting for the slowest. */

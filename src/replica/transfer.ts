@@ -1,6 +1,11 @@
 /** One transfer of a state, as far as it is (state-sync.ts). */
 import type { CheckpointCertificate, DecisionCertificate } from "../consensus/messages.ts";
-import type { StateInstaller, TransferRequest } from "../store/state-transfer.ts";
+import {
+  type StateInstaller,
+  type TransferError,
+  type TransferRequest,
+  WrongChunkError,
+} from "../store/state-transfer.ts";
 import { isSame, type Offer } from "./checkpoint-offers.ts";
 
 /** An unanswered request goes to another member after this long. */
@@ -13,6 +18,13 @@ const FIRST_TURN_MS = 1000;
 interface Asked {
   readonly member: number;
   readonly atMs: number;
+}
+
+interface Turn {
+  readonly endsAtMs: number;
+  readonly lengthMs: number;
+  /** Members for whose checkpoints an earlier turn of this length was too short. */
+  readonly tried: ReadonlySet<number>;
 }
 
 export interface Transfer {
@@ -37,7 +49,7 @@ export interface Transfer {
   /** By chunk, who sent its first part, each time that it was begun. */
   readonly beginners: Map<number, readonly number[]>;
   /** When it gives way to what another member offers, unless more than f members offer it then. */
-  readonly turn: { readonly endsAtMs: number; readonly lengthMs: number };
+  readonly turn: Turn;
   progressAtMs: number;
   /** When members that were of no use were last given another chance. */
   triedAtMs: number;
@@ -91,18 +103,42 @@ export function hasWhomToAsk(transfer: Transfer, { n, f }: { n: number; f: numbe
   return true;
 }
 
-/** Each is twice as long as the one before, so that one is long enough for any state. */
-export function nextTurn(before: Transfer | undefined, nowMs: number): Transfer["turn"] {
-  const lengthMs = before === undefined ? FIRST_TURN_MS : 2 * before.turn.lengthMs;
-  return { endsAtMs: nowMs + lengthMs, lengthMs };
+/** The turn of a transfer that takes no other's place, or whose checkpoint more than f members offer. */
+export function firstTurn(nowMs: number, lengthMs = FIRST_TURN_MS): Turn {
+  return { endsAtMs: nowMs + lengthMs, lengthMs, tried: new Set() };
 }
 
-/** Other checkpoints than that of this transfer, the next member's first; none before its turn has ended. */
-export function inTurnAfter(current: Transfer, offers: readonly Offer[], nowMs: number): Offer[] {
-  if (nowMs < current.turn.endsAtMs) return [];
+/**
+ * Turns double, so that one is long enough for any state: but only once they were too short for a correct member, or where none
+ * need be among those that offer. A liar can move correct members on to other checkpoints, and would get longer and longer turns.
+ * @param offers those that help
+ */
+export function nextTurn(before: Transfer, offers: readonly Offer[], f: number, nowMs: number): Turn {
+  const { endsAtMs, lengthMs } = before.turn;
+  const tried = new Set(before.turn.tried);
+  for (const { from, certificate } of offers)
+    if (nowMs >= endsAtMs && isSame(certificate, before.certificate)) tried.add(from);
+  if (tried.size > f || offers.length <= f) return firstTurn(nowMs, 2 * lengthMs);
+  return { endsAtMs: nowMs + lengthMs, lengthMs, tried };
+}
+
+/**
+ * Other checkpoints than that of this transfer, the next member's first; none before its turn has ended. It ends early where its
+ * member has moved on: that one would else be distrusted for it. Not among f members, who might hand it to each other for ever.
+ */
+export function inTurnAfter(current: Transfer, offers: readonly Offer[], f: number, nowMs: number): Offer[] {
   const others = offers.filter(({ certificate }) => !isSame(certificate, current.certificate));
+  const isVoid = offers.length > f && others.some(({ from }) => from === current.from);
+  if (nowMs < current.turn.endsAtMs && !isVoid) return [];
   const isLater = ({ from }: Offer) => Number(from > current.from);
   return others.sort((a, b) => isLater(b) - isLater(a) || a.from - b.from);
+}
+
+/** The rest of a chunk comes from whoever sent its beginning, so that a liar is known as one. */
+export function supplierOf(transfer: Transfer, request: TransferRequest): number | undefined {
+  if (request.type !== "chunkPart" || request.offsetBytes === 0) return undefined;
+  const supplier = transfer.suppliers.get(request.chunk);
+  return supplier === undefined || supplier < 0 || transfer.useless.has(supplier) ? undefined : supplier;
 }
 
 /** Notes who sent a part of a chunk. */
@@ -113,4 +149,10 @@ export function noteSupplier(transfer: Transfer, request: TransferRequest, from:
     beginners.set(request.chunk, [...(beginners.get(request.chunk) ?? []), from]);
   const before = request.offsetBytes === 0 ? from : transfer.suppliers.get(request.chunk);
   transfer.suppliers.set(request.chunk, before === from ? from : -1);
+}
+
+/** Whether this error is the fault of whoever has just answered: a wrong part in front of a right one is found out with the last one only. */
+export function isToBlame(transfer: Transfer, request: TransferRequest, error: TransferError): boolean {
+  const isMixed = request.type === "chunkPart" && transfer.suppliers.get(request.chunk) === -1;
+  return !(isMixed && error instanceof WrongChunkError);
 }

@@ -35,6 +35,9 @@ export class TransferError extends Error {
   override name = "TransferError";
 }
 
+/** A whole chunk is not the certified one: any of its parts may be the wrong one. */
+export class WrongChunkError extends TransferError {}
+
 /** What to ask a peer for; the answers come from the methods of the same name of its Store. */
 export type TransferRequest =
   | { readonly type: "manifest" }
@@ -264,7 +267,7 @@ export class StateInstaller {
     const isSound = equalBytes(leafOf(this.#hasher, chunk, bytes).hash, leaf.hash);
     if (!isSound) {
       wanted.receivedBytes = 0;
-      throw new TransferError(`chunk ${chunk} does not have the hash of its leaf`);
+      throw new WrongChunkError(`chunk ${chunk} does not have the hash of its leaf`);
     }
     if (!isRowChunk(chunk) && firstRevisionOf(chunk) <= this.#localRevision) {
       this.#gathered.differences.add(this.#target.chunkNow(chunk), bytes, this.#misc!);
