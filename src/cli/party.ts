@@ -2,12 +2,13 @@
  * `kmmr party`: for clusters that several parties run together, none of which holds the keys of the others, or can change the
  * cluster alone.
  */
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, lstatSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command } from "commander";
 import { equalBytes, toHex } from "../base/bytes.ts";
 import { CARD_ENDING, fingerprintOf, memberFingerprint, writePartyMaster } from "../node/cards.ts";
 import { type FiledChange, formatChange, parseChange } from "../node/change-file.ts";
+import { replaceFile } from "../node/folder.ts";
 import { beginningOf, formatGenesis, parseGenesis } from "../node/genesis.ts";
 import { signatoriesFor } from "../node/view-chain.ts";
 import { joined } from "../replica/signed-change.ts";
@@ -98,11 +99,20 @@ function show(file: string, options: SignOptions): void {
   );
 }
 
+/** Never through a link: whoever can write in its folder could name any file by one. */
+function rewrite(file: string, text: string): void {
+  const found = lstatSync(file);
+  if (!found.isFile()) {
+    throw new CommandError(`${file} is a link, or no plain file: copy it, and name the copy`, ExitCode.usage);
+  }
+  replaceFile(file, text, found.mode & 0o666);
+}
+
 function sign(file: string, options: SignOptions): void {
   const { signed, current } = readFiled(file, options);
   const signatories = signatoriesFor(current, signed.change);
   const more = signedBy(operatorSigner(options), signatories, signed);
-  writeFileSync(file, formatChange(more, readChange(signed.change, current).says, current.changes));
+  rewrite(file, formatChange(more, readChange(signed.change, current).says, current.changes));
   show(file, options);
 }
 
@@ -119,7 +129,7 @@ async function submit(files: readonly string[], options: SignOptions & TargetOpt
     return joined(sum, other);
   }, first);
   const { kind, about, says, isRescue } = readChange(joint.change, current);
-  writeFileSync(files[0]!, formatChange(joint, says, current.changes));
+  rewrite(files[0]!, formatChange(joint, says, current.changes));
   const signatories = signatoriesFor(current, joint.change);
   if (needsOthers(signatories, joint)) {
     const [now, next] = tallyOf(signatories, joint);

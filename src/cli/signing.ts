@@ -15,6 +15,7 @@ import { memberFingerprint } from "../node/cards.ts";
 import { formatChange } from "../node/change-file.ts";
 import { NodeHasher } from "../node/crypto.ts";
 import { GENESIS_FILE, OPERATOR_FOLDER, OPERATOR_KEY_FILE } from "../node/deployment.ts";
+import { errorCode } from "../node/folder.ts";
 import { type Genesis, GenesisError, parseGenesis } from "../node/genesis.ts";
 import { checkNextMembers } from "../node/next-members.ts";
 import { decodeRecovery } from "../node/recovery-order.ts";
@@ -350,12 +351,14 @@ export function needsOthers(signatories: Signatories, signed: SignedChange): boo
 export function writeChange(signed: SignedChange, before: Basis): string {
   const { about, version, says } = readChange(signed.change, before);
   const file = `${about}-${version}.change`;
-  if (existsSync(file)) {
+  try {
+    writeFileSync(file, formatChange(signed, says, before.changes), { flag: "wx" });
+  } catch (error) {
+    if (errorCode(error) !== "EEXIST") throw error;
     throw new CommandError(
       `${file} is there already, from another change like this: remove it to give that one up`,
     );
   }
-  writeFileSync(file, formatChange(signed, says, before.changes));
   return file;
 }
 

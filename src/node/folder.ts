@@ -1,7 +1,7 @@
 /**
  * Making folders and replacing files, and what the system's refusals mean in words.
  */
-import { renameSync, writeFileSync } from "node:fs";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { makeDirectory } from "../storage/log-segment.ts";
 
 /** A folder that is not there and cannot be made; the message names it and says why. */
@@ -42,8 +42,12 @@ export function makeFolder(path: string): void {
   }
 }
 
-/** Puts a text in the place of a file: whoever reads it, also after a loss of power, sees the old one or the new one. */
+/**
+ * Puts a text in the place of a file: whoever reads it, also after a loss of power, sees the old one or the new one. It never
+ * writes through a link.
+ */
 export function replaceFile(path: string, text: string, mode = 0o600): void {
-  writeFileSync(`${path}.new`, text, { mode, flush: true });
+  rmSync(`${path}.new`, { force: true });
+  writeFileSync(`${path}.new`, text, { mode, flag: "wx", flush: true });
   renameSync(`${path}.new`, path);
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import fs, { mkdtempSync, rmSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -23,11 +24,16 @@ test("incarnations grow, with the clock or without it, and above one that an ear
   assert.equal(nextIncarnation(dataDir, 6000), years + 1);
 });
 
-test("a start on a full disk says which one, and what to do", {
-  skip: !existsSync("/dev/full"),
-}, (context) => {
+test("a start on a full disk says which one, and what to do", (context) => {
   const dataDir = mkdtempSync(join(tmpdir(), "kmmr-incarnation-"));
   context.after(() => rmSync(dataDir, { recursive: true }));
-  symlinkSync("/dev/full", join(dataDir, "incarnation.new"));
+  const full = context.mock.method(fs, "writeFileSync", () => {
+    throw Object.assign(new Error("full"), { code: "ENOSPC" });
+  });
+  syncBuiltinESMExports();
+  context.after(() => {
+    full.mock.restore();
+    syncBuiltinESMExports();
+  });
   assert.throws(() => nextIncarnation(dataDir, 1000), /kmmr-incarnation-\w+: no space left: make room/);
 });

@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
   chmodSync,
+  chownSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -162,14 +163,12 @@ test("root loads and converts as the master's user, whose links and config reach
   assert.match(kmmr("convert").stderr, /user 65532 may not write there/);
   rmSync(dataDir);
   symlinkSync(join(roots, "file"), join(own, "genesis.json.new"));
-  assert.match(kmmr("recover", "load", recovered).stderr, /genesis.json.new: permission denied/);
-  assert.deepEqual([readdirSync(roots), statSync(roots).uid], [["log"], 0]);
-
-  rmSync(join(own, "genesis.json.new"));
   // Root's, on a disk of its own.
-  mkdirSync(join(dataDir, "lost+found"), { mode: 0o700 });
+  mkdirSync(join(dataDir, "lost+found"), { recursive: true, mode: 0o700 });
+  chownSync(dataDir, 65_532, 0);
   const { status, stderr } = kmmr("recover", "load", recovered);
   assert.equal(status, 0, stderr);
+  assert.deepEqual([readdirSync(roots), statSync(roots).uid], [["log"], 0]);
   rmSync(join(dataDir, "lost+found"), { recursive: true });
   for (const name of readdirSync(own, { recursive: true, encoding: "utf8" }))
     assert.equal(statSync(join(own, name)).uid, 65_532, name);
