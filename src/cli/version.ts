@@ -1,7 +1,7 @@
 /** `kmmr version`: which one this is, and what it speaks, so that two can be compared before an upgrade. */
 import { Command } from "commander";
 import { packageVersion } from "../gateway/package-version.ts";
-import { BACKUP_HEAD } from "../node/backup/backup-file.ts";
+import { BACKUP_FORMAT } from "../node/backup/backup-file.ts";
 import { DATA_FORMAT } from "../node/data-format.ts";
 import { LOG_FORMAT_VERSION } from "../storage/log-format.ts";
 import { PROTOCOL_VERSION } from "../transport/identity.ts";
@@ -18,7 +18,7 @@ async function print({ output }: { readonly output: OutputFormat }): Promise<voi
     rules: EXECUTION_RULES,
     data: DATA_FORMAT,
     log: LOG_FORMAT_VERSION,
-    backup: Number(BACKUP_HEAD.toString().split("/").at(-1)),
+    backup: BACKUP_FORMAT,
   };
   if (output === "json") console.log(JSON.stringify({ version, node: process.version, speaks }));
   else {

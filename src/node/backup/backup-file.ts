@@ -25,8 +25,10 @@ export class BackupFileError extends Error {
   override name = "BackupFileError";
 }
 
+/** The only one that is written and read. */
+export const BACKUP_FORMAT = 2;
 /** With this it begins. */
-export const BACKUP_HEAD: Buffer = Buffer.from("kmmr/backup/2\n");
+export const BACKUP_HEAD: Buffer = Buffer.from(`kmmr/backup/${BACKUP_FORMAT}\n`);
 const HEAD_SIZE_BYTES = BACKUP_HEAD.length;
 /** Its last bytes: where the proof begins. */
 const END_SIZE_BYTES = 8;
@@ -198,9 +200,19 @@ export class BackupFile {
   }
 }
 
-/** Whether a file that begins so is a backup. */
+/** Whether a file that begins so is a backup. Throws BackupFileError for one of another format. */
 export function isBackup(head: Buffer): boolean {
-  return head.subarray(0, HEAD_SIZE_BYTES).equals(BACKUP_HEAD);
+  const found = /^kmmr\/backup\/([1-9]\d{0,8})\n/.exec(head.toString("latin1"));
+  if (found === null) return false;
+  const format = Number(found[1]);
+  if (format === BACKUP_FORMAT) return true;
+  const advice =
+    format < BACKUP_FORMAT
+      ? "restore it with the kmmr that wrote it, or take a new backup"
+      : "use a newer kmmr (kmmr version says which format it reads)";
+  throw new BackupFileError(
+    `it is a backup of format ${format}, and this kmmr reads format ${BACKUP_FORMAT}: ${advice}`,
+  );
 }
 
 function proofBytes(source: BoltSource): Buffer {
