@@ -1,5 +1,8 @@
 /** An old etcd, and what operators do while masters follow it. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { etcdBinaries, etcdMissingHint } from "../../src/cli/etcd-binaries.ts";
@@ -17,6 +20,7 @@ import { lockMaster, makeStates } from "../../src/node/new-state.ts";
 import { startDoor } from "../clusters/door.ts";
 import { startEtcd } from "../clusters/etcd.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
+import { untilServing } from "../clusters/serving.ts";
 
 const skip = etcdBinaries().etcd === undefined && etcdMissingHint;
 const TIMEOUT_MS = 20_000;
@@ -45,7 +49,7 @@ async function server(context: TestContext, start = startEtcd) {
     await cluster.stop();
   });
   await client.call(rpcs.put, { key: "a", value: "1" });
-  return { url, client, old, kill: () => cluster.kill("m1") };
+  return { url, client, old, kill: () => cluster.kill("m1"), restart: () => cluster.restart("m1") };
 }
 
 /** `kmmr migrate` in this process; gives its complaint, which must be one for people. */
@@ -71,39 +75,118 @@ async function follow(context: TestContext, from: string, quotaBytes?: number) {
   return { ended, printed };
 }
 
-test("an etcd 3.4, which knows no AuthStatus, is followed to the end", WITH_ETCD, async (context) => {
+/** As etcd 3.4 is. */
+function withoutAuthStatus(context: TestContext): void {
   context.mock.property(authRpcs.authStatus, "path", "/etcdserverpb.Auth/Unknown");
-  const { url, old } = await server(context);
-  const { revision } = await migrate({
-    ...{ endpoints: [url], tls: {}, timeoutMs: TIMEOUT_MS, configFiles: [await newMaster()] },
-    progress: () => {},
-    following: () => void old.holdWrites(true),
-  });
-  assert.equal(revision, 2);
+}
+
+/** A user with a password, who may read two keys. */
+async function addReader(client: EtcdClient): Promise<void> {
+  await client.call(authRpcs.userAdd, { name: "zoë", password: "secret" });
+  for (const name of ["reader", "other"]) await client.call(authRpcs.roleAdd, { name });
+  await client.call(authRpcs.userGrantRole, { user: "zoë", role: "reader" });
+  for (const key of ["b", "a\xff"])
+    await client.call(authRpcs.roleGrantPermission, { name: "reader", perm: { key } });
+}
+
+test("an etcd 3.4 is followed to the end, with a warning about passwords", WITH_ETCD, async (context) => {
+  withoutAuthStatus(context);
+  const { url, client, old } = await server(context);
+  await addReader(client);
+  await client.call(authRpcs.roleAdd, { name: "root" });
+  await client.call(authRpcs.userAdd, { name: "root", options: { no_password: true } });
+  const warned = context.mock.method(console, "error", () => {});
+  const { ended } = await follow(context, url);
+  await old.holdWrites(true);
+  assert.equal(await ended, "");
+  assert.equal(warned.mock.callCount(), 1);
+  assert.match(warned.mock.calls[0]!.arguments[0], /3\.4.*password/);
 });
 
-test("auth enable, which raises no auth revision, is not lost", WITH_ETCD, async (context) => {
-  const etcd = await startEtcd({ members: 1, clientTls: true, folder: temporaryFolder(), sync: false });
-  const [url, tls] = [etcd.members[0]!.clientUrl, readTlsFiles(etcd.tls!)];
-  const client = new EtcdClient(url, tls, TIMEOUT_MS);
-  context.after(() => etcd.stop().finally(() => client.close()));
-  await client.call(authRpcs.roleAdd, { name: "root" });
-  // The second is the name in the certificate: the follower may do all, also afterwards.
-  for (const user of ["root", "client"]) {
-    await client.call(authRpcs.userAdd, { name: user, options: { no_password: true } });
-    await client.call(authRpcs.userGrantRole, { user, role: "root" });
-  }
-  const moved = migrate({
-    ...{ endpoints: [url], tls, timeoutMs: TIMEOUT_MS, configFiles: [await newMaster()] },
-    progress: () => {},
-    following: async () => {
-      await client.call(authRpcs.authEnable, {});
-      const old = new OldEtcd(url, tls, TIMEOUT_MS);
-      await old.holdWrites(true).finally(() => old.close());
-    },
+for (const [what, rpc, request] of [
+  ["a user who is deleted", authRpcs.userDelete, { name: "zoë" }],
+  ["a new role", authRpcs.roleAdd, { name: "late" }],
+  ["a role that is granted", authRpcs.userGrantRole, { user: "zoë", role: "other" }],
+  ["a wider permission", authRpcs.roleGrantPermission, { name: "reader", perm: { key: "b", permType: 2 } }],
+] as const) {
+  test(`${what} is noticed with etcd 3.4, too`, WITH_ETCD, async (context) => {
+    withoutAuthStatus(context);
+    const { url, client, old } = await server(context);
+    await addReader(client);
+    context.mock.method(console, "error", () => {});
+    const { ended } = await follow(context, url);
+    await client.call<unknown, unknown>(rpc as never, request as never);
+    await old.holdWrites(true);
+    assert.match(await ended, /users or roles were changed/);
   });
-  await assert.rejects(moved, /users or roles were changed/);
+}
+
+test("an etcd without TLS that hangs up while it ends is waited for", WITH_ETCD, async (context) => {
+  const { url, client, old, kill, restart } = await server(context);
+  const { ended, printed } = await follow(context, url);
+  kill();
+  const ending = createServer((socket) =>
+    socket
+      .on("error", () => {})
+      .resume()
+      .end(),
+  );
+  // Until the port is free.
+  ending.on("error", () => setTimeout(listen, 50));
+  const listen = () => ending.listen(Number(new URL(url).port), "127.0.0.1");
+  listen();
+  await new Promise((resolve) => ending.once("connection", resolve));
+  await once(ending.close(), "close");
+  await restart();
+  await untilServing(url, undefined, TIMEOUT_MS, () => false);
+  await client.call(rpcs.put, { key: "b", value: "2" });
+  await old.holdWrites(true);
+  assert.equal(await ended, "");
+  assert.match(printed.at(-1)!, /2 keys and 0 leases at revision 3/);
 });
+
+test("etcd's snapshot is not written through a link that waits for it", WITH_ETCD, async (context) => {
+  const { old } = await server(context);
+  const folder = temporaryFolder();
+  const [file, victim] = [join(folder, "state.db"), join(folder, "victim")];
+  writeFileSync(victim, "root's");
+  symlinkSync(victim, file);
+  await old.saveSnapshot(file, () => {});
+  // As after a member that broke off.
+  await old.saveSnapshot(file, () => {});
+  assert.ok(readFileSync(victim, "utf8") === "root's");
+});
+
+for (const isOld of [false, true]) {
+  test(
+    `auth enable, which raises no auth revision, is not lost${isOld ? " with 3.4" : ""}`,
+    WITH_ETCD,
+    async (context) => {
+      if (isOld) withoutAuthStatus(context);
+      const etcd = await startEtcd({ members: 1, clientTls: true, folder: temporaryFolder(), sync: false });
+      const [url, tls] = [etcd.members[0]!.clientUrl, readTlsFiles(etcd.tls!)];
+      const client = new EtcdClient(url, tls, TIMEOUT_MS);
+      context.after(() => etcd.stop().finally(() => client.close()));
+      await client.call(authRpcs.roleAdd, { name: "root" });
+      // The second is the name in the certificate: the follower may do all, also afterwards.
+      for (const user of ["root", "client"]) {
+        await client.call(authRpcs.userAdd, { name: user, options: { no_password: true } });
+        await client.call(authRpcs.userGrantRole, { user, role: "root" });
+      }
+      const moved = migrate({
+        ...{ endpoints: [url], tls, timeoutMs: TIMEOUT_MS, configFiles: [await newMaster()] },
+        progress: () => {},
+        warn: () => {},
+        following: async () => {
+          await client.call(authRpcs.authEnable, {});
+          const old = new OldEtcd(url, tls, TIMEOUT_MS);
+          await old.holdWrites(true).finally(() => old.close());
+        },
+      });
+      await assert.rejects(moved, /users or roles were changed/);
+    },
+  );
+}
 
 test("changed users are told of while etcd still takes writes", WITH_ETCD, async (context) => {
   const { url, client } = await server(context);

@@ -54,8 +54,9 @@ async function migrateMasters(options: MigrateOptions): Promise<void> {
 Once all follow, start the masters. Then: kmmr migrate finish`,
     );
   };
+  const warn = (text: string) => console.error(`kmmr: ${text}`);
   try {
-    const migrated = await migrate({ ...etcd, configFiles, since, following, progress: bar.note });
+    const migrated = await migrate({ ...etcd, configFiles, since, following, warn, progress: bar.note });
     if (isJson) {
       console.log(JSON.stringify({ state: "finished", ...migrated }));
       return;

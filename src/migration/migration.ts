@@ -32,6 +32,8 @@ export interface MigrationOptions {
   readonly progress: (step: number, part: number) => void;
   /** Told once all is there, and what comes is followed. */
   readonly following: (since: number, revision: number) => void;
+  /** Told of what would be lost without notice. */
+  readonly warn: (text: string) => void;
 }
 
 interface Move extends MigrationOptions {
@@ -102,7 +104,9 @@ async function withEtcd<T>(
       if (endMs - startMs > 2 * timeoutMs) failsSinceMs = endMs;
       const isRefused = error.code !== undefined && !error.mayBeDone;
       const isLast = turn + 1 >= endpoints.length && endMs - failsSinceMs > patienceMs;
-      if (error.tls || isRefused || isLast) {
+      // Without TLS, an etcd that hangs up while it ends looks like one that wants TLS.
+      const isMisfit = error.tls && etcd.endpoint.startsWith("https:");
+      if (isMisfit || isRefused || isLast) {
         throw new MigrationError(`${etcd.endpoint}: ${error.message}`);
       }
       await sleep(RETRY_MS);
@@ -168,6 +172,7 @@ class Follower {
   #last: number | undefined;
   #endedAtMs = 0;
   #hashed = 0;
+  #hasWarned = false;
 
   constructor(options: Move, store: Store, quotaBytes: number) {
     this.#options = options;
@@ -244,12 +249,28 @@ class Follower {
   /** No watch tells of users: they are those of the snapshot. */
   async #checkUsers(etcd: OldEtcd): Promise<void> {
     const [there, here] = [await etcd.auth(), this.#store.auth];
-    if (there === undefined) return;
-    if (there.isEnabled !== here.isEnabled || (there.revision !== 0 && there.revision !== here.revision)) {
+    const isSame =
+      there === undefined
+        ? await this.#compareUsers(etcd)
+        : there.isEnabled === here.isEnabled && (there.revision === 0 || there.revision === here.revision);
+    if (!isSame) {
       throw new MigrationError(
         "users or roles were changed meanwhile, or auth was enabled or disabled: begin anew on all hosts",
       );
     }
+  }
+
+  /** For etcd 3.4, which does not count their changes. */
+  #compareUsers(etcd: OldEtcd): Promise<boolean> {
+    const { auth } = this.#store;
+    const users = auth.users();
+    if (!this.#hasWarned && users.some(({ hasPassword }) => hasPassword)) {
+      this.#hasWarned = true;
+      this.#options.warn(
+        "etcd 3.4 does not tell when a password is changed: change none until the masters serve, or the old one holds again",
+      );
+    }
+    return etcd.hasAuth({ isEnabled: auth.isEnabled, users, roles: auth.roles() });
   }
 
   /** Until it is at the end: whether etcd still takes writes, and between that its users and the digest of what is here. */

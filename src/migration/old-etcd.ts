@@ -1,11 +1,14 @@
 /** The etcd that a new cluster takes the place of, as one of its members tells it. */
-import { closeSync, openSync, writeSync } from "node:fs";
+import { closeSync, openSync, rmSync, writeSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import { fromByteString } from "../base/bytes.ts";
 import { CallError, EtcdClient, type TlsMaterial } from "../client/etcd-client.ts";
+import { textOf } from "../gateway/auth/tokens.ts";
 import { authRpcs } from "../gateway/messages/auth-api.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { GrpcCode } from "../grpc/status.ts";
+import { type AuthContent, ROOT } from "../store/auth-book.ts";
 import type { RestoredChange } from "../store/restored-state.ts";
 
 /**
@@ -17,7 +20,7 @@ const ACTIVATE = 1;
 const DEACTIVATE = 2;
 const CORRUPT = 2;
 const DELETE = 1;
-const LEASES_AT_ONCE = 64;
+const CALLS_AT_ONCE = 64;
 
 /** What cannot be done with this etcd; the message says why, and what to do. */
 export class MigrationError extends Error {
@@ -106,7 +109,9 @@ export class OldEtcd {
 
   /** Saves a snapshot, as `etcdctl snapshot save` does. Throws CallError, or what the system says. */
   async saveSnapshot(file: string, progress: (part: number) => void): Promise<void> {
-    const descriptor = openSync(file, "w", 0o600);
+    // What is there is of a try before, or a link that the master's user has laid.
+    rmSync(file, { force: true });
+    const descriptor = openSync(file, "wx", 0o600);
     try {
       let savedBytes = 0;
       await this.#client.stream(rpcs.snapshot, {}, ({ blob = "", remaining_bytes: left = 0 }) => {
@@ -154,16 +159,10 @@ export class OldEtcd {
   async leases(): Promise<{ readonly id: bigint; readonly ttlSeconds: number }[]> {
     const { leases = [] } = await this.#checked(this.#client.call(rpcs.leaseLeases, {}));
     const ids = leases.map(({ ID = 0n }) => ID).sort((a, b) => (a < b ? -1 : 1));
-    const found: { id: bigint; ttlSeconds: number }[] = [];
-    for (let at = 0; at < ids.length; at += LEASES_AT_ONCE) {
-      const some = ids.slice(at, at + LEASES_AT_ONCE);
-      const times = await Promise.all(
-        some.map((ID) => this.#checked(this.#client.call(rpcs.leaseTimeToLive, { ID }))),
-      );
-      for (const [i, { grantedTTL: ttlSeconds = 0 }] of times.entries())
-        found.push({ id: some[i]!, ttlSeconds });
-    }
-    return found;
+    return await askEach(ids, async (id) => {
+      const { grantedTTL = 0 } = await this.#checked(this.#client.call(rpcs.leaseTimeToLive, { ID: id }));
+      return { id, ttlSeconds: grantedTTL };
+    });
   }
 
   /**
@@ -179,6 +178,72 @@ export class OldEtcd {
       throw error;
     }
   }
+
+  /**
+   * Whether it has these users, roles and permissions, for an etcd that does not count their changes. No call tells of passwords.
+   * Throws CallError, MigrationError.
+   */
+  async hasAuth({ isEnabled, users, roles }: Omit<AuthContent, "revision">): Promise<boolean> {
+    const client = this.#client;
+    const [{ users: userNames }, { roles: roleNames }] = await Promise.all([
+      this.#checked(client.call(authRpcs.userList, {})),
+      this.#checked(client.call(authRpcs.roleList, {})),
+    ]);
+    if (
+      !isSame(
+        userNames,
+        users.map(({ name }) => textOf(name)),
+      ) ||
+      !isSame(
+        roleNames,
+        roles.map(({ name }) => textOf(name)),
+      )
+    )
+      return false;
+    const ofUsers = await askEach(users, async ({ name, roles: granted }) => {
+      const user = await this.#checked(client.call(authRpcs.userGet, { name: textOf(name) }));
+      return isSame(user.roles, granted.map(textOf));
+    });
+    // Root may do all whatever it was granted, and some versions answer with that.
+    const ofRoles = await askEach(
+      roles.filter(({ name }) => name !== ROOT),
+      async ({ name, permissions }) => {
+        const { perm = [] } = await this.#checked(client.call(authRpcs.roleGet, { role: textOf(name) }));
+        return isSame(
+          perm.map(({ permType = 0, key = "", range_end: end = "" }) => JSON.stringify([permType, key, end])),
+          permissions.map(({ type, key, rangeEnd }) => JSON.stringify([type, key, rangeEnd])),
+        );
+      },
+    );
+    if ([...ofUsers, ...ofRoles].includes(false)) return false;
+    // Without root it cannot be enabled.
+    return !users.some(({ name }) => name === ROOT) || isEnabled === (await this.#isAuthEnabled());
+  }
+
+  /** By how it refuses a login. The name is for who reads its log. */
+  async #isAuthEnabled(): Promise<boolean> {
+    try {
+      await this.#client.call(authRpcs.authenticate, { name: "kmmr migrate" });
+      return true;
+    } catch (error) {
+      const code = error instanceof CallError ? error.code : undefined;
+      if (code !== GrpcCode.failedPrecondition && code !== GrpcCode.invalidArgument) throw error;
+      return code === GrpcCode.invalidArgument;
+    }
+  }
+}
+
+/** The answers in their order; only some are asked for at once. */
+async function askEach<Item, T>(items: readonly Item[], ask: (item: Item) => Promise<T>): Promise<T[]> {
+  const answers: T[] = [];
+  for (let at = 0; at < items.length; at += CALLS_AT_ONCE)
+    answers.push(...(await Promise.all(items.slice(at, at + CALLS_AT_ONCE).map(ask))));
+  return answers;
+}
+
+/** In any order. */
+function isSame(there: readonly string[] | undefined, here: readonly string[]): boolean {
+  return isDeepStrictEqual(new Set(there), new Set(here));
 }
 
 function isUnknownCall(error: unknown): boolean {

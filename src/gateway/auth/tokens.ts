@@ -124,3 +124,8 @@ export class SimpleTokens implements TokenKind {
 export function nameOf(text: string): string {
   return toByteString(Buffer.from(text));
 }
+
+/** The text of a name that the store has. */
+export function textOf(name: string): string {
+  return Buffer.from(name, "latin1").toString();
+}

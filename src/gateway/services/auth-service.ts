@@ -15,7 +15,7 @@ import { ROOT } from "../../store/auth-book.ts";
 import { type AuthChange, PermissionType } from "../../store/auth-change.ts";
 import { StoreError, type StoreErrorCode } from "../../store/types.ts";
 import { Passwords } from "../auth/passwords.ts";
-import { nameOf } from "../auth/tokens.ts";
+import { nameOf, textOf } from "../auth/tokens.ts";
 import { status as refusal, STORE_STATUS, StatusError } from "../errors.ts";
 import { authRpcs } from "../messages/auth-api.ts";
 import type { Rpc, responseHeader } from "../messages/etcd-api.ts";
@@ -208,11 +208,6 @@ export class AuthService {
       )
       .finally(() => isRetained && call.release());
   }
-}
-
-/** The text of a name that the store has. */
-function textOf(name: string): string {
-  return Buffer.from(name, "latin1").toString();
 }
 
 function found<T>(entry: T | undefined, refusal: StoreErrorCode): T {
