@@ -1,5 +1,7 @@
 /** Whole runs: seeds without a violation, one seed always the same run, planted bugs found. */
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { join } from "node:path";
 import { test } from "node:test";
 import { MUTANTS } from "../mutants/catalogue.ts";
 import { BEHAVIOURS, makeBehaviour } from "./byzantine/catalogue.ts";
@@ -98,4 +100,16 @@ test("what a mutant's seeds look for exists", () => {
     for (const behaviour of focus.behaviours) assert.ok(makeBehaviour(behaviour), `${name}: ${behaviour}`);
     assert.equal(optionsOfSeed(1, { byzantine: "mixed", mutant: name }).n, focus.members ?? 4);
   }
+});
+
+test("--members is refused for ordinary seeds, which draw their size, and taken with --twins", () => {
+  const main = join(import.meta.dirname, "main.ts");
+  const simulate = (...more: string[]) =>
+    spawnSync(process.execPath, [main, "--seeds", "0", "--members", "7", ...more], { encoding: "utf8" });
+  const refused = simulate();
+  assert.equal(refused.status, 2);
+  assert.match(refused.stderr, /^--members goes with --siege or --twins/);
+  const taken = simulate("--twins");
+  assert.equal(taken.status, 0, taken.stderr);
+  assert.match(taken.stdout, /--twins --members 7/);
 });
