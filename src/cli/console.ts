@@ -45,7 +45,7 @@ export function consoleCommand(): Command {
     command,
     [
       "kmmr console --config /etc/kmmr/kmmr.yaml",
-      "ssh -L 2382:127.0.0.1:2382 10.0.0.1 kmmr console --config /etc/kmmr/kmmr.yaml   # opens it from elsewhere",
+      "ssh -o ExitOnForwardFailure=yes -L 127.0.0.1:2382:127.0.0.1:2382 10.0.0.1 kmmr console --config /etc/kmmr/kmmr.yaml   # opens it from elsewhere",
     ],
     ["0  printed", "1  it has no page, or has not run yet", "2  the config has problems"],
   );

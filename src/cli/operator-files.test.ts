@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { createPrivateKey, generateKeyPairSync } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { readAuthority } from "../node/authority.ts";
 import { NodeSigner, NodeVerifier } from "../node/crypto.ts";
 import { formatTokenKey } from "../node/token-key.ts";
 import { readOperatorKey, tokenKey } from "./operator-key.ts";
@@ -66,6 +67,27 @@ test("a key in a token signs by a command, and one that signs with another key i
   const broken = await run(["token", "other.json", "--public-key", digits, "--sign-with", "exit 7"]);
   assert.match(broken.stderr, /the command that signs ended with exit code 7/);
   assert.throws(() => readFileSync(file("other.json")), /ENOENT/);
+});
+
+test("no command is taken from a file that another user could have written", () => {
+  const planted = file("planted.key");
+  writeFileSync(planted, formatTokenKey(new Uint8Array(32), "true"), { mode: 0o644 });
+  writeFileSync(file("planted.crt"), "");
+  readOperatorKey("", planted);
+  const refused = (why: RegExp) => {
+    assert.throws(() => readOperatorKey("", planted), why);
+    assert.throws(() => readAuthority(folder, "planted"), why);
+  };
+  symlinkSync(planted, file("link.key"));
+  assert.throws(() => readOperatorKey("", file("link.key")), /link\.key: .* is a link/);
+  for (const mode of [0o620, 0o602]) {
+    chmodSync(planted, mode);
+    refused(/planted\.key: .* others may write/);
+  }
+  if (process.getuid?.() !== 0) return;
+  chmodSync(planted, 0o600);
+  chownSync(planted, 65_532, 0);
+  refused(/planted\.key: .* belongs to user 65532/);
 });
 
 test("what is no operator's key is said to be none, and stays as it is", async () => {

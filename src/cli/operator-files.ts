@@ -14,7 +14,7 @@ import { newPassphrase, readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
 import { shellWord } from "./shell-word.ts";
 
-const HEX_KEY = /^[0-9a-f]{64}$/;
+const HEX_KEY = /^[0-9a-f]{64}$/i;
 
 interface FileOptions {
   readonly output: OutputFormat;
@@ -64,7 +64,9 @@ interface TokenOptions extends FileOptions {
 
 async function useToken(file: string, { publicKey: named, signWith, output }: TokenOptions): Promise<void> {
   mustBeNew(file);
-  const publicKey = HEX_KEY.test(named) ? fromHex(named)! : readAs("--public-key: ", named, publicKeyOf);
+  const publicKey = HEX_KEY.test(named)
+    ? fromHex(named.toLowerCase())!
+    : readAs("--public-key: ", named, publicKeyOf);
   const text = formatTokenKey(publicKey, signWith);
   // One that cannot sign is better found now than when a master is dead.
   tokenKey(text).sign(randomBytes(32));

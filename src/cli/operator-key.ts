@@ -2,7 +2,7 @@
 import type { Signer } from "../base/crypto.ts";
 import { KeyError, NodeHasher, NodeSigner } from "../node/crypto.ts";
 import { isProtected, unprotectKey } from "../node/protected-key.ts";
-import { isTokenKey, TokenSigner } from "../node/token-key.ts";
+import { isTokenKey, readTokenFile, TokenSigner } from "../node/token-key.ts";
 import { shortened } from "../replica/signed-change.ts";
 import { CommandError } from "./exit-code.ts";
 import { readPassphrase } from "./passphrase.ts";
@@ -19,7 +19,22 @@ export interface OperatorKey extends Signer {
  */
 export function readOperatorKey(option: string, file: string): OperatorKey {
   const text = readAs(option, file, String);
-  if (isTokenKey(text)) return readAs(option, file, tokenKey);
+  if (isTokenKey(text)) return readAs(option, file, () => tokenKey(readTokenFile(file)));
+  return fileKey(option, file, text);
+}
+
+/** A key whose file may come from somebody else. That of a token gives its public half only: its command is never run. */
+export function readOthersKey(file: string): {
+  readonly publicKey: Uint8Array;
+  readonly signer?: OperatorKey;
+} {
+  const text = readAs("", file, String);
+  if (isTokenKey(text)) return { publicKey: readAs("", file, () => new TokenSigner(text).publicKey) };
+  const signer = fileKey("", file, text);
+  return { publicKey: signer.publicKey, signer };
+}
+
+function fileKey(option: string, file: string, text: string): OperatorKey {
   const passphrase = isProtected(text) ? readPassphrase(file) : undefined;
   return readAs(
     option,

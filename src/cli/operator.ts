@@ -3,7 +3,6 @@
  * those that there are from then on: so the cluster always has somebody who can change it.
  */
 
-import { existsSync } from "node:fs";
 import { Command, InvalidArgumentError } from "commander";
 import { equalBytes, fromByteString, fromHex, toHex } from "../base/bytes.ts";
 import { OPERATORS_MAX } from "../base/limits.ts";
@@ -17,7 +16,7 @@ import { encodeViewChange } from "../replica/view-change.ts";
 import { callAny } from "./call-any.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { operatorFileCommands } from "./operator-files.ts";
-import { type OperatorKey, readOperatorKey } from "./operator-key.ts";
+import { type OperatorKey, readOperatorKey, readOthersKey } from "./operator-key.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { askProvenViews } from "./proven-views.ts";
 import { readAs } from "./read-as.ts";
@@ -50,14 +49,15 @@ const DIGITS_MIN = 8;
 interface NamedKey {
   /** Hexadecimal; the beginning of it, perhaps, where it is one that the cluster has. */
   readonly digits: string;
-  readonly signer?: OperatorKey;
+  readonly signer?: OperatorKey | undefined;
 }
 
 function parseKey(text: string): NamedKey {
   if (text.endsWith(CARD_ENDING)) return { digits: toHex(readAs("", text, parseCard).operatorPublicKey) };
-  if (/^[0-9a-f]+$/.test(text) && !existsSync(text)) return { digits: text };
-  const signer = readOperatorKey("", text);
-  return { digits: toHex(signer.publicKey), signer };
+  // Never a file's name: whoever can write in this folder would choose the key.
+  if (/^[0-9a-f]+$/i.test(text)) return { digits: text.toLowerCase() };
+  const { publicKey, signer } = readOthersKey(text);
+  return { digits: toHex(publicKey), signer };
 }
 
 function parseOldKey(text: string): NamedKey {
@@ -181,7 +181,8 @@ const EXIT_CODES = [
   "2  wrong use",
   "4  unknown: it may have been done",
 ];
-const NEW_KEY = "its 64 digits, the card of its party, or its file, which signs at once";
+const NEW_KEY =
+  "its 64 digits, the card of its party, or its file, which signs at once unless it is a token's";
 const OLD_KEY = "its first digits, the card of its party, or its file";
 
 function changeCommand(name: string, about: string, examples: readonly string[]): Command {

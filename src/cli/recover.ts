@@ -15,6 +15,7 @@ import { LockedError } from "../node/process-lock.ts";
 import { encodeRecovery, RECOVERY_FILES } from "../node/recovery-order.ts";
 import { signatoriesFor } from "../node/view-chain.ts";
 import type { MemberCard } from "../replica/view-change.ts";
+import { DistinctMasters } from "./distinct-masters.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { progressBar } from "./progress-bar.ts";
@@ -115,11 +116,15 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
   const { endpoints, tls, timeoutMs } = targetOf(options);
   const genesis = genesisIn(options.cluster);
   const signer = operatorSigner(options);
+  const distinct = new DistinctMasters();
   const clients = endpoints.map(
-    (endpoint) => new EtcdClient(endpoint, tls, Math.max(timeoutMs, SNAPSHOT_TIMEOUT_MS)),
+    (endpoint) =>
+      new EtcdClient(endpoint, distinct.tlsFor(endpoint, tls), Math.max(timeoutMs, SNAPSHOT_TIMEOUT_MS)),
   );
   try {
-    const { current, best, others, quotaBytes, warnings } = await plan(clients, genesis, options);
+    const { current, best, others, quotaBytes, warnings } = await plan(clients, genesis, options).finally(
+      () => distinct.check(),
+    );
     try {
       mkdirSync(folder, { mode: 0o700 });
     } catch (error) {

@@ -6,6 +6,7 @@ import { get as httpGet } from "node:http";
 import type { ClientHttp2Session } from "node:http2";
 import { get as httpsGet } from "node:https";
 import { unescape as percentDecoded } from "node:querystring";
+import type { checkServerIdentity } from "node:tls";
 import { type Rpc, rpcs } from "../gateway/messages/etcd-api.ts";
 import { formatRequestName, REQUEST_NAME_HEADER } from "../gateway/request-name.ts";
 import { encodeFrame, type MessageOf, type MessageType } from "../grpc/protobuf/message-type.ts";
@@ -23,6 +24,8 @@ export interface TlsMaterial {
   readonly ca?: string | Buffer;
   readonly cert?: string | Buffer;
   readonly key?: string | Buffer;
+  /** In the place of Node's own check of a server's name. */
+  readonly checkServerIdentity?: typeof checkServerIdentity;
 }
 
 /**

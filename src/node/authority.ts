@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { KeyError } from "./crypto.ts";
 import { isProtected, protectKey, unprotectKey } from "./protected-key.ts";
-import { isTokenKey, signByCommand } from "./token-key.ts";
+import { isTokenKey, readTokenFile, signByCommand } from "./token-key.ts";
 
 const CURVE = "prime256v1";
 /** r and s, 32 bytes each, as tokens give them. */
@@ -94,10 +94,19 @@ function parseKey(text: string, passphrase: string | undefined): AuthorityKey {
   return tokenAuthorityKey(publicKey, signWith);
 }
 
+function readKeyFile(file: string): string {
+  const text = readFileSync(file, "utf8");
+  try {
+    return isTokenKey(text) ? readTokenFile(file) : text;
+  } catch (error) {
+    throw error instanceof KeyError ? new KeyError(`${file}: ${error.message}`) : error;
+  }
+}
+
 /** Reads NAME.key and NAME.crt. Throws KeyError with the name of the file, or what the system says. */
 export function readAuthority(folder: string, name: string, ask?: AskPassphrase): Authority {
   const [keyFile, certFile] = [join(folder, `${name}.key`), join(folder, `${name}.crt`)];
-  const [text, cert] = [readFileSync(keyFile, "utf8"), readFileSync(certFile, "utf8")];
+  const [text, cert] = [readKeyFile(keyFile), readFileSync(certFile, "utf8")];
   const passphrase = isProtected(text) ? (ask?.(keyFile) ?? "") : undefined;
   const problem =
     passphrase === undefined ? "this is no key" : "the passphrase is wrong, or the file is damaged";

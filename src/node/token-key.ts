@@ -4,13 +4,23 @@
  * neither file has standard input and output for them.
  */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { z } from "zod";
 import { fromHex, toHex } from "../base/bytes.ts";
 import { SIGNATURE_SIZE_BYTES, type Signer } from "../base/crypto.ts";
 import { KeyError, NodeVerifier } from "./crypto.ts";
+import { errorCode } from "./folder.ts";
 
 const SCHEMA = z.strictObject({
   publicKey: z.string().regex(/^[0-9a-f]{64}$/, "this is no Ed25519 key of 64 hexadecimal digits"),
@@ -21,6 +31,34 @@ const SCHEMA = z.strictObject({
 /** Whether it is the file of such a key, and no key itself. */
 export function isTokenKey(text: string): boolean {
   return text.trimStart().startsWith("{");
+}
+
+function refusal(why: string): KeyError {
+  return new KeyError(
+    `it names a command that would run as you, and ${why}. If you have read that command and it is yours, use a copy that you alone may write`,
+  );
+}
+
+/**
+ * The text of a token's file whose command may be run: one of this user or of root, which nobody else may write. Throws KeyError, or
+ * what the system says.
+ */
+export function readTokenFile(file: string): string {
+  let descriptor: number;
+  try {
+    // Anybody can lay a link to a text of his own choice that belongs to root, as in /proc.
+    descriptor = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  } catch (error) {
+    throw errorCode(error) === "ELOOP" ? refusal("is a link") : error;
+  }
+  try {
+    const { uid, mode } = fstatSync(descriptor);
+    if (uid !== 0 && uid !== process.geteuid?.()) throw refusal(`belongs to user ${uid}`);
+    if ((mode & 0o022) !== 0) throw refusal("others may write it");
+    return readFileSync(descriptor, "utf8");
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
 export function formatTokenKey(publicKey: Uint8Array, signWith: string): string {

@@ -1,0 +1,49 @@
+/** Every master's certificate is good for the loopback: behind tunnels only its name tells one from another. */
+import { checkServerIdentity } from "node:tls";
+import type { TlsMaterial } from "../client/etcd-client.ts";
+import { isLoopback } from "../node/address.ts";
+import { CommandError } from "./exit-code.ts";
+import { printable } from "./table.ts";
+
+interface Shown {
+  readonly tls: TlsMaterial;
+  readonly endpoint: string;
+  readonly host: string;
+  readonly name: string;
+}
+
+/** Lets no master answer at two endpoints. Each connection is looked at, for the next one may lead elsewhere. */
+export class DistinctMasters {
+  readonly #shown: Shown[] = [];
+  #problem: string | undefined;
+
+  /** For the one client of an endpoint. Its connections fail where they show a name that another one's have shown. */
+  tlsFor(endpoint: string, material: TlsMaterial): TlsMaterial {
+    const tls: TlsMaterial = {
+      ...material,
+      checkServerIdentity: (host, certificate) => {
+        const name = String(certificate.subject?.CN ?? certificate.fingerprint256);
+        return checkServerIdentity(host, certificate) ?? this.#note({ tls, endpoint, host, name });
+      },
+    };
+    return tls;
+  }
+
+  #note(now: Shown): Error | undefined {
+    const same = this.#shown.filter(({ name }) => name === now.name);
+    if (same.some(({ tls }) => tls === now.tls)) return undefined;
+    // Masters at addresses of their own may all have one name, from the etcd whose place they took.
+    const other = same.find(({ host }) => host === now.host || isLoopback(host) || isLoopback(now.host));
+    if (other === undefined) {
+      this.#shown.push(now);
+      return undefined;
+    }
+    this.#problem ??= `${other.endpoint} and ${now.endpoint} both show the certificate of ${printable(now.name)}: one master would count twice. Open the tunnels anew, each with ssh -o ExitOnForwardFailure=yes -L 127.0.0.1:PORT:..., or leave one out`;
+    return new Error(this.#problem);
+  }
+
+  /** Throws CommandError where a connection has failed for that. */
+  check(): void {
+    if (this.#problem !== undefined) throw new CommandError(this.#problem);
+  }
+}
