@@ -17,7 +17,7 @@ import { CommandError, ExitCode } from "./exit-code.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { newPassphrase, readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
-import { formatTable } from "./table.ts";
+import { formatTable, printable } from "./table.ts";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 const KUBEADM_COPIES = `A kube-apiserver that kubeadm made has copies of its own. On its host, each time and before it is restarted:
@@ -39,7 +39,10 @@ async function inFolder<T>(act: () => T | Promise<T>): Promise<T> {
   } catch (error) {
     if (error instanceof TooEarlyError) throw new CommandError(error.message, ExitCode.usage);
     if (error instanceof KeyError) {
-      throw new CommandError(`--cluster: ${error.message}; correct that, and do it again`, ExitCode.usage);
+      throw new CommandError(
+        `--cluster: ${printable(error.message)}; correct that, and do it again`,
+        ExitCode.usage,
+      );
     }
     if (!(error instanceof Error) || !("path" in error)) throw error;
     throw new CommandError(
@@ -72,15 +75,21 @@ async function renew(options: CertificateOptions): Promise<void> {
   const { cluster } = options;
   let passphrase: string | undefined;
   const askOnce = () => (passphrase ??= readPassphrase(join(cluster, AUTHORITY_FOLDER)));
-  const { renewed, missing } = await inFolder(() => renewCertificates(cluster, askOnce));
+  const { renewed, missing, hosts } = await inFolder(() => renewCertificates(cluster, askOnce));
   if (missing.length > 0) process.exitCode = ExitCode.failure;
   if (options.output === "json") {
-    console.log(JSON.stringify({ masters: renewed, missing }));
+    console.log(JSON.stringify({ masters: renewed, missing, hosts }));
     return;
   }
   console.log(
     `New certificates are in ${cluster}, for ${[...renewed, "the operator"].join(", ")}. The old ones stay good until they end.`,
   );
+  const signed = Object.entries(hosts).map(([name, list]) => [name, list.join(", ")]);
+  if (signed.length > 0) {
+    console.log(
+      `Copy none that is good for another master's host:\n${formatTable(["MASTER", "HOSTS"], signed)}`,
+    );
+  }
   if (renewed.length > 0) {
     console.log(`Copy *.crt and *.key of each master's folder over those of its host, in any order. Nothing is restarted: a master reads
 them within half a minute, a kube-apiserver with its next connection.

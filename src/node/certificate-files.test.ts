@@ -46,7 +46,12 @@ test("renewed certificates say the same, and old and new ones are good with each
   // As kmmr init says, the keys of masters are on their hosts only; of c not even the certificates are left here.
   for (const key of ["identity", "peer", "server", "apiserver-client"]) rmSync(join(folder, `b/${key}.key`));
   rmSync(join(folder, "c"), { recursive: true });
-  assert.deepEqual(await renewCertificates(folder), { renewed: ["a", "b", "d"], missing: ["c"] });
+  const local = ["localhost", "127.0.0.1", "::1"];
+  assert.deepEqual(await renewCertificates(folder), {
+    renewed: ["a", "b", "d"],
+    missing: ["c"],
+    hosts: { a: [...local, "10.0.0.1", "a"], b: [...local, "10.0.0.2", "b"] },
+  });
   const after = [...paths, ...authorities].map((path) => certificate(`${path}.crt`));
   for (const [index, old] of before.slice(0, 3).entries()) {
     const [renewed, oldAuthority, newAuthority] = [after[index]!, before[index + 3]!, after[index + 3]!];
@@ -107,6 +112,50 @@ test("a host that was taken over gets no certificate of the operator, or of anot
   appendFileSync(join(folder, "d/ca.crt"), planted.cert);
   await replaceAuthorities(folder, newAuthorityKey());
   await refused((await issueServerCertificate(planted, ofA)).cert);
+});
+
+test("a stolen authority gets no host of another master into a certificate of the new one", async (context) => {
+  const folder = await freshFolder(context);
+  const stolen = readAuthority(join(folder, "ca"), "ca");
+  await replaceAuthorities(folder, newAuthorityKey());
+  const renewWith = async (...hosts: string[]) => {
+    const { cert } = await issueServerCertificate(stolen, { commonName: "d", hosts });
+    writeFileSync(join(folder, "d/server.crt"), cert);
+    return renewCertificates(folder);
+  };
+  const ofOther = /d\/server.crt: names \S+, as master a does/;
+  for (const host of ["10.0.0.1", "::ffff:a00:1", "a", "A."]) await assert.rejects(renewWith(host), ofOther);
+  for (const hosts of [["10.0.0.4", "10.0.0.9"], ["*.example.org"]])
+    await assert.rejects(renewWith(...hosts), /d\/server.crt: names more hosts than kmmr gives/);
+  assert.deepEqual((await renewWith("10.0.0.4", "d")).hosts.d?.slice(3), ["10.0.0.4", "d"]);
+  // A party has the certificates of its own masters only, and those that came later are in no genesis.
+  for (const path of ["a", "ca/clients-of-a.crt"]) rmSync(join(folder, path), { recursive: true });
+  await assert.rejects(renewWith("10.0.0.1"), ofOther);
+  for (const name of ["operator", "b", "c", "d"]) rmSync(join(folder, name, "genesis.json"));
+  await assert.rejects(renewWith("10.0.0.2"), /names 10.0.0.2, as master b does/);
+});
+
+test("an odd certificate of one host is named, with what to do, and nothing is replaced", async (context) => {
+  const folder = await freshFolder(context);
+  const read = (path: string) => readFileSync(join(folder, path), "utf8");
+  const before = read("a/apiserver-client.crt");
+  const refused = async (file: string, marker: string, offset: number, act: () => Promise<unknown>) => {
+    const text = read(file);
+    const { raw } = new X509Certificate(text);
+    raw[raw.indexOf(marker, 0, "hex") + offset] = 32;
+    writeFileSync(join(folder, file), String(new X509Certificate(raw)));
+    await assert.rejects(act(), { name: "KeyError", message: new RegExp(`${file}: .*fetch it again`) });
+    assert.equal(read("a/apiserver-client.crt"), before);
+    writeFileSync(join(folder, file), text);
+  };
+  const renew = () => renewCertificates(folder);
+  for (const act of [renew, () => replaceAuthorities(folder, newAuthorityKey())]) {
+    // The kind of its key, and the month in which it ends.
+    await refused("d/ca.crt", "2a8648ce3d0201", 6, act);
+    await refused("d/apiserver-client.crt", "5a170d", 5, act);
+  }
+  // An extension that is no list of policies (2.5.29.32), which only the library that signs looks into.
+  await refused("d/apiserver-client.crt", "0603551d0e", 4, renew);
 });
 
 test("a host cannot keep a stolen authority in force with one that seems to have issued everything", async (context) => {

@@ -9,12 +9,16 @@ import {
   ADMIN_SUBJECT,
   AUTHORITY_FOLDER,
   clientsAuthorityOf,
+  GENESIS_FILE,
   newFolder,
+  OPERATOR_FOLDER,
   OPERATORS_AUTHORITY,
 } from "./deployment.ts";
 import { replaceFile } from "./folder.ts";
-import { authorityProblem, certificatesOf, endOfCertificates } from "./key-pair.ts";
+import { GenesisError, parseGenesis } from "./genesis.ts";
+import { certificatesOf, endOfCertificates, oddityOf } from "./key-pair.ts";
 import type { KeyAndCertificate } from "./pki.ts";
+import { hostsOf, hostsProblem, type MasterHosts } from "./server-hosts.ts";
 
 /** Of links between masters only the key counts, which is in the genesis: they never end. */
 const LINKS = "peer.crt";
@@ -36,10 +40,21 @@ export class TooEarlyError extends Error {
   override name = "TooEarlyError";
 }
 
-export interface RenewedMasters {
+interface Masters {
   readonly renewed: readonly string[];
   /** Those whose certificates are on their hosts only. */
   readonly missing: readonly string[];
+}
+
+export interface RenewedMasters extends Masters {
+  /** What each new certificate of a client port is good for, by the name of its master. */
+  readonly hosts: Readonly<Record<string, readonly string[]>>;
+}
+
+function oddFile(file: string, problem: string): KeyError {
+  return new KeyError(
+    `${file}: ${problem}. If it is from a host, fetch it again; if it is the same there, that host may have been taken over: replace its master, and remove its folder here`,
+  );
 }
 
 /** All certificates in the folder, the one that ends first in front. Throws KeyError. */
@@ -48,8 +63,8 @@ export function certificatesIn(folder: string): CertificateFile[] {
     .filter((path) => path.endsWith(".crt") && !path.endsWith(LINKS))
     .map((path) => {
       const text = readFileSync(join(folder, path));
-      const problem = authorityProblem(text);
-      if (problem !== undefined) throw new KeyError(`${join(folder, path)}: ${problem}`);
+      const problem = oddityOf(text);
+      if (problem !== undefined) throw oddFile(join(folder, path), problem);
       return { path, endsAtMs: endOfCertificates(text) };
     })
     .sort((a, b) => a.endsAtMs - b.endsAtMs || (a.path < b.path ? -1 : 1));
@@ -84,7 +99,7 @@ interface Duty {
 const ADMIN = join(ADMIN_FOLDER, "client");
 
 /** What there is in the folder. Throws KeyError for a damaged certificate. */
-function survey(folder: string): RenewedMasters & { readonly duties: readonly Duty[] } {
+function survey(folder: string): Masters & { readonly duties: readonly Duty[] } {
   const paths = certificatesIn(folder)
     .map(({ path }) => path)
     .sort();
@@ -119,54 +134,94 @@ function install(folder: string, { name, trustedIn }: Duty, authority: Authority
     write(folder, path, [...read(folder, path).filter((other) => !isSame(other, own)), own]);
 }
 
+/** The masters of the genesis, where there is one: only certificates are fetched from hosts. Throws KeyError. */
+function firstMasters(folder: string, names: readonly string[]): MasterHosts[] {
+  const file = [OPERATOR_FOLDER, ...names].map((name) => join(folder, name, GENESIS_FILE)).find(existsSync);
+  if (file === undefined) return [];
+  try {
+    const { members } = parseGenesis(readFileSync(file, "utf8"));
+    return members.map(({ name, peerHost }) => ({ name, hosts: [peerHost] }));
+  } catch (error) {
+    throw error instanceof GenesisError ? new KeyError(`${file}: ${error.message}`) : error;
+  }
+}
+
 /**
  * Throws KeyError for a master's certificate that only seems to be the one it was given. It comes from a host that may have been
- * taken over, and what it says is signed anew by the authority that all masters trust.
+ * taken over, and what it says is signed anew by the authority that all masters trust. Gives those that are ours.
  */
-function checkServers(folder: string, names: readonly string[]): void {
+function checkServers(folder: string, { renewed: names, missing }: Masters): MasterHosts[] {
   const [own, replaced] = [read(folder, join(AUTHORITY_FOLDER, "ca.crt")), read(folder, REPLACED)];
   const trusted = names.map((name) => read(folder, join(name, "ca.crt")));
   // Those that were replaced come from the hosts, too.
   const real = replaced.filter(
     (one) => 2 * trusted.filter((list) => list.some((other) => isSame(one, other))).length > names.length,
   );
-  for (const name of names) {
-    const path = join(name, "server.crt");
-    const old = read(folder, path)[0]!;
-    if (![...own, ...replaced].some((issuer) => old.checkIssued(issuer))) continue;
-    const isSigned = [...own, ...real].some(({ publicKey }) => old.verify(publicKey));
-    if (isSigned && old.subject === `CN=${name}` && String(old.keyUsage) === SERVER_AUTH) continue;
-    throw new KeyError(
-      `${join(folder, path)}: is not what was issued to ${name}. If the host of ${name} has this file, replace that master, and remove its folder here`,
-    );
+  const ours = names
+    .map((name) => ({ name, old: read(folder, join(name, "server.crt"))[0]! }))
+    .filter(({ old }) => [...own, ...replaced].some((issuer) => old.checkIssued(issuer)))
+    .map(({ name, old }) => ({ name, old, hosts: hostsOf(old) }));
+  const refuse = (name: string, problem: string) => oddFile(join(folder, name, "server.crt"), problem);
+  const isSignedBy = (issuers: readonly X509Certificate[], old: X509Certificate) =>
+    issuers.some(({ publicKey }) => old.verify(publicKey));
+  for (const { name, old } of ours) {
+    const isServer = old.subject === `CN=${name}` && String(old.keyUsage) === SERVER_AUTH;
+    if (!isServer || !isSignedBy([...own, ...real], old))
+      throw refuse(name, `is not what was issued to ${name}`);
   }
+  const all = [...ours, ...missing.map((name) => ({ name, hosts: [] }))];
+  // The key of a replaced authority may be a thief's; and where a folder has one master, that host alone says which it was.
+  for (const one of ours.filter(({ old }) => !isSignedBy(own, old))) {
+    const others = all.filter((other) => other !== one);
+    const problem = hostsProblem(one, others, firstMasters(folder, names));
+    if (problem !== undefined) throw refuse(one.name, problem);
+  }
+  return ours;
+}
+
+/** New certificates of what an authority has issued, by their paths without endings. Throws KeyError. */
+async function issuedAnew(folder: string, { issues }: Duty, authority: Authority) {
+  const pki = await import("./pki.ts");
+  const issuers = [new X509Certificate(authority.cert), ...read(folder, REPLACED)];
+  const pairs = new Map<string, KeyAndCertificate>();
+  for (const path of issues) {
+    const [old] = read(folder, `${path}.crt`);
+    if (old === undefined && path === ADMIN)
+      pairs.set(path, await pki.issueClientCertificate(authority, ADMIN_SUBJECT));
+    // One that somebody put there himself is his.
+    if (!issuers.some((issuer) => old?.checkIssued(issuer))) continue;
+    try {
+      pairs.set(path, await pki.renewCertificate(authority, String(old)));
+    } catch (error) {
+      // The library that signs reads more of a certificate than Node does.
+      throw error instanceof KeyError
+        ? error
+        : oddFile(join(folder, `${path}.crt`), "what it says cannot be read");
+    }
+  }
+  return pairs;
 }
 
 /**
  * Puts new certificates in the place of all that the authorities in the folder, or those before them, have issued, and of their own.
  * What was issued before stays valid until it ends, so that hosts can get theirs one after the other. Of a master only the old
- * certificates have to be here. Throws KeyError; for a damaged file before anything is replaced.
+ * certificates have to be here. Throws KeyError, before anything is replaced.
  */
 export async function renewCertificates(folder: string, ask?: AskPassphrase): Promise<RenewedMasters> {
   const pki = await import("./pki.ts");
   const { duties, ...masters } = survey(folder);
-  checkServers(folder, masters.renewed);
+  const servers = checkServers(folder, masters);
   const authorities = duties.map(({ name }) => readAuthority(join(folder, AUTHORITY_FOLDER), name, ask));
+  const made = [];
   for (const [index, duty] of duties.entries()) {
     const authority = await pki.renewAuthority(authorities[index]!);
-    install(folder, duty, authority);
-    const issuers = [new X509Certificate(authority.cert), ...read(folder, REPLACED)];
-    for (const path of duty.issues) {
-      const [old] = read(folder, `${path}.crt`);
-      if (old === undefined && path === ADMIN) {
-        replacePair(folder, path, await pki.issueClientCertificate(authority, ADMIN_SUBJECT));
-      }
-      // One that somebody put there himself is his.
-      if (!issuers.some((issuer) => old?.checkIssued(issuer))) continue;
-      replacePair(folder, path, await pki.renewCertificate(authority, String(old)));
-    }
+    made.push({ duty, authority, pairs: await issuedAnew(folder, duty, authority) });
   }
-  return masters;
+  for (const { duty, authority, pairs } of made) {
+    install(folder, duty, authority);
+    for (const [path, pair] of pairs) replacePair(folder, path, pair);
+  }
+  return { ...masters, hosts: Object.fromEntries(servers.map(({ name, hosts }) => [name, hosts])) };
 }
 
 function dutiesOfAll(folder: string): readonly Duty[] {

@@ -51,6 +51,17 @@ export function certificatesOf(text: string | Buffer): X509Certificate[] {
   return (String(text).match(CERTIFICATE) ?? []).map((one) => new X509Certificate(one));
 }
 
+/** What is wrong with certificates that are to be compared and renewed: one that can be read may still have a key or an end that cannot. */
+export function oddityOf(text: string | Buffer): string | undefined {
+  const problem = authorityProblem(text);
+  if (problem !== undefined) return problem;
+  const all = certificatesOf(text);
+  const odd = all.findIndex(
+    (one) => tryRead(() => one.publicKey) === undefined || Number.isNaN(Date.parse(one.validTo)),
+  );
+  return odd < 0 ? undefined : `the key or the end of certificate ${odd + 1} of ${all.length} cannot be read`;
+}
+
 /** When the first of these certificates ends, in ms since 1970; infinity where there is none. They are readable. */
 export function endOfCertificates(text: string | Buffer): number {
   return Math.min(...certificatesOf(text).map(({ validTo }) => Date.parse(validTo)));

@@ -11,6 +11,7 @@ import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
 import { type Authority, type AuthorityKey, newAuthorityKey } from "./authority.ts";
 import { rawPublicKey } from "./crypto.ts";
+import { LOCAL_HOSTS } from "./server-hosts.ts";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 /** Long, for nothing renews them by itself: `kmmr certificates renew` does, and masters warn before they end. */
@@ -18,8 +19,6 @@ const VALID_DAYS = 3650;
 /** Clocks that are behind must not refuse a new certificate. */
 const BACKDATE_DAYS = 1;
 const KEY_ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
-/** Every server certificate is good for these, so that local tools work. */
-const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
 /** A private key and its certificate, both PEM. */
 export interface KeyAndCertificate {
