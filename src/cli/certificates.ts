@@ -12,8 +12,10 @@ import {
 import { KeyError } from "../node/crypto.ts";
 import { AUTHORITY_FOLDER } from "../node/deployment.ts";
 import { fileProblem } from "../node/folder.ts";
+import type { TrustedHost } from "../node/server-hosts.ts";
 import { HOST_FOLDER } from "../node/services.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
+import { parseMaster } from "./init.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { newPassphrase, readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
@@ -71,11 +73,15 @@ async function show(options: ShowOptions): Promise<void> {
     console.log(`${soon.length} of them end within ${options.days} days: kmmr certificates renew`);
 }
 
-async function renew(options: CertificateOptions): Promise<void> {
+async function renew(
+  options: CertificateOptions & { readonly trustHost?: readonly TrustedHost[] },
+): Promise<void> {
   const { cluster } = options;
   let passphrase: string | undefined;
   const askOnce = () => (passphrase ??= readPassphrase(join(cluster, AUTHORITY_FOLDER)));
-  const { renewed, missing, hosts } = await inFolder(() => renewCertificates(cluster, askOnce));
+  const { renewed, missing, hosts } = await inFolder(() =>
+    renewCertificates(cluster, askOnce, options.trustHost),
+  );
   if (missing.length > 0) process.exitCode = ExitCode.failure;
   if (options.output === "json") {
     console.log(JSON.stringify({ masters: renewed, missing, hosts }));
@@ -153,9 +159,13 @@ export function certificatesCommand(): Command {
   );
   command.addCommand(
     withExamples(
-      withFolder(new Command("renew").description("make new ones for all, with the same authorities")).action(
-        renew,
-      ),
+      withFolder(new Command("renew").description("make new ones for all, with the same authorities"))
+        .option(
+          "--trust-host <name=host...>",
+          "after replace: this host is that master's, though another one has it, too",
+          (text, before: readonly TrustedHost[] = []) => [...before, parseMaster(text)],
+        )
+        .action(renew),
       ["kmmr certificates renew", "kmmr certificates renew --cluster mine"],
       ["0  all are new", "1  some are not: the text says whose", "2  wrong use"],
     ),

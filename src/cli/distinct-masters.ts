@@ -2,6 +2,7 @@
 import { checkServerIdentity } from "node:tls";
 import type { TlsMaterial } from "../client/etcd-client.ts";
 import { isLoopback } from "../node/address.ts";
+import { OPERATORS_AUTHORITY } from "../node/deployment.ts";
 import { CommandError } from "./exit-code.ts";
 import { printable } from "./table.ts";
 
@@ -10,6 +11,14 @@ interface Shown {
   readonly endpoint: string;
   readonly host: string;
   readonly name: string;
+  /** Where kmmr has not issued it: an etcd's members may all have had one name, and hosts of their own. */
+  readonly altNames: string | undefined;
+}
+
+function mayBeOne(a: Shown, b: Shown): boolean {
+  return (
+    a.name === b.name && (a.altNames === undefined || b.altNames === undefined || a.altNames === b.altNames)
+  );
 }
 
 /** Lets no master answer at two endpoints. Each connection is looked at, for the next one may lead elsewhere. */
@@ -23,17 +32,21 @@ export class DistinctMasters {
       ...material,
       checkServerIdentity: (host, certificate) => {
         const name = String(certificate.subject?.CN ?? certificate.fingerprint256);
-        return checkServerIdentity(host, certificate) ?? this.#note({ tls, endpoint, host, name });
+        const isOurs = certificate.issuer?.CN === OPERATORS_AUTHORITY;
+        const altNames = isOurs ? undefined : certificate.subjectaltname?.split(", ").sort().join();
+        return checkServerIdentity(host, certificate) ?? this.#note({ tls, endpoint, host, name, altNames });
       },
     };
     return tls;
   }
 
   #note(now: Shown): Error | undefined {
-    const same = this.#shown.filter(({ name }) => name === now.name);
-    if (same.some(({ tls }) => tls === now.tls)) return undefined;
+    const same = this.#shown.filter((one) => mayBeOne(one, now));
+    if (same.some(({ tls, altNames }) => tls === now.tls && altNames === now.altNames)) return undefined;
     // Masters at addresses of their own may all have one name, from the etcd whose place they took.
-    const other = same.find(({ host }) => host === now.host || isLoopback(host) || isLoopback(now.host));
+    const other = same.find(
+      ({ tls, host }) => tls !== now.tls && (host === now.host || isLoopback(host) || isLoopback(now.host)),
+    );
     if (other === undefined) {
       this.#shown.push(now);
       return undefined;

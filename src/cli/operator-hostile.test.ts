@@ -1,14 +1,14 @@
 /** The operator's commands, with files and tunnels that somebody else has had a hand in. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { createServer } from "node:tls";
 import { readAuthority } from "../node/authority.ts";
-import { createIdentityKey, issueServerCertificate } from "../node/pki.ts";
+import { createAuthority, createIdentityKey, issueServerCertificate } from "../node/pki.ts";
 import { formatTokenKey } from "../node/token-key.ts";
 import { operatorCommand } from "./operator.ts";
 import { recoverCommand } from "./recover.ts";
@@ -40,12 +40,14 @@ for (const digits of [DIGITS, DIGITS.toUpperCase()]) {
 }
 
 /** An endpoint on the loopback that shows a certificate of this master: a new one, as it has several after a renewal. */
-async function tunnelTo(context: TestContext, commonName: string): Promise<string> {
+async function tunnelTo(
+  context: TestContext,
+  commonName: string,
+  hosts: string[] = [],
+  authority = readAuthority(join(cluster, "ca"), "ca"),
+): Promise<string> {
   const { port } = new URL(await master(context, { snapshot: () => ({ blob: "state" }) }));
-  const pair = await issueServerCertificate(readAuthority(join(cluster, "ca"), "ca"), {
-    commonName,
-    hosts: [],
-  });
+  const pair = await issueServerCertificate(authority, { commonName, hosts });
   const door = createServer({ ...pair, ALPNProtocols: ["h2"] }, (socket) =>
     pipeline(socket, connect(Number(port), "127.0.0.1"), socket, () => {}),
   );
@@ -66,4 +68,20 @@ test("a master behind two tunnels does not confirm its own state in a recovery",
   assert.ok(!existsSync(join(folder, "m1-m2-m1")));
   await recover("m1", "m2");
   assert.match(log.mock.calls[0]!.arguments[0], /The very same file is handed out by/);
+});
+
+test("masters whose etcd gave all members one name are recovered through tunnels", async (context) => {
+  context.mock.method(console, "log", () => {});
+  const [ofEtcd, trusted] = [await createAuthority("etcd-ca"), join(folder, "both.crt")];
+  writeFileSync(trusted, ofEtcd.cert + readFileSync(join(cluster, "admin", "ca.crt"), "utf8"));
+  const at = (host: string) => tunnelTo(context, "etcd-server", [host], ofEtcd);
+  const recover = (...endpoints: string[]) => {
+    const flags = ["--cluster", cluster, "--cacert", trusted, "--timeout", "60000", "-e", endpoints.join()];
+    return recoverCommand().parseAsync([join(folder, "of-etcd"), ...flags], { from: "user" });
+  };
+  const twice = /both show the certificate of etcd-server/;
+  await assert.rejects(recover(await at("10.0.0.1"), await at("10.0.0.1")), twice);
+  // A host may have kept the one that kmmr init gave it.
+  await assert.rejects(recover(await at("10.0.0.1"), await tunnelTo(context, "etcd-server")), twice);
+  await recover(await at("10.0.0.1"), await at("10.0.0.2"));
 });

@@ -15,7 +15,13 @@ import {
   replaceAuthorities,
   retireAuthorities,
 } from "./certificate-files.ts";
-import { OPERATORS_AUTHORITY, type PlannedMaster, writeDeployment } from "./deployment.ts";
+import {
+  createMasterKeys,
+  OPERATORS_AUTHORITY,
+  type PlannedMaster,
+  writeDeployment,
+  writeMaster,
+} from "./deployment.ts";
 import { createAuthority, issueClientCertificate, issueServerCertificate } from "./pki.ts";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
@@ -133,6 +139,37 @@ test("a stolen authority gets no host of another master into a certificate of th
   await assert.rejects(renewWith("10.0.0.1"), ofOther);
   for (const name of ["operator", "b", "c", "d"]) rmSync(join(folder, name, "genesis.json"));
   await assert.rejects(renewWith("10.0.0.2"), /names 10.0.0.2, as master b does/);
+});
+
+/** Adds master e, which is in no genesis. */
+async function addMasterAt(folder: string, host: string): Promise<void> {
+  const listen = { listenHost: "0.0.0.0", clientListenHost: "0.0.0.0", dataDir: "data" };
+  const master = { name: "e", host, peerPort: 2480, clientPort: 2479, ...listen };
+  const authority = readAuthority(join(folder, "ca"), "ca");
+  await writeMaster(folder, { master, keys: await createMasterKeys("e"), authority, clientTls: true });
+}
+
+test("a later master on the host of another does not keep a stolen authority in force", async (context) => {
+  const folder = await freshFolder(context);
+  await addMasterAt(folder, "10.0.0.1");
+  await replaceAuthorities(folder, newAuthorityKey());
+  const renewWith = (name: string, host: string) => renewCertificates(folder, undefined, [{ name, host }]);
+  await assert.rejects(renewWith("d", "10.0.0.1"), /--trust-host e=10.0.0.1/);
+  await assert.rejects(renewWith("e", "10.0.0.2"), /--trust-host e=10.0.0.1/);
+  assert.ok((await renewWith("e", "10.0.0.1")).hosts.e?.includes("10.0.0.1"));
+  retireAuthorities(folder);
+});
+
+test("a later master does not get the host of one that shows the certificate of its etcd", async (context) => {
+  const folder = await freshFolder(context);
+  const ofEtcd = await issueServerCertificate(await createAuthority("etcd-ca"), {
+    commonName: "a",
+    hosts: [],
+  });
+  writeFileSync(join(folder, "a/server.crt"), ofEtcd.cert);
+  await addMasterAt(folder, "10.0.0.1");
+  await replaceAuthorities(folder, newAuthorityKey());
+  await assert.rejects(renewCertificates(folder), /names 10.0.0.1, as master a does/);
 });
 
 test("an odd certificate of one host is named, with what to do, and nothing is replaced", async (context) => {

@@ -18,7 +18,7 @@ import { replaceFile } from "./folder.ts";
 import { GenesisError, parseGenesis } from "./genesis.ts";
 import { certificatesOf, endOfCertificates, oddityOf } from "./key-pair.ts";
 import type { KeyAndCertificate } from "./pki.ts";
-import { hostsOf, hostsProblem, type MasterHosts } from "./server-hosts.ts";
+import { hostsOf, hostsProblem, type MasterHosts, type TrustedHost } from "./server-hosts.ts";
 
 /** Of links between masters only the key counts, which is in the genesis: they never end. */
 const LINKS = "peer.crt";
@@ -150,7 +150,11 @@ function firstMasters(folder: string, names: readonly string[]): MasterHosts[] {
  * Throws KeyError for a master's certificate that only seems to be the one it was given. It comes from a host that may have been
  * taken over, and what it says is signed anew by the authority that all masters trust. Gives those that are ours.
  */
-function checkServers(folder: string, { renewed: names, missing }: Masters): MasterHosts[] {
+function checkServers(
+  folder: string,
+  { renewed: names, missing }: Masters,
+  trustedHosts: readonly TrustedHost[],
+): MasterHosts[] {
   const [own, replaced] = [read(folder, join(AUTHORITY_FOLDER, "ca.crt")), read(folder, REPLACED)];
   const trusted = names.map((name) => read(folder, join(name, "ca.crt")));
   // Those that were replaced come from the hosts, too.
@@ -169,11 +173,14 @@ function checkServers(folder: string, { renewed: names, missing }: Masters): Mas
     if (!isServer || !isSignedBy([...own, ...real], old))
       throw refuse(name, `is not what was issued to ${name}`);
   }
-  const all = [...ours, ...missing.map((name) => ({ name, hosts: [] }))];
+  // Also those that show the certificate of another authority.
+  const all = [...names, ...missing].map(
+    (name) => ours.find((one) => one.name === name) ?? { name, hosts: [] },
+  );
   // The key of a replaced authority may be a thief's; and where a folder has one master, that host alone says which it was.
   for (const one of ours.filter(({ old }) => !isSignedBy(own, old))) {
     const others = all.filter((other) => other !== one);
-    const problem = hostsProblem(one, others, firstMasters(folder, names));
+    const problem = hostsProblem(one, others, firstMasters(folder, names), trustedHosts);
     if (problem !== undefined) throw refuse(one.name, problem);
   }
   return ours;
@@ -207,10 +214,14 @@ async function issuedAnew(folder: string, { issues }: Duty, authority: Authority
  * What was issued before stays valid until it ends, so that hosts can get theirs one after the other. Of a master only the old
  * certificates have to be here. Throws KeyError, before anything is replaced.
  */
-export async function renewCertificates(folder: string, ask?: AskPassphrase): Promise<RenewedMasters> {
+export async function renewCertificates(
+  folder: string,
+  ask?: AskPassphrase,
+  trustedHosts: readonly TrustedHost[] = [],
+): Promise<RenewedMasters> {
   const pki = await import("./pki.ts");
   const { duties, ...masters } = survey(folder);
-  const servers = checkServers(folder, masters);
+  const servers = checkServers(folder, masters, trustedHosts);
   const authorities = duties.map(({ name }) => readAuthority(join(folder, AUTHORITY_FOLDER), name, ask));
   const made = [];
   for (const [index, duty] of duties.entries()) {

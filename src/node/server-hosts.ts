@@ -11,6 +11,12 @@ export interface MasterHosts {
   readonly hosts: readonly string[];
 }
 
+/** A host that is this master's by the operator's word. */
+export interface TrustedHost {
+  readonly name: string;
+  readonly host: string;
+}
+
 /** One spelling for all that clients take for the same host. */
 function plain(host: string): string {
   if (!isIPv6(host)) return host.toLowerCase().replace(/\.$/, "");
@@ -32,8 +38,10 @@ export function hostsProblem(
   { name, hosts }: MasterHosts,
   others: readonly MasterHosts[],
   first: readonly MasterHosts[],
+  trusted: readonly TrustedHost[],
 ): string | undefined {
-  const given = [...LOCAL_HOSTS, plain(name)];
+  const named = trusted.filter((one) => one.name === name).map((one) => plain(one.host));
+  const given = [...LOCAL_HOSTS, plain(name), ...named];
   const [host, ...more] = hosts.filter((one) => !given.includes(one));
   if (host === undefined) return undefined;
   if (more.length > 0 || !(isIPv6(host) || /^[\w.-]+$/.test(host)))
@@ -47,6 +55,6 @@ export function hostsProblem(
   const owner = [...staying, ...others].find((one) => [one.name, ...one.hosts].map(plain).includes(host));
   return (
     owner &&
-    `names ${host}, as master ${owner.name} does (look up whose that is: the fault may be with ${owner.name}, or that one is gone)`
+    `names ${host}, as master ${owner.name} does (look up whose that is: the fault may be with ${owner.name}, or that one is gone; only if you know that both run there: --trust-host ${name}=${host})`
   );
 }
