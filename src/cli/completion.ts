@@ -60,7 +60,7 @@ complete -o default -F _${name} ${name}
 
 /** zsh runs what is made for bash. */
 function zshScript(program: Command): string {
-  return `autoload -U +X bashcompinit && bashcompinit\n${bashScript(program)}`;
+  return `whence compdef >/dev/null || { autoload -U compinit && compinit; }\nautoload -U +X bashcompinit && bashcompinit\n${bashScript(program)}`;
 }
 
 const quoted = (text: string): string => `'${text.replace(/[\\']/g, "\\$&")}'`;

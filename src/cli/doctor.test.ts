@@ -37,7 +37,10 @@ test("no quorum is said where there is none, and only there", () => {
   ];
   const { verdict, complaints } = diagnose(summarize(away));
   assert.match(verdict, /^NO QUORUM: 3 of 4/);
-  assert.equal(complaints[2]!.action, "Start it, or its host. It catches up by itself.");
+  assert.equal(
+    complaints[2]!.action,
+    "Start it, or its host. It catches up by itself. If it is gone for good: kmmr member replace.",
+  );
   // One of two that answer says that it serves, and may lie.
   assert.equal(
     summarize([answerOf(1), answerOf(2, ["etcdserver: no leader"], false), down(3), down(4)]).exitCode,
@@ -53,6 +56,12 @@ test("what cannot come back by itself is said", () => {
     /2 masters have lost their data, and 1 of 4 may.*kmmr recover/,
   );
   assert.match(diagnose(summarize([...left, lost[0]!, down(4)])).verdict, /^NO QUORUM/);
+});
+
+test("who has a certificate that ended, or that the master does not take, is not just told to start that", () => {
+  const actionFor = (problem: string) => diagnose(summarize([{ ...down(1), problem }])).complaints[0]!.action;
+  assert.match(actionFor("certificate has expired"), /kmmr certificates renew/);
+  assert.match(actionFor("connection broken"), /does not take your --cert/);
 });
 
 test("lines have eighty columns at most", () => {

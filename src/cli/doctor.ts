@@ -48,15 +48,26 @@ const ADVICE: readonly (readonly [says: RegExp, what: string | undefined, action
   [
     /no leader/,
     "it hears of no leader",
-    "Nothing on this host, if others are down: bring those back. Else look at its network.",
+    "If others are down, bring those back. If they serve, look at its network, and whether kmmr member list there still has it.",
   ],
   [/^learner:|takes its state/, undefined, "Wait: it takes its state."],
   [/^behind$/, "it is behind the others", "Wait. If it does not end, look at its disk and processor."],
-  [/certificate|https|TLS/, undefined, "Name the right files with --cacert, --cert and --key."],
   [
-    /refused|no answer|broken|ENOTFOUND|EHOSTUNREACH/,
+    /certificate has expired/,
     undefined,
-    "Start it, or its host. It catches up by itself.",
+    "Look at this host's clock. If it is right: kmmr certificates renew, and copy the new ones to the hosts.",
+  ],
+  [/certificate|https|TLS/, undefined, "Name the right files with --cacert, --cert and --key."],
+  // A master closes on a certificate without a word, and so does a tunnel to one that is down.
+  [
+    /broken/,
+    undefined,
+    "If it runs, it does not take your --cert: that has ended, or is of another host or cluster. Else start it.",
+  ],
+  [
+    /refused|no answer|ENOTFOUND|EHOSTUNREACH/,
+    undefined,
+    "Start it, or its host. It catches up by itself. If it is gone for good: kmmr member replace.",
   ],
 ];
 
@@ -145,7 +156,7 @@ function explainText(text: string, output: OutputFormat): void {
   const found = explain(text);
   if (found === undefined) {
     throw new CommandError(
-      "it is no alert, and no warning or error that a master logs: what is only told needs nobody",
+      "it is no alert, and no warning or error that a master logs. Lines of the level info need nobody. For what kmmr status or a client says, run kmmr doctor without a text",
     );
   }
   const { name, means, action } = found;

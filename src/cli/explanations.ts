@@ -127,7 +127,7 @@ export const LOG_LINES: readonly Explanation[] = [
     name: "diverged",
     means:
       "this master made something else of an operation than the others. It serves nobody until that is put right",
-    action: "wait a minute. If kmmr status goes on to say so: Half of the masters differ, below",
+    action: "wait a minute. If kmmr status goes on to say so: docs/operations.md, Half of the masters differ",
   },
   {
     name: "miswritten",

@@ -150,6 +150,12 @@ async function bringIn(
       ExitCode.usage,
     );
   }
+  if (!existsSync(join(cluster, AUTHORITY_FOLDER))) {
+    throw new CommandError(
+      `${join(cluster, AUTHORITY_FOLDER)} is not there: fetch it from where it is kept. If it is lost: kmmr certificates replace`,
+      ExitCode.usage,
+    );
+  }
   const like = current.members[0]!;
   // What a party has written stays its own when its master is replaced.
   const party = newcomer.party ?? (before && partyOf(before));
@@ -263,7 +269,7 @@ function tell(
   const step =
     folder === undefined
       ? `Send ${file} to who made it, to lie as view.json beside its kmmr.yaml, and start it`
-      : `Copy ${folder} to its host, and to no other, and start it there`;
+      : `Copy the files of ${folder} to /etc/kmmr of its host, and to no other. Where another master ran, stop that,\n     and move its /etc/kmmr and its data away first. Then start it there`;
   const goes = removed === undefined ? "" : `, and ${removed} is none any more`;
   const [becomes, next] = learner
     ? [

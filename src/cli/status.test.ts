@@ -118,7 +118,10 @@ test("masters that answer on their own hosts only are not missed", () => {
   const summary = summarize([{ ...answer(1), endpoint: "https://127.0.0.1:2379", members }]);
   assert.equal(summary.exitCode, ExitCode.ok);
   assert.equal(summary.rows[0]!.name, "m1");
-  assert.match(statusText(summary), /1 of 1 masters healthy; the other 3 answer on their own hosts only/);
+  assert.match(
+    statusText(summary),
+    /1 of 1 masters seen from here healthy; the other 3 answer on their own hosts only/,
+  );
 });
 
 test("one of them that is down is told by the master of this host", () => {
@@ -129,7 +132,7 @@ test("one of them that is down is told by the master of this host", () => {
   assert.equal(summary.exitCode, ExitCode.failure);
   assert.match(
     statusText(summary),
-    /m3 .* no answer\n+1 of 2 masters healthy, the quorum of 3 holds; the other 2 /,
+    /m3 .* no answer\n+1 of 2 masters seen from here healthy, the quorum of 3 holds; the other 2 /,
   );
 });
 

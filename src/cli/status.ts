@@ -243,7 +243,10 @@ export function statusText(status: ClusterStatus, isWide = false): string {
   const elsewhere =
     localOnly === 0 ? "" : `; the other ${localOnly} answer on their own hosts only: ask there for more`;
   const voting = status.rows.filter(({ learner }) => !learner);
-  const counted = `${healthyCount} of ${voting.length} masters healthy`;
+  const counted =
+    voting.length === 0
+      ? "only learners are seen from here"
+      : `${healthyCount} of ${voting.length} masters ${localOnly === 0 ? "" : "seen from here "}healthy`;
   const needed = quorum === 1 ? "1 is" : `${quorum} are`;
   const caught = status.rows.filter((row) => row.caught).map(({ name }) => name);
   const verdict =
