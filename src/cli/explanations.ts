@@ -218,7 +218,8 @@ export const LOG_LINES: readonly Explanation[] = [
     name: "another key than the peer's answers at its address",
     means:
       "at the address of a master somebody else answers: a wrong address, an old genesis, or an impostor",
-    action: "compare genesis.json and peer.crt on both hosts",
+    action:
+      "nothing in the first minute after a new master took that address. Else compare genesis.json and peer.crt on both hosts",
   },
   {
     name: "a master sends what nobody can read",
