@@ -15,6 +15,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { createInterface } from "node:readline";
 import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { checkpointStatement } from "../consensus/statements.ts";
 import { SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
@@ -286,7 +287,7 @@ test("backups on a schedule go on after one that failed, and the newest are kept
   backend.askCheckpoint = (done) => {
     backend.execute({ type: "put", put: putOf("a", "1") });
     if (++asked === 2) queueMicrotask(() => done("timeout"));
-    else askCheckpoint(done);
+    else if (asked < 5) askCheckpoint(done);
   };
   const words = ["backup", backups, "--every=1s", "--keep=2", "--output=json", ...flags];
   const child = spawn(process.execPath, [KMMR, ...words]);
@@ -295,8 +296,11 @@ test("backups on a schedule go on after one that failed, and the newest are kept
   child.stderr.on("data", (text) => (said += text));
   const saved: { file: string; revision: number; removed: string[] }[] = [];
   for await (const line of createInterface(child.stdout)) if (saved.push(JSON.parse(line)) === 3) break;
+  // It ends while the next one is being written.
+  while (asked < 5) await sleep(20);
   child.kill("SIGTERM");
   assert.equal(await ended(child), 0);
+  assert.equal(readdirSync(backups).length, 2);
   assert.deepEqual(
     saved.map(({ revision, removed }) => [revision, removed]),
     [

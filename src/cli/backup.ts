@@ -150,6 +150,9 @@ async function saveState(
   const bar = progressBar(1);
   let writer: BackupWriter | undefined;
   let isDone = false;
+  // A schedule is ended by a signal, whenever that comes.
+  const giveUp = () => writer?.giveUp();
+  process.once("exit", giveUp);
   try {
     const membership = signersOf(genesis, views);
     const into = (writer = new BackupWriter(file, recipients));
@@ -171,7 +174,8 @@ async function saveState(
     throw error;
   } finally {
     bar.end();
-    if (!isDone) writer?.giveUp();
+    process.off("exit", giveUp);
+    if (!isDone) giveUp();
   }
 }
 
@@ -320,6 +324,10 @@ export function backupCommand(): Command {
       "kmmr backup /var/backups/kmmr --every 1h --keep 48 --encrypt-to age1...  --endpoints https://127.0.0.1:2379 --cacert ...",
       "kmmr restore state.backup --config /etc/kmmr/kmmr.yaml        # into a new cluster",
     ],
-    ["0  saved and checked", "1  not saved: the text says why", "2  wrong use"],
+    [
+      "0  saved and checked; with --every: ended by a signal",
+      "1  not saved: the text says why",
+      "2  wrong use",
+    ],
   );
 }

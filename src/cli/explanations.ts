@@ -210,6 +210,12 @@ export const LOG_LINES: readonly Explanation[] = [
     action: "if it comes often, see what else runs there",
   },
   {
+    name: "reaches too few masters for a quorum",
+    means:
+      "too many are down, or this one is cut off. Nothing is written through it until it reaches a quorum again",
+    action: "kmmr doctor, on another host too; start the masters that are down, or mend this one's network",
+  },
+  {
     name: "link down",
     means: "the connection to another master broke; it is made again by itself",
     action: "nothing, unless KmmrMasterAway follows",

@@ -88,6 +88,10 @@ test("no command is taken from a file that another user could have written", () 
   chmodSync(planted, 0o600);
   chownSync(planted, 65_532, 0);
   refused(/planted\.key: .* belongs to user 65532/);
+  chownSync(planted, 0, 0);
+  chownSync(folder, 65_532, 0);
+  refused(/planted\.key: .* lies in a folder of user 65532/);
+  chownSync(folder, 0, 0);
 });
 
 test("what is no operator's key is said to be none, and stays as it is", async () => {

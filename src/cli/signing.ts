@@ -380,7 +380,7 @@ export function handOn(
   console.log(`Nothing is changed yet: ${file} has ${now.signatures} of the ${now.needed} signatures that it takes${ofNext}.
   1. Send it to the other operators. Each looks at it, signs it and sends it back:
      kmmr party show ${file}
-     kmmr party sign ${file}
+     kmmr party sign ${file}${next === undefined ? "" : "        # a new key signs with --operator-key FILE"}
   2. Have it done, with all the files that came back:
      kmmr party submit ${file} ...
 

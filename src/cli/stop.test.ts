@@ -14,7 +14,7 @@ const HELD_MS = 1_100;
 /** Waits until the master has logged that. */
 async function logs({ dataDir }: DemoLine["masters"][number], what: RegExp): Promise<void> {
   const read = () => readFileSync(join(dataDir, "..", "kmmr.log"), "utf8");
-  const deadlineMs = performance.now() + 10_000;
+  const deadlineMs = performance.now() + 20_000;
   while (!what.test(read()) && performance.now() < deadlineMs) await delay(20);
   assert.match(read(), what);
 }
@@ -66,6 +66,7 @@ test("a master that is told to end refuses no write that is done, also if that t
     const leader = masters[leads.indexOf(true)]!;
     process.kill(leader.pid, "SIGTERM");
     await logs(leader, /stopping.*hands over","msg":"wants another leader"/s);
+    await logs(masters[leads.indexOf(false)]!, /"linked":2,"needed":3.*reaches too few masters/);
   } finally {
     child.kill("SIGTERM");
     if (child.exitCode === null) await once(child, "exit");

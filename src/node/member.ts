@@ -292,6 +292,9 @@ export class Member {
     this.#compaction.tick(monotonicMs);
     this.#peerLinks.ration(this.#replica, monotonicMs);
     this.#traceLog.serving(this.#replica.serving, this.#replica.store.revision);
+    const { membership, isRemoved } = this.#succession;
+    const linked = () => membership.n - this.#replica.overview().unlinked.length;
+    if (!isRemoved) this.#traceLog.links(monotonicMs, linked, membership.quorum);
     const { outlivedBy } = this.#replica;
     if (outlivedBy !== undefined) this.#fatal(outlived(this.#config.dataDir, outlivedBy));
   }

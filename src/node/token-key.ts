@@ -12,10 +12,11 @@ import {
   openSync,
   readFileSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { z } from "zod";
 import { fromHex, toHex } from "../base/bytes.ts";
 import { SIGNATURE_SIZE_BYTES, type Signer } from "../base/crypto.ts";
@@ -33,6 +34,8 @@ export function isTokenKey(text: string): boolean {
   return text.trimStart().startsWith("{");
 }
 
+const isAnothers = (uid: number): boolean => uid !== 0 && uid !== process.geteuid?.();
+
 function refusal(why: string): KeyError {
   return new KeyError(
     `it names a command that would run as you, and ${why}. If you have read that command and it is yours, use a copy that you alone may write`,
@@ -40,7 +43,7 @@ function refusal(why: string): KeyError {
 }
 
 /**
- * The text of a token's file whose command may be run: one of this user or of root, which nobody else may write. Throws KeyError, or
+ * The text of a token's file whose command may be run: one of this user or of root, which nobody else may write, in a folder of either. Throws KeyError, or
  * what the system says.
  */
 export function readTokenFile(file: string): string {
@@ -53,7 +56,10 @@ export function readTokenFile(file: string): string {
   }
   try {
     const { uid, mode } = fstatSync(descriptor);
-    if (uid !== 0 && uid !== process.geteuid?.()) throw refusal(`belongs to user ${uid}`);
+    if (isAnothers(uid)) throw refusal(`belongs to user ${uid}`);
+    // He could give this name to any file of root's that lies there.
+    const folderUid = statSync(dirname(file)).uid;
+    if (isAnothers(folderUid)) throw refusal(`lies in a folder of user ${folderUid}`);
     if ((mode & 0o022) !== 0) throw refusal("others may write it");
     return readFileSync(descriptor, "utf8");
   } finally {

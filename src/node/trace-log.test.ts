@@ -15,6 +15,27 @@ test("the log says once, in plain words, when a master serves and when it wants 
   assert.deepEqual(lines, ["ready to serve", "serves nobody for now", "caught up", "wants another leader"]);
 });
 
+test("the log says once that a quorum is not reached, but not of a moment, and that it is back", () => {
+  const lines: string[] = [];
+  const say = (message: string) => void lines.push(message);
+  const log = new TraceLog(
+    {
+      debug: say,
+      info: say,
+      warn: say,
+      error: say,
+      component() {
+        return this;
+      },
+    },
+    false,
+    String,
+  );
+  const linkedBySecond = [1, 2, 4, 4, 4, 4, 2, 2, 2, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3];
+  for (const [second, linked] of linkedBySecond.entries()) log.links(second * 1000, () => linked, 3);
+  assert.deepEqual(lines, ["reaches too few masters for a quorum", "reaches a quorum again"]);
+});
+
 test("of values that were wrong the log has the sizes and nothing else", () => {
   const logged: unknown[] = [];
   const say = (_: string, fields?: object) => void logged.push(fields);

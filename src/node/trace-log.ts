@@ -41,6 +41,9 @@ const WORDS: Readonly<Partial<Record<TraceEvent["kind"], string>>> = {
 /** Lines of one kind in one second beyond which they are left out: a peer must not fill our disk, nor drown other kinds. */
 const LINES_PER_SECOND = 20;
 
+/** Links are counted so often, and a quorum is missed once it was not there twice in a row: masters start one after the other. */
+const COUNT_LINKS_MS = 3_000;
+
 /** No value, and no hash of one: that of a short secret is as good as the secret. */
 function shownDifference({ key, revision, found, right }: Difference) {
   return { key, revision, foundBytes: found?.sizeBytes, rightBytes: right?.sizeBytes };
@@ -54,6 +57,8 @@ export class TraceLog {
   readonly #linesInSecond = new Map<TraceEvent["kind"], number>();
   #serves = false;
   #hasServed = false;
+  #countAtMs = 0;
+  #countsWithoutQuorum = 0;
 
   constructor(logger: Logger, isDebug: boolean, nameOf: (member: number) => string) {
     this.#logger = logger.component("replica");
@@ -68,6 +73,20 @@ export class TraceLog {
     this.#logger.info(this.#hasServed ? again : "ready to serve", { revision });
     this.#serves = serves;
     this.#hasServed = true;
+  }
+
+  /** Told at each tick; says when this master has links to too few, and when to enough again. `count` includes itself, if it votes. */
+  links(nowMs: number, count: () => number, needed: number): void {
+    if (nowMs < this.#countAtMs) return;
+    this.#countAtMs = nowMs + COUNT_LINKS_MS;
+    const counted = { linked: count(), needed };
+    if (counted.linked < needed) {
+      if (++this.#countsWithoutQuorum === 2)
+        this.#logger.warn("reaches too few masters for a quorum", counted);
+      return;
+    }
+    if (this.#countsWithoutQuorum >= 2) this.#logger.info("reaches a quorum again", counted);
+    this.#countsWithoutQuorum = 0;
   }
 
   write(event: TraceEvent): void {
