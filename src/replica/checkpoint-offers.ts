@@ -92,8 +92,25 @@ export class CheckpointOffers {
     }
     if (this.#undecidedSinceMs === 0) this.#undecidedSinceMs = nowMs;
     if (nowMs - this.#undecidedSinceMs < ALONE_AFTER_MS) return undefined;
-    const trusted = offers.filter(({ from }) => nowMs >= (this.#distrusted.get(from)?.untilMs ?? 0));
+    const trusted = offers.filter(({ from }) => this.#trusts(from, nowMs));
     return trusted.length === 0 ? undefined : { offers: trusted, isShared: false };
+  }
+
+  /** Those that take turns. Not the chosen ones alone: by joining this member or that one, liars would say who is left out. */
+  inTurns(choice: Choice, nowMs: number): Offer[] {
+    return [...this.#offers.values()].filter(
+      (offer) => choice.offers.includes(offer) || this.#trusts(offer.from, nowMs),
+    );
+  }
+
+  /** Who answers for this checkpoint: the member that showed it, or, where that one has moved on, one that still offers it. */
+  keeperOf({ from, certificate }: Pick<Offer, "from" | "certificate">): number {
+    const keepers = [...this.#offers.values()].filter((offer) => isSame(offer.certificate, certificate));
+    return (keepers.find((offer) => offer.from === from) ?? keepers[0])?.from ?? from;
+  }
+
+  #trusts(member: number, nowMs: number): boolean {
+    return nowMs >= (this.#distrusted.get(member)?.untilMs ?? 0);
   }
 }
 

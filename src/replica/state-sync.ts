@@ -160,7 +160,6 @@ export class StateSync {
     const choice = this.#offers.choose(now);
     const current = this.#transfer;
     if (choice === undefined) return;
-    const offers = choice.offers.filter(({ certificate }) => this.#helps(certificate.cid));
     const newest = choice.isShared ? choice.offers[0]!.certificate : undefined;
     if (current === undefined) this.#beginAny(choice);
     else if (newest !== undefined && isSame(current.certificate, newest))
@@ -168,6 +167,7 @@ export class StateSync {
     else if ((newest?.cid ?? 0) > current.sharedCid) this.#beginAny(choice);
     else {
       const { f } = this.#host.core.membership;
+      const offers = this.#offers.inTurns(choice, now).filter((each) => this.#helps(each.certificate.cid));
       const turn = nextTurn(current, offers, f, now);
       this.#beginAny({ offers: inTurnAfter(current, offers, f, now), isShared: false }, turn);
     }
@@ -306,7 +306,8 @@ export class StateSync {
       // The state that was being replaced is still whole; where it is too old to go on from, asking for decisions
       // brings a certificate again.
       this.#giveUp(certificate.cid);
-      if (transfer.sharedCid !== certificate.cid) this.#offers.distrust(transfer.from, core.monotonicMs);
+      const keeper = this.#offers.keeperOf(transfer);
+      if (transfer.sharedCid !== certificate.cid) this.#offers.distrust(keeper, core.monotonicMs);
       return;
     }
     for (const [key, { atMs, member }] of asked) {

@@ -124,11 +124,13 @@ export function nextTurn(before: Transfer, offers: readonly Offer[], f: number, 
 
 /**
  * Other checkpoints than that of this transfer, the next member's first; none before its turn has ended. It ends early where its
- * member has moved on: that one would else be distrusted for it. Not among f members, who might hand it to each other for ever.
+ * member has moved on: that one would else be distrusted for it. Not among f members, who might hand it to each other for ever, and
+ * not while another offers it: a liar could else cut short the turn of a correct member's checkpoint.
  */
 export function inTurnAfter(current: Transfer, offers: readonly Offer[], f: number, nowMs: number): Offer[] {
   const others = offers.filter(({ certificate }) => !isSame(certificate, current.certificate));
-  const isVoid = offers.length > f && others.some(({ from }) => from === current.from);
+  const isLeft = others.length === offers.length && others.some(({ from }) => from === current.from);
+  const isVoid = isLeft && offers.length > f;
   if (nowMs < current.turn.endsAtMs && !isVoid) return [];
   const isLater = ({ from }: Offer) => Number(from > current.from);
   return others.sort((a, b) => isLater(b) - isLater(a) || a.from - b.from);
