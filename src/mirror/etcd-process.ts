@@ -22,6 +22,13 @@ const LOOK_MS = 50;
 const REQUEST_MAX_BYTES = 64 * 2 ** 20;
 const TXN_OPERATIONS_MAX = 2 ** 20;
 const QUOTA_BYTES = 2 ** 40;
+/**
+ * By itself etcd keeps 10,000 requests and more in its log, and half as many in its memory, for members that there are not here. Each
+ * may have megabytes, on the master's disk and within the master's limit.
+ */
+const SNAPSHOT_COUNT = 100;
+/** Not as flags: their names differ from version to version, and an unknown one ends it. */
+const KEPT_REQUESTS = { ETCD_SNAPSHOT_CATCHUP_ENTRIES: "1", ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES: "1" };
 
 /** An etcd that does not start, or a program that is none; the message has what it said. */
 export class EtcdProcessError extends Error {
@@ -90,6 +97,8 @@ export class EtcdProcess {
 
   /** Starts it, and resolves once it answers. Throws EtcdProcessError. */
   async start(): Promise<EtcdClient> {
+    // One may be left of a start that failed half way, as on a full disk.
+    await this.stop();
     rmSync(join(this.#folder, "client.sock"), { force: true });
     const flags = [
       `--name=${NAME}`,
@@ -102,23 +111,26 @@ export class EtcdProcess {
       `--max-request-bytes=${REQUEST_MAX_BYTES}`,
       `--max-txn-ops=${TXN_OPERATIONS_MAX}`,
       `--quota-backend-bytes=${QUOTA_BYTES}`,
+      `--snapshot-count=${SNAPSHOT_COUNT}`,
       "--log-level=error",
       // After a loss of power it is made anew: the masters' own logs are what counts.
       "--unsafe-no-fsync",
     ];
     const child = spawn(this.#program, flags, {
       cwd: this.#folder,
+      env: { ...process.env, ...KEPT_REQUESTS },
       stdio: ["ignore", "ignore", "pipe"],
     });
     this.#child = child;
-    endWithThisProcess(child);
-    writeFileSync(join(this.#folder, "pid"), String(child.pid ?? ""));
     let said = "";
-    child.stderr.on("data", (chunk: Buffer) => {
-      said = (said + chunk.toString()).slice(-2_000);
-    });
+    // Before anything can throw: an error that nobody hears of ends the master.
     child.once("error", (error) => {
       said = error.message;
+    });
+    endWithThisProcess(child);
+    writeFileSync(join(this.#folder, "pid"), String(child.pid ?? ""));
+    child.stderr.on("data", (chunk: Buffer) => {
+      said = (said + chunk.toString()).slice(-2_000);
     });
     const client = new EtcdClient(this.endpoint, {}, CALL_TIMEOUT_MS);
     const deadlineMs = performance.now() + START_TIMEOUT_MS;

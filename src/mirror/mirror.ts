@@ -173,10 +173,6 @@ export class Mirror {
       let [tendAtMs, checkAtMs] = [0, 0];
       for (let store: Store | undefined = first; store !== undefined; store = this.#options.store()) {
         if (this.#isStopped) return;
-        if (this.#revision < store.revision) {
-          await this.#copy(client, store);
-          continue;
-        }
         if (this.#revision > store.revision) {
           if (performance.now() > patienceMs)
             throw new MadeAnew("it is ahead: somebody else has written there");
@@ -184,18 +180,19 @@ export class Mirror {
           continue;
         }
         const nowMs = performance.now();
-        if (nowMs >= tendAtMs) {
+        const isLevel = this.#revision === store.revision;
+        if (isLevel && checkAtMs > 0) this.#failures = 0;
+        // Also while it is behind: under load it may never have all.
+        if (nowMs >= Math.min(tendAtMs, checkAtMs) && this.#revision >= store.compactRevision) {
           await this.#tend(client, store);
           await this.#checkRevision(client, store);
           const endMs = performance.now();
           tendAtMs = endMs + Math.max(TEND_MS, TEND_PAUSE_FACTOR * (endMs - nowMs));
-        }
-        if (nowMs >= checkAtMs) {
+          if (nowMs < checkAtMs) continue;
           await this.#compare(client, store);
           checkAtMs = performance.now() + CHECK_MS;
-          this.#failures = 0;
-        }
-        await sleep(IDLE_MS);
+        } else if (isLevel) await sleep(IDLE_MS);
+        else await this.#copy(client, store);
       }
     } finally {
       client.close();
@@ -238,12 +235,10 @@ export class Mirror {
     this.#leases.add(ID);
   }
 
-  /** It has all revisions: its history and its leases follow. */
+  /** Its history follows, and where it has all revisions its leases do. */
   async #tend(client: EtcdClient, store: Store): Promise<void> {
     const { compactRevision } = store;
-    const listing = store.leasesInParts();
-    let listed = listing.next();
-    for (; !listed.done; listed = listing.next()) await nextTurn();
+    if (this.#revision === store.revision) await this.#tendLeases(client, store);
     if (compactRevision > this.#compacted) {
       await client.call(rpcs.compact, { revision: compactRevision }).catch((error: unknown) => {
         // It was so far before it was started again.
@@ -251,6 +246,12 @@ export class Mirror {
       });
       this.#compacted = compactRevision;
     }
+  }
+
+  async #tendLeases(client: EtcdClient, store: Store): Promise<void> {
+    const listing = store.leasesInParts();
+    let listed = listing.next();
+    for (; !listed.done; listed = listing.next()) await nextTurn();
     const leases = new Set<bigint>();
     for (const { id } of listed.value) {
       leases.add(id);
