@@ -87,5 +87,5 @@ test("a snapshot holds the history of its moment, whatever is written and compac
   assert.deepEqual(textOf("auth"), ["\0", "\0\0\0\0\0\0\0\x05"]);
   const notes = new Map([...reader.rows("meta")].map(({ key, value }) => [key.toString(), value]));
   assert.equal(notes.get("finishedCompactRev")?.readBigUInt64BE(), 30n);
-  assert.equal(notes.get("storageVersion")?.toString(), "3.7.0");
+  assert.equal(notes.get("storageVersion")?.toString(), "3.6.0", "etcd 3.6 starts on no later one");
 });

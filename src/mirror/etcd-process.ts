@@ -27,8 +27,6 @@ const QUOTA_BYTES = 2 ** 40;
  * may have megabytes, on the master's disk and within the master's limit.
  */
 const SNAPSHOT_COUNT = 100;
-/** Not as flags: their names differ from version to version, and an unknown one ends it. */
-const KEPT_REQUESTS = { ETCD_SNAPSHOT_CATCHUP_ENTRIES: "1", ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES: "1" };
 
 /** An etcd that does not start, or a program that is none; the message has what it said. */
 export class EtcdProcessError extends Error {
@@ -104,7 +102,8 @@ export class EtcdProcess {
       `--name=${NAME}`,
       `--data-dir=${this.#data}`,
       `--listen-client-urls=${this.endpoint}`,
-      `--advertise-client-urls=${this.endpoint}`,
+      // Before 3.7 it names no socket by its path here.
+      `--advertise-client-urls=${PEER_URL}`,
       `--listen-peer-urls=${PEER_SOCKET}`,
       `--initial-advertise-peer-urls=${PEER_URL}`,
       `--initial-cluster=${NAME}=${PEER_URL}`,
@@ -116,9 +115,11 @@ export class EtcdProcess {
       // After a loss of power it is made anew: the masters' own logs are what counts.
       "--unsafe-no-fsync",
     ];
+    const keptRequests = `ETCD_${(await this.#isOld()) ? "EXPERIMENTAL_" : ""}SNAPSHOT_CATCHUP_ENTRIES`;
     const child = spawn(this.#program, flags, {
       cwd: this.#folder,
-      env: { ...process.env, ...KEPT_REQUESTS },
+      // Not as a flag: an unknown one ends it.
+      env: { ...process.env, [keptRequests]: "1" },
       stdio: ["ignore", "ignore", "pipe"],
     });
     this.#child = child;
@@ -145,6 +146,13 @@ export class EtcdProcess {
     client.close();
     await this.stop();
     throw new EtcdProcessError(`${this.#program} does not start: ${said.trim()}`);
+  }
+
+  /** Whether it is 3.5. A program that does not run says why when it is started. */
+  async #isOld(): Promise<boolean> {
+    const asking = promisify(execFile)(this.#program, ["--version"], { timeout: START_TIMEOUT_MS });
+    const { stdout } = await asking.catch(() => ({ stdout: "" }));
+    return stdout.includes("etcd Version: 3.5.");
   }
 
   async stop(): Promise<void> {

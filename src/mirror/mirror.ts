@@ -9,9 +9,8 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 import { toByteString } from "../base/bytes.ts";
 import type { EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
-import { STORAGE_VERSION } from "../gateway/services/context.ts";
 import { historyHash } from "../gateway/snapshot/history-hash.ts";
-import { LONGEST_TTL_SECONDS, SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
+import { FILE_VERSION, LONGEST_TTL_SECONDS, SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
 import type { Store } from "../store/store.ts";
 import { StoreError, type WatchEvent } from "../store/types.ts";
 import { differingKeys } from "./differing-keys.ts";
@@ -127,7 +126,7 @@ export class Mirror {
 
   /** A snapshot of the state as etcd's tools restore it. Between its pieces the master does its work. */
   async #writeSnapshot(store: Store, path: string): Promise<void> {
-    const file = new SnapshotFile(store, STORAGE_VERSION, true);
+    const file = new SnapshotFile(store, FILE_VERSION, true);
     let to: FileHandle | undefined;
     const pause = async () => {
       await nextTurn();

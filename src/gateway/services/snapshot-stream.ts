@@ -5,9 +5,8 @@ import { bytesFieldSize, numberFieldSize, writer } from "../../grpc/protobuf/pro
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import { StoreError, StoreErrorCode } from "../../store/types.ts";
 import { rpcs } from "../messages/etcd-api.ts";
-import { SnapshotFile } from "../snapshot/snapshot-file.ts";
+import { FILE_VERSION, SnapshotFile } from "../snapshot/snapshot-file.ts";
 import { type Frames, PacedAnswer } from "./answer-stream.ts";
-import { STORAGE_VERSION } from "./context.ts";
 
 /** A snapshot that is overtaken by compactions before it is laid out is begun anew so many times. */
 const RESTARTS_MAX = 10;
@@ -26,11 +25,11 @@ const GONE: GrpcStatus = {
 /** Frame of a SnapshotResponse. */
 function encodeResponse(remainingBytes: number, blob: Buffer): Buffer {
   writer.beginFrame(
-    numberFieldSize(remainingBytes) + bytesFieldSize(blob.length) + bytesFieldSize(STORAGE_VERSION.length),
+    numberFieldSize(remainingBytes) + bytesFieldSize(blob.length) + bytesFieldSize(FILE_VERSION.length),
   );
   writer.numberField(0x10, remainingBytes);
   writer.bytesField(0x1a, blob);
-  writer.byteStringField(0x22, STORAGE_VERSION);
+  writer.byteStringField(0x22, FILE_VERSION);
   return writer.finish();
 }
 
@@ -69,7 +68,7 @@ export class SnapshotStream extends PacedAnswer<void> {
 
   *#plannedFile(): Generator<undefined, SnapshotFile, void> {
     for (let restarts = 0; ; restarts++) {
-      const file = new SnapshotFile(this.context.backend.store, STORAGE_VERSION);
+      const file = new SnapshotFile(this.context.backend.store, FILE_VERSION);
       this.#file = file;
       try {
         const planning = file.plan();

@@ -25,6 +25,8 @@ interface ListedLease {
   readonly ttlSeconds: number;
 }
 
+/** What a file says of itself. etcd 3.7 has the same rows and raises it; 3.6 does not start on a later one, and 3.5 does not look. */
+export const FILE_VERSION = "3.6.0";
 /** etcd's longest: 285 years. */
 export const LONGEST_TTL_SECONDS = 9_000_000_000;
 const NO_AUTH: AuthRows = { notes: [], users: [], roles: [] };
