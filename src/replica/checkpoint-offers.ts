@@ -103,10 +103,15 @@ export class CheckpointOffers {
     );
   }
 
-  /** Who answers for this checkpoint: the member that showed it, or, where that one has moved on, one that still offers it. */
-  keeperOf({ from, certificate }: Pick<Offer, "from" | "certificate">): number {
-    const keepers = [...this.#offers.values()].filter((offer) => isSame(offer.certificate, certificate));
-    return (keepers.find((offer) => offer.from === from) ?? keepers[0])?.from ?? from;
+  /**
+   * Whether this checkpoint takes turns with another, and a correct member is among those that offer them. Then the clock alone ends
+   * its turn: were the transfer given up, a liar could have all turns begin anew at the shortest.
+   */
+  hasRival(certificate: CheckpointCertificate, nowMs: number): boolean {
+    const offers = [...this.#offers.values()].filter(
+      ({ from, atMs }) => nowMs - atMs <= HOLDS_MS && this.#trusts(from, nowMs),
+    );
+    return offers.length > this.#f && offers.some((offer) => !isSame(offer.certificate, certificate));
   }
 
   #trusts(member: number, nowMs: number): boolean {

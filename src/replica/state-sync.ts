@@ -44,7 +44,7 @@ import {
 const REQUESTS_MAX = 8;
 /** A member that needs a state asks for a certificate this often. */
 const CERTIFICATE_INTERVAL_MS = 500;
-/** A transfer without progress for this long is given up; the next certificate starts another. */
+/** A transfer without progress for this long is given up, unless it takes turns; the next certificate starts another. */
 const STALL_MS = 10_000;
 /**
  * Each part that comes lets a transfer go on for this long, and for the time that its bytes take on a slow link: a trickle
@@ -302,12 +302,12 @@ export class StateSync {
       this.#install(transfer);
       return;
     }
-    if (core.monotonicMs - transfer.progressAtMs > STALL_MS) {
+    const isStalled = core.monotonicMs - transfer.progressAtMs > STALL_MS;
+    if (isStalled && !this.#offers.hasRival(certificate, core.monotonicMs)) {
       // The state that was being replaced is still whole; where it is too old to go on from, asking for decisions
       // brings a certificate again.
       this.#giveUp(certificate.cid);
-      const keeper = this.#offers.keeperOf(transfer);
-      if (transfer.sharedCid !== certificate.cid) this.#offers.distrust(keeper, core.monotonicMs);
+      if (transfer.sharedCid !== certificate.cid) this.#offers.distrust(transfer.from, core.monotonicMs);
       return;
     }
     for (const [key, { atMs, member }] of asked) {
