@@ -18,6 +18,7 @@ import { BackupWriter, PART_ENDING } from "../node/backup/backup-writer.ts";
 import { fileSource, openBackup } from "../node/backup/open-backup.ts";
 import { errorCode, fileProblem } from "../node/folder.ts";
 import { formatGenesis, type Genesis, parseGenesis } from "../node/genesis.ts";
+import { expectManyBuffers } from "../node/v8-flags.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { decodeMisc } from "../store/state-tree.ts";
 import { findRunningDemo } from "./demo-state.ts";
@@ -113,6 +114,7 @@ async function backup(target: string, options: BackupOptions): Promise<void> {
     throw new CommandError(`${file} is there already, and is not overwritten`, ExitCode.usage);
   // It mostly runs on a master's host, whose clients come first.
   takeLowestPriority();
+  expectManyBuffers();
   const removed = keep === undefined ? [] : removeBrokenOff(target);
   const saved = await saveState(file, recipients, options);
   if (keep !== undefined) removed.push(...removeOld(target, keep, basename(file)));

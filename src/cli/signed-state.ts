@@ -159,7 +159,7 @@ class Fetch {
     const parts = requests.map((request) => toByteString(encodeRequest(request)));
     const answer = await this.#client.call(kmmrRpcs.signedState, { instance, parts });
     // Not byte by byte, as fromByteString does it: all of the state comes this way.
-    const contents = (answer.contents ?? []).map((text) => new Uint8Array(Buffer.from(text, "latin1")));
+    const contents = (answer.contents ?? []).map((text) => Buffer.from(text, "latin1"));
     return { instance: answer.instance ?? 0, contents };
   }
 
@@ -261,17 +261,17 @@ class Fetch {
   }
 
   async #chunk(instance: number, { number, sizeBytes }: Child): Promise<Uint8Array> {
-    const bytes = new Uint8Array(sizeBytes);
+    const parts: Uint8Array[] = [];
     for (let at = 0; at < sizeBytes; ) {
       await this.#pace(Math.min(sizeBytes - at, SIGNED_PARTS_SIZE_BYTES));
       const part = await this.#part(instance, { type: "chunkPart", chunk: number, offsetBytes: at });
       if (at + part.length > sizeBytes) throw new BackupFileError("hands out too long a part");
       if (part.length < Math.min(sizeBytes - at, SIGNED_PARTS_SIZE_BYTES))
         throw new BackupFileError("hands out too short a part");
-      bytes.set(part, at);
+      parts.push(part);
       at += part.length;
     }
-    return bytes;
+    return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
   }
 
   /** Each part has a time of its own, and none is made up for: several at once would hold the master up, and with it all writers. */

@@ -3,14 +3,16 @@ import { executionAsyncResource } from "node:async_hooks";
 import { totalmem } from "node:os";
 import { setFlagsFromString } from "node:v8";
 
+/** Without it V8 collects the whole heap for every 64 MiB of buffers, which is every 64 large values. */
+const MANY_BUFFERS_FLAG = "--external-memory-accounted-in-global-limit";
+
 const RUNTIME_FLAGS = [
   // A master with one client runs each part of the protocol a few hundred times a second: with V8's own counts (400 calls for
   // Maglev, 500 after a change of types) it is slow for long after each start. Turbofan keeps its 3000: with 150 it took nearly
   // half of all processor time just when a master had to catch up, and a restart under load twice as long.
   "--invocation-count-for-maglev=30",
   "--minimum-invocations-after-ic-update=50",
-  // Without it V8 collects the whole heap for every 64 MiB of buffers, which is every 64 large values.
-  "--external-memory-accounted-in-global-limit",
+  MANY_BUFFERS_FLAG,
   // After one burst in which requests wait for long V8 would make all later ones old at once, and with them all that they refer to.
   "--no-allocation-site-pretenuring",
 ] as const;
@@ -32,6 +34,11 @@ export function setV8Flags(): void {
   for (const name of ["Buffer", "performance", "process"] as const) {
     Object.defineProperty(globalThis, name, { value: globalThis[name], writable: true });
   }
+}
+
+/** For a command through which a whole state passes: those collections are a third of its processor time. */
+export function expectManyBuffers(): void {
+  setFlagsFromString(MANY_BUFFERS_FLAG);
 }
 
 /**
