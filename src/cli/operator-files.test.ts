@@ -1,6 +1,16 @@
 import assert from "node:assert/strict";
 import { createPrivateKey, generateKeyPairSync } from "node:crypto";
-import { chmodSync, chownSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  lchownSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -92,6 +102,25 @@ test("no command is taken from a file that another user could have written", () 
   chownSync(folder, 65_532, 0);
   refused(/planted\.key: .* lies in a folder of user 65532/);
   chownSync(folder, 0, 0);
+});
+
+test("no command is taken from a path that another user can lead elsewhere between two looks", () => {
+  mkdirSync(file("above/own"), { recursive: true, mode: 0o755 });
+  writeFileSync(file("above/own/token.key"), formatTokenKey(new Uint8Array(32), "true"), { mode: 0o600 });
+  symlinkSync(file("above/own"), file("linked"));
+  const read = (path: string) => () => readOperatorKey("", file(`${path}/token.key`));
+  for (const path of ["above/own", "linked"]) {
+    read(path)();
+    chmodSync(file("above"), 0o777);
+    assert.throws(read(path), /anybody may write .*above/);
+    chmodSync(file("above"), 0o1777);
+    read(path)();
+  }
+  if (process.getuid?.() !== 0) return;
+  lchownSync(file("linked"), 65_532, 0);
+  assert.throws(read("linked"), /lies in a folder of user 65532 \(.*linked\)/);
+  chownSync(file("above"), 65_532, 0);
+  assert.throws(read("above/own"), /lies in a folder of user 65532 \(.*above\)/);
 });
 
 test("what is no operator's key is said to be none, and stays as it is", async () => {

@@ -8,15 +8,16 @@ import {
   closeSync,
   constants,
   fstatSync,
+  lstatSync,
   mkdtempSync,
   openSync,
   readFileSync,
+  realpathSync,
   rmSync,
-  statSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { z } from "zod";
 import { fromHex, toHex } from "../base/bytes.ts";
 import { SIGNATURE_SIZE_BYTES, type Signer } from "../base/crypto.ts";
@@ -42,24 +43,37 @@ function refusal(why: string): KeyError {
   );
 }
 
+/** Who can rename anything on the way can have the path lead to a text of his choice for a moment. So from the top down. */
+function checkWay(folder: string): void {
+  if (dirname(folder) !== folder) checkWay(dirname(folder));
+  const found = lstatSync(folder);
+  if (isAnothers(found.uid)) throw refusal(`lies in a folder of user ${found.uid} (${folder})`);
+  // With the sticky bit, as in /tmp, each renames only what is his own.
+  if (found.isDirectory() && (found.mode & 0o1002) === 0o002) throw refusal(`anybody may write ${folder}`);
+}
+
 /**
- * The text of a token's file whose command may be run: one of this user or of root, which nobody else may write, in a folder of either. Throws KeyError, or
- * what the system says.
+ * The text of a token's file whose command may be run: one of this user or of root, which nobody else may write, and so are all
+ * folders above it. Throws KeyError, or what the system says.
  */
 export function readTokenFile(file: string): string {
+  const named = resolve(dirname(file));
+  checkWay(named);
+  const folder = realpathSync(named);
+  checkWay(folder);
   let descriptor: number;
   try {
     // Anybody can lay a link to a text of his own choice that belongs to root, as in /proc.
-    descriptor = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+    descriptor = openSync(
+      join(folder, basename(file)),
+      constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
+    );
   } catch (error) {
     throw errorCode(error) === "ELOOP" ? refusal("is a link") : error;
   }
   try {
     const { uid, mode } = fstatSync(descriptor);
     if (isAnothers(uid)) throw refusal(`belongs to user ${uid}`);
-    // He could give this name to any file of root's that lies there.
-    const folderUid = statSync(dirname(file)).uid;
-    if (isAnothers(folderUid)) throw refusal(`lies in a folder of user ${folderUid}`);
     if ((mode & 0o022) !== 0) throw refusal("others may write it");
     return readFileSync(descriptor, "utf8");
   } finally {
