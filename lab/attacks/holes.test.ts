@@ -34,7 +34,7 @@ test("each guard that docs/holes.md names exists", () => {
       const titles =
         file === undefined
           ? []
-          : read(file.startsWith("lab/") ? file : `src/${file}`).match(/^ *(test|it)\(.*/gm);
+          : read(file.startsWith("lab/") ? file : `src/${file}`).match(/^ *(test|it)\(\s*.*/gm);
       assert.ok(
         titles?.some((line) => line.includes(title!)),
         `${hole}: ${guard} is gone; name what guards it now in docs/holes.md`,

@@ -107,6 +107,21 @@ for (const hasLinks of [true, false]) {
   });
 }
 
+test("a backup that cannot begin on a full disk leaves no file, however often it is tried", (context) => {
+  const file = newPath();
+  const write = context.mock.method(fs, "writeSync", () => {
+    throw Object.assign(new Error("no room"), { code: "ENOSPC" });
+  });
+  syncBuiltinESMExports();
+  try {
+    assert.throws(() => new BackupWriter(file, []), /no room/);
+  } finally {
+    write.mock.restore();
+    syncBuiltinESMExports();
+  }
+  assert.deepEqual(readdirSync(dirname(file)), []);
+});
+
 test("what a killed backup has left is cleared away, and a link to nowhere stops nothing", async (context) => {
   const backups = dirname(newPath());
   const killed = new BackupWriter(join(backups, "kmmr-20250101T000000Z.backup"), []);

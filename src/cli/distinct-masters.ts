@@ -44,14 +44,15 @@ export class DistinctMasters {
     const same = this.#shown.filter((one) => mayBeOne(one, now));
     if (same.some(({ tls, altNames }) => tls === now.tls && altNames === now.altNames)) return undefined;
     // Masters at addresses of their own may all have one name, from the etcd whose place they took.
-    const other = same.find(
-      ({ tls, host }) => tls !== now.tls && (host === now.host || isLoopback(host) || isLoopback(now.host)),
-    );
+    const areApart = (one: Shown) =>
+      one.host !== now.host &&
+      [one, now].every(({ host, altNames }) => altNames !== undefined && !isLoopback(host));
+    const other = same.find((one) => one.tls !== now.tls && !areApart(one));
     if (other === undefined) {
       this.#shown.push(now);
       return undefined;
     }
-    this.#problem ??= `${other.endpoint} and ${now.endpoint} both show the certificate of ${printable(now.name)}: one master would count twice. Open the tunnels anew, each with ssh -o ExitOnForwardFailure=yes -L 127.0.0.1:PORT:..., or leave one out`;
+    this.#problem ??= `${other.endpoint} and ${now.endpoint} both show the certificate of ${printable(now.name)}: one master would count twice. Open the tunnels anew, each with ssh -o ExitOnForwardFailure=yes -L 127.0.0.1:PORT:..., or leave one out. Name masters that share etcd's certificate by their own addresses`;
     return new Error(this.#problem);
   }
 

@@ -1,5 +1,6 @@
 /** The operator's commands, with files and tunnels that somebody else has had a hand in. */
 import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect } from "node:net";
@@ -10,6 +11,7 @@ import { createServer } from "node:tls";
 import { readAuthority } from "../node/authority.ts";
 import { createAuthority, createIdentityKey, issueServerCertificate } from "../node/pki.ts";
 import { formatTokenKey } from "../node/token-key.ts";
+import { DistinctMasters } from "./distinct-masters.ts";
 import { operatorCommand } from "./operator.ts";
 import { recoverCommand } from "./recover.ts";
 import { cluster, folder, master, run } from "./testing/lying-masters.ts";
@@ -68,6 +70,16 @@ test("a master behind two tunnels does not confirm its own state in a recovery",
   assert.ok(!existsSync(join(folder, "m1-m2-m1")));
   await recover("m1", "m2");
   assert.match(log.mock.calls[0]!.arguments[0], /The very same file is handed out by/);
+});
+
+test("a master that is named by its name and by its address does not count twice either", async () => {
+  const authority = readAuthority(join(cluster, "ca"), "ca");
+  const { cert } = await issueServerCertificate(authority, { commonName: "m1", hosts: ["m1", "10.0.0.1"] });
+  const masters = new DistinctMasters();
+  const shownAt = (host: string) =>
+    masters.tlsFor(host, {}).checkServerIdentity!(host, new X509Certificate(cert).toLegacyObject());
+  assert.equal(shownAt("m1"), undefined);
+  assert.match(String(shownAt("10.0.0.1")), /would count twice/);
 });
 
 test("masters whose etcd gave all members one name are recovered through tunnels", async (context) => {

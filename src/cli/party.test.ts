@@ -1,6 +1,14 @@
 /** Files of changes, in a folder in which somebody else can write. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chownSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { signatoriesFor } from "../node/view-chain.ts";
@@ -40,7 +48,9 @@ test("a change is not signed or submitted through a link, in its place or beside
   await assert.rejects(sign("link.change"), /link.change is a link/);
   await assert.rejects(run(context, partyCommand(), ["submit", "link.change"], {}), /link.change is a link/);
   symlinkSync("victim", `${FILE}.new`);
+  if (process.getuid?.() === 0) chownSync(FILE, 1_000, 1_000);
+  const { uid } = statSync(FILE);
   await sign(FILE);
-  assert.equal(readFileSync(FILE, "utf8"), written);
+  assert.deepEqual([readFileSync(FILE, "utf8"), statSync(FILE).uid], [written, uid]);
   assert.equal(readFileSync("victim", "utf8"), marked);
 });

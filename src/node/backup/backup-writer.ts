@@ -33,8 +33,14 @@ export class BackupWriter {
     // A new file: whoever can write to the folder could have laid a link there, or a file that he can read.
     this.#descriptor = openSync(this.#partPath, "wx+", 0o600);
     this.#age = recipients.length === 0 ? undefined : new AgeWriter(recipients);
-    if (this.#age !== undefined) this.#put(this.#age.head);
-    this.write(BACKUP_HEAD);
+    try {
+      if (this.#age !== undefined) this.#put(this.#age.head);
+      this.write(BACKUP_HEAD);
+    } catch (error) {
+      // On a full disk: the caller has nothing to give up yet.
+      this.giveUp();
+      throw error;
+    }
   }
 
   /** Appends; gives where it begins in the content. */
