@@ -1,6 +1,7 @@
 /**
  * `npm run bench:learner`: what watchers on a learner cost the masters. The same writes with and without them, in turns, so
- * that the drift of the machine cancels out. Then what a put takes through a master and through the learner.
+ * that the drift of the machine cancels out. Then what a put takes through a master and through the learner. Exits with 3
+ * where the masters pay for the watchers.
  */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -13,6 +14,7 @@ import type { Cluster, ClusterMember } from "../clusters/cluster.ts";
 import { runKmmr } from "../clusters/command.ts";
 import { spawnLogged, temporaryFolder } from "../clusters/processes.ts";
 import { untilServing } from "../clusters/serving.ts";
+import { figure } from "../operations/figures.ts";
 import { connectTo } from "./connect.ts";
 import { runLoad } from "./load.ts";
 import { integerOption } from "./options.ts";
@@ -26,6 +28,8 @@ const COMMAND = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url))
 const START_TIMEOUT_MS = 120_000;
 const WARMUP_MS = 2_000;
 const ROUNDS = 3;
+/** The goal is nothing; two rounds of the same kind differ by up to so much. */
+const NOISE_PERCENT = 10;
 
 const { values } = parseArgs({
   options: {
@@ -181,4 +185,8 @@ console.log(formatTable(header, rows, header.slice(1)));
 console.log(
   `one client puts: mean ${throughMaster} ms through a master, ${throughLearner} ms through the learner`,
 );
-process.exit(0);
+const [without, beside] = [...rounds.values()].map((taken) =>
+  median(taken.map((round) => round.mastersShare)),
+);
+figure("the masters need more processor time", 100 * (beside! / without! - 1), "%", NOISE_PERCENT);
+process.exit();

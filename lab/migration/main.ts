@@ -1,10 +1,12 @@
 /**
  * `npm run migration`: how long writes stand still while four masters take the place of a real etcd that a kube-apiserver uses, and
- * whether that lists anything anew.
+ * whether that lists anything anew. Exits with 1 when it does, or something is lost; with 3 when writes stood still for too long.
  */
+import assert from "node:assert/strict";
 import { Command } from "commander";
 import { integerOption } from "../../src/cli/output-option.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
+import { figure } from "../operations/figures.ts";
 import { runMigration } from "./scenario.ts";
 
 const { objects } = new Command("npm run migration --")
@@ -18,3 +20,5 @@ const { objects } = new Command("npm run migration --")
 const log = (line: string) => console.log(line);
 const report = await runMigration(temporaryFolder(), objects, log, true);
 console.log(JSON.stringify(report, null, 2));
+assert.equal(report.listedAnew, 0, "the kube-apiserver has listed anew");
+figure("writes stood still", report.standstillMs / 1000, "s", 5);
