@@ -104,8 +104,8 @@ export class CheckpointOffers {
   }
 
   /**
-   * Whether this checkpoint takes turns with another, and a correct member is among those that offer them. Then the clock alone ends
-   * its turn: were the transfer given up, a liar could have all turns begin anew at the shortest.
+   * Whether this checkpoint takes turns with another, and a correct member is among those that offer them. Then a stall ends
+   * no more than its turn: were the transfer given up, a liar could have all turns begin anew at the shortest.
    */
   hasRival(certificate: CheckpointCertificate, nowMs: number): boolean {
     const offers = [...this.#offers.values()].filter(

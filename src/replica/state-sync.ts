@@ -29,6 +29,7 @@ import {
   firstTurn,
   hasWhomToAsk,
   inTurnAfter,
+  isStalled,
   isToBlame,
   leastAsked,
   nextTurn,
@@ -44,8 +45,6 @@ import {
 const REQUESTS_MAX = 8;
 /** A member that needs a state asks for a certificate this often. */
 const CERTIFICATE_INTERVAL_MS = 500;
-/** A transfer without progress for this long is given up, unless it takes turns; the next certificate starts another. */
-const STALL_MS = 10_000;
 /**
  * Each part that comes lets a transfer go on for this long, and for the time that its bytes take on a slow link: a trickle
  * of parts keeps none going.
@@ -302,8 +301,7 @@ export class StateSync {
       this.#install(transfer);
       return;
     }
-    const isStalled = core.monotonicMs - transfer.progressAtMs > STALL_MS;
-    if (isStalled && !this.#offers.hasRival(certificate, core.monotonicMs)) {
+    if (isStalled(transfer, core.monotonicMs) && !this.#offers.hasRival(certificate, core.monotonicMs)) {
       // The state that was being replaced is still whole; where it is too old to go on from, asking for decisions
       // brings a certificate again.
       this.#giveUp(certificate.cid);
