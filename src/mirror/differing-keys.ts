@@ -6,8 +6,8 @@ import { rangeOf } from "../store/range-request.ts";
 import type { Store } from "../store/store.ts";
 import type { KeyValue } from "../store/types.ts";
 
-/** Each may have a value of 1.5 MiB. */
-const KEYS_AT_ONCE = 20;
+/** Each may have a value of 1.5 MiB, and an answer 16. */
+const KEYS_AT_ONCE = 8;
 /** Enough to know where to look. */
 const NAMED_MAX = 10;
 

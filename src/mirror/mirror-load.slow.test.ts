@@ -1,6 +1,6 @@
 /** The etcd beside a master whose clients write much. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -8,20 +8,24 @@ import { setTimeout as delay } from "node:timers/promises";
 import { etcdBinaries, etcdMissingHint } from "../cli/etcd-binaries.ts";
 import { EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
+import { historyHash } from "../gateway/snapshot/history-hash.ts";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Store } from "../store/store.ts";
 import { op } from "../store/test-kit.ts";
-import type { Operation } from "../store/types.ts";
+import type { Operation, RequestOp } from "../store/types.ts";
 import { Mirror } from "./mirror.ts";
 
 const { etcd } = etcdBinaries();
 const skip = etcd === undefined && etcdMissingHint;
 
+const now = performance.now.bind(performance);
+const CHECK_MS = 10 * 60_000;
+
 async function until(isSo: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  const deadlineMs = performance.now() + 40_000;
+  const deadlineMs = now() + 40_000;
   while (!(await isSo())) {
-    assert.ok(performance.now() < deadlineMs, what);
+    assert.ok(now() < deadlineMs, what);
     await delay(20);
   }
 }
@@ -51,19 +55,29 @@ function mirrored(context: TestContext, meanwhile = (_revision: number) => {}) {
     store.endBatch();
   };
   const isLevel = () => until(() => mirror.revision === store.revision, "it does not follow");
-  return { folder, store, mirror, beside, reasons, execute, isLevel };
+  const hasCompacted = (revision: number) =>
+    until(
+      async () => (await beside.call(rpcs.hashKv, {})).compact_revision === revision,
+      "it is not compacted",
+    );
+  /** Lets the mirror's clock jump. */
+  const pass = (ms: number) => {
+    passedMs += ms;
+  };
+  let passedMs = 0;
+  context.mock.method(performance, "now", () => now() + passedMs);
+  return { folder, store, mirror, beside, reasons, execute, isLevel, hasCompacted, pass };
 }
 
 test("an etcd that is always a little behind is compacted and compared all the same", {
   skip,
 }, async (context) => {
   let isBusy = false;
-  const { store, mirror, beside, reasons, execute, isLevel } = mirrored(context, (revision) => {
+  const { store, mirror, beside, reasons, execute, isLevel, pass } = mirrored(context, (revision) => {
     // Of the revisions that it has, so that there is never a reason to make it anew.
     if (isBusy && revision > 5 && store.compactRevision < 0) execute(op.compact(5));
     if (isBusy) execute(op.put("busy", "1"));
   });
-  const now = performance.now.bind(performance);
   execute(op.put("key", "honest"));
   mirror.start();
   await isLevel();
@@ -75,7 +89,7 @@ test("an etcd that is always a little behind is compacted and compared all the s
     );
   await until(isCompacted, "it is never compacted");
   await beside.call(rpcs.compact, { revision: 6, physical: true });
-  context.mock.method(performance, "now", () => now() + 11 * 60_000);
+  pass(CHECK_MS);
   await until(() => reasons.includes("somebody else has compacted it"), "it is never compared");
 });
 
@@ -95,4 +109,148 @@ test("an etcd beside a master does not keep thousands of requests in its memory 
   await until(() => snapshots().length > before, "it keeps them all");
   const environment = readFileSync(`/proc/${readFileSync(join(folder, "pid"), "utf8")}/environ`, "latin1");
   assert.match(environment, /_SNAPSHOT_CATCHUP_ENTRIES=\d\d?\0/);
+});
+
+function hashOf(store: Store): number {
+  const hashing = historyHash(store, store.revision);
+  for (;;) {
+    const { done, value } = hashing.next();
+    if (done === true) return value.hash;
+  }
+}
+
+test("a transaction that changes a key twice is copied as it is", { skip }, async (context) => {
+  const { store, mirror, beside, reasons, execute, isLevel } = mirrored(context);
+  for (const key of ["a", "x", "y"]) execute(op.put(key, "0"));
+  mirror.start();
+  await isLevel();
+  const nested = (...success: RequestOp[]) => op.txn({ success });
+  for (const success of [
+    [op.put("z", "1"), op.delete("z", "\0")],
+    [op.delete("b", "\0"), op.put("x", "2"), op.put("z", "2")],
+    [op.delete("x", "\0"), op.put("x", "3"), op.delete("x", "\0"), op.put("z", "3")],
+    // Here the keys behind it stay.
+    [nested(op.put("b", "4")), nested(op.delete("b"))],
+  ]) {
+    execute(op.txn({ success }));
+    await isLevel();
+    assert.deepEqual(reasons, []);
+    assert.equal((await beside.call(rpcs.hashKv, {})).hash, hashOf(store));
+  }
+});
+
+async function isForgeryFound(context: TestContext, compactionOf: (store: Store) => number): Promise<void> {
+  const { folder, store, mirror, beside, reasons, execute, isLevel, pass } = mirrored(context);
+  execute(op.put("key", "honest"));
+  mirror.start();
+  await isLevel();
+  execute(op.compact(compactionOf(store)));
+  // Until it has followed, and has the hash of that compaction in its cache.
+  await delay(2_500);
+  await beside.status();
+  // In place: etcd has the file mapped.
+  const file = join(folder, "data/member/snap/db");
+  writeFileSync(file, readFileSync(file, "latin1").replaceAll("honest", "forged"), {
+    encoding: "latin1",
+    flag: "r+",
+  });
+  pass(CHECK_MS);
+  await until(() => reasons.length > 0, "it goes unnoticed");
+  assert.deepEqual(reasons, ["it differs: key"]);
+}
+
+test("a forged value is found after a compaction at the newest revision", { skip }, (context) =>
+  isForgeryFound(context, (store) => store.revision),
+);
+
+test("a forged value is found after a compaction at revision 0", { skip }, (context) =>
+  isForgeryFound(context, () => 0),
+);
+
+test("a compaction of revisions that it still lacks does not have it made anew", {
+  skip,
+}, async (context) => {
+  let isBusy = false;
+  const { store, mirror, beside, reasons, execute, isLevel } = mirrored(context, () => {
+    if (!isBusy) return;
+    for (const value of ["1", "2"]) execute(op.put("key", value));
+    execute(op.compact(store.revision));
+  });
+  mirror.start();
+  await isLevel();
+  isBusy = true;
+  const isCompacted = async () => (await beside.call(rpcs.hashKv, {})).compact_revision! > 0;
+  await until(() => reasons.length > 0 || isCompacted().catch(() => false), "it is never compacted");
+  assert.deepEqual(reasons, []);
+});
+
+test("a compaction while it is compared only puts that off", { skip }, async (context) => {
+  const { store, mirror, reasons, execute } = mirrored(context);
+  for (let i = 0; i < 3; i++) execute(op.put("key", "1"));
+  const hashedHistory = store.hashedHistory.bind(store);
+  const { mock } = context.mock.method(store, "hashedHistory", (revision: number, isEmpty: boolean) => {
+    if (store.compactRevision < 0) {
+      execute(op.put("key", "2"));
+      execute(op.compact(store.revision));
+    }
+    return hashedHistory(revision, isEmpty);
+  });
+  mirror.start();
+  await until(() => mock.callCount() > 1, "it is not compared again");
+  assert.deepEqual(reasons, []);
+});
+
+test("leases that take long do not put off its compactions", { skip }, async (context) => {
+  const { store, mirror, execute, isLevel, hasCompacted, pass } = mirrored(context);
+  const leasesInParts = store.leasesInParts.bind(store);
+  const { mock } = context.mock.method(store, "leasesInParts", () => {
+    pass(20_000);
+    return leasesInParts();
+  });
+  execute(op.put("key", "1"));
+  mirror.start();
+  await until(() => mock.callCount() > 0, "it does not look at leases");
+  execute(op.put("key", "2"));
+  await isLevel();
+  execute(op.compact(store.revision));
+  await hasCompacted(store.revision);
+});
+
+test("a client that outruns it again and again has the master spend little time on making it anew", {
+  skip,
+}, async (context) => {
+  const { store, mirror, reasons, execute, isLevel, pass } = mirrored(context);
+  const leasesById = store.leasesById.bind(store);
+  const { mock } = context.mock.method(store, "leasesById", () => {
+    // As a snapshot of a large state takes.
+    pass(10_000);
+    return leasesById();
+  });
+  mirror.start();
+  await isLevel();
+  await delay(500);
+  for (let i = 0; i < 12; i++) execute(op.put("key", new Uint8Array(2 ** 20)));
+  execute(op.compact(store.revision));
+  await until(() => reasons.includes("what it lacks was compacted meanwhile"), "it is not outrun");
+  await delay(1_000);
+  assert.equal(mock.callCount(), 1, "it is made anew at once");
+  pass(CHECK_MS);
+  await isLevel();
+});
+
+test("a key that etcd loses in a compaction is soon there again", { skip }, async (context) => {
+  const { store, mirror, beside, reasons, execute, isLevel, hasCompacted } = mirrored(context);
+  execute(op.put("z", "1"));
+  mirror.start();
+  await isLevel();
+  await delay(500);
+  execute(op.txn({ success: [op.delete("z", "\0"), op.put("z", "2")] }));
+  await isLevel();
+  execute(op.compact(store.revision));
+  await delay(2_500);
+  await isLevel();
+  await hasCompacted(store.revision);
+  assert.equal((await beside.call(rpcs.hashKv, {})).hash, hashOf(store));
+  assert.equal((await beside.call(rpcs.range, { key: "z" })).kvs?.[0]?.value, "2");
+  assert.ok(reasons.length <= 1, String(reasons));
 });

@@ -6,15 +6,15 @@ import { createHash } from "node:crypto";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import { toByteString } from "../base/bytes.ts";
 import type { EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
-import { historyHash } from "../gateway/snapshot/history-hash.ts";
+import { type HistoryHash, historyHash } from "../gateway/snapshot/history-hash.ts";
 import { FILE_VERSION, LONGEST_TTL_SECONDS, SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
 import type { Store } from "../store/store.ts";
 import { StoreError, type WatchEvent } from "../store/types.ts";
 import { differingKeys } from "./differing-keys.ts";
 import { EtcdProcess, EtcdProcessError } from "./etcd-process.ts";
+import { hasPutAfterDeletion, requestsOf } from "./revision-requests.ts";
 
 /** Where nothing happens it looks so often. */
 const IDLE_MS = 20;
@@ -24,12 +24,12 @@ const RETRY_MAX_MS = 10 * 60_000;
 /** Compactions and leases follow so often, and all of it is compared so often. */
 const TEND_MS = 1_000;
 const CHECK_MS = 10 * 60_000;
-/** Clients may have made millions of leases: a small part of the time is spent on them. */
-const TEND_PAUSE_FACTOR = 20;
+/** Clients may have made millions of leases, and can spoil a comparison or outrun the copy: a small part of the time is spent on each. */
+const PAUSE_FACTOR = 20;
 const LEASES_AT_ONCE = 1024;
 const AHEAD_MAX_MS = 30_000;
 /** Each may have a value of 1.5 MiB. */
-const EVENTS_AT_ONCE = 16;
+const EVENTS_AT_ONCE = { countMax: 16, sizeMaxBytes: Number.POSITIVE_INFINITY };
 
 /** Why it has to be made anew. */
 class MadeAnew extends Error {
@@ -55,6 +55,8 @@ export class Mirror {
   #failures = 0;
   /** Whether its data has to be made anew. */
   #isUseless = false;
+  /** Not before this. */
+  #makeAtMs = 0;
   #done: Promise<void> | undefined;
   /** Up to here it has everything. */
   #revision = 0;
@@ -86,7 +88,8 @@ export class Mirror {
     while (!this.#isStopped) {
       try {
         const store = this.#options.store();
-        if (store === undefined) await sleep(IDLE_MS);
+        const isTooSoon = this.#isUseless && performance.now() < this.#makeAtMs;
+        if (store === undefined || isTooSoon) await sleep(IDLE_MS);
         else await this.#follow(store);
       } catch (error) {
         await this.#waitAfter(error);
@@ -115,8 +118,10 @@ export class Mirror {
   /** Makes its data of a snapshot of the state. */
   async #make(store: Store): Promise<void> {
     const file = join(this.#options.folder, "snapshot.db");
+    const startMs = performance.now();
     try {
       await this.#writeSnapshot(store, file);
+      this.#makeAtMs = afterPause(startMs, 0);
       await this.#etcd.restore(file);
       this.#isUseless = false;
     } finally {
@@ -160,6 +165,7 @@ export class Mirror {
     const client = await this.#etcd.start();
     try {
       this.#revision = (await client.status()).revision;
+      this.#compacted = 0;
       const { leases = [] } = await client.call(rpcs.leaseLeases, {});
       this.#leases.clear();
       for (const { ID = 0n } of leases) this.#leases.add(ID);
@@ -169,7 +175,7 @@ export class Mirror {
       });
       // After a crash the master executes again what it had not on its disk.
       const patienceMs = performance.now() + AHEAD_MAX_MS;
-      let [tendAtMs, checkAtMs] = [0, 0];
+      let [tendAtMs, leasesAtMs, checkAtMs] = [0, 0, 0];
       for (let store: Store | undefined = first; store !== undefined; store = this.#options.store()) {
         if (this.#isStopped) return;
         if (this.#revision > store.revision) {
@@ -182,14 +188,17 @@ export class Mirror {
         const isLevel = this.#revision === store.revision;
         if (isLevel && checkAtMs > 0) this.#failures = 0;
         // Also while it is behind: under load it may never have all.
-        if (nowMs >= Math.min(tendAtMs, checkAtMs) && this.#revision >= store.compactRevision) {
-          await this.#tend(client, store);
+        if (nowMs >= tendAtMs) {
+          await this.#compact(client, store);
           await this.#checkRevision(client, store);
-          const endMs = performance.now();
-          tendAtMs = endMs + Math.max(TEND_MS, TEND_PAUSE_FACTOR * (endMs - nowMs));
-          if (nowMs < checkAtMs) continue;
-          await this.#compare(client, store);
-          checkAtMs = performance.now() + CHECK_MS;
+          if (nowMs >= checkAtMs && this.#compacted >= store.compactRevision) {
+            const isCompared = await this.#compare(client, store);
+            checkAtMs = isCompared ? performance.now() + CHECK_MS : afterPause(nowMs, TEND_MS);
+          }
+          tendAtMs = performance.now() + TEND_MS;
+        } else if (isLevel && nowMs >= leasesAtMs) {
+          await this.#tendLeases(client, store);
+          leasesAtMs = afterPause(nowMs, TEND_MS);
         } else if (isLevel) await sleep(IDLE_MS);
         else await this.#copy(client, store);
       }
@@ -201,25 +210,12 @@ export class Mirror {
 
   /** Writes the next revisions, each as one transaction. */
   async #copy(client: EtcdClient, store: Store): Promise<void> {
-    let events: readonly WatchEvent[];
-    try {
-      events = store.events(this.#revision + 1, store.revision, {
-        countMax: EVENTS_AT_ONCE,
-        sizeMaxBytes: Number.POSITIVE_INFINITY,
-      });
-    } catch (error) {
-      if (error instanceof StoreError) throw new MadeAnew("what it lacks was compacted meanwhile");
-      throw error;
-    }
+    const events = changesOf(store, this.#revision + 1, store.revision);
+    if (events === undefined) throw new MadeAnew("what it lacks was compacted meanwhile");
     for (const [revision, changes] of Map.groupBy(events, ({ kv }) => kv.modRevision)) {
       if (revision !== this.#revision + 1) throw new MadeAnew("what it lacks was compacted meanwhile");
       for (const { kv } of changes) await this.#grant(client, kv.lease);
-      const success = changes.map(({ type, kv: { key, value, lease } }) =>
-        type === "put"
-          ? { request_put: { key, value: toByteString(value), lease } }
-          : { request_delete_range: { key } },
-      );
-      const { header } = await client.call(rpcs.txn, { success });
+      const { header } = await client.call(rpcs.txn, { success: requestsOf(changes) });
       if (header?.revision !== revision) {
         const names = await changedSince(client, revision - 1, changes);
         throw new MadeAnew(`somebody else has written there: ${names}`);
@@ -234,19 +230,26 @@ export class Mirror {
     this.#leases.add(ID);
   }
 
-  /** Its history follows, and where it has all revisions its leases do. */
-  async #tend(client: EtcdClient, store: Store): Promise<void> {
-    const { compactRevision } = store;
-    if (this.#revision === store.revision) await this.#tendLeases(client, store);
-    if (compactRevision > this.#compacted) {
-      await client.call(rpcs.compact, { revision: compactRevision }).catch((error: unknown) => {
-        // It was so far before it was started again.
-        if (!String(error).includes("has been compacted")) throw error;
-      });
-      this.#compacted = compactRevision;
+  /** As far as the masters have, or as it has revisions. */
+  async #compact(client: EtcdClient, store: Store): Promise<void> {
+    const compactRevision = Math.min(store.compactRevision, this.#revision);
+    if (compactRevision <= this.#compacted) return;
+    const last = changesOf(store, compactRevision, compactRevision);
+    // It cannot be told what etcd would do with that revision.
+    if (last === undefined) return;
+    const isLossy = hasPutAfterDeletion(last);
+    try {
+      // Without any key its hash covers what it has not yet removed.
+      await client.call(rpcs.compact, { revision: compactRevision, physical: store.keyCount === 0 });
+      if (isLossy) throw new MadeAnew("etcd loses a key that is deleted and put in the compacted revision");
+    } catch (error) {
+      // It was so far before it was started again.
+      if (!String(error).includes("has been compacted")) throw error;
     }
+    this.#compacted = compactRevision;
   }
 
+  /** Only where it has all revisions. */
   async #tendLeases(client: EtcdClient, store: Store): Promise<void> {
     const listing = store.leasesInParts();
     let listed = listing.next();
@@ -273,22 +276,45 @@ export class Mirror {
     throw new MadeAnew(`somebody else has written there: ${await changedSince(client, this.#revision, [])}`);
   }
 
-  /** Compares all of the history with what the masters have agreed on. */
-  async #compare(client: EtcdClient, store: Store): Promise<void> {
+  /** Compares all of the history with what the masters have agreed on, both compacted alike. False where that was cut short. */
+  async #compare(client: EtcdClient, store: Store): Promise<boolean> {
     const revision = this.#revision;
-    const hashing = historyHash(store, revision);
-    let own = hashing.next();
-    for (; !own.done; own = hashing.next()) {
-      await nextTurn();
-      if (this.#isStopped) return;
-    }
-    const { hash = 0, compact_revision: compacted = 0 } = await client.call(rpcs.hashKv, { revision });
-    // The hashes could not be compared until the masters compact as far, which may be never.
-    if (compacted > own.value.compactRevision) throw new MadeAnew("somebody else has compacted it");
-    if (compacted !== own.value.compactRevision || hash === own.value.hash) return;
+    const own = await this.#hash(store, revision);
+    if (own === undefined) return false;
+    // Of its newest revision, without naming it: for one at which it was compacted etcd answers from a cache.
+    const { hash = 0, compact_revision: compacted = 0 } = await client.call(rpcs.hashKv, {});
+    // A compaction at 0 is as none, and is not copied.
+    if (Math.max(compacted, 0) !== Math.max(own.compactRevision, 0))
+      throw new MadeAnew("somebody else has compacted it");
+    if (hash === own.hash) return true;
     const keys = await differingKeys(client, store, revision);
     throw new MadeAnew(`it differs: ${keys.length === 0 ? "in its history" : keys.join(", ")}`);
   }
+
+  /** Undefined where a compaction comes between, or the end. */
+  async #hash(store: Store, revision: number): Promise<HistoryHash | undefined> {
+    try {
+      for (const hashing = historyHash(store, revision); !this.#isStopped; await nextTurn()) {
+        const { done, value } = hashing.next();
+        if (done === true) return value;
+      }
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+    }
+    return undefined;
+  }
+}
+
+/** Those of the first few of these revisions; undefined where they are gone. No compaction takes the recent ones. */
+function changesOf(store: Store, from: number, to: number): readonly WatchEvent[] | undefined {
+  const recent = store.recentEvents(from, to, EVENTS_AT_ONCE);
+  return recent ?? (from < store.compactRevision ? undefined : store.events(from, to, EVENTS_AT_ONCE));
+}
+
+/** When work that began then, and is done now, may be done again. */
+function afterPause(startMs: number, pauseMinMs: number): number {
+  const endMs = performance.now();
+  return endMs + Math.min(Math.max(PAUSE_FACTOR * (endMs - startMs), pauseMinMs), RETRY_MAX_MS);
 }
 
 /** Keys that were changed there and are not among what was meant, in words. */
