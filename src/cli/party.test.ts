@@ -1,6 +1,6 @@
 /** Files of changes, in a folder in which somebody else can write. */
 import assert from "node:assert/strict";
-import {
+import fs, {
   chownSync,
   mkdtempSync,
   readdirSync,
@@ -9,6 +9,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { signatoriesFor } from "../node/view-chain.ts";
@@ -53,4 +54,23 @@ test("a change is not signed or submitted through a link, in its place or beside
   await sign(FILE);
   assert.deepEqual([readFileSync(FILE, "utf8"), statSync(FILE).uid], [written, uid]);
   assert.equal(readFileSync("victim", "utf8"), marked);
+});
+
+test("root gives the owner of a change no other file than the one that it has written", async (context) => {
+  if (process.getuid?.() !== 0) return context.skip("needs root");
+  enterNewFolder(context);
+  chownSync(write(), 1_000, 1_000);
+  writeFileSync("new.key", "secret", { mode: 0o600 });
+  const { renameSync } = fs;
+  // The folder's owner has time for this while the new text is synced.
+  const swapped = context.mock.method(fs, "renameSync", (from: string, to: string) => {
+    renameSync("new.key", from);
+    renameSync(from, to);
+  });
+  syncBuiltinESMExports();
+  await assert.rejects(sign(FILE), /not JSON/).finally(() => {
+    swapped.mock.restore();
+    syncBuiltinESMExports();
+  });
+  assert.deepEqual([readFileSync(FILE, "utf8"), statSync(FILE).uid], ["secret", 0]);
 });

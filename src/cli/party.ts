@@ -2,7 +2,7 @@
  * `kmmr party`: for clusters that several parties run together, none of which holds the keys of the others, or can change the
  * cluster alone.
  */
-import { existsSync, lchownSync, lstatSync } from "node:fs";
+import { existsSync, lstatSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command } from "commander";
 import { equalBytes, toHex } from "../base/bytes.ts";
@@ -105,9 +105,8 @@ function rewrite(file: string, text: string): void {
   if (!found.isFile()) {
     throw new CommandError(`${file} is a link, or no plain file: copy it, and name the copy`, ExitCode.usage);
   }
-  replaceFile(file, text, found.mode & 0o666);
   // Signed with sudo, it is still its owner's to send on.
-  if (process.getuid?.() === 0) lchownSync(file, found.uid, found.gid);
+  replaceFile(file, text, found.mode & 0o666, process.getuid?.() === 0 ? found : undefined);
 }
 
 function sign(file: string, options: SignOptions): void {
