@@ -274,6 +274,29 @@ test("the backup that was just made stays, whatever the clock said before, and a
   assert.deepEqual(readdirSync(backups).sort(), [running, basename(file)].sort());
 });
 
+test("an old backup that cannot be removed keeps no other, and a schedule does not save again for it", async (context) => {
+  const { folder, backend, flags } = await prepare(context);
+  backend.execute({ type: "put", put: putOf("a", "1") });
+  const backups = join(folder, "backups");
+  const [stuck, old] = ["kmmr-20250101T000000Z.backup", "kmmr-20250102T000000Z.backup"];
+  // Unlike a file of another user's, a folder stops root, too.
+  mkdirSync(join(backups, stuck), { recursive: true });
+  writeFileSync(join(backups, old), "");
+  const words = ["backup", backups, "--keep=1", "--output=json", ...flags];
+  const once = await kmmr(...words);
+  assert.deepEqual([once.code, readdirSync(backups).includes(old)], [1, false]);
+  assert.match(once.stderr, /20250101T000000Z.backup is not removed/);
+  await sleep(1000);
+  const child = spawn(process.execPath, [KMMR, ...words, "--every=1d"]);
+  context.after(() => child.kill("SIGKILL"));
+  let said = "";
+  child.stderr.on("data", (text) => (said += text));
+  for await (const _ of createInterface(child.stdout)) break;
+  child.kill("SIGTERM");
+  assert.equal(await ended(child), 0);
+  assert.doesNotMatch(said, /the next try/);
+});
+
 test("backups on a schedule go on after one that failed, and the newest are kept", async (context) => {
   const { folder, backend, flags } = await prepare(context);
   const backups = join(folder, "backups");

@@ -77,6 +77,20 @@ function datedName(now: Date): string {
   return `kmmr-${now.toISOString().replace(/[-:]|\.\d+/g, "")}.backup`;
 }
 
+/** Gives the names of those that went. Throws nothing: a schedule would save again and again, and remove none. */
+function removeEach(folder: string, names: readonly string[]): string[] {
+  return names.filter((name) => {
+    try {
+      rmSync(join(folder, name), { force: true });
+      return true;
+    } catch (error) {
+      process.stderr.write(`kmmr: ${join(folder, name)} is not removed: ${fileProblem(error)}\n`);
+      process.exitCode = ExitCode.failure;
+      return false;
+    }
+  });
+}
+
 /**
  * Removes what is beyond `keep`, the oldest first, and never the new one: a clock may have been ahead when others were named.
  * Gives the names of those that went.
@@ -85,9 +99,7 @@ function removeOld(folder: string, keep: number, fresh: string): string[] {
   const others = readdirSync(folder)
     .filter((name) => DATED_NAME.test(name) && name !== fresh)
     .sort();
-  const old = others.slice(0, Math.max(0, others.length + 1 - keep));
-  for (const name of old) rmSync(join(folder, name));
-  return old;
+  return removeEach(folder, others.slice(0, Math.max(0, others.length + 1 - keep)));
 }
 
 /** Before a new one is written: they may be what fills the disk. Gives their names. */
@@ -97,8 +109,7 @@ function removeBrokenOff(folder: string): string[] {
     const found = lstatSync(join(folder, name), { throwIfNoEntry: false });
     return found?.isFile() === true && Date.now() - found.mtimeMs > BROKEN_OFF_MS;
   });
-  for (const name of brokenOff) rmSync(join(folder, name));
-  return brokenOff;
+  return removeEach(folder, brokenOff);
 }
 
 async function backup(target: string, options: BackupOptions): Promise<void> {
@@ -328,7 +339,7 @@ export function backupCommand(): Command {
     ],
     [
       "0  saved and checked; with --every: ended by a signal",
-      "1  not saved: the text says why",
+      "1  not saved, or an old one not removed: the text says why",
       "2  wrong use",
     ],
   );
