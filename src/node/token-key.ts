@@ -39,7 +39,7 @@ const isAnothers = (uid: number): boolean => uid !== 0 && uid !== process.geteui
 
 function refusal(why: string): KeyError {
   return new KeyError(
-    `it names a command that would run as you, and ${why}. If you have read that command and it is yours, use a copy that you alone may write`,
+    `it names a command that would run as you, and ${why}. If you have read that command and it is yours, use a copy that you alone may write, in a folder of your own`,
   );
 }
 
