@@ -211,6 +211,7 @@ export class StateSync {
       beginners: new Map(),
       turn,
       progressAtMs: core.monotonicMs,
+      partAtMs: core.monotonicMs,
       triedAtMs: 0,
       isComparing: false,
       installing: undefined,
@@ -271,6 +272,7 @@ export class StateSync {
         takeReply(transfer.installer, request, message.reply);
         const boughtMs = PART_BUYS_MS + transferMs(message.reply.length);
         transfer.progressAtMs = Math.min(core.monotonicMs, transfer.progressAtMs + boughtMs);
+        transfer.partAtMs = core.monotonicMs;
       } catch (error) {
         if (!(error instanceof TransferError)) throw error;
         if (isToBlame(transfer, request, error)) {
@@ -319,6 +321,7 @@ export class StateSync {
     transfer.isComparing = requests.length === 0;
     if (transfer.isComparing) {
       transfer.progressAtMs = core.monotonicMs;
+      transfer.partAtMs = core.monotonicMs;
       this.#host.workAhead();
     }
     for (const request of requests) {

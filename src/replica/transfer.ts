@@ -14,7 +14,7 @@ export const ANSWER_TIMEOUT_MS = 500;
 const TRY_AGAIN_MS = 50;
 /** Checkpoints that single members offer are fetched in turns, for such a member alone sets the pace. */
 const FIRST_TURN_MS = 1000;
-/** A transfer without progress for this long is given up, or its turn is over; the next certificate starts another. */
+/** A transfer without progress for this long is given up, a turn without a part is over; the next certificate starts another. */
 const STALL_MS = 10_000;
 
 interface Asked {
@@ -53,6 +53,8 @@ export interface Transfer {
   /** When it gives way to what another member offers, unless more than f members offer it then. */
   readonly turn: Turn;
   progressAtMs: number;
+  /** When a part last came, or was compared. */
+  partAtMs: number;
   /** When members that were of no use were last given another chance. */
   triedAtMs: number;
   /** There is nothing to ask for before more of the local state has been compared. */
@@ -109,6 +111,11 @@ export function isStalled({ progressAtMs }: Transfer, nowMs: number): boolean {
   return nowMs - progressAtMs > STALL_MS;
 }
 
+/** Only this ends a turn early. One that is merely slow must grow: the next would undo its work, and none would ever be long enough. */
+function isSilent({ partAtMs }: Transfer, nowMs: number): boolean {
+  return nowMs - partAtMs > STALL_MS;
+}
+
 /** The turn of a transfer that takes no other's place, or whose checkpoint more than f members offer. */
 export function firstTurn(nowMs: number, lengthMs = FIRST_TURN_MS): Turn {
   return { endsAtMs: nowMs + lengthMs, lengthMs, tried: new Set() };
@@ -117,13 +124,13 @@ export function firstTurn(nowMs: number, lengthMs = FIRST_TURN_MS): Turn {
 /**
  * Turns double, so that one is long enough for any state: but only once they were too short for a correct member, or where none
  * need be among those that offer. A liar can move correct members on to other checkpoints, and would get longer and longer turns.
- * One that stalled was not too short: turns would else grow as long as an outage lasts.
+ * One that fell silent was not too short: turns would else grow as long as an outage lasts.
  * @param offers those that help
  */
 export function nextTurn(before: Transfer, offers: readonly Offer[], f: number, nowMs: number): Turn {
   const { endsAtMs, lengthMs } = before.turn;
   const tried = new Set(before.turn.tried);
-  const wasTooShort = nowMs >= endsAtMs && !isStalled(before, nowMs);
+  const wasTooShort = nowMs >= endsAtMs && !isSilent(before, nowMs);
   for (const { from, certificate } of offers)
     if (wasTooShort && isSame(certificate, before.certificate)) tried.add(from);
   if (tried.size > f || offers.length <= f) return firstTurn(nowMs, 2 * lengthMs);
@@ -133,12 +140,12 @@ export function nextTurn(before: Transfer, offers: readonly Offer[], f: number, 
 /**
  * Other checkpoints than that of this transfer, the next member's first; none before its turn has ended. It ends early where its
  * member has moved on: that one would else be distrusted for it. Not among f members, who might hand it to each other for ever, and
- * not while another offers it: a liar could else cut short the turn of a correct member's checkpoint. It also ends where it has stalled.
+ * not while another offers it: a liar could else cut short the turn of a correct member's checkpoint. It also ends where no parts come.
  */
 export function inTurnAfter(current: Transfer, offers: readonly Offer[], f: number, nowMs: number): Offer[] {
   const others = offers.filter(({ certificate }) => !isSame(certificate, current.certificate));
   const isLeft = others.length === offers.length && others.some(({ from }) => from === current.from);
-  const isVoid = (isLeft || isStalled(current, nowMs)) && offers.length > f;
+  const isVoid = (isLeft || isSilent(current, nowMs)) && offers.length > f;
   if (nowMs < current.turn.endsAtMs && !isVoid) return [];
   const isLater = ({ from }: Offer) => Number(from > current.from);
   return others.sort((a, b) => isLater(b) - isLater(a) || a.from - b.from);

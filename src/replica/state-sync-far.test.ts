@@ -1,0 +1,49 @@
+/** State transfer in turns over a link on which each answer takes long. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decodeMessage } from "../consensus/messages.ts";
+import { put, TestCluster } from "./testing/cluster.ts";
+import { overwriteKeys } from "./testing/writes.ts";
+
+const LIAR = 2;
+const VICTIM = 3;
+const REVISIONS = 11_000;
+/** Of each answer to the victim: in time, but parts come more slowly than they buy time. */
+const DELAY_MS = 450;
+
+test("turns in which parts come slowly grow until one is long enough", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 16 });
+  cluster.run(50);
+  cluster.kill(VICTIM);
+  for (let i = 0; i < REVISIONS / 200; i++) {
+    for (let j = 0; j < 200; j++) cluster.submit(1, put(j % 2 === 0 ? "often" : `key${i}/${j}`, "v"));
+    cluster.run(10);
+  }
+  // Members 0 and 1 get to keep checkpoints that differ in each chunk, and the liar is gone for good.
+  const signed = new Set<number>();
+  cluster.alter = (from, to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (from !== LIAR || message.type !== "checkpoint") return undefined;
+    signed.add(message.cid);
+    return signed.size === 1 || (signed.size === 2 && to === 0) ? undefined : [];
+  };
+  while (signed.size < 1) overwriteKeys(cluster, 1);
+  cluster.submit(1, { type: "compact", revision: REVISIONS });
+  while (signed.size < 3) overwriteKeys(cluster, 1);
+  cluster.kill(LIAR);
+  const held: { readonly untilMs: number; readonly from: number; readonly bytes: Uint8Array }[] = [];
+  cluster.alter = (from, to, bytes) => {
+    if (to !== VICTIM || decodeMessage(bytes).type !== "stateReply") return undefined;
+    held.push({ untilMs: cluster.now + DELAY_MS, from, bytes: bytes.slice() });
+    return [];
+  };
+  cluster.start(VICTIM);
+  const startMs = cluster.now;
+  const id = cluster.submit(0, put("after", "v"));
+  while (typeof cluster.results.get(id) !== "object" && cluster.now - startMs < 150_000) {
+    cluster.run(10);
+    for (; held.length > 0 && held[0]!.untilMs <= cluster.now; held.shift())
+      cluster.send(held[0]!.from, VICTIM, held[0]!.bytes);
+  }
+  assert.equal(typeof cluster.results.get(id), "object");
+});
