@@ -39,7 +39,7 @@ test("a new change is not written through a link that waits for it", (context) =
   assert.deepEqual(readdirSync("."), [FILE]);
 });
 
-test("a change is not signed or submitted through a link, in its place or beside it", async (context) => {
+test("a change is not signed or submitted through a link", async (context) => {
   enterNewFolder(context);
   const written = readFileSync(write(), "utf8");
   // The line more shows which file was written again.
@@ -48,7 +48,6 @@ test("a change is not signed or submitted through a link, in its place or beside
   symlinkSync("victim", "link.change");
   await assert.rejects(sign("link.change"), /link.change is a link/);
   await assert.rejects(run(context, partyCommand(), ["submit", "link.change"], {}), /link.change is a link/);
-  symlinkSync("victim", `${FILE}.new`);
   if (process.getuid?.() === 0) chownSync(FILE, 1_000, 1_000);
   const { uid } = statSync(FILE);
   await sign(FILE);
@@ -56,21 +55,20 @@ test("a change is not signed or submitted through a link, in its place or beside
   assert.equal(readFileSync("victim", "utf8"), marked);
 });
 
-test("root gives the owner of a change no other file than the one that it has written", async (context) => {
-  if (process.getuid?.() !== 0) return context.skip("needs root");
+test("a file that takes the name of a change while that is signed is neither overwritten nor given away", async (context) => {
   enterNewFolder(context);
-  chownSync(write(), 1_000, 1_000);
+  write();
+  if (process.getuid?.() === 0) chownSync(FILE, 1_000, 1_000);
   writeFileSync("new.key", "secret", { mode: 0o600 });
-  const { renameSync } = fs;
-  // The folder's owner has time for this while the new text is synced.
-  const swapped = context.mock.method(fs, "renameSync", (from: string, to: string) => {
-    renameSync("new.key", from);
-    renameSync(from, to);
+  const { openSync, renameSync } = fs;
+  const swapped = context.mock.method(fs, "openSync", (path: string, flags: number) => {
+    if (path === FILE) renameSync("new.key", FILE);
+    return openSync(path, flags);
   });
   syncBuiltinESMExports();
-  await assert.rejects(sign(FILE), /not JSON/).finally(() => {
+  await assert.rejects(sign(FILE), /was changed meanwhile/).finally(() => {
     swapped.mock.restore();
     syncBuiltinESMExports();
   });
-  assert.deepEqual([readFileSync(FILE, "utf8"), statSync(FILE).uid], ["secret", 0]);
+  assert.deepEqual([readFileSync(FILE, "utf8"), statSync(FILE).uid], ["secret", process.getuid?.()]);
 });

@@ -2,13 +2,22 @@
  * `kmmr party`: for clusters that several parties run together, none of which holds the keys of the others, or can change the
  * cluster alone.
  */
-import { existsSync, lstatSync } from "node:fs";
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fsyncSync,
+  ftruncateSync,
+  openSync,
+  readFileSync,
+  writeSync,
+} from "node:fs";
 import { join, resolve } from "node:path";
 import { Command } from "commander";
 import { equalBytes, toHex } from "../base/bytes.ts";
 import { CARD_ENDING, fingerprintOf, memberFingerprint, writePartyMaster } from "../node/cards.ts";
 import { type FiledChange, formatChange, parseChange } from "../node/change-file.ts";
-import { replaceFile } from "../node/folder.ts";
+import { errorCode, fileProblem } from "../node/folder.ts";
 import { beginningOf, formatGenesis, parseGenesis } from "../node/genesis.ts";
 import { signatoriesFor } from "../node/view-chain.ts";
 import { joined } from "../replica/signed-change.ts";
@@ -76,12 +85,16 @@ interface SignOptions extends OperatorOptions {
   readonly output: OutputFormat;
 }
 
-function readFiled(file: string, { cluster }: SignOptions): FiledChange {
-  return readAs("", file, (text) => parseChange(text, genesisIn(cluster), true));
+/** A change, and the text of its file. */
+interface ReadChange extends FiledChange {
+  readonly text: string;
 }
 
-function show(file: string, options: SignOptions): void {
-  const { signed, current } = readFiled(file, options);
+function readFiled(file: string, { cluster }: SignOptions): ReadChange {
+  return readAs("", file, (text) => ({ ...parseChange(text, genesisIn(cluster), true), text }));
+}
+
+function show({ signed, current }: FiledChange, options: SignOptions): void {
   const { kind, says, text, isRescue } = readChange(signed.change, current);
   const [now, next] = tallyOf(signatoriesFor(current, signed.change), signed);
   if (options.output === "json") {
@@ -99,29 +112,45 @@ function show(file: string, options: SignOptions): void {
   );
 }
 
-/** Never through a link: whoever can write in its folder could name any file by one. */
-function rewrite(file: string, text: string): void {
-  const found = lstatSync(file);
-  if (!found.isFile()) {
-    throw new CommandError(`${file} is a link, or no plain file: copy it, and name the copy`, ExitCode.usage);
+/**
+ * Only in the place of the text that was read: whoever can write in a folder on its way can have the name lead to any file. It keeps
+ * its owner, also with sudo.
+ */
+function rewrite(file: string, before: string, text: string): void {
+  let descriptor: number;
+  try {
+    descriptor = openSync(file, constants.O_RDWR | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  } catch (error) {
+    const problem = errorCode(error) === "ELOOP" ? " is a link" : `: ${fileProblem(error)}`;
+    throw new CommandError(`${file}${problem}: copy it, and name the copy`, ExitCode.usage);
   }
-  // Signed with sudo, it is still its owner's to send on.
-  replaceFile(file, text, found.mode & 0o666, process.getuid?.() === 0 ? found : undefined);
+  try {
+    if (readFileSync(descriptor, "utf8") !== before)
+      throw new CommandError(
+        `${file} was changed meanwhile: copy it to a folder of your own, and look at it again`,
+      );
+    const bytes = Buffer.from(text);
+    for (let at = 0; at < bytes.length; ) at += writeSync(descriptor, bytes, at, bytes.length - at, at);
+    ftruncateSync(descriptor, bytes.length);
+    fsyncSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
 function sign(file: string, options: SignOptions): void {
-  const { signed, current } = readFiled(file, options);
+  const { signed, current, text } = readFiled(file, options);
   const signatories = signatoriesFor(current, signed.change);
   const more = signedBy(operatorSigner(options), signatories, signed);
-  rewrite(file, formatChange(more, readChange(signed.change, current).says, current.changes));
-  show(file, options);
+  rewrite(file, text, formatChange(more, readChange(signed.change, current).says, current.changes));
+  show({ signed: more, current }, options);
 }
 
 /** Puts together what several operators have signed, has it done, and keeps it in the first file: a new master needs it. */
 async function submit(files: readonly string[], options: SignOptions & TargetOptions): Promise<void> {
-  const [{ signed: first, current }, ...others] = files.map((file) => readFiled(file, options)) as [
-    FiledChange,
-    ...FiledChange[],
+  const [{ signed: first, current, text }, ...others] = files.map((file) => readFiled(file, options)) as [
+    ReadChange,
+    ...ReadChange[],
   ];
   const joint = others.reduce((sum, { signed: other }, index) => {
     if (!equalBytes(sum.change, other.change)) {
@@ -130,7 +159,7 @@ async function submit(files: readonly string[], options: SignOptions & TargetOpt
     return joined(sum, other);
   }, first);
   const { kind, about, says, isRescue } = readChange(joint.change, current);
-  rewrite(files[0]!, formatChange(joint, says, current.changes));
+  rewrite(files[0]!, text, formatChange(joint, says, current.changes));
   const signatories = signatoriesFor(current, joint.change);
   if (needsOthers(signatories, joint)) {
     const [now, next] = tallyOf(signatories, joint);
@@ -170,7 +199,9 @@ export function partyCommand(): Command {
   const showCommand = new Command("show")
     .description("say what a change does that another operator has signed")
     .argument("<file>", "the change");
-  withClusterOption(showCommand).addOption(outputOption()).action(show);
+  withClusterOption(showCommand)
+    .addOption(outputOption())
+    .action((file: string, options: SignOptions) => show(readFiled(file, options), options));
   const signCommand = new Command("sign").description("sign it, too").argument("<file>", "the change");
   withOperatorOptions(signCommand).addOption(outputOption()).action(sign);
   const submitCommand = new Command("submit")

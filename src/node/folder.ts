@@ -1,7 +1,7 @@
 /**
  * Making folders and replacing files, and what the system's refusals mean in words.
  */
-import { closeSync, fchownSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { makeDirectory } from "../storage/log-segment.ts";
 
 /** A folder that is not there and cannot be made; the message names it and says why. */
@@ -44,23 +44,10 @@ export function makeFolder(path: string): void {
 
 /**
  * Puts a text in the place of a file: whoever reads it, also after a loss of power, sees the old one or the new one. It never
- * writes through a link. Only root can name an owner.
+ * writes through a link.
  */
-export function replaceFile(
-  path: string,
-  text: string,
-  mode = 0o600,
-  owner?: { readonly uid: number; readonly gid: number },
-): void {
+export function replaceFile(path: string, text: string, mode = 0o600): void {
   rmSync(`${path}.new`, { force: true });
-  const descriptor = openSync(`${path}.new`, "wx", mode);
-  try {
-    // Not by its name: who can write in the folder can have given that to a secret of root's.
-    if (owner !== undefined) fchownSync(descriptor, owner.uid, owner.gid);
-    writeFileSync(descriptor, text);
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
+  writeFileSync(`${path}.new`, text, { mode, flag: "wx", flush: true });
   renameSync(`${path}.new`, path);
 }

@@ -15,9 +15,12 @@ interface Scenario {
   readonly switchMs: number;
 }
 
-/** The liars leave the correct members with two checkpoints, and then send nothing but offers. Gives the time until a write is done. */
-function standstillMs(cluster: TestCluster, { liars, ahead, delayMs, switchMs }: Scenario): number {
-  const victim = cluster.nodes.length - 1;
+/** Those that are `ahead` get to keep one checkpoint more than the other correct members; gives its instance. */
+function leaveTwoCheckpoints(
+  cluster: TestCluster,
+  liars: readonly number[],
+  ahead: readonly number[],
+): number {
   let first = 0;
   let newest = 0;
   cluster.alter = (from, to, bytes) => {
@@ -28,6 +31,13 @@ function standstillMs(cluster: TestCluster, { liars, ahead, delayMs, switchMs }:
     return message.cid === first && ahead.includes(to) ? undefined : [];
   };
   for (let i = 0; i < 1_000 && newest === first; i++) overwriteKeys(cluster, 1);
+  return first;
+}
+
+/** The liars leave the correct members with two checkpoints, and then send nothing but offers. Gives the time until a write is done. */
+function standstillMs(cluster: TestCluster, { liars, ahead, delayMs, switchMs }: Scenario): number {
+  const victim = cluster.nodes.length - 1;
+  const first = leaveTwoCheckpoints(cluster, liars, ahead);
   const shown = new Map<boolean, Uint8Array>();
   const held: { readonly untilMs: number; readonly from: number; readonly bytes: Uint8Array }[] = [];
   let fetched = { cid: 0, sinceMs: 0 };
@@ -95,4 +105,25 @@ test("a liar that always offers the other checkpoint does not keep the turns too
     switchMs: 900,
   });
   assert.ok(waitedMs < 20_000, `${waitedMs} ms`);
+});
+
+test("a liar that repeats the offer of a member whose link has failed since does not keep the others from their turns", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 4 });
+  cluster.run(50);
+  cluster.kill(3);
+  overwriteKeys(cluster, 40);
+  leaveTwoCheckpoints(cluster, [2], [0]);
+  let shown: Uint8Array | undefined;
+  cluster.alter = (from, to, bytes) => {
+    if (from === 2 || (from === 0 && to === 3 && shown !== undefined)) return [];
+    if (from === 0 && to === 3 && decodeMessage(bytes).type === "checkpointCertificate")
+      shown = bytes.slice();
+    return undefined;
+  };
+  cluster.start(3);
+  for (let i = 0; i < 200; i++) {
+    cluster.run(100);
+    if (shown !== undefined) cluster.send(2, 3, shown);
+  }
+  assert.ok(cluster.traces.some(({ event }) => event.kind === "transfer" && event.phase === "done"));
 });

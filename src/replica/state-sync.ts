@@ -102,13 +102,13 @@ export class StateSync {
 
   tick(): void {
     const { core } = this.#host;
+    this.#offers.keepOnly(core.monotonicMs, (cid) => this.#helps(cid));
     if (this.#transfer !== undefined) {
       // There may be one that more members offer, and those that offered this one may keep it no more.
       this.#askAll();
       this.#advance();
       return;
     }
-    this.#offers.keepOnly(core.monotonicMs, (cid) => this.#helps(cid));
     if (!this.#offers.isEmpty) this.#choose();
     if (this.#transfer === undefined && (this.#repairFrom > 0 || !this.#offers.isEmpty)) this.#askAll();
   }
