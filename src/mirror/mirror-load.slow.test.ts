@@ -254,3 +254,26 @@ test("a key that etcd loses in a compaction is soon there again", { skip }, asyn
   assert.equal((await beside.call(rpcs.range, { key: "z" })).kvs?.[0]?.value, "2");
   assert.ok(reasons.length <= 1, String(reasons));
 });
+
+test("compactions do not pile up in an etcd that takes long for each", { skip }, async (context) => {
+  // As with millions of keys: each takes five seconds. The names of etcd 3.6 and later.
+  const slow = { ETCD_COMPACTION_BATCH_LIMIT: "1", ETCD_COMPACTION_SLEEP_INTERVAL: "100ms" };
+  Object.assign(process.env, slow);
+  context.after(() => {
+    for (const name of Object.keys(slow)) delete process.env[name];
+  });
+  const { store, mirror, beside, reasons, execute, isLevel, hasCompacted } = mirrored(context);
+  for (let i = 0; i < 50; i++) execute(op.put(`key${i}`, "1"));
+  mirror.start();
+  await isLevel();
+  const first = store.revision;
+  execute(op.compact(first));
+  await hasCompacted(first);
+  execute(op.put("key", "2"));
+  execute(op.compact(store.revision));
+  await delay(2_000);
+  assert.equal(mirror.revision, store.revision, "the copy waits for the compaction");
+  assert.equal((await beside.call(rpcs.hashKv, {})).compact_revision, first, "they pile up");
+  await hasCompacted(store.revision);
+  assert.deepEqual(reasons, []);
+});

@@ -61,6 +61,8 @@ export class Mirror {
   /** Up to here it has everything. */
   #revision = 0;
   #compacted = 0;
+  /** Whether it still removes what that compaction has left. */
+  #isRemoving = false;
   readonly #leases = new Set<bigint>();
 
   constructor(options: MirrorOptions) {
@@ -233,7 +235,7 @@ export class Mirror {
   /** As far as the masters have, or as it has revisions. */
   async #compact(client: EtcdClient, store: Store): Promise<void> {
     const compactRevision = Math.min(store.compactRevision, this.#revision);
-    if (compactRevision <= this.#compacted) return;
+    if (compactRevision <= this.#compacted || this.#isRemoving) return;
     const last = changesOf(store, compactRevision, compactRevision);
     // It cannot be told what etcd would do with that revision.
     if (last === undefined) return;
@@ -247,6 +249,22 @@ export class Mirror {
       if (!String(error).includes("has been compacted")) throw error;
     }
     this.#compacted = compactRevision;
+    void this.#awaitRemoval(client, compactRevision);
+  }
+
+  /**
+   * etcd goes through all keys for each compaction, one after the other, and skips none: were they to pile up, its file would grow
+   * without an end. Asked for the same one again, it refuses once that is done.
+   */
+  async #awaitRemoval(client: EtcdClient, revision: number): Promise<void> {
+    this.#isRemoving = true;
+    for (let isLate = true; isLate; ) {
+      isLate = await client.call(rpcs.compact, { revision, physical: true }).then(
+        () => false,
+        (error: unknown) => String(error).includes("no answer in time"),
+      );
+    }
+    this.#isRemoving = false;
   }
 
   /** Only where it has all revisions. */
