@@ -277,3 +277,30 @@ test("compactions do not pile up in an etcd that takes long for each", { skip },
   await hasCompacted(store.revision);
   assert.deepEqual(reasons, []);
 });
+
+test("a key that etcd loses in a compaction is there again, also where the master has removed its deletion", {
+  skip,
+}, async (context) => {
+  const { store, mirror, beside, execute, isLevel, hasCompacted } = mirrored(context);
+  execute(op.put("z", "1"));
+  mirror.start();
+  await isLevel();
+  await delay(500);
+  execute(op.txn({ success: [op.delete("z", "\0"), op.put("z", "2")] }));
+  const revision = store.revision;
+  // That revision is not in the master's memory any more.
+  for (let i = 0; i < 9; i++) execute(op.put("large", new Uint8Array(2 ** 20)));
+  await isLevel();
+  execute(op.compact(revision));
+  for (const cid of [1, 2]) {
+    store.captureCheckpoint(cid, new Uint8Array(0));
+    while (store.work(1000));
+    store.keepCheckpoint(cid, new Uint8Array(0));
+    while (store.work(1000));
+  }
+  assert.equal(store.events(revision, revision).length, 1);
+  await delay(2_500);
+  await isLevel();
+  await hasCompacted(revision);
+  assert.equal((await beside.call(rpcs.hashKv, {})).hash, hashOf(store));
+});

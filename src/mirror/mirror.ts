@@ -10,6 +10,7 @@ import type { EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { type HistoryHash, historyHash } from "../gateway/snapshot/history-hash.ts";
 import { FILE_VERSION, LONGEST_TTL_SECONDS, SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
+import type { StoredRecord } from "../store/record.ts";
 import type { Store } from "../store/store.ts";
 import { StoreError, type WatchEvent } from "../store/types.ts";
 import { differingKeys } from "./differing-keys.ts";
@@ -239,7 +240,8 @@ export class Mirror {
     const last = changesOf(store, compactRevision, compactRevision);
     // It cannot be told what etcd would do with that revision.
     if (last === undefined) return;
-    const isLossy = hasPutAfterDeletion(last);
+    // A change that the master has removed from it already may have been such a deletion.
+    const isLossy = hasPutAfterDeletion(last) || last.some(({ sub }, at) => sub !== at);
     try {
       // Without any key its hash covers what it has not yet removed.
       await client.call(rpcs.compact, { revision: compactRevision, physical: store.keyCount === 0 });
@@ -324,7 +326,7 @@ export class Mirror {
 }
 
 /** Those of the first few of these revisions; undefined where they are gone. No compaction takes the recent ones. */
-function changesOf(store: Store, from: number, to: number): readonly WatchEvent[] | undefined {
+function changesOf(store: Store, from: number, to: number): readonly StoredRecord[] | undefined {
   const recent = store.recentEvents(from, to, EVENTS_AT_ONCE);
   return recent ?? (from < store.compactRevision ? undefined : store.events(from, to, EVENTS_AT_ONCE));
 }
