@@ -19,7 +19,8 @@ export async function differingKeys(client: EtcdClient, store: Store, revision: 
     const own = store.range(rangeOf(from, "\0", { limit, revision }));
     const { kvs = [], more = false } = await client.call(rpcs.range, {
       key: from,
-      range_end: "\0",
+      // etcd counts all keys up to the end, whatever the limit.
+      range_end: own.more ? `${own.kvs.at(-1)!.key}\0` : "\0",
       limit,
       revision,
     });

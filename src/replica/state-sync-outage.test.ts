@@ -23,13 +23,13 @@ test("the turn of a checkpoint that nobody hands out does not grow with an outag
     return signed.size === 1 && to === 0 ? undefined : [];
   };
   while (signed.size < 2) overwriteKeys(cluster, 1);
-  // It offers that one once, without its signature, and is silent from then on.
+  // It offers that one, without its signature, and sends nothing else.
   let own = 0;
   let isOut = true;
   cluster.alter = (from, to, bytes) => {
     const message = decodeMessage(bytes);
     if (from !== LIAR) return isOut && message.type === "stateReply" ? [] : undefined;
-    if (to !== VICTIM || message.type !== "checkpointCertificate" || own > 0) return [];
+    if (to !== VICTIM || message.type !== "checkpointCertificate") return [];
     own = message.certificate.cid;
     const signatures = message.certificate.signatures.filter(({ member }) => member !== LIAR);
     return [encodeMessage({ ...message, certificate: { ...message.certificate, signatures } }).slice()];
