@@ -22,14 +22,15 @@ function isNewestAt(index: KeyIndex, { key, modRevision, sub }: StoredRecord, re
   return newest >= 0 && history[newest] === modRevision && Math.floor(history[newest + 1]! / 2) === sub;
 }
 
-/** The records up to a revision of which `counts` is true. Throws StoreError `compacted` when a compaction comes between. */
+/** The records up to a revision of which `counts` is true. Throws StoreError `compacted` when another compaction than this has come. */
 function* select(
   space: Keyspace,
   engine: Engine,
   revision: number,
+  compactRevision: number,
   counts: (record: StoredRecord) => boolean,
 ): Parts {
-  const { compactRevision, loadCount } = space;
+  const { loadCount } = space;
   for (const entries of storedRecords(engine, recordKey(0, 0), recordKey(revision + 1, 0))) {
     if (space.compactRevision !== compactRevision || space.loadCount !== loadCount) {
       throw new StoreError(StoreErrorCode.compacted);
@@ -45,7 +46,7 @@ function* select(
 export function hashedHistory(space: Keyspace, engine: Engine, revision: number, isEmpty: boolean): Parts {
   const { index, compactRevision } = space;
   const upTo = isEmpty ? compactRevision : revision;
-  return select(space, engine, revision, (record) => {
+  return select(space, engine, revision, compactRevision, (record) => {
     if (record.modRevision > compactRevision) return true;
     return record.type === "put" && isNewestAt(index, record, upTo);
   });
@@ -81,7 +82,7 @@ export class FixedHistory {
   first(): Parts {
     const { index } = this.#space;
     let seen = 0;
-    return select(this.#space, this.#engine, this.revision, (record) => {
+    return select(this.#space, this.#engine, this.revision, this.compactRevision, (record) => {
       if (record.modRevision > this.compactRevision) return true;
       const isLeft =
         isNewestAt(index, record, this.compactRevision) &&
