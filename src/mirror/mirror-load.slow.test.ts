@@ -304,3 +304,30 @@ test("a key that etcd loses in a compaction is there again, also where the maste
   await hasCompacted(revision);
   assert.equal((await beside.call(rpcs.hashKv, {})).hash, hashOf(store));
 });
+
+test("revisions do not wait behind many leases", { skip }, async (context) => {
+  const { store, mirror, beside, reasons, execute, isLevel, pass } = mirrored(context);
+  const count = 1_000;
+  const leaseCount = async () => (await beside.call(rpcs.leaseLeases, {})).leases?.length ?? 0;
+  mirror.start();
+  await isLevel();
+  for (let id = 1; id <= count; id++) execute(op.grant(BigInt(id), 60));
+  await until(async () => (await leaseCount()) > 0, "none is granted");
+  execute(op.put("key", "1"));
+  await isLevel();
+  assert.ok((await leaseCount()) < count, "it waits for all of them");
+
+  // One that was listed as ended, and is granted again meanwhile, keeps its key.
+  await until(async () => (await leaseCount()) === count, "not all are granted");
+  for (let id = 1; id <= count; id++) execute(op.revoke(BigInt(id)));
+  await until(async () => {
+    pass(5_000);
+    return (await leaseCount()) < count;
+  }, "none is revoked");
+  execute(op.grant(BigInt(count), 60));
+  execute(op.put("key", "2", { lease: BigInt(count) }));
+  await until(async () => (await leaseCount()) <= 1, "not all are revoked");
+  await delay(200);
+  assert.equal((await beside.status()).revision, store.revision);
+  assert.deepEqual(reasons, []);
+});

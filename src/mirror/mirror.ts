@@ -65,6 +65,8 @@ export class Mirror {
   /** Whether it still removes what that compaction has left. */
   #isRemoving = false;
   readonly #leases = new Set<bigint>();
+  /** While leases are tended: those that were listed, or that a revision has named since. */
+  #wanted: Set<bigint> | undefined;
 
   constructor(options: MirrorOptions) {
     this.#options = options;
@@ -171,6 +173,7 @@ export class Mirror {
       this.#compacted = 0;
       const { leases = [] } = await client.call(rpcs.leaseLeases, {});
       this.#leases.clear();
+      this.#wanted = undefined;
       for (const { ID = 0n } of leases) this.#leases.add(ID);
       this.#options.logger.info("the etcd beside this master follows", {
         endpoint: client.endpoint,
@@ -179,6 +182,7 @@ export class Mirror {
       // After a crash the master executes again what it had not on its disk.
       const patienceMs = performance.now() + AHEAD_MAX_MS;
       let [tendAtMs, leasesAtMs, checkAtMs] = [0, 0, 0];
+      let tending: AsyncGenerator<void, number, void> | undefined;
       for (let store: Store | undefined = first; store !== undefined; store = this.#options.store()) {
         if (this.#isStopped) return;
         if (this.#revision > store.revision) {
@@ -199,9 +203,12 @@ export class Mirror {
             checkAtMs = isCompared ? performance.now() + CHECK_MS : afterPause(nowMs, TEND_MS);
           }
           tendAtMs = performance.now() + TEND_MS;
-        } else if (isLevel && nowMs >= leasesAtMs) {
-          await this.#tendLeases(client, store);
-          leasesAtMs = afterPause(nowMs, TEND_MS);
+        } else if (tending !== undefined || (isLevel && nowMs >= leasesAtMs)) {
+          // In turns: a million leases take it many minutes.
+          if (!isLevel) await this.#copy(client, store);
+          tending ??= this.#tendLeases(client, store);
+          const step: IteratorResult<void, number> = await tending.next();
+          if (step.done === true) [tending, leasesAtMs] = [undefined, step.value];
         } else if (isLevel) await sleep(IDLE_MS);
         else await this.#copy(client, store);
       }
@@ -228,6 +235,7 @@ export class Mirror {
   }
 
   async #grant(client: EtcdClient, ID: bigint): Promise<void> {
+    this.#wanted?.add(ID);
     if (ID === 0n || this.#leases.has(ID)) return;
     await client.call(rpcs.leaseGrant, { ID, TTL: LONGEST_TTL_SECONDS });
     this.#leases.add(ID);
@@ -269,25 +277,30 @@ export class Mirror {
     this.#isRemoving = false;
   }
 
-  /** Only where it has all revisions. */
-  async #tendLeases(client: EtcdClient, store: Store): Promise<void> {
+  /** Begins only where it has all revisions; more may be copied between its steps. Gives when it is due again. */
+  async *#tendLeases(client: EtcdClient, store: Store): AsyncGenerator<void, number, void> {
+    const startMs = performance.now();
+    const wanted = new Set<bigint>();
+    this.#wanted = wanted;
     const listing = store.leasesInParts();
     let listed = listing.next();
-    for (; !listed.done; listed = listing.next()) await nextTurn();
-    const leases = new Set<bigint>();
-    for (const { id } of listed.value) {
-      leases.add(id);
-      await this.#grant(client, id);
-      if (leases.size % LEASES_AT_ONCE === 0) await nextTurn();
-    }
+    for (; !listed.done; listed = listing.next()) yield await nextTurn();
     let seen = 0;
+    for (const { id } of listed.value) {
+      if (++seen % LEASES_AT_ONCE === 0) yield await nextTurn();
+      wanted.add(id);
+      if (!this.#leases.has(id)) yield await this.#grant(client, id);
+    }
     for (const ID of this.#leases) {
-      if (++seen % LEASES_AT_ONCE === 0) await nextTurn();
-      if (leases.has(ID)) continue;
+      if (++seen % LEASES_AT_ONCE === 0) yield await nextTurn();
+      if (wanted.has(ID)) continue;
       // When they were listed it had the revision that ended them, and with them their keys.
       await client.call(rpcs.leaseRevoke, { ID });
       this.#leases.delete(ID);
+      yield;
     }
+    this.#wanted = undefined;
+    return afterPause(startMs, TEND_MS);
   }
 
   /** While the masters write nothing, neither a copy nor the hash of their history shows that somebody else has. */
