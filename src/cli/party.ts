@@ -6,6 +6,7 @@ import {
   closeSync,
   constants,
   existsSync,
+  fstatSync,
   fsyncSync,
   ftruncateSync,
   openSync,
@@ -125,7 +126,7 @@ function rewrite(file: string, before: string, text: string): void {
     throw new CommandError(`${file}${problem}: copy it, and name the copy`, ExitCode.usage);
   }
   try {
-    if (readFileSync(descriptor, "utf8") !== before)
+    if (!fstatSync(descriptor).isFile() || readFileSync(descriptor, "utf8") !== before)
       throw new CommandError(
         `${file} was changed meanwhile: copy it to a folder of your own, and look at it again`,
       );

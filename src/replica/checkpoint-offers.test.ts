@@ -35,17 +35,3 @@ test("where members keep different checkpoints each is tried after a while, and 
   offers.keepOnly(5_101, () => true);
   assert.equal(offers.isEmpty, true);
 });
-
-test("a checkpoint has a rival while more than f trusted members offer any, and one of them another", () => {
-  const offers = new CheckpointOffers(1);
-  const { certificate } = offer(0, 8, 100);
-  offers.add(offer(1, 12, 100));
-  assert.equal(offers.hasRival(certificate, 100), false, "a liar alone is none");
-  offers.add(offer(0, 8, 100));
-  assert.equal(offers.hasRival(certificate, 100), true);
-  assert.equal(offers.hasRival(certificate, 5_101), false, "old offers do not count");
-  offers.distrust(1, 100);
-  assert.equal(offers.hasRival(certificate, 100), false);
-  offers.add(offer(2, 8, 100));
-  assert.equal(offers.hasRival(certificate, 100), false, "all offer this one");
-});

@@ -92,30 +92,8 @@ export class CheckpointOffers {
     }
     if (this.#undecidedSinceMs === 0) this.#undecidedSinceMs = nowMs;
     if (nowMs - this.#undecidedSinceMs < ALONE_AFTER_MS) return undefined;
-    const trusted = offers.filter(({ from }) => this.#trusts(from, nowMs));
+    const trusted = offers.filter(({ from }) => nowMs >= (this.#distrusted.get(from)?.untilMs ?? 0));
     return trusted.length === 0 ? undefined : { offers: trusted, isShared: false };
-  }
-
-  /** Those that take turns. Not the chosen ones alone: by joining this member or that one, liars would say who is left out. */
-  inTurns(choice: Choice, nowMs: number): Offer[] {
-    return [...this.#offers.values()].filter(
-      (offer) => choice.offers.includes(offer) || this.#trusts(offer.from, nowMs),
-    );
-  }
-
-  /**
-   * Whether this checkpoint takes turns with another, and a correct member is among those that offer them. Then a stall ends
-   * no more than its turn: were the transfer given up, a liar could have all turns begin anew at the shortest.
-   */
-  hasRival(certificate: CheckpointCertificate, nowMs: number): boolean {
-    const offers = [...this.#offers.values()].filter(
-      ({ from, atMs }) => nowMs - atMs <= HOLDS_MS && this.#trusts(from, nowMs),
-    );
-    return offers.length > this.#f && offers.some((offer) => !isSame(offer.certificate, certificate));
-  }
-
-  #trusts(member: number, nowMs: number): boolean {
-    return nowMs >= (this.#distrusted.get(member)?.untilMs ?? 0);
   }
 }
 

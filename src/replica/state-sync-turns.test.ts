@@ -9,7 +9,7 @@ import { overwriteKeys } from "./testing/writes.ts";
 const LIAR = 2;
 const VICTIM = 3;
 
-test("a liar that makes the turns of correct members void does not get longer and longer ones", () => {
+test("a silent liar that has made the turns long keeps its own no longer than a stall takes", () => {
   const cluster = new TestCluster(4, { checkpointInstances: 4 });
   cluster.run(50);
   cluster.kill(VICTIM);
@@ -59,5 +59,5 @@ test("a liar that makes the turns of correct members void does not get longer an
   const startMs = cluster.now;
   const id = cluster.submit(1, put("after", "v"));
   while (typeof cluster.results.get(id) !== "object" && cluster.now - startMs < 20_000) cluster.run(10);
-  assert.ok(cluster.now - startMs < 5_000, `${cluster.now - startMs} ms`);
+  assert.ok(cluster.now - startMs < 15_000, `${cluster.now - startMs} ms`);
 });

@@ -26,17 +26,14 @@ import {
 } from "./state-requests.ts";
 import {
   ANSWER_TIMEOUT_MS,
-  firstTurn,
   hasWhomToAsk,
   inTurnAfter,
-  isStalled,
   isToBlame,
   leastAsked,
   nextTurn,
   noteSupplier,
   noteWait,
   slowest,
-  supplierOf,
   type Transfer,
   waitsAfter,
 } from "./transfer.ts";
@@ -45,6 +42,8 @@ import {
 const REQUESTS_MAX = 8;
 /** A member that needs a state asks for a certificate this often. */
 const CERTIFICATE_INTERVAL_MS = 500;
+/** A transfer without progress for this long is given up; the next certificate starts another. */
+const STALL_MS = 10_000;
 /**
  * Each part that comes lets a transfer go on for this long, and for the time that its bytes take on a slow link: a trickle
  * of parts keeps none going.
@@ -102,13 +101,13 @@ export class StateSync {
 
   tick(): void {
     const { core } = this.#host;
-    this.#offers.keepOnly(core.monotonicMs, (cid) => this.#helps(cid));
     if (this.#transfer !== undefined) {
       // There may be one that more members offer, and those that offered this one may keep it no more.
       this.#askAll();
       this.#advance();
       return;
     }
+    this.#offers.keepOnly(core.monotonicMs, (cid) => this.#helps(cid));
     if (!this.#offers.isEmpty) this.#choose();
     if (this.#transfer === undefined && (this.#repairFrom > 0 || !this.#offers.isEmpty)) this.#askAll();
   }
@@ -159,21 +158,17 @@ export class StateSync {
     const choice = this.#offers.choose(now);
     const current = this.#transfer;
     if (choice === undefined) return;
+    const offers = choice.offers.filter(({ certificate }) => this.#helps(certificate.cid));
     const newest = choice.isShared ? choice.offers[0]!.certificate : undefined;
     if (current === undefined) this.#beginAny(choice);
     else if (newest !== undefined && isSame(current.certificate, newest))
       current.sharedCid = Math.max(current.sharedCid, newest.cid);
     else if ((newest?.cid ?? 0) > current.sharedCid) this.#beginAny(choice);
-    else {
-      const { f } = this.#host.core.membership;
-      const offers = this.#offers.inTurns(choice, now).filter((each) => this.#helps(each.certificate.cid));
-      const turn = nextTurn(current, offers, f, now);
-      this.#beginAny({ offers: inTurnAfter(current, offers, f, now), isShared: false }, turn);
-    }
+    else this.#beginAny({ offers: inTurnAfter(current, offers, now), isShared: false });
   }
 
   /** Begins a transfer of the first of these checkpoints whose certificates are sound. */
-  #beginAny({ offers, isShared }: Choice, turn = firstTurn(this.#host.core.monotonicMs)): void {
+  #beginAny({ offers, isShared }: Choice): void {
     const { core } = this.#host;
     for (const offer of offers) {
       const { from, certificate, decision } = offer;
@@ -182,7 +177,7 @@ export class StateSync {
         core.checker.checkpointRoot(certificate) &&
         core.checker.decision(decision);
       if (isSound) {
-        this.#begin(offer, isShared, turn);
+        this.#begin(offer, isShared);
         return;
       }
       this.#offers.drop(from);
@@ -190,7 +185,7 @@ export class StateSync {
     }
   }
 
-  #begin({ from, certificate, decision }: Offer, isShared: boolean, turn: Transfer["turn"]): void {
+  #begin({ from, certificate, decision }: Offer, isShared: boolean): void {
     const { core } = this.#host;
     this.#host.started(certificate.cid);
     expectState(core, certificate.cid);
@@ -209,9 +204,8 @@ export class StateSync {
       waitedMs,
       suppliers: new Map(),
       beginners: new Map(),
-      turn,
+      turn: nextTurn(isShared ? undefined : this.#transfer, core.monotonicMs),
       progressAtMs: core.monotonicMs,
-      partAtMs: core.monotonicMs,
       triedAtMs: 0,
       isComparing: false,
       installing: undefined,
@@ -272,7 +266,6 @@ export class StateSync {
         takeReply(transfer.installer, request, message.reply);
         const boughtMs = PART_BUYS_MS + transferMs(message.reply.length);
         transfer.progressAtMs = Math.min(core.monotonicMs, transfer.progressAtMs + boughtMs);
-        transfer.partAtMs = core.monotonicMs;
       } catch (error) {
         if (!(error instanceof TransferError)) throw error;
         if (isToBlame(transfer, request, error)) {
@@ -303,7 +296,7 @@ export class StateSync {
       this.#install(transfer);
       return;
     }
-    if (isStalled(transfer, core.monotonicMs) && !this.#offers.hasRival(certificate, core.monotonicMs)) {
+    if (core.monotonicMs - transfer.progressAtMs > STALL_MS) {
       // The state that was being replaced is still whole; where it is too old to go on from, asking for decisions
       // brings a certificate again.
       this.#giveUp(certificate.cid);
@@ -321,14 +314,13 @@ export class StateSync {
     transfer.isComparing = requests.length === 0;
     if (transfer.isComparing) {
       transfer.progressAtMs = core.monotonicMs;
-      transfer.partAtMs = core.monotonicMs;
       this.#host.workAhead();
     }
     for (const request of requests) {
       const bytes = encodeRequest(request);
       const key = keyOf(bytes);
       if (asked.has(key)) continue;
-      const member = supplierOf(transfer, request) ?? this.#nextMember(transfer, request);
+      const member = this.#supplierOf(transfer, request) ?? this.#nextMember(transfer, request);
       asked.set(key, { member, atMs: core.monotonicMs });
       core.send(member, { type: "stateRequest", cid: certificate.cid, request: bytes });
     }
@@ -339,6 +331,13 @@ export class StateSync {
     this.#host.store.giveUpInstall();
     this.#transfer = undefined;
     expectState(this.#host.core, 0);
+  }
+
+  /** The rest of a chunk comes from whoever sent its beginning, so that a liar is known as one. */
+  #supplierOf(transfer: Transfer, request: TransferRequest): number | undefined {
+    if (request.type !== "chunkPart" || request.offsetBytes === 0) return undefined;
+    const supplier = transfer.suppliers.get(request.chunk);
+    return supplier === undefined || supplier < 0 || transfer.useless.has(supplier) ? undefined : supplier;
   }
 
   /** Members in turn, of those that owe the fewest answers: else all requests end up waiting for the slowest. */

@@ -14,19 +14,10 @@ export const ANSWER_TIMEOUT_MS = 500;
 const TRY_AGAIN_MS = 50;
 /** Checkpoints that single members offer are fetched in turns, for such a member alone sets the pace. */
 const FIRST_TURN_MS = 1000;
-/** A transfer without progress for this long is given up, a turn without a part is over; the next certificate starts another. */
-const STALL_MS = 10_000;
 
 interface Asked {
   readonly member: number;
   readonly atMs: number;
-}
-
-interface Turn {
-  readonly endsAtMs: number;
-  readonly lengthMs: number;
-  /** Members for whose checkpoints an earlier turn of this length was too short. */
-  readonly tried: ReadonlySet<number>;
 }
 
 export interface Transfer {
@@ -51,10 +42,8 @@ export interface Transfer {
   /** By chunk, who sent its first part, each time that it was begun. */
   readonly beginners: Map<number, readonly number[]>;
   /** When it gives way to what another member offers, unless more than f members offer it then. */
-  readonly turn: Turn;
+  readonly turn: { readonly endsAtMs: number; readonly lengthMs: number };
   progressAtMs: number;
-  /** When a part last came, or was compared. */
-  partAtMs: number;
   /** When members that were of no use were last given another chance. */
   triedAtMs: number;
   /** There is nothing to ask for before more of the local state has been compared. */
@@ -107,55 +96,18 @@ export function hasWhomToAsk(transfer: Transfer, { n, f }: { n: number; f: numbe
   return true;
 }
 
-export function isStalled({ progressAtMs }: Transfer, nowMs: number): boolean {
-  return nowMs - progressAtMs > STALL_MS;
+/** Each is twice as long as the one before, so that one is long enough for any state. */
+export function nextTurn(before: Transfer | undefined, nowMs: number): Transfer["turn"] {
+  const lengthMs = before === undefined ? FIRST_TURN_MS : 2 * before.turn.lengthMs;
+  return { endsAtMs: nowMs + lengthMs, lengthMs };
 }
 
-/** Only this ends a turn early. One that is merely slow must grow: the next would undo its work, and none would ever be long enough. */
-function isSilent({ partAtMs }: Transfer, nowMs: number): boolean {
-  return nowMs - partAtMs > STALL_MS;
-}
-
-/** The turn of a transfer that takes no other's place, or whose checkpoint more than f members offer. */
-export function firstTurn(nowMs: number, lengthMs = FIRST_TURN_MS): Turn {
-  return { endsAtMs: nowMs + lengthMs, lengthMs, tried: new Set() };
-}
-
-/**
- * Turns double, so that one is long enough for any state: but only once they were too short for a correct member, or where none
- * need be among those that offer. A liar can move correct members on to other checkpoints, and would get longer and longer turns.
- * One that fell silent was not too short: turns would else grow as long as an outage lasts.
- * @param offers those that help
- */
-export function nextTurn(before: Transfer, offers: readonly Offer[], f: number, nowMs: number): Turn {
-  const { endsAtMs, lengthMs } = before.turn;
-  const tried = new Set(before.turn.tried);
-  const wasTooShort = nowMs >= endsAtMs && !isSilent(before, nowMs);
-  for (const { from, certificate } of offers)
-    if (wasTooShort && isSame(certificate, before.certificate)) tried.add(from);
-  if (tried.size > f || offers.length <= f) return firstTurn(nowMs, 2 * lengthMs);
-  return { endsAtMs: nowMs + lengthMs, lengthMs, tried };
-}
-
-/**
- * Other checkpoints than that of this transfer, the next member's first; none before its turn has ended. It ends early where its
- * member has moved on: that one would else be distrusted for it. Not among f members, who might hand it to each other for ever, and
- * not while another offers it: a liar could else cut short the turn of a correct member's checkpoint. It also ends where no parts come.
- */
-export function inTurnAfter(current: Transfer, offers: readonly Offer[], f: number, nowMs: number): Offer[] {
+/** Other checkpoints than that of this transfer, the next member's first; none before its turn has ended. */
+export function inTurnAfter(current: Transfer, offers: readonly Offer[], nowMs: number): Offer[] {
+  if (nowMs < current.turn.endsAtMs) return [];
   const others = offers.filter(({ certificate }) => !isSame(certificate, current.certificate));
-  const isLeft = others.length === offers.length && others.some(({ from }) => from === current.from);
-  const isVoid = (isLeft || isSilent(current, nowMs)) && offers.length > f;
-  if (nowMs < current.turn.endsAtMs && !isVoid) return [];
   const isLater = ({ from }: Offer) => Number(from > current.from);
   return others.sort((a, b) => isLater(b) - isLater(a) || a.from - b.from);
-}
-
-/** The rest of a chunk comes from whoever sent its beginning, so that a liar is known as one. */
-export function supplierOf(transfer: Transfer, request: TransferRequest): number | undefined {
-  if (request.type !== "chunkPart" || request.offsetBytes === 0) return undefined;
-  const supplier = transfer.suppliers.get(request.chunk);
-  return supplier === undefined || supplier < 0 || transfer.useless.has(supplier) ? undefined : supplier;
 }
 
 /** Notes who sent a part of a chunk. */
