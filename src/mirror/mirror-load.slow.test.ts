@@ -331,3 +331,21 @@ test("revisions do not wait behind many leases", { skip }, async (context) => {
   assert.equal((await beside.status()).revision, store.revision);
   assert.deepEqual(reasons, []);
 });
+
+test("ids of leases, which V8 hashes as clients choose, are in no set", { skip }, async (context) => {
+  const { mirror, beside, reasons, execute, isLevel } = mirrored(context);
+  const [restored, attached, granted] = [2n ** 63n - 1n, 2n ** 62n + 1n, 2n ** 62n + 2n];
+  const ids = async () => (await beside.call(rpcs.leaseLeases, {})).leases?.map(({ ID }) => ID) ?? [];
+  const { mock } = context.mock.method(Set.prototype, "add");
+  execute(op.grant(restored, 60));
+  mirror.start();
+  await isLevel();
+  for (const id of [attached, granted]) execute(op.grant(id, 60));
+  execute(op.put("key", "1", { lease: attached }));
+  await until(async () => (await ids()).includes(granted), "it is not granted");
+  execute(op.revoke(restored));
+  await until(async () => !(await ids()).includes(restored), "it is not revoked");
+  assert.deepEqual((await ids()).sort(), [attached, granted]);
+  assert.deepEqual(reasons, []);
+  assert.ok(!mock.calls.some(({ arguments: [added] }) => typeof added === "bigint"), "an id is in a set");
+});

@@ -64,9 +64,10 @@ export class Mirror {
   #compacted = 0;
   /** Whether it still removes what that compaction has left. */
   #isRemoving = false;
-  readonly #leases = new Set<bigint>();
+  /** Their ids as text: clients choose them, and can give all bigints the same hash (store/lease-book.ts). */
+  readonly #leases = new Set<string>();
   /** While leases are tended: those that were listed, or that a revision has named since. */
-  #wanted: Set<bigint> | undefined;
+  #wanted: Set<string> | undefined;
 
   constructor(options: MirrorOptions) {
     this.#options = options;
@@ -174,7 +175,7 @@ export class Mirror {
       const { leases = [] } = await client.call(rpcs.leaseLeases, {});
       this.#leases.clear();
       this.#wanted = undefined;
-      for (const { ID = 0n } of leases) this.#leases.add(ID);
+      for (const { ID = 0n } of leases) this.#leases.add(String(ID));
       this.#options.logger.info("the etcd beside this master follows", {
         endpoint: client.endpoint,
         revision: this.#revision,
@@ -235,10 +236,11 @@ export class Mirror {
   }
 
   async #grant(client: EtcdClient, ID: bigint): Promise<void> {
-    this.#wanted?.add(ID);
-    if (ID === 0n || this.#leases.has(ID)) return;
+    const name = String(ID);
+    this.#wanted?.add(name);
+    if (ID === 0n || this.#leases.has(name)) return;
     await client.call(rpcs.leaseGrant, { ID, TTL: LONGEST_TTL_SECONDS });
-    this.#leases.add(ID);
+    this.#leases.add(name);
   }
 
   /** As far as the masters have, or as it has revisions. */
@@ -280,7 +282,7 @@ export class Mirror {
   /** Begins only where it has all revisions; more may be copied between its steps. Gives when it is due again. */
   async *#tendLeases(client: EtcdClient, store: Store): AsyncGenerator<void, number, void> {
     const startMs = performance.now();
-    const wanted = new Set<bigint>();
+    const wanted = new Set<string>();
     this.#wanted = wanted;
     const listing = store.leasesInParts();
     let listed = listing.next();
@@ -288,15 +290,16 @@ export class Mirror {
     let seen = 0;
     for (const { id } of listed.value) {
       if (++seen % LEASES_AT_ONCE === 0) yield await nextTurn();
-      wanted.add(id);
-      if (!this.#leases.has(id)) yield await this.#grant(client, id);
+      const name = String(id);
+      wanted.add(name);
+      if (!this.#leases.has(name)) yield await this.#grant(client, id);
     }
-    for (const ID of this.#leases) {
+    for (const name of this.#leases) {
       if (++seen % LEASES_AT_ONCE === 0) yield await nextTurn();
-      if (wanted.has(ID)) continue;
+      if (wanted.has(name)) continue;
       // When they were listed it had the revision that ended them, and with them their keys.
-      await client.call(rpcs.leaseRevoke, { ID });
-      this.#leases.delete(ID);
+      await client.call(rpcs.leaseRevoke, { ID: BigInt(name) });
+      this.#leases.delete(name);
       yield;
     }
     this.#wanted = undefined;
