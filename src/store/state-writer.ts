@@ -169,15 +169,16 @@ export class StateWriter {
   }
 
   #checkLeases(): void {
-    const keys = new Map<bigint, { count: number; sizeBytes: number }>();
+    // By ids as text: clients choose them, and can give all bigints the same hash (lease-book.ts).
+    const keys = new Map<string, { count: number; sizeBytes: number }>();
     this.#newest.scan("", undefined, ({ key, lease }) => {
       if (lease === 0n) return true;
-      const of = keys.get(lease) ?? { count: 0, sizeBytes: 0 };
+      const of = keys.get(String(lease)) ?? { count: 0, sizeBytes: 0 };
       of.count += 1;
       of.sizeBytes += recordSizeBytes(key, NO_VALUE);
-      keys.set(lease, of);
+      keys.set(String(lease), of);
       return true;
     });
-    for (const [lease, { count, sizeBytes }] of keys) checkLeaseKeys(lease, count, sizeBytes);
+    for (const [lease, { count, sizeBytes }] of keys) checkLeaseKeys(BigInt(lease), count, sizeBytes);
   }
 }

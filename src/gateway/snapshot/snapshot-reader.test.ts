@@ -6,7 +6,7 @@ import { type RestoredChange, UnfitStateError } from "../../store/restored-state
 import { StateWriter } from "../../store/state-writer.ts";
 import { Store } from "../../store/store.ts";
 import { operation } from "../../store/test-arbitraries.test.ts";
-import { weakHasher as hasher, rangeOf } from "../../store/test-kit.ts";
+import { askedOfMaps, weakHasher as hasher, op, rangeOf } from "../../store/test-kit.ts";
 import type { Operation } from "../../store/types.ts";
 import { BoltFileError } from "./bolt-reader.ts";
 import { SnapshotFile } from "./snapshot-file.ts";
@@ -214,4 +214,13 @@ test("a damaged file is refused, or read as if it were another one; nothing else
     { numRuns: 3_000 },
   );
   assert.ok(refused > 1_000, `${refused}`);
+});
+
+test("ids of restored leases, which V8 hashes as clients choose, are in no map", () => {
+  const id = 2n ** 62n + 1n;
+  const store = new Store({ engine: new MemoryEngine(), hasher });
+  execute(store, [op.grant(id, 60), op.put("key", "1", { lease: id })]);
+  const file = fileOf(store);
+  const asked = askedOfMaps(() => assert.deepEqual(restored(file).leaseTimeToLive(id)?.keys, ["key"]));
+  assert.ok(!asked.includes(id));
 });
