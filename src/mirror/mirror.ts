@@ -143,7 +143,9 @@ export class Mirror {
       await nextTurn();
       if (this.#isStopped) throw new EtcdProcessError("the master ends");
       if (file.isGone)
-        throw new EtcdProcessError("the state was replaced, or much of it compacted, while it was copied");
+        throw new EtcdProcessError(
+          "the state was replaced or damaged, or much of it compacted, while it was copied",
+        );
     };
     try {
       to = await open(path, "w", 0o600);

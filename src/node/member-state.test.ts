@@ -17,6 +17,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { FILE_VERSION, SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
 import type { LmdbEngine } from "../storage/lmdb-engine.ts";
 import { EngineCorruptError, Table } from "../store/engine.ts";
 import { rowKey } from "../store/rows.ts";
@@ -150,6 +151,17 @@ describe("the state of a member", () => {
     assert.deepEqual(failures, []);
     engine.commit();
     await close();
+  });
+
+  test("a snapshot does not go on without a record that is damaged", async (context) => {
+    const dataDir = await written("snapshot");
+    const { made: store, close } = await open(dataDir);
+    context.after(() => close());
+    damage(dataDir, (file) => file.indexOf(MARKER), "A");
+    const snapshot = new SnapshotFile(store, FILE_VERSION);
+    for (const _ of snapshot.plan());
+    const bytes = Buffer.concat([...snapshot.pieces()].filter((piece) => piece !== undefined));
+    assert.ok(snapshot.isGone || bytes.includes("key10"), "the key is not in it");
   });
 
   /** A process that opens the state and, where it can, ends without closing it. Gives the signal it died of. */

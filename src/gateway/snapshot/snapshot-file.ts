@@ -53,9 +53,9 @@ export class SnapshotFile {
     this.#history = store.fixHistory();
   }
 
-  /** See FixedHistory.isGone: nothing can be read any more. */
+  /** Nothing can be read any more: see FixedHistory.isGone. And an engine leaves out a damaged record without a word. */
   get isGone(): boolean {
-    return this.#history.isGone;
+    return this.#history.isGone || this.#store.isDamaged;
   }
 
   get sizeBytes(): number {
