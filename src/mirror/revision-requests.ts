@@ -5,16 +5,26 @@ import type { WatchEvent } from "../store/types.ts";
 /**
  * A client can change a key twice in a revision, in the two ways that etcd's check overlooks (store/duplicate-keys.ts). The copy has to
  * go the same ways: a deletion behind a put stands in a later nested transaction, and one before a put is of all keys from there on, as
- * the client's must have been. The deletions of those other keys follow it, and find nothing left.
+ * the client's must have been. The deletions of those other keys are left out: for each that is one of a range, too, etcd would go
+ * through all keys behind it that it has ever had since its last compaction.
  */
 export function requestsOf(changes: readonly WatchEvent[]) {
   const putAt = new Map<string, number>();
   for (const [at, { type, kv }] of changes.entries()) if (type === "put") putAt.set(kv.key, at);
-  const requests = changes.map(({ type, kv: { key, value, lease } }, at) =>
-    type === "put"
-      ? { request_put: { key, value: toByteString(value), lease } }
-      : { request_delete_range: { key, range_end: (putAt.get(key) ?? -1) > at ? "\0" : "" } },
-  );
+  /** No key is left from this one on. */
+  let goneFrom: string | undefined;
+  const requests = [];
+  for (const [at, { type, kv }] of changes.entries()) {
+    const { key, value, lease } = kv;
+    if (type === "put") {
+      goneFrom = undefined;
+      requests.push({ request_put: { key, value: toByteString(value), lease } });
+    } else if (goneFrom === undefined || key < goneFrom) {
+      const isRange = (putAt.get(key) ?? -1) > at;
+      if (isRange) goneFrom = key;
+      requests.push({ request_delete_range: { key, range_end: isRange ? "\0" : "" } });
+    }
+  }
   const isTwice = changes.some(({ type, kv }) => type === "delete" && putAt.has(kv.key));
   return isTwice ? requests.map((request) => ({ request_txn: { success: [request] } })) : requests;
 }
