@@ -189,17 +189,8 @@ export class OldEtcd {
       this.#checked(client.call(authRpcs.userList, {})),
       this.#checked(client.call(authRpcs.roleList, {})),
     ]);
-    if (
-      !isSame(
-        userNames,
-        users.map(({ name }) => textOf(name)),
-      ) ||
-      !isSame(
-        roleNames,
-        roles.map(({ name }) => textOf(name)),
-      )
-    )
-      return false;
+    const namesOf = (all: readonly { readonly name: string }[]) => all.map(({ name }) => textOf(name));
+    if (!isSame(userNames, namesOf(users)) || !isSame(roleNames, namesOf(roles))) return false;
     const ofUsers = await askEach(users, async ({ name, roles: granted }) => {
       const user = await this.#checked(client.call(authRpcs.userGet, { name: textOf(name) }));
       return isSame(user.roles, granted.map(textOf));

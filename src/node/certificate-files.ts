@@ -178,9 +178,11 @@ function checkServers(
     (name) => ours.find((one) => one.name === name) ?? { name, hosts: [] },
   );
   // The key of a replaced authority may be a thief's; and where a folder has one master, that host alone says which it was.
-  for (const one of ours.filter(({ old }) => !isSignedBy(own, old))) {
+  const doubtful = ours.filter(({ old }) => !isSignedBy(own, old));
+  const first = doubtful.length === 0 ? [] : firstMasters(folder, names);
+  for (const one of doubtful) {
     const others = all.filter((other) => other !== one);
-    const problem = hostsProblem(one, others, firstMasters(folder, names), trustedHosts);
+    const problem = hostsProblem(one, others, first, trustedHosts);
     if (problem !== undefined) throw refuse(one.name, problem);
   }
   return ours;

@@ -17,7 +17,7 @@ import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import type { AuthBook, Caller } from "../../store/auth-book.ts";
 import { StatusError } from "../errors.ts";
 import type { JwtMethod } from "./jwt-methods.ts";
-import { nameOf, type TokenKind } from "./tokens.ts";
+import { nameOf, type TokenKind, textOf } from "./tokens.ts";
 
 export interface JwtSettings {
   readonly method: JwtMethod;
@@ -66,7 +66,7 @@ export class JwtTokens implements TokenKind {
     const { method, lifeSeconds } = this.#settings;
     if (this.#signing.sign === undefined) throw new StatusError(VERIFY_ONLY);
     const exp = Math.floor(Date.now() / 1000) + lifeSeconds;
-    const username = Buffer.from(name, "latin1").toString();
+    const username = textOf(name);
     const text = `${encode({ alg: method, typ: "JWT" })}.${encode({ exp, revision: authRevision, username })}`;
     return `${text}.${this.#signing.sign(text).toString("base64url")}`;
   }
