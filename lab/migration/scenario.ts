@@ -105,6 +105,9 @@ async function fill(client: EtcdClient, objects: number): Promise<void> {
     });
     await client.call(rpcs.txn, { success });
   }
+}
+
+async function grantLeases(client: EtcdClient): Promise<void> {
   for (const lease of [LONG_LEASE, HELD_LEASE, SHORT_LEASE]) {
     await client.call(rpcs.leaseGrant, lease);
     await client.call(rpcs.put, { key: `/leases/${lease.ID}`, value: "held", lease: lease.ID });
@@ -188,6 +191,8 @@ export async function runMigration(
   try {
     await fill(client, objects);
     if (withApiServer) apiServer = await startApiServer(etcd, folder);
+    // Only now: a kube-apiserver may take longer to be built and started than a lease lasts.
+    await grantLeases(client);
     const { revision: start } = await client.status();
     log(`etcd holds ${objects} objects at revision ${start}`);
     const holding = (async () => {
