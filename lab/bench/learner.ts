@@ -135,7 +135,7 @@ await runKmmr(
   "member",
   "add",
   "m5=127.0.0.1",
-  "--learner",
+  "--observer",
   ...files,
   ...own,
   "--endpoints",

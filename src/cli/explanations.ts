@@ -260,6 +260,11 @@ export const LOG_LINES: readonly Explanation[] = [
     action: "mend the files before the old ones expire",
   },
   {
+    name: "this master has been given a vote, and uses it",
+    means: "the operator has promoted it, though its config says that it is an observer",
+    action: "remove that line, or remove this master and add a new observer",
+  },
+  {
     name: "the heap is too small for the quota",
     means: "if the store fills up, this process runs out of memory before",
     action: "give it more memory, or lower the quota",

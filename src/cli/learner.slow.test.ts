@@ -1,6 +1,6 @@
 /** A learner beside four masters, each a process: its clients notice no difference, and it takes no part. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -27,7 +27,7 @@ async function watchInto(values: string[], url: string, startRevision: number, s
   }
 }
 
-test("a learner serves reads, watches, writes and leases while masters and itself are killed", async (context) => {
+test("an observer serves reads, watches, writes and leases while masters and itself are killed", async (context) => {
   const cluster = mkdtempSync(join(tmpdir(), "kmmr-learner-"));
   const running = new TestMasters();
   context.after(async () => {
@@ -44,7 +44,7 @@ test("a learner serves reads, watches, writes and leases while masters and itsel
   const at = ["--endpoints", urls.join(","), "--timeout", "60000"];
   const ownPorts = ["peer", "client", "console"].flatMap((kind, i) => [`--${kind}-port`, `${ports[8 + i]}`]);
   const files = ["--cluster", cluster, "--master-data-dir", "data"];
-  const added = await kmmr(["member", "add", "m5=127.0.0.1", "--learner", ...files, ...ownPorts, ...at]);
+  const added = await kmmr(["member", "add", "m5=127.0.0.1", "--observer", ...files, ...ownPorts, ...at]);
   assert.equal(added.code, 0, added.output);
   const learnerUrl = `http://127.0.0.1:${ports[9]}`;
   running.start(configOf("m5"));
@@ -97,6 +97,9 @@ test("a learner serves reads, watches, writes and leases while masters and itsel
   assert.equal(status.code, 0, status.output);
   assert.match(status.output, /^m5 .* learner\n\n4 of 4 masters healthy\n$/m);
 
+  const promote = () => kmmr(["member", "promote", "m5", "--cluster", cluster, ...at]);
+  assert.match((await promote()).output, /can only promote .* role: observer/);
+
   const metrics = await (await fetch(`${learnerUrl}/metrics`)).text();
   assert.match(metrics, /^etcd_server_is_learner 1$/m);
   assert.match(metrics, /^kmmr_behind_instances \d$/m);
@@ -132,4 +135,23 @@ test("a learner serves reads, watches, writes and leases while masters and itsel
   assert.equal((await ask(learnerUrl, "kv/put", put, token)).message, undefined);
   // Who takes a learner over could else be everybody at the masters, too.
   assert.match((await ask(urls[0]!, "kv/put", put, token)).message ?? "", /invalid auth token/);
+  await ask(learnerUrl, "auth/disable", {}, token);
+
+  let log = "";
+  const restartWith = async (config: string) => {
+    await running.stop(configOf("m5"));
+    writeFileSync(configOf("m5"), config);
+    running.start(configOf("m5"), (text) => {
+      log += text;
+    });
+    await becomeHealthy("m1 m2 m3 m4 m5", [learnerUrl]);
+  };
+  const asObserver = readFileSync(configOf("m5"), "utf8");
+  await restartWith(asObserver.replace("role: observer\n", ""));
+  // The masters hear how far it is with its next heartbeat.
+  while ((await promote()).code !== 0) await delay(200);
+  await becomeHealthy("m1 m2 m3 m4 m5", urls);
+  assert.doesNotMatch(log, /has been given a vote/);
+  await restartWith(asObserver);
+  assert.match(log, /has been given a vote, and uses it/);
 });

@@ -5,7 +5,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { Command } from "commander";
+import { Command, Option } from "commander";
 import { faultsTolerated, partyOf } from "../consensus/membership.ts";
 import { isLoopback, parseEndpoint } from "../node/address.ts";
 import { readAuthority } from "../node/authority.ts";
@@ -64,6 +64,7 @@ interface NewMasterOptions extends ChangeOptions, ServiceOptions {
   readonly clientPort?: number;
   readonly consolePort: number;
   readonly learner?: boolean;
+  readonly observer?: boolean;
 }
 
 async function askMembers(options: TargetOptions) {
@@ -101,6 +102,7 @@ function plan({ name, party, host }: NamedHost, like: MemberCard, options: NewMa
   return {
     name,
     party,
+    role: options.observer === true ? "observer" : undefined,
     host,
     peerPort: options.peerPort ?? like.peerPort,
     clientPort: options.clientPort ?? client.port,
@@ -252,7 +254,7 @@ interface Done {
 }
 
 function tell(
-  { output, learner = false }: ChangeOptions & { readonly learner?: boolean },
+  { output, learner = false, observer = false }: ChangeOptions & Partial<NewMasterOptions>,
   { view, added, removed, folder, file, start = startCommands(undefined, "") }: Done,
 ): void {
   if (output === "json") {
@@ -274,7 +276,9 @@ function tell(
   const [becomes, next] = learner
     ? [
         `${added} follows without a vote now`,
-        `It serves clients once it has the state. To give it a vote then: kmmr member promote ${added}`,
+        observer
+          ? "It serves clients once it has the state. While its kmmr.yaml says role: observer, it is not promoted."
+          : `It serves clients once it has the state. To give it a vote then: kmmr member promote ${added}`,
       ]
     : [
         `${added} is a member now${goes}.\nIt counts as one that failed until it has the state`,
@@ -331,9 +335,9 @@ export function memberCommand(): Command {
       "the new master, or the card of one that another party has made",
       parseNewcomer,
     )
-    .option(
-      "--learner",
-      "it follows and serves clients without a vote, for good or until kmmr member promote",
+    .option("--learner", "it follows and serves clients without a vote, until kmmr member promote")
+    .addOption(
+      new Option("--observer", "the same for good: its config says role: observer").implies({ learner: true }),
     )
     .action((newcomer: Newcomer, options: NewMasterOptions) => bringIn(newcomer, undefined, options));
   const replaceCommand = new Command("replace")
@@ -357,7 +361,7 @@ export function memberCommand(): Command {
       withNewMasterOptions(addCommand),
       [
         "kmmr member add cp5=10.0.0.5 --cluster cluster",
-        "kmmr member add cp5=10.0.0.5 --learner --cluster cluster",
+        "kmmr member add cp5=10.0.0.5 --observer --cluster cluster",
       ],
       EXIT_CODES,
     ),

@@ -84,6 +84,8 @@ export interface CoreConfig {
   readonly incarnation: number;
   readonly options: ConsensusOptions;
   readonly application: Application;
+  /** A learner that wants no vote. It means nothing for one that has a vote. */
+  readonly isObserver?: boolean | undefined;
 }
 
 /** What this member knows of a learner. */
@@ -137,6 +139,8 @@ export class Core {
   readonly self: number;
   /** Whether this one follows without a vote: it signs nothing, accuses nobody and has no bundles. */
   readonly isLearner: boolean;
+  /** A learner for good: it does not say how far it is, without which correct masters refuse to promote it. */
+  readonly isObserver: boolean;
   readonly learners: Learner[];
   readonly hasher: Hasher;
   readonly pen: Pen;
@@ -264,6 +268,7 @@ export class Core {
     const seats = n + config.membership.learners.length;
     assert(config.self >= 0 && config.self < seats, "a member or a learner of the cluster");
     this.isLearner = config.self >= n;
+    this.isObserver = this.isLearner && config.isObserver === true;
     this.learners = config.membership.learners.map(() => new Learner());
     this.checker = new CertificateChecker(config.membership, config.verifier);
     this.table = new OriginTable(n);

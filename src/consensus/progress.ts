@@ -112,7 +112,7 @@ function heartbeat(core: Core): void {
 /** Votes report the execution two instances back, and only while there are any: this tells the rest. */
 function ownHeartbeat(core: Core): Heartbeat {
   const { regency, lastDecided: decided } = core;
-  const execution = core.application.newestExecution();
+  const execution = core.isObserver ? undefined : core.application.newestExecution();
   const { timeMs, machineMs } = core;
   return { type: "heartbeat", regency, decided, timeMs, machineMs, execution, held: core.pool.held() };
 }

@@ -124,7 +124,7 @@ const TABLE: readonly (readonly [title: string, text: string, lines: readonly st
     "an empty file",
     "",
     [
-      "1: must hold keys and values: name, dataDir, genesisFile, viewFile, identityKeyFile, client, peer, readMode, executionRulesMax, autoCompactionSeconds, limits, log, metrics, console, storage, jwt, bcryptCost",
+      "1: must hold keys and values: name, role, dataDir, genesisFile, viewFile, identityKeyFile, client, peer, readMode, executionRulesMax, autoCompactionSeconds, limits, log, metrics, console, storage, jwt, bcryptCost",
     ],
   ],
   [

@@ -132,6 +132,8 @@ const jwtSchema = z.strictObject({
 const configSchema = z.strictObject({
   /** This master's name, one of those in the genesis. */
   name: z.string().min(1).max(63),
+  /** An observer is a learner that lets nobody promote it. Only the operator can let one in: `kmmr member add --observer`. */
+  role: z.literal("observer", { error: "must be observer, or be left out" }).optional(),
   /** Where log and database lie. Made when missing. */
   dataDir: file,
   /** The genesis document: the cluster's id and its first members. The same bytes on every master. */

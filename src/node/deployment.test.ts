@@ -49,6 +49,14 @@ describe("a written deployment", () => {
     writeFileSync(file(name), text);
   }
 
+  test("a master that began with a vote is no observer, whatever its config says", () => {
+    withChanged(
+      "cp2/kmmr.yaml",
+      (path) => writeFileSync(path, "role: observer\n", { flag: "a" }),
+      () => assert.match(problems("cp2"), /^role: the genesis gives cp2 a vote.*member add --observer/),
+    );
+  });
+
   test("passes the check of every master, and its private keys are private", () => {
     for (const master of ["cp1", "cp2", "cp3", "cp4"]) {
       assert.equal(problems(master), "");

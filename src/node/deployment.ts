@@ -48,6 +48,7 @@ export interface PlannedMaster {
   readonly name: string;
   /** Whose it is; left out where it is a party of its own. */
   readonly party?: string | undefined;
+  readonly role?: "observer" | undefined;
   /** Where the other masters and the clients reach it. */
   readonly host: string;
   readonly peerPort: number;
@@ -96,6 +97,7 @@ export function configText(
   const tls = deployment.clientTls;
   const config: ConfigFile = {
     name: master.name,
+    ...(master.role === undefined ? {} : { role: master.role }),
     dataDir: master.dataDir,
     genesisFile: GENESIS_FILE,
     ...(isLater ? { viewFile: VIEW_FILE } : {}),

@@ -107,6 +107,11 @@ export function readMemberFiles(config: Config, hasher: NodeHasher): MemberFiles
     const hint = near === undefined ? `it names ${names.join(", ")}` : `did you mean "${near}"?`;
     throw new ConfigError([`name: the ${source} knows no member "${config.name}"; ${hint}`]);
   }
+  if (config.role === "observer" && member.isLearner !== true) {
+    throw new ConfigError([
+      `role: the ${source} gives ${config.name} a vote, and the others count on it: remove this line. kmmr member add --observer makes an observer`,
+    ]);
+  }
   const signer = readSigner(config.identityKeyFile);
   if (!equalBytes(signer.publicKey, member.publicKey)) {
     throw new ConfigError([

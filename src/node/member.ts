@@ -127,6 +127,7 @@ export class Member {
         options: consensusOptionsOf(genesis),
         rules: Math.min(config.executionRulesMax ?? EXECUTION_RULES, EXECUTION_RULES),
         inspectionRateMib: config.limits.checkMibPerSecond,
+        isObserver: config.role === "observer",
       });
     });
     const { replica, membership: view, isRemoved } = state.made;
@@ -143,6 +144,7 @@ export class Member {
       executed: replica.lastExecuted,
     });
     member.#checkSettings();
+    member.#checkRole();
     if (isRemoved) member.#sayRemoved();
     return member;
   }
@@ -303,6 +305,12 @@ export class Member {
     warnOfSettings(this.#replica.cluster, this.#files.genesis, this.#config, this.#logger);
   }
 
+  /** The view counts: a voter that held back would be one of the f that fail. */
+  #checkRole(): void {
+    if (this.#config.role !== "observer" || this.#succession.isRemoved || this.#replica.isLearner) return;
+    this.#logger.warn("this master has been given a vote, and uses it: remove role: observer from its config");
+  }
+
   #trace(event: TraceEvent): void {
     this.#metrics.trace(event);
     this.#traceLog.write(event);
@@ -311,6 +319,7 @@ export class Member {
     if (event.kind === "settings") this.#checkSettings();
     if (event.kind === "announced") this.#peerLinks.changeMembers();
     if (event.kind !== "view") return;
+    this.#checkRole();
     if (event.isMember) this.#peerLinks.changeMembers();
     else this.#sayRemoved();
   }

@@ -52,6 +52,8 @@ export interface ReplicaConfig {
   readonly rules?: number;
   /** How much of the state is looked at in a second (inspection.ts). */
   readonly inspectionRateMib?: number;
+  /** While it is a learner, it lets nobody promote it. */
+  readonly isObserver?: boolean;
 }
 
 /** Who asks. One that was gone for a moment is another object, with the same name. */

@@ -123,6 +123,7 @@ export class Replica {
       signer,
       verifier,
       incarnation,
+      isObserver: config.isObserver,
       options: { ...DEFAULT_OPTIONS, ...config.options },
       application: {
         decided: (entry, proposedAtMs) => this.#execution.decided(entry, proposedAtMs),

@@ -20,8 +20,11 @@ export async function kmmr(
 export class TestMasters {
   readonly #processes = new Map<string, ChildProcess>();
 
-  start(configFile: string): void {
-    const child = spawn(process.execPath, [KMMR, "node", "--config", configFile], { stdio: "ignore" });
+  start(configFile: string, onLog?: (text: string) => void): void {
+    const child = spawn(process.execPath, [KMMR, "node", "--config", configFile], {
+      stdio: ["ignore", "ignore", onLog === undefined ? "ignore" : "pipe"],
+    });
+    if (onLog !== undefined) child.stderr!.setEncoding("utf8").on("data", onLog);
     this.#processes.set(configFile, child);
   }
 

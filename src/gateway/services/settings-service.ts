@@ -50,7 +50,7 @@ const REFUSALS: Readonly<Record<ClusterRefusal, GrpcStatus>> = {
   ),
   notInSync: status(
     GrpcCode.failedPrecondition,
-    "etcdserver: can only promote a learner member which is in sync with leader",
+    "etcdserver: can only promote a learner member which is in sync with leader: wait until it has the state. One whose config says role: observer never says so",
   ),
   tooMany: status(GrpcCode.failedPrecondition, "another change came at the same moment: try again"),
   known: status(GrpcCode.alreadyExists, "the masters know that already"),
