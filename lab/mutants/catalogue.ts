@@ -395,7 +395,13 @@ return readRange(this.#space, request);`,
   {
     name: "checkpointNotChecked",
     rule: "a checkpoint certificate is checked",
-    patches: [{ file: "src/replica/state-sync.ts", find: "if (isSound) {", replace: "if (true) {" }],
+    patches: [
+      {
+        file: "src/replica/passing-on.ts",
+        find: "const { checker } = core;",
+        replace: "return true; const { checker } = core;",
+      },
+    ],
     focus: { behaviours: ["forgedCheckpoint"], ambushes: ["amongLiars"], transfer: true },
   },
   {

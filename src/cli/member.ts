@@ -337,7 +337,9 @@ export function memberCommand(): Command {
     )
     .option("--learner", "it follows and serves clients without a vote, until kmmr member promote")
     .addOption(
-      new Option("--observer", "the same for good: its config says role: observer").implies({ learner: true }),
+      new Option("--observer", "the same for good: its config says role: observer").implies({
+        learner: true,
+      }),
     )
     .action((newcomer: Newcomer, options: NewMasterOptions) => bringIn(newcomer, undefined, options));
   const replaceCommand = new Command("replace")

@@ -308,7 +308,9 @@ export class Member {
   /** The view counts: a voter that held back would be one of the f that fail. */
   #checkRole(): void {
     if (this.#config.role !== "observer" || this.#succession.isRemoved || this.#replica.isLearner) return;
-    this.#logger.warn("this master has been given a vote, and uses it: remove role: observer from its config");
+    this.#logger.warn(
+      "this master has been given a vote, and uses it: remove role: observer from its config",
+    );
   }
 
   #trace(event: TraceEvent): void {

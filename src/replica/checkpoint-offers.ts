@@ -50,6 +50,10 @@ export class CheckpointOffers {
     this.#offers.set(offer.from, offer);
   }
 
+  newestFirst(): Offer[] {
+    return [...this.#offers.values()].sort((a, b) => b.certificate.cid - a.certificate.cid);
+  }
+
   /** One of this instance, whoever offers it. */
   find(cid: number): Offer | undefined {
     return [...this.#offers.values()].find(({ certificate }) => certificate.cid === cid);
@@ -83,7 +87,7 @@ export class CheckpointOffers {
    * and those of single members follow, newest first.
    */
   choose(nowMs: number): Choice | undefined {
-    const offers = [...this.#offers.values()].sort((a, b) => b.certificate.cid - a.certificate.cid);
+    const offers = this.newestFirst();
     for (const { certificate } of offers) {
       const same = offers.filter((other) => isSame(certificate, other.certificate));
       if (same.length <= this.#f) continue;

@@ -44,6 +44,8 @@ function standstillMs(cluster: TestCluster, { liars, ahead, delayMs, switchMs }:
   cluster.alter = (from, to, bytes) => {
     if (liars.includes(from)) return [];
     const message = decodeMessage(bytes);
+    // As if the correct members could keep no other checkpoint: turns are for that case.
+    if (from === victim && message.type === "checkpointCertificate") return [];
     if (from === victim && message.type === "stateRequest" && ![0, fetched.cid].includes(message.cid))
       fetched = { cid: message.cid, sinceMs: cluster.now };
     if (to !== victim || (message.type !== "checkpointCertificate" && message.type !== "stateReply"))

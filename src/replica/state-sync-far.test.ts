@@ -7,15 +7,15 @@ import { overwriteKeys } from "./testing/writes.ts";
 
 const LIAR = 2;
 const VICTIM = 3;
-const REVISIONS = 11_000;
 /** Of each answer to the victim: in time, but parts come more slowly than they buy time. */
 const DELAY_MS = 450;
 
-test("turns in which parts come slowly grow until one is long enough", () => {
+/** How long a write waits. `canMoveOn`: whether correct members can keep a checkpoint that the victim shows them. */
+function standstillMs(revisions: number, canMoveOn: boolean): number {
   const cluster = new TestCluster(4, { checkpointInstances: 16 });
   cluster.run(50);
   cluster.kill(VICTIM);
-  for (let i = 0; i < REVISIONS / 200; i++) {
+  for (let i = 0; i < revisions / 200; i++) {
     for (let j = 0; j < 200; j++) cluster.submit(1, put(j % 2 === 0 ? "often" : `key${i}/${j}`, "v"));
     cluster.run(10);
   }
@@ -28,12 +28,14 @@ test("turns in which parts come slowly grow until one is long enough", () => {
     return signed.size === 1 || (signed.size === 2 && to === 0) ? undefined : [];
   };
   while (signed.size < 1) overwriteKeys(cluster, 1);
-  cluster.submit(1, { type: "compact", revision: REVISIONS });
+  cluster.submit(1, { type: "compact", revision: revisions });
   while (signed.size < 3) overwriteKeys(cluster, 1);
   cluster.kill(LIAR);
   const held: { readonly untilMs: number; readonly from: number; readonly bytes: Uint8Array }[] = [];
   cluster.alter = (from, to, bytes) => {
-    if (to !== VICTIM || decodeMessage(bytes).type !== "stateReply") return undefined;
+    const { type } = decodeMessage(bytes);
+    if (from === VICTIM && type === "checkpointCertificate" && !canMoveOn) return [];
+    if (to !== VICTIM || type !== "stateReply") return undefined;
     held.push({ untilMs: cluster.now + DELAY_MS, from, bytes: bytes.slice() });
     return [];
   };
@@ -46,4 +48,14 @@ test("turns in which parts come slowly grow until one is long enough", () => {
       cluster.send(held[0]!.from, VICTIM, held[0]!.bytes);
   }
   assert.equal(typeof cluster.results.get(id), "object");
+  return cluster.now - startMs;
+}
+
+test("over a slow link one checkpoint is fetched, not two that differ in each chunk", () => {
+  const waitedMs = standstillMs(16_000, true);
+  assert.ok(waitedMs < 20_000, `${waitedMs} ms`);
+});
+
+test("turns in which parts come slowly grow until one is long enough", () => {
+  standstillMs(11_000, false);
 });

@@ -28,6 +28,8 @@ test("the turn of a checkpoint that nobody hands out does not grow with an outag
   let isOut = true;
   cluster.alter = (from, to, bytes) => {
     const message = decodeMessage(bytes);
+    // As if the correct members could keep no other checkpoint: turns are for that case.
+    if (from === VICTIM && message.type === "checkpointCertificate") return [];
     if (from !== LIAR) return isOut && message.type === "stateReply" ? [] : undefined;
     if (to !== VICTIM || message.type !== "checkpointCertificate") return [];
     own = message.certificate.cid;

@@ -44,6 +44,8 @@ test("liars whose turn stalls do not have all turns begin anew", () => {
     const message = decodeMessage(bytes);
     if (to === VICTIM && message.type === "checkpointCertificate" && !shown.has(from))
       shown.set(from, decodeMessage(bytes.slice()) as Shown);
+    // As if the correct members could keep no other checkpoint: turns are for that case.
+    if (from === VICTIM && message.type === "checkpointCertificate") return [];
     if (LIARS.includes(from)) return [];
     if (to !== VICTIM || message.type !== "stateReply") return undefined;
     held.push({ untilMs: cluster.now + DELAY_MS, from, bytes: bytes.slice() });

@@ -9,7 +9,8 @@ import { overwriteKeys } from "./testing/writes.ts";
 const LIAR = 2;
 const VICTIM = 3;
 
-test("a silent liar that has made the turns long keeps its own no longer than a stall takes", () => {
+/** How long a write waits. `canMoveOn`: whether correct members can keep a checkpoint that the victim shows them. */
+function standstillMs(canMoveOn: boolean): number {
   const cluster = new TestCluster(4, { checkpointInstances: 4 });
   cluster.run(50);
   cluster.kill(VICTIM);
@@ -24,6 +25,7 @@ test("a silent liar that has made the turns long keeps its own no longer than a 
   cluster.alter = (from, to, bytes) => {
     const message = decodeMessage(bytes);
     if (from === VICTIM && message.type === "stateRequest" && message.cid > 0) fetched = message.cid;
+    if (from === VICTIM && message.type === "checkpointCertificate" && (votes || !canMoveOn)) return [];
     if (to === LIAR && message.type.startsWith("checkpoint")) return [];
     // As long as it votes, a transfer takes longer than the correct members keep a checkpoint.
     if (message.type === "stateReply")
@@ -59,5 +61,15 @@ test("a silent liar that has made the turns long keeps its own no longer than a 
   const startMs = cluster.now;
   const id = cluster.submit(1, put("after", "v"));
   while (typeof cluster.results.get(id) !== "object" && cluster.now - startMs < 20_000) cluster.run(10);
-  assert.ok(cluster.now - startMs < 15_000, `${cluster.now - startMs} ms`);
+  return cluster.now - startMs;
+}
+
+test("a liar that has made the turns long loses its own once the correct members are shown the same checkpoint", () => {
+  const waitedMs = standstillMs(true);
+  assert.ok(waitedMs < 1_500, `${waitedMs} ms`);
+});
+
+test("a silent liar that has made the turns long keeps its own no longer than a stall takes", () => {
+  const waitedMs = standstillMs(false);
+  assert.ok(waitedMs < 15_000, `${waitedMs} ms`);
 });

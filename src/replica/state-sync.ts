@@ -16,6 +16,7 @@ import { StateInstaller, TransferError, type TransferRequest } from "../store/st
 import type { Store } from "../store/store.ts";
 import { CheckpointOffers, type Choice, isSame, type Offer } from "./checkpoint-offers.ts";
 import { encodeCertified } from "./checkpoint-proof.ts";
+import { isSound, passOnNewer, passOnToSigner } from "./passing-on.ts";
 import {
   decodeRequest,
   encodeRequest,
@@ -117,6 +118,7 @@ export class StateSync {
     const { core } = this.#host;
     if (core.monotonicMs - this.#certificateAskedAtMs < CERTIFICATE_INTERVAL_MS) return;
     this.#certificateAskedAtMs = core.monotonicMs;
+    passOnNewer(core, this.#offers);
     core.broadcast({ type: "stateRequest", cid: 0, request: encodeRequest({ type: "manifest" }) });
   }
 
@@ -134,17 +136,11 @@ export class StateSync {
     if (this.#transfer === undefined) this.#askAll();
   }
 
-  /**
-   * A member has signed the state behind this instance, and hands it out once it knows of enough signatures. Whoever collected them
-   * may be gone, and have shown them to this member alone.
-   */
+  /** A member has signed the state behind this instance. */
   onVote(from: number, cid: number): void {
-    const { core } = this.#host;
     const current = this.#transfer?.certificate.cid === cid ? this.#transfer : undefined;
     const known = current ?? this.#offers.find(cid);
-    if (known === undefined || known.from === from || !core.mayAnswer("checkpoint", from)) return;
-    const { certificate, decision } = known;
-    core.send(from, { type: "checkpointCertificate", certificate, decision });
+    if (known !== undefined) passOnToSigner(this.#host.core, from, known);
   }
 
   #helps(cid: number): boolean {
@@ -169,20 +165,8 @@ export class StateSync {
 
   /** Begins a transfer of the first of these checkpoints whose certificates are sound. */
   #beginAny({ offers, isShared }: Choice): void {
-    const { core } = this.#host;
-    for (const offer of offers) {
-      const { from, certificate, decision } = offer;
-      const isSound =
-        decision.cid === certificate.cid &&
-        core.checker.checkpointRoot(certificate) &&
-        core.checker.decision(decision);
-      if (isSound) {
-        this.#begin(offer, isShared);
-        return;
-      }
-      this.#offers.drop(from);
-      core.report("unsound", from, "checkpoint certificate that is none");
-    }
+    const sound = offers.find((offer) => isSound(this.#host.core, this.#offers, offer));
+    if (sound !== undefined) this.#begin(sound, isShared);
   }
 
   #begin({ from, certificate, decision }: Offer, isShared: boolean): void {
