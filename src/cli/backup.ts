@@ -21,6 +21,7 @@ import { formatGenesis, type Genesis, parseGenesis } from "../node/genesis.ts";
 import { expectManyBuffers } from "../node/v8-flags.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { decodeMisc } from "../store/state-tree.ts";
+import { HURRY_MAX } from "./backup-pace.ts";
 import { findRunningDemo } from "./demo-state.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { takeLowestPriority } from "./lowest-priority.ts";
@@ -303,9 +304,9 @@ export function backupCommand(): Command {
     .option("--every <time>", "stay, and save one so often, such as 30m, 6h or 1d", intervalOption)
     .option(
       "--rate-mib <number>",
-      "read so much in a second at most, so that clients notice little",
+      `read so much in a second, so that clients notice little; up to ${HURRY_MAX} times that while much is written`,
       integerOption(1, 1e5),
-      2,
+      1,
     )
     .addOption(outputOption())
     .action((file: string, options: BackupOptions) =>

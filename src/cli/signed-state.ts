@@ -13,6 +13,7 @@ import { NodeHasher } from "../node/crypto.ts";
 import { encodeRequest } from "../replica/state-requests.ts";
 import type { TransferRequest } from "../store/state-transfer.ts";
 import { type Child, decodeManifest, decodeMisc, decodeNode, rootHash } from "../store/state-tree.ts";
+import { BackupPace } from "./backup-pace.ts";
 import { CommandError } from "./exit-code.ts";
 import type { Target } from "./target.ts";
 
@@ -44,7 +45,7 @@ class ReplacedError extends Error {
 export interface FetchOptions {
   readonly target: Target;
   readonly membership: Membership;
-  /** Bytes in a second at most, so that clients notice little of it. */
+  /** Bytes in a second, beside what is written meanwhile (backup-pace.ts). */
   readonly rateBytes: number;
   /** Appends to the file; gives where it begins there. */
   readonly write: (bytes: Uint8Array) => number;
@@ -117,8 +118,7 @@ class Fetch {
   readonly #client: EtcdClient;
   readonly #options: FetchOptions;
   readonly #written: Map<number, StoredChunk>;
-  /** When the next part may be asked for. */
-  #nextAtMs = 0;
+  readonly #pace: BackupPace;
   /** Those of the last tree, by their hashes: the next one has most of them, too. */
   #nodes = new Map<string, Uint8Array>();
   #leftBytes = Number.POSITIVE_INFINITY;
@@ -134,6 +134,7 @@ class Fetch {
     this.#client = client;
     this.#options = options;
     this.#written = written;
+    this.#pace = new BackupPace(options.rateBytes);
   }
 
   async run(after: number): Promise<Tree> {
@@ -230,6 +231,7 @@ class Fetch {
     const totalBytes = sizeOf(leaves);
     this.#largestBytes = Math.max(this.#largestBytes, totalBytes);
     this.#leftBytes = sizeOf(wanted);
+    this.#pace.noteNeeded(this.#appendedBytes + this.#leftBytes, performance.now());
     await inOrder(
       together(wanted),
       (leaves) => this.#some(instance, leaves),
@@ -253,7 +255,7 @@ class Fetch {
 
   async #some(instance: number, leaves: readonly Child[]): Promise<readonly Uint8Array[]> {
     if (leaves.length === 1) return [await this.#chunk(instance, leaves[0]!)];
-    await this.#pace(sizeOf(leaves));
+    await this.#waitFor(sizeOf(leaves));
     return this.#parts(
       instance,
       leaves.map(({ number: chunk }) => ({ type: "chunkPart", chunk, offsetBytes: 0 })),
@@ -263,7 +265,7 @@ class Fetch {
   async #chunk(instance: number, { number, sizeBytes }: Child): Promise<Uint8Array> {
     const parts: Uint8Array[] = [];
     for (let at = 0; at < sizeBytes; ) {
-      await this.#pace(Math.min(sizeBytes - at, SIGNED_PARTS_SIZE_BYTES));
+      await this.#waitFor(Math.min(sizeBytes - at, SIGNED_PARTS_SIZE_BYTES));
       const part = await this.#part(instance, { type: "chunkPart", chunk: number, offsetBytes: at });
       if (at + part.length > sizeBytes) throw new BackupFileError("hands out too long a part");
       if (part.length < Math.min(sizeBytes - at, SIGNED_PARTS_SIZE_BYTES))
@@ -274,11 +276,8 @@ class Fetch {
     return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
   }
 
-  /** Each part has a time of its own, and none is made up for: several at once would hold the master up, and with it all writers. */
-  async #pace(sizeBytes: number): Promise<void> {
-    const nowMs = performance.now();
-    const aheadMs = Math.max(0, this.#nextAtMs - nowMs);
-    this.#nextAtMs = nowMs + aheadMs + (sizeBytes / this.#options.rateBytes) * 1000;
+  async #waitFor(sizeBytes: number): Promise<void> {
+    const aheadMs = this.#pace.waitMs(sizeBytes, performance.now());
     if (aheadMs > 1) await delay(aheadMs);
   }
 }

@@ -1,0 +1,35 @@
+/** How fast a backup reads: slowly, for the sake of writers, but faster than they write, or it would never end. */
+
+/** However much is written, it reads no more than so many times its rate. */
+export const HURRY_MAX = 8;
+
+export class BackupPace {
+  readonly #rateBytes: number;
+  #first: { readonly neededBytes: number; readonly atMs: number } | undefined;
+  /** What has changed in a second, on average since the beginning. */
+  #changeRateBytes = 0;
+  #nextAtMs = 0;
+
+  /** @param rateBytes by so much in a second what is left shall get less */
+  constructor(rateBytes: number) {
+    this.#rateBytes = rateBytes;
+  }
+
+  /** With each signed state: all that was read so far, and what is left of this one. */
+  noteNeeded(neededBytes: number, nowMs: number): void {
+    this.#first ??= { neededBytes, atMs: nowMs };
+    const seconds = (nowMs - this.#first.atMs) / 1000;
+    if (seconds > 0) this.#changeRateBytes = Math.max(0, neededBytes - this.#first.neededBytes) / seconds;
+  }
+
+  /**
+   * How long to wait before a part of this size is asked for. Each has a time of its own, and none is made up for: several at
+   * once would hold the master up, and with it all writers.
+   */
+  waitMs(sizeBytes: number, nowMs: number): number {
+    const rateBytes = Math.min(this.#rateBytes + this.#changeRateBytes, HURRY_MAX * this.#rateBytes);
+    const aheadMs = Math.max(0, this.#nextAtMs - nowMs);
+    this.#nextAtMs = nowMs + aheadMs + (sizeBytes / rateBytes) * 1000;
+    return aheadMs;
+  }
+}
