@@ -131,7 +131,10 @@ export class StateSync {
   /** A member shows the checkpoint that it keeps: the own log does not reach far enough, or the own state is wrong. */
   onCertificate(from: number, certificate: CheckpointCertificate, decision: DecisionCertificate): void {
     if (this.isInstalling || !this.#helps(certificate.cid)) return;
-    this.#offers.add({ from, certificate, decision, atMs: this.#host.core.monotonicMs });
+    const { lastDecided, peers, monotonicMs } = this.#host.core;
+    // One that has not come so far passes it on (passing-on.ts), and cannot hand it out.
+    if (certificate.cid <= lastDecided && peers[from]!.decided < certificate.cid) return;
+    this.#offers.add({ from, certificate, decision, atMs: monotonicMs });
     this.#choose();
     if (this.#transfer === undefined) this.#askAll();
   }
