@@ -3,7 +3,7 @@ import { faultsTolerated, quorumSize } from "../consensus/membership.ts";
 import type { KnownView } from "../node/view-chain.ts";
 import type { MemberCard } from "../replica/view-change.ts";
 import { askEach } from "./call-any.ts";
-import { CommandError } from "./exit-code.ts";
+import { CommandError, ExitCode } from "./exit-code.ts";
 import { convictedMasters } from "./survivors.ts";
 import type { TargetOptions } from "./target.ts";
 
@@ -39,5 +39,14 @@ export async function checkCaughtStayOut(
   if (!isVoter || caught.includes(gone) || caught.length <= faultsTolerated(n - 1)) return;
   throw new CommandError(
     `caught lying: ${caught.join(", ")}. ${n - 1} masters can shut out ${faultsTolerated(n - 1)}, so a liar would vote again: replace or remove ${caught[0]} first`,
+  );
+}
+
+/** Throws CommandError where `gone` is a learner: its successor would get a vote, and count as failed until it runs. */
+export function checkIsVoter(gone: MemberCard): void {
+  if (gone.isLearner !== true) return;
+  throw new CommandError(
+    `${gone.name} has no vote, and the new one would get one: run kmmr member remove ${gone.name}, and kmmr member add with --observer or --learner`,
+    ExitCode.usage,
   );
 }

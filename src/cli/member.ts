@@ -25,7 +25,7 @@ import { callAny } from "./call-any.ts";
 import { checkParty } from "./card-party.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type NamedHost, parseMaster } from "./init.ts";
-import { checkCaughtStayOut, checkQuorumStays } from "./member-quorum.ts";
+import { checkCaughtStayOut, checkIsVoter, checkQuorumStays } from "./member-quorum.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
@@ -138,9 +138,10 @@ async function bringIn(
   if (current.usedNames.has(name) || (isHere && existsSync(join(cluster, name)))) {
     throw new CommandError(`there was a master "${name}": the new one needs another name`, ExitCode.usage);
   }
+  const before = current.members.find((member) => member.name === gone);
+  if (before !== undefined) checkIsVoter(before);
   if (options.learner !== true) await checkQuorumStays(options, current, staying);
   const place = { number: current.nextNumber, ...(options.learner === true ? { isLearner: true } : {}) };
-  const before = current.members.find((member) => member.name === gone);
   if (!isHere) {
     if (before !== undefined) checkParty(newcomer, before, staying);
     const signed = signMembers(signer, genesis, current, [...staying, { ...newcomer, ...place }]);
@@ -277,7 +278,7 @@ function tell(
     ? [
         `${added} follows without a vote now`,
         observer
-          ? "It serves clients once it has the state. While its kmmr.yaml says role: observer, it is not promoted."
+          ? `It serves clients once it has the state. While its kmmr.yaml says role: observer, it is not promoted.${folder === undefined ? "\n     A card does not bring that line: ask who made it to add it before the start." : ""}`
           : `It serves clients once it has the state. To give it a vote then: kmmr member promote ${added}`,
       ]
     : [
