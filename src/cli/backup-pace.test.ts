@@ -43,3 +43,11 @@ test("a state that has become smaller slows nothing down", () => {
   pace.noteNeeded(MIB, 1000);
   assert.deepEqual([pace.waitMs(MIB, 1000), pace.waitMs(MIB, 1000)], [0, 1000]);
 });
+
+test("what is written after a compaction counts, however much that has removed", () => {
+  const pace = new BackupPace(MIB);
+  pace.noteNeeded(640 * MIB, 0);
+  pace.noteNeeded(40 * MIB, 1000);
+  pace.noteNeeded(340 * MIB, 100_000);
+  assert.deepEqual([pace.waitMs(MIB, 100_000), pace.waitMs(MIB, 100_000)], [0, 250]);
+});

@@ -5,7 +5,10 @@ export const HURRY_MAX = 8;
 
 export class BackupPace {
   readonly #rateBytes: number;
-  #first: { readonly neededBytes: number; readonly atMs: number } | undefined;
+  #firstAtMs: number | undefined;
+  #neededBytes = Number.POSITIVE_INFINITY;
+  /** What a compaction removes is not taken off: that would hide the writes after it. */
+  #changedBytes = 0;
   /** What has changed in a second, on average since the beginning. */
   #changeRateBytes = 0;
   #nextAtMs = 0;
@@ -17,9 +20,11 @@ export class BackupPace {
 
   /** With each signed state: all that was read so far, and what is left of this one. */
   noteNeeded(neededBytes: number, nowMs: number): void {
-    this.#first ??= { neededBytes, atMs: nowMs };
-    const seconds = (nowMs - this.#first.atMs) / 1000;
-    if (seconds > 0) this.#changeRateBytes = Math.max(0, neededBytes - this.#first.neededBytes) / seconds;
+    this.#firstAtMs ??= nowMs;
+    this.#changedBytes += Math.max(0, neededBytes - this.#neededBytes);
+    this.#neededBytes = neededBytes;
+    const seconds = (nowMs - this.#firstAtMs) / 1000;
+    if (seconds > 0) this.#changeRateBytes = this.#changedBytes / seconds;
   }
 
   /**
