@@ -37,10 +37,10 @@ test("no quorum is said where there is none, and only there", () => {
   ];
   const { verdict, complaints } = diagnose(summarize(away));
   assert.match(verdict, /^NO QUORUM: 3 of 4/);
-  assert.equal(
-    complaints[2]!.action,
-    "Start it, or its host. It catches up by itself. If it is gone for good: kmmr member replace.",
-  );
+  assert.match(complaints[2]!.action, /^Start it.*kmmr recover/);
+  assert.doesNotMatch(complaints[2]!.action, /member replace/, "that takes a quorum");
+  const oneAway = summarize([answerOf(1), answerOf(2), answerOf(3), down(4)]);
+  assert.match(diagnose(oneAway).complaints[0]!.action, /^Start it.*kmmr member replace/);
   // One of two that answer says that it serves, and may lie.
   assert.equal(
     summarize([answerOf(1), answerOf(2, ["etcdserver: no leader"], false), down(3), down(4)]).exitCode,

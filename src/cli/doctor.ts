@@ -16,6 +16,12 @@ interface Complaint {
   readonly action: string;
 }
 
+const START_OR_REPLACE =
+  "Start it, or its host. It catches up by itself. If it is gone for good: kmmr member replace.";
+/** A change of the masters takes a quorum. */
+const START_OR_RECOVER =
+  "Start it, or its host. None can be replaced without a quorum. If too many are gone for good: kmmr recover.";
+
 /** By what `kmmr status` says of a master, the first that fits. */
 const ADVICE: readonly (readonly [says: RegExp, what: string | undefined, action: string])[] = [
   [
@@ -64,20 +70,17 @@ const ADVICE: readonly (readonly [says: RegExp, what: string | undefined, action
     undefined,
     "If it runs, it does not take your --cert: that has ended, or is of another host or cluster. Else start it.",
   ],
-  [
-    /refused|no answer|ENOTFOUND|EHOSTUNREACH/,
-    undefined,
-    "Start it, or its host. It catches up by itself. If it is gone for good: kmmr member replace.",
-  ],
+  [/refused|no answer|ENOTFOUND|EHOSTUNREACH/, undefined, START_OR_REPLACE],
 ];
 
-function complaintOf(row: StatusRow): Complaint {
+function complaintOf(row: StatusRow, lacksQuorum: boolean): Complaint {
   const { problem } = row;
   const found = ADVICE.find(([says]) => says.test(problem!));
+  const action = found?.[2] ?? "Look at its log; kmmr doctor 'LINE' explains a line of it.";
   return {
     master: nameOf(row),
     what: found?.[1] ?? problem!,
-    action: found?.[2] ?? "Look at its log; kmmr doctor 'LINE' explains a line of it.",
+    action: lacksQuorum && action === START_OR_REPLACE ? START_OR_RECOVER : action,
   };
 }
 
@@ -122,7 +125,8 @@ interface Diagnosis {
 /** The first sentence, and what is wrong where. */
 export function diagnose(status: ClusterStatus, ahead: readonly Complaint[] = []): Diagnosis {
   const { rows, quorum, tolerated, localOnly, exitCode, advice } = status;
-  const complaints = [...rows.filter(({ problem }) => problem !== null).map(complaintOf), ...ahead];
+  const unwell = rows.filter(({ problem }) => problem !== null);
+  const complaints = [...unwell.map((row) => complaintOf(row, exitCode === ExitCode.severe)), ...ahead];
   const voters = rows.filter(({ learner }) => !learner).length + localOnly;
   if (advice !== null) return { verdict: `${advice}.`, complaints };
   if (tolerated !== null && tolerated < 0) {

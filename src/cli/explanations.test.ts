@@ -56,3 +56,16 @@ test("a line of the log is explained as it stands there", () => {
   assert.equal(explain("kmmrclockoff")?.name, "KmmrClockOff");
   assert.equal(explain("hello"), undefined);
 });
+
+test("a word that only occurs in a text is not taken for the line of that name", () => {
+  for (const text of [
+    "m3: connection refused",
+    "it is damaged at byte 7",
+    '{"msg":"opened","log":"damaged"}',
+  ])
+    assert.equal(explain(text), undefined, text);
+  const journal =
+    'Jan 01 03:00:00 cp1 kmmr[7]: {"level":"warn","reason":"connection refused","msg":"link down"}';
+  assert.equal(explain(journal)?.name, "link down");
+  assert.equal(explain("refused")?.name, "refused");
+});

@@ -296,18 +296,16 @@ export function explain(text: string): Explanation | undefined {
   if (alert !== undefined) return alert;
   const line = messageOf(text);
   return (
-    LOG_LINES.find(({ name }) => line.startsWith(name)) ?? LOG_LINES.find(({ name }) => text.includes(name))
+    LOG_LINES.find(({ name }) => line.startsWith(name)) ??
+    // A single word, such as "refused", stands in many other texts, too.
+    LOG_LINES.find(({ name }) => name.includes(" ") && line.includes(name))
   );
 }
 
-/** The text of a whole line of JSON; else what was given. */
+/** The message of a line of the log in either format, whatever a journal has put before it; else what was given. */
 function messageOf(text: string): string {
-  try {
-    const { msg } = JSON.parse(text) as { readonly msg?: unknown };
-    return typeof msg === "string" ? msg : text;
-  } catch {
-    return text;
-  }
+  const found = /"msg":\s*"((?:[^"\\]|\\.)*)"/.exec(text) ?? /\b(?:info|warn|error) +[\w-]+: (.*)/.exec(text);
+  return found?.[1] ?? text;
 }
 
 /** Rows as docs/operations.md has them. */
