@@ -160,7 +160,7 @@ function explainText(text: string, output: OutputFormat): void {
   const found = explain(text);
   if (found === undefined) {
     throw new CommandError(
-      "it is no alert, and no warning or error that a master logs. Lines of the level info need nobody. For what kmmr status or a client says, run kmmr doctor without a text",
+      "it is no alert, and no line that a master logs, unless at the level debug. For what kmmr status or a client says, run kmmr doctor without a text",
     );
   }
   const { name, means, action } = found;

@@ -2,20 +2,23 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { LEVELS } from "../node/trace-log.ts";
+import { LEVELS, WORDS } from "../node/trace-log.ts";
 import { ALERTS, explain, LOG_LINES, markdownRows } from "./explanations.ts";
+import { NOTICES } from "./notices.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 const read = (file: string) => readFileSync(join(root, file), "utf8");
 
-/** Texts of all warnings and errors that a master can log, as they stand in the sources. */
+/** Texts of all lines that a master can log above the level debug, as they stand in the sources. */
 function loggedTexts(): string[] {
   const files = readdirSync(join(root, "src"), { recursive: true, encoding: "utf8" }).filter(
     (file) => file.endsWith(".ts") && !/\.test\.ts$|testing\/|^lies\/|^cli\/demo|^console\/page/.test(file),
   );
-  const texts = Object.entries(LEVELS).flatMap(([kind, level]) => (/warn|error/.test(level) ? [kind] : []));
+  const texts = Object.entries(LEVELS).flatMap(([kind, level]) =>
+    level === "debug" ? [] : [WORDS[kind as keyof typeof WORDS] ?? kind],
+  );
   const calls = [
-    /\b\w*[lL]og(?:ger)?\??\.(?:warn|error)\(\s*(?:details,\s*|\{[^}]*\},\s*)?(["`])(.*?)\1/gs,
+    /\b\w*[lL]og(?:ger)?\??\.(?:info|warn|error)\(\s*(?:details,\s*|\{[^}]*\},\s*)?(["`])(.*?)\1/gs,
     /\b(?:giveUp|endFailed)\((?:logger, )?\s*(["`])(.*?)\1/gs,
     /\bban\((["`])(.*?)\1/gs,
   ];
@@ -27,22 +30,23 @@ function loggedTexts(): string[] {
   return texts.filter((text) => !/^\$\{reason\}/.test(text));
 }
 
-test("every alert, warning and error is explained, and nothing that there is not", () => {
+test("every alert and line of the log is explained, and nothing that there is not", () => {
   const alerts = [...read("deploy/monitoring/kmmr-alerts.yaml").matchAll(/- alert: (\w+)/g)].map(
     ([, name]) => name!,
   );
   assert.deepEqual(ALERTS.map(({ name }) => name).sort(), alerts.sort());
   const texts = loggedTexts();
   assert.ok(texts.length > 30, "the sources were found");
-  const unexplained = texts.filter((text) => !LOG_LINES.some(({ name }) => text.startsWith(name)));
+  const known = [...LOG_LINES, ...NOTICES];
+  const unexplained = texts.filter((text) => !known.some(({ name }) => text.startsWith(name)));
   assert.deepEqual(unexplained, [], "explain these in explanations.ts");
-  const unheard = LOG_LINES.filter(({ name }) => !texts.some((text) => text.startsWith(name)));
+  const unheard = known.filter(({ name }) => !texts.some((text) => text.startsWith(name)));
   assert.deepEqual(unheard, [], "nobody logs these any more");
 });
 
 test("the operations page has the same rows", () => {
   const page = read("docs/operations.md");
-  for (const explanation of [...ALERTS, ...LOG_LINES]) {
+  for (const explanation of [...ALERTS, ...LOG_LINES, ...NOTICES]) {
     const row = markdownRows([explanation]);
     assert.ok(page.includes(row), `docs/operations.md lacks this row:\n${row}`);
   }
@@ -54,6 +58,8 @@ test("a line of the log is explained as it stands there", () => {
   assert.equal(explain(line)?.name, "link down");
   assert.equal(explain("12:30:59.123 error replica: diverged cid=7")?.name, "diverged");
   assert.equal(explain("kmmrclockoff")?.name, "KmmrClockOff");
+  assert.equal(explain("wants another leader")?.name, "wants another leader");
+  assert.notEqual(explain("stopping takes too long: this process ends now")?.name, "stopping");
   assert.equal(explain("hello"), undefined);
 });
 
@@ -61,7 +67,7 @@ test("a word that only occurs in a text is not taken for the line of that name",
   for (const text of [
     "m3: connection refused",
     "it is damaged at byte 7",
-    '{"msg":"opened","log":"damaged"}',
+    '{"msg":"decided","log":"damaged"}',
   ])
     assert.equal(explain(text), undefined, text);
   const journal =

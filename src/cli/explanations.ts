@@ -2,6 +2,7 @@
  * What every alert (deploy/monitoring), and every line of a master's log that is a warning or an error, means, and what to do. The
  * same rows stand in docs/operations.md; explanations.test.ts holds both complete.
  */
+import { NOTICES } from "./notices.ts";
 
 export interface Explanation {
   /** Of an alert its name, of a line of the log its text (`msg`) or the beginning of it. */
@@ -295,10 +296,11 @@ export function explain(text: string): Explanation | undefined {
   const alert = ALERTS.find(({ name }) => text.toLowerCase().includes(name.toLowerCase()));
   if (alert !== undefined) return alert;
   const line = messageOf(text);
+  const known = [...LOG_LINES, ...NOTICES];
   return (
-    LOG_LINES.find(({ name }) => line.startsWith(name)) ??
+    known.find(({ name }) => line.startsWith(name)) ??
     // A single word, such as "refused", stands in many other texts, too.
-    LOG_LINES.find(({ name }) => name.includes(" ") && line.includes(name))
+    known.find(({ name }) => name.includes(" ") && line.includes(name))
   );
 }
 

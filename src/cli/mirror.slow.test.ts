@@ -1,6 +1,6 @@
 /** A real etcd beside each master, where there is one: it has what the masters have, and nobody changes it for long. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
   mkdtempSync,
@@ -12,7 +12,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { EtcdClient } from "../client/etcd-client.ts";
@@ -25,7 +25,7 @@ import { putOf } from "../store/test-kit.ts";
 import { etcdBinaries, etcdMissingHint } from "./etcd-binaries.ts";
 import { kmmr, startDemo, tlsOf } from "./testing/demo.ts";
 
-const { etcd } = etcdBinaries();
+const { etcd, etcdctl } = etcdBinaries();
 const skip = etcd === undefined && etcdMissingHint;
 const EVERY_KEY = { key: "\0", range_end: "\0" };
 
@@ -173,6 +173,10 @@ test("an etcd beside a master has the same revisions, leases and compactions, an
     const revision = await becomeSame(master, beside);
     const answers = await Promise.all([master, beside].map((client) => client.call(rpcs.range, EVERY_KEY)));
     assert.deepEqual(answers[1]!.kvs, answers[0]!.kvs);
+    const saved = join(line.masters[0]!.dataDir, "../saved.db");
+    execFileSync(etcdctl!, ["--endpoints", beside.endpoint, "snapshot", "save", saved], { stdio: "ignore" });
+    const told = execFileSync(join(dirname(etcd!), "etcdutl"), ["snapshot", "status", saved, "-w", "json"]);
+    assert.equal(JSON.parse(told.toString()).revision, revision);
     const left = await beside.call(rpcs.leaseTimeToLive, { ID, keys: true });
     assert.deepEqual(left.keys, ["leased"]);
     assert.ok(left.TTL! > 1e9, "it ends no lease by itself");

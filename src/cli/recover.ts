@@ -199,7 +199,7 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
       `Quota: ${formatSize(quotaBytes)}`,
       ...learners.map(
         (name) =>
-          `Learner ${name} does not go on. Stop it in step 1: it would go on to show the old state. After step 4 make another: kmmr member add NAME=HOST --learner`,
+          `Learner ${name} does not go on. Stop it in step 1: it would go on to show the old state. After step 4 make another: kmmr member add NAME=HOST --learner, or --observer`,
       ),
       ...warnings,
     );

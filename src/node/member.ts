@@ -43,7 +43,7 @@ import { PeerLinks } from "./peer-links.ts";
 import type { ProcessLock } from "./process-lock.ts";
 import { viewOf } from "./replica-view.ts";
 import { Roster } from "./roster.ts";
-import { warnOfSettings } from "./settings-warnings.ts";
+import { warnOfRole, warnOfSettings } from "./settings-warnings.ts";
 import { StateFindings } from "./state-findings.ts";
 import { TraceLog } from "./trace-log.ts";
 
@@ -144,7 +144,7 @@ export class Member {
       executed: replica.lastExecuted,
     });
     member.#checkSettings();
-    member.#checkRole();
+    warnOfRole(config, state.made, logger);
     if (isRemoved) member.#sayRemoved();
     return member;
   }
@@ -305,14 +305,6 @@ export class Member {
     warnOfSettings(this.#replica.cluster, this.#files.genesis, this.#config, this.#logger);
   }
 
-  /** The view counts: a voter that held back would be one of the f that fail. */
-  #checkRole(): void {
-    if (this.#config.role !== "observer" || this.#succession.isRemoved || this.#replica.isLearner) return;
-    this.#logger.warn(
-      "this master has been given a vote, and uses it: remove role: observer from its config",
-    );
-  }
-
   #trace(event: TraceEvent): void {
     this.#metrics.trace(event);
     this.#traceLog.write(event);
@@ -321,7 +313,7 @@ export class Member {
     if (event.kind === "settings") this.#checkSettings();
     if (event.kind === "announced") this.#peerLinks.changeMembers();
     if (event.kind !== "view") return;
-    this.#checkRole();
+    warnOfRole(this.#config, this.#succession, this.#logger);
     if (event.isMember) this.#peerLinks.changeMembers();
     else this.#sayRemoved();
   }

@@ -1,5 +1,6 @@
 /** Where the settings of the cluster do not fit this master. */
 import type { ClusterState } from "../replica/cluster-state.ts";
+import type { Succession } from "../replica/succession.ts";
 import type { Config } from "./config.ts";
 import { beginningOf, type Genesis } from "./genesis.ts";
 import { heapLimitNeededMib } from "./heap-limit.ts";
@@ -28,4 +29,10 @@ export function warnOfSettings(
       startWith: `NODE_OPTIONS=--max-old-space-size=${heapMib}`,
     });
   }
+}
+
+/** The view counts, not the config: a voter that held back would be one of the f that fail. */
+export function warnOfRole({ role }: Config, { isRemoved, replica }: Succession, logger: Logger): void {
+  if (role !== "observer" || isRemoved || replica.isLearner) return;
+  logger.warn("this master has been given a vote, and uses it: remove role: observer from its config");
 }

@@ -31,10 +31,12 @@ export const LEVELS: Readonly<Record<TraceEvent["kind"], "debug" | "info" | "war
 };
 
 /** Where the name of a trace would tell an operator nothing. */
-const WORDS: Readonly<Partial<Record<TraceEvent["kind"], string>>> = {
+export const WORDS: Readonly<Partial<Record<TraceEvent["kind"], string>>> = {
   stop: "wants another leader",
   regency: "follows a leader",
   transfer: "takes the state from the others",
+  settings: "settings or rules have changed",
+  announced: "a change of members is signed",
   view: "members or operators have changed",
 };
 
@@ -69,8 +71,9 @@ export class TraceLog {
   /** Told at each tick whether the replica serves; says when that changes. */
   serving(serves: boolean, revision: number): void {
     if (serves === this.#serves) return;
-    const again = serves ? "caught up" : "serves nobody for now";
-    this.#logger.info(this.#hasServed ? again : "ready to serve", { revision });
+    if (!this.#hasServed) this.#logger.info("ready to serve", { revision });
+    else if (serves) this.#logger.info("caught up", { revision });
+    else this.#logger.info("serves nobody for now", { revision });
     this.#serves = serves;
     this.#hasServed = true;
   }
