@@ -48,6 +48,17 @@ test("what is written after a compaction counts, however much that has removed",
   const pace = new BackupPace(MIB);
   pace.noteNeeded(640 * MIB, 0);
   pace.noteNeeded(40 * MIB, 1000);
-  pace.noteNeeded(340 * MIB, 100_000);
-  assert.deepEqual([pace.waitMs(MIB, 100_000), pace.waitMs(MIB, 100_000)], [0, 250]);
+  pace.noteNeeded(340 * MIB, 101_000);
+  assert.deepEqual([pace.waitMs(MIB, 101_000), pace.waitMs(MIB, 101_000)], [0, 250]);
+});
+
+test("writes that begin late are kept up with within a minute", () => {
+  const pace = new BackupPace(MIB);
+  pace.noteNeeded(2048 * MIB, 0);
+  let nowMs = 0;
+  for (let state = 0; state <= 6; state++) {
+    nowMs = 900_000 + state * 10_000;
+    pace.noteNeeded((2048 + 30 * state) * MIB, nowMs);
+  }
+  assert.deepEqual([pace.waitMs(MIB, nowMs), pace.waitMs(MIB, nowMs)], [0, 250]);
 });

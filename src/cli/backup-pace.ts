@@ -2,14 +2,17 @@
 
 /** However much is written, it reads no more than so many times its rate. */
 export const HURRY_MAX = 8;
+/** Writes are averaged over about so long: a quiet beginning must not hide those that begin late. */
+const AVERAGED_MS = 60_000;
 
 export class BackupPace {
   readonly #rateBytes: number;
-  #firstAtMs: number | undefined;
+  /** How much had changed at each signed state, oldest first. */
+  readonly #notes: { readonly atMs: number; readonly changedBytes: number }[] = [];
   #neededBytes = Number.POSITIVE_INFINITY;
   /** What a compaction removes is not taken off: that would hide the writes after it. */
   #changedBytes = 0;
-  /** What has changed in a second, on average since the beginning. */
+  /** What has changed in a second, lately. */
   #changeRateBytes = 0;
   #nextAtMs = 0;
 
@@ -20,11 +23,13 @@ export class BackupPace {
 
   /** With each signed state: all that was read so far, and what is left of this one. */
   noteNeeded(neededBytes: number, nowMs: number): void {
-    this.#firstAtMs ??= nowMs;
     this.#changedBytes += Math.max(0, neededBytes - this.#neededBytes);
     this.#neededBytes = neededBytes;
-    const seconds = (nowMs - this.#firstAtMs) / 1000;
-    if (seconds > 0) this.#changeRateBytes = this.#changedBytes / seconds;
+    this.#notes.push({ atMs: nowMs, changedBytes: this.#changedBytes });
+    while (nowMs - (this.#notes[1]?.atMs ?? nowMs) >= AVERAGED_MS) this.#notes.shift();
+    const { atMs, changedBytes } = this.#notes[0]!;
+    const seconds = (nowMs - atMs) / 1000;
+    if (seconds > 0) this.#changeRateBytes = (this.#changedBytes - changedBytes) / seconds;
   }
 
   /**
