@@ -25,7 +25,7 @@ function backUp(writtenMib: number): { seconds: number; readMib: number } {
   return { seconds: nowMs / 1000, readMib: readBytes / MIB };
 }
 
-test("a backup takes as long beside many writes as beside none", () => {
+test("a backup takes little longer beside many writes than beside none", () => {
   for (const writtenMib of [0, 0.2, 0.9, 1, 3, 7]) {
     const { seconds } = backUp(writtenMib);
     assert.ok(Math.abs(seconds / STATE_MIB - 1) < 0.1, `${seconds} s beside ${writtenMib} MiB a second`);
@@ -61,4 +61,12 @@ test("writes that begin late are kept up with within a minute", () => {
     pace.noteNeeded((2048 + 30 * state) * MIB, nowMs);
   }
   assert.deepEqual([pace.waitMs(MIB, nowMs), pace.waitMs(MIB, nowMs)], [0, 250]);
+});
+
+test("one burst of writes does not set the pace for good", () => {
+  const pace = new BackupPace(MIB);
+  pace.noteNeeded(1024 * MIB, 0);
+  pace.noteNeeded(1028 * MIB, 500);
+  pace.waitMs(MIB, 100_000);
+  assert.ok(pace.waitMs(MIB, 100_000) > 900);
 });

@@ -4,6 +4,8 @@
 export const HURRY_MAX = 8;
 /** Writes are averaged over about so long: a quiet beginning must not hide those that begin late. */
 const AVERAGED_MS = 60_000;
+/** Masters sign a state for each 16 MiB that are written: so soon, where that is enough to matter. */
+const NEXT_STATE_WITHIN_MS = 20_000;
 
 export class BackupPace {
   readonly #rateBytes: number;
@@ -12,8 +14,6 @@ export class BackupPace {
   #neededBytes = Number.POSITIVE_INFINITY;
   /** What a compaction removes is not taken off: that would hide the writes after it. */
   #changedBytes = 0;
-  /** What has changed in a second, lately. */
-  #changeRateBytes = 0;
   #nextAtMs = 0;
 
   /** @param rateBytes by so much in a second what is left shall get less */
@@ -27,9 +27,14 @@ export class BackupPace {
     this.#neededBytes = neededBytes;
     this.#notes.push({ atMs: nowMs, changedBytes: this.#changedBytes });
     while (nowMs - (this.#notes[1]?.atMs ?? nowMs) >= AVERAGED_MS) this.#notes.shift();
-    const { atMs, changedBytes } = this.#notes[0]!;
-    const seconds = (nowMs - atMs) / 1000;
-    if (seconds > 0) this.#changeRateBytes = (this.#changedBytes - changedBytes) / seconds;
+  }
+
+  /** What has changed in a second, lately: it fades once the next state is overdue. */
+  #changeRateBytes(nowMs: number): number {
+    const [first] = this.#notes;
+    if (first === undefined) return 0;
+    const spanMs = Math.max(this.#notes.at(-1)!.atMs, nowMs - NEXT_STATE_WITHIN_MS) - first.atMs;
+    return spanMs > 0 ? ((this.#changedBytes - first.changedBytes) * 1000) / spanMs : 0;
   }
 
   /**
@@ -37,7 +42,7 @@ export class BackupPace {
    * once would hold the master up, and with it all writers.
    */
   waitMs(sizeBytes: number, nowMs: number): number {
-    const rateBytes = Math.min(this.#rateBytes + this.#changeRateBytes, HURRY_MAX * this.#rateBytes);
+    const rateBytes = Math.min(this.#rateBytes + this.#changeRateBytes(nowMs), HURRY_MAX * this.#rateBytes);
     const aheadMs = Math.max(0, this.#nextAtMs - nowMs);
     this.#nextAtMs = nowMs + aheadMs + (sizeBytes / rateBytes) * 1000;
     return aheadMs;

@@ -4,7 +4,8 @@
  * A liar could send all of these itself, so it gains nothing by them.
  */
 import type { Core } from "../consensus/core.ts";
-import type { CheckpointOffers, Offer } from "./checkpoint-offers.ts";
+import type { CheckpointCertificate } from "../consensus/messages.ts";
+import { type CheckpointOffers, isSame, type Offer } from "./checkpoint-offers.ts";
 
 /** Whether both certificates hold. The member that has shown one that does not is reported, and its offer dropped. */
 export function isSound(
@@ -38,8 +39,10 @@ export function passOnNewer(core: Core, offers: CheckpointOffers): void {
   // Members take no certificate of a learner, and no write waits for one.
   if (core.isLearner) return;
   const all = offers.newestFirst();
+  const shown: CheckpointCertificate[] = [];
   for (const offer of all) {
     const { cid } = offer.certificate;
+    if (shown.some((before) => hasAllOf(before, offer.certificate))) continue;
     // One that has not come so far would take it for an offer of this member.
     const behind = all.filter(
       ({ from, certificate }) => certificate.cid < cid && core.peers[from]!.decided >= cid,
@@ -47,7 +50,14 @@ export function passOnNewer(core: Core, offers: CheckpointOffers): void {
     if (behind.length === 0 || !isSound(core, offers, offer)) continue;
     // What else a liar has put in would be checked at this member's cost.
     const certificate = { ...offer.certificate, signatures: core.checker.rootSignatures(offer.certificate) };
+    shown.push(certificate);
     for (const { from } of behind)
       core.send(from, { type: "checkpointCertificate", certificate, decision: offer.decision });
   }
+}
+
+/** Whether `other` tells nothing new. Signatures count, for a liar may offer a checkpoint without the one that others lack. */
+function hasAllOf(shown: CheckpointCertificate, other: CheckpointCertificate): boolean {
+  const signers = new Set(shown.signatures.map(({ member }) => member));
+  return isSame(shown, other) && other.signatures.every(({ member }) => signers.has(member));
 }
