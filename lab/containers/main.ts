@@ -1,9 +1,10 @@
 /**
  * `npm run containers`: one cluster whose four masters are started in the ways that docs/deployment.md shows, with the image of
  * `npm run image` and the files of `kmmr init`: two containers as users that nobody knows, the static pod by `podman play
- * kube`, the unit by systemd. etcdctl writes and reads through each; one is killed and comes back. Needs root, podman with
- * runc and catatonit, and etcdctl. `--short` leaves out the second build, which must give the same image; `--image FILE` takes
- * an archive that is there.
+ * kube`, the unit by systemd. etcdctl writes and reads through each; one is killed and comes back. Then the pods of a hub
+ * cluster (hub.ts). The image's bill of materials is checked, too (bill.ts). Needs root, podman with runc and catatonit, and
+ * etcdctl. `--short` leaves out the second build, which must give the same image; `--image FILE` takes an archive that is
+ * there.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -15,6 +16,8 @@ import { ADMIN_FOLDER } from "../../src/node/deployment.ts";
 import { HOST_FOLDER, SERVICE_FILES, SERVICE_USER } from "../../src/node/services.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
 import { untilServing } from "../clusters/serving.ts";
+import { checkBill } from "./bill.ts";
+import { checkHub } from "./hub.ts";
 import { Podman } from "./podman.ts";
 import { hasSystemd, startHost } from "./systemd.ts";
 
@@ -84,6 +87,7 @@ async function main(): Promise<void> {
   const size = Number(machine.run("image", "inspect", image, "--format", "{{.Size}}"));
   if (size > IMAGE_MAX_BYTES) throw new Error(`the image has ${size} bytes`);
   say(`ok   ${image} has ${Math.round(size / 1e6)} MB`);
+  say(`ok   its bill of materials names Node and the ${checkBill(machine, image)} packages that are in it`);
 
   const network = machine.makeNetwork();
   // The pod has this machine's own network.
@@ -174,6 +178,11 @@ async function main(): Promise<void> {
     if (!etcdctl("m1", "get", "m1").endsWith("2\n")) throw new Error("m1 lacks what was written without it");
     say("ok   one was killed: the others went on, and it came back");
   }
+
+  // Eight masters at once are too many for a small machine.
+  machine.run("pod", "rm", "--all", "--force", "--time=1");
+  machine.run("rm", "--all", "--force", "--time=1");
+  await checkHub(machine, image, network, root, folder, say);
 }
 
 try {
