@@ -29,6 +29,7 @@ import { formatGenesis, type Genesis, GenesisError, parseGenesis } from "../node
 import { LOCK_FILE, moveLock } from "../node/process-lock.ts";
 import { type DemoFile, defaultDemoFolder, readDemo, writeDemo } from "./demo-state.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
+import { freePort } from "./free-ports.ts";
 import { shellWord } from "./shell-word.ts";
 
 const HOST = "127.0.0.1";
@@ -76,7 +77,7 @@ export interface PrepareOptions {
   readonly set?: ReadonlyMap<string, string> | undefined;
 }
 
-/** Listens on a port to see that it is free; 0 takes any. */
+/** Listens on a port to see that it is free. */
 function tryPort(port: number): Promise<Server | undefined> {
   return new Promise((resolve) => {
     const server = createServer();
@@ -118,7 +119,8 @@ async function choosePorts(
     const asked = base && base + index;
     // The sockets stay open until all ports are chosen, so that no port is chosen twice.
     const server =
-      (await tryPort(asked ?? last ?? 0)) ?? (asked === undefined ? await tryPort(0) : undefined);
+      (await tryPort(asked ?? last ?? (await freePort()))) ??
+      (asked === undefined ? await tryPort(await freePort()) : undefined);
     const address = server?.address();
     if (server === undefined || typeof address !== "object" || address === null) {
       const what = asked === undefined ? "no port is free" : `port ${asked} is taken`;

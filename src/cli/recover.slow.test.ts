@@ -29,7 +29,11 @@ test("two of four masters lose their data: status says so, and the cluster goes 
     if (name === "m3" || name === "m4") rmSync(dataDir, { recursive: true });
   }
   // They cannot serve, and these commands would wait for that.
-  const starting = ["m3", "m4"].map((name) => kmmr("demo", "start", name, ...here));
+  let complaints = "";
+  const starting = ["m3", "m4"].map(async (name) => {
+    const { stderr } = await kmmr("demo", "start", name, ...here);
+    complaints += stderr;
+  });
   const deadlineMs = performance.now() + PATIENCE_MS;
   for (;;) {
     const status = await kmmr("status", "--timeout", "10000", ...here);
@@ -37,7 +41,7 @@ test("two of four masters lose their data: status says so, and the cluster goes 
       assert.equal(status.code, 3);
       break;
     }
-    assert.ok(performance.now() < deadlineMs, status.stdout);
+    assert.ok(performance.now() < deadlineMs, status.stdout + complaints);
     await delay(500);
   }
   const said = await run("recover", out, "--cluster", demo, ...here);
