@@ -397,7 +397,7 @@ return readRange(this.#space, request);`,
     rule: "a checkpoint certificate is checked",
     patches: [
       {
-        file: "src/replica/passing-on.ts",
+        file: "src/replica/checkpoint-offers.ts",
         find: "const { checker } = core;",
         replace: "return true; const { checker } = core;",
       },

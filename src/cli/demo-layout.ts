@@ -10,7 +10,6 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { createServer, type Server } from "node:net";
 import { basename, dirname, join } from "node:path";
 import { MIN_MEMBERS, quorumSize } from "../consensus/membership.ts";
 import { ConfigError, parseConfig } from "../node/config.ts";
@@ -29,7 +28,7 @@ import { formatGenesis, type Genesis, GenesisError, parseGenesis } from "../node
 import { LOCK_FILE, moveLock } from "../node/process-lock.ts";
 import { type DemoFile, defaultDemoFolder, readDemo, writeDemo } from "./demo-state.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
-import { freePort } from "./free-ports.ts";
+import { freePort, isFreePort } from "./free-ports.ts";
 import { shellWord } from "./shell-word.ts";
 
 const HOST = "127.0.0.1";
@@ -77,15 +76,6 @@ export interface PrepareOptions {
   readonly set?: ReadonlyMap<string, string> | undefined;
 }
 
-/** Listens on a port to see that it is free. */
-function tryPort(port: number): Promise<Server | undefined> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once("error", () => resolve(undefined));
-    server.listen(port, HOST, () => resolve(server));
-  });
-}
-
 interface Ports {
   readonly clientPort: number;
   readonly peerPort: number;
@@ -109,7 +99,7 @@ async function choosePorts(
       ExitCode.usage,
     );
   }
-  const open: Server[] = [];
+  const taken = new Set<number>();
   const take = async (
     option: string,
     base: number | undefined,
@@ -117,29 +107,24 @@ async function choosePorts(
     last: number | undefined,
   ): Promise<number> => {
     const asked = base && base + index;
-    // The sockets stay open until all ports are chosen, so that no port is chosen twice.
-    const server =
-      (await tryPort(asked ?? last ?? (await freePort()))) ??
-      (asked === undefined ? await tryPort(await freePort()) : undefined);
-    const address = server?.address();
-    if (server === undefined || typeof address !== "object" || address === null) {
-      const what = asked === undefined ? "no port is free" : `port ${asked} is taken`;
-      throw new CommandError(`${what}: end what listens there, or choose others with ${option}`);
+    let port = asked ?? last ?? (await freePort());
+    while (taken.has(port) || !(await isFreePort(port))) {
+      if (asked !== undefined)
+        throw new CommandError(
+          `port ${asked} is taken: end what listens there, or choose others with ${option}`,
+        );
+      port = await freePort();
     }
-    open.push(server);
-    return address.port;
+    taken.add(port);
+    return port;
   };
   const chosen: Ports[] = [];
-  try {
-    for (let i = 0; i < count; i++) {
-      chosen.push({
-        clientPort: await take("--client-port-base", clientPortBase, i, before[i]?.clientPort),
-        peerPort: await take("--peer-port-base", peerPortBase, i, before[i]?.peerPort),
-        consolePort: await take("--client-port-base", undefined, i, before[i]?.consolePort),
-      });
-    }
-  } finally {
-    await Promise.all(open.map((server) => new Promise((resolve) => server.close(resolve))));
+  for (let i = 0; i < count; i++) {
+    chosen.push({
+      clientPort: await take("--client-port-base", clientPortBase, i, before[i]?.clientPort),
+      peerPort: await take("--peer-port-base", peerPortBase, i, before[i]?.peerPort),
+      consolePort: await take("--client-port-base", undefined, i, before[i]?.consolePort),
+    });
   }
   return chosen;
 }

@@ -3,6 +3,7 @@
  * out, by a correct member; a faulty one may offer newer ones without end that nobody else has.
  */
 import { equalBytes } from "../base/bytes.ts";
+import type { Core } from "../consensus/core.ts";
 import type { CheckpointCertificate, DecisionCertificate } from "../consensus/messages.ts";
 
 /** An offer of a member is forgotten after this long, unless it comes again. */
@@ -99,6 +100,20 @@ export class CheckpointOffers {
     const trusted = offers.filter(({ from }) => nowMs >= (this.#distrusted.get(from)?.untilMs ?? 0));
     return trusted.length === 0 ? undefined : { offers: trusted, isShared: false };
   }
+}
+
+/** Whether both certificates hold. The member that has shown one that does not is reported, and its offer dropped. */
+export function isSound(
+  core: Core,
+  offers: CheckpointOffers,
+  { from, certificate, decision }: Offer,
+): boolean {
+  const { checker } = core;
+  if (decision.cid === certificate.cid && checker.checkpointRoot(certificate) && checker.decision(decision))
+    return true;
+  offers.drop(from);
+  core.report("unsound", from, "checkpoint certificate that is none");
+  return false;
 }
 
 export function isSame(a: CheckpointCertificate, b: CheckpointCertificate): boolean {

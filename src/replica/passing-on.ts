@@ -1,25 +1,11 @@
 /**
  * A member that needs a state sees the certificates of all others, and passes them on. A liar can give its signature to some members
  * only, so that the correct ones keep different checkpoints, or none that is new enough: this way they come to keep the same.
- * A liar could send all of these itself, so it gains nothing by them.
+ * A liar could send all of these itself; that they count as no offer of this member is seen to in StateSync.onCertificate.
  */
 import type { Core } from "../consensus/core.ts";
 import type { CheckpointCertificate } from "../consensus/messages.ts";
-import { type CheckpointOffers, isSame, type Offer } from "./checkpoint-offers.ts";
-
-/** Whether both certificates hold. The member that has shown one that does not is reported, and its offer dropped. */
-export function isSound(
-  core: Core,
-  offers: CheckpointOffers,
-  { from, certificate, decision }: Offer,
-): boolean {
-  const { checker } = core;
-  if (decision.cid === certificate.cid && checker.checkpointRoot(certificate) && checker.decision(decision))
-    return true;
-  offers.drop(from);
-  core.report("unsound", from, "checkpoint certificate that is none");
-  return false;
-}
+import { type CheckpointOffers, isSame, isSound, type Offer } from "./checkpoint-offers.ts";
 
 /**
  * A member has signed the state of a known checkpoint, and hands it out once it knows of enough signatures. Whoever collected them

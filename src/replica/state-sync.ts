@@ -14,9 +14,9 @@ import { type AppliedPosition, decodeAppliedPosition } from "../consensus/recove
 import type { Difference } from "../store/differences.ts";
 import { StateInstaller, TransferError, type TransferRequest } from "../store/state-transfer.ts";
 import type { Store } from "../store/store.ts";
-import { CheckpointOffers, type Choice, isSame, type Offer } from "./checkpoint-offers.ts";
+import { CheckpointOffers, type Choice, isSame, isSound, type Offer } from "./checkpoint-offers.ts";
 import { encodeCertified } from "./checkpoint-proof.ts";
-import { isSound, passOnNewer, passOnToSigner } from "./passing-on.ts";
+import { passOnNewer, passOnToSigner } from "./passing-on.ts";
 import {
   decodeRequest,
   encodeRequest,
