@@ -173,17 +173,19 @@ for (const isOld of [false, true]) {
         await client.call(authRpcs.userAdd, { name: user, options: { no_password: true } });
         await client.call(authRpcs.userGrantRole, { user, role: "root" });
       }
+      const follows = Promise.withResolvers<void>();
       const moved = migrate({
         ...{ endpoints: [url], tls, timeoutMs: TIMEOUT_MS, configFiles: [await newMaster()] },
         progress: () => {},
         warn: () => {},
-        following: async () => {
-          await client.call(authRpcs.authEnable, {});
-          const old = new OldEtcd(url, tls, TIMEOUT_MS);
-          await old.holdWrites(true).finally(() => old.close());
-        },
+        following: () => follows.resolve(),
       });
-      await assert.rejects(moved, /users or roles were changed/);
+      const refused = assert.rejects(moved, /users or roles were changed/);
+      await Promise.race([follows.promise, refused]);
+      await client.call(authRpcs.authEnable, {});
+      const old = new OldEtcd(url, tls, TIMEOUT_MS);
+      await old.holdWrites(true).finally(() => old.close());
+      await refused;
     },
   );
 }
