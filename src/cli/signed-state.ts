@@ -13,7 +13,7 @@ import { NodeHasher } from "../node/crypto.ts";
 import { encodeRequest } from "../replica/state-requests.ts";
 import type { TransferRequest } from "../store/state-transfer.ts";
 import { type Child, decodeManifest, decodeMisc, decodeNode, rootHash } from "../store/state-tree.ts";
-import { BackupPace } from "./backup-pace.ts";
+import { BackupPace, BackupProgress } from "./backup-pace.ts";
 import { CommandError } from "./exit-code.ts";
 import type { Target } from "./target.ts";
 
@@ -29,11 +29,6 @@ const TOGETHER_MAX_BYTES = 256 * 1024;
 const AT_ONCE_MAX_BYTES = 8 * 2 ** 20;
 /** The masters sign the time with the state. This machine's clock may be off by so much. */
 const CLOCK_OFF_MS = 5 * 60_000;
-/** A state that changes faster than it can be taken is given up: after so many rounds that end with no less left than an earlier one. */
-const ROUNDS_MAX = 100;
-/** What has changed is appended again. One master may bring so many times the size of the state, and so much beside. */
-const APPENDED_STATES_MAX = 4;
-const APPENDED_SPARE_BYTES = 32 * 2 ** 20;
 const TOO_FAST = "what it holds changes faster than it can be read: raise --rate-mib";
 const hasher = new NodeHasher();
 
@@ -119,12 +114,9 @@ class Fetch {
   readonly #options: FetchOptions;
   readonly #written: Map<number, StoredChunk>;
   readonly #pace: BackupPace;
+  readonly #progress = new BackupProgress();
   /** Those of the last tree, by their hashes: the next one has most of them, too. */
   #nodes = new Map<string, Uint8Array>();
-  #leftBytes = Number.POSITIVE_INFINITY;
-  #appendedBytes = 0;
-  /** Of all signed states so far: a compaction may leave a small one. */
-  #largestBytes = 0;
   /** Of the last round, as it was signed. */
   #cid = -1;
   readonly #startedAtMs = performance.now();
@@ -138,16 +130,14 @@ class Fetch {
   }
 
   async run(after: number): Promise<Tree> {
-    let leastBytes = Number.POSITIVE_INFINITY;
-    for (let inVain = 0; inVain < ROUNDS_MAX; ) {
+    while (!this.#progress.isHopeless) {
       try {
         const tree = await this.#tree(after);
         await this.#chunks(tree);
         return tree;
       } catch (error) {
         if (!(error instanceof ReplacedError)) throw error;
-        if (this.#leftBytes < leastBytes) leastBytes = this.#leftBytes;
-        else inVain += 1;
+        this.#progress.noteReplaced();
       }
     }
     throw new CallError(TOO_FAST);
@@ -228,10 +218,9 @@ class Fetch {
       const before = this.#written.get(number);
       return before === undefined || !equalBytes(before.hash, hash);
     });
-    const totalBytes = sizeOf(leaves);
-    this.#largestBytes = Math.max(this.#largestBytes, totalBytes);
-    this.#leftBytes = sizeOf(wanted);
-    this.#pace.noteNeeded(this.#appendedBytes + this.#leftBytes, performance.now());
+    const progress = this.#progress;
+    progress.noteState(sizeOf(leaves), sizeOf(wanted));
+    this.#pace.noteNeeded(progress.neededBytes, performance.now());
     await inOrder(
       together(wanted),
       (leaves) => this.#some(instance, leaves),
@@ -241,13 +230,11 @@ class Fetch {
           if (!isChunk(leaf, bytes)) {
             throw new BackupFileError(`hands out a wrong part (${toHex(leaf.hash).slice(0, 8)})`);
           }
-          this.#appendedBytes += bytes.length;
-          if (this.#appendedBytes > APPENDED_STATES_MAX * this.#largestBytes + APPENDED_SPARE_BYTES)
-            throw new CallError(TOO_FAST);
+          progress.noteRead(bytes.length);
+          if (progress.isHopeless) throw new CallError(TOO_FAST);
           this.#written.set(leaf.number, { ...leaf, offsetBytes: this.#options.write(bytes) });
-          this.#leftBytes -= leaf.sizeBytes;
         }
-        this.#options.progress(1 - this.#leftBytes / totalBytes);
+        this.#options.progress(progress.part);
       },
       (groups) => sizeOf(groups.flat()) <= AT_ONCE_MAX_BYTES,
     );
