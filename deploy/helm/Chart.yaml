@@ -2,5 +2,5 @@ apiVersion: v2
 name: kmmr
 description: The store of control planes that a hub cluster hosts, on four masters or more
 type: application
-version: 0.1.0
-appVersion: 0.1.0
+version: 0.2.0
+appVersion: 0.2.0

@@ -4,7 +4,7 @@
 masters: [kmmr-1, kmmr-2, kmmr-3, kmmr-4]
 
 # npm run image makes it.
-image: localhost/kmmr:0.1.0
+image: localhost/kmmr:0.2.0
 
 # As large as the quota needs it: docs/configuration.md, "Quota and memory".
 memory: 4608Mi

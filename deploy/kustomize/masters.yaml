@@ -129,7 +129,7 @@ spec:
       initContainers:
         # A master uses up the mark of its first start, and a Secret cannot be written to.
         - name: files
-          image: localhost/kmmr:0.1.0
+          image: localhost/kmmr:0.2.0
           imagePullPolicy: IfNotPresent
           command:
             - /usr/bin/node
@@ -152,7 +152,7 @@ spec:
               mountPath: /etc/kmmr
       containers:
         - name: kmmr
-          image: localhost/kmmr:0.1.0
+          image: localhost/kmmr:0.2.0
           imagePullPolicy: IfNotPresent
           args: [node, --config, /etc/kmmr/kmmr.yaml]
           securityContext: *unprivileged
@@ -250,7 +250,7 @@ spec:
       initContainers:
         # A master uses up the mark of its first start, and a Secret cannot be written to.
         - name: files
-          image: localhost/kmmr:0.1.0
+          image: localhost/kmmr:0.2.0
           imagePullPolicy: IfNotPresent
           command:
             - /usr/bin/node
@@ -273,7 +273,7 @@ spec:
               mountPath: /etc/kmmr
       containers:
         - name: kmmr
-          image: localhost/kmmr:0.1.0
+          image: localhost/kmmr:0.2.0
           imagePullPolicy: IfNotPresent
           args: [node, --config, /etc/kmmr/kmmr.yaml]
           securityContext: *unprivileged
@@ -371,7 +371,7 @@ spec:
       initContainers:
         # A master uses up the mark of its first start, and a Secret cannot be written to.
         - name: files
-          image: localhost/kmmr:0.1.0
+          image: localhost/kmmr:0.2.0
           imagePullPolicy: IfNotPresent
           command:
             - /usr/bin/node
@@ -394,7 +394,7 @@ spec:
               mountPath: /etc/kmmr
       containers:
         - name: kmmr
-          image: localhost/kmmr:0.1.0
+          image: localhost/kmmr:0.2.0
           imagePullPolicy: IfNotPresent
           args: [node, --config, /etc/kmmr/kmmr.yaml]
           securityContext: *unprivileged
@@ -492,7 +492,7 @@ spec:
       initContainers:
         # A master uses up the mark of its first start, and a Secret cannot be written to.
         - name: files
-          image: localhost/kmmr:0.1.0
+          image: localhost/kmmr:0.2.0
           imagePullPolicy: IfNotPresent
           command:
             - /usr/bin/node
@@ -515,7 +515,7 @@ spec:
               mountPath: /etc/kmmr
       containers:
         - name: kmmr
-          image: localhost/kmmr:0.1.0
+          image: localhost/kmmr:0.2.0
           imagePullPolicy: IfNotPresent
           args: [node, --config, /etc/kmmr/kmmr.yaml]
           securityContext: *unprivileged

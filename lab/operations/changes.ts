@@ -6,6 +6,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "node:tls";
+import { isDeepStrictEqual } from "node:util";
+import type { StatusRow } from "../../src/cli/status.ts";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
 import { type Master, PATIENCE_MS, type Site } from "./site.ts";
@@ -19,18 +21,37 @@ async function until(what: string, holds: () => Promise<boolean>): Promise<void>
   }
 }
 
+/** As step 3 of docs/upgrade.md: until `kmmr status` shows all healthy, each with its version. */
+function untilShown(site: Site, versions: readonly string[]): Promise<void> {
+  return until(`status shows the versions ${versions}`, async () => {
+    const status = await site.ask<{ members: StatusRow[] }>("status").catch(() => undefined);
+    return isDeepStrictEqual(
+      status?.members.map(({ version }) => version),
+      versions,
+    );
+  });
+}
+
 /** Restarts one master after the other with this command. Each has a client that knows it alone, as a kube-apiserver does. */
 async function roll(site: Site, what: string, command: string, converts = false): Promise<void> {
+  const installed = async () => (await site.kmmr<{ version: string }>("version")).version;
+  const before = await installed();
   site.command = command;
+  const after = await installed();
   const local = site.urls.map((url) => new Writer(site, "--rate=10", [url]));
   await underLoad(site, what, async () => {
-    for (const master of site.masters) {
+    for (const [turn, master] of site.masters.entries()) {
       await site.stop([master]);
       if (converts) await site.kmmr("convert", `--config=${master.config}`);
       await site.start([master]);
+      await untilShown(
+        site,
+        site.masters.map((_, i) => (i <= turn ? after : before)),
+      );
       await sleep(CALM_MS);
     }
   });
+  console.log(`${what}: from kmmr ${before} to ${after}, as status showed for each master`);
   noticed(`${what}, clients of one master`, await Promise.all(local.map((writer) => writer.end())), 5);
 }
 

@@ -15,16 +15,16 @@ function run(cwd: string, program: string, ...parameters: readonly string[]): vo
 }
 
 /** What it prints; undefined where it fails, or finds nothing. */
-function askGit(...parameters: readonly string[]): string | undefined {
-  const { status, stdout } = spawnSync("git", parameters, { cwd: root, encoding: "utf8" });
+function askGit(cwd: string, ...parameters: readonly string[]): string | undefined {
+  const { status, stdout } = spawnSync("git", parameters, { cwd, encoding: "utf8" });
   return status === 0 && stdout.trim() !== "" ? stdout.trim() : undefined;
 }
 
-/** The last release before this commit; until there is one, the last commit with older rules of execution. Undefined without a history. */
-export function earlierVersion(): string | undefined {
+/** The last tag before this commit; in a clone without tags, the last commit with older rules of execution. Undefined without a history. */
+export function earlierVersion(checkout = root): string | undefined {
   return (
-    askGit("describe", "--tags", "--abbrev=0", "HEAD^") ??
-    askGit("log", "-1", "--format=%p", "-GEXECUTION_RULES =", "--", "src/replica/cluster-state.ts")
+    askGit(checkout, "describe", "--tags", "--abbrev=0", "HEAD^") ??
+    askGit(checkout, "log", "-1", "--format=%p", "-GEXECUTION_RULES =", "--", "src/replica/cluster-state.ts")
   );
 }
 
