@@ -121,6 +121,37 @@ for (const [what, rpc, request] of [
   });
 }
 
+for (const [what, get, remove, request] of [
+  ["user", authRpcs.userGet, authRpcs.userDelete, { name: "zoë" }],
+  ["role", authRpcs.roleGet, authRpcs.roleDelete, { role: "other" }],
+] as const) {
+  test(
+    `a ${what} that is deleted just after etcd 3.4 has listed it is noticed`,
+    WITH_ETCD,
+    async (context) => {
+      withoutAuthStatus(context);
+      const { url, client } = await server(context);
+      await addReader(client);
+      context.mock.method(console, "error", () => {});
+      const { call } = EtcdClient.prototype;
+      let removed: Promise<unknown> | undefined;
+      context.mock.method(
+        EtcdClient.prototype,
+        "call",
+        async function (this: EtcdClient, ...all: Parameters<typeof call>) {
+          if (all[0].path === get.path) {
+            removed ??= client.call<unknown, unknown>(remove as never, request as never);
+            await removed;
+          }
+          return call.apply(this, all);
+        },
+      );
+      const { ended } = await follow(context, url);
+      assert.match(await ended, /users or roles were changed/);
+    },
+  );
+}
+
 test("an etcd without TLS that hangs up while it ends is waited for", WITH_ETCD, async (context) => {
   const { url, client, old, kill, restart } = await server(context);
   const { ended, printed } = await follow(context, url);

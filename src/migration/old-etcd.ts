@@ -192,14 +192,16 @@ export class OldEtcd {
     const namesOf = (all: readonly { readonly name: string }[]) => all.map(({ name }) => textOf(name));
     if (!isSame(userNames, namesOf(users)) || !isSame(roleNames, namesOf(roles))) return false;
     const ofUsers = await askEach(users, async ({ name, roles: granted }) => {
-      const user = await this.#checked(client.call(authRpcs.userGet, { name: textOf(name) }));
-      return isSame(user.roles, granted.map(textOf));
+      const user = await this.#checked(client.call(authRpcs.userGet, { name: textOf(name) })).catch(ifGone);
+      return user !== undefined && isSame(user.roles, granted.map(textOf));
     });
     // Root may do all whatever it was granted, and some versions answer with that.
     const ofRoles = await askEach(
       roles.filter(({ name }) => name !== ROOT),
       async ({ name, permissions }) => {
-        const { perm = [] } = await this.#checked(client.call(authRpcs.roleGet, { role: textOf(name) }));
+        const role = await this.#checked(client.call(authRpcs.roleGet, { role: textOf(name) })).catch(ifGone);
+        if (role === undefined) return false;
+        const { perm = [] } = role;
         return isSame(
           perm.map(({ permType = 0, key = "", range_end: end = "" }) => JSON.stringify([permType, key, end])),
           permissions.map(({ type, key, rangeEnd }) => JSON.stringify([type, key, rangeEnd])),
@@ -235,6 +237,12 @@ async function askEach<Item, T>(items: readonly Item[], ask: (item: Item) => Pro
 /** In any order. */
 function isSame(there: readonly string[] | undefined, here: readonly string[]): boolean {
   return isDeepStrictEqual(new Set(there), new Set(here));
+}
+
+/** For a user or role that was deleted after it was listed. Throws any other error. */
+function ifGone(error: unknown): undefined {
+  if (error instanceof CallError && /(user|role) name not found/.test(error.message)) return undefined;
+  throw error;
 }
 
 function isUnknownCall(error: unknown): boolean {
