@@ -3,11 +3,13 @@ import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
+  existsSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
   readlinkSync,
   rmSync,
+  symlinkSync,
   truncateSync,
   writeFileSync,
 } from "node:fs";
@@ -23,7 +25,8 @@ import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Store } from "../store/store.ts";
 import { putOf } from "../store/test-kit.ts";
 import { etcdBinaries, etcdMissingHint } from "./etcd-binaries.ts";
-import { kmmr, startDemo, tlsOf } from "./testing/demo.ts";
+import { shellWord } from "./shell-word.ts";
+import { kmmr, kmmrIn, startDemo, tlsOf } from "./testing/demo.ts";
 
 const { etcd, etcdctl } = etcdBinaries();
 const skip = etcd === undefined && etcdMissingHint;
@@ -112,10 +115,16 @@ test("a key that is changed in that etcd is named and mended: in its file, or wh
   for (let i = 10; i < 60; i++) store.execute({ type: "put", put: putOf(`key${i}`, `honest${i}`) });
   store.endBatch();
   const reasons: unknown[] = [];
+  // It turns to leases once it has compared all. What is changed during that is found, too, but under another name.
+  const { mock } = context.mock.method(store, "leasesInParts");
+  const warn = (_: string, fields?: { why?: unknown }) => {
+    reasons.push(fields?.why);
+    mock.resetCalls();
+  };
   const newMirror = () =>
     new Mirror({
       ...{ program: etcd!, folder, store: () => store },
-      logger: { info: () => {}, warn: (_, fields) => reasons.push(fields?.why) },
+      logger: { info: () => {}, warn },
     });
   const [first, second, third] = [newMirror(), newMirror(), newMirror()];
   const beside = new EtcdClient(`unix://${join(folder, "client.sock")}`, {}, 20_000);
@@ -124,28 +133,28 @@ test("a key that is changed in that etcd is named and mended: in its file, or wh
     await Promise.all([first.stop(), second.stop(), third.stop()]);
     rmSync(folder, { recursive: true });
   });
-  const follows = async (mirror: Mirror, after?: string) => {
-    for (let look = 0; mirror.revision === 0 || (after !== undefined && !reasons.includes(after)); look++) {
+  const follows = async (after?: string) => {
+    for (let look = 0; mock.callCount() === 0 || (after !== undefined && !reasons.includes(after)); look++) {
       assert.ok(look < 1200, `not "${after}", but: ${reasons}`);
       await delay(50);
     }
     assert.equal((await beside.call(rpcs.range, { key: "key55" })).kvs?.[0]?.value, "honest55");
   };
   first.start();
-  await follows(first);
+  await follows();
   await beside.call(rpcs.put, { key: "key55", value: "forged" });
-  await follows(first, "somebody else has written there: key55");
+  await follows("somebody else has written there: key55");
   await first.stop();
 
   const file = join(folder, "data/member/snap/db");
   writeFileSync(file, readFileSync(file, "latin1").replaceAll("honest55", "forged55"), "latin1");
   second.start();
-  await follows(second, "it differs: key55");
+  await follows("it differs: key55");
 
   await beside.call(rpcs.compact, { revision: 20, physical: true });
   await second.stop();
   third.start();
-  await follows(third, "somebody else has compacted it");
+  await follows("somebody else has compacted it");
 });
 
 test("an etcd beside a master has the same revisions, leases and compactions, and is mended when somebody writes there", {
@@ -215,38 +224,36 @@ test("an etcd beside a master has the same revisions, leases and compactions, an
 test("after kmmr leave an etcd goes on at the master's address, with its revisions and the real time of leases", {
   skip,
 }, async (context) => {
-  const { child, line } = await startDemo("--ephemeral", "--no-load", "--set", `storage.etcd=${etcd}`);
+  // An etcdutl, which runs after the snapshot, that can be made to wait until something is written.
+  const programs = mkdtempSync(join(tmpdir(), "kmmr-programs-"));
+  const [program, gate] = [join(programs, "etcd"), join(programs, "gate")];
+  symlinkSync(etcd!, program);
+  const script = `#!/bin/sh
+    [ -z "$WAIT_AT" ] || { : >"$WAIT_AT"; while [ -e "$WAIT_AT" ]; do sleep 0.05; done; }
+    exec ${shellWord(join(dirname(etcd!), "etcdutl"))} "$@"`;
+  writeFileSync(join(programs, "etcdutl"), script, { mode: 0o700 });
+  const { child, line } = await startDemo("--ephemeral", "--no-load", "--set", `storage.etcd=${program}`);
   const folder = mkdtempSync(join(tmpdir(), "kmmr-leave-"));
   const client = new EtcdClient(line.endpoints[0]!, tlsOf(line), 20_000);
   context.after(async () => {
     client.close();
     child.stdin!.end();
     if (child.exitCode === null) await once(child, "exit");
-    rmSync(folder, { recursive: true });
+    for (const each of [programs, folder]) rmSync(each, { recursive: true });
   });
   const own = join(line.masters[0]!.dataDir, "..");
   const demo = ["--data-dir", join(own, "..")];
-  const leave = (into = "etcd") =>
-    kmmr(
-      "leave",
-      join(folder, into),
-      "--config",
-      join(own, "kmmr.yaml"),
-      ...demo,
-      "--timeout",
-      "20000",
-      "--output",
-      "json",
-    );
+  const flags = ["--config", join(own, "kmmr.yaml"), ...demo, "--timeout", "20000", "--output", "json"];
+  const leave = (into = "etcd", environment = {}) =>
+    kmmrIn(process.cwd(), ["leave", join(folder, into), ...flags], environment);
   const { ID = 0n } = await client.call(rpcs.leaseGrant, { TTL: 600 });
   let isOver = false;
-  const early = leave().finally(() => {
+  const early = leave("etcd", { WAIT_AT: gate }).finally(() => {
     isOver = true;
   });
-  const write = async () => {
-    while (!isOver) await client.call(rpcs.put, { key: "leased", value: "1", lease: ID });
-  };
-  await Promise.all([write(), write()]);
+  while (!isOver && !existsSync(gate)) await delay(20);
+  await client.call(rpcs.put, { key: "leased", value: "1", lease: ID });
+  rmSync(gate, { force: true });
   assert.match((await early).stderr, /written meanwhile, and would be lost/);
   assert.deepEqual(readdirSync(folder), []);
 

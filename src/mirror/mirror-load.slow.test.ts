@@ -21,9 +21,15 @@ const skip = etcd === undefined && etcdMissingHint;
 
 const now = performance.now.bind(performance);
 const CHECK_MS = 10 * 60_000;
+/** After work that took 3 s the mirror pauses for 60. */
+const AFTER_PAUSE_MS = 100_000;
 
-async function until(isSo: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  const deadlineMs = now() + 40_000;
+async function until(
+  isSo: () => boolean | Promise<boolean>,
+  what: string,
+  patienceMs = 40_000,
+): Promise<void> {
+  const deadlineMs = now() + patienceMs;
   while (!(await isSo())) {
     assert.ok(now() < deadlineMs, what);
     await delay(20);
@@ -140,12 +146,16 @@ test("a transaction that changes a key twice is copied as it is", { skip }, asyn
 });
 
 async function isForgeryFound(context: TestContext, compactionOf: (store: Store) => number): Promise<void> {
-  const { folder, store, mirror, beside, reasons, execute, isLevel, pass } = mirrored(context);
+  const { folder, store, mirror, beside, reasons, execute, hasCompacted, pass } = mirrored(context);
+  const { mock } = context.mock.method(store, "leasesInParts");
   execute(op.put("key", "honest"));
   mirror.start();
-  await isLevel();
-  execute(op.compact(compactionOf(store)));
-  // Until it has followed, and has the hash of that compaction in its cache.
+  // Leases come after the first comparison, from whose end the time to the next is counted.
+  await until(() => mock.callCount() > 0, "it is not compared");
+  const revision = compactionOf(store);
+  execute(op.compact(revision));
+  if (revision > 0) await hasCompacted(revision);
+  // Until it has the hash of that compaction in its cache, or would have copied the one at 0.
   await delay(2_500);
   await beside.status();
   // In place: etcd has the file mapped.
@@ -196,7 +206,7 @@ test("a compaction while it is compared only puts that off", { skip }, async (co
     return hashedHistory(revision, isEmpty);
   });
   mirror.start();
-  await until(() => mock.callCount() > 1, "it is not compared again");
+  await until(() => mock.callCount() > 1, "it is not compared again", AFTER_PAUSE_MS);
   assert.deepEqual(reasons, []);
 });
 
@@ -247,12 +257,14 @@ test("a key that etcd loses in a compaction is soon there again", { skip }, asyn
   execute(op.txn({ success: [op.delete("z", "\0"), op.put("z", "2")] }));
   await isLevel();
   execute(op.compact(store.revision));
-  await delay(2_500);
+  await until(() => reasons.length > 0, "it is not made anew");
   await isLevel();
   await hasCompacted(store.revision);
   assert.equal((await beside.call(rpcs.hashKv, {})).hash, hashOf(store));
   assert.equal((await beside.call(rpcs.range, { key: "z" })).kvs?.[0]?.value, "2");
-  assert.ok(reasons.length <= 1, String(reasons));
+  // Time to be made anew once more.
+  await delay(1_500);
+  assert.equal(reasons.length, 1, String(reasons));
 });
 
 test("compactions do not pile up in an etcd that takes long for each", { skip }, async (context) => {
@@ -266,22 +278,40 @@ test("compactions do not pile up in an etcd that takes long for each", { skip },
   for (let i = 0; i < 50; i++) execute(op.put(`key${i}`, "1"));
   mirror.start();
   await isLevel();
-  const first = store.revision;
+  // However slow this test is, the mirror hears of the end of the first one only when it is let.
+  const looked = Promise.withResolvers<void>();
+  const { call } = EtcdClient.prototype;
+  context.mock.method(
+    EtcdClient.prototype,
+    "call",
+    function (this: EtcdClient, ...all: Parameters<typeof call>) {
+      const answer = call.apply(this, all);
+      return (all[1] as { physical?: boolean }).physical === true
+        ? answer.finally(() => looked.promise)
+        : answer;
+    },
+  );
+  const [first, startMs] = [store.revision, now()];
   execute(op.compact(first));
-  await hasCompacted(first);
-  execute(op.put("key", "2"));
-  execute(op.compact(store.revision));
-  await delay(2_000);
-  assert.equal(mirror.revision, store.revision, "the copy waits for the compaction");
-  assert.equal((await beside.call(rpcs.hashKv, {})).compact_revision, first, "they pile up");
+  try {
+    await hasCompacted(first);
+    execute(op.put("key", "2"));
+    execute(op.compact(store.revision));
+    await until(() => mirror.revision === store.revision, "the copy waits for the compaction");
+    await delay(2_000);
+    assert.equal((await beside.call(rpcs.hashKv, {})).compact_revision, first, "they pile up");
+  } finally {
+    looked.resolve();
+  }
   await hasCompacted(store.revision);
+  assert.ok(now() - startMs > 4_500, "the second began before etcd had done the first");
   assert.deepEqual(reasons, []);
 });
 
 test("a key that etcd loses in a compaction is there again, also where the master has removed its deletion", {
   skip,
 }, async (context) => {
-  const { store, mirror, beside, execute, isLevel, hasCompacted } = mirrored(context);
+  const { store, mirror, beside, reasons, execute, isLevel, hasCompacted } = mirrored(context);
   execute(op.put("z", "1"));
   mirror.start();
   await isLevel();
@@ -299,7 +329,7 @@ test("a key that etcd loses in a compaction is there again, also where the maste
     while (store.work(1000));
   }
   assert.equal(store.events(revision, revision).length, 1);
-  await delay(2_500);
+  await until(() => reasons.length > 0, "it is not made anew");
   await isLevel();
   await hasCompacted(revision);
   assert.equal((await beside.call(rpcs.hashKv, {})).hash, hashOf(store));
@@ -342,9 +372,9 @@ test("ids of leases, which V8 hashes as clients choose, are in no set", { skip }
   await isLevel();
   for (const id of [attached, granted]) execute(op.grant(id, 60));
   execute(op.put("key", "1", { lease: attached }));
-  await until(async () => (await ids()).includes(granted), "it is not granted");
+  await until(async () => (await ids()).includes(granted), "it is not granted", AFTER_PAUSE_MS);
   execute(op.revoke(restored));
-  await until(async () => !(await ids()).includes(restored), "it is not revoked");
+  await until(async () => !(await ids()).includes(restored), "it is not revoked", AFTER_PAUSE_MS);
   assert.deepEqual((await ids()).sort(), [attached, granted]);
   assert.deepEqual(reasons, []);
   assert.ok(!mock.calls.some(({ arguments: [added] }) => typeof added === "bigint"), "an id is in a set");
