@@ -33,6 +33,9 @@ import type { Store } from "../store/store.ts";
 import { deleteOf, putOf } from "../store/test-kit.ts";
 import { ended, KMMR, kmmr, startDemo } from "./testing/demo.ts";
 
+/** A backup runs at the lowest priority: beside other tests it stands still for longer than the usual 3 s. */
+const PATIENT = ["--timeout", "60000"];
+
 /** A new cluster whose masters sign what a door of one process holds. */
 async function prepare(context: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), "kmmr-backup-"));
@@ -68,7 +71,7 @@ async function prepare(context: TestContext) {
     askCheckpoint.call(backend, done);
   };
   const genesisFile = join(cluster, "m1", "genesis.json");
-  const flags = ["--endpoints", `http://127.0.0.1:${port}`, "--genesis", genesisFile];
+  const flags = ["--endpoints", `http://127.0.0.1:${port}`, "--genesis", genesisFile, ...PATIENT];
   const configs = masters.map(({ name }) => join(cluster, name, "kmmr.yaml"));
   return { folder, backend, sign, flags, configs, genesisFile };
 }
@@ -339,12 +342,12 @@ test("a folder keeps the newest backups of a running cluster, which another one 
   const { child, line } = await startDemo("--ephemeral");
   context.after(() => child.kill("SIGTERM"));
   const data = join(line.masters[0]!.dataDir, "..", "..");
-  assert.equal((await kmmr("put", "a", "1", "--data-dir", data)).code, 0);
+  assert.equal((await kmmr("put", "a", "1", "--data-dir", data, ...PATIENT)).code, 0);
   const folder = mkdtempSync(join(tmpdir(), "kmmr-backups-"));
   context.after(() => rmSync(folder, { recursive: true }));
   for (const day of ["20250101", "20250102"]) writeFileSync(join(folder, `kmmr-${day}T000000Z.backup`), "");
   writeFileSync(join(folder, "other"), "");
-  const saved = await kmmr("backup", folder, "--keep", "2", "--data-dir", data);
+  const saved = await kmmr("backup", folder, "--keep", "2", "--data-dir", data, ...PATIENT);
   assert.equal(saved.code, 0, saved.stderr);
   assert.match(saved.stdout, /all up to revision 2 .*\nState .*\nremoved kmmr-20250101T000000Z.backup\n$/);
   const [, newest, ...others] = readdirSync(folder).sort();
@@ -352,5 +355,5 @@ test("a folder keeps the newest backups of a running cluster, which another one 
   const second = await startDemo("--ephemeral", "--restore", join(folder, newest!));
   context.after(() => second.child.kill("SIGTERM"));
   const again = join(second.line.masters[0]!.dataDir, "..", "..");
-  assert.equal((await kmmr("get", "a", "--data-dir", again)).stdout, "a\n1\n");
+  assert.equal((await kmmr("get", "a", "--data-dir", again, ...PATIENT)).stdout, "a\n1\n");
 });

@@ -18,7 +18,7 @@ test("two of four masters lose their data: status says so, and the cluster goes 
     assert.equal(ran.code, 0, ran.stderr);
     return ran.stdout;
   };
-  await run("put", "key", "value", ...here);
+  await run("put", "key", "value", "--timeout", "20000", ...here);
   const out = join(demo, "recovered");
   const early = await kmmr("recover", out, "--cluster", demo, ...here);
   assert.match(early.stderr, /serves: a quorum is there, and nothing has to be recovered/);

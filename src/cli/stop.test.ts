@@ -10,6 +10,8 @@ import { type DemoLine, startDemo, tlsOf } from "./testing/demo.ts";
 
 const WRITERS = 24;
 const HELD_MS = 1_100;
+/** A master that stops waits a little longer than this for a quorum. Its answer after that leaves open whether a write is done. */
+const WAITS_MS = 2_500;
 
 /** Waits until the master has logged that. */
 async function logs({ dataDir }: DemoLine["masters"][number], what: RegExp): Promise<void> {
@@ -19,7 +21,7 @@ async function logs({ dataDir }: DemoLine["masters"][number], what: RegExp): Pro
   assert.match(read(), what);
 }
 
-test("a master that is told to end refuses no write that is done, also if that takes over a second, and one that leads hands over first", async () => {
+test("a master that is told to end refuses no write that is done, also if that takes over a second, and one that leads hands over first", async (context) => {
   const { child, line } = await startDemo("--ephemeral");
   try {
     const { masters, endpoints } = line;
@@ -28,7 +30,7 @@ test("a master that is told to end refuses no write that is done, also if that t
     // The last in the turn to lead: it is not missed below.
     const client = new EtcdClient(endpoints[3]!, tls, 8_000);
     let done = 0;
-    const refused: string[] = [];
+    const refused: { key: string; atMs: number }[] = [];
     const write = async (writer: number): Promise<void> => {
       for (let i = 0; ; i++) {
         const key = `${writer}/${i}`;
@@ -36,7 +38,7 @@ test("a master that is told to end refuses no write that is done, also if that t
           await client.call(rpcs.put, { key, value: "v" });
           done += 1;
         } catch (error) {
-          if (String(error).includes("server stopped")) refused.push(key);
+          if (String(error).includes("server stopped")) refused.push({ key, atMs: performance.now() });
           return;
         }
       }
@@ -45,13 +47,17 @@ test("a master that is told to end refuses no write that is done, also if that t
     while (done < 10 * WRITERS) await delay(5);
     const held = masters.slice(1, 3);
     for (const { pid } of held) process.kill(pid, "SIGSTOP");
+    const waitsUntilMs = performance.now() + WAITS_MS;
     process.kill(masters[3]!.pid, "SIGTERM");
     await delay(HELD_MS);
     for (const { pid } of held) process.kill(pid, "SIGCONT");
+    const other = new EtcdClient(endpoints[0]!, tls, 8_000);
+    await other.call(rpcs.put, { key: "quorum", value: "is back" });
+    const wasBackInTime = performance.now() < waitsUntilMs;
+    if (!wasBackInTime) context.diagnostic("the machine stood still: only early refusals are looked at");
     await writers;
     client.close();
-    const other = new EtcdClient(endpoints[0]!, tls, 8_000);
-    for (const key of refused) {
+    for (const { key } of refused.filter(({ atMs }) => wasBackInTime || atMs < waitsUntilMs)) {
       const { kvs = [] } = await other.call(rpcs.range, { key });
       assert.deepEqual(kvs, [], `${key} was refused, and is there`);
     }
