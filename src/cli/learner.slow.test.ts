@@ -124,7 +124,7 @@ test("an observer serves reads, watches, writes and leases while masters and its
       body: JSON.stringify(body),
       headers,
     });
-    return (await response.json()) as { token?: string; message?: string };
+    return (await response.json()) as { token?: string; message?: string; enabled?: boolean };
   };
   await ask(learnerUrl, "auth/user/add", { name: "root", password: "secret" });
   await ask(learnerUrl, "auth/user/grant", { user: "root", role: "root" });
@@ -133,6 +133,8 @@ test("an observer serves reads, watches, writes and leases while masters and its
   const put = { key: btoa("w/key"), value: btoa("by root") };
   assert.match((await ask(learnerUrl, "kv/put", put)).message ?? "", /user name is empty/);
   assert.equal((await ask(learnerUrl, "kv/put", put, token)).message, undefined);
+  // A read waits until this master has executed that users are switched on: before, it looks at no token.
+  assert.equal((await ask(urls[0]!, "auth/status", {})).enabled, true);
   // Who takes a learner over could else be everybody at the masters, too.
   assert.match((await ask(urls[0]!, "kv/put", put, token)).message ?? "", /invalid auth token/);
   await ask(learnerUrl, "auth/disable", {}, token);
