@@ -23,8 +23,9 @@ import { RECOVERY_FILES } from "../node/recovery-order.ts";
 import { decodeRequest } from "../replica/state-requests.ts";
 import { backupCommand } from "./backup.ts";
 import { recoverCommand } from "./recover.ts";
+import { fetchSignedState } from "./signed-state.ts";
 import { viewsOf } from "./signing.ts";
-import { type Answers, folder, master, run, withState } from "./testing/lying-masters.ts";
+import { type Answers, begin, folder, master, run, withState } from "./testing/lying-masters.ts";
 
 const newPath = (): string => join(mkdtempSync(join(folder, "out")), "new");
 const backup = (context: TestContext, args: string[], ...all: Answers[]) =>
@@ -200,6 +201,27 @@ test("a backup goes on where the state shrinks while it is read", async (context
     return answer;
   };
   await backup(context, [newPath()], { ...large, signedState });
+});
+
+test("a backup goes on where the state is replaced before all of its tree is read", async (context) => {
+  const chunks = many(12, new Uint8Array(2 ** 17 + 1));
+  let [cid, nodesLeft] = [0, 0];
+  let state: Answers;
+  const signedState: Answers["signedState"] = (request, url) => {
+    const [part] = (request.parts ?? []) as string[];
+    if (part === undefined) [state, nodesLeft] = [withState({ cid: ++cid, chunks, hasNodes: true }), 8];
+    else if (decodeRequest(fromByteString(part))?.type === "node" && --nodesLeft < 0) return {};
+    return state.signedState!(request, url);
+  };
+  const endpoints = [await master(context, { signState: () => ({ instance: 1 }), signedState })];
+  const fetched = await fetchSignedState({
+    target: { endpoints, tls: {}, timeoutMs: 60_000 },
+    membership: begin.membership,
+    rateBytes: 2 ** 30,
+    write: () => 0,
+    progress: () => {},
+  });
+  assert.equal(fetched.chunks.length, chunks.length);
 });
 
 test("a recovery leaves out and names a host that has another cluster", async (context) => {

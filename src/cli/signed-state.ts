@@ -115,7 +115,7 @@ class Fetch {
   readonly #written: Map<number, StoredChunk>;
   readonly #pace: BackupPace;
   readonly #progress = new BackupProgress();
-  /** Those of the last tree, by their hashes: the next one has most of them, too. */
+  /** Those of the last whole tree and all since, by their hashes: the next one has most of them, too. */
   #nodes = new Map<string, Uint8Array>();
   /** Of the last round, as it was signed. */
   #cid = -1;
@@ -192,6 +192,8 @@ class Fetch {
           if (!equalBytes(hasher.hash(bytes), hash))
             throw new BackupFileError("shows another state than was signed");
           seen.set(toHex(hash), bytes);
+          // At once: a large tree may take longer than one state is handed out.
+          this.#nodes.set(toHex(hash), bytes);
           for (const child of decodeNode(level, number, bytes)) below.push(child);
         },
       );

@@ -20,7 +20,15 @@ import { followViews, nextView, signatoriesFor } from "../../node/view-chain.ts"
 import { encodeCertified } from "../../replica/checkpoint-proof.ts";
 import { decodeRequest } from "../../replica/state-requests.ts";
 import { encodeViewChange } from "../../replica/view-change.ts";
-import { encodeManifest, encodeMisc, leafOf, rootHash } from "../../store/state-tree.ts";
+import {
+  encodeManifest,
+  encodeMisc,
+  encodeNode,
+  leafOf,
+  NODE_CHILDREN,
+  nodeOf,
+  rootHash,
+} from "../../store/state-tree.ts";
 import { operatorSigner, signedBy } from "../signing.ts";
 
 export const folder = mkdtempSync(join(tmpdir(), "kmmr-lying-"));
@@ -112,11 +120,12 @@ export function changedTo(members: typeof begin.members, saidBy = [0, 1]): Answe
 
 export const AHEAD = { status: () => ({ raftAppliedIndex: 1 }) };
 
-/** Has a signed state of these chunks, of which it hands out what `cut` leaves. */
+/** Has a signed state of these chunks, of which it hands out what `cut` leaves. With `hasNodes` each has a node above it. */
 export function withState({
   cid = 8,
   chunks = [new Uint8Array(500)],
   cut = (rest: Uint8Array) => rest,
+  hasNodes = false,
 } = {}): Answers {
   const hasher = new NodeHasher();
   const misc = encodeMisc({
@@ -127,7 +136,11 @@ export function withState({
     rowCount: 0,
     extra: new Uint8Array(0),
   });
-  const manifest = { misc, top: { level: 0, nodes: chunks.map((chunk, i) => leafOf(hasher, i, chunk)) } };
+  const step = hasNodes ? NODE_CHILDREN : 1;
+  const leaves = chunks.map((chunk, i) => leafOf(hasher, i * step, chunk));
+  const node = (i: number) => encodeNode(1, i, [leaves[i]!]);
+  const nodes = hasNodes ? leaves.map((leaf, i) => nodeOf(hasher, i, [leaf], node(i))) : leaves;
+  const manifest = { misc, top: { level: hasNodes ? 1 : 0, nodes } };
   const root = rootHash(hasher, manifest);
   const signatures = masters.map((_, member) => ({
     member,
@@ -137,8 +150,9 @@ export function withState({
   const content = ([part]: string[]) => {
     if (part === undefined) return encodeCertified({ certificate: { cid, root, signatures }, decision });
     const request = decodeRequest(fromByteString(part));
+    if (request?.type === "node") return node(request.number);
     return request?.type === "chunkPart"
-      ? cut(chunks[request.chunk]!.subarray(request.offsetBytes))
+      ? cut(chunks[request.chunk / step]!.subarray(request.offsetBytes))
       : encodeManifest(manifest);
   };
   return {
