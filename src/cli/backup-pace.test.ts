@@ -71,6 +71,23 @@ test("a backup is not given up where many writes begin late", () => {
   }
 });
 
+test("a backup is not given up where a compaction changes all of the state every five minutes", () => {
+  const [stateMib, compactedEachMs, signedEachMs] = [2000, 300_000, 10_000];
+  const [pace, progress] = [new BackupPace(MIB), new BackupProgress()];
+  let [nowMs, leftMib, compactions] = [0, stateMib, 0];
+  while (leftMib > 0 && !progress.isHopeless) {
+    if (nowMs >= (compactions + 1) * compactedEachMs) [leftMib, compactions] = [stateMib, compactions + 1];
+    progress.noteState(stateMib * MIB, leftMib * MIB);
+    pace.noteNeeded(progress.neededBytes, nowMs);
+    for (const replacedAtMs = nowMs + signedEachMs; leftMib > 0 && nowMs < replacedAtMs; leftMib--) {
+      nowMs += pace.waitMs(MIB, nowMs);
+      progress.noteRead(MIB);
+    }
+    progress.noteReplaced();
+  }
+  assert.equal(leftMib, 0);
+});
+
 test("no flood of writes has it read without a bound, or for long", () => {
   const { isDone, seconds, readMib } = backUp({ stateMib: 200, writtenMib: 100 });
   assert.ok(!isDone && seconds < 60 && readMib / seconds < 1.01 * HURRY_MAX);

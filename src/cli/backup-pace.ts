@@ -22,6 +22,7 @@ export class BackupPace {
   /** What a compaction removes is not taken off: that would hide the writes after it. */
   #changedBytes = 0;
   #nextAtMs = 0;
+  #begunAtMs: number | undefined;
 
   /** @param rateBytes by so much in a second what is left shall get less, at least */
   constructor(rateBytes: number) {
@@ -32,6 +33,7 @@ export class BackupPace {
   noteNeeded(neededBytes: number, nowMs: number): void {
     this.#changedBytes += Math.max(0, neededBytes - this.#neededBytes);
     this.#neededBytes = neededBytes;
+    this.#begunAtMs ??= nowMs;
     this.#notes.push({ atMs: nowMs, changedBytes: this.#changedBytes });
     while (nowMs - (this.#notes[1]?.atMs ?? nowMs) >= AVERAGED_MS) this.#notes.shift();
   }
@@ -44,12 +46,17 @@ export class BackupPace {
     return spanMs > 0 ? ((this.#changedBytes - first.changedBytes) * 1000) / spanMs : 0;
   }
 
+  /** What has changed in a second, since the beginning: compactions are minutes apart, and each may change much. */
+  #meanRateBytes(nowMs: number): number {
+    return (this.#changedBytes * 1000) / Math.max(AVERAGED_MS, nowMs - (this.#begunAtMs ?? nowMs));
+  }
+
   /**
    * How long to wait before a part of this size is asked for. Each has a time of its own, and none is made up for: several at
    * once would hold the master up, and with it all writers.
    */
   waitMs(sizeBytes: number, nowMs: number): number {
-    const changeBytes = this.#changeRateBytes(nowMs);
+    const changeBytes = Math.max(this.#changeRateBytes(nowMs), this.#meanRateBytes(nowMs));
     const wantedBytes = Math.max(this.#rateBytes + changeBytes, AHEAD_OF_CHANGES * changeBytes);
     const rateBytes = Math.min(wantedBytes, HURRY_MAX * this.#rateBytes);
     const aheadMs = Math.max(0, this.#nextAtMs - nowMs);
