@@ -21,11 +21,15 @@ const COMPACTED = 40;
 
 /** Runs etcdctl at one endpoint. */
 function run(endpoint: string, line: string, cwd: string): string {
-  return execFileSync(etcdctl!, [`--endpoints=${endpoint}`, ...line.split(" ")], {
-    cwd,
-    encoding: "utf8",
-    stdio: ["ignore", "pipe", "ignore"],
-  });
+  return execFileSync(
+    etcdctl!,
+    [`--endpoints=${endpoint}`, "--dial-timeout=30s", "--command-timeout=30s", ...line.split(" ")],
+    {
+      cwd,
+      encoding: "utf8",
+      stdio: ["ignore", "pipe", "ignore"],
+    },
+  );
 }
 
 async function fill(client: EtcdClient, endpoint: string, folder: string): Promise<void> {

@@ -188,6 +188,18 @@ test("a master that begins anew with each signed state does not fill the disk", 
   assert.ok(statSync(file).size < 41 * 2 ** 20, `${statSync(file).size} bytes`);
 });
 
+test("a state that changes too fast for more than f masters is not asked of the others", async (context) => {
+  const changing = () => replacing((round) => round, 2 ** 20);
+  await assert.rejects(
+    backup(context, [newPath()], changing(), changing(), changing()),
+    (error: Error) => error.message.match(/raise --rate-mib/g)?.length === 2,
+  );
+});
+
+test("a backup, which runs with the lowest priority, bears a host that is busy for many seconds", () => {
+  assert.ok(backupCommand().opts().timeout >= 30_000);
+});
+
 test("a backup goes on where the state shrinks while it is read", async (context) => {
   const chunks = Array.from({ length: 40 }, (_, i) => new Uint8Array(2 ** 20).fill(i));
   const large = withState({ cid: 8, chunks: chunks.slice(1) });

@@ -112,6 +112,16 @@ test("a master that hands out nothing is given up, also while the state gets sma
   assert.equal(progress.isHopeless, true);
 });
 
+test("a master that hands out a few bytes in each other round is given up", () => {
+  const progress = new BackupProgress();
+  for (let round = 0; round < 2002; round++) {
+    progress.noteState(2000 * MIB, 2000 * MIB);
+    if (round % 2 === 1) progress.noteRead(100);
+    progress.noteReplaced();
+  }
+  assert.equal(progress.isHopeless, true);
+});
+
 test("a state that has become smaller slows nothing down", () => {
   const pace = new BackupPace(MIB);
   pace.noteNeeded(100 * MIB, 0);

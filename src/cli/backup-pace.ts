@@ -10,6 +10,8 @@ const AVERAGED_MS = 60_000;
 const NEXT_STATE_WITHIN_MS = 20_000;
 /** Rounds that bring it no nearer to the end, beyond those that do. */
 const ROUNDS_IN_VAIN_MAX = 100;
+/** And in all: a liar would hand out a few bytes in each other round. */
+const ALL_ROUNDS_IN_VAIN_MAX = 1000;
 /** One master may bring so many times the size of the state, and so much beside. */
 const APPENDED_STATES_MAX = 4;
 const APPENDED_SPARE_BYTES = 32 * 2 ** 20;
@@ -73,6 +75,7 @@ export class BackupProgress {
   /** Of all signed states so far: a compaction may leave a small one. */
   #largestBytes = 0;
   #roundsInVain = 0;
+  #allRoundsInVain = 0;
   /** At the end of the last round. */
   #before = { appendedBytes: 0, leftBytes: Number.POSITIVE_INFINITY };
 
@@ -86,11 +89,17 @@ export class BackupProgress {
     return 1 - this.#leftBytes / this.#totalBytes;
   }
 
+  /** Whether this master has brought as much as one may. */
+  get isTooMuch(): boolean {
+    return this.#appendedBytes > APPENDED_STATES_MAX * this.#largestBytes + APPENDED_SPARE_BYTES;
+  }
+
   /** Whether the state changes faster than it is read, or the master holds it back. */
   get isHopeless(): boolean {
     return (
+      this.isTooMuch ||
       this.#roundsInVain >= ROUNDS_IN_VAIN_MAX ||
-      this.#appendedBytes > APPENDED_STATES_MAX * this.#largestBytes + APPENDED_SPARE_BYTES
+      this.#allRoundsInVain >= ALL_ROUNDS_IN_VAIN_MAX
     );
   }
 
@@ -110,6 +119,7 @@ export class BackupProgress {
     const now = { appendedBytes: this.#appendedBytes, leftBytes: this.#leftBytes };
     const isNearer = now.appendedBytes > this.#before.appendedBytes && now.leftBytes < this.#before.leftBytes;
     this.#roundsInVain = Math.max(0, this.#roundsInVain + (isNearer ? -1 : 1));
+    if (!isNearer) this.#allRoundsInVain += 1;
     this.#before = now;
   }
 }

@@ -33,7 +33,7 @@ import type { Store } from "../store/store.ts";
 import { deleteOf, putOf } from "../store/test-kit.ts";
 import { ended, KMMR, kmmr, startDemo } from "./testing/demo.ts";
 
-/** A backup runs at the lowest priority: beside other tests it stands still for longer than the usual 3 s. */
+/** Beside other tests a command may stand still for longer than the usual 3 s. */
 const PATIENT = ["--timeout", "60000"];
 
 /** A new cluster whose masters sign what a door of one process holds. */
@@ -71,7 +71,7 @@ async function prepare(context: TestContext) {
     askCheckpoint.call(backend, done);
   };
   const genesisFile = join(cluster, "m1", "genesis.json");
-  const flags = ["--endpoints", `http://127.0.0.1:${port}`, "--genesis", genesisFile, ...PATIENT];
+  const flags = ["--endpoints", `http://127.0.0.1:${port}`, "--genesis", genesisFile];
   const configs = masters.map(({ name }) => join(cluster, name, "kmmr.yaml"));
   return { folder, backend, sign, flags, configs, genesisFile };
 }
@@ -347,7 +347,7 @@ test("a folder keeps the newest backups of a running cluster, which another one 
   context.after(() => rmSync(folder, { recursive: true }));
   for (const day of ["20250101", "20250102"]) writeFileSync(join(folder, `kmmr-${day}T000000Z.backup`), "");
   writeFileSync(join(folder, "other"), "");
-  const saved = await kmmr("backup", folder, "--keep", "2", "--data-dir", data, ...PATIENT);
+  const saved = await kmmr("backup", folder, "--keep", "2", "--data-dir", data);
   assert.equal(saved.code, 0, saved.stderr);
   assert.match(saved.stdout, /all up to revision 2 .*\nState .*\nremoved kmmr-20250101T000000Z.backup\n$/);
   const [, newest, ...others] = readdirSync(folder).sort();

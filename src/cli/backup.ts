@@ -30,7 +30,7 @@ import { progressBar } from "./progress-bar.ts";
 import { askProvenViews } from "./proven-views.ts";
 import { readAs } from "./read-as.ts";
 import { intervalOption, repeat } from "./schedule.ts";
-import { type FetchedState, fetchSignedState } from "./signed-state.ts";
+import { CALL_TIMEOUT_MS, type FetchedState, fetchSignedState } from "./signed-state.ts";
 import { formatSize, printable } from "./table.ts";
 import { type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
@@ -293,7 +293,8 @@ export function backupCommand(): Command {
     .description("save all that the cluster holds, as more than f masters have signed it")
     .enablePositionalOptions()
     .argument("<file>", "a new file, or a folder, where it gets a name with the time");
-  withTargetOptions(command)
+  // With the lowest priority it may stand still for seconds on a busy host.
+  withTargetOptions(command, CALL_TIMEOUT_MS)
     .option("--genesis <file>", `genesis.json of the cluster (default: ${INSTALLED_GENESIS}, or the demo's)`)
     .option("--encrypt-to <keys...>", "public keys (age1...): only who has the secret one can read the file")
     .option(

@@ -7,7 +7,9 @@ import { kmmr, startDemo } from "./testing/demo.ts";
 
 const PATIENCE_MS = 60_000;
 
-test("two of four masters lose their data: status says so, and the cluster goes on with what a third has", async (context) => {
+test("two of four masters lose their data: status says so, and the cluster goes on with what a third has", {
+  timeout: 240_000,
+}, async (context) => {
   const { child, line } = await startDemo("--ephemeral");
   context.after(() => child.kill("SIGTERM"));
   const folderOf = (name: string) => dirname(line.masters.find((master) => master.name === name)!.dataDir);

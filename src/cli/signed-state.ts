@@ -20,7 +20,7 @@ import type { Target } from "./target.ts";
 const ASK_INTERVAL_MS = 50;
 /** Masters sign one out of turn every ten seconds at most; of a large state that was changed much it takes a while. */
 const SIGNED_WITHIN_MS = 300_000;
-const CALL_TIMEOUT_MS = 30_000;
+export const CALL_TIMEOUT_MS = 30_000;
 /** Parts that are asked for at a time. */
 const REQUESTS_AT_ONCE = 4;
 /** Small chunks are asked for together, up to this size: all writers wait while a master reads, hashes and sends an answer. */
@@ -35,6 +35,11 @@ const hasher = new NodeHasher();
 /** The state that is handed out is another one by now. */
 class ReplacedError extends Error {
   override name = "ReplacedError";
+}
+
+/** A master has brought the state several times over. */
+class TooMuchError extends CallError {
+  override name = "TooMuchError";
 }
 
 export interface FetchOptions {
@@ -68,6 +73,7 @@ export async function fetchSignedState(options: FetchOptions): Promise<FetchedSt
   const { target } = options;
   const written = new Map<number, StoredChunk>();
   const problems: string[] = [];
+  let tooMuchCount = 0;
   const clients = target.endpoints.map(
     (endpoint) => new EtcdClient(endpoint, target.tls, Math.max(target.timeoutMs, CALL_TIMEOUT_MS)),
   );
@@ -85,6 +91,8 @@ export async function fetchSignedState(options: FetchOptions): Promise<FetchedSt
           error instanceof CallError || error instanceof BackupFileError || error instanceof DecodeError;
         if (!isOfMaster) throw error;
         problems.push(`  ${client.endpoint}: ${error.message}`);
+        // One of them is correct, so it is the state: the others would only fill the disk.
+        if (error instanceof TooMuchError && ++tooMuchCount > options.membership.f) break;
       }
     }
   } finally {
@@ -233,7 +241,7 @@ class Fetch {
             throw new BackupFileError(`hands out a wrong part (${toHex(leaf.hash).slice(0, 8)})`);
           }
           progress.noteRead(bytes.length);
-          if (progress.isHopeless) throw new CallError(TOO_FAST);
+          if (progress.isTooMuch) throw new TooMuchError(TOO_FAST);
           this.#written.set(leaf.number, { ...leaf, offsetBytes: this.#options.write(bytes) });
         }
         this.#options.progress(progress.part);

@@ -25,7 +25,7 @@ export interface Target {
 }
 
 /** Adds those options. */
-export function withTargetOptions(command: Command): Command {
+export function withTargetOptions(command: Command, timeoutMs = 3_000): Command {
   return command
     .option(
       "-e, --endpoints <urls>",
@@ -35,7 +35,7 @@ export function withTargetOptions(command: Command): Command {
     .option("--cacert <file>", "certificate authority of the servers (default: ETCDCTL_CACERT)")
     .option("--cert <file>", "client certificate (default: ETCDCTL_CERT)")
     .option("--key <file>", "private key of the client certificate (default: ETCDCTL_KEY)")
-    .option("--timeout <ms>", "how long to wait for each master", integerOption(1, 600_000), 3_000);
+    .option("--timeout <ms>", "how long to wait for each master", integerOption(1, 600_000), timeoutMs);
 }
 
 /** The endpoints, with a scheme each and the files read. */
