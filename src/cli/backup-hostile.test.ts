@@ -12,7 +12,9 @@ import fs, {
 } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { dirname, join } from "node:path";
+import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { fromByteString } from "../base/bytes.ts";
 import { EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
@@ -194,6 +196,27 @@ test("a state that changes too fast for more than f masters is not asked of the 
     backup(context, [newPath()], changing(), changing(), changing()),
     (error: Error) => error.message.match(/raise --rate-mib/g)?.length === 2,
   );
+});
+
+test("answers that a master leaves open in each round do not pile up in memory", async (context) => {
+  const chunks = many(4, new Uint8Array(2 ** 17 + 1));
+  let [cid, open, mostOpen] = [0, 0, 0];
+  let state: Answers;
+  async function* held() {
+    mostOpen = Math.max(mostOpen, ++open);
+    await delay(300);
+    open -= 1;
+    yield Buffer.alloc(5);
+  }
+  const signedState: Answers["signedState"] = (request, url) => {
+    const [part] = (request.parts ?? []) as string[];
+    if (part === undefined) state = withState({ cid: Math.min(++cid, 4), chunks });
+    const asked = part === undefined ? undefined : decodeRequest(fromByteString(part));
+    if (asked?.type !== "chunkPart") return state.signedState!(request, url);
+    return asked.chunk === 0 ? {} : Readable.from(held());
+  };
+  await backup(context, [newPath()], { signState: () => ({ instance: 1 }), signedState }, withState());
+  assert.equal(mostOpen, 3);
 });
 
 test("a backup, which runs with the lowest priority, bears a host that is busy for many seconds", () => {

@@ -317,6 +317,12 @@ async function inOrder<Item, Answer>(
       asked.push({ item, answer });
     }
     const { item, answer } = asked.shift()!;
-    take(item, await answer);
+    try {
+      take(item, await answer);
+    } catch (error) {
+      // Else a liar leaves large answers open in each round, and all of them are in memory at once.
+      if (error instanceof ReplacedError) await Promise.allSettled(asked.map((other) => other.answer));
+      throw error;
+    }
   }
 }
