@@ -70,6 +70,15 @@ test("of all answers together only so many views, witnesses and bytes are kept",
   }
 });
 
+test("a master that takes its time for each of many answers about views is not waited for", async (context) => {
+  const now = performance.now.bind(performance);
+  let answers = 0;
+  context.mock.method(performance, "now", () => now() + answers * 20_000);
+  const client = await clientOf(context, { views: () => ({ changes: [{ neededWitnesses: ++answers }] }) });
+  await assert.rejects(viewsOf(client, false), /views in time/);
+  assert.ok(answers <= 4, `${answers} answers`);
+});
+
 test("a backup is not written through a link that waits for it, nor into the file of another run", async (context) => {
   const [file, victim] = [newPath(), newPath()];
   writeFileSync(victim, "mine");
@@ -190,12 +199,13 @@ test("a master that begins anew with each signed state does not fill the disk", 
   assert.ok(statSync(file).size < 41 * 2 ** 20, `${statSync(file).size} bytes`);
 });
 
-test("a state that changes too fast for more than f masters is not asked of the others", async (context) => {
+test("a liar and a slow master do not keep a backup from a third, and one that fails leaves no file", async (context) => {
   const changing = () => replacing((round) => round, 2 ** 20);
-  await assert.rejects(
-    backup(context, [newPath()], changing(), changing(), changing()),
-    (error: Error) => error.message.match(/raise --rate-mib/g)?.length === 2,
-  );
+  const file = newPath();
+  await assert.rejects(backup(context, [file], changing(), changing()), /raise --rate-mib/);
+  assert.deepEqual(readdirSync(dirname(file)), []);
+  await backup(context, [file], changing(), changing(), withState());
+  assert.ok(statSync(file).size < 2 * 41 * 2 ** 20, `${statSync(file).size} bytes`);
 });
 
 test("answers that a master leaves open in each round do not pile up in memory", async (context) => {

@@ -89,15 +89,10 @@ export class BackupProgress {
     return 1 - this.#leftBytes / this.#totalBytes;
   }
 
-  /** Whether this master has brought as much as one may. */
-  get isTooMuch(): boolean {
-    return this.#appendedBytes > APPENDED_STATES_MAX * this.#largestBytes + APPENDED_SPARE_BYTES;
-  }
-
   /** Whether the state changes faster than it is read, or the master holds it back. */
   get isHopeless(): boolean {
     return (
-      this.isTooMuch ||
+      this.#appendedBytes > APPENDED_STATES_MAX * this.#largestBytes + APPENDED_SPARE_BYTES ||
       this.#roundsInVain >= ROUNDS_IN_VAIN_MAX ||
       this.#allRoundsInVain >= ALL_ROUNDS_IN_VAIN_MAX
     );

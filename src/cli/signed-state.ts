@@ -37,11 +37,6 @@ class ReplacedError extends Error {
   override name = "ReplacedError";
 }
 
-/** A master has brought the state several times over. */
-class TooMuchError extends CallError {
-  override name = "TooMuchError";
-}
-
 export interface FetchOptions {
   readonly target: Target;
   readonly membership: Membership;
@@ -73,7 +68,6 @@ export async function fetchSignedState(options: FetchOptions): Promise<FetchedSt
   const { target } = options;
   const written = new Map<number, StoredChunk>();
   const problems: string[] = [];
-  let tooMuchCount = 0;
   const clients = target.endpoints.map(
     (endpoint) => new EtcdClient(endpoint, target.tls, Math.max(target.timeoutMs, CALL_TIMEOUT_MS)),
   );
@@ -91,8 +85,6 @@ export async function fetchSignedState(options: FetchOptions): Promise<FetchedSt
           error instanceof CallError || error instanceof BackupFileError || error instanceof DecodeError;
         if (!isOfMaster) throw error;
         problems.push(`  ${client.endpoint}: ${error.message}`);
-        // One of them is correct, so it is the state: the others would only fill the disk.
-        if (error instanceof TooMuchError && ++tooMuchCount > options.membership.f) break;
       }
     }
   } finally {
@@ -241,7 +233,7 @@ class Fetch {
             throw new BackupFileError(`hands out a wrong part (${toHex(leaf.hash).slice(0, 8)})`);
           }
           progress.noteRead(bytes.length);
-          if (progress.isTooMuch) throw new TooMuchError(TOO_FAST);
+          if (progress.isHopeless) throw new CallError(TOO_FAST);
           this.#written.set(leaf.number, { ...leaf, offsetBytes: this.#options.write(bytes) });
         }
         this.#options.progress(progress.part);

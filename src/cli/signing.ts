@@ -43,6 +43,8 @@ import type { TargetOptions } from "./target.ts";
 
 /** Enough for thousands of views; a liar would never end. */
 const VIEW_ANSWERS_MAX = 64;
+/** For all of them together, unless --timeout gives more for one. */
+const VIEWS_WITHIN_MS = 30_000;
 /** They are kept before they are checked. One has a few kilobytes. */
 const VIEWS_MAX = 4096;
 const VIEWS_SIZE_MAX_BYTES = 32 * 2 ** 20;
@@ -86,7 +88,9 @@ export async function askViews(options: TargetOptions, isOld = false): Promise<W
 export async function viewsOf(client: EtcdClient, isOld: boolean): Promise<WitnessedChange[]> {
   const changes: WitnessedChange[] = [];
   let sizeBytes = 0;
+  const deadlineMs = performance.now() + Math.max(client.timeoutMs, VIEWS_WITHIN_MS);
   for (let i = 0; i < VIEW_ANSWERS_MAX; i++) {
+    if (performance.now() > deadlineMs) throw new CallError("does not tell of its views in time");
     const request = { behind: changes.length + 1, serializable: isOld };
     const answer = await client.call(kmmrRpcs.views, request);
     for (const { change = "", signature = "", witnesses = [], neededWitnesses = 0 } of answer.changes ?? []) {
