@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer, type Http2Server, type ServerHttp2Session } from "node:http2";
 import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { STORE_STATUS } from "../gateway/errors.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { encodeFrame } from "../grpc/protobuf/message-type.ts";
@@ -73,4 +74,16 @@ test("a client that is refused knows whether what it asked for may be done", asy
   for (const mayBeDone of [false, true]) {
     await assert.rejects(client.call(rpcs.txn, {}), { name: "CallError", mayBeDone });
   }
+});
+
+test("a master that does not take the request, and sends pings, is not waited for without end", async (context) => {
+  const server = createServer({ settings: { initialWindowSize: 0 } });
+  server.on("stream", (stream) => stream.on("error", () => {}));
+  server.on("session", (session) => {
+    const timer = setInterval(() => session.destroyed || session.ping(() => {}), 100);
+    session.on("error", () => {}).on("close", () => clearInterval(timer));
+  });
+  const client = await clientOf(server, context);
+  const ended = Promise.race([client.status(), delay(4 * client.timeoutMs, undefined, { ref: false })]);
+  await assert.rejects(ended, { name: "CallError", message: /no answer in time/ });
 });

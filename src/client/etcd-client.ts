@@ -249,7 +249,7 @@ export class EtcdClient {
     let size = 0;
     let deadlineMs: number | undefined;
     const take = (chunk: Buffer) => {
-      // The stream's own timeout is one of silence, and begins anew with each byte.
+      // The timeout of #receive is one of silence, and begins anew with each byte.
       deadlineMs ??= performance.now() + this.timeoutMs;
       if (performance.now() > deadlineMs) throw new CallError("no answer in time", SENT);
       size += chunk.length;
@@ -275,11 +275,14 @@ export class EtcdClient {
       const readStatus = (headers: Record<string, unknown>) => {
         trailers = { ...trailers, ...headers };
       };
-      stream.setTimeout(this.timeoutMs, () => stream.destroy(new CallError("no answer in time", SENT)));
+      // Not the stream's own: while the request is not taken, each answer to a liar's ping begins that anew.
+      const giveUp = () => stream.destroy(new CallError("no answer in time", SENT));
+      const silence = setTimeout(giveUp, this.timeoutMs).unref();
       stream.on("response", readStatus);
       stream.on("trailers", readStatus);
       stream.on("data", (chunk: Buffer) => {
         if (stream.destroyed) return;
+        silence.refresh();
         try {
           take(chunk);
         } catch (error) {
@@ -289,6 +292,7 @@ export class EtcdClient {
       });
       stream.on("error", (error) => reject(connectError(error, SENT)));
       stream.on("close", () => {
+        clearTimeout(silence);
         if (trailers["grpc-status"] === "0") resolve(trailers);
         else reject(refusalOf(trailers));
       });
