@@ -229,6 +229,17 @@ test("answers that a master leaves open in each round do not pile up in memory",
   assert.equal(mostOpen, 3);
 });
 
+test("a master that does not say how it is only comes last", async (context) => {
+  let hasAnswered = false;
+  async function* late() {
+    await delay(50_000, undefined, { ref: false });
+    hasAnswered = true;
+    yield Buffer.alloc(5);
+  }
+  await backup(context, [newPath()], { status: () => Readable.from(late()) }, withState());
+  assert.equal(hasAnswered, false);
+});
+
 test("a backup, which runs with the lowest priority, bears a host that is busy for many seconds", () => {
   assert.ok(backupCommand().opts().timeout >= 30_000);
 });

@@ -21,6 +21,7 @@ const ASK_INTERVAL_MS = 50;
 /** Masters sign one out of turn every ten seconds at most; of a large state that was changed much it takes a while. */
 const SIGNED_WITHIN_MS = 300_000;
 export const CALL_TIMEOUT_MS = 30_000;
+const RANKED_WITHIN_MS = 3_000;
 /** Parts that are asked for at a time. */
 const REQUESTS_AT_ONCE = 4;
 /** Small chunks are asked for together, up to this size: all writers wait while a master reads, hashes and sends an answer. */
@@ -93,13 +94,16 @@ export async function fetchSignedState(options: FetchOptions): Promise<FetchedSt
   throw new CommandError(["no master hands out a signed state:", ...problems].join("\n"));
 }
 
-/** The leader last, for all wait for it; those that do not answer are left out. */
+/** The leader late, for all wait for it; last those that do not say soon how they are. */
 async function byDuties(clients: readonly EtcdClient[]): Promise<EtcdClient[]> {
   const known = await Promise.all(
     clients.map(async (client) => {
       try {
-        const { leaderId, memberId } = await client.status();
-        return { client, rank: leaderId === memberId ? 1 : 0 };
+        const status = await Promise.race([
+          client.status(),
+          delay(RANKED_WITHIN_MS, undefined, { ref: false }),
+        ]);
+        return { client, rank: status === undefined ? 2 : status.leaderId === status.memberId ? 1 : 0 };
       } catch (error) {
         if (error instanceof CallError) return { client, rank: 2 };
         throw error;
