@@ -245,8 +245,8 @@ export class EtcdClient {
     metadata: Record<string, string>,
     isWanted = () => true,
   ): Promise<Exchanged> {
-    const chunks: Buffer[] = [];
-    let size = 0;
+    let held: Buffer = Buffer.alloc(0);
+    let [size, heldSize] = [0, 0];
     let deadlineMs: number | undefined;
     const take = (chunk: Buffer) => {
       // The timeout of #receive is one of silence, and begins anew with each byte.
@@ -254,11 +254,15 @@ export class EtcdClient {
       if (performance.now() > deadlineMs) throw new CallError("no answer in time", SENT);
       size += chunk.length;
       if (size > RESPONSE_LIMIT_BYTES) throw new CallError("the answer is too large", SENT);
-      if (isWanted()) chunks.push(chunk);
+      if (!isWanted()) return;
+      // Copied at once: a piece of one byte is an object, and keeps all that was read with it.
+      if (heldSize + chunk.length > held.length)
+        held = Buffer.concat([held], Math.min(Math.max(size, 2 * heldSize), RESPONSE_LIMIT_BYTES));
+      heldSize += chunk.copy(held, heldSize);
     };
     const trailers = await this.#receive(path, request, take, metadata);
     if (size < PREFIX_SIZE_BYTES) throw new CallError("no answer", SENT);
-    return { message: Buffer.concat(chunks).subarray(PREFIX_SIZE_BYTES), trailers };
+    return { message: held.subarray(PREFIX_SIZE_BYTES, heldSize), trailers };
   }
 
   /** Sends a message with its prefix; resolves when the call has ended well. What `take` throws ends it. */
