@@ -9,10 +9,10 @@ import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { encodeFrame } from "../grpc/protobuf/message-type.ts";
 import { CallError, EtcdClient } from "./etcd-client.ts";
 
-async function clientOf(server: Http2Server, context: TestContext): Promise<EtcdClient> {
+async function clientOf(server: Http2Server, context: TestContext, timeoutMs = 5_000): Promise<EtcdClient> {
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
-  const client = new EtcdClient(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, {}, 5_000);
+  const client = new EtcdClient(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, {}, timeoutMs);
   context.after(() => {
     client.close();
     server.close();
@@ -83,7 +83,37 @@ test("a master that does not take the request, and sends pings, is not waited fo
     const timer = setInterval(() => session.destroyed || session.ping(() => {}), 100);
     session.on("error", () => {}).on("close", () => clearInterval(timer));
   });
-  const client = await clientOf(server, context);
+  const client = await clientOf(server, context, 2_000);
   const ended = Promise.race([client.status(), delay(4 * client.timeoutMs, undefined, { ref: false })]);
   await assert.rejects(ended, { name: "CallError", message: /no answer in time/ });
+});
+
+test("the timeout is for all of a call, however late its answer begins", async (context) => {
+  const server = createServer().on("stream", async (stream) => {
+    stream.on("error", () => {}).resume();
+    stream.respond({ "grpc-status": 0 });
+    for (const piece of [Buffer.alloc(2), Buffer.alloc(3)]) {
+      await delay(1_300);
+      if (!stream.destroyed) stream.write(piece);
+    }
+    stream.end();
+  });
+  const client = await clientOf(server, context, 2_000);
+  await assert.rejects(client.status(), { name: "CallError", message: /no answer in time/ });
+});
+
+test("who takes long for a part of a stream is not told that the other end is silent", async (context) => {
+  const taken = Promise.withResolvers<void>();
+  const server = createServer().on("stream", async (stream) => {
+    stream.on("error", () => {}).resume();
+    stream.respond({ "grpc-status": 0 });
+    stream.write(Buffer.alloc(5));
+    await taken.promise.then(() => delay(10));
+    stream.end();
+  });
+  const client = await clientOf(server, context, 3_000);
+  await client.stream(rpcs.snapshot, {}, () => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, client.timeoutMs + 50);
+    taken.resolve();
+  });
 });

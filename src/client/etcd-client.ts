@@ -16,6 +16,7 @@ import type { RequestName } from "../replica/broadcast-request.ts";
 import { CallError, connectError } from "./call-error.ts";
 import { decodeAnswer } from "./decode-answer.ts";
 import { type Dial, dialerOf } from "./dial.ts";
+import { HeldBytes } from "./held-bytes.ts";
 
 export { CallError };
 
@@ -200,9 +201,10 @@ export class EtcdClient {
     take: (answer: MessageOf<Response>) => void,
   ): Promise<void> {
     const messages = new Messages(rpc.response);
-    await this.#receive(rpc.path, encodeFrame(rpc.request, request), (chunk) => {
+    const takeAll = (chunk: Buffer) => {
       for (const answer of messages.add(chunk)) take(answer);
-    });
+    };
+    await this.#receive(rpc.path, encodeFrame(rpc.request, request), takeAll, "silence");
   }
 
   /**
@@ -245,31 +247,27 @@ export class EtcdClient {
     metadata: Record<string, string>,
     isWanted = () => true,
   ): Promise<Exchanged> {
-    let held: Buffer = Buffer.alloc(0);
-    let [size, heldSize] = [0, 0];
-    let deadlineMs: number | undefined;
+    const held = new HeldBytes();
+    let size = 0;
     const take = (chunk: Buffer) => {
-      // The timeout of #receive is one of silence, and begins anew with each byte.
-      deadlineMs ??= performance.now() + this.timeoutMs;
-      if (performance.now() > deadlineMs) throw new CallError("no answer in time", SENT);
       size += chunk.length;
       if (size > RESPONSE_LIMIT_BYTES) throw new CallError("the answer is too large", SENT);
-      if (!isWanted()) return;
-      // Copied at once: a piece of one byte is an object, and keeps all that was read with it.
-      if (heldSize + chunk.length > held.length)
-        held = Buffer.concat([held], Math.min(Math.max(size, 2 * heldSize), RESPONSE_LIMIT_BYTES));
-      heldSize += chunk.copy(held, heldSize);
+      if (isWanted()) held.add(chunk);
     };
-    const trailers = await this.#receive(path, request, take, metadata);
+    const trailers = await this.#receive(path, request, take, "call", metadata);
     if (size < PREFIX_SIZE_BYTES) throw new CallError("no answer", SENT);
-    return { message: held.subarray(PREFIX_SIZE_BYTES, heldSize), trailers };
+    return { message: held.bytes.subarray(PREFIX_SIZE_BYTES), trailers };
   }
 
-  /** Sends a message with its prefix; resolves when the call has ended well. What `take` throws ends it. */
+  /**
+   * Sends a message with its prefix; resolves when the call has ended well. What `take` throws ends it.
+   * @param timed what may take `timeoutMs`: all of the call with its sending, as in gRPC, or each silence in a stream
+   */
   async #receive(
     path: string,
     request: Buffer,
     take: (chunk: Buffer) => void,
+    timed: "call" | "silence",
     metadata: Record<string, string> = {},
   ): Promise<Trailers> {
     const session = await this.#connected();
@@ -281,14 +279,15 @@ export class EtcdClient {
       };
       // Not the stream's own: while the request is not taken, each answer to a liar's ping begins that anew.
       const giveUp = () => stream.destroy(new CallError("no answer in time", SENT));
-      const silence = setTimeout(giveUp, this.timeoutMs).unref();
+      const timer = setTimeout(giveUp, this.timeoutMs).unref();
       stream.on("response", readStatus);
       stream.on("trailers", readStatus);
       stream.on("data", (chunk: Buffer) => {
         if (stream.destroyed) return;
-        silence.refresh();
         try {
           take(chunk);
+          // Afterwards: a slow disk here is no silence there.
+          if (timed === "silence") timer.refresh();
         } catch (error) {
           reject(error);
           stream.destroy();
@@ -296,7 +295,7 @@ export class EtcdClient {
       });
       stream.on("error", (error) => reject(connectError(error, SENT)));
       stream.on("close", () => {
-        clearTimeout(silence);
+        clearTimeout(timer);
         if (trailers["grpc-status"] === "0") resolve(trailers);
         else reject(refusalOf(trailers));
       });
@@ -368,7 +367,7 @@ function refusalOf({ "grpc-status": status, "grpc-message": text }: Trailers): C
 /** The messages of an answer that comes in pieces. */
 class Messages<Response> {
   readonly #type: MessageType<Response>;
-  #held: Buffer = Buffer.alloc(0);
+  readonly #held = new HeldBytes();
 
   constructor(type: MessageType<Response>) {
     this.#type = type;
@@ -376,13 +375,13 @@ class Messages<Response> {
 
   /** Those that are whole now. Throws CallError. */
   *add(chunk: Buffer): Generator<MessageOf<Response>, void, void> {
-    this.#held = this.#held.length === 0 ? chunk : Buffer.concat([this.#held, chunk]);
-    while (this.#held.length >= PREFIX_SIZE_BYTES) {
-      const end = PREFIX_SIZE_BYTES + this.#held.readUInt32BE(1);
+    this.#held.add(chunk);
+    for (let { bytes } = this.#held; bytes.length >= PREFIX_SIZE_BYTES; { bytes } = this.#held) {
+      const end = PREFIX_SIZE_BYTES + bytes.readUInt32BE(1);
       if (end > RESPONSE_LIMIT_BYTES) throw new CallError("the answer is too large", SENT);
-      if (this.#held.length < end) return;
-      const message = this.#held.subarray(PREFIX_SIZE_BYTES, end);
-      this.#held = this.#held.subarray(end);
+      if (bytes.length < end) return;
+      const message = bytes.subarray(PREFIX_SIZE_BYTES, end);
+      this.#held.drop(end);
       yield decodeAnswer(this.#type, message);
     }
   }

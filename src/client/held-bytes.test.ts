@@ -6,9 +6,11 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import fc from "fast-check";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { encodeFrame } from "../grpc/protobuf/message-type.ts";
 import { EtcdClient } from "./etcd-client.ts";
+import { HeldBytes } from "./held-bytes.ts";
 
 setFlagsFromString("--expose-gc");
 const collect = runInNewContext("gc") as () => void;
@@ -40,4 +42,30 @@ test("an answer that comes byte by byte takes little more memory than its size",
   });
   assert.equal((await client.status()).version, version);
   assert.ok(grownBytes < 3 * 2 ** 20, `${grownBytes} bytes`);
+});
+
+test("it holds what came and was not dropped, and what it gave before stays as it was", () => {
+  fc.assert(
+    fc.property(fc.array(fc.tuple(fc.uint8Array(), fc.nat())), (steps) => {
+      const held = new HeldBytes();
+      const given: [Buffer, number[]][] = [];
+      let expected: number[] = [];
+      for (const [piece, share] of steps) {
+        held.add(Buffer.from(piece));
+        expected = [...expected, ...piece];
+        given.push([held.bytes, expected]);
+        const dropped = share % (expected.length + 1);
+        held.drop(dropped);
+        expected = expected.slice(dropped);
+      }
+      for (const [bytes, then] of given) assert.deepEqual([...bytes], then);
+    }),
+  );
+});
+
+test("what is held is not copied anew for each piece", (context) => {
+  const { mock } = context.mock.method(Buffer, "concat");
+  const held = new HeldBytes();
+  for (let i = 0; i < 4096; i++) held.add(Buffer.of(i));
+  assert.equal(mock.callCount(), 12);
 });
