@@ -240,6 +240,26 @@ test("a master that does not say how it is only comes last", async (context) => 
   assert.equal(hasAnswered, false);
 });
 
+test("a master whose turn it is not has no connection that it could flood", async (context) => {
+  const open = new Set<EtcdClient>();
+  const { call, close } = EtcdClient.prototype;
+  context.mock.method(EtcdClient.prototype, "call", function (this: EtcdClient, ...args: [never, never]) {
+    open.add(this);
+    return call.apply(this, args);
+  });
+  context.mock.method(EtcdClient.prototype, "close", function (this: EtcdClient) {
+    open.delete(this);
+    close.call(this);
+  });
+  let mostOpen = 0;
+  const cut = (rest: Uint8Array) => {
+    mostOpen = Math.max(mostOpen, open.size);
+    return rest;
+  };
+  await backup(context, [newPath()], {}, withState({ cut }), {});
+  assert.equal(mostOpen, 1);
+});
+
 test("a backup, which runs with the lowest priority, bears a host that is busy for many seconds", () => {
   assert.ok(backupCommand().opts().timeout >= 30_000);
 });

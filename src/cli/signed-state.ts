@@ -69,33 +69,32 @@ export async function fetchSignedState(options: FetchOptions): Promise<FetchedSt
   const { target } = options;
   const written = new Map<number, StoredChunk>();
   const problems: string[] = [];
-  const clients = target.endpoints.map(
-    (endpoint) => new EtcdClient(endpoint, target.tls, Math.max(target.timeoutMs, CALL_TIMEOUT_MS)),
-  );
-  try {
-    // Each is held to the instance that it names itself: so a lie spoils the liar's turn alone.
-    for (const client of await byDuties(clients)) {
-      try {
-        const { instance: after = 0 } = await client.call(kmmrRpcs.signState, {});
-        if (after <= 0) throw new CallError("has no state signed now: try again");
-        const { leaves, ...state } = await new Fetch(client, options, written).run(after);
-        const chunks = leaves.map(({ number }) => written.get(number)!);
-        return { ...state, chunks, endpoint: client.endpoint };
-      } catch (error) {
-        const isOfMaster =
-          error instanceof CallError || error instanceof BackupFileError || error instanceof DecodeError;
-        if (!isOfMaster) throw error;
-        problems.push(`  ${client.endpoint}: ${error.message}`);
-      }
+  const clientOf = (endpoint: string) =>
+    new EtcdClient(endpoint, target.tls, Math.max(target.timeoutMs, CALL_TIMEOUT_MS));
+  // Each is held to the instance that it names itself: so a lie spoils the liar's turn alone.
+  for (const endpoint of await byDuties(target.endpoints.map(clientOf))) {
+    // Connected for its turn only: a liar would flood the thread in those of the others.
+    const client = clientOf(endpoint);
+    try {
+      const { instance: after = 0 } = await client.call(kmmrRpcs.signState, {});
+      if (after <= 0) throw new CallError("has no state signed now: try again");
+      const { leaves, ...state } = await new Fetch(client, options, written).run(after);
+      const chunks = leaves.map(({ number }) => written.get(number)!);
+      return { ...state, chunks, endpoint };
+    } catch (error) {
+      const isOfMaster =
+        error instanceof CallError || error instanceof BackupFileError || error instanceof DecodeError;
+      if (!isOfMaster) throw error;
+      problems.push(`  ${endpoint}: ${error.message}`);
+    } finally {
+      client.close();
     }
-  } finally {
-    for (const client of clients) client.close();
   }
   throw new CommandError(["no master hands out a signed state:", ...problems].join("\n"));
 }
 
-/** The leader late, for all wait for it; last those that do not say soon how they are. */
-async function byDuties(clients: readonly EtcdClient[]): Promise<EtcdClient[]> {
+/** The leader late, for all wait for it; last those that do not say soon how they are. Closes the clients. */
+async function byDuties(clients: readonly EtcdClient[]): Promise<string[]> {
   const known = await Promise.all(
     clients.map(async (client) => {
       try {
@@ -107,10 +106,12 @@ async function byDuties(clients: readonly EtcdClient[]): Promise<EtcdClient[]> {
       } catch (error) {
         if (error instanceof CallError) return { client, rank: 2 };
         throw error;
+      } finally {
+        client.close();
       }
     }),
   );
-  return known.sort((a, b) => a.rank - b.rank).map(({ client }) => client);
+  return known.sort((a, b) => a.rank - b.rank).map(({ client }) => client.endpoint);
 }
 
 class Fetch {

@@ -68,3 +68,12 @@ test("a master that says goodbye and never closes leaves the client no socket", 
   await (await clientOf(context, "http", liar)).connect();
   await until(() => isClosed);
 });
+
+test("a master that names origins, which Node would keep, loses its connection", async (context) => {
+  const origin = Buffer.concat([Buffer.from("00000b0c00000000000009", "hex"), Buffer.from("https://a")]);
+  const liar = createTlsServer({ cert, key, ALPNProtocols: ["h2"] }, (socket) => {
+    socket.on("error", () => {}).resume();
+    socket.write(Buffer.concat([SETTINGS, origin]));
+  });
+  await assert.rejects((await clientOf(context, "https", liar)).status(), /names origins/);
+});

@@ -30,7 +30,11 @@ export function dialerOf(endpoint: string, tls: ConnectionOptions): Dial {
     if (url.protocol !== "https:") return connectHttp2(url, { settings });
     return connectHttp2(url, { settings, createConnection: () => connectGated(url, tls, timeMs) });
   };
-  return () => open().once("connect", endWithSession);
+  return () => {
+    const session = open().once("connect", endWithSession);
+    // An older Node keeps all that ORIGIN frames name, without a bound. No master sends one.
+    return session.once("origin", () => session.destroy(new Error("it names origins, as no master does")));
+  };
 }
 
 /** The other end's certificates may be made to take long (transport/gate.ts). */
