@@ -117,3 +117,15 @@ test("who takes long for a part of a stream is not told that the other end is si
     taken.resolve();
   });
 });
+
+test("a large request has the time that a slow link takes for it", async (context) => {
+  const server = createServer().on("stream", async (stream) => {
+    await delay(3_100);
+    stream.on("error", () => {}).resume();
+    await once(stream, "end");
+    stream.respond({ "grpc-status": 0 });
+    stream.end(Buffer.alloc(5));
+  });
+  const client = await clientOf(server, context, 3_000);
+  await client.call(rpcs.put, { key: "large", value: "x".repeat(2 ** 20) });
+});

@@ -48,6 +48,8 @@ const REFUSALS: ReadonlySet<number> = new Set([
 /** What is known of a request that left and was not answered. */
 const SENT = { mayBeDone: true };
 const RESPONSE_LIMIT_BYTES = 16 * 2 ** 20;
+/** Beside its timeout a request has the time that a slow link takes to send it. */
+const SLOW_LINK_BYTES_PER_MS = 100;
 
 /** How a member is, by its own word. */
 export interface MemberStatus {
@@ -261,7 +263,7 @@ export class EtcdClient {
 
   /**
    * Sends a message with its prefix; resolves when the call has ended well. What `take` throws ends it.
-   * @param timed what may take `timeoutMs`: all of the call with its sending, as in gRPC, or each silence in a stream
+   * @param timed what may take `timeoutMs`: all of the call, or each silence in a stream
    */
   async #receive(
     path: string,
@@ -279,7 +281,7 @@ export class EtcdClient {
       };
       // Not the stream's own: while the request is not taken, each answer to a liar's ping begins that anew.
       const giveUp = () => stream.destroy(new CallError("no answer in time", SENT));
-      const timer = setTimeout(giveUp, this.timeoutMs).unref();
+      const timer = setTimeout(giveUp, this.timeoutMs + request.length / SLOW_LINK_BYTES_PER_MS).unref();
       stream.on("response", readStatus);
       stream.on("trailers", readStatus);
       stream.on("data", (chunk: Buffer) => {
