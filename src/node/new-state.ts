@@ -90,6 +90,8 @@ export async function lockMaster(
   const wasMade = isMade();
   if (wasMade) logger.info("waits for the state that is made for this master");
   for (;;) {
+    // Looked at before the wait: the maker puts the state in its place first, and lets go a moment later.
+    const isAwaited = isMade();
     try {
       const lock = await lockFolder(dataDir, `master ${name}`, LOCK_WAIT_MS);
       if (!wasMade || existsSync(join(dataDir, STATE_FOLDER))) return lock;
@@ -101,7 +103,7 @@ export async function lockMaster(
         `dataDir: the state that was made for ${name} was never finished: make it again, or remove ${path}`,
       ]);
     } catch (error) {
-      if (!(error instanceof LockedError) || !isMade()) throw error;
+      if (!(error instanceof LockedError) || !(isAwaited || isMade())) throw error;
     }
   }
 }

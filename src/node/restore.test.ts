@@ -7,6 +7,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -24,8 +25,9 @@ import { putOf, rangeOf } from "../store/test-kit.ts";
 import { ConfigError, loadConfig } from "./config.ts";
 import { NodeHasher } from "./crypto.ts";
 import { writeDeployment } from "./deployment.ts";
-import { lockMaster, makeStates, RestoreError } from "./new-state.ts";
-import { LockedError } from "./process-lock.ts";
+import { STATE_FOLDER } from "./member-state.ts";
+import { BUILDING_FOLDER, lockMaster, makeStates, RestoreError } from "./new-state.ts";
+import { LockedError, lockFolder } from "./process-lock.ts";
 import { restore } from "./restore.ts";
 
 const hasher = new NodeHasher();
@@ -187,6 +189,20 @@ test("a master that is started while its state is made waits for it, and does no
   await assert.rejects(start(second, []), isUnfinished);
   await makeStates([second], async () => {});
   (await start(second, [])).release();
+});
+
+test("a master waits on where its state is in its place, and the folder not yet let go", async (context) => {
+  const { configFiles } = await prepare(context);
+  const config = loadConfig(configFiles[0]!);
+  const maker = await lockFolder(config.dataDir, "the maker");
+  mkdirSync(join(config.dataDir, BUILDING_FOLDER));
+  const now = performance.now.bind(performance);
+  const started = lockMaster(config, { info: () => {} });
+  renameSync(join(config.dataDir, BUILDING_FOLDER), join(config.dataDir, STATE_FOLDER));
+  // One wait for the lock ends just now.
+  context.mock.method(performance, "now", () => now() + 60_000);
+  setTimeout(() => maker.release(), 200);
+  (await started).release();
 });
 
 test("who comes second leaves what the first one makes as it is", async (context) => {
