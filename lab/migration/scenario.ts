@@ -29,6 +29,8 @@ const OBJECT_SIZE_BYTES = 1_000;
 const PUTS_AT_ONCE = 100;
 const STEADY_MS = 3_000;
 const LOOK_MS = 20;
+/** As the loop of docs/migration.md. */
+const READY_LOOK_MS = 100;
 const LONG_LEASE = { ID: 7001n, TTL: 600 };
 /**
  * Not 127.0.0.1, from which clients connect: one that looks for a server which is gone may get that one's own port, and keep it from
@@ -144,7 +146,7 @@ async function untilReady(
   while (performance.now() < untilMs) {
     const answer = await fetch(url, { signal: AbortSignal.timeout(CALL_TIMEOUT_MS) }).catch(() => undefined);
     if (answer?.ok === true) return;
-    await sleep(LOOK_MS);
+    await sleep(READY_LOOK_MS);
   }
   assert.fail(`${name} does not become ready:\n${readFileSync(log, "utf8").slice(-4_000)}`);
 }

@@ -15,8 +15,13 @@ import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { migrate } from "../../src/migration/migration.ts";
 import { OldEtcd } from "../../src/migration/old-etcd.ts";
 import { loadConfig } from "../../src/node/config.ts";
+import { NodeHasher } from "../../src/node/crypto.ts";
 import { CONFIG_FILE, writeDeployment } from "../../src/node/deployment.ts";
+import { STATE_FOLDER } from "../../src/node/member-state.ts";
 import { lockMaster, makeStates } from "../../src/node/new-state.ts";
+import { LmdbEngine } from "../../src/storage/lmdb-engine.ts";
+import { numberedMeta } from "../../src/store/meta-keys.ts";
+import { Store } from "../../src/store/store.ts";
 import { startDoor } from "../clusters/door.ts";
 import { startEtcd } from "../clusters/etcd.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
@@ -70,9 +75,10 @@ async function follow(context: TestContext, from: string, quotaBytes?: number) {
     printed.push(line);
     follows.resolve(true);
   });
-  const ended = run("--from", from, "--config", await newMaster(quotaBytes));
+  const config = await newMaster(quotaBytes);
+  const ended = run("--from", from, "--config", config);
   assert.equal(await Promise.race([follows.promise, ended]), true);
-  return { ended, printed };
+  return { ended, printed, config };
 }
 
 /** As etcd 3.4 is. */
@@ -220,6 +226,27 @@ for (const isOld of [false, true]) {
     },
   );
 }
+
+test("the state comes with its index, which is the one that its records give", WITH_ETCD, async (context) => {
+  const { url, client, old } = await server(context);
+  const { ID = 0n } = await client.call(rpcs.leaseGrant, { TTL: 600 });
+  for (const key of ["a", "b", "c"]) await client.call(rpcs.put, { key, value: "before" });
+  const { ended, config } = await follow(context, url);
+  await client.call(rpcs.put, { key: "b", value: "after", lease: ID });
+  await client.call(rpcs.deleteRange, { key: "c" });
+  await old.holdWrites(true);
+  assert.equal(await ended, "");
+  const engine = new LmdbEngine({ path: join(loadConfig(config).dataDir, STATE_FOLDER) });
+  context.after(() => engine.close());
+  const kept = () => Array.from(numberedMeta(engine, "store/index/", 1), ({ row }) => Buffer.from(row.value));
+  const made = kept();
+  assert.equal(made.length, 1);
+  // The first one takes the index away, so the second reads the records.
+  const [first, second] = [1, 2].map(() => new Store({ engine, hasher: new NodeHasher() }));
+  assert.equal(first!.quotaUsedBytes, second!.quotaUsedBytes);
+  for (const _ of second!.keepIndex());
+  assert.deepEqual(kept(), made);
+});
 
 test("changed users are told of while etcd still takes writes", WITH_ETCD, async (context) => {
   const { url, client } = await server(context);

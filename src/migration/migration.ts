@@ -204,6 +204,8 @@ class Follower {
     const marking = markBeginning(store);
     let marked = marking.next();
     while (!marked.done) marked = marking.next();
+    // Writes stand still until the master has opened the state.
+    for (const _ of store.keepIndex());
     return {
       root: toHex(marked.value),
       revision: store.revision,
