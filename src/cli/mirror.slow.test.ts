@@ -23,7 +23,7 @@ import { Mirror } from "../mirror/mirror.ts";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Store } from "../store/store.ts";
-import { putOf } from "../store/test-kit.ts";
+import { op, putOf } from "../store/test-kit.ts";
 import { etcdBinaries, etcdMissingHint } from "./etcd-binaries.ts";
 import { shellWord } from "./shell-word.ts";
 import { kmmr, kmmrIn, startDemo, tlsOf } from "./testing/demo.ts";
@@ -45,7 +45,7 @@ async function becomeSame(master: EtcdClient, beside: EtcdClient): Promise<numbe
   }
 }
 
-test("an etcd that only its master reaches, and that comes back where a loss of power has damaged it", {
+test("an etcd that only its master reaches, that catches up, and that comes back where a loss of power has damaged it", {
   skip,
 }, async (context) => {
   const folder = mkdtempSync(join(tmpdir(), "kmmr-mirror-"));
@@ -60,13 +60,13 @@ test("an etcd that only its master reaches, and that comes back where a loss of 
   put("one");
   put("two");
   const warnings: string[] = [];
-  const following = async () => {
+  const following = async (revision = 3) => {
     const mirror = new Mirror({
       ...{ program: etcd!, folder, store: () => store },
       logger: { info: () => {}, warn: (message) => warnings.push(message) },
     });
     mirror.start();
-    while (mirror.revision < 3) await delay(20);
+    while (mirror.revision < revision) await delay(20);
     return mirror;
   };
   const mirror = await following();
@@ -99,6 +99,16 @@ test("an etcd that only its master reaches, and that comes back where a loss of 
   await ahead.stop();
   assert.deepEqual(warnings, []);
 
+  // It catches up after an outage, with a revision beyond etcd's usual 128 operations and 1.5 MiB.
+  const long = (index: number) => `long${index}`.padEnd(10_000, "-");
+  for (let index = 0; index < 200; index++) put(long(index));
+  store.beginBatch(1);
+  store.execute(op.delete("long", "lonh"));
+  store.endBatch();
+  assert.equal(store.keyCount, 2);
+  await (await following(store.revision)).stop();
+  assert.deepEqual(warnings, []);
+
   truncateSync(join(folder, "data/member/snap/db"), 5000);
   const again = await following();
   await again.stop();
@@ -112,7 +122,7 @@ test("a key that is changed in that etcd is named and mended: in its file, or wh
   const store = new Store({ engine: new MemoryEngine(), hasher: new NodeHasher() });
   store.beginBatch(1);
   // More than are compared at once.
-  for (let i = 10; i < 60; i++) store.execute({ type: "put", put: putOf(`key${i}`, `honest${i}`) });
+  for (let i = 10; i < 600; i++) store.execute({ type: "put", put: putOf(`key${i}`, `honest${i}`) });
   store.endBatch();
   const reasons: unknown[] = [];
   // It turns to leases once it has compared all. What is changed during that is found, too, but under another name.
@@ -144,10 +154,19 @@ test("a key that is changed in that etcd is named and mended: in its file, or wh
   await follows();
   await beside.call(rpcs.put, { key: "key55", value: "forged" });
   await follows("somebody else has written there: key55");
+  await beside.call(rpcs.deleteRange, { key: "key55" });
+  reasons.length = 0;
+  await follows("somebody else has written there: key55");
   await first.stop();
 
   const file = join(folder, "data/member/snap/db");
-  writeFileSync(file, readFileSync(file, "latin1").replaceAll("honest55", "forged55"), "latin1");
+  // With the polynomial of CRC-32C added, so that etcd's hash stays.
+  const forged = Buffer.from("honest55").map((byte, at) => byte ^ ([0xf1, 0x76, 0xec, 0x05, 0x01][at] ?? 0));
+  const text = readFileSync(file, "latin1").replaceAll(
+    /honest55(?!\d)/g,
+    Buffer.from(forged).toString("latin1"),
+  );
+  writeFileSync(file, text, "latin1");
   second.start();
   await follows("it differs: key55");
 

@@ -1,4 +1,5 @@
 /** Which keys of an etcd are not as in the store. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { equalBytes, fromByteString } from "../base/bytes.ts";
 import type { EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
@@ -6,44 +7,62 @@ import { rangeOf } from "../store/range-request.ts";
 import type { Store } from "../store/store.ts";
 import type { KeyValue } from "../store/types.ts";
 
-/** Each may have a value of 1.5 MiB, and an answer 16. */
-const KEYS_AT_ONCE = 8;
 /** Enough to know where to look. */
 const NAMED_MAX = 10;
+/** etcd tells a watch of the past within 100 ms. */
+const WATCH_TIMEOUT_MS = 10_000;
 
-/** The first of them, by name. */
+/** The first of them at a revision, by name. Throws CallError, and StoreError where a compaction comes between. */
 export async function differingKeys(client: EtcdClient, store: Store, revision: number): Promise<string[]> {
   const found: string[] = [];
-  for (let from = "\0"; found.length < NAMED_MAX; ) {
-    const limit = KEYS_AT_ONCE;
-    const own = store.range(rangeOf(from, "\0", { limit, revision }));
-    const { kvs = [], more = false } = await client.call(rpcs.range, {
-      key: from,
-      // etcd counts all keys up to the end, whatever the limit.
-      range_end: own.more ? `${own.kvs.at(-1)!.key}\0` : "\0",
-      limit,
-      revision,
-    });
-    const theirs = new Map(
-      kvs.map(({ key = "", value = "", mod_revision = 0 }) => [key, { value, mod_revision }]),
-    );
-    const isSame = ({ key, value, modRevision }: KeyValue) => {
-      const other = theirs.get(key);
-      return (
-        other !== undefined &&
-        other.mod_revision === modRevision &&
-        equalBytes(fromByteString(other.value), value)
-      );
-    };
-    // Both pages are whole up to the lower one of their ends.
-    const ends = [own.more ? own.kvs.at(-1)!.key : undefined, more ? kvs.at(-1)!.key! : undefined];
-    const end = ends.filter((key) => key !== undefined).sort()[0];
-    const isSeen = (key: string) => end === undefined || key <= end;
-    const ownKeys = new Set(own.kvs.map(({ key }) => key));
-    found.push(...own.kvs.filter((kv) => isSeen(kv.key) && !isSame(kv)).map(({ key }) => key));
-    found.push(...[...theirs.keys()].filter((key) => isSeen(key) && !ownKeys.has(key)));
-    if (end === undefined) break;
-    from = `${end}\0`;
+  const reading = store.rangeInParts(rangeOf("\0", "\0", { revision }));
+  for (let from = "\0"; found.length < NAMED_MAX; await nextTurn()) {
+    const { done, value } = reading.next();
+    if (done !== true && value.kvs.length === 0) continue;
+    // etcd counts all keys up to the end, whatever the limit.
+    const end = done === true ? "\0" : `${value.kvs.at(-1)!.key}\0`;
+    found.push(...(await differingBetween(client, from, end, revision, value.kvs)));
+    if (done === true) break;
+    from = end;
   }
   return found.slice(0, NAMED_MAX);
+}
+
+async function differingBetween(
+  client: EtcdClient,
+  key: string,
+  end: string,
+  revision: number,
+  own: readonly KeyValue[],
+): Promise<string[]> {
+  // One more shows a key that should not be there.
+  const request = { key, range_end: end, limit: own.length + 1, revision };
+  const { kvs = [], more = false } = await client.call(rpcs.range, request);
+  const theirs = new Map(kvs.map((kv) => [kv.key ?? "", kv]));
+  const isSame = (kv: KeyValue) => {
+    const other = theirs.get(kv.key);
+    return (
+      other?.mod_revision === kv.modRevision &&
+      other.create_revision === kv.createRevision &&
+      other.version === kv.version &&
+      (other.lease ?? 0n) === kv.lease &&
+      equalBytes(fromByteString(other.value ?? ""), kv.value)
+    );
+  };
+  const seen = more ? own.filter((kv) => kv.key <= kvs.at(-1)!.key!) : own;
+  const differing = seen.filter((kv) => !isSame(kv)).map((kv) => kv.key);
+  for (const kv of own) theirs.delete(kv.key);
+  return [...differing, ...theirs.keys()];
+}
+
+/** The first keys that were put or deleted there in a revision; none where that is compacted. Throws CallError. */
+export async function keysChangedIn(client: EtcdClient, revision: number): Promise<string[]> {
+  const all = { key: "\0", range_end: "\0", start_revision: revision, fragment: true };
+  const answers = client.follow(rpcs.watch, { create_request: all }, AbortSignal.timeout(WATCH_TIMEOUT_MS));
+  for await (const { events = [], canceled = false } of answers) {
+    if (events.length === 0 && !canceled) continue;
+    const ofIt = events.filter(({ kv }) => kv?.mod_revision === revision);
+    return ofIt.slice(0, NAMED_MAX).map(({ kv }) => kv?.key ?? "");
+  }
+  return [];
 }

@@ -12,8 +12,8 @@ import { type HistoryHash, historyHash } from "../gateway/snapshot/history-hash.
 import { FILE_VERSION, LONGEST_TTL_SECONDS, SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
 import type { StoredRecord } from "../store/record.ts";
 import type { Store } from "../store/store.ts";
-import { StoreError, type WatchEvent } from "../store/types.ts";
-import { differingKeys } from "./differing-keys.ts";
+import { StoreError } from "../store/types.ts";
+import { differingKeys, keysChangedIn } from "./differing-keys.ts";
 import { EtcdProcess, EtcdProcessError } from "./etcd-process.ts";
 import { hasPutAfterDeletion, requestsOf } from "./revision-requests.ts";
 
@@ -229,10 +229,7 @@ export class Mirror {
       if (revision !== this.#revision + 1) throw new MadeAnew("what it lacks was compacted meanwhile");
       for (const { kv } of changes) await this.#grant(client, kv.lease);
       const { header } = await client.call(rpcs.txn, { success: requestsOf(changes) });
-      if (header?.revision !== revision) {
-        const names = await changedSince(client, revision - 1, changes);
-        throw new MadeAnew(`somebody else has written there: ${names}`);
-      }
+      if (header?.revision !== revision) throw await writtenByOther(client, revision);
       this.#revision = revision;
     }
   }
@@ -311,7 +308,7 @@ export class Mirror {
   /** While the masters write nothing, neither a copy nor the hash of their history shows that somebody else has. */
   async #checkRevision(client: EtcdClient, store: Store): Promise<void> {
     if ((await client.status()).revision <= store.revision) return;
-    throw new MadeAnew(`somebody else has written there: ${await changedSince(client, this.#revision, [])}`);
+    throw await writtenByOther(client, this.#revision + 1);
   }
 
   /** Compares all of the history with what the masters have agreed on, both compacted alike. False where that was cut short. */
@@ -324,9 +321,14 @@ export class Mirror {
     // A compaction at 0 is as none, and is not copied.
     if (Math.max(compacted, 0) !== Math.max(own.compactRevision, 0))
       throw new MadeAnew("somebody else has compacted it");
-    if (hash === own.hash) return true;
-    const keys = await differingKeys(client, store, revision);
-    throw new MadeAnew(`it differs: ${keys.length === 0 ? "in its history" : keys.join(", ")}`);
+    // Whoever edits its file can keep that hash, which is a CRC.
+    const keys = await differingKeys(client, store, revision).catch((error: unknown) => {
+      if (error instanceof StoreError) return undefined;
+      throw error;
+    });
+    if (keys !== undefined && keys.length > 0) throw new MadeAnew(`it differs: ${keys.join(", ")}`);
+    if (hash !== own.hash) throw new MadeAnew("it differs: in its history");
+    return keys !== undefined;
   }
 
   /** Undefined where a compaction comes between, or the end. */
@@ -355,14 +357,10 @@ function afterPause(startMs: number, pauseMinMs: number): number {
   return endMs + Math.min(Math.max(PAUSE_FACTOR * (endMs - startMs), pauseMinMs), RETRY_MAX_MS);
 }
 
-/** Keys that were changed there and are not among what was meant, in words. */
-async function changedSince(
-  client: EtcdClient,
-  revision: number,
-  meant: readonly WatchEvent[],
-): Promise<string> {
-  const all = { key: "\0", range_end: "\0", min_mod_revision: revision + 1, keys_only: true, limit: 10 };
-  const { kvs = [] } = await client.call(rpcs.range, all);
-  const names = kvs.map(({ key = "" }) => key).filter((key) => !meant.some(({ kv }) => kv.key === key));
-  return names.length === 0 ? "keys were deleted" : names.join(", ");
+/** Names what was changed in the first revision there that is not the masters'. */
+async function writtenByOther(client: EtcdClient, revision: number): Promise<MadeAnew> {
+  const keys = await keysChangedIn(client, revision);
+  return new MadeAnew(
+    `somebody else has written there: ${keys.join(", ") || "its history does not say what"}`,
+  );
 }
