@@ -260,6 +260,37 @@ test("a master whose turn it is not has no connection that it could flood", asyn
   assert.equal(mostOpen, 1);
 });
 
+test("a master that has spoiled its turn is not called again for parts that waited for their time", async (context) => {
+  const chunks = many(4, new Uint8Array(2 ** 17 + 1));
+  let [isOver, lateParts] = [false, 0];
+  const liar = withState({
+    chunks,
+    cut: (rest) => {
+      if (isOver) lateParts += 1;
+      return rest.subarray(1);
+    },
+  });
+  const correct = withState({
+    chunks,
+    cut: (rest) => {
+      isOver = true;
+      return rest;
+    },
+  });
+  await fetchSignedState({
+    target: {
+      endpoints: [await master(context, liar), await master(context, correct)],
+      tls: {},
+      timeoutMs: 60_000,
+    },
+    membership: begin.membership,
+    rateBytes: 2 ** 18,
+    write: () => 0,
+    progress: () => {},
+  });
+  assert.equal(lateParts, 0);
+});
+
 test("a backup, which runs with the lowest priority, bears a host that is busy for many seconds", () => {
   assert.ok(backupCommand().opts().timeout >= 30_000);
 });

@@ -124,6 +124,7 @@ class Fetch {
   #nodes = new Map<string, Uint8Array>();
   /** Of the last round, as it was signed. */
   #cid = -1;
+  #isOver = false;
   readonly #startedAtMs = performance.now();
   readonly #startedWallMs = Date.now();
 
@@ -141,7 +142,8 @@ class Fetch {
         await this.#chunks(tree);
         return tree;
       } catch (error) {
-        if (!(error instanceof ReplacedError)) throw error;
+        this.#isOver = !(error instanceof ReplacedError);
+        if (this.#isOver) throw error;
         this.#progress.noteReplaced();
       }
     }
@@ -152,6 +154,8 @@ class Fetch {
     instance: number,
     requests: readonly TransferRequest[],
   ): Promise<{ readonly instance: number; readonly contents: readonly Uint8Array[] }> {
+    // A part that has waited for its time would connect anew, and nobody would close that: the command would never end.
+    if (this.#isOver) throw new CallError("its turn is over");
     const parts = requests.map((request) => toByteString(encodeRequest(request)));
     const answer = await this.#client.call(kmmrRpcs.signedState, { instance, parts });
     // Not byte by byte, as fromByteString does it: all of the state comes this way.
