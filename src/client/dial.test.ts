@@ -1,7 +1,8 @@
 /** What a master can cost a client with its connections alone. */
 import assert from "node:assert/strict";
+import dns from "node:dns";
 import { once } from "node:events";
-import { type AddressInfo, createServer, type Server } from "node:net";
+import { type AddressInfo, createServer, type Server, Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createServer as createTlsServer } from "node:tls";
@@ -77,3 +78,17 @@ test("a master that names origins, which Node would keep, loses its connection",
   });
   await assert.rejects((await clientOf(context, "https", liar)).status(), /names origins/);
 });
+
+for (const scheme of ["http", "https"]) {
+  test(`a host that is silent before there is a connection has no more than the timeout (${scheme})`, async (context) => {
+    // The socket is as one whose first packet is dropped, which the system tries for two minutes.
+    context.mock.method(dns, "lookup", () => {});
+    const { mock } = context.mock.method(Socket.prototype, "connect");
+    const client = new EtcdClient(`${scheme}://silent.invalid:2379`, { ca }, 100);
+    const waited = new AbortController();
+    context.after(() => waited.abort());
+    const late = sleep(10_000, undefined, { signal: waited.signal });
+    await assert.rejects(Promise.race([client.status(), late]), /no answer in time/);
+    await until(() => (mock.calls[0]!.this as Socket).destroyed);
+  });
+}

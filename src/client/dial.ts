@@ -21,25 +21,30 @@ export function dialerOf(endpoint: string, tls: ConnectionOptions): Dial {
   const timeMs = new Quota(HANDSHAKE_MS_PER_SECOND, HANDSHAKE_MS_AT_ONCE, performance.now());
   // Nobody would listen to a stream that a liar pushes, and its error would end the process.
   const settings = { enablePush: false };
-  const open = (): ClientHttp2Session => {
-    if (endpoint.startsWith(UNIX)) {
-      const createConnection = () => connectSocket(endpoint.slice(UNIX.length));
-      return connectHttp2("http://localhost", { settings, createConnection });
-    }
-    const url = new URL(endpoint);
-    if (url.protocol !== "https:") return connectHttp2(url, { settings });
-    return connectHttp2(url, { settings, createConnection: () => connectGated(url, tls, timeMs) });
+  const isUnix = endpoint.startsWith(UNIX);
+  const connect = (url: URL): Socket => {
+    if (isUnix) return connectSocket(endpoint.slice(UNIX.length));
+    if (url.protocol === "https:") return connectGated(url, tls, timeMs);
+    if (url.protocol !== "http:") throw new TypeError(`${endpoint} is no endpoint: write https://HOST:PORT`);
+    return connectSocket({ host: hostOf(url), port: Number(url.port || 80) });
   };
   return () => {
-    const session = open().once("connect", endWithSession);
+    const url = new URL(isUnix ? "http://localhost" : endpoint);
+    const socket = connect(url);
+    const session = connectHttp2(url, { settings, createConnection: () => socket });
+    endWithSession(session, socket);
     // An older Node keeps all that ORIGIN frames name, without a bound. No master sends one.
     return session.once("origin", () => session.destroy(new Error("it names origins, as no master does")));
   };
 }
 
+function hostOf(url: URL): string {
+  return url.hostname.replace(/^\[|\]$/g, "");
+}
+
 /** The other end's certificates may be made to take long (transport/gate.ts). */
 function connectGated(url: URL, tls: ConnectionOptions, timeMs: Quota): TLSSocket {
-  const host = url.hostname.replace(/^\[|\]$/g, "");
+  const host = hostOf(url);
   const socket = connectTls({
     host,
     port: Number(url.port || 443),
@@ -59,7 +64,10 @@ function connectGated(url: URL, tls: ConnectionOptions, timeMs: Quota): TLSSocke
   return socket;
 }
 
-/** After a GOAWAY Node waits for the other end to close, and always for it to read what is left: a liar does neither. */
+/**
+ * After a GOAWAY Node waits for the other end to close, and always for it to read what is left: a liar does neither. It also waits
+ * for a socket that is not connected yet: two minutes, where the host is off.
+ */
 function endWithSession(session: ClientHttp2Session, socket: Socket): void {
   const timer = setInterval(() => {
     if (!session.destroyed) return;

@@ -119,7 +119,11 @@ export class EtcdClient {
     return new Promise((resolve, reject) => {
       const session = this.#dial();
       this.#next = session;
-      const timer = setTimeout(() => session.destroy(new Error("no answer in time")), this.timeoutMs);
+      const timer = setTimeout(() => {
+        // The session tells of its end only when its socket is gone.
+        reject(new CallError("no answer in time"));
+        session.destroy();
+      }, this.timeoutMs);
       // The server's first frame: before it nobody can tell whether a request would reach one.
       session.once("remoteSettings", () => {
         clearTimeout(timer);
