@@ -10,12 +10,15 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { kubernetesVersion } from "../../scripts/build-kubernetes.ts";
 import { etcdBinaries, etcdMissingHint } from "../../src/cli/etcd-binaries.ts";
 import { freePorts } from "../../src/cli/free-ports.ts";
+import { FORMS_FOLDER } from "../../src/cli/init-forms.ts";
 import { ADMIN_FOLDER } from "../../src/node/deployment.ts";
 import { HOST_FOLDER, SERVICE_FILES, SERVICE_USER } from "../../src/node/services.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
 import { untilServing } from "../clusters/serving.ts";
+import { findingsWith } from "../kubernetes/preflight.ts";
 import { checkBill } from "./bill.ts";
 import { checkHub } from "./hub.ts";
 import { Podman } from "./podman.ts";
@@ -67,6 +70,19 @@ function chown(owner: number, ...folders: readonly string[]): void {
   execFileSync("chown", ["-R", String(owner), ...folders]);
 }
 
+/** kubeadm, with the file of `kmmr init`, asks the master that has this machine's network. */
+async function checkPreflight(cluster: string, masterFolder: string): Promise<void> {
+  if (spawnSync("kubeadm", ["version"]).status !== 0)
+    return say("no kubeadm here: its preflight is left out");
+  const file = join(cluster, FORMS_FOLDER, "kubeadm.yaml");
+  const moved = readFileSync(file, "utf8").replaceAll("/etc/kubernetes/pki/kmmr", masterFolder);
+  // Else it asks the internet which one is the newest.
+  writeFileSync(file, `${moved}kubernetesVersion: ${kubernetesVersion()}\n`);
+  const findings = await findingsWith("kubeadm", file);
+  if (findings.length > 0) throw new Error(findings.join("\n"));
+  say("ok   kubeadm's preflight takes it as its etcd");
+}
+
 async function main(): Promise<void> {
   const problem = missing();
   if (problem !== undefined) {
@@ -86,7 +102,9 @@ async function main(): Promise<void> {
   const image = machine.run("load", "--input", archive).replace(/^.*: /s, "");
   const size = Number(machine.run("image", "inspect", image, "--format", "{{.Size}}"));
   if (size > IMAGE_MAX_BYTES) throw new Error(`the image has ${size} bytes`);
-  say(`ok   ${image} has ${Math.round(size / 1e6)} MB`);
+  const user = machine.run("image", "inspect", image, "--format", "{{.Config.User}}");
+  if (user !== `${SERVICE_USER}:${SERVICE_USER}`) throw new Error(`the image runs as "${user}"`);
+  say(`ok   ${image} has ${Math.round(size / 1e6)} MB, and does not run as root`);
   say(`ok   its bill of materials names Node and the ${checkBill(machine, image)} packages that are in it`);
 
   const network = machine.makeNetwork();
@@ -102,7 +120,7 @@ async function main(): Promise<void> {
     `--console-port=${page}`,
     `--metrics-port=${metrics}`,
     "--client-listen=0.0.0.0",
-    "--write=systemd,pod",
+    "--write=systemd,pod,kubeadm",
     `--out=${cluster}`,
   );
   const admin = (name: string) => join(cluster, ADMIN_FOLDER, name);
@@ -169,6 +187,7 @@ async function main(): Promise<void> {
     if (found.length !== running.length) throw new Error(`${name} has only ${found.join(", ")}`);
   }
   say("ok   each has what was written through the others");
+  await checkPreflight(cluster, podFiles);
 
   if (hasSystemd()) {
     machine.run("kill", "--signal=KILL", "m1");

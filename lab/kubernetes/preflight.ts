@@ -24,6 +24,11 @@ export function preflightFindings(
   };
   const file = join(folder, "kubeadm.json");
   writeFileSync(file, JSON.stringify(config));
+  return findingsWith(kubeadm, file);
+}
+
+/** The same with the configuration in a file. */
+export function findingsWith(kubeadm: string, file: string): Promise<readonly string[]> {
   const parameters = ["init", "phase", "preflight", "--config", file, "--v=5"];
   return new Promise((resolve) => {
     execFile(kubeadm, parameters, { timeout: 60_000 }, (_, stdout, stderr) => {

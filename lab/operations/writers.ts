@@ -74,11 +74,11 @@ export class Writer {
   }
 }
 
-/** Prints what these clients noticed. */
+/** Prints what these clients noticed. Throws where a write failed: each may take a minute, so that is no matter of speed. */
 export function noticed(what: string, all: readonly Written[], longestSeconds: number): void {
   const failures = all.flatMap((one) => Object.entries(one.failures));
   const failed = failures.reduce((sum, [, times]) => sum + times, 0);
-  figure(`${what}: failed`, failed, `of ${all.reduce((sum, one) => sum + one.written, failed)} writes`, 0);
+  figure(`${what}: failed`, failed, `of ${all.reduce((sum, one) => sum + one.written, failed)} writes`);
   for (const [text, times] of failures) console.log(`    ${times} times: ${text}`);
   figure(
     `${what}: longest wait`,
@@ -86,6 +86,7 @@ export function noticed(what: string, all: readonly Written[], longestSeconds: n
     "s",
     longestSeconds,
   );
+  assert.equal(failed, 0, `${what}: writes failed`);
 }
 
 /** Does it while a client that knows all masters writes steadily; afterwards all of them must hold the same. */

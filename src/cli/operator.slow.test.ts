@@ -80,7 +80,8 @@ describe("the operator of a running cluster", async () => {
     assert.match((await kmmr([...quota, newKey])).output, /^quota +3.0 GiB/m);
   });
 
-  test("replaces a master while a client writes, and the new one takes part", async () => {
+  test("replaces a dead master while a client writes, and the new one takes part", async () => {
+    await running.stop(configOf("m2"));
     const client = new EtcdClient(first[0]!, {}, 60_000);
     let isWriting = true;
     let written = 0;
@@ -94,7 +95,6 @@ describe("the operator of a running cluster", async () => {
     running.start(configOf("m5"));
     const now = [0, 2, 3, 4].map((index) => endpoints[index]!);
     await becomeHealthy("m1 m3 m4 m5", now);
-    await running.stop(configOf("m2"));
     // Without m5 there would be no quorum now.
     await running.stop(configOf("m4"));
     const before = written;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { parse } from "yaml";
+import { parse, parseAllDocuments } from "yaml";
 import { configText, type PlannedMaster } from "./deployment.ts";
 import { heapLimitNeededMib } from "./heap-limit.ts";
 import { type Services, serviceText } from "./services.ts";
@@ -49,4 +50,27 @@ test("a pod has the folders of its config, and is asked where that listens", () 
   const folders = container.volumeMounts.map(({ mountPath }: { mountPath: string }) => mountPath);
   assert.deepEqual(folders, ["/etc/kmmr", config.dataDir]);
   assert.match(serviceText("systemd", master, services), /^ReadWritePaths=\/etc\/kmmr \/srv\/kmmr$/m);
+});
+
+test("a master runs as nobody special, gains no privileges, and can write in its own folders only", () => {
+  const services = { kinds: [], image: "x", masters: 4 };
+  const unit = serviceText("systemd", master, services).split("\n");
+  for (const line of ["User=kmmr", "NoNewPrivileges=yes", "CapabilityBoundingSet=", "ProtectSystem=strict"])
+    assert.ok(unit.includes(line), line);
+
+  const manifests = readFileSync(new URL("../../deploy/kustomize/masters.yaml", import.meta.url), "utf8");
+  const ofHub = parseAllDocuments(manifests).filter((one) => one.get("kind") === "StatefulSet");
+  const pods = [parse(serviceText("pod", master, services)), ...ofHub.map((one) => one.toJS().spec.template)];
+  assert.equal(pods.length, 5);
+  for (const { spec } of pods) {
+    assert.equal(spec.securityContext.runAsNonRoot, true);
+    assert.equal(spec.securityContext.seccompProfile.type, "RuntimeDefault");
+    for (const { securityContext } of [...(spec.initContainers ?? []), ...spec.containers]) {
+      assert.deepEqual(securityContext, {
+        allowPrivilegeEscalation: false,
+        readOnlyRootFilesystem: true,
+        capabilities: { drop: ["ALL"] },
+      });
+    }
+  }
 });
