@@ -8,9 +8,8 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type KubernetesBinaries, kubernetesVersion } from "../../scripts/build-kubernetes.ts";
 import { freePorts } from "../../src/cli/free-ports.ts";
-import type { Cluster } from "../clusters/cluster.ts";
 import { spawnLogged, stopChild } from "../clusters/processes.ts";
-import { preflightFindings } from "./preflight.ts";
+import { type ExternalEtcd, preflightFindings } from "./preflight.ts";
 
 /** kubectl failed, or something did not come to be in time. */
 export class KubernetesError extends Error {
@@ -38,14 +37,14 @@ export const STOP_PATIENCE_MS = 10_000;
 
 export class ControlPlane {
   readonly #binaries: KubernetesBinaries;
-  readonly #store: Cluster;
+  readonly #store: ExternalEtcd;
   readonly directory: string;
   readonly #token = randomBytes(16).toString("hex");
   readonly apiServers: ApiServer[] = [];
   readonly #others: ChildProcess[] = [];
 
   /** Makes the keys; starts nothing. `directory` takes keys, configuration and logs. */
-  constructor(binaries: KubernetesBinaries, store: Cluster, directory: string) {
+  constructor(binaries: KubernetesBinaries, store: ExternalEtcd, directory: string) {
     this.#binaries = binaries;
     this.#store = store;
     this.directory = directory;

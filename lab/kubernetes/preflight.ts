@@ -2,7 +2,12 @@
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Cluster } from "../clusters/cluster.ts";
+import type { Cluster, ClusterMember } from "../clusters/cluster.ts";
+
+/** What a control plane needs of its store. */
+export interface ExternalEtcd extends Pick<Cluster, "tls" | "kill"> {
+  readonly members: readonly Pick<ClusterMember, "name" | "clientUrl">[];
+}
 
 /** kubeadm says this, at its fifth level, when it comes to the store. */
 const ASKED = "validating the external etcd version";
@@ -12,7 +17,7 @@ const FINDING = /\[(?:ERROR|WARNING) ExternalEtcd[^\n]*/g;
 /** What kubeadm finds wrong with the store; empty where that is nothing. */
 export function preflightFindings(
   { kubeadm, kubernetesVersion }: { readonly kubeadm: string; readonly kubernetesVersion: string },
-  { members, tls }: Pick<Cluster, "members" | "tls">,
+  { members, tls }: ExternalEtcd,
   folder: string,
 ): Promise<readonly string[]> {
   const files = tls && { caFile: tls.cacert, certFile: tls.cert, keyFile: tls.key };

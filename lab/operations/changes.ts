@@ -13,7 +13,8 @@ import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
 import { type Master, PATIENCE_MS, type Site } from "./site.ts";
 import { CALM_MS, noticed, underLoad, Writer } from "./writers.ts";
 
-async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
+/** Throws where that takes minutes. */
+export async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
   const deadlineMs = performance.now() + PATIENCE_MS;
   while (!(await holds())) {
     assert.ok(performance.now() < deadlineMs, `waited in vain until ${what}`);

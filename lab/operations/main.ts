@@ -5,6 +5,7 @@
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { Argument, Command } from "commander";
+import { kubernetesBinaries } from "../../scripts/build-kubernetes.ts";
 import { integerOption } from "../../src/cli/output-option.ts";
 import { keepFolder, spawnBound, temporaryFolder } from "../clusters/processes.ts";
 import { missingForNetwork } from "../experiments/network.ts";
@@ -12,7 +13,7 @@ import { buildClient } from "../robustness/build.ts";
 import { MISSED, timed } from "./figures.ts";
 import { earlierVersion, firstPut, install } from "./versions.ts";
 
-const STEPS = ["start", "upgrade", "certificates", "replace", "backup"] as const;
+const STEPS = ["start", "upgrade", "apiserver", "certificates", "replace", "backup"] as const;
 type Step = (typeof STEPS)[number];
 
 interface Options {
@@ -45,6 +46,7 @@ async function run(steps: readonly Step[], options: Options): Promise<void> {
   }
   // While its modules can be fetched.
   buildClient("steady");
+  if (steps.includes("apiserver")) kubernetesBinaries();
   const later = await timed("installed", async () => install(folder, options.to));
   let earlier = later;
   if (steps.includes("upgrade")) {

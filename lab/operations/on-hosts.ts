@@ -1,6 +1,7 @@
 /** The steps of `npm run operations` that need hosts. main.ts runs this in a network of its own, which reaches no registry. */
 import { join } from "node:path";
 import { Network } from "../experiments/network.ts";
+import { restartBelowApiServer } from "./apiserver.ts";
 import { backUp, quotaFor } from "./backup.ts";
 import { renewAll, replaceAll, upgrade } from "./changes.ts";
 import { timed } from "./figures.ts";
@@ -27,6 +28,7 @@ await timed(
   600,
 );
 if (steps.includes("upgrade")) await upgrade(site, later, convert);
+if (steps.includes("apiserver")) await restartBelowApiServer(site);
 if (steps.includes("certificates")) await renewAll(site);
 if (steps.includes("replace")) await replaceAll(site);
 if (steps.includes("backup")) {

@@ -74,7 +74,7 @@ export class Writer {
   }
 }
 
-/** Prints what these clients noticed. Throws where a write failed: each may take a minute, so that is no matter of speed. */
+/** Prints what these clients noticed. Throws where a write failed: that is wrong on a slow machine, too. */
 export function noticed(what: string, all: readonly Written[], longestSeconds: number): void {
   const failures = all.flatMap((one) => Object.entries(one.failures));
   const failed = failures.reduce((sum, [, times]) => sum + times, 0);
