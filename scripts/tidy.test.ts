@@ -17,6 +17,7 @@ import {
   sizeComplaints,
   titleComplaints,
 } from "./tidy.ts";
+import { sentenceComplaints, WORDS_MAX } from "./tidy-prose.ts";
 import { codeOnly, importsOf, repositoryFiles, type SourceFile, withoutComments } from "./tidy-source.ts";
 
 const root = resolve(import.meta.dirname, "..");
@@ -29,6 +30,10 @@ function none(complaints: readonly Complaint[]): void {
 
 function plant(path: string, text: string): SourceFile[] {
   return [{ path, text }];
+}
+
+function words(count: number): string {
+  return "word ".repeat(count).trim();
 }
 
 describe("this repository", () => {
@@ -49,6 +54,7 @@ describe("this repository", () => {
   test("no imports in a circle", () => none(cycleComplaints(repository)));
   test("long files have a reason", () => none(sizeComplaints(repository)));
   test("every document has one title", () => none(titleComplaints(repository)));
+  test("sentences are short", () => none(sentenceComplaints(repository)));
   test("links lead somewhere", () =>
     none(linkComplaints(repository, (path) => existsSync(join(root, path)))));
 });
@@ -137,6 +143,12 @@ describe("a planted violation is found", () => {
     () => false,
   );
   bites("a dead link", link, /gone\.md leads nowhere/);
+  const sentence = `# A\n\n~~~\nx\n~~~\n\nShort.\n${words(WORDS_MAX - 1)}:\n\`a | b. c\`; 0.4.\n`;
+  bites(
+    "a long sentence",
+    sentenceComplaints(plant("docs/a.md", sentence)),
+    /^docs\/a\.md:8: .* has 41 words/,
+  );
 });
 
 describe("what is allowed", () => {
@@ -149,6 +161,18 @@ describe("what is allowed", () => {
   test("words in comments and texts", () => {
     const text = '// Date and async\n/* console */ const a = "Promise", b = `Date`, c = /Date/;\n';
     none(purityComplaints(plant("src/store/a.ts", text)));
+  });
+  test("sentences up to the limit, however they end, and code of any length", () => {
+    const most = words(WORDS_MAX);
+    for (const text of [
+      `${most}. **${most}?** (${most}.) ${most}`,
+      `# ${most}\n${most}\n\n${most}`,
+      `${most}:\n- ${most}\n  - ${most}\n1. ${most}`,
+      `| ${most} | ${most} |`,
+      `${words(WORDS_MAX - 2)} \`a b\nc\` [link](b.md "its title")`,
+      `  \`\`\`\n${most} ${most}\n\n${most} ${most}\n  \`\`\``,
+    ])
+      none(sentenceComplaints(plant("docs/a.md", text)));
   });
 });
 
