@@ -379,3 +379,18 @@ test("ids of leases, which V8 hashes as clients choose, are in no set", { skip }
   assert.deepEqual(reasons, []);
   assert.ok(!mock.calls.some(({ arguments: [added] }) => typeof added === "bigint"), "an id is in a set");
 });
+
+test("a stranger's write that is too large to be told has it made anew at once", {
+  skip,
+}, async (context) => {
+  const { store, mirror, beside, reasons, execute } = mirrored(context);
+  const { mock } = context.mock.method(store, "leasesInParts");
+  execute(op.put("key", "1"));
+  mirror.start();
+  await until(() => mock.callCount() > 0, "it is not compared");
+  const value = "x".repeat(2 ** 20);
+  const success = Array.from({ length: 17 }, (_, i) => ({ request_put: { key: `large${i}`, value } }));
+  await beside.call(rpcs.txn, { success });
+  await until(() => reasons.length > 0, "it goes unnoticed");
+  assert.match(String(reasons[0]), /^somebody else has written there/);
+});

@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import type { EtcdClient } from "../client/etcd-client.ts";
+import { CallError, type EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { type HistoryHash, historyHash } from "../gateway/snapshot/history-hash.ts";
 import { FILE_VERSION, LONGEST_TTL_SECONDS, SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
@@ -359,8 +359,13 @@ function afterPause(startMs: number, pauseMinMs: number): number {
 
 /** Names what was changed in the first revision there that is not the masters'. */
 async function writtenByOther(client: EtcdClient, revision: number): Promise<MadeAnew> {
-  const keys = await keysChangedIn(client, revision);
-  return new MadeAnew(
-    `somebody else has written there: ${keys.join(", ") || "its history does not say what"}`,
+  const names = await keysChangedIn(client, revision).then(
+    (keys) => keys.join(", ") || "its history does not say what",
+    // As where that is more than an answer may have. It is spoiled all the same.
+    (error: unknown) => {
+      if (error instanceof CallError) return `its history cannot be read (${error.message})`;
+      throw error;
+    },
   );
+  return new MadeAnew(`somebody else has written there: ${names}`);
 }
