@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import dns from "node:dns";
 import { once } from "node:events";
+import { createServer as createHttp2Server } from "node:http2";
 import { type AddressInfo, createServer, type Server, Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -16,12 +17,17 @@ const SETTINGS = Buffer.from("000000040000000000", "hex");
 /** Without an error, and before any stream. */
 const GOAWAY = Buffer.from("0000080700000000000000000000000000", "hex");
 
-async function clientOf(context: TestContext, scheme: string, liar: Server): Promise<EtcdClient> {
+async function clientOf(
+  context: TestContext,
+  scheme: string,
+  liar: Server,
+  timeoutMs = 1_000,
+): Promise<EtcdClient> {
   await once(liar.listen(0, "127.0.0.1"), "listening");
   const client = new EtcdClient(
     `${scheme}://127.0.0.1:${(liar.address() as AddressInfo).port}`,
     { ca },
-    1_000,
+    timeoutMs,
   );
   context.after(() => {
     client.close();
@@ -92,3 +98,23 @@ for (const scheme of ["http", "https"]) {
     await until(() => (mock.calls[0]!.this as Socket).destroyed);
   });
 }
+
+test("closing a client ends also the connections on which a master has said goodbye and owes an answer", async (context) => {
+  let [open, asked] = [0, 0];
+  const liar = createHttp2Server();
+  liar.on("session", (session) => {
+    open++;
+    session.on("error", () => {}).on("close", () => open--);
+    context.after(() => session.destroy());
+  });
+  liar.on("stream", (stream) => {
+    stream.on("error", () => {}).session!.goaway(0, stream.id);
+    asked++;
+  });
+  const client = await clientOf(context, "http", liar, 600_000);
+  // Once it has heard the goodbye, the next call connects anew.
+  for (; open < 3; await sleep(50)) client.status().catch(() => {});
+  await until(() => asked >= 3);
+  client.close();
+  await until(() => open === 0);
+});

@@ -89,8 +89,8 @@ export class EtcdClient {
   readonly #dial: Dial;
   readonly timeoutMs: number;
   #session: ClientHttp2Session | undefined;
-  /** On its way, and of use once the other end has said something. */
-  #next: ClientHttp2Session | undefined;
+  /** That one, one on its way, and earlier ones on which an answer is still owed. */
+  readonly #sessions = new Set<ClientHttp2Session>();
   /** Calls that come before there is a connection wait for the same one. */
   #opening: Promise<ClientHttp2Session> | undefined;
 
@@ -102,8 +102,7 @@ export class EtcdClient {
   }
 
   close(): void {
-    this.#session?.destroy();
-    this.#next?.destroy();
+    for (const session of this.#sessions) session.destroy();
   }
 
   #connected(): Promise<ClientHttp2Session> {
@@ -118,7 +117,7 @@ export class EtcdClient {
   #open(): Promise<ClientHttp2Session> {
     return new Promise((resolve, reject) => {
       const session = this.#dial();
-      this.#next = session;
+      this.#sessions.add(session);
       const timer = setTimeout(() => {
         // The session tells of its end only when its socket is gone.
         reject(new CallError("no answer in time"));
@@ -135,6 +134,7 @@ export class EtcdClient {
         reject(connectError(error));
       });
       session.once("close", () => {
+        this.#sessions.delete(session);
         clearTimeout(timer);
         reject(
           this.endpoint.startsWith("https:")

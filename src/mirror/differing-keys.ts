@@ -9,6 +9,8 @@ import type { KeyValue } from "../store/types.ts";
 
 /** Enough to know where to look. */
 const NAMED_MAX = 10;
+/** More than a key of Kubernetes mostly has. */
+const NAME_LENGTH_MAX = 400;
 /** etcd tells a watch of the past within 100 ms. */
 const WATCH_TIMEOUT_MS = 10_000;
 
@@ -65,4 +67,10 @@ export async function keysChangedIn(client: EtcdClient, revision: number): Promi
     return ofIt.slice(0, NAMED_MAX).map(({ kv }) => kv?.key ?? "");
   }
   return [];
+}
+
+/** For a line of the log. */
+export function namesOf(keys: readonly string[]): string {
+  const cut = (key: string) => (key.length > NAME_LENGTH_MAX ? `${key.slice(0, NAME_LENGTH_MAX)}...` : key);
+  return keys.map((key) => cut(key).replace(/\p{Cc}/gu, "?")).join(", ");
 }

@@ -13,7 +13,7 @@ import { FILE_VERSION, LONGEST_TTL_SECONDS, SnapshotFile } from "../gateway/snap
 import type { StoredRecord } from "../store/record.ts";
 import type { Store } from "../store/store.ts";
 import { StoreError } from "../store/types.ts";
-import { differingKeys, keysChangedIn } from "./differing-keys.ts";
+import { differingKeys, keysChangedIn, namesOf } from "./differing-keys.ts";
 import { EtcdProcess, EtcdProcessError } from "./etcd-process.ts";
 import { hasPutAfterDeletion, requestsOf } from "./revision-requests.ts";
 
@@ -326,7 +326,7 @@ export class Mirror {
       if (error instanceof StoreError) return undefined;
       throw error;
     });
-    if (keys !== undefined && keys.length > 0) throw new MadeAnew(`it differs: ${keys.join(", ")}`);
+    if (keys !== undefined && keys.length > 0) throw new MadeAnew(`it differs: ${namesOf(keys)}`);
     if (hash !== own.hash) throw new MadeAnew("it differs: in its history");
     return keys !== undefined;
   }
@@ -360,7 +360,7 @@ function afterPause(startMs: number, pauseMinMs: number): number {
 /** Names what was changed in the first revision there that is not the masters'. */
 async function writtenByOther(client: EtcdClient, revision: number): Promise<MadeAnew> {
   const names = await keysChangedIn(client, revision).then(
-    (keys) => keys.join(", ") || "its history does not say what",
+    (keys) => namesOf(keys) || "its history does not say what",
     // As where that is more than an answer may have. It is spoiled all the same.
     (error: unknown) => {
       if (error instanceof CallError) return `its history cannot be read (${error.message})`;
