@@ -94,7 +94,7 @@ export const LOG_LINES: readonly Explanation[] = [
   {
     name: "the etcd beside this master is made anew",
     means:
-      "somebody has written there, or its data was changed; the line names the keys. Or a compaction came that it could not follow. The master itself is well",
+      "somebody has written there, or its data was changed; the line names the keys, unless one write had over 16 MiB. Or a compaction came that it could not follow. The master itself is well",
     action: "find out who writes there: only root and kmmr's own user can",
   },
   {
