@@ -76,9 +76,9 @@ test("no handshake is begun for a client that gave up waiting", async (context) 
     await new Promise((resolve) => socket.resume().end(hello).once("close", resolve));
     return socket.bytesRead;
   };
-  const answered = (await Promise.all(Array.from({ length: 200 }, giveUp))).filter((size) => size > 0);
-  // The first ones do not wait.
-  assert.ok(answered.length < 100, `${answered.length} were answered`);
+  const answered = (await Promise.all(Array.from({ length: 400 }, giveUp))).filter((size) => size > 0);
+  // The first ones do not wait: 60 to 110, more on a quicker machine. Without the rule all are answered.
+  assert.ok(answered.length < 300, `${answered.length} were answered`);
 });
 
 test("certificates that come unasked with the first bytes are not read", async (context) => {
