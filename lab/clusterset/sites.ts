@@ -162,6 +162,8 @@ export class Sites {
     await until("another site leads", anotherLeads);
     const took = (performance.now() - startedMs) / 1_000;
     const goal = seconds + TAKEOVER_SECONDS;
+    // No slow machine explains this.
+    assert.ok(took < 2 * goal, `another site leads only after ${took.toFixed(1)} s (goal: ${goal})`);
     this.isGoalMissed ||= took > goal;
     const word = took > goal ? "slow" : "ok  ";
     console.log(

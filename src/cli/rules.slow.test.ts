@@ -117,6 +117,10 @@ test("masters vote for rules, which then hold for the others' clients; the log n
     const second = fileOf(JSON.stringify({ ...rest, signatures: signatures.slice(1, 2) }), context);
     const together = await kmmr("attest", "verify", alone, alone, second, ...genesis, "--challenge", "7");
     assert.match(together.stdout, /^proven by 2 masters/);
+    const flipped = signatures.map((hex) => `${hex[0] === "0" ? "1" : "0"}${hex.slice(1)}`);
+    const forged = fileOf(JSON.stringify({ ...rest, signatures: flipped }), context);
+    const unsigned = await kmmr("attest", "verify", forged, ...genesis, "--challenge", "7");
+    assert.equal(unsigned.stdout, "no proof: 0 masters have signed it, and 1 may lie\n");
   } finally {
     child.stdin!.end();
     await once(child, "close");

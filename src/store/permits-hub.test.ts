@@ -19,6 +19,17 @@ test("hub: no site has the key by which apiservers compact, and each can compact
   }
 });
 
+test("a witness changes no key but its votes; it can take leases, and compact what is old", () => {
+  const { run, wait, store } = open("/a/ only m1 m2");
+  assert.equal(run(1, op.put("/a/x", "1")), "ok");
+  for (const attack of [op.put("/a/x", "2"), op.delete("/a/x"), op.put("/b", "2")])
+    assert.equal(run(4, attack), DENIED);
+  assert.equal(run(4, op.put("/kmmr/rules/m4", "/a/ any")), "ok");
+  assert.equal(run(4, op.grant(7n, 10)), "ok");
+  wait(300, 5_000);
+  assert.equal(run(4, op.compact(store.revision)), "ok");
+});
+
 const SHARED_KINDS = ["endpointslices", "multicluster.x-k8s.io/serviceimports", "configmaps", "leases"];
 const keyOf = (kind: string, name: string) => `/registry/${kind}/clusterset/${name}`;
 const putObject = (kind: string, name: string, as = name) =>

@@ -48,6 +48,16 @@ test("where nobody lies a healed cluster changes its leader only in the steps of
   assert.deepEqual(found, ["the healed cluster goes on from regency 10 to 12, though nobody lies"]);
 });
 
+test("where nobody lies a move may come to a dead member, and to f that are barred", () => {
+  const leaders = new Leaders({ ...siegeOptions("censor", 4, 1), leftDead: [3] });
+  const found: string[] = [];
+  for (let regency = 1; regency <= 7; regency++) leaders.installed(regency, (regency - 1) % 4);
+  leaders.healed(4);
+  for (const regency of [6, 7]) leaders.stopped(1, regency, BARRED);
+  for (const last of [5, 6, 7]) leaders.checkCalm(last, ({ message }) => found.push(message));
+  assert.deepEqual(found, ["the healed cluster goes on from regency 6 to 7, though nobody lies"]);
+});
+
 test("a turn that is passed over is no fall, though a value slipped through; it still counts as a change", () => {
   assert.equal(judge(4, 7, [4, 6, 7], 0, [6]), "");
   assert.match(judge(4, 9, [4, 6, 7, 8], 0, [6, 7, 8]), /at most 4 changes/);

@@ -146,11 +146,17 @@ export class Leaders {
 
   /**
    * A cluster in which everybody was served, and to which nothing happens any more, keeps its leader. Only a move that an operator
-   * asked for before may still be carried out: clients are served while it waits, and between its steps.
+   * asked for before may still be carried out: clients are served while it waits, and between its steps. It may come
+   * to the turn of a member that is dead, or of up to f that are barred.
    */
   checkCalm(lastRegency: number, report: Report): void {
+    const { n, leftDead } = this.#options;
     let regency = this.#healed;
-    while (regency < lastRegency && this.#moved.has(regency + 1)) regency++;
+    let passedOver = 0;
+    for (; regency < lastRegency; regency++) {
+      if (this.#moved.has(regency + 1) || leftDead.includes(this.#leaders.get(regency)!)) continue;
+      if (!this.#passedOver.has(regency) || ++passedOver > faultsTolerated(n)) break;
+    }
     if (regency === lastRegency) return;
     report({
       checker: "liveness",
