@@ -139,7 +139,11 @@ export class SimulatedLog {
       if (this.#wantedSequence > upTo) this.#sync();
       this.#onDurable(upTo);
     };
-    this.#scheduler.after(this.#syncDelayMs(), done);
+    const uniform = (this.#prng.u32() + 1) / 0x1_0000_0001;
+    const delayMs = this.#options.syncMinMs - Math.log(uniform) * this.#options.syncMeanMs;
+    const stalls = this.#prng.chance(this.#options.stallChance) && !this.#calm;
+    if (stalls) this.#wake = done;
+    this.#scheduler.after(stalls ? delayMs + this.#options.stallMs : delayMs, done);
   }
 
   /** The disk hangs until then, or until the process dies. */
@@ -147,18 +151,11 @@ export class SimulatedLog {
     this.#stalledUntilMs = untilMs;
   }
 
-  /** No more stalls, and a disk that was made to hang goes on. */
+  /** No more stalls, and a disk that hangs goes on. */
   calm(): void {
     this.#calm = true;
     this.#stalledUntilMs = 0;
     if (this.#wake !== undefined) this.#scheduler.after(0, this.#wake);
-  }
-
-  #syncDelayMs(): number {
-    const uniform = (this.#prng.u32() + 1) / 0x1_0000_0001;
-    const delayMs = this.#options.syncMinMs - Math.log(uniform) * this.#options.syncMeanMs;
-    const stalls = this.#prng.chance(this.#options.stallChance) && !this.#calm;
-    return stalls ? delayMs + this.#options.stallMs : delayMs;
   }
 
   /** Drops records below `before`. The caller has flushed the engine. */

@@ -361,6 +361,7 @@ export class Simulation implements HostObserver {
         break;
       case "convicted":
         this.#shutOut.convicted(member, event.member);
+        this.#leaders.convicted(event.member);
         break;
       default:
     }

@@ -47,6 +47,11 @@ export class AgreedClock {
     return Math.floor(passedMs + SLOWED * this.#monotonicMs);
   }
 
+  /** By how much it would be ahead, had it never followed others. */
+  get unfollowedAheadMs(): number {
+    return -this.#correctionMs;
+  }
+
   /** Goes by so much forward, or back. */
   step(byMs: number, wallMs: number): void {
     this.#timeMs += byMs;
@@ -56,11 +61,11 @@ export class AgreedClock {
 
 /**
  * By how much the others are ahead of this member, as their median has it: up to f of them may say anything. Of two in the
- * middle the nearer one, so that a tie moves nobody.
+ * middle what is nearest to `tieMs`.
  */
-export function medianAhead(othersAheadMs: readonly number[]): number {
+export function medianAhead(othersAheadMs: readonly number[], tieMs: number): number {
   const sorted = [0, ...othersAheadMs].sort((a, b) => a - b);
   const upper = sorted[sorted.length >> 1]!;
   const lower = sorted[(sorted.length - 1) >> 1]!;
-  return Math.abs(lower) < Math.abs(upper) ? lower : upper;
+  return Math.min(Math.max(tieMs, lower), upper);
 }

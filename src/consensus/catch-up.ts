@@ -67,7 +67,8 @@ export function askForDecisions(core: Core): void {
     return;
   }
   if (core.lag.behindSinceMs === 0) core.lag.behindSinceMs = now;
-  const waitMs = (isBehind ? 1 : 2) * options.catchUpDelayMs + lateMs(missingSizeBytes(core));
+  const delays = !isBehind ? 2 : core.lag.isRejoining ? 0 : 1;
+  const waitMs = delays * options.catchUpDelayMs + lateMs(missingSizeBytes(core));
   const stalled = now - Math.max(core.lag.behindSinceMs, core.timers.lastDecidedAtMs) >= waitMs;
   if (!stalled && ahead - core.lastDecided < FAR_BEHIND) return;
   // It still asks now and then: the answer may be a checkpoint.
@@ -146,10 +147,7 @@ export function onDecisionsRequest(core: Core, from: number, first: number): voi
   sayDecided(core, from, first);
 }
 
-/**
- * A learner's question waits here until there is an answer: it hears of a decision as soon as that can be proven, and
- * members that nobody follows do nothing for it.
- */
+/** A learner's question waits here: it hears of a decision as soon as that can be proven, and only followed members work for it. */
 function answerLearner(core: Core, to: number, learner: Learner): void {
   if (learner.wants === 0 || learner.wants > core.lastDecided) return;
   if (core.monotonicMs - learner.answeredAtMs < LEARNER_INTERVAL_MS) return;

@@ -69,6 +69,7 @@ function decide(core: Core, outcome: Outcome): boolean {
     return false;
   }
   noteOutcome(core);
+  core.lag.isRejoining = false;
   const { accepted, logged } = instance;
   const own = accepted !== undefined && accepted.digestKey === digestKey ? accepted : undefined;
   const entry: DecidedEntry = {

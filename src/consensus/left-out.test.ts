@@ -94,3 +94,20 @@ test("a member that is left out for long does not wait for the PROPOSE anew when
   assert.ok(askedAtMs > settledAtMs, "the help never ran out");
   assert.ok(longestMs <= 15, `${longestMs} ms`);
 });
+
+test("a member that is left out answers its clients after a transfer, however little the others keep", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 4 });
+  cluster.run(50);
+  cluster.kill(3);
+  cluster.alter = (from, to, bytes) =>
+    from === 0 && to === 3 && ofAgreement.includes(decodeMessage(bytes).type) ? [] : undefined;
+  const ids: number[] = [];
+  for (let i = 0; i < 1_500; i++) {
+    if (i === 200) cluster.start(3);
+    if (i >= 500 && i % 10 === 0) ids.push(cluster.submit(3, put("own", `${i}`)));
+    cluster.submit(1, put("key", `${i}`));
+    cluster.run(3);
+  }
+  const answered = ids.filter((id) => typeof cluster.results.get(id) === "object").length;
+  assert.ok(answered > ids.length / 2, `${answered} of ${ids.length}`);
+});

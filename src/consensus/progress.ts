@@ -30,12 +30,13 @@ const TICK_GAP_MAX_MS = 300;
 const EARLY_MS = 5;
 
 /** By how much the members heard of lately are ahead of one of this member's clocks. */
-function aheadBy(core: Core, clock: "clockAheadMs" | "machineAheadMs"): number {
+function aheadBy(core: Core, clock: "clockAheadMs" | "machineAheadMs", tieMs = 0): number {
   const recent = core.peers.filter(
     ({ heardAtMs: at }, member) =>
       member !== core.self && at > 0 && core.monotonicMs - at <= core.options.leaderTimeoutMs,
   );
-  return medianAhead(recent.map((peer) => peer[clock]));
+  const othersAheadMs = recent.map((peer) => peer[clock]);
+  return medianAhead(othersAheadMs, tieMs);
 }
 
 /** By how much the clock of this machine is behind those of the others (below 0: ahead). */
@@ -54,7 +55,8 @@ function followClocks(core: Core): void {
   const limitMs = core.options.clockBoundMs / 2;
   if (!hasClockBeyond(core, limitMs)) return;
   const backMaxMs = Math.max(0, core.timeMs - core.clock.earliestMs(core.membership.f));
-  const behindMs = Math.max(aheadBy(core, "clockAheadMs"), -backMaxMs);
+  // In a tie each goes by its own clock: half of the members, misled once, would else stay apart from the others for ever.
+  const behindMs = Math.max(aheadBy(core, "clockAheadMs", core.clock.unfollowedAheadMs), -backMaxMs);
   if (Math.abs(behindMs) <= limitMs) return;
   core.clock.step(behindMs, core.machineMs);
   core.timeMs += behindMs;

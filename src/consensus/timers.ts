@@ -18,6 +18,8 @@ export class Timers {
 export class Lag {
   behindSinceMs = 0;
   decisionsAskedAtMs = 0;
+  /** From a state transfer until this member decides by itself. It does not wait for that: others may keep their log for less long. */
+  isRejoining = false;
   /** How long the answer may take before another member is asked. */
   decisionsWaitMs: number;
   certificateAskedAtMs = 0;

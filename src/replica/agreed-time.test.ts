@@ -211,3 +211,26 @@ test("heartbeats that were long on their way set no clock back", () => {
   const aheadMs = cluster.nodes[1]!.replica.store.timeMs - START_MS + 1_000 - cluster.now;
   assert.ok(Math.abs(aheadMs) < 500, `${aheadMs} ms`);
 });
+
+test("two of four that start and follow late heartbeats come back to their own clocks", () => {
+  const cluster = new TestCluster();
+  cluster.run(500);
+  cluster.alter = (from, _to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (from > 1 || message.type !== "heartbeat") return undefined;
+    return [encodeMessage({ ...message, timeMs: message.timeMs - 3_000 })];
+  };
+  for (const member of [2, 3]) cluster.kill(member);
+  for (const member of [2, 3]) {
+    cluster.start(member);
+    cluster.run(500);
+  }
+  const timesMs: number[] = [];
+  cluster.alter = (from, _to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (message.type === "heartbeat") timesMs[from] = message.timeMs - cluster.now;
+    return undefined;
+  };
+  cluster.run(2_000);
+  assert.ok(Math.max(...timesMs) - Math.min(...timesMs) < 100, `${timesMs}`);
+});

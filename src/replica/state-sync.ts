@@ -373,6 +373,7 @@ export class StateSync {
         if (core.table.isPast(core.self, core.incarnation, seq)) core.outbox.remove(seq);
       }
       core.nextInstance();
+      core.lag.isRejoining = true;
       // The state stands for the decision; it must be known to the log before the next vote.
       core.promises.previousSequence = core.appendState();
       replayFuture(core);

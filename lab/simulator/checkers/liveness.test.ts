@@ -58,6 +58,16 @@ test("where nobody lies a move may come to a dead member, and to f that are barr
   assert.deepEqual(found, ["the healed cluster goes on from regency 6 to 7, though nobody lies"]);
 });
 
+test("where nobody lies a leader whose disk was put back may be convicted, and the next one stays", () => {
+  const leaders = new Leaders(siegeOptions("censor", 4, 1));
+  const found: string[] = [];
+  for (let regency = 1; regency <= 3; regency++) leaders.installed(regency, regency - 1);
+  leaders.healed(1);
+  leaders.convicted(0);
+  for (const last of [2, 3]) leaders.checkCalm(last, ({ message }) => found.push(message));
+  assert.deepEqual(found, ["the healed cluster goes on from regency 2 to 3, though nobody lies"]);
+});
+
 test("a turn that is passed over is no fall, though a value slipped through; it still counts as a change", () => {
   assert.equal(judge(4, 7, [4, 6, 7], 0, [6]), "");
   assert.match(judge(4, 9, [4, 6, 7, 8], 0, [6, 7, 8]), /at most 4 changes/);

@@ -77,6 +77,9 @@ export class Leaders {
   /** Leaders that have handed over since, for a bundle that a liar did not sign: each falls for that once. */
   readonly #deceived = new Set<MemberIndex>();
 
+  /** Where nobody lies, those whose disk was put back: that no other one is convicted, court.ts sees to. */
+  readonly #convicted = new Set<MemberIndex>();
+
   constructor(options: SimulationOptions) {
     this.#options = options;
     this.#leaders.set(1, 0);
@@ -89,6 +92,10 @@ export class Leaders {
 
   decidedIn(regency: number): void {
     this.#worked.add(regency);
+  }
+
+  convicted(member: MemberIndex): void {
+    this.#convicted.add(member);
   }
 
   /** Schemes go on restarting members, and cutting links between correct ones. */
@@ -146,15 +153,16 @@ export class Leaders {
 
   /**
    * A cluster in which everybody was served, and to which nothing happens any more, keeps its leader. Only a move that an operator
-   * asked for before may still be carried out: clients are served while it waits, and between its steps. It may come
-   * to the turn of a member that is dead, or of up to f that are barred.
+   * asked for before may still be carried out: clients are served while it waits, and between its steps. And the turn of a
+   * member ends that is dead or convicted, and those of up to f that are barred.
    */
   checkCalm(lastRegency: number, report: Report): void {
     const { n, leftDead } = this.#options;
     let regency = this.#healed;
     let passedOver = 0;
     for (; regency < lastRegency; regency++) {
-      if (this.#moved.has(regency + 1) || leftDead.includes(this.#leaders.get(regency)!)) continue;
+      const leader = this.#leaders.get(regency)!;
+      if (this.#moved.has(regency + 1) || leftDead.includes(leader) || this.#convicted.has(leader)) continue;
       if (!this.#passedOver.has(regency) || ++passedOver > faultsTolerated(n)) break;
     }
     if (regency === lastRegency) return;
