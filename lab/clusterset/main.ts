@@ -1,7 +1,7 @@
 /**
  * `npm run clusterset`: four sites that do not trust each other share a store, and the fourth attacks the unmodified programs that work
- * on it: on one etcd, and on KmMR with rules. Exits with 1 when something comes otherwise than docs/clusters.md says, and with 3 when
- * only a takeover was slower than its goal.
+ * on it: on one etcd, and on KmMR with rules. Exits with 1 when something comes otherwise than docs/clusters.md says, with 2 when
+ * this machine lacks something for a trial that was named, and with 3 when only a takeover was slower than its goal.
  */
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
@@ -16,6 +16,7 @@ import { locks, QUOTA_BYTES } from "./locks.ts";
 import { SITES, Sites, type Trial } from "./sites.ts";
 
 const TRIALS: readonly Trial[] = [locks, databases, sharedHub, karmada];
+const USUAL: readonly string[] = ["locks", "patroni", "hub"];
 const STORES = ["etcd", "kmmr"] as const;
 type StoreKind = (typeof STORES)[number];
 
@@ -29,7 +30,7 @@ async function tryOn(kind: StoreKind, { name, clientTls, run }: Trial, directory
   } finally {
     await sites.ending.disposeAsync();
   }
-  if (sites.isGoalMissed) process.exitCode = 3;
+  if (sites.isGoalMissed) process.exitCode ??= 3;
   return sites;
 }
 
@@ -39,6 +40,7 @@ async function tryAll(names: readonly string[], kinds: readonly StoreKind[], dir
     const missing = trial.missing?.();
     if (missing !== undefined) {
       rows.push([trial.name, `(${missing})`, ...kinds.map(() => "left out")]);
+      if (names !== USUAL) process.exitCode = 2;
       continue;
     }
     const runs: Sites[] = [];
@@ -56,7 +58,7 @@ const trials = new Argument(
   "what to try; hub and karmada need Go, and are built the first time",
 )
   .choices(TRIALS.map(({ name }) => name))
-  .default(["locks", "patroni", "hub"]);
+  .default(USUAL);
 
 await new Command("clusterset")
   .description("Four sites share a store, and one of them is hostile: on one etcd, and on KmMR with rules.")

@@ -76,8 +76,16 @@ export const LEASE_KEYS_MAX: number = OPERATION_RECORDS_MAX - TXN_OPS_TOTAL_MAX;
 export const LEASE_KEYS_SIZE_MAX_BYTES: number = OPERATION_WRITTEN_MAX_BYTES / 2;
 /** Changes that one revision has room for in the state digest (store/record-chunks.ts). Part of its format. */
 export const CHANGES_PER_REVISION_MAX = 65_536;
-/** Records of one revision are hashed and sent together: a snapshot with a larger one is refused. */
-export const REVISION_SIZE_MAX_BYTES: number = 8 * MIB;
+/** What a record has beside its key and value (store/record.ts). */
+export const RECORD_HEADER_SIZE_BYTES = 69;
+/**
+ * Records of one revision are hashed and sent together: a snapshot with a larger one is refused. No less than execution can make,
+ * or one request would spoil all backups: what an operation writes beside, its puts, and deletions of these.
+ */
+export const REVISION_SIZE_MAX_BYTES: number =
+  OPERATION_WRITTEN_MAX_BYTES + 2 * (MAX_OPERATION_SIZE_BYTES + TXN_OPS_TOTAL_MAX * RECORD_HEADER_SIZE_BYTES);
+/** What is read of a chunk at most, with what is garbage. */
+export const CHUNK_READ_MAX_BYTES: number = 16 * MIB;
 /**
  * Nodes in the manifest of a state (store/state-tree.ts). One of the highest level covers 2^26 revisions or more: so many are
  * there for a million a second over fifty days.
@@ -244,11 +252,7 @@ const FITS: readonly (readonly [number, number, string])[] = [
     "all that an operation deletes and puts fits a revision",
   ],
   [TXN_OPS_TOTAL_MAX, LEASE_KEYS_MAX, "a lease has room for all keys of a transaction"],
-  [
-    OPERATION_WRITTEN_MAX_BYTES + MAX_OPERATION_SIZE_BYTES,
-    REVISION_SIZE_MAX_BYTES,
-    "what an operation brings and what it writes beside fit a revision",
-  ],
+  [REVISION_SIZE_MAX_BYTES, CHUNK_READ_MAX_BYTES, "the largest revision can be read as a chunk"],
   [MAX_OPERATION_SIZE_BYTES, OPERATION_WRITTEN_MAX_BYTES, "any one key can be deleted, or its value kept"],
   [OPERATION_WRITTEN_MAX_BYTES, OPERATION_READ_MAX_BYTES, "values that an operation may keep it may read"],
   [STOP_DATA_SIZE_BYTES + ENVELOPE_BYTES, STATEMENT_SIZE_MAX_BYTES, "any STOPDATA can be evidence"],

@@ -25,6 +25,7 @@ async function verified(
   const signers = [0, 1, 2, 3].map(() => new NodeSigner(generateKeyPairSync("ed25519").privateKey));
   const members = signers.map(({ publicKey }, i) => ({
     name: `m${i}`,
+    party: lie === "party" && i < 2 ? "north" : undefined,
     id: BigInt(i + 1),
     publicKey,
     peerHost: "127.0.0.1",
@@ -37,7 +38,8 @@ async function verified(
   const [genesis, file] = [join(folder, "genesis.json"), join(folder, "attested.json")];
   const operators = { needed: 1, publicKeys: [new Uint8Array(32).fill(9)] };
   writeFileSync(genesis, formatGenesis({ clusterId: 1n, operators, members }));
-  const statement = encodeAttestation({ clusterId: 1n, challenge: "", key, found: undefined });
+  const about = { clusterId: 1n, challenge: "", key, found: undefined };
+  const statement = encodeAttestation(about);
   let [signed, listed, told] = [0, 0, 0];
   t.mock.method(EtcdClient.prototype, "members", async () =>
     new Array(listed++ === 0 ? (CLAIMED_MEMBERS[lie] ?? 4) : 4).fill({}),
@@ -46,6 +48,8 @@ async function verified(
     if (rpc !== kmmrRpcs.attest) return lie === "views" && told++ === 0 ? { changes: [{ change: "x" }] } : {};
     const signature = toByteString(signers[signed++]!.sign(statement));
     const isOwn = lie === "alone" && signed === 1;
+    if (lie === "question")
+      return { statement: toByteString(encodeAttestation({ ...about, challenge: "old" })), signature };
     return {
       statement: toByteString(
         isOwn ? encodeAttestation({ clusterId: 2n, challenge: "", key, found: undefined }) : statement,
@@ -61,7 +65,9 @@ async function verified(
   const run = (...words: string[]) => attestCommand().parseAsync(words, { from: "user" });
   const endpoints = members.slice(0, asked).flatMap(({ clientUrls }) => clientUrls);
   await run(key, "--output", "json", "--endpoints", endpoints.join());
-  writeFileSync(file, printed);
+  const document = JSON.parse(printed);
+  if (lie === "flood") document.signatures.push(...new Array(2_000).fill("00"));
+  writeFileSync(file, JSON.stringify(document));
   await run("verify", file, "--genesis", genesis, ...(output === "json" ? ["--output", output] : []));
   process.exitCode = undefined;
   return printed;
@@ -75,6 +81,23 @@ for (const lie of ["nothing", "signature", "members", "views"]) {
 
 test("of two masters that are asked, one that says it is the only one does not make one signature enough", async (t) => {
   await assert.rejects(verified(t, "alone", "/a", "text", 2), /it takes 2/);
+});
+
+test("nor does it where no other master answers", async (t) => {
+  await assert.rejects(verified(t, "alone", "/a", "text", 1), /it takes 2/);
+});
+
+test("an answer to another challenge is none", async (t) => {
+  await assert.rejects(verified(t, "question"), /answers another question/);
+});
+
+test("more than f masters of one party prove nothing alone", async (t) => {
+  assert.match(await verified(t, "party", "/a", "text", 2), /^no proof: one party alone/);
+  assert.match(await verified(t, "party", "/a", "text", 3), /^proven by 3/);
+});
+
+test("a file with more signatures than there can be masters is refused", async (t) => {
+  await assert.rejects(verified(t, "flood"), /attested.json/);
 });
 
 test("an answer without a challenge is said to be of any age", async (t) => {

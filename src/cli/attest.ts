@@ -1,9 +1,17 @@
 import { Command } from "commander";
 import { z } from "zod";
 import { fromByteString, fromHex, toHex } from "../base/bytes.ts";
+import { readIf } from "../base/codec.ts";
 import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
+import { MAX_MEMBERS } from "../base/limits.ts";
 import { CallError } from "../client/etcd-client.ts";
-import { faultsTolerated, type Membership } from "../consensus/membership.ts";
+import {
+  faultsTolerated,
+  type Member,
+  type Membership,
+  MIN_MEMBERS,
+  partyOf,
+} from "../consensus/membership.ts";
 import { type Attestation, decodeAttestation } from "../gateway/attestation.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { NodeHasher, NodeVerifier } from "../node/crypto.ts";
@@ -23,7 +31,11 @@ const ANY_AGE =
 
 const hex = z.string().regex(/^([0-9a-f]{2})+$/);
 /** What `--output json` prints, and `verify` reads. */
-const documentSchema = z.object({ statement: hex, signatures: z.array(hex), views: viewsSchema });
+const documentSchema = z.object({
+  statement: hex,
+  signatures: z.array(hex).max(MAX_MEMBERS),
+  views: viewsSchema,
+});
 type Document = Pick<z.infer<typeof documentSchema>, "statement" | "signatures">;
 
 interface AttestOptions extends TargetOptions {
@@ -43,6 +55,9 @@ async function ask(key: string, options: AttestOptions) {
   const { answers, problems } = await askEach(options, async (client) => {
     const { statement = "", signature = "" } = await client.call(kmmrRpcs.attest, request);
     if (signature.length !== SIGNATURE_SIZE_BYTES) throw new CallError("what it sends is no signature");
+    const about = readIf(decodeAttestation, fromByteString(statement));
+    if (about?.key !== request.key || about.challenge !== request.challenge)
+      throw new CallError("answers another question");
     return {
       statement: toHex(fromByteString(statement)),
       signature: toHex(fromByteString(signature)),
@@ -59,7 +74,7 @@ async function ask(key: string, options: AttestOptions) {
   const views = commonest(all.map((one) => one.views));
   // Of two that differ the larger: a liar would say that it is the only master.
   const count = commonest(all.map((one) => one.count).sort((a, b) => b - a))!;
-  return { document: { statement, signatures, views }, count };
+  return { document: { statement, signatures, views }, count: Math.max(count, MIN_MEMBERS), problems };
 }
 
 /** In quotes unless it is one plain word: whoever chooses a key must not write the verdict with it. */
@@ -96,9 +111,10 @@ function describe({ key, found }: Attestation): string {
 }
 
 async function attest(key: string, options: AttestOptions): Promise<void> {
-  const { document, count } = await ask(key, options);
+  const { document, count, problems } = await ask(key, options);
   const needed = faultsTolerated(count) + 1;
   const { length } = document.signatures;
+  for (const problem of problems) console.error(problem);
   if (options.output === "json") {
     console.log(JSON.stringify(document));
   } else if (length >= needed) {
@@ -112,14 +128,22 @@ async function attest(key: string, options: AttestOptions): Promise<void> {
   }
 }
 
-/** How many members of a view have signed a document. */
-function countSigners({ statement, signatures }: Document, { members }: Membership): number {
+/** The members of a view that have signed a document. */
+function signersOf({ statement, signatures }: Document, { members }: Membership): Member[] {
   const verifier = new NodeVerifier();
   const bytes = fromHex(statement)!;
-  const signers = members.filter(({ publicKey }) =>
+  return members.filter(({ publicKey }) =>
     signatures.some((signature) => verifier.verify(publicKey, bytes, fromHex(signature)!)),
   );
-  return signers.length;
+}
+
+/**
+ * Whether all signers are of one party, though more than f masters of others could be asked. A party has more than f keys of
+ * a view while it adds a master before it removes one, and may keep them for ever.
+ */
+function areOfOneParty(signers: readonly Member[], { members, f }: Membership): boolean {
+  const parties = new Set(signers.map(partyOf));
+  return parties.size === 1 && members.filter((member) => !parties.has(partyOf(member))).length > f;
 }
 
 /** The masters whose word counts: those of the newest view that the document proves. */
@@ -156,9 +180,11 @@ function verdictOf(files: readonly string[], genesis: Genesis, challenge: string
     const alike = all.filter((other) => other.document.statement === document.statement);
     const signatures = alike.flatMap((other) => other.document.signatures);
     const { membership, problem } = membersOf(document, genesis);
-    const signers = countSigners({ ...document, signatures }, membership);
+    const signed = signersOf({ ...document, signatures }, membership);
+    const signers = signed.length;
     const isAnswer = statement.clusterId === genesis.clusterId && statement.challenge === toBytes(challenge);
-    const proven = problem === undefined && isAnswer && signers > membership.f;
+    const areEnough = signers > membership.f && !areOfOneParty(signed, membership);
+    const proven = problem === undefined && isAnswer && areEnough;
     return { statement, membership, problem, signers, isAnswer, proven };
   });
   // Keys of an old view may be in anybody's hands.
@@ -183,6 +209,7 @@ function verify(files: readonly string[], { genesis, challenge, output }: Verify
     );
   } else if (problem !== undefined) console.log(`no proof: ${problem}`);
   else if (!isAnswer) console.log("no proof: it is of another cluster, or answers another challenge");
+  else if (signers > f) console.log("no proof: one party alone has signed it; ask another one, too");
   else console.log(`no proof: ${signers} masters have signed it, and ${f} may lie`);
   if (!proven) process.exitCode = ExitCode.failure;
 }

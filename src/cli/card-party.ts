@@ -1,6 +1,6 @@
 /** A card names its party itself, and has all rights of that party then. */
 import { toHex } from "../base/bytes.ts";
-import { partyOf } from "../consensus/membership.ts";
+import { faultsTolerated, partyOf } from "../consensus/membership.ts";
 import type { Card } from "../node/cards.ts";
 import { indexOfKey, type Operators } from "../replica/signed-change.ts";
 import type { MemberCard } from "../replica/view-change.ts";
@@ -16,6 +16,22 @@ export function partiesTaken(members: readonly MemberCard[], before: readonly Me
     const isPlain = known !== undefined && partyOf(known) === party;
     return isPlain ? [] : [`${member.name} writes and votes in the name of ${party} from now on`];
   });
+}
+
+/** A line for each party that comes to have more votes than may lie, where there are others. */
+export function partiesBeyondF(members: readonly MemberCard[], before: readonly MemberCard[]): string {
+  const votesOf = (some: readonly MemberCard[]) => some.filter(({ isLearner }) => !isLearner).map(partyOf);
+  const isBeyond = (votes: readonly string[], party: string) =>
+    votes.filter((one) => one === party).length > faultsTolerated(votes.length);
+  const [next, now] = [votesOf(members), votesOf(before)];
+  const parties = [...new Set(next)];
+  return parties
+    .filter((party) => parties.length > 1 && isBeyond(next, party) && !isBeyond(now, party))
+    .map(
+      (party) =>
+        `WARNING: ${printable(party)} gets more votes than may lie, and all have to trust it. To swap a master without that: kmmr member replace\n`,
+    )
+    .join("");
 }
 
 /** A line for each master that goes, comes or gets a vote. */

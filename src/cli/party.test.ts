@@ -12,11 +12,13 @@ import fs, {
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { formatChange } from "../node/change-file.ts";
 import { signatoriesFor } from "../node/view-chain.ts";
 import { encodeSettingsChange } from "../replica/settings.ts";
+import { encodeViewChange } from "../replica/view-change.ts";
 import { partyCommand } from "./party.ts";
-import { operatorSigner, signedBy, writeChange } from "./signing.ts";
-import { begin, cluster, folder, run } from "./testing/lying-masters.ts";
+import { operatorSigner, readChange, signedBy, writeChange } from "./signing.ts";
+import { begin, cluster, folder, run, signerOf } from "./testing/lying-masters.ts";
 
 const FILE = "settings-1.change";
 const { clusterId } = begin.membership;
@@ -71,4 +73,40 @@ test("a file that takes the name of a change while that is signed is neither ove
     syncBuiltinESMExports();
   });
   assert.deepEqual([readFileSync(FILE, "utf8"), statSync(FILE).uid], ["secret", process.getuid?.()]);
+});
+
+const nextView = (more: object) =>
+  encodeViewChange({ ...begin, clusterId, viewId: 2, previous: begin.membership.digest, ...more });
+
+test("files of one change that were signed in different views are not put together", async (context) => {
+  enterNewFolder(context);
+  const written = readFileSync(write(), "utf8");
+  const view = nextView({ members: begin.members.slice(0, 4) });
+  const views = [signedBy(operatorSigner({ cluster }), signatoriesFor(begin, view), { change: view })];
+  writeFileSync("other.change", formatChange(signed, "", views));
+  await assert.rejects(run(context, partyCommand(), ["submit", FILE, "other.change"], {}), /in another view/);
+  assert.equal(readFileSync(FILE, "utf8"), written);
+});
+
+test("a program that looks at a change is told of a rescue", async (context) => {
+  enterNewFolder(context);
+  const log = context.mock.method(console, "log", () => {});
+  const rescue = nextView({ isRescue: true });
+  const { signature } = signedBy(signerOf(0), signatoriesFor(begin, rescue), { change: rescue });
+  for (const file of [write(), writeChange({ change: rescue, signature }, begin)])
+    await partyCommand().parseAsync(["show", file, "--cluster", cluster, "--output", "json"], {
+      from: "user",
+    });
+  assert.deepEqual(
+    log.mock.calls.map((call) => JSON.parse(call.arguments[0]).isRescue),
+    [false, true],
+  );
+});
+
+test("who signs is warned of a party that gets more than f votes", () => {
+  const before = { ...begin, members: begin.members.slice(0, 4) };
+  const shown = (fifth: object) =>
+    readChange(nextView({ members: [...before.members, { ...begin.members[4]!, ...fifth }] }), before).text;
+  assert.match(shown({ party: "m4" }), /^WARNING: m4 gets more votes than may lie/m);
+  assert.doesNotMatch(shown({ party: "m4", isLearner: true }) + shown({}), /WARNING/);
 });

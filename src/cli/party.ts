@@ -99,7 +99,7 @@ function show({ signed, current }: FiledChange, options: SignOptions): void {
   const { kind, says, text, isRescue } = readChange(signed.change, current);
   const [now, next] = tallyOf(signatoriesFor(current, signed.change), signed);
   if (options.output === "json") {
-    console.log(JSON.stringify({ kind, says, ...now, next }));
+    console.log(JSON.stringify({ kind, says, isRescue: isRescue === true, ...now, next }));
     return;
   }
   process.stdout.write(
@@ -153,9 +153,14 @@ async function submit(files: readonly string[], options: SignOptions & TargetOpt
     ReadChange,
     ...ReadChange[],
   ];
-  const joint = others.reduce((sum, { signed: other }, index) => {
+  const joint = others.reduce((sum, { signed: other, current: basis }, index) => {
     if (!equalBytes(sum.change, other.change)) {
       throw new CommandError(`${files[index + 1]} is another change than ${files[0]}`, ExitCode.usage);
+    }
+    // A signature has its place by the operators of a view.
+    if (!equalBytes(basis.membership.digest, current.membership.digest)) {
+      const problem = `${files[index + 1]} was signed in another view than ${files[0]}: leave out the older one`;
+      throw new CommandError(problem, ExitCode.usage);
     }
     return joined(sum, other);
   }, first);

@@ -50,6 +50,8 @@ test("a file of rules that looks otherwise than it reads is refused", async (con
     "w/ only west north #\rw/ only west        ",
     "w/a only north #\x1b[2K",
     "w\u200b/ only west",
+    "w/ only west \u2800# never north",
+    "w/\u0430 only west",
   ]) {
     const { code, stderr } = await check(`w/b any\n${line}\n`);
     assert.equal(code, 2);

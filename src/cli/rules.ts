@@ -21,16 +21,26 @@ interface RulesOptions extends TargetOptions {
 /** Another party may have written the text: with these a terminal or an editor shows other rules than the masters read. */
 const UNSEEN = /(?![\t\n ]|\r\n)[\p{Cc}\p{Z}\p{Default_Ignorable_Code_Point}]/gu;
 
+/** With "?" for what cannot be seen and, outside comments, for all that is not ASCII: letters of other scripts look the same. */
+function plain(text: string): string {
+  const lines = text.replace(UNSEEN, "?").split("\n");
+  const masked = lines.map((line) => {
+    const rule = line.split(/(?:^|[\t ])#/, 1)[0]!;
+    return rule.replace(/\P{ASCII}/gu, "?") + line.slice(rule.length);
+  });
+  return masked.join("\n");
+}
+
 /** The text of a file as the store has it, and its rules. */
 function readRules(file: string): { readonly text: string; readonly rules: WriteRules | undefined } {
   try {
     const text = readFileSync(file, "latin1");
-    const [before = "", behind] = toText(text).split(UNSEEN, 2);
-    if (behind !== undefined)
-      throw new RulesTextError(
-        before.split("\n").length,
-        "a character that cannot be seen (cat -v shows it)",
-      );
+    const lines = toText(text).split("\n");
+    const odd = plain(toText(text))
+      .split("\n")
+      .findIndex((line, i) => line !== lines[i]);
+    if (odd >= 0)
+      throw new RulesTextError(odd + 1, "a character that cannot be seen, or is not ASCII (cat -v shows it)");
     return { text, rules: parseWriteRules(text) };
   } catch (error) {
     const problem = error instanceof RulesTextError ? error.message : fileProblem(error);
@@ -89,9 +99,7 @@ async function show(options: RulesOptions): Promise<void> {
     return;
   }
   process.stdout.write(
-    isInForce
-      ? `${toText(text).replace(UNSEEN, "?").trimEnd()}\n\n`
-      : "no rules are in force: all may change all\n\n",
+    isInForce ? `${plain(toText(text)).trimEnd()}\n\n` : "no rules are in force: all may change all\n\n",
   );
   const rows = parties.map(({ party, masters, vote, usedBytes, shareBytes, denied }) => [
     party,

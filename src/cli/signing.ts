@@ -33,7 +33,7 @@ import {
 import { decodeViewChange, encodeViewChange, type MemberCard, membershipOf } from "../replica/view-change.ts";
 import type { WitnessedChange } from "../replica/witnesses.ts";
 import { askEach, callAny } from "./call-any.ts";
-import { movesOf, operatorMovesOf, partiesTaken } from "./card-party.ts";
+import { movesOf, operatorMovesOf, partiesBeyondF, partiesTaken } from "./card-party.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OperatorKey, readOperatorKey } from "./operator-key.ts";
 import type { OutputFormat } from "./output-option.ts";
@@ -265,7 +265,8 @@ function readView(bytes: Uint8Array, before: Basis | undefined): ReadChange {
   if (haveMembersChanged || !haveOperatorsChanged) {
     says.push(`members from now on: ${members.map(nameOf).join(", ")}`);
     text += `members from now on:\n${formatTable(["NAME", "HOST", "FINGERPRINT"], rows)}`;
-    if (before !== undefined) text += movesOf(members, before.members);
+    if (before !== undefined)
+      text += movesOf(members, before.members) + partiesBeyondF(members, before.members);
     for (const line of partiesTaken(members, before?.members ?? [])) {
       says.push(line);
       text += `NOTE: ${printable(line)}\n`;

@@ -1,6 +1,8 @@
 /** The records of a chunk in bounded steps, from memory when they are recent, with what a compaction left over. */
+
 import { compareBytes } from "../base/bytes.ts";
 import { Reader } from "../base/codec.ts";
+import { CHUNK_READ_MAX_BYTES } from "../base/limits.ts";
 import { type Engine, type EngineEntry, Table } from "./engine.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { readPlace, recordKey } from "./record.ts";
@@ -21,11 +23,7 @@ const KEYS_END = new Uint8Array(13).fill(255);
 /** Records read in one step; it ends sooner behind the one with which they have so many bytes. */
 const STEP_COUNT = 256;
 const STEP_SIZE_BYTES = 4 * 1024 * 1024;
-/**
- * What `all` reads at most, with what is garbage: the largest chunk has 8 MiB and some thousand records (record-chunks.ts,
- * work-budget.ts).
- */
-const ALL_SIZE_MAX_BYTES = 16 * 1024 * 1024;
+/** Records that `all` reads at most, with what is garbage: the largest chunk has some thousand (record-chunks.ts). */
 export const ALL_COUNT_MAX = 32_768;
 
 /** A chunk of which the engine has something. */
@@ -193,7 +191,7 @@ export class ChunkReader {
         records.push(record);
         sizeBytes += record.length;
       }
-      if (sizeBytes > ALL_SIZE_MAX_BYTES || records.length > ALL_COUNT_MAX) return undefined;
+      if (sizeBytes > CHUNK_READ_MAX_BYTES || records.length > ALL_COUNT_MAX) return undefined;
     }
     return records;
   }

@@ -6,12 +6,13 @@
  * lease i64, revision and sub of the put before (u53, u32; zero when there is none), key length u32, agreed
  * time of the change in milliseconds u53, its author and the key's owner u32 each (authors.ts), key, value. A record is found under its revision (8 bytes) and sub (4 bytes).
  */
+
 import { readU32, readU53, toByteString, writeU32, writeU53 } from "../base/bytes.ts";
+import { RECORD_HEADER_SIZE_BYTES } from "../base/limits.ts";
 import { Slab } from "../base/slab.ts";
 import { EngineCorruptError } from "./engine.ts";
 import type { KeyValue, WatchEvent } from "./types.ts";
 
-const HEADER_SIZE_BYTES = 69;
 const TIME_AT = 53;
 const AUTHOR_AT = 61;
 const OWNER_AT = 65;
@@ -95,7 +96,7 @@ export class StoredRecord implements WatchEvent {
 
   /** A view of the value (empty for a delete). */
   get value(): Uint8Array {
-    return this.bytes.subarray(HEADER_SIZE_BYTES + this.key.length);
+    return this.bytes.subarray(RECORD_HEADER_SIZE_BYTES + this.key.length);
   }
 
   get kv(): KeyValue {
@@ -118,12 +119,12 @@ export class StoredRecord implements WatchEvent {
 
 /** Size of the record with this key and value. */
 export function recordSizeBytes(key: string, value: Uint8Array): number {
-  return HEADER_SIZE_BYTES + key.length + value.length;
+  return RECORD_HEADER_SIZE_BYTES + key.length + value.length;
 }
 
 /** View of the value in the bytes of a put record whose key is known. */
 export function valueOfRecord(bytes: Uint8Array, key: string): Uint8Array {
-  return bytes.subarray(HEADER_SIZE_BYTES + key.length);
+  return bytes.subarray(RECORD_HEADER_SIZE_BYTES + key.length);
 }
 
 /** Agreed time of the change in a record. */
@@ -169,8 +170,8 @@ export class RecordEncoder {
     writeU53(bytes, TIME_AT, origin.timeMs);
     writeU32(bytes, AUTHOR_AT, origin.author);
     writeU32(bytes, OWNER_AT, fields.owner);
-    for (let i = 0; i < key.length; i++) bytes[HEADER_SIZE_BYTES + i] = key.charCodeAt(i);
-    bytes.set(value, HEADER_SIZE_BYTES + key.length);
+    for (let i = 0; i < key.length; i++) bytes[RECORD_HEADER_SIZE_BYTES + i] = key.charCodeAt(i);
+    bytes.set(value, RECORD_HEADER_SIZE_BYTES + key.length);
     return bytes;
   }
 }
@@ -180,18 +181,18 @@ export class RecordEncoder {
  * records that come from peers are checked the same way and the caller turns the error into a refusal.
  */
 export function decodeRecord(bytes: Uint8Array, source: PreviousSource): StoredRecord {
-  if (bytes.length < HEADER_SIZE_BYTES)
+  if (bytes.length < RECORD_HEADER_SIZE_BYTES)
     throw new EngineCorruptError("a record is too short; repair from peers");
   const kind = bytes[0]!;
   const keyLength = readU32(bytes, 49);
   const put = kind === KIND_PUT;
-  const end = HEADER_SIZE_BYTES + keyLength;
+  const end = RECORD_HEADER_SIZE_BYTES + keyLength;
   if ((!put && kind !== KIND_DELETE) || end > bytes.length || keyLength === 0) {
     throw new EngineCorruptError("a record is malformed; repair from peers");
   }
   const fields: RecordFields = {
     put,
-    key: toByteString(bytes, HEADER_SIZE_BYTES, end),
+    key: toByteString(bytes, RECORD_HEADER_SIZE_BYTES, end),
     modRevision: readNumber(bytes, 1),
     sub: readU32(bytes, 9),
     createRevision: readNumber(bytes, 13),
@@ -219,7 +220,7 @@ export function anotherRecord(revision: number, sub: number): EngineCorruptError
  * are not that record.
  */
 export function keyValueOfRecord(bytes: Uint8Array, key: string, revision: number, sub: number): KeyValue {
-  const end = HEADER_SIZE_BYTES + key.length;
+  const end = RECORD_HEADER_SIZE_BYTES + key.length;
   const fits =
     bytes.length >= end &&
     bytes[0] === KIND_PUT &&

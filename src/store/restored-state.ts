@@ -1,9 +1,9 @@
 /** What comes of another store, such as an etcd, in the terms of this one, and what of it this one cannot have. */
 import {
   CHANGES_PER_REVISION_MAX,
+  MAX_OPERATION_SIZE_BYTES,
   OPERATION_RECORDS_MAX,
   OPERATION_WRITTEN_MAX_BYTES,
-  REQUEST_SIZE_BYTES_MAX,
   REVISION_SIZE_MAX_BYTES,
 } from "../base/limits.ts";
 import { recordSizeBytes } from "./record.ts";
@@ -44,10 +44,11 @@ export class RevisionSize {
 
   /** Adds one of them. Throws UnfitStateError. */
   add(revision: number, sub: number, key: string, value: Uint8Array): void {
-    if (key.length + value.length > REQUEST_SIZE_BYTES_MAX) {
+    // Not the door's limit: a lying master has no door.
+    if (key.length + value.length > MAX_OPERATION_SIZE_BYTES) {
       throw new UnfitStateError(
         `revision ${revision} of "${key.replace(/[^ -~]/g, "?")}" has ${key.length + value.length} bytes, and a key with its value may have ` +
-          `${REQUEST_SIZE_BYTES_MAX}: make it smaller or delete it, compact etcd behind that, and take another snapshot`,
+          `${MAX_OPERATION_SIZE_BYTES}: make it smaller or delete it, compact etcd behind that, and take another snapshot`,
       );
     }
     this.#sizeBytes += recordSizeBytes(key, value);

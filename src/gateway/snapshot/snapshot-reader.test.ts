@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
+import { MAX_OPERATION_SIZE_BYTES } from "../../base/limits.ts";
 import { MemoryEngine } from "../../storage/memory-engine.ts";
 import { type RestoredChange, UnfitStateError } from "../../store/restored-state.ts";
 import { StateWriter } from "../../store/state-writer.ts";
@@ -152,6 +153,20 @@ test("what a compaction had not come to when the snapshot was taken is not there
   assert.deepEqual(write([...garbage, ...left]), write(left));
 });
 
+test("a value that only a master without a door can put is restored", () => {
+  const store = new Store({ engine: new MemoryEngine(), hasher });
+  execute(store, [op.put("a", "x".repeat(MAX_OPERATION_SIZE_BYTES - 100))]);
+  assert.equal(restored(fileOf(store)).revision, 2);
+});
+
+test("the largest revision is restored: all that may be deleted, and a put that is deleted with it", () => {
+  const store = new Store({ engine: new MemoryEngine(), hasher });
+  const [last, ...before] = [..."abcd"].map((key) => op.put(key.padEnd(MAX_OPERATION_SIZE_BYTES - 100), ""));
+  execute(store, [...before, op.txn({ success: [last!, op.delete("a", { rangeEnd: "\0" })] })]);
+  assert.equal(store.events(5, 5).length, 5);
+  assert.equal(restored(fileOf(store)).revision, 5);
+});
+
 test("what no master can hold is refused, with what to do", () => {
   const value = Buffer.alloc(2 ** 21);
   const fields = { type: "put", createRevision: 2, version: 1, lease: 0n } as const;
@@ -167,7 +182,7 @@ test("what no master can hold is refused, with what to do", () => {
       /revision 2 of "a" has 2097153 bytes.*make it smaller/,
     ],
     [
-      Array.from({ length: 9 }, (_, sub) => ({ ...small, revision: 2, sub, key: `${sub}` })),
+      Array.from({ length: 13 }, (_, sub) => ({ ...small, revision: 2, sub, key: `${sub}` })),
       /etcdctl compact 3/,
     ],
     [[{ ...small, revision: 2 ** 40, sub: 0, key: "a" }], /damaged/],
