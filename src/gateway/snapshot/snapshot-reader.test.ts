@@ -162,7 +162,7 @@ test("a value that only a master without a door can put is restored", () => {
 test("the largest revision is restored: all that may be deleted, and a put that is deleted with it", () => {
   const store = new Store({ engine: new MemoryEngine(), hasher });
   const [last, ...before] = [..."abcd"].map((key) => op.put(key.padEnd(MAX_OPERATION_SIZE_BYTES - 100), ""));
-  execute(store, [...before, op.txn({ success: [last!, op.delete("a", { rangeEnd: "\0" })] })]);
+  execute(store, [...before, op.txn({ success: [last!, op.delete("a", "\0")] })]);
   assert.equal(store.events(5, 5).length, 5);
   assert.equal(restored(fileOf(store)).revision, 5);
 });
