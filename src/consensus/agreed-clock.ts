@@ -47,11 +47,6 @@ export class AgreedClock {
     return Math.floor(passedMs + SLOWED * this.#monotonicMs);
   }
 
-  /** By how much it would be ahead, had it never followed others. */
-  get unfollowedAheadMs(): number {
-    return -this.#correctionMs;
-  }
-
   /** Goes by so much forward, or back. */
   step(byMs: number, wallMs: number): void {
     this.#timeMs += byMs;
@@ -61,11 +56,11 @@ export class AgreedClock {
 
 /**
  * By how much the others are ahead of this member, as their median has it: up to f of them may say anything. Of two in the
- * middle what is nearest to `tieMs`.
+ * middle the nearer one, so that a tie moves nobody.
  */
-export function medianAhead(othersAheadMs: readonly number[], tieMs: number): number {
+export function medianAhead(othersAheadMs: readonly number[]): number {
   const sorted = [0, ...othersAheadMs].sort((a, b) => a - b);
   const upper = sorted[sorted.length >> 1]!;
   const lower = sorted[(sorted.length - 1) >> 1]!;
-  return Math.min(Math.max(tieMs, lower), upper);
+  return Math.abs(lower) < Math.abs(upper) ? lower : upper;
 }

@@ -29,19 +29,18 @@ const TICK_GAP_MAX_MS = 300;
 /** Ticks may come that much before the time for which they were planned. */
 const EARLY_MS = 5;
 
-/** By how much the members heard of lately are ahead of one of this member's clocks. */
-function aheadBy(core: Core, clock: "clockAheadMs" | "machineAheadMs", tieMs = 0): number {
+/** By how much each member heard of lately is ahead of one of this member's clocks. */
+function othersAheadMs(core: Core, clock: "clockAheadMs" | "machineAheadMs"): number[] {
   const recent = core.peers.filter(
     ({ heardAtMs: at }, member) =>
       member !== core.self && at > 0 && core.monotonicMs - at <= core.options.leaderTimeoutMs,
   );
-  const othersAheadMs = recent.map((peer) => peer[clock]);
-  return medianAhead(othersAheadMs, tieMs);
+  return recent.map((peer) => peer[clock]);
 }
 
 /** By how much the clock of this machine is behind those of the others (below 0: ahead). */
 export function machineBehindMs(core: Core): number {
-  return aheadBy(core, "machineAheadMs");
+  return medianAhead(othersAheadMs(core, "machineAheadMs"));
 }
 
 /** Nearly always there is none, and no median to look for at each tick. */
@@ -53,10 +52,15 @@ function hasClockBeyond({ peers }: Core, limitMs: number): boolean {
 /** Half the bound is left for what differs while a vote is on its way. */
 function followClocks(core: Core): void {
   const limitMs = core.options.clockBoundMs / 2;
-  if (!hasClockBeyond(core, limitMs)) return;
-  const backMaxMs = Math.max(0, core.timeMs - core.clock.earliestMs(core.membership.f));
-  // In a tie each goes by its own clock: half of the members, misled once, would else stay apart from the others for ever.
-  const behindMs = Math.max(aheadBy(core, "clockAheadMs", core.clock.unfollowedAheadMs), -backMaxMs);
+  const { f } = core.membership;
+  const ownMachineAheadMs = core.machineMs - core.timeMs;
+  if (ownMachineAheadMs <= limitMs && !hasClockBeyond(core, limitMs)) return;
+  const backMaxMs = Math.max(0, core.timeMs - core.clock.earliestMs(f));
+  let behindMs = Math.max(medianAhead(othersAheadMs(core, "clockAheadMs")), -backMaxMs);
+  // Nobody stays behind its machine's clock once a correct member's is as far: who was misled by late heartbeats would else
+  // stay there for ever, or until a liar chooses.
+  const asFar = othersAheadMs(core, "machineAheadMs").filter((aheadMs) => aheadMs >= -limitMs);
+  if (asFar.length > f) behindMs = Math.max(behindMs, ownMachineAheadMs);
   if (Math.abs(behindMs) <= limitMs) return;
   core.clock.step(behindMs, core.machineMs);
   core.timeMs += behindMs;

@@ -35,7 +35,7 @@ import { encodeRecovery } from "./recovery-order.ts";
 import { followViews, signatoriesFor } from "./view-chain.ts";
 
 /** A cluster, and a recovery of it that its first operator has signed. */
-async function prepare(context: TestContext, alter = (next: Genesis) => next) {
+async function prepare(context: TestContext, alter = (next: Genesis) => next, quotaBytes = 2 ** 31) {
   const folder = mkdtempSync(join(tmpdir(), "kmmr-recovery-"));
   context.after(() => rmSync(folder, { recursive: true }));
   const masters = [1, 2, 3, 4].map((i) => ({
@@ -45,7 +45,7 @@ async function prepare(context: TestContext, alter = (next: Genesis) => next) {
   const genesis = await writeDeployment(folder, { masters, clientTls: false });
   const store = new Store({ engine: new MemoryEngine(), hasher: new NodeHasher() });
   store.beginBatch(1);
-  store.execute({ type: "put", put: putOf("key", "value") });
+  store.execute({ type: "put", put: putOf("key", new Uint8Array(2 ** 20)) });
   store.endBatch();
 
   const recovered = join(folder, "recovered");
@@ -56,11 +56,11 @@ async function prepare(context: TestContext, alter = (next: Genesis) => next) {
   const [genesisFile, stateFile] = [join(recovered, "genesis.json"), join(recovered, "state.db")];
   writeFileSync(stateFile, Buffer.concat([bytes, createHash("sha256").update(bytes).digest()]));
   const view = followViews(genesis, []);
-  writeFileSync(genesisFile, formatGenesis(alter(genesisAfter(view, 2 ** 31, 1n))));
+  writeFileSync(genesisFile, formatGenesis(alter(genesisAfter(view, quotaBytes, 1n))));
   const change = encodeRecovery({
     clusterId: genesis.clusterId,
     revision: store.revision,
-    quotaBytes: 2 ** 31,
+    quotaBytes,
     nonce: 1n,
     genesisHash: hashOfFile(genesisFile),
     stateHash: hashOfFile(stateFile),
@@ -131,6 +131,11 @@ test("who makes a recovery cannot slip other operators, parties or rules into it
     (next: Genesis) => ({ ...next, clusterId: 7n }),
   ])
     await assert.rejects((await prepare(context, alter)).load(), /does not follow from the cluster/);
+});
+
+test("a store that is full is recovered", async (context) => {
+  const { load } = await prepare(context, undefined, 2 ** 20);
+  assert.ok((await load()).sizeBytes > 2 ** 20);
 });
 
 test("a recovery whose state cannot be made leaves the master as it was: it would begin an empty cluster", async (context) => {

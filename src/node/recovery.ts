@@ -24,7 +24,7 @@ import { parseChange } from "./change-file.ts";
 import { hashOfOpenFile } from "./file-hash.ts";
 import { writeFirstStartMark } from "./first-start.ts";
 import { replaceFile } from "./folder.ts";
-import { beginningOf, FIRST_RULES, formatGenesis, type Genesis, parseGenesis } from "./genesis.ts";
+import { FIRST_RULES, formatGenesis, type Genesis, parseGenesis } from "./genesis.ts";
 import { hasIncarnation } from "./incarnation.ts";
 import { knownViews } from "./known-views.ts";
 import { STATE_FOLDER } from "./member-state.ts";
@@ -166,12 +166,11 @@ async function load(files: OpenRecovery, { configFile, progress }: LoadOptions):
       bumpRevision: BUMP_REVISION,
       progress,
     };
-    const restored = await restoreInto(building, beginningOf(next).settings.quotaBytes, source).catch(
-      (error: unknown) => {
-        clear();
-        throw error;
-      },
-    );
+    // The last writes of a full store went beyond the quota. It still takes deletions, and has no other way back.
+    const restored = await restoreInto(building, Number.POSITIVE_INFINITY, source).catch((error: unknown) => {
+      clear();
+      throw error;
+    });
     // Without its data and with the old genesis it is one that lost its disk, with the new one, too: never one that may vote at once.
     setAside(dataDir, present.clusterId);
     if (!isAgain) {

@@ -212,25 +212,30 @@ test("heartbeats that were long on their way set no clock back", () => {
   assert.ok(Math.abs(aheadMs) < 500, `${aheadMs} ms`);
 });
 
-test("two of four that start and follow late heartbeats come back to their own clocks", () => {
-  const cluster = new TestCluster();
-  cluster.run(500);
-  cluster.alter = (from, _to, bytes) => {
-    const message = decodeMessage(bytes);
-    if (from > 1 || message.type !== "heartbeat") return undefined;
-    return [encodeMessage({ ...message, timeMs: message.timeMs - 3_000 })];
-  };
-  for (const member of [2, 3]) cluster.kill(member);
-  for (const member of [2, 3]) {
-    cluster.start(member);
+for (const liar of [undefined, 1]) {
+  const also = liar === undefined ? "" : ", though a liar goes on confirming them";
+  test(`two of four that start and follow late heartbeats come back to their own clocks${also}`, () => {
+    const cluster = new TestCluster();
+    const timesMs: number[] = [];
+    let late = [0, 1];
     cluster.run(500);
-  }
-  const timesMs: number[] = [];
-  cluster.alter = (from, _to, bytes) => {
-    const message = decodeMessage(bytes);
-    if (message.type === "heartbeat") timesMs[from] = message.timeMs - cluster.now;
-    return undefined;
-  };
-  cluster.run(2_000);
-  assert.ok(Math.max(...timesMs) - Math.min(...timesMs) < 100, `${timesMs}`);
-});
+    cluster.alter = (from, _to, bytes) => {
+      const message = decodeMessage(bytes);
+      if (message.type !== "heartbeat") return undefined;
+      timesMs[from] = message.timeMs - cluster.now;
+      if (!late.includes(from)) return undefined;
+      const { timeMs, machineMs } = message;
+      return [encodeMessage({ ...message, timeMs: timeMs - 3_000, machineMs: machineMs - 3_000 })];
+    };
+    for (const member of [2, 3]) cluster.kill(member);
+    for (const member of [2, 3]) {
+      cluster.start(member);
+      cluster.run(500);
+    }
+    const spreadMs = () => Math.max(...timesMs) - Math.min(...timesMs);
+    assert.ok(spreadMs() > 2_900, "they were misled");
+    late = liar === undefined ? [] : [liar];
+    cluster.run(2_000);
+    assert.ok(spreadMs() < 100, `${timesMs}`);
+  });
+}
