@@ -12,11 +12,19 @@ import type { ReplicaOutput } from "../../src/replica/contract.ts";
 import { put } from "../../src/replica/testing/cluster.ts";
 import { op } from "../../src/store/test-kit.ts";
 import type { Operation, OperationResult } from "../../src/store/types.ts";
-import { FORBIDDEN_KEY, RULES, RULES_TEXT } from "./many-rules.ts";
+import { FORBIDDEN_KEY, RULES, rulesText } from "./many-rules.ts";
 import { SimulatedMasters } from "./simulated-masters.ts";
 
 const MASTERS = 4;
 const KEYS = 2_000;
+const NAMESPACES = 20;
+/** Each namespace is written at one master, and each master under another kind of rule. */
+const RULES_TEXT = rulesText(
+  Array.from(
+    { length: NAMESPACES },
+    (_, i) => `/registry/pods/namespace-${i}/ ${["only m0", "claim 1000", "hold 20", "any"][i % MASTERS]}`,
+  ),
+);
 /** Beyond this share of the time in these files, where there are no rules, the command exits with 3. */
 const UNUSED_SHARE_MAX = 0.03;
 const FILES_OF_RULES = /\/src\/store\/(permits|parties|write-rules|authors)\.ts$/;
@@ -89,8 +97,9 @@ class AgreementRun {
 
   #begin(): void {
     const number = this.#begun++;
-    const key = `/registry/pods/namespace-${number % 20}/pod-${number % KEYS}`;
-    this.#masters.submit(number % MASTERS, op.put(key, VALUE), () => {
+    const key = `/registry/pods/namespace-${number % NAMESPACES}/pod-${number % KEYS}`;
+    this.#masters.submit(number % MASTERS, op.put(key, VALUE), (result) => {
+      assert.equal(result?.type, "put");
       this.#answered++;
       if (this.#begun < this.#wanted) this.#begin();
     });

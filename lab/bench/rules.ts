@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { temporaryFolder } from "../clusters/processes.ts";
 import { startCluster } from "../clusters/start.ts";
 import { CallError, call, methodHeaders } from "./connect.ts";
-import { FORBIDDEN_KEY, RULES, RULES_TEXT } from "./many-rules.ts";
+import { FORBIDDEN_KEY, RULES, rulesText } from "./many-rules.ts";
 import { type Measurement, measure } from "./measurement.ts";
 import { BenchExit, type BenchOptions, parseOptions, UsageError } from "./options.ts";
 import { ratioOf, said } from "./ratio.ts";
@@ -26,6 +26,8 @@ Example:
 Exit codes: 0 measured; 1 failed; 2 wrong use; 3 a workload is more than 5 % slower with rules.
 `;
 const DEFAULTS = "--rounds=60 --duration=0.3 --warmup=8 --keys=20000 --workloads=put-1,put-64,mix-64";
+/** Its clients write any key at any master. What `claim` and `hold` cost, agreement.ts tells. */
+const RULES_TEXT = rulesText(["/registry/pods/ any"]);
 const RATE_RATIO_MIN = 0.95;
 const RUN_UP_MS = 100;
 const PERMISSION_DENIED = 7;
