@@ -28,6 +28,8 @@ export class AgreedClock {
   read({ monotonicMs, wallMs }: Clocks): number {
     const passedMs = this.#monotonicMs === 0 ? 0 : monotonicMs - this.#monotonicMs;
     this.#monotonicMs = monotonicMs;
+    // Ahead of its machine it goes by the steady clock: when the machine's is set right, that step would else count twice.
+    if (this.#correctionMs > 0) this.#correctionMs = Math.max(0, this.#timeMs + passedMs - wallMs);
     this.#timeMs = Math.max(wallMs + this.#correctionMs, this.#timeMs + passedMs * SLOWED);
     return Math.floor(this.#timeMs);
   }
@@ -56,11 +58,14 @@ export class AgreedClock {
 
 /**
  * By how much the others are ahead of this member, as their median has it: up to f of them may say anything. Of two in the
- * middle the nearer one, so that a tie moves nobody.
+ * middle the nearer one, so that a tie moves nobody. And no further than more than f of them say: of few that are heard, liars
+ * may be the most.
  */
-export function medianAhead(othersAheadMs: readonly number[]): number {
+export function medianAhead(othersAheadMs: readonly number[], f: number): number {
   const sorted = [0, ...othersAheadMs].sort((a, b) => a - b);
-  const upper = sorted[sorted.length >> 1]!;
-  const lower = sorted[(sorted.length - 1) >> 1]!;
-  return Math.abs(lower) < Math.abs(upper) ? lower : upper;
+  const others = othersAheadMs.length;
+  if (others <= f) return 0;
+  // So many of the outermost ones do not count, on either side: one of these two is 0.
+  const beyond = Math.max(f, (others + 1) >> 1);
+  return Math.max(0, sorted[others - beyond]!) + Math.min(0, sorted[beyond]!);
 }

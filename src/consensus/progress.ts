@@ -40,7 +40,7 @@ function othersAheadMs(core: Core, clock: "clockAheadMs" | "machineAheadMs"): nu
 
 /** By how much the clock of this machine is behind those of the others (below 0: ahead). */
 export function machineBehindMs(core: Core): number {
-  return medianAhead(othersAheadMs(core, "machineAheadMs"));
+  return medianAhead(othersAheadMs(core, "machineAheadMs"), core.membership.f);
 }
 
 /** Nearly always there is none, and no median to look for at each tick. */
@@ -56,7 +56,7 @@ function followClocks(core: Core): void {
   const ownMachineAheadMs = core.machineMs - core.timeMs;
   if (ownMachineAheadMs <= limitMs && !hasClockBeyond(core, limitMs)) return;
   const backMaxMs = Math.max(0, core.timeMs - core.clock.earliestMs(f));
-  let behindMs = Math.max(medianAhead(othersAheadMs(core, "clockAheadMs")), -backMaxMs);
+  let behindMs = Math.max(medianAhead(othersAheadMs(core, "clockAheadMs"), f), -backMaxMs);
   // Nobody stays behind its machine's clock once a correct member's is as far: who was misled by late heartbeats would else
   // stay there for ever, or until a liar chooses.
   const asFar = othersAheadMs(core, "machineAheadMs").filter((aheadMs) => aheadMs >= -limitMs);

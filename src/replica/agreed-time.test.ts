@@ -239,3 +239,41 @@ for (const liar of [undefined, 1]) {
     assert.ok(spreadMs() < 100, `${timesMs}`);
   });
 }
+
+/** By how much the clocks of these members are ahead of the true time. */
+function clocksAheadMs(cluster: TestCluster, members: readonly number[]): number[] {
+  return members.map((member) => cluster.nodes[member]!.replica.nowMs - START_MS + 1_000 - cluster.now);
+}
+
+for (const lieMs of [3_600_000, -3_600_000]) {
+  test(`two liars of seven move no clock by ${lieMs} ms, though a member hears nobody else`, () => {
+    const cluster = new TestCluster(7);
+    cluster.run(300);
+    cluster.alter = (from, to, bytes) => {
+      if (from < 5) return to === 1 || to === 2 ? [] : undefined;
+      const message = decodeMessage(bytes);
+      if (message.type !== "heartbeat") return undefined;
+      return [encodeMessage({ ...message, timeMs: message.timeMs + lieMs })];
+    };
+    // One that starts knows of no time that others have passed.
+    cluster.kill(2);
+    cluster.start(2);
+    cluster.run(1_500);
+    for (const aheadMs of clocksAheadMs(cluster, [0, 1, 2]))
+      assert.ok(Math.abs(aheadMs) < 100, `${aheadMs} ms`);
+  });
+}
+
+test("a machine's clock that was behind is set right, and its member does not go ahead by as much", () => {
+  const cluster = new TestCluster();
+  cluster.clockAheadMs[2] = -3_600_000;
+  cluster.kill(2);
+  cluster.start(2);
+  cluster.run(2_000);
+  cluster.clockAheadMs[2] = 0;
+  for (let i = 0; i < 50; i++) {
+    cluster.run(10);
+    const [aheadMs] = clocksAheadMs(cluster, [2]);
+    assert.ok(Math.abs(aheadMs!) < 100, `${aheadMs} ms`);
+  }
+});
