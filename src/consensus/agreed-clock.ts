@@ -11,6 +11,8 @@ interface Clocks {
 
 /** How fast it goes while the wall clock is behind it: other members whose clocks were set back later stay near. */
 const SLOWED = 0.99;
+/** By less the wall clock and the steady one differ when they are not read at the same moment. */
+export const JUMP_MIN_MS = 50;
 
 export class AgreedClock {
   #timeMs = 0;
@@ -28,8 +30,10 @@ export class AgreedClock {
   read({ monotonicMs, wallMs }: Clocks): number {
     const passedMs = this.#monotonicMs === 0 ? 0 : monotonicMs - this.#monotonicMs;
     this.#monotonicMs = monotonicMs;
-    // Ahead of its machine it goes by the steady clock: when the machine's is set right, that step would else count twice.
-    if (this.#correctionMs > 0) this.#correctionMs = Math.max(0, this.#timeMs + passedMs - wallMs);
+    // A machine's clock that was behind is set right: that step would else count twice.
+    const neededMs = this.#timeMs + passedMs - wallMs;
+    if (this.#correctionMs > 0 && neededMs < this.#correctionMs - JUMP_MIN_MS)
+      this.#correctionMs = Math.max(0, neededMs);
     this.#timeMs = Math.max(wallMs + this.#correctionMs, this.#timeMs + passedMs * SLOWED);
     return Math.floor(this.#timeMs);
   }

@@ -6,6 +6,7 @@
 import { assert } from "../base/assert.ts";
 import { DecodeError } from "../base/codec.ts";
 import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
+import { JUMP_MIN_MS } from "./agreed-clock.ts";
 import { advance, presign } from "./agreement.ts";
 import { askWhoHears } from "./alone.ts";
 import { bundleDigest, encodeBundleBody, readBundle } from "./bundle.ts";
@@ -68,9 +69,14 @@ export class Consensus {
 
   /** Sets the clocks for what follows and the array that takes the effects. */
   begin(now: { readonly monotonicMs: number; readonly wallMs: number }, effects: EffectSink): void {
+    const steadyMs = this.core.timeMs + now.monotonicMs - this.core.monotonicMs;
     this.core.monotonicMs = now.monotonicMs;
     this.core.machineMs = now.wallMs;
     this.core.timeMs = this.core.clock.read(now);
+    // Those that were ahead are so much less now: to follow them as well would count the jump twice.
+    const jumpMs = this.core.timeMs - steadyMs;
+    if (jumpMs > JUMP_MIN_MS)
+      for (const peer of this.core.peers) if (peer.heardAtMs > 0) peer.clockAheadMs -= jumpMs;
     this.core.effects = effects;
   }
 

@@ -277,3 +277,28 @@ test("a machine's clock that was behind is set right, and its member does not go
     assert.ok(Math.abs(aheadMs!) < 100, `${aheadMs} ms`);
   }
 });
+
+test("a member whose machine's clock jumps ahead does not follow what it has heard before, too", () => {
+  const cluster = new TestCluster();
+  let lieMs = -3_600_000;
+  let isCut = false;
+  cluster.alter = (from, to, bytes) => {
+    if (to !== 2) return undefined;
+    if (from !== 3) return isCut ? [] : undefined;
+    const message = decodeMessage(bytes);
+    if (message.type !== "heartbeat") return undefined;
+    return [encodeMessage({ ...message, timeMs: message.timeMs + lieMs })];
+  };
+  // By a tie the liar keeps it from following.
+  isCut = true;
+  cluster.clockAheadMs[2] = -3_600_000;
+  cluster.kill(2);
+  cluster.start(2);
+  cluster.run(300);
+  isCut = false;
+  cluster.run(500);
+  assert.ok(clocksAheadMs(cluster, [2])[0]! < -3_000_000, "it is still behind");
+  [isCut, lieMs, cluster.clockAheadMs[2]] = [true, 7_200_000, 0];
+  cluster.run(400);
+  assert.ok(Math.abs(clocksAheadMs(cluster, [2])[0]!) < 100);
+});
