@@ -129,7 +129,7 @@ async function attest(key: string, options: AttestOptions): Promise<void> {
 }
 
 /** The members of a view that have signed a document. */
-function signersOf({ statement, signatures }: Document, { members }: Membership): Member[] {
+function membersThatSigned({ statement, signatures }: Document, { members }: Membership): Member[] {
   const verifier = new NodeVerifier();
   const bytes = fromHex(statement)!;
   return members.filter(({ publicKey }) =>
@@ -180,7 +180,7 @@ function verdictOf(files: readonly string[], genesis: Genesis, challenge: string
     const alike = all.filter((other) => other.document.statement === document.statement);
     const signatures = alike.flatMap((other) => other.document.signatures);
     const { membership, problem } = membersOf(document, genesis);
-    const signed = signersOf({ ...document, signatures }, membership);
+    const signed = membersThatSigned({ ...document, signatures }, membership);
     const signers = signed.length;
     const isAnswer = statement.clusterId === genesis.clusterId && statement.challenge === toBytes(challenge);
     const areEnough = signers > membership.f && !areOfOneParty(signed, membership);

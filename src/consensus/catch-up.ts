@@ -147,7 +147,7 @@ export function onDecisionsRequest(core: Core, from: number, first: number): voi
   sayDecided(core, from, first);
 }
 
-/** A learner's question waits here: it hears of a decision as soon as that can be proven, and only followed members work for it. */
+/** A learner's question waits here: it hears of a decision as soon as that can be proven, and members that nobody follows do nothing. */
 function answerLearner(core: Core, to: number, learner: Learner): void {
   if (learner.wants === 0 || learner.wants > core.lastDecided) return;
   if (core.monotonicMs - learner.answeredAtMs < LEARNER_INTERVAL_MS) return;

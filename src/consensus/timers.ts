@@ -18,7 +18,7 @@ export class Timers {
 export class Lag {
   behindSinceMs = 0;
   decisionsAskedAtMs = 0;
-  /** From a state transfer until this member decides by itself. It does not wait for that: others may keep their log for less long. */
+  /** From a state transfer until this member decides by itself. Meanwhile it asks for decisions at once: others may cut their logs sooner than it would wait. */
   isRejoining = false;
   /** How long the answer may take before another member is asked. */
   decisionsWaitMs: number;
