@@ -221,6 +221,18 @@ sendAccept(core, cid, accepted);`,
     focus: { behaviours: ["wrongTimestamp"], ambushes: [], leases: true },
   },
   {
+    name: "clockFollowsFew",
+    rule: "a clock follows others no further than more than f of them say",
+    patches: [
+      {
+        file: "src/consensus/progress.ts",
+        find: 'medianAhead(othersAheadMs(core, "clockAheadMs"), f)',
+        replace: 'medianAhead(othersAheadMs(core, "clockAheadMs"), 0)',
+      },
+    ],
+    focus: { behaviours: ["falseClock"], ambushes: [], members: 7, slow: true },
+  },
+  {
     name: "proposeContentNotChecked",
     rule: "a proposal is checked before WRITE (W7)",
     patches: [

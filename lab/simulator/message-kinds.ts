@@ -14,6 +14,7 @@ const AIMED_KINDS = [
   "value",
   "fenceReply",
   "proof",
+  "heartbeat",
 ] as const;
 
 /** Kinds of messages that faults are aimed at or checkers look at. */
@@ -42,6 +43,7 @@ const SAMPLES: readonly (Extract<Message, { type: AimedKind }> & { readonly type
   { type: "value", cid: 1, value: EMPTY },
   { type: "fenceReply", nonce: 0, accepted: 0, regency: 1 },
   { type: "proof", evidence: EMPTY },
+  { type: "heartbeat", regency: 1, decided: 0, timeMs: 0, machineMs: 0, execution: undefined, held: [] },
   {
     type: "sync",
     sync: { authority: { regency: 1, stops: [] }, collects: [], signature: SIGNATURE },

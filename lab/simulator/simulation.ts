@@ -5,6 +5,7 @@ import { Prng } from "../../src/base/prng.ts";
 import type { MemberIndex, TraceEvent } from "../../src/replica/contract.ts";
 import { OWN_PREFIX } from "../../src/store/write-rules.ts";
 import { checkAgreedLeases } from "./checkers/agreed-leases.ts";
+import { AgreedTimeChecker } from "./checkers/agreed-time.ts";
 import { AgreementChecker } from "./checkers/agreement.ts";
 import { BlameChecker, mayBeBlamed } from "./checkers/blame.ts";
 import { BoundsChecker } from "./checkers/bounds.ts";
@@ -60,6 +61,7 @@ export class Simulation implements HostObserver {
   readonly #execution = new ExecutionChecker(this.#report);
   readonly #changes = new ChangeHistory(this.#report);
   readonly #wire: Wire;
+  readonly #time: AgreedTimeChecker;
   readonly #court: Court;
   readonly #blame: BlameChecker;
   readonly #shutOut = new ShutOutChecker(this.#report);
@@ -92,6 +94,7 @@ export class Simulation implements HostObserver {
     this.#blame = new BlameChecker(new Set(liars), this.#report);
     const forgetful = options.faulty.filter(({ kind }) => kind !== "clock").map(({ member }) => member);
     this.#wire = new Wire(this.#cluster, new Set(forgetful), this.#report);
+    this.#time = new AgreedTimeChecker(options, this.#report);
     this.#court = new Court(this.#cluster, options.faulty, this.#report);
     const { scheduler, clocks, network, doubts } = this.#cluster;
     const hosts = this.#cluster.hosts.slice(0, options.n);
@@ -314,6 +317,7 @@ export class Simulation implements HostObserver {
       case "decided":
         this.#agreement.decided(member, event.cid, event.regency, event.digest);
         this.#wire.decided(member, event.cid, event.digest);
+        this.#time.decided(event.cid, this.#wire.log.timestampMs(event.cid), this.#cluster.scheduler.nowMs);
         this.#faults.decided(member);
         this.#leaders.decidedIn(event.regency);
         break;
@@ -381,6 +385,7 @@ export class Simulation implements HostObserver {
     this.#court.sent(member, bytes);
     this.#shutOut.sent(member, to, bytes);
     this.#wire.sent(member, bytes);
+    this.#time.sent(member, bytes, this.#cluster.scheduler.nowMs);
   }
 
   line(member: MemberIndex, text: () => string): void {

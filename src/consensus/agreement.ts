@@ -12,7 +12,7 @@ import { isFast, logWrite, mayOfferFast, waitsForAll } from "./fast-path.ts";
 import type { KeptValue, OwnAccept, Proposal } from "./instance.ts";
 import { isSpread, sendAhead } from "./late-bodies.ts";
 import { followVoters, showLeftOut } from "./left-out.ts";
-import { doubtAbout, faultOf, faultOfBodies, isLeap, noteTime } from "./proposal-check.ts";
+import { doubtAbout, faultOf, faultOfBodies, isLeap, noteTime, outrunsClock } from "./proposal-check.ts";
 import { encodeValue, type Value } from "./value.ts";
 import { proposeDecided } from "./vote-again.ts";
 import { appendVote, sendOnceDurable, signAccept } from "./votes.ts";
@@ -91,6 +91,7 @@ function isReady(core: Core, bundle: Bundle): boolean {
 
 /** What the leader would propose now, or undefined while nobody asks for anything. */
 function nextValue(core: Core): KeptValue | undefined {
+  if (outrunsClock(core)) return undefined;
   const { batchBundlesMax, batchSizeBytesMax } = core.options;
   const bundles = core.pool.hasProposable()
     ? core.pool.take(batchBundlesMax, batchSizeBytesMax, (bundle) => isReady(core, bundle))
@@ -147,6 +148,12 @@ function considerWrite(core: Core): void {
   if (bodies === undefined) {
     core.noteMissing();
     if (isVouched && ballot.bodiesVouchedAtMs === 0) ballot.bodiesVouchedAtMs = core.monotonicMs;
+    return;
+  }
+  // A leader can guess a bundle that is not sent yet, such as the next renewal of a lease: its time must be right once that is here.
+  if (!isVouched && doubtAbout(core, proposal) !== undefined) {
+    proposal.verdict = "doubtful";
+    instance.wasDoubtful = true;
     return;
   }
   instance.writtenIn = regency;

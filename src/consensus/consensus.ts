@@ -74,7 +74,7 @@ export class Consensus {
     this.core.machineMs = now.wallMs;
     this.core.timeMs = this.core.clock.read(now);
     // Those that were ahead are so much less now: to follow them as well would count the jump twice.
-    const jumpMs = this.core.timeMs - steadyMs;
+    const jumpMs = Math.round(this.core.timeMs - steadyMs);
     if (jumpMs > JUMP_MIN_MS)
       for (const peer of this.core.peers) if (peer.heardAtMs > 0) peer.clockAheadMs -= jumpMs;
     this.core.effects = effects;

@@ -10,6 +10,7 @@ import type { Instance, KeptValue } from "./instance.ts";
 import { isAmong, noteDecision } from "./leader-watch.ts";
 import { noteLateProposal } from "./left-out.ts";
 import type { AcceptSignature, DecisionCertificate } from "./messages.ts";
+import { spendTime } from "./proposal-check.ts";
 import { bodyToLog, signDecided } from "./votes.ts";
 
 /** Value and bodies of the instance in progress, when all are here. */
@@ -126,6 +127,7 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
     peer.handedOnBytes.takeOff(bundle.encoded.length, core.monotonicMs);
   }
   install(core, entry);
+  spendTime(core, entry.value.timestampMs);
   core.effects.push({
     type: "trace",
     event: { kind: "decided", cid: entry.cid, regency: entry.regency, digest: entry.digest, fast },

@@ -57,10 +57,11 @@ function followClocks(core: Core): void {
   if (ownMachineAheadMs <= limitMs && !hasClockBeyond(core, limitMs)) return;
   const backMaxMs = Math.max(0, core.timeMs - core.clock.earliestMs(f));
   let behindMs = Math.max(medianAhead(othersAheadMs(core, "clockAheadMs"), f), -backMaxMs);
-  // Nobody stays behind its machine's clock once a correct member's is as far: who was misled by late heartbeats would else
+  // Nobody stays behind both its machine's clock and that of a correct member: who was misled by late heartbeats would else
   // stay there for ever, or until a liar chooses.
-  const asFar = othersAheadMs(core, "machineAheadMs").filter((aheadMs) => aheadMs >= -limitMs);
-  if (asFar.length > f) behindMs = Math.max(behindMs, ownMachineAheadMs);
+  const otherMachineAheadMs = othersAheadMs(core, "machineAheadMs").sort((a, b) => b - a)[f];
+  if (otherMachineAheadMs !== undefined)
+    behindMs = Math.max(behindMs, ownMachineAheadMs + Math.min(0, otherMachineAheadMs));
   if (Math.abs(behindMs) <= limitMs) return;
   core.clock.step(behindMs, core.machineMs);
   core.timeMs += behindMs;

@@ -6,6 +6,25 @@ import type { Core } from "./core.ts";
 import { isOversized } from "./flaws.ts";
 import type { KeptValue, Proposal } from "./instance.ts";
 
+/**
+ * Each value adds a millisecond at least, so that more than 1,000 a second would drive agreed time ahead of the clocks without end.
+ * A leader waits once it has gained so much on them, which is more than the time between two ticks.
+ */
+const LEADER_GAIN_MAX_MS = 50;
+/** Voters allow more, for decisions reach them in bursts. */
+const VOTER_GAIN_MAX_MS = 250;
+
+/** A value of this time is decided. */
+export function spendTime({ timers, monotonicMs: now, timeMs }: Core, timestampMs: number): void {
+  if (timestampMs <= timeMs) return;
+  timers.timeSpentUntilMs = Math.min(Math.max(timers.timeSpentUntilMs, now), now + VOTER_GAIN_MAX_MS) + 1;
+}
+
+/** Whether the leader has to wait for its clock before it proposes. */
+export function outrunsClock({ timers, monotonicMs, timeMs, lastTimestampMs }: Core): boolean {
+  return lastTimestampMs >= timeMs && timers.timeSpentUntilMs > monotonicMs + LEADER_GAIN_MAX_MS;
+}
+
 /** Why a correct leader cannot have sent this proposal, or undefined. */
 export function faultOf(core: Core, proposal: Proposal): string | undefined {
   const { value } = proposal;
@@ -29,11 +48,11 @@ export function doubtAbout(core: Core, { value, authorityHash }: Proposal): stri
   if (value === undefined || core.installed.sync?.bindings.has(value.cid)) return undefined;
   const { clockBoundMs } = core.options;
   if (value.timestampMs < core.timeMs - clockBoundMs) return "time is too far behind this member's clock";
-  // Where agreed time is ahead of the clocks already, it can only go on from there, by the least step.
-  if (value.timestampMs > core.timeMs + clockBoundMs && value.timestampMs !== core.lastTimestampMs + 1) {
-    return "time is too far ahead of this member's clock";
-  }
-  return undefined;
+  if (value.timestampMs <= core.timeMs + clockBoundMs) return undefined;
+  // Where agreed time is ahead of the clocks already, it can only go on from there: by the least step, and no faster than they go.
+  const isLeastStep = value.timestampMs === core.lastTimestampMs + 1;
+  const isSpent = core.timers.timeSpentUntilMs > core.monotonicMs + VOTER_GAIN_MAX_MS;
+  return isLeastStep && !isSpent ? undefined : "time is too far ahead of this member's clock";
 }
 
 /**

@@ -59,8 +59,10 @@ export function announceStart(core: Core): void {
   core.promises.previousSequence = core.appendState();
   core.promises.regencySequence = core.promises.previousSequence;
   repeatVotes(core);
-  // Clocks that were set back while this member was down: the others go on from what was agreed.
-  if (core.lastTimestampMs > core.timeMs + core.options.clockBoundMs) core.clock.begin(core.lastTimestampMs);
+  // Clocks that were set back while this member was down: the others go on from what was agreed. By less, a faulty leader
+  // may have pushed the time, and could push it again from there with this member's vote.
+  if (core.lastTimestampMs > core.timeMs + 2 * core.options.clockBoundMs)
+    core.clock.begin(core.lastTimestampMs);
   // Members start one after another: silence means something only after a while.
   core.timers.leaderHeardAtMs = core.monotonicMs + core.options.leaderTimeoutMs;
   core.installed.resume(core.monotonicMs);

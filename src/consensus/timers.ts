@@ -10,6 +10,8 @@ export class Timers {
   leaderHeardAtMs = 0;
   tickedAtMs = 0;
   lastDecidedAtMs = 0;
+  /** Until when the milliseconds are used up that decisions have added to a time that was ahead of the clock (proposal-check.ts). */
+  timeSpentUntilMs = 0;
   resentAtMs = 0;
   heartbeatAtMs = 0;
 }

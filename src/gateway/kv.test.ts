@@ -3,6 +3,9 @@ import assert from "node:assert/strict";
 import http2 from "node:http2";
 import test from "node:test";
 import { Metadata } from "@grpc/grpc-js";
+import { MAX_OPERATION_SIZE_BYTES } from "../base/limits.ts";
+import { encodeOperation } from "../store/operation.ts";
+import { op } from "../store/test-kit.ts";
 import { KV, LEASE, startGateway, until } from "./testing/fixture.ts";
 
 test("put, range, delete and txn answer as etcd does", async (context) => {
@@ -143,6 +146,18 @@ test("requests that are too large are refused, as a request and as a message", a
   const failure = await client.failure(`${KV}/Put`, { key: "a", value: "x".repeat(2 * mib) });
   assert.equal(failure.code, 8);
   assert.match(failure.details, /^grpc: received message larger than max \(20971\d\d vs\. 2097152\)$/);
+});
+
+test("keys that only a lying master can make, too long for a request, can be deleted one by one", async (context) => {
+  const { backend, client } = await startGateway(context);
+  const keyOf = (end: string) => "/junk/".padEnd(MAX_OPERATION_SIZE_BYTES - 19, "x") + end;
+  const longest = op.put(keyOf("a"), "");
+  assert.equal(encodeOperation(longest).length, MAX_OPERATION_SIZE_BYTES);
+  for (const end of "abcd") await new Promise((done) => backend.submit(op.put(keyOf(end), ""), done));
+  const all = await client.failure(`${KV}/DeleteRange`, { key: "/junk/", range_end: "/junk0" });
+  assert.equal(all.details, "etcdserver: request is too large");
+  for (const end of "abcd") await client.unary(`${KV}/DeleteRange`, { key: keyOf(end) });
+  assert.equal(backend.store.keyCount, 0);
 });
 
 test("what is no message, no method, no service and no known compression is refused properly", async (context) => {

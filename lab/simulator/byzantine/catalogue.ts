@@ -41,6 +41,7 @@ import { askFirst, idleQuestions } from "./questions.ts";
 import { hiddenBundles, oversizedBundle, oversizedValue } from "./sizes.ts";
 import { slander } from "./slander.ts";
 import { falseChunks, falseDecisionClaim, forgedCheckpoint, shortCertificate } from "./state-lies.ts";
+import { falseClock } from "./time-lies.ts";
 import { isOfViews, type ViewBehaviourName } from "./view-lies.ts";
 import {
   badSignature,
@@ -113,6 +114,7 @@ const MAKERS = {
   falseShown,
   askFirst,
   idleQuestions,
+  falseClock,
   /** Sends bytes that are no messages; done by the wrapper, for it needs no message. */
   garbage: (): Behaviour => ({}),
   /** Two real replicas with one key, each in touch with some of the members; done by the wrapper. */

@@ -8,7 +8,7 @@ import { decodeValue, encodeValue, type Value, valueDigest } from "../../../src/
 import type { Behaviour, ByzantineMind, Sending } from "./behaviour.ts";
 
 type SyncContent = Omit<SyncBody, "signature">;
-type Propose = Extract<Message, { type: "propose" }>;
+export type Propose = Extract<Message, { type: "propose" }>;
 
 /** The proposal with another value in it, properly signed. Undefined when the value is no value. */
 export function reproposed(

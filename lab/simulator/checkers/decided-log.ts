@@ -62,6 +62,11 @@ export class DecidedLog {
     if (!this.#decided.has(cid)) this.#decided.set(cid, toByteString(digest));
   }
 
+  /** The agreed time of a decided instance. */
+  timestampMs(cid: number): number | undefined {
+    return this.#values.get(this.#decided.get(cid) ?? "")?.timestampMs;
+  }
+
   /** Undefined when it is not known to the last operation. */
   batch(cid: number, shutOut: ReadonlySet<MemberIndex>): AuthoredBatch | undefined {
     const value = this.#values.get(this.#decided.get(cid) ?? "");

@@ -112,7 +112,10 @@ export class ServiceContext {
     reply: (result: OperationResult) => void,
   ): void {
     const asked = this.access.asked(call, operation);
-    if (PROPOSAL_OVERHEAD_BYTES + varintSize(sizeBytes) + sizeBytes > this.limits.requestSizeBytesMax) {
+    // A lying master has no door, and can make longer keys: nothing else can name one of those, or tell several apart.
+    const deletesOneKey = operation.type === "deleteRange" && operation.deleteRange.rangeEnd === "";
+    const proposalSizeBytes = PROPOSAL_OVERHEAD_BYTES + varintSize(sizeBytes) + sizeBytes;
+    if (proposalSizeBytes > this.limits.requestSizeBytesMax && !deletesOneKey) {
       call.fail(REQUEST_TOO_LARGE);
       return;
     }
