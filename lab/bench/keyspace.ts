@@ -96,7 +96,8 @@ export class Keyspace {
   }
 }
 
-function namespacePrefix(namespace: number): string {
+/** What the keys of the namespace with this number begin with. */
+export function namespacePrefix(namespace: number): string {
   return `/registry/pods/ns-${String(namespace).padStart(4, "0")}/`;
 }
 

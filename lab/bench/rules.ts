@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { temporaryFolder } from "../clusters/processes.ts";
 import { startCluster } from "../clusters/start.ts";
 import { CallError, call, methodHeaders } from "./connect.ts";
+import { NAMESPACE_KEYS, namespacePrefix } from "./keyspace.ts";
 import { FORBIDDEN_KEY, RULES, rulesText } from "./many-rules.ts";
 import { type Measurement, measure } from "./measurement.ts";
 import { BenchExit, type BenchOptions, parseOptions, UsageError } from "./options.ts";
@@ -26,8 +27,15 @@ Example:
 Exit codes: 0 measured; 1 failed; 2 wrong use; 3 a workload is more than 5 % slower with rules.
 `;
 const DEFAULTS = "--rounds=60 --duration=0.3 --warmup=8 --keys=20000 --workloads=put-1,put-64,mix-64";
-/** Its clients write any key at any master. What `claim` and `hold` cost, agreement.ts tells. */
-const RULES_TEXT = rulesText(["/registry/pods/ any"]);
+/** All load goes to this master, so that its party owns all keys. The others check each write just as well. */
+const WRITER = "m2";
+const KINDS = [`only ${WRITER}`, `claim ${NAMESPACE_KEYS}`, "hold 20"];
+/** Those of the default number of keys. */
+const NAMESPACES = 40;
+const RULES_TEXT = rulesText([
+  ...Array.from({ length: NAMESPACES }, (_, i) => `${namespacePrefix(i)} ${KINDS[i % KINDS.length]}`),
+  "/registry/pods/ claim",
+]);
 const RATE_RATIO_MIN = 0.95;
 const RUN_UP_MS = 100;
 const PERMISSION_DENIED = 7;
@@ -49,15 +57,21 @@ async function setRules(session: Session, areInForce: boolean): Promise<void> {
   assert.equal(isDenied, areInForce, "the vote has had its effect");
 }
 
-async function inTurns(session: Session, workload: Workload, { warmupMs, durationMs, rounds }: BenchOptions) {
+async function inTurns(
+  voters: Session,
+  session: Session,
+  workload: Workload,
+  { warmupMs, durationMs, rounds }: BenchOptions,
+) {
   const [withThem, without]: [Measurement[], Measurement[]] = [[], []];
   // Round 0 has the code for both compiled.
   for (let round = 0; round <= rounds; round++) {
     if (process.stderr.isTTY) process.stderr.write(`${workload.name}: round ${round} of ${rounds}\r`);
     for (const areInForce of round % 2 === 0 ? [true, false] : [false, true]) {
-      await setRules(session, areInForce);
+      await setRules(voters, areInForce);
       const times = { warmupMs: round === 0 ? warmupMs / 2 : RUN_UP_MS, durationMs };
       const measured = await measure(session, workload, round, times);
+      assert.deepEqual(measured.failures, {}, "a refusal would be quicker than a write");
       if (round > 0) (areInForce ? withThem : without).push(measured);
     }
   }
@@ -75,17 +89,19 @@ async function main(given: readonly string[]): Promise<number> {
   const { members, clientTls } = options;
   const cluster = await startCluster("kmmr", { members, clientTls, folder: temporaryFolder() });
   try {
-    const session = await Session.open(cluster, options);
+    const voters = await Session.open(cluster, options);
+    const writer = cluster.members.filter(({ name }) => name === WRITER);
+    const session = await Session.open({ ...cluster, members: writer }, options);
     await session.preload(() => {});
     let exit: number = BenchExit.ok;
     for (const workload of options.workloads) {
-      const ratio = await inTurns(session, workload, options);
+      const ratio = await inTurns(voters, session, workload, options);
       const line = `${workload.name.padEnd(14)}with ${RULES} rules ${said(ratio)} of the rate without`;
       const row = JSON.stringify({ workload: workload.name, ofWithout: ratio });
       process.stdout.write(`${options.output === "json" ? row : line}\n`);
       if (ratio.middle < RATE_RATIO_MIN) exit = BenchExit.goalMissed;
     }
-    session.close();
+    for (const each of [voters, session]) each.close();
     return exit;
   } finally {
     await cluster.stop();

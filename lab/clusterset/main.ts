@@ -30,6 +30,10 @@ async function tryOn(kind: StoreKind, { name, clientTls, run }: Trial, directory
   } finally {
     await sites.ending.disposeAsync();
   }
+  if (sites.hasRules)
+    console.log(
+      `ok       during the attacks a put and a get of south took ${Math.ceil(sites.longestWaitMs)} ms at most`,
+    );
   if (sites.isGoalMissed) process.exitCode ??= 3;
   return sites;
 }

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
@@ -20,6 +21,9 @@ export type Site = (typeof SITES)[number];
 const PATIENCE_SECONDS = 120;
 /** The goal: another site leads this soon after the hold or lease of a lost one has run out. */
 const TAKEOVER_SECONDS = 3;
+const PULSE_MS = 20;
+/** So long without service is an interruption: more than a change of the leader takes. */
+const INTERRUPTION_MS = 3_000;
 const KMMR = join(import.meta.dirname, "..", "..", "bin", "kmmr.js");
 
 /** Unmodified programs that work on a store of their own while north attacks them. */
@@ -69,6 +73,8 @@ export class Sites {
   readonly ending: AsyncDisposableStack = new AsyncDisposableStack();
   readonly outcomes: Map<string, "done" | "refused"> = new Map();
   isGoalMissed = false;
+  /** For a put and a get of south, while north attacked. */
+  longestWaitMs = 0;
 
   constructor(store: Cluster, folder: string) {
     this.store = store;
@@ -135,13 +141,37 @@ export class Sites {
     return { denied, usedBytes, shareBytes };
   }
 
+  /** South writes and reads all the while, and once more afterwards: none of that may fail, or wait long. */
+  async #served(meanwhile: () => Promise<void>): Promise<void> {
+    const south = this.client("south");
+    // Its vote on a document of that name, which no rules can forbid.
+    const key = "/kmmr/pulse/m3";
+    let isOver = false;
+    const pulse = async () => {
+      for (let isLast = false; !isLast; await sleep(PULSE_MS)) {
+        isLast = isOver;
+        const startedMs = performance.now();
+        await south.call(rpcs.put, { key });
+        await south.call(rpcs.range, { key });
+        this.longestWaitMs = Math.max(this.longestWaitMs, performance.now() - startedMs);
+      }
+    };
+    await Promise.all([pulse(), meanwhile().finally(() => (isOver = true))]);
+    assert.ok(
+      this.longestWaitMs < INTERRUPTION_MS,
+      `south has waited for ${Math.round(this.longestWaitMs)} ms`,
+    );
+  }
+
   /** Under rules it has to be refused, and north named for it. Without them it has to do harm: else the refusal would show nothing. */
   async attack({ what, act, harms, passes = false }: Attack): Promise<void> {
     assert.ok(!(await harms()), `the harm is there before north tries to ${what}`);
     const outcome = this.hasRules && !passes ? "refused" : "done";
     if (outcome === "refused") {
       const before = await this.#northAtEast();
-      await assert.rejects(act, /permission denied|database space exceeded/, `north could ${what}`);
+      await this.#served(() =>
+        assert.rejects(act, /permission denied|database space exceeded/, `north could ${what}`),
+      );
       const { denied, usedBytes, shareBytes } = await this.#northAtEast();
       assert.ok(
         denied > before.denied || usedBytes >= shareBytes,

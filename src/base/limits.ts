@@ -29,8 +29,13 @@ export const TXN_LEVELS_MAX = 129;
  * with the values that lead from it to a certificate.
  */
 export const MAX_BODIES_SIZE_BYTES: number = 2 * MIB;
-/** Bytes of one operation, which lies in a bundle. */
-export const MAX_OPERATION_SIZE_BYTES: number = MAX_BODIES_SIZE_BYTES - KIB;
+/** What a bundle has beside its only operation (consensus/bundle.ts). */
+const BUNDLE_OVERHEAD_BYTES = 25 + SIGNATURE_SIZE_BYTES;
+/**
+ * Bytes of one operation: all that a bundle has room for. With less, a lying master could write what correct ones can neither
+ * delete nor restore, for voters look at the size of bundles alone.
+ */
+export const MAX_OPERATION_SIZE_BYTES: number = MAX_BODIES_SIZE_BYTES - BUNDLE_OVERHEAD_BYTES;
 /** Operations that one bundle may hold. */
 export const MAX_OPERATIONS_PER_BUNDLE = 256;
 /**
@@ -217,7 +222,6 @@ const FITS: readonly (readonly [number, number, string])[] = [
     MAX_OPERATION_SIZE_BYTES,
     "a change of settings fits an operation",
   ],
-  [MAX_OPERATION_SIZE_BYTES, MAX_BODIES_SIZE_BYTES - SIGNATURE_SIZE_BYTES, "an operation fits a bundle"],
   [
     MAX_OPERATIONS_PER_BUNDLE * OPERATION_LOAD_BYTES,
     MAX_BODIES_SIZE_BYTES,

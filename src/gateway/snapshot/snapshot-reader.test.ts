@@ -155,7 +155,7 @@ test("what a compaction had not come to when the snapshot was taken is not there
 
 test("a value that only a master without a door can put is restored", () => {
   const store = new Store({ engine: new MemoryEngine(), hasher });
-  execute(store, [op.put("a", "x".repeat(MAX_OPERATION_SIZE_BYTES - 100))]);
+  execute(store, [op.put("a", "x".repeat(MAX_OPERATION_SIZE_BYTES - 19))]);
   assert.equal(restored(fileOf(store)).revision, 2);
 });
 

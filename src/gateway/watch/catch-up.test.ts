@@ -87,3 +87,21 @@ for (const isOneRevision of [true, false]) {
     assert.ok(most <= (isOneRevision ? 33 : 9), `${most} at once`);
   });
 }
+
+test("a revision that is too large for a connection ends its watcher as a compaction does, and nothing else", async (context) => {
+  const { client, backend } = await startGateway(context, {
+    limits: { clientMemorySizeBytesMax: 32 * 2 ** 20 },
+  });
+  const keys = Array.from({ length: 40 }, (_, i) => `k${i}`);
+  for (const key of keys) put(backend, key, "x".repeat(VALUE_SIZE_BYTES));
+  const [large, small] = [true, false].map((prev_kv) =>
+    create(client, { key: "k", range_end: "l", prev_kv }),
+  );
+  for (const watch of [large!, small!]) await watch.next();
+  putAll(backend, keys);
+  const { canceled, compact_revision } = await large!.next();
+  assert.deepEqual([canceled, Number(compact_revision)], [true, backend.store.revision + 1]);
+  assert.equal(brief(await small!.next()).length, keys.length);
+  put(backend, "k");
+  assert.equal(brief(await small!.next()).length, 1);
+});

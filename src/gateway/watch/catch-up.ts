@@ -21,6 +21,8 @@ export interface CatchUpOptions {
   /** Whose watchers they are. */
   readonly client: ClientShare;
   readonly slices: EventSlices;
+  /** A watcher that would get more of one revision is told that this is compacted, and lists anew. */
+  readonly revisionSizeBytesMax: number;
   /** Those that keep up have every event up to here; undefined while some have more than others. */
   readonly delivered: () => number | undefined;
   /** The watcher has all that others have. */
@@ -118,7 +120,8 @@ export class CatchUp {
     const [first] = stream.behind;
     if (first === undefined) return;
     const from = first.nextRevision;
-    const { compactRevision } = this.#options.backend.store;
+    const { backend, revisionSizeBytesMax } = this.#options;
+    const { compactRevision } = backend.store;
     if (from < compactRevision) {
       stream.cancelCompacted(first, compactRevision);
       return;
@@ -131,9 +134,13 @@ export class CatchUp {
       const events = slice.events.filter(
         ({ revision, key }) => revision >= watcher.nextRevision && watcher.watches(key),
       );
-      const count = yield* encodeInParts(stream, watcher, events);
+      const { count, isTooLarge } = yield* encodeInParts(stream, watcher, events, revisionSizeBytesMax);
       if (stream.isOver) return;
       if (watcher.state !== "behind") continue;
+      if (isTooLarge) {
+        stream.cancelCompacted(watcher, events[count]!.revision + 1);
+        break;
+      }
       for (const event of events.slice(0, count)) stream.feed(watcher, event);
       watcher.nextRevision = events[count]?.revision ?? slice.to + 1;
       if (watcher.nextRevision - 1 === this.#options.delivered()) {
@@ -155,22 +162,24 @@ function* encodeInParts(
   stream: WatchStream,
   { prevKv }: Watcher,
   events: readonly SharedEvent[],
-): Generator<void, number, void> {
+  sizeBytesMax: number,
+): Generator<void, { count: number; isTooLarge?: true }, void> {
   let untilMs = performance.now() + STREAM_MS;
   let sizeBytes = 0;
   let heldBytes = 0;
   try {
     for (const [i, event] of events.entries()) {
-      if (sizeBytes >= TURN_SIZE_BYTES && event.revision !== events[i - 1]!.revision) return i;
+      if (sizeBytes >= TURN_SIZE_BYTES && event.revision !== events[i - 1]!.revision) return { count: i };
       sizeBytes += event.bytes(prevKv).length;
+      if (sizeBytes > sizeBytesMax) return { count: i, isTooLarge: true };
       if (performance.now() < untilMs) continue;
       stream.hold(sizeBytes - heldBytes);
       heldBytes = sizeBytes;
       yield;
-      if (stream.isOver) return 0;
+      if (stream.isOver) return { count: 0 };
       untilMs = performance.now() + STREAM_MS;
     }
-    return events.length;
+    return { count: events.length };
   } finally {
     stream.hold(-heldBytes);
   }

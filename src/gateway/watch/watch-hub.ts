@@ -94,6 +94,8 @@ export class WatchHub {
       turns,
       client,
       slices: this.#slices,
+      // Half of what ends a connection: else whoever deletes much at once could cut all that watch it off, at each new try.
+      revisionSizeBytesMax: limits.clientMemorySizeBytesMax / 4,
       delivered: () => (this.isDelivering ? undefined : this.#delivered),
       caughtUp: (watcher) => this.#follow(watcher),
     });
