@@ -18,20 +18,16 @@ export function partiesTaken(members: readonly MemberCard[], before: readonly Me
   });
 }
 
-/** A line for each party that comes to have more votes than may lie, where there are others. */
-export function partiesBeyondF(members: readonly MemberCard[], before: readonly MemberCard[]): string {
+/** A line for each party whose votes are more than may lie, and are so anew or grow, where there were or will be others. */
+export function partiesBeyondF(members: readonly MemberCard[], before: readonly MemberCard[]): string[] {
   const votesOf = (some: readonly MemberCard[]) => some.filter(({ isLearner }) => !isLearner).map(partyOf);
-  const isBeyond = (votes: readonly string[], party: string) =>
-    votes.filter((one) => one === party).length > faultsTolerated(votes.length);
+  const beyond = (votes: readonly string[], party: string) =>
+    Math.max(0, votes.filter((one) => one === party).length - faultsTolerated(votes.length));
   const [next, now] = [votesOf(members), votesOf(before)];
-  const parties = [...new Set(next)];
-  return parties
-    .filter((party) => parties.length > 1 && isBeyond(next, party) && !isBeyond(now, party))
-    .map(
-      (party) =>
-        `WARNING: ${printable(party)} gets more votes than may lie, and all have to trust it. To swap a master without that: kmmr member replace\n`,
-    )
-    .join("");
+  if (new Set([...next, ...now]).size === 1) return [];
+  return [...new Set(next)]
+    .filter((party) => beyond(next, party) > beyond(now, party))
+    .map((party) => `${party} gets more votes than may lie, and all have to trust it`);
 }
 
 /** A line for each master that goes, comes or gets a vote. */

@@ -52,6 +52,7 @@ test("a file of rules that looks otherwise than it reads is refused", async (con
     "w\u200b/ only west",
     "w/ only west \u2800# never north",
     "w/\u0430 only west",
+    `w/ only west${"\t".repeat(30)}north`,
   ]) {
     const { code, stderr } = await check(`w/b any\n${line}\n`);
     assert.equal(code, 2);

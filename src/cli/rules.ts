@@ -21,12 +21,18 @@ interface RulesOptions extends TargetOptions {
 /** Another party may have written the text: with these a terminal or an editor shows other rules than the masters read. */
 const UNSEEN = /(?![\t\n ]|\r\n)[\p{Cc}\p{Z}\p{Default_Ignorable_Code_Point}]/gu;
 
-/** With "?" for what cannot be seen and, outside comments, for all that is not ASCII: letters of other scripts look the same. */
+/** Behind wider gaps the rest of a rule may be off the screen. */
+const GAP_COLUMNS_MAX = 64;
+
+/** With "?" for what cannot be seen, for such gaps and, outside comments, for all that is not ASCII: letters of other scripts look the same. */
 function plain(text: string): string {
   const lines = text.replace(UNSEEN, "?").split("\n");
   const masked = lines.map((line) => {
     const rule = line.split(/(?:^|[\t ])#/, 1)[0]!;
-    return rule.replace(/\P{ASCII}/gu, "?") + line.slice(rule.length);
+    const words = rule.trimEnd();
+    const narrowed = (gap: string) =>
+      gap.replaceAll("\t", " ".repeat(8)).length > GAP_COLUMNS_MAX ? " ? " : gap;
+    return words.replace(/\P{ASCII}/gu, "?").replace(/[\t ]+/g, narrowed) + line.slice(words.length);
   });
   return masked.join("\n");
 }
@@ -40,7 +46,10 @@ function readRules(file: string): { readonly text: string; readonly rules: Write
       .split("\n")
       .findIndex((line, i) => line !== lines[i]);
     if (odd >= 0)
-      throw new RulesTextError(odd + 1, "a character that cannot be seen, or is not ASCII (cat -v shows it)");
+      throw new RulesTextError(
+        odd + 1,
+        `a character that cannot be seen or is not ASCII (cat -v shows it), or a gap of more than ${GAP_COLUMNS_MAX} columns`,
+      );
     return { text, rules: parseWriteRules(text) };
   } catch (error) {
     const problem = error instanceof RulesTextError ? error.message : fileProblem(error);

@@ -265,8 +265,11 @@ function readView(bytes: Uint8Array, before: Basis | undefined): ReadChange {
   if (haveMembersChanged || !haveOperatorsChanged) {
     says.push(`members from now on: ${members.map(nameOf).join(", ")}`);
     text += `members from now on:\n${formatTable(["NAME", "HOST", "FINGERPRINT"], rows)}`;
-    if (before !== undefined)
-      text += movesOf(members, before.members) + partiesBeyondF(members, before.members);
+    if (before !== undefined) text += movesOf(members, before.members);
+    for (const line of partiesBeyondF(members, before?.members ?? members)) {
+      says.push(line);
+      text += `WARNING: ${printable(line)}. To swap a master without that: kmmr member replace\n`;
+    }
     for (const line of partiesTaken(members, before?.members ?? [])) {
       says.push(line);
       text += `NOTE: ${printable(line)}\n`;
