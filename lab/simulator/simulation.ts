@@ -291,6 +291,7 @@ export class Simulation implements HostObserver {
 
   stopped(member: MemberIndex, why: string): void {
     this.line(member, () => `STOP (${why})`);
+    if (why === "damaged log") this.#leaders.died(member);
   }
 
   invariant(member: MemberIndex, error: Error): void {

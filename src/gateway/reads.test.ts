@@ -6,7 +6,7 @@ import { encodeHeaders } from "../grpc/http2/hpack.ts";
 import { frameBytes, RawClient, requestFrame, u32 } from "../grpc/testing/raw-client.ts";
 import { encodeMessage, type Message } from "./testing/client.ts";
 import { KV, startGateway, until } from "./testing/fixture.ts";
-import { put, putAll } from "./testing/watching.ts";
+import { brief, create, put, putAll } from "./testing/watching.ts";
 
 test("a long list is made between other work, and shows one revision", async (context) => {
   const { client, backend } = await startGateway(context);
@@ -91,4 +91,37 @@ test("one client has a part of all requests that may wait, and gets it back", as
   backend.release();
   await Promise.all(waiting);
   for (let i = 0; i < 5; i++) await client.unary(`${KV}/Put`, { key: "c" });
+});
+
+test("a page that would cost its connection ends early, another such list fails, and the watch beside them goes on", async (context) => {
+  const { client, backend } = await startGateway(context, {
+    limits: { clientMemorySizeBytesMax: 32 * 2 ** 20 },
+  });
+  const keys = Array.from({ length: 80 }, (_, i) => `k${String(i).padStart(2, "0")}`);
+  for (const key of keys) put(backend, key, "x".repeat(512 * 1024));
+  const watch = create(client, { key: "w" });
+  await watch.next();
+  const all = { key: "k", range_end: "l" };
+  const listed: string[] = [];
+  for (let more = true; more; ) {
+    const key = listed.length === 0 ? "k" : `${listed.at(-1)}\0`;
+    const page = await client.unary(`${KV}/Range`, { ...all, key, limit: 500 });
+    assert.equal(Number(page.count), keys.length - listed.length);
+    assert.ok(page.kvs.length > 0);
+    listed.push(...page.kvs.map((kv: Message) => kv.key));
+    more = page.more;
+  }
+  assert.deepEqual(listed, keys);
+  for (const [method, request] of [
+    ["Range", all],
+    ["Range", { ...all, limit: 500, sort_target: 4, sort_order: 2 }],
+    ["Txn", { success: [{ request_range: all }] }],
+    ["Txn", { success: keys.map((key) => ({ request_range: { key } })) }],
+  ] as const) {
+    const { code, details } = await client.failure(`${KV}/${method}`, request);
+    assert.equal(code, 8);
+    assert.match(details, /in pages/);
+  }
+  put(backend, "w");
+  assert.equal(brief(await watch.next()).length, 1);
 });

@@ -19,6 +19,8 @@ const CONNECTION_PART = 0.5;
 const GROW_PART = 0.25;
 /** Answers up to this size are made in any case: clients that list in pages do not wait for those that do not. */
 const SHORT_ANSWER_BYTES = 4 * 1024 * 1024;
+/** A long answer leaves the rest to the short ones beside it. */
+const LONG_ANSWERS_PART = 7 / 8;
 /** What requests may take, of one client and of all; from a part of that on they are copied out of what they came in. */
 const CLIENT_REQUESTS_PART = 0.25;
 const ALL_REQUESTS_PART = 0.5;
@@ -119,6 +121,17 @@ export class ConnectionMemory extends Account {
   /** It holds so much that what can wait should. */
   get isLarge(): boolean {
     return this.sizeBytes >= this.bounds.growSizeBytes;
+  }
+
+  /**
+   * Whether an answer of this size, of which `countedBytes` count already, is long and about to cost this client a connection.
+   * Others may have written what it asks for: so the answer is given up instead. What other clients hold does not matter here.
+   */
+  isTooLong(sizeBytes: number, countedBytes: number): boolean {
+    if (sizeBytes < SHORT_ANSWER_BYTES) return false;
+    return [this, this.parent!].some(
+      (each) => each.sizeBytes + sizeBytes - countedBytes > each.bounds.endSizeBytes * LONG_ANSWERS_PART,
+    );
   }
 
   /**

@@ -58,6 +58,16 @@ test("where nobody lies a move may come to a dead member, and to f that are barr
   assert.deepEqual(found, ["the healed cluster goes on from regency 6 to 7, though nobody lies"]);
 });
 
+test("where nobody lies the turn of a member ends whose damaged log keeps it from starting, and the next one stays", () => {
+  const leaders = new Leaders(siegeOptions("censor", 4, 1));
+  const found: string[] = [];
+  for (let regency = 1; regency <= 4; regency++) leaders.installed(regency, regency - 1);
+  leaders.healed(2);
+  leaders.died(1);
+  for (const last of [3, 4]) leaders.checkCalm(last, ({ message }) => found.push(message));
+  assert.deepEqual(found, ["the healed cluster goes on from regency 3 to 4, though nobody lies"]);
+});
+
 test("where nobody lies a leader whose disk was put back may be convicted, and the next one stays", () => {
   const leaders = new Leaders(siegeOptions("censor", 4, 1));
   const found: string[] = [];

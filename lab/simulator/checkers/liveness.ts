@@ -79,9 +79,11 @@ export class Leaders {
 
   /** Where nobody lies, those whose disk was put back: that no other one is convicted, court.ts sees to. */
   readonly #convicted = new Set<MemberIndex>();
+  readonly #dead: Set<MemberIndex>;
 
   constructor(options: SimulationOptions) {
     this.#options = options;
+    this.#dead = new Set(options.leftDead);
     this.#leaders.set(1, 0);
   }
 
@@ -96,6 +98,11 @@ export class Leaders {
 
   convicted(member: MemberIndex): void {
     this.#convicted.add(member);
+  }
+
+  /** It never starts again. */
+  died(member: MemberIndex): void {
+    this.#dead.add(member);
   }
 
   /** Schemes go on restarting members, and cutting links between correct ones. */
@@ -157,12 +164,12 @@ export class Leaders {
    * member ends that is dead or convicted, and those of up to f that are barred.
    */
   checkCalm(lastRegency: number, report: Report): void {
-    const { n, leftDead } = this.#options;
+    const { n } = this.#options;
     let regency = this.#healed;
     let passedOver = 0;
     for (; regency < lastRegency; regency++) {
       const leader = this.#leaders.get(regency)!;
-      if (this.#moved.has(regency + 1) || leftDead.includes(leader) || this.#convicted.has(leader)) continue;
+      if (this.#moved.has(regency + 1) || this.#dead.has(leader) || this.#convicted.has(leader)) continue;
       if (!this.#passedOver.has(regency) || ++passedOver > faultsTolerated(n)) break;
     }
     if (regency === lastRegency) return;

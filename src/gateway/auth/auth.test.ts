@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import test, { type TestContext } from "node:test";
 import { credentials, Metadata } from "@grpc/grpc-js";
+import { AUTH_NAME_SIZE_MAX_BYTES } from "../../base/limits.ts";
 import { createAuthority, issueClientCertificate, issueServerCertificate } from "../../node/pki.ts";
 import type { AuthChange } from "../../store/auth-change.ts";
 import { OPERATORS } from "../client-name.ts";
@@ -211,4 +212,31 @@ test("a request on its way while users are changed is done all the same", async 
   ]);
   await Promise.all(changes.flat());
   assert.equal((await client.unary(`${KV}/Range`, { key: "k", range_end: "l" }, alice)).count, "20");
+});
+
+test("users and roles whose names are no text, as only a lying master makes them, are listed and deleted", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const names = ["\xff", "\xfe", "\xef\xbf\xbd", "kmmr-hex:ff", "\xc0".repeat(AUTH_NAME_SIZE_MAX_BYTES)];
+  for (const name of names) {
+    const changes: AuthChange[] = [
+      { type: "addRole", name },
+      { type: "addUser", name, hasPassword: false, passwordHash: new Uint8Array(0) },
+      { type: "grantRole", name, role: name },
+    ];
+    for (const change of changes) await new Promise((done) => backend.submit({ type: "auth", change }, done));
+  }
+  const call = (method: string, request: Message = {}) => client.unary(`${AUTH}/${method}`, request);
+  const { users } = await call("UserList");
+  assert.equal(new Set(users).size, names.length);
+  assert.deepEqual((await call("RoleList")).roles, users);
+  for (const name of users) {
+    assert.deepEqual((await call("UserGet", { name })).roles, [name]);
+    await call("RoleGet", { role: name });
+    await call("UserDelete", { name });
+    await call("RoleDelete", { role: name });
+  }
+  assert.deepEqual([backend.store.auth.users(), backend.store.auth.roles()], [[], []]);
+  // A name that is text has no second spelling.
+  await call("RoleAdd", { name: "a" });
+  assert.match((await client.failure(`${AUTH}/RoleDelete`, { role: "kmmr-hex:61" })).details, /not found/);
 });

@@ -14,8 +14,9 @@ import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import { ROOT } from "../../store/auth-book.ts";
 import { type AuthChange, PermissionType } from "../../store/auth-change.ts";
 import { StoreError, type StoreErrorCode } from "../../store/types.ts";
+import { listedAs, nameListedAs } from "../auth/listed-names.ts";
 import { Passwords } from "../auth/passwords.ts";
-import { nameOf, textOf } from "../auth/tokens.ts";
+import { nameOf } from "../auth/tokens.ts";
 import { status as refusal, STORE_STATUS, StatusError } from "../errors.ts";
 import { authRpcs } from "../messages/auth-api.ts";
 import type { Rpc, responseHeader } from "../messages/etcd-api.ts";
@@ -77,31 +78,34 @@ export class AuthService {
         // Who sends no password may send a hash, as to etcd.
         const given = Uint8Array.from(Buffer.from(hashedPassword, "base64"));
         this.#withHash(call, password === "" ? undefined : password, (passwordHash = given) => {
-          const change: AuthChange = { type: "changePassword", name: nameOf(name), passwordHash };
+          const change: AuthChange = { type: "changePassword", name: nameListedAs(name), passwordHash };
           this.#submit(call, message.length, change, response);
         });
       }),
       this.#read(authRpcs.userGet, ({ name = "" }, header, call) => {
-        const asked = nameOf(name);
+        const asked = nameListedAs(name);
         // Everybody may see their own roles.
         if (!this.#auth.isEnabled || access.callerOf(call).name !== asked) access.toAdminister(call);
         const { roles } = found(this.#auth.user(asked), "userNotFound");
-        return { header, roles: roles.map(textOf) };
+        return { header, roles: roles.map(listedAs) };
       }),
       this.#read(authRpcs.userList, (_, header, call) => {
         access.toAdminister(call);
-        return { header, users: this.#auth.users().map((user) => textOf(user.name)) };
+        return { header, users: this.#auth.users().map((user) => listedAs(user.name)) };
       }),
-      this.#command(authRpcs.userDelete, ({ name = "" }) => ({ type: "deleteUser", name: nameOf(name) })),
+      this.#command(authRpcs.userDelete, ({ name = "" }) => ({
+        type: "deleteUser",
+        name: nameListedAs(name),
+      })),
       this.#command(authRpcs.userGrantRole, ({ user = "", role = "" }) => {
-        return { type: "grantRole", name: nameOf(user), role: nameOf(role) };
+        return { type: "grantRole", name: nameListedAs(user), role: nameListedAs(role) };
       }),
       this.#command(authRpcs.userRevokeRole, ({ name = "", role = "" }) => {
-        return { type: "revokeRole", name: nameOf(name), role: nameOf(role) };
+        return { type: "revokeRole", name: nameListedAs(name), role: nameListedAs(role) };
       }),
       this.#command(authRpcs.roleAdd, ({ name = "" }) => ({ type: "addRole", name: nameOf(name) })),
       this.#read(authRpcs.roleGet, ({ role = "" }, header, call) => {
-        const asked = nameOf(role);
+        const asked = nameListedAs(role);
         const caller = this.#auth.isEnabled ? this.#auth.user(access.callerOf(call).name) : undefined;
         if (caller?.roles.includes(asked) !== true) access.toAdminister(call);
         const { permissions } = found(this.#auth.role(asked), "roleNotFound");
@@ -113,9 +117,12 @@ export class AuthService {
       }),
       this.#read(authRpcs.roleList, (_, header, call) => {
         access.toAdminister(call);
-        return { header, roles: this.#auth.roles().map((role) => textOf(role.name)) };
+        return { header, roles: this.#auth.roles().map((role) => listedAs(role.name)) };
       }),
-      this.#command(authRpcs.roleDelete, ({ role = "" }) => ({ type: "deleteRole", name: nameOf(role) })),
+      this.#command(authRpcs.roleDelete, ({ role = "" }) => ({
+        type: "deleteRole",
+        name: nameListedAs(role),
+      })),
       this.#command(authRpcs.roleGrantPermission, ({ name = "", perm }, call) => {
         // Who may not do it hears that first.
         if (perm === undefined) access.toAdminister(call);
@@ -123,10 +130,10 @@ export class AuthService {
         const { permType = PermissionType.read, key = "", range_end: rangeEnd = "" } = perm;
         const type = Object.values(PermissionType).find((known) => known === permType);
         if (type === undefined) throw new StatusError(STORE_STATUS.invalidAuthManagement);
-        return { type: "grantPermission", name: nameOf(name), permission: { type, key, rangeEnd } };
+        return { type: "grantPermission", name: nameListedAs(name), permission: { type, key, rangeEnd } };
       }),
       this.#command(authRpcs.roleRevokePermission, ({ role = "", key = "", range_end: rangeEnd = "" }) => {
-        return { type: "revokePermission", name: nameOf(role), key, rangeEnd };
+        return { type: "revokePermission", name: nameListedAs(role), key, rangeEnd };
       }),
     ];
   }

@@ -3,14 +3,20 @@
  * clients. All of one call show one revision.
  */
 import type { UnaryCall } from "../../grpc/server/method.ts";
+import { GrpcCode } from "../../grpc/status.ts";
 import type { Store } from "../../store/store.ts";
-import { type RangeRequest, StoreError, StoreErrorCode } from "../../store/types.ts";
+import { type RangeRequest, type RangeResult, StoreError, StoreErrorCode } from "../../store/types.ts";
+import { StatusError, status } from "../errors.ts";
 import { encodeKeyValues, type RangeBody } from "../messages/kv-responses.ts";
 
 /** A read that is overtaken by compactions is begun anew so many times. */
 const RESTARTS_MAX = 3;
+const TOO_LONG = status(
+  GrpcCode.resourceExhausted,
+  "the answer is too large for limits.clientMemoryMib: list in pages, in the order of the keys",
+);
 
-/** Answers these ranges in order, as of now. Throws StoreError. */
+/** Answers these ranges in order, as of now. Throws StoreError, and StatusError for an answer that would cost the connection. */
 export function* readRanges(
   store: Store,
   call: UnaryCall,
@@ -23,6 +29,7 @@ export function* readRanges(
       const overtaken = error instanceof StoreError && error.code === StoreErrorCode.compacted;
       const asked = ranges.some(({ revision }) => revision > 0 && revision < store.compactRevision);
       if (!overtaken || asked || restarts === RESTARTS_MAX) throw error;
+      call.hold(0);
     }
   }
 }
@@ -35,6 +42,13 @@ function* readOnce(
   const at = store.revision;
   const bodies: RangeBody[] = [];
   let answeredBytes = 0;
+  let countedBytes = 0;
+  const tryToHold = (sizeBytes: number): boolean => {
+    if (call.seat.memory.isTooLong(sizeBytes, countedBytes)) return false;
+    countedBytes = sizeBytes;
+    call.hold(sizeBytes);
+    return true;
+  };
   for (const range of ranges) {
     if (bodies.length > 0) yield;
     const parts = store.rangeInParts(range, at);
@@ -43,15 +57,19 @@ function* readOnce(
     let next = parts.next();
     for (; !next.done; next = parts.next()) {
       const { kvs, heldSizeBytes } = next.value;
-      if (kvs.length > 0) {
-        const piece = encodeKeyValues(kvs);
+      const piece = kvs.length > 0 ? encodeKeyValues(kvs) : undefined;
+      if (!tryToHold(answeredBytes + encodedBytes + (piece?.length ?? 0) + heldSizeBytes)) {
+        // A page may end early: `more` tells who pages to go on. Nothing is missing where only the count is left.
+        if (range.limit <= 0 || encodedBytes === 0) throw new StatusError(TOO_LONG);
+        if (piece !== undefined) break;
+      }
+      if (piece !== undefined) {
         encoded.push(piece);
         encodedBytes += piece.length;
       }
-      call.hold(answeredBytes + encodedBytes + heldSizeBytes);
       yield;
     }
-    let end = next.value;
+    let end = next.done ? next.value : yield* endOfShortPage(store, range, at);
     if (ranges.length > 1 && end.kvs.length > 0) {
       // Of very many ranges the last parts are together as much as a long list.
       const piece = encodeKeyValues(end.kvs);
@@ -61,7 +79,15 @@ function* readOnce(
     }
     bodies.push({ encoded, encodedSizeBytes: encodedBytes, end });
     answeredBytes += encodedBytes;
-    if (answeredBytes > 0) call.hold(answeredBytes);
+    if (answeredBytes > countedBytes && !tryToHold(answeredBytes)) throw new StatusError(TOO_LONG);
+    if (answeredBytes < countedBytes) call.hold((countedBytes = answeredBytes));
   }
   return bodies;
+}
+
+function* endOfShortPage(store: Store, range: RangeRequest, at: number): Generator<void, RangeResult, void> {
+  const counting = store.rangeInParts({ ...range, countOnly: true }, at);
+  let next = counting.next();
+  for (; !next.done; next = counting.next()) yield;
+  return { ...next.value, more: true };
 }

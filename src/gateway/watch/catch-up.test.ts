@@ -105,3 +105,24 @@ test("a revision that is too large for a connection ends its watcher as a compac
   put(backend, "k");
   assert.equal(brief(await small!.next()).length, 1);
 });
+
+test("watchers that a revision would together cost their connection get it, or are told to list anew", async (context) => {
+  const { client, backend } = await startGateway(context, {
+    limits: { clientMemorySizeBytesMax: 64 * 2 ** 20 },
+  });
+  const keys = Array.from({ length: 31 }, (_, i) => `k${i}`);
+  for (const key of keys) put(backend, key, "x".repeat(VALUE_SIZE_BYTES));
+  const start_revision = backend.store.revision + 1;
+  for (const isFromPast of [false, true]) {
+    const asked = { key: "k", range_end: "l", prev_kv: true, start_revision };
+    const watches = Array.from({ length: 6 }, () => create(client, asked));
+    for (const watch of watches) await watch.next();
+    if (!isFromPast) putAll(backend, keys);
+    const answers = await Promise.all(watches.map((watch) => watch.next()));
+    for (const answer of answers) {
+      if (answer.canceled) assert.equal(Number(answer.compact_revision), start_revision + 1);
+      else assert.equal(brief(answer).length, keys.length);
+    }
+    assert.ok(answers.some(({ canceled }) => !canceled));
+  }
+});

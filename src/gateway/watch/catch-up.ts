@@ -171,7 +171,8 @@ function* encodeInParts(
     for (const [i, event] of events.entries()) {
       if (sizeBytes >= TURN_SIZE_BYTES && event.revision !== events[i - 1]!.revision) return { count: i };
       sizeBytes += event.bytes(prevKv).length;
-      if (sizeBytes > sizeBytesMax) return { count: i, isTooLarge: true };
+      if (sizeBytes > sizeBytesMax || stream.isTooLong(sizeBytes, heldBytes))
+        return { count: i, isTooLarge: true };
       if (performance.now() < untilMs) continue;
       stream.hold(sizeBytes - heldBytes);
       heldBytes = sizeBytes;

@@ -156,6 +156,11 @@ export class WatchStream implements StreamHandler {
     if (!this.isOver && sizeBytes !== 0) this.#call.count(sizeBytes);
   }
 
+  /** Whether events of this size, of which so much is held already, would cost the connection, with those that wait for the flush. */
+  isTooLong(sizeBytes: number, heldBytes: number): boolean {
+    return this.#call.seat.memory.isTooLong(sizeBytes, heldBytes - this.#pendingBytes);
+  }
+
   get isOver(): boolean {
     return this.#call.finished;
   }
