@@ -125,3 +125,12 @@ test("a page that would cost its connection ends early, another such list fails,
   put(backend, "w");
   assert.equal(brief(await watch.next()).length, 1);
 });
+
+test("a page leaves most of its connection's memory to others", async (context) => {
+  const { client, backend } = await startGateway(context, {
+    limits: { clientMemorySizeBytesMax: 64 * 2 ** 20 },
+  });
+  for (let i = 0; i < 80; i++) put(backend, `k${i}`, "x".repeat(512 * 1024));
+  const { kvs, more } = await client.unary(`${KV}/Range`, { key: "k", range_end: "l", limit: 500 });
+  assert.ok(more && kvs.length >= 8 && kvs.length <= 16, `${kvs.length} keys`);
+});

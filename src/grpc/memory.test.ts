@@ -86,3 +86,14 @@ test("a client that connects anew has its requests of before counted, until they
   assert.equal(memory.sizeBytes, 0);
   assert.notEqual(connect("a", "a3").client, first.client, "it was forgotten");
 });
+
+test("beside a long answer that is not read yet another one waits, and is not given up", () => {
+  const a = connections(1024).connect("a", "a1");
+  const [long, other] = [{}, {}];
+  assert.ok(a.mayGrow(long, 445 * MIB, () => {}));
+  a.add(445 * MIB);
+  assert.ok(!a.isTooLong(other, 6 * MIB, 0));
+  assert.ok(!a.mayGrow(other, 6 * MIB, () => {}));
+  assert.ok(a.isTooLong(long, 451 * MIB, 445 * MIB));
+  a.forget(other);
+});

@@ -67,6 +67,10 @@ class Account implements ClientShare {
   /** Ends what the account stands for, if it can be ended. */
   end(): void {}
 
+  leavesMargin(moreBytes: number): boolean {
+    return this.sizeBytes + moreBytes <= this.bounds.endSizeBytes * LONG_ANSWERS_PART;
+  }
+
   /** Whether there is room for this answer to grow, here and above. */
   hasRoomFor(answer: object): boolean {
     for (let each: Account | undefined = this; each !== undefined; each = each.parent) {
@@ -123,15 +127,24 @@ export class ConnectionMemory extends Account {
     return this.sizeBytes >= this.bounds.growSizeBytes;
   }
 
+  /** Whether so much more leaves this connection and its client a margin. What other clients hold does not matter here. */
+  canTake(sizeBytes: number): boolean {
+    return this.leavesMargin(sizeBytes) && this.parent!.leavesMargin(sizeBytes);
+  }
+
   /**
    * Whether an answer of this size, of which `countedBytes` count already, is long and about to cost this client a connection.
-   * Others may have written what it asks for: so the answer is given up instead. What other clients hold does not matter here.
+   * Others may have written what it asks for: so the answer is given up instead. Not one that `mayGrow` will have wait.
    */
-  isTooLong(sizeBytes: number, countedBytes: number): boolean {
-    if (sizeBytes < SHORT_ANSWER_BYTES) return false;
-    return [this, this.parent!].some(
-      (each) => each.sizeBytes + sizeBytes - countedBytes > each.bounds.endSizeBytes * LONG_ANSWERS_PART,
+  isTooLong(answer: object, sizeBytes: number, countedBytes: number): boolean {
+    return (
+      sizeBytes >= SHORT_ANSWER_BYTES && !this.canTake(sizeBytes - countedBytes) && this.hasRoomFor(answer)
     );
+  }
+
+  /** An answer that can be cut short ends before it has this size: those beside it need room, too. */
+  get pageSizeBytesMax(): number {
+    return Math.max(this.bounds.growSizeBytes, SHORT_ANSWER_BYTES);
   }
 
   /**

@@ -216,7 +216,14 @@ test("a request on its way while users are changed is done all the same", async 
 
 test("users and roles whose names are no text, as only a lying master makes them, are listed and deleted", async (context) => {
   const { client, backend } = await startGateway(context);
-  const names = ["\xff", "\xfe", "\xef\xbf\xbd", "kmmr-hex:ff", "\xc0".repeat(AUTH_NAME_SIZE_MAX_BYTES)];
+  const names = [
+    "\xff",
+    "\xfe",
+    "\xef\xbf\xbd",
+    "kmmr-hex:ff",
+    "a\0\n\x1b",
+    "\xc0".repeat(AUTH_NAME_SIZE_MAX_BYTES),
+  ];
   for (const name of names) {
     const changes: AuthChange[] = [
       { type: "addRole", name },
@@ -228,6 +235,7 @@ test("users and roles whose names are no text, as only a lying master makes them
   const call = (method: string, request: Message = {}) => client.unary(`${AUTH}/${method}`, request);
   const { users } = await call("UserList");
   assert.equal(new Set(users).size, names.length);
+  assert.doesNotMatch(users.join(), /\p{Cc}/u);
   assert.deepEqual((await call("RoleList")).roles, users);
   for (const name of users) {
     assert.deepEqual((await call("UserGet", { name })).roles, [name]);

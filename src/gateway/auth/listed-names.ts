@@ -1,5 +1,5 @@
 /**
- * Names of users and roles as those who administer them see them. A lying master can order names that are no UTF-8, and fill
+ * Names of users and roles as those who administer them see them. A lying master can order names that are no UTF-8 or that no shell passes on, and fill
  * the room for users with them: they are listed in hexadecimal, so that each can be named, and deleted.
  */
 import { nameOf, textOf } from "./tokens.ts";
@@ -9,7 +9,7 @@ const HEX = "kmmr-hex:";
 /** How a name of the store is listed; no two alike. */
 export function listedAs(name: string): string {
   const text = textOf(name);
-  const isPlain = nameOf(text) === name && !text.startsWith(HEX);
+  const isPlain = nameOf(text) === name && !text.startsWith(HEX) && !/\p{Cc}/u.test(text);
   return isPlain ? text : HEX + Buffer.from(name, "latin1").toString("hex");
 }
 

@@ -40,11 +40,12 @@ function* readOnce(
   ranges: readonly RangeRequest[],
 ): Generator<void, RangeBody[], void> {
   const at = store.revision;
+  const { memory } = call.seat;
   const bodies: RangeBody[] = [];
   let answeredBytes = 0;
   let countedBytes = 0;
   const tryToHold = (sizeBytes: number): boolean => {
-    if (call.seat.memory.isTooLong(sizeBytes, countedBytes)) return false;
+    if (memory.isTooLong(call, sizeBytes, countedBytes)) return false;
     countedBytes = sizeBytes;
     call.hold(sizeBytes);
     return true;
@@ -58,9 +59,11 @@ function* readOnce(
     for (; !next.done; next = parts.next()) {
       const { kvs, heldSizeBytes } = next.value;
       const piece = kvs.length > 0 ? encodeKeyValues(kvs) : undefined;
-      if (!tryToHold(answeredBytes + encodedBytes + (piece?.length ?? 0) + heldSizeBytes)) {
-        // A page may end early: `more` tells who pages to go on. Nothing is missing where only the count is left.
-        if (range.limit <= 0 || encodedBytes === 0) throw new StatusError(TOO_LONG);
+      const sizeBytes = answeredBytes + encodedBytes + (piece?.length ?? 0) + heldSizeBytes;
+      // A page may end early: `more` tells who pages to go on. Nothing is missing where only the count is left.
+      const mayEnd = range.limit > 0 && encodedBytes > 0;
+      if ((mayEnd && sizeBytes > memory.pageSizeBytesMax) || !tryToHold(sizeBytes)) {
+        if (!mayEnd) throw new StatusError(TOO_LONG);
         if (piece !== undefined) break;
       }
       if (piece !== undefined) {

@@ -106,7 +106,7 @@ test("a revision that is too large for a connection ends its watcher as a compac
   assert.equal(brief(await small!.next()).length, 1);
 });
 
-test("watchers that a revision would together cost their connection get it, or are told to list anew", async (context) => {
+test("watchers that a revision would together cost their connection get it one after the other", async (context) => {
   const { client, backend } = await startGateway(context, {
     limits: { clientMemorySizeBytesMax: 64 * 2 ** 20 },
   });
@@ -119,10 +119,52 @@ test("watchers that a revision would together cost their connection get it, or a
     for (const watch of watches) await watch.next();
     if (!isFromPast) putAll(backend, keys);
     const answers = await Promise.all(watches.map((watch) => watch.next()));
-    for (const answer of answers) {
-      if (answer.canceled) assert.equal(Number(answer.compact_revision), start_revision + 1);
-      else assert.equal(brief(answer).length, keys.length);
-    }
-    assert.ok(answers.some(({ canceled }) => !canceled));
+    for (const answer of answers) assert.equal(brief(answer).length, keys.length);
   }
+});
+
+test("many streams that one large put would together cost their connection all get it, and what follows", async (context) => {
+  const { client, backend } = await startGateway(context, {
+    limits: { clientMemorySizeBytesMax: 32 * 2 ** 20 },
+  });
+  const start_revision = backend.store.revision + 1;
+  for (const isFromPast of [false, true]) {
+    const watches = Array.from({ length: 60 }, () => create(client, { key: "k", start_revision }));
+    for (const watch of watches) await watch.next();
+    if (!isFromPast) for (const value of ["x".repeat(VALUE_SIZE_BYTES), "y"]) put(backend, "k", value);
+    for (const watch of watches) {
+      const revisions: number[] = [];
+      while (revisions.length < 2)
+        for (const { kv } of (await watch.next()).events) revisions.push(Number(kv.mod_revision));
+      assert.deepEqual(revisions, [start_revision, start_revision + 1]);
+      watch.cancel();
+    }
+  }
+});
+
+test("a watcher that reads up does not have half a revision sent to another one of its stream", async (context) => {
+  const { client, backend } = await startGateway(context, { limits: { streamBufferSizeBytesMax: 2 ** 30 } });
+  const keysOf = (prefix: string, length: number) => Array.from({ length }, (_, i) => `${prefix}${i}`);
+  const [old, live] = [keysOf("a", 4), keysOf("b", 100)];
+  for (const key of [...old, ...live]) put(backend, key, "x".repeat(100_000));
+  putAll(backend, old);
+  const start_revision = backend.store.revision;
+  const watch = create(client, { key: "b", range_end: "c", prev_kv: true });
+  await watch.next();
+  // Each event takes a turn, and the long revision comes while the first is made.
+  const { bytes } = SharedEvent.prototype;
+  let isWritten = false;
+  context.mock.method(SharedEvent.prototype, "bytes", function (this: SharedEvent, withPrevKv: boolean) {
+    if (!isWritten) putAll(backend, live);
+    isWritten = true;
+    for (const untilMs = performance.now() + 2; performance.now() < untilMs; );
+    return bytes.call(this, withPrevKv);
+  });
+  watch.send({ create_request: { key: "a", range_end: "b", prev_kv: true, start_revision } });
+  assert.ok((await watch.next()).created);
+  const sizes = [(await watch.next()).events.length, (await watch.next()).events.length];
+  assert.deepEqual(
+    sizes.sort((a, b) => a - b),
+    [old.length, live.length],
+  );
 });

@@ -150,6 +150,8 @@ export class CatchUp {
       if (stream.blocked || performance.now() >= untilMs) break;
     }
     if (stream.behind.delete(first)) stream.behind.add(first);
+    // A delivery that began meanwhile may have given other watchers of the stream half of a revision.
+    while (this.#options.delivered() === undefined) yield;
     stream.flush();
   }
 }
@@ -171,8 +173,11 @@ function* encodeInParts(
     for (const [i, event] of events.entries()) {
       if (sizeBytes >= TURN_SIZE_BYTES && event.revision !== events[i - 1]!.revision) return { count: i };
       sizeBytes += event.bytes(prevKv).length;
-      if (sizeBytes > sizeBytesMax || stream.isTooLong(sizeBytes, heldBytes))
-        return { count: i, isTooLarge: true };
+      if (sizeBytes > sizeBytesMax) return { count: i, isTooLarge: true };
+      if (!stream.hasRoomFor(sizeBytes, heldBytes)) {
+        stream.waitForRoom(sizeBytes);
+        return { count: 0 };
+      }
       if (performance.now() < untilMs) continue;
       stream.hold(sizeBytes - heldBytes);
       heldBytes = sizeBytes;

@@ -215,6 +215,13 @@ export class WatchHub {
     watcher.state = "gone";
   }
 
+  /** Has a watcher read up from this revision on, of which nothing was sent to it. */
+  fallBehind(watcher: Watcher, revision: number): void {
+    watcher.dropFrom(revision);
+    this.remove(watcher);
+    this.#behind.add(watcher, revision);
+  }
+
   /** Notes that a stream has events to flush. */
   touch(stream: WatchStream): void {
     this.#touchedStreams.push(stream);
@@ -320,9 +327,7 @@ export class WatchHub {
         if (++held % WATCHERS_UNTIMED === 0) yield;
         if (watcher.state !== "synced" || watcher.stream.isOver || revision < watcher.nextRevision) continue;
         if (isTooLong || watcher.stream.blocked || ++heldOfRevision > REVISION_EVENTS_HELD) {
-          watcher.dropFrom(revision);
-          this.#synced.remove(watcher);
-          this.#behind.add(watcher, revision);
+          this.fallBehind(watcher, revision);
         } else sizeBytes = Math.max(sizeBytes, watcher.stream.feed(watcher, event));
       }
       heldBytes += sizeBytes;

@@ -23,6 +23,11 @@ import { Watcher } from "./watcher.ts";
 const EMPTY_RANGE = "mvcc: watcher range is empty";
 /** Events of longer responses are not copied once more. */
 const JOINED_SIZE_BYTES_MAX = 4 * 1024 * 1024;
+/** So little is sent whatever the connection holds: a stream that has any bytes waiting then gets no more. */
+const SHORT_SIZE_BYTES = 4096;
+/** How often a stream that waits for room looks for it. After so many times it tries anyway: it may have been compacted. */
+const ROOM_INTERVAL_MS = 50;
+const ROOM_LOOKS_MAX = 20;
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 
 export class WatchStream implements StreamHandler {
@@ -44,6 +49,8 @@ export class WatchStream implements StreamHandler {
   #progressNotified = 0;
   #paused = false;
   #progressTimer: NodeJS.Timeout | undefined;
+  /** While it waits for room. */
+  #roomTimer: NodeJS.Timeout | undefined;
 
   constructor(hub: WatchHub, call: StreamCall, header: HeaderEncoder, requireLeader: boolean) {
     this.#hub = hub;
@@ -56,8 +63,13 @@ export class WatchStream implements StreamHandler {
     return this.#watchers.values();
   }
 
-  /** The client takes less than is sent: feed no more until all of it went out. */
+  /** Feed no more until it is drained. */
   get blocked(): boolean {
+    return this.#roomTimer !== undefined || this.#isFull;
+  }
+
+  /** The client takes less than is sent. */
+  get #isFull(): boolean {
     const sizeBytes = this.#call.bufferedBytes + this.#pendingBytes;
     return sizeBytes >= this.#hub.bufferSizeBytesMax || (sizeBytes > 0 && this.#call.crowded);
   }
@@ -156,9 +168,21 @@ export class WatchStream implements StreamHandler {
     if (!this.isOver && sizeBytes !== 0) this.#call.count(sizeBytes);
   }
 
-  /** Whether events of this size, of which so much is held already, would cost the connection, with those that wait for the flush. */
-  isTooLong(sizeBytes: number, heldBytes: number): boolean {
-    return this.#call.seat.memory.isTooLong(sizeBytes, heldBytes - this.#pendingBytes);
+  /** Whether events of this size, of which so much is held already, cost no connection, with those that wait for the flush. */
+  hasRoomFor(sizeBytes: number, heldBytes = 0): boolean {
+    const allBytes = sizeBytes + this.#pendingBytes;
+    return allBytes <= SHORT_SIZE_BYTES || this.#call.seat.memory.canTake(allBytes - heldBytes);
+  }
+
+  /** Blocks the stream until the client has read enough of its other answers. */
+  waitForRoom(sizeBytes: number): void {
+    let looks = 0;
+    this.#roomTimer ??= setInterval(() => {
+      if (++looks < ROOM_LOOKS_MAX && !this.hasRoomFor(sizeBytes)) return;
+      clearInterval(this.#roomTimer);
+      this.#roomTimer = undefined;
+      this.attempt(() => this.drain());
+    }, ROOM_INTERVAL_MS).unref();
   }
 
   get isOver(): boolean {
@@ -170,12 +194,24 @@ export class WatchStream implements StreamHandler {
     this.#call.attempt(work);
   }
 
-  /** Sends the pending events of all watchers, in one write. */
+  /**
+   * Sends the pending events of all watchers, in one write; they have to be whole revisions. Where there is no room for them, as when
+   * many streams get one large value, they are read again later.
+   */
   flush(): void {
     const touched = this.#touched;
+    const sizeBytes = this.#pendingBytes;
     this.#touched = [];
     this.#pendingBytes = 0;
-    this.#send(touched);
+    if (this.hasRoomFor(sizeBytes)) {
+      this.#send(touched);
+      return;
+    }
+    this.waitForRoom(sizeBytes);
+    for (const watcher of touched) {
+      const revision = watcher.firstPendingRevision;
+      if (revision !== undefined) this.#hub.fallBehind(watcher, revision);
+    }
   }
 
   #send(watchers: readonly Watcher[]): void {
@@ -201,7 +237,7 @@ export class WatchStream implements StreamHandler {
     this.#hub.pump();
     if (this.#watchers.size === 0 || this.blocked || this.#hub.isDelivering) return;
     // Not by a look at each watcher: one frame asks thousands of times, of a stream that may have 65,536.
-    if (this.behind.size > 0) return;
+    if (this.behind.size > 0 || this.#touched.length > 0) return;
     for (const watcher of this.#early) {
       if (!this.#isBookmarkable(watcher)) return;
       this.#early.delete(watcher);
@@ -211,7 +247,8 @@ export class WatchStream implements StreamHandler {
 
   /** All events of the watcher up to the hub's revision are on the stream. */
   #isBookmarkable(watcher: Watcher): boolean {
-    return watcher.state === "synced" && watcher.startRevision <= this.#hub.deliveredRevision;
+    const { state, hasPending, startRevision } = watcher;
+    return state === "synced" && !hasPending && startRevision <= this.#hub.deliveredRevision;
   }
 
   #startProgress(): void {
@@ -242,10 +279,10 @@ export class WatchStream implements StreamHandler {
 
   /** Reads no further requests while the client does not take the answers. */
   #balance(): void {
-    const { blocked } = this;
-    if (blocked === this.#paused || this.#call.finished) return;
-    this.#paused = blocked;
-    if (blocked) this.#call.pause();
+    const isFull = this.#isFull;
+    if (isFull === this.#paused || this.#call.finished) return;
+    this.#paused = isFull;
+    if (isFull) this.#call.pause();
     else this.#call.resume();
   }
 
@@ -265,6 +302,7 @@ export class WatchStream implements StreamHandler {
 
   close(): void {
     clearTimeout(this.#progressTimer);
+    clearInterval(this.#roomTimer);
     this.#touched = [];
     this.#hub.closed(this);
   }

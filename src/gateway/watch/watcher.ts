@@ -60,6 +60,10 @@ export class Watcher {
     return this.#pending.length > 0;
   }
 
+  get firstPendingRevision(): number | undefined {
+    return this.#pendingRevisions[0];
+  }
+
   /** Whether it is about this key. */
   watches(key: string): boolean {
     const { key: start, rangeEnd } = this;
@@ -67,9 +71,9 @@ export class Watcher {
     return key >= start && (rangeEnd === "\0" || key < rangeEnd);
   }
 
-  /** Gives back pending events of this revision, the last one that it took from: it will be read again. */
+  /** Gives back pending events from this revision on: they will be read again. */
   dropFrom(revision: number): void {
-    while (this.#pendingRevisions.at(-1) === revision) {
+    while (this.hasPending && this.#pendingRevisions.at(-1)! >= revision) {
       this.#pendingRevisions.pop();
       this.#pending.pop();
     }
