@@ -40,7 +40,9 @@ export function movesOf(members: readonly MemberCard[], before: readonly MemberC
   for (const member of members) {
     const known = among(before, member);
     if (known === undefined)
-      lines.push(`${member.name} comes, ${member.isLearner ? "without" : "with"} a vote`);
+      lines.push(
+        `${member.name} comes, ${member.isLearner ? "without" : "with"} a vote; ask ${partyOf(member)} by a call for its fingerprint, and make sure that no other party runs it`,
+      );
     else if (known.isLearner && !member.isLearner) lines.push(`${member.name} gets a vote`);
   }
   return lines.map((line) => `${printable(line)}\n`).join("");

@@ -29,6 +29,7 @@ import { checkCaughtStayOut, checkIsVoter, checkQuorumStays } from "./member-quo
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
+import { readChange } from "./read-change.ts";
 import {
   laterServicesOf,
   metricsPortOf,
@@ -43,7 +44,6 @@ import {
   needsOthers,
   type OperatorOptions,
   operatorSigner,
-  readChange,
   signMembers,
   submitChange,
   withOperatorOptions,

@@ -95,7 +95,8 @@ test("four parties make a cluster from their cards, and change its members when 
     assert.match(next.output, /3 members tolerate no Byzantine one/);
     const quota = await run(...quotaOf(4), ...at);
     assert.match(quota, /settings-1.change has 1 of the 3 signatures/);
-    for (const party of [0, 3]) await run("party", "sign", join(root, "settings-1.change"), ...of(party));
+    for (const party of [0, 3])
+      await run("party", "sign", join(root, "settings-1.change"), ...of(party), ...at);
     const done = await run("party", "submit", join(root, "settings-1.change"), ...of(4), ...at);
     assert.equal(done, "done: settings: quotaBytes=1073741824\n");
   } finally {

@@ -12,13 +12,16 @@ import fs, {
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { memberFingerprint, parseCard } from "../node/cards.ts";
 import { formatChange } from "../node/change-file.ts";
 import { signatoriesFor } from "../node/view-chain.ts";
 import { encodeSettingsChange } from "../replica/settings.ts";
 import { encodeViewChange } from "../replica/view-change.ts";
 import { partyCommand } from "./party.ts";
-import { operatorSigner, readChange, signedBy, writeChange } from "./signing.ts";
-import { begin, cluster, folder, run, signerOf } from "./testing/lying-masters.ts";
+import { viewsSchema } from "./proven-views.ts";
+import { readChange } from "./read-change.ts";
+import { operatorSigner, signedBy, writeChange } from "./signing.ts";
+import { type Answers, begin, cluster, folder, run, signerOf } from "./testing/lying-masters.ts";
 
 const FILE = "settings-1.change";
 const { clusterId } = begin.membership;
@@ -26,7 +29,9 @@ const change = encodeSettingsChange({ clusterId, version: 1, values: { maxTxnOps
 const signed = signedBy(operatorSigner({ cluster }), signatoriesFor(begin, change), { change });
 const write = () => writeChange(signed, begin);
 const sign = (file: string) =>
-  partyCommand().parseAsync(["sign", file, "--cluster", cluster], { from: "user" });
+  partyCommand().parseAsync(["sign", file, "--cluster", cluster, "--settings-version", "0"], {
+    from: "user",
+  });
 
 function enterNewFolder(context: TestContext): void {
   const before = process.cwd();
@@ -116,5 +121,64 @@ test("who signs is warned of a party that gets more than f votes", () => {
     says,
     /m4 gets more votes than may lie/,
     "also one that is beyond already, and also for programs",
+  );
+});
+
+test("a change of the settings is signed only if it is the next one, for it could be kept until it does harm", async (context) => {
+  enterNewFolder(context);
+  const later = encodeSettingsChange({ clusterId, version: 3, values: { quotaBytes: 1 << 20 } });
+  const file = writeChange(
+    signedBy(operatorSigner({ cluster }), signatoriesFor(begin, later), { change: later }),
+    begin,
+  );
+  const at = (version: number, cluster_id = clusterId) => ({
+    settings: () => ({ version, header: { cluster_id } }),
+  });
+  const signAt = (...masters: Answers[]) =>
+    run(context, partyCommand(), ["sign", file, "--output", "json"], ...masters);
+  await assert.rejects(signAt(at(0)), /version 3 of the settings, and the next one is 1/);
+  await assert.rejects(sign(file), /the next one is 1/);
+  await assert.rejects(signAt(at(2), at(0)), /nothing is signed/);
+  await assert.rejects(signAt(at(2, 7n)), /another cluster/);
+  assert.equal(JSON.parse(await signAt(at(2))).version, 3);
+});
+
+test("a second master in a party's folder is of that party", async (context) => {
+  enterNewFolder(context);
+  context.mock.method(console, "log", () => {});
+  for (const master of ["b=10.0.0.1", "a=10.0.0.2", "c=10.0.0.3"])
+    await partyCommand().parseAsync(["new", master, "--out", "mine"], { from: "user" });
+  for (const name of ["a", "c"])
+    assert.equal(parseCard(readFileSync(`mine/${name}.card`, "utf8")).party, "b");
+});
+
+test("a program that looks at a change sees hosts and fingerprints of the masters", async (context) => {
+  enterNewFolder(context);
+  const log = context.mock.method(console, "log", () => {});
+  const members = begin.members.slice(0, 4);
+  const view = nextView({ members });
+  const file = writeChange(
+    signedBy(operatorSigner({ cluster }), signatoriesFor(begin, view), { change: view }),
+    begin,
+  );
+  await partyCommand().parseAsync(["show", file, "--cluster", cluster, "--output", "json"], { from: "user" });
+  assert.deepEqual(
+    JSON.parse(log.mock.calls[0]!.arguments[0]).members,
+    members.map((one) => ({
+      name: one.name,
+      party: one.name,
+      host: one.peerHost,
+      fingerprint: memberFingerprint(one),
+    })),
+  );
+});
+
+test("a proof with more witnesses than a view can have is refused before any is checked", () => {
+  const withWitnesses = (length: number) => [
+    { change: "", signature: "", witnesses: Array.from({ length }, () => ({ member: 0, signature: "" })) },
+  ];
+  assert.deepEqual(
+    [4, 1000].map((count) => viewsSchema.safeParse(withWitnesses(count)).success),
+    [true, false],
   );
 });

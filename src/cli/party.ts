@@ -16,24 +16,28 @@ import {
 import { join, resolve } from "node:path";
 import { Command } from "commander";
 import { equalBytes, toHex } from "../base/bytes.ts";
-import { CARD_ENDING, fingerprintOf, memberFingerprint, writePartyMaster } from "../node/cards.ts";
+import { readIf } from "../base/codec.ts";
+import { partyOf } from "../consensus/membership.ts";
+import { CARD_ENDING, fingerprintOf, memberFingerprint, partyIn, writePartyMaster } from "../node/cards.ts";
 import { type FiledChange, formatChange, parseChange } from "../node/change-file.ts";
 import { errorCode, fileProblem } from "../node/folder.ts";
 import { beginningOf, formatGenesis, parseGenesis } from "../node/genesis.ts";
 import { signatoriesFor } from "../node/view-chain.ts";
+import { decodeSettingsChange } from "../replica/settings.ts";
 import { joined } from "../replica/signed-change.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { deploymentOf, type MasterOptions, type NamedHost, parseMaster, withMasterOptions } from "./init.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
+import { readChange } from "./read-change.ts";
+import { agreedBasis } from "./settings.ts";
 import { shellWord } from "./shell-word.ts";
 import {
   genesisIn,
   needsOthers,
   type OperatorOptions,
   operatorSigner,
-  readChange,
   signedBy,
   submitChange,
   tallyOf,
@@ -58,11 +62,12 @@ async function makeMaster(host: NamedHost, options: NewOptions): Promise<void> {
   }
   const genesis = options.join === undefined ? undefined : readAs("--join ", options.join, parseGenesis);
   const ofGenesis = genesis && { quotaMib: beginningOf(genesis).settings.quotaBytes / 2 ** 20 };
-  const { masters, ...deployment } = deploymentOf([host], { ...ofGenesis, ...options });
+  const party = host.party ?? partyIn(out);
+  const { masters, ...deployment } = deploymentOf([{ ...host, party }], { ...ofGenesis, ...options });
   const made = await writePartyMaster(out, masters[0]!, deployment, genesis, readPassphrase);
   const [fingerprint, operatorKey] = [memberFingerprint(made), toHex(made.operatorPublicKey)];
   if (options.output === "json") {
-    console.log(JSON.stringify({ name, folder, card, fingerprint, operatorKey }));
+    console.log(JSON.stringify({ name, party: partyOf(made), folder, card, fingerprint, operatorKey }));
     return;
   }
   const next =
@@ -96,10 +101,10 @@ function readFiled(file: string, { cluster }: SignOptions): ReadChange {
 }
 
 function show({ signed, current }: FiledChange, options: SignOptions): void {
-  const { kind, says, text, isRescue } = readChange(signed.change, current);
+  const { kind, version, says, text, isRescue, members } = readChange(signed.change, current);
   const [now, next] = tallyOf(signatoriesFor(current, signed.change), signed);
   if (options.output === "json") {
-    console.log(JSON.stringify({ kind, says, isRescue: isRescue === true, ...now, next }));
+    console.log(JSON.stringify({ kind, version, says, isRescue: isRescue === true, members, ...now, next }));
     return;
   }
   process.stdout.write(
@@ -139,8 +144,36 @@ function rewrite(file: string, before: string, text: string): void {
   }
 }
 
-function sign(file: string, options: SignOptions): void {
+interface SigningOptions extends SignOptions, TargetOptions {
+  readonly settingsVersion?: number;
+}
+
+/** A change for a later version would be refused now, and could be kept until it does harm. */
+async function checkIsNext(change: Uint8Array, options: SigningOptions): Promise<void> {
+  const wanted = readIf(decodeSettingsChange, change);
+  if (wanted === undefined) return;
+  const version = options.settingsVersion ?? (await askSettingsVersion(wanted.clusterId, options));
+  if (wanted.version === version + 1) return;
+  throw new CommandError(
+    `nothing is signed: this is version ${wanted.version} of the settings, and the next one is ${version + 1}. Have it made anew`,
+  );
+}
+
+async function askSettingsVersion(clusterId: bigint, options: TargetOptions): Promise<number> {
+  const advice =
+    "name your own master with --endpoints, or the version of the settings in force with --settings-version";
+  const basis = await agreedBasis(options).catch((error) => {
+    throw error instanceof CommandError
+      ? new CommandError(`${error.message}\n${advice}`, error.exitCode)
+      : error;
+  });
+  if (basis.clusterId === clusterId) return basis.version;
+  throw new CommandError(`the masters that answer are of another cluster: ${advice}`, ExitCode.usage);
+}
+
+async function sign(file: string, options: SigningOptions): Promise<void> {
   const { signed, current, text } = readFiled(file, options);
+  await checkIsNext(signed.change, options);
   const signatories = signatoriesFor(current, signed.change);
   const more = signedBy(operatorSigner(options), signatories, signed);
   rewrite(file, text, formatChange(more, readChange(signed.change, current).says, current.changes));
@@ -193,7 +226,11 @@ function withClusterOption(command: Command): Command {
 export function partyCommand(): Command {
   const newCommand = new Command("new")
     .description("make the keys and the folder of one of your masters, and its card for the other parties")
-    .argument("<master>", "HOST or NAME=HOST, with PARTY/ before it where you have several", parseMaster)
+    .argument(
+      "<master>",
+      "HOST or NAME=HOST; PARTY/ before it names your party (default: as in --out, or NAME)",
+      parseMaster,
+    )
     .requiredOption("--out <folder>", "for all that is yours: the first time a new one")
     .option("--join <genesis>", "genesis.json of the cluster that it joins, where that runs already")
     .option(
@@ -208,8 +245,15 @@ export function partyCommand(): Command {
   withClusterOption(showCommand)
     .addOption(outputOption())
     .action((file: string, options: SignOptions) => show(readFiled(file, options), options));
-  const signCommand = new Command("sign").description("sign it, too").argument("<file>", "the change");
-  withOperatorOptions(signCommand).addOption(outputOption()).action(sign);
+  const signCommand = new Command("sign")
+    .description("sign it, too; for a change of the settings your master is asked whether it is the next one")
+    .argument("<file>", "the change")
+    .option(
+      "--settings-version <number>",
+      "where no master can be reached: the version in force, by kmmr settings --output json",
+      integerOption(0, Number.MAX_SAFE_INTEGER),
+    );
+  withTargetOptions(withOperatorOptions(signCommand)).addOption(outputOption()).action(sign);
   const submitCommand = new Command("submit")
     .description("have a change done that enough operators have signed")
     .argument("<files...>", "the change as it came back from each of them");

@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import { fromHex, toHex } from "../base/bytes.ts";
 import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
+import { MAX_MEMBERS } from "../base/limits.ts";
 import { CallError, type EtcdClient } from "../client/etcd-client.ts";
 import { type Genesis, GenesisError } from "../node/genesis.ts";
 import { proveViews } from "../node/view-chain.ts";
@@ -27,7 +28,7 @@ export const viewsSchema = z
     z.object({
       change: hexBytes,
       signature: hexBytes,
-      witnesses: z.array(z.object({ member: z.int(), signature: hexBytes })),
+      witnesses: z.array(z.object({ member: z.int(), signature: hexBytes })).max(MAX_MEMBERS),
     }),
   )
   .optional();

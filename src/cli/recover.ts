@@ -19,6 +19,7 @@ import { DistinctMasters } from "./distinct-masters.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { progressBar } from "./progress-bar.ts";
+import { readChange } from "./read-change.ts";
 import { restoredText } from "./restore.ts";
 import { SNAPSHOT_TIMEOUT_MS, saveSnapshot } from "./save-snapshot.ts";
 import {
@@ -26,7 +27,6 @@ import {
   needsOthers,
   type OperatorOptions,
   operatorSigner,
-  readChange,
   signedBy,
   withOperatorOptions,
 } from "./signing.ts";

@@ -118,7 +118,7 @@ async function show(options: SettingsOptions): Promise<void> {
 }
 
 /** What all that answer say alike: a liar could keep what is signed for another cluster, or a later version, and use it there. */
-async function agreedBasis(options: TargetOptions) {
+export async function agreedBasis(options: TargetOptions) {
   const { answers, problems } = await askEach(options, async (client) => {
     const {
       header,

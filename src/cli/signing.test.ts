@@ -10,7 +10,8 @@ import { followViews, type KnownView, signatoriesFor } from "../node/view-chain.
 import { encodeSettingsChange } from "../replica/settings.ts";
 import { type SignedChange, soleOperator } from "../replica/signed-change.ts";
 import { encodeViewChange, type MemberCard, type ViewChange } from "../replica/view-change.ts";
-import { readChange, signedBy } from "./signing.ts";
+import { readChange } from "./read-change.ts";
+import { signedBy } from "./signing.ts";
 
 const key = () => new NodeSigner(createIdentityKey().key);
 const [stolen, honest] = [key(), key()];
@@ -77,7 +78,7 @@ test("a rescue cannot paint one key on the terminal and hide the one that it nam
 test("who signs sees that a master gets the rights of another party", () => {
   assert.match(
     text(begin.members.with(4, newcomer)),
-    /m5 goes\nm6 comes, with a vote\n.*m6 .* in the name of m6/,
+    /m5 goes\nm6 comes, with a vote; ask m6 by a call .*\n.*m6 .* in the name of m6/,
   );
   assert.match(text(begin.members.with(4, { ...newcomer, party: "m1" })), /m6 .* in the name of m1/);
 });

@@ -12,8 +12,9 @@ import { LOST_DATA } from "../node/state-findings.ts";
 import { followViews, type KnownView, proveViews } from "../node/view-chain.ts";
 import { SETTINGS } from "../replica/settings.ts";
 import { CommandError } from "./exit-code.ts";
+import { readChange } from "./read-change.ts";
 import { readSnapshot } from "./save-snapshot.ts";
-import { readChange, viewsOf } from "./signing.ts";
+import { viewsOf } from "./signing.ts";
 import { formatSize, printable } from "./table.ts";
 
 /** A master that still has a state. */

@@ -65,7 +65,9 @@ test("a party finds out that its card was changed, and that another card poses a
 test("a party with two masters signs once", () => {
   const [first, second, ...rest] = cards;
   const sameParty = { ...second!, operatorPublicKey: first!.operatorPublicKey };
-  assert.equal(genesisOf([first!, sameParty, ...rest], {}).operators.publicKeys.length, 3);
+  const both = [first!, { ...sameParty, party: "cp1" }];
+  assert.equal(genesisOf([...both, ...rest], {}).operators.publicKeys.length, 3);
+  assert.throws(() => genesisOf([first!, sameParty, ...rest], {}), /and so are one party/);
   const named = [first!, second!].map((card) => ({ ...card, party: "west" }));
   assert.throws(() => genesisOf([...named, ...rest], {}), /different keys call themselves west/);
 });

@@ -108,9 +108,15 @@ export function genesisOf(
   );
   const publicKeys = [...keys.values()];
   const keyOfParty = new Map(cards.map((card) => [partyOf(card), toHex(card.operatorPublicKey)]));
+  const partyOfKey = new Map(cards.map((card) => [toHex(card.operatorPublicKey), partyOf(card)]));
   for (const card of cards) {
-    if (keyOfParty.get(partyOf(card)) === toHex(card.operatorPublicKey)) continue;
-    throw new GenesisError([`two parties with different keys call themselves ${partyOf(card)}`]);
+    const [party, key] = [partyOf(card), toHex(card.operatorPublicKey)];
+    if (keyOfParty.get(party) !== key)
+      throw new GenesisError([`two parties with different keys call themselves ${party}`]);
+    if (partyOfKey.get(key) !== party)
+      throw new GenesisError([
+        `${party} and ${partyOfKey.get(key)} have one operator's key, and so are one party: its cards have to name it alike`,
+      ]);
   }
   if (needed !== undefined && needed > publicKeys.length) {
     throw new GenesisError([`${needed} operators shall sign, and the cards name ${publicKeys.length}`]);
@@ -146,6 +152,18 @@ function publicKeyIn(text: string): Uint8Array {
   return isProtected(text) ? publicHalfOf(text) : new NodeSigner(text).publicKey;
 }
 
+/** The names of the masters that a party has made in its folder. */
+function madeIn(folder: string): string[] {
+  const names = existsSync(folder) ? readdirSync(folder).sort() : [];
+  return names.filter((name) => existsSync(join(folder, name + CARD_ENDING)));
+}
+
+/** The party whose folder this is: a second master of it must not pass for another one. Throws GenesisError. */
+export function partyIn(folder: string): string | undefined {
+  const [name] = madeIn(folder);
+  return name && partyOf(parseCard(readFileSync(join(folder, name + CARD_ENDING), "utf8")));
+}
+
 /**
  * Holds the cards against what this party has made in its folder: whoever has collected them may have changed them for all alike, and then
  * all fingerprints agree. Throws GenesisError.
@@ -153,10 +171,7 @@ function publicKeyIn(text: string): Uint8Array {
 export function checkOwnCards(folder: string, cards: readonly Card[]): void {
   const keyFile = join(folder, OPERATOR_FOLDER, OPERATOR_KEY_FILE);
   const ownKey = existsSync(keyFile) ? publicKeyIn(readFileSync(keyFile, "utf8")) : undefined;
-  const made = existsSync(folder)
-    ? readdirSync(folder).filter((name) => existsSync(join(folder, name + CARD_ENDING)))
-    : [];
-  const problems = made
+  const problems = madeIn(folder)
     .filter((name) => cards.every((card) => card.name !== name))
     .map((name) => `the card of your ${name} is missing`);
   for (const card of cards) {
