@@ -4,7 +4,7 @@
  * get far into corners (many deletes, only leases, huge transactions) that an even mix never reaches.
  */
 import { CALLERS, drawAuthCall } from "./auth-generator.ts";
-import type { Operation, RevisionReference, SymbolicMessage } from "./operation.ts";
+import type { Operation, RevisionReference, SymbolicMessage, SymbolicValue } from "./operation.ts";
 import { QueueGenerator } from "./queue-generator.ts";
 import { RequestGenerator } from "./request-generator.ts";
 import { OWN_ANSWERS } from "./rpcs.ts";
@@ -76,7 +76,7 @@ export class Generator extends RequestGenerator {
   call(rpc: Extract<Operation, { kind: "call" }>["rpc"], request: SymbolicMessage): Operation {
     const { random } = this;
     const as = random.chance(0.1) ? { as: random.pick(CALLERS) } : {};
-    return { kind: "call", rpc, member: random.below(16), request, ...as };
+    return { kind: "call", rpc, member: random.below(16), request, ...(endsBeforeKey(request) ? {} : as) };
   }
 
   auth(): Operation {
@@ -148,4 +148,12 @@ export class Generator extends RequestGenerator {
       unknown: random.chance(0.1),
     };
   }
+}
+
+/** Whether a user may ask etcd for a range that ends before it begins depends on the shape of a tree of his permissions. */
+function endsBeforeKey(value: SymbolicValue | undefined): boolean {
+  if (typeof value !== "object") return false;
+  const { key, range_end: end } = value as SymbolicMessage;
+  if (typeof key === "string" && typeof end === "string" && end > "\0" && end < key) return true;
+  return Object.values(value).some(endsBeforeKey);
 }
