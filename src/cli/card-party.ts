@@ -1,6 +1,6 @@
 /** A card names its party itself, and has all rights of that party then. */
 import { toHex } from "../base/bytes.ts";
-import { faultsTolerated, partyOf } from "../consensus/membership.ts";
+import { faultsTolerated, partyOf, quorumSize } from "../consensus/membership.ts";
 import type { Card } from "../node/cards.ts";
 import { indexOfKey, type Operators } from "../replica/signed-change.ts";
 import type { MemberCard } from "../replica/view-change.ts";
@@ -55,10 +55,19 @@ export function operatorMovesOf(next: Operators, before: Operators): string {
   return [
     ...only(before, next).map((key) => `goes: ${key}; make sure that it is of no party that stays\n`),
     ...only(next, before).map((key) => `comes: ${key}; ask its party by a call whether it is theirs\n`),
-    ...(next.needed === 1 && before.needed > 1
-      ? [`WARNING: one key alone decides all from now on; it took ${before.needed}\n`]
-      : []),
   ].join("");
+}
+
+/** A line where several have to sign, and a smaller part of them will do: nothing tells whose a key is, and a spare one counts like a party. */
+export function weakerOperators(next: Operators, before: Operators): string[] {
+  if (before.needed === 1) return [];
+  if (next.needed === 1) return [`one key alone decides all from now on; it took ${before.needed}`];
+  const lackOf = ({ needed, publicKeys }: Operators) => Math.max(0, quorumSize(publicKeys.length) - needed);
+  if (lackOf(next) <= lackOf(before)) return [];
+  const { length } = next.publicKeys;
+  return [
+    `${next.needed} of ${length} keys decide all from now on, and a quorum is ${quorumSize(length)}: raise the threshold, and give each party one key only`,
+  ];
 }
 
 /** Throws CommandError where the master that takes the place of `gone` says that it is of another one's party. */

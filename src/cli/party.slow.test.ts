@@ -1,6 +1,14 @@
 /** A cluster that four parties run: each has its own folder, and none has the keys of another. */
 import assert from "node:assert/strict";
-import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -8,7 +16,7 @@ import { writePartyMaster } from "../node/cards.ts";
 import { freePorts } from "./free-ports.ts";
 import { becomeHealthy, kmmr, TestMasters } from "./testing/masters.ts";
 
-test("four parties make a cluster from their cards, and change its members when three of them sign", async () => {
+test("four parties make a cluster from their cards, change its members when three of them sign, and can give a change up", async () => {
   const root = mkdtempSync(join(tmpdir(), "kmmr-party-"));
   const ports = await freePorts(15);
   const endpointOf = (party: number) => `http://127.0.0.1:${ports[3 * party + 1]}`;
@@ -99,6 +107,21 @@ test("four parties make a cluster from their cards, and change its members when 
       await run("party", "sign", join(root, "settings-1.change"), ...of(party), ...at);
     const done = await run("party", "submit", join(root, "settings-1.change"), ...of(4), ...at);
     assert.equal(done, "done: settings: quotaBytes=1073741824\n");
+
+    // A change that enough have signed is given up in the way that they are told.
+    const [dropped, kept] = [join(root, "operators-4.change"), join(root, "kept.change")];
+    const signAll = async () => {
+      await run("party", "sign", dropped, ...of(1));
+      return run("party", "sign", dropped, ...of(3));
+    };
+    await run("operator", "threshold", "2", ...of(0), ...at);
+    assert.match(await signAll(), /cannot be taken back.*operator threshold with the present number/);
+    renameSync(dropped, kept);
+    await run("operator", "threshold", "3", ...of(0), ...at);
+    assert.match(await signAll(), /^All stays as it is/m);
+    await run("party", "submit", dropped, ...of(0), ...at);
+    assert.equal((await kmmr(["party", "submit", kept, ...of(3), ...at], root)).code, 1);
+    assert.match(await run("operator", "list", ...at), /3 of 4 have to sign/);
   } finally {
     await running.stopAll();
     rmSync(root, { recursive: true, force: true });

@@ -182,3 +182,17 @@ test("a proof with more witnesses than a view can have is refused before any is 
     [true, false],
   );
 });
+
+test("who signs is warned where a spare key or a lower threshold lets fewer parties decide", () => {
+  const operatorsOf = (needed: number, length: number) => ({
+    needed,
+    publicKeys: Array.from({ length }, (_, i) => signerOf(i).publicKey),
+  });
+  const isWarned = (before: [number, number], next: [number, number]) => {
+    const basis = { ...begin, operators: operatorsOf(...before) };
+    const { says, text } = readChange(nextView({ operators: operatorsOf(...next) }), basis);
+    return /a quorum is/.test(says) && /^WARNING/m.test(text);
+  };
+  assert.ok(isWarned([3, 4], [3, 5]) && isWarned([3, 4], [2, 4]));
+  assert.ok(!isWarned([3, 4], [4, 5]) && !isWarned([3, 5], [3, 4]) && !isWarned([1, 1], [1, 2]));
+});

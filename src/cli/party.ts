@@ -41,6 +41,7 @@ import {
   signedBy,
   submitChange,
   tallyOf,
+  whatStays,
   withOperatorOptions,
 } from "./signing.ts";
 import { type TargetOptions, withTargetOptions } from "./target.ts";
@@ -176,8 +177,10 @@ async function sign(file: string, options: SigningOptions): Promise<void> {
   await checkIsNext(signed.change, options);
   const signatories = signatoriesFor(current, signed.change);
   const more = signedBy(operatorSigner(options), signatories, signed);
-  rewrite(file, text, formatChange(more, readChange(signed.change, current).says, current.changes));
+  const { kind, says } = readChange(signed.change, current);
+  rewrite(file, text, formatChange(more, says, current.changes));
   show({ signed: more, current }, options);
+  if (options.output !== "json") console.log(whatStays(kind));
 }
 
 /** Puts together what several operators have signed, has it done, and keeps it in the first file: a new master needs it. */

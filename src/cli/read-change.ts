@@ -8,7 +8,7 @@ import { decodeExecutionChoice } from "../replica/execution-choice.ts";
 import { decodeSettingsChange, SETTING_NAMES } from "../replica/settings.ts";
 import { indexOfKey, type Operators } from "../replica/signed-change.ts";
 import { decodeViewChange, type MemberCard } from "../replica/view-change.ts";
-import { movesOf, operatorMovesOf, partiesBeyondF, partiesTaken } from "./card-party.ts";
+import { movesOf, operatorMovesOf, partiesBeyondF, partiesTaken, weakerOperators } from "./card-party.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { formatSize, formatTable, printable } from "./table.ts";
 
@@ -118,7 +118,14 @@ function readView(bytes: Uint8Array, before: Basis | undefined): ReadChange {
     says.push(`operators from now on, of whom ${needed} sign: ${keys.join(", ")}`);
     text += `operators from now on, of whom ${needed} sign:\n${keys.map((key) => `${key}\n`).join("")}`;
     if (before !== undefined) text += operatorMovesOf(operators, before.operators);
+    for (const line of weakerOperators(operators, before?.operators ?? operators)) {
+      says.push(line);
+      text += `WARNING: ${line}\n`;
+    }
   }
+  if (!haveMembersChanged && !haveOperatorsChanged)
+    text +=
+      "All stays as it is. Changes of members or operators that were signed before cannot be done after this one\n";
   const about = haveMembersChanged ? "members" : "operators";
   const shown = members.map((member) => ({
     name: member.name,

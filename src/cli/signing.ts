@@ -32,7 +32,7 @@ import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OperatorKey, readOperatorKey } from "./operator-key.ts";
 import type { OutputFormat } from "./output-option.ts";
 import { readAs } from "./read-as.ts";
-import { type Basis, readChange } from "./read-change.ts";
+import { type Basis, type ReadChange, readChange } from "./read-change.ts";
 import type { TargetOptions } from "./target.ts";
 
 /** Enough for thousands of views; a liar would never end. */
@@ -242,16 +242,26 @@ export function needsOthers(signatories: Signatories, signed: SignedChange): boo
   return tallyOf(signatories, signed).some((tally) => tally !== undefined && tally.signatures < tally.needed);
 }
 
+/** For whoever has signed a change of this kind, and may think better of it. */
+export function whatStays(kind: ReadChange["kind"]): string {
+  const stays = "A signature that others have cannot be taken back";
+  if (kind === "members")
+    return `${stays}. To give a change up, have another one done, such as kmmr operator threshold with the present number. Until then keep all keys and hosts that it names`;
+  return kind === "settings"
+    ? `${stays}. To give a change up, have another one done, such as kmmr settings set with a present value`
+    : stays;
+}
+
 /** Writes a change into the folder in which the command runs; gives the file's name. */
 export function writeChange(signed: SignedChange, before: Basis): string {
-  const { about, version, says } = readChange(signed.change, before);
+  const { kind, about, version, says } = readChange(signed.change, before);
   const file = `${about}-${version}.change`;
   try {
     writeFileSync(file, formatChange(signed, says, before.changes), { flag: "wx" });
   } catch (error) {
     if (errorCode(error) !== "EEXIST") throw error;
     throw new CommandError(
-      `${file} is there already, from another change like this: remove it to give that one up`,
+      `${file} is there already, from another change like this: move it away. ${whatStays(kind)}`,
     );
   }
   return file;
@@ -279,6 +289,7 @@ export function handOn(
      kmmr party sign ${file}${kind === "settings" ? " --endpoints ..." : ""}${next === undefined ? "" : "        # a new key signs with --operator-key FILE"}
   2. Have it done, with all the files that came back:
      kmmr party submit ${file} ...
+${whatStays(kind)}.
 
 You have signed this. If it is not what you meant, remove the file, and send it to nobody:
 ${text.trimEnd()}`);
