@@ -1,6 +1,6 @@
 /**
  * `npm run conformance:flows`: what Kubernetes does on nodes and promises of its API, calm and again in each trouble, on
- * KmMR and on etcd. Exits with 1 when a flow fails, with 3 when apiservers have storage errors on KmMR only.
+ * KmMR and on etcd. Exits with 1 when a flow fails on KmMR, with 3 when apiservers have storage errors on KmMR only.
  */
 import assert from "node:assert/strict";
 import { Command, Option } from "commander";
@@ -122,7 +122,10 @@ async function runRounds(session: Session): Promise<Set<string>> {
   }
   const errors = await storageErrors(apis, plane.directory);
   for (const kind of errors) console.log(`storage error: ${kind}`);
-  assert.ok(failed === 0, `${failed} flows FAILED`);
+  // Beside KmMR etcd only shows which errors are usual. While leader after leader is paused its leases may never end.
+  if (failed > 0 && store.name === "etcd" && options.store.includes("kmmr"))
+    console.log(`${failed} flows failed on etcd, which is not held against KmMR`);
+  else assert.ok(failed === 0, `${failed} flows FAILED`);
   return errors;
 }
 
@@ -131,7 +134,7 @@ async function main(): Promise<number> {
   for (const name of options.store)
     errors[name] = await inSession(name, { ...options, apiservers: 3 }, runRounds);
   console.log(
-    `all flows passed${readsByStream() ? "" : "; RangeStream was not tried, which needs Kubernetes 1.37"}`,
+    `all flows passed on ${options.store.includes("kmmr") ? "KmMR" : "etcd"}${readsByStream() ? "" : "; RangeStream was not tried, which needs Kubernetes 1.37"}`,
   );
   if (errors.kmmr === undefined || errors.etcd === undefined) return 0;
   const own = [...errors.kmmr].filter((kind) => !errors.etcd!.has(kind));

@@ -61,7 +61,7 @@ export class WatchHub {
   readonly #synced = new WatchIndex<Watcher>();
   readonly #behind: CatchUp;
   readonly #streams = new Set<WatchStream>();
-  #touchedStreams: WatchStream[] = [];
+  #touchedStreams = new Set<WatchStream>();
   /** Synced watchers have every event up to here. */
   #delivered: number;
   /** A delivery that is not finished, and the last revision in it. */
@@ -172,6 +172,7 @@ export class WatchHub {
   /** Removes its watchers, in parts: a connection may have had hundreds of thousands. */
   closed(stream: WatchStream): void {
     this.#streams.delete(stream);
+    this.#touchedStreams.delete(stream);
     this.#behind.forget(stream);
     if (this.#streams.size === 0) {
       this.close();
@@ -224,7 +225,7 @@ export class WatchHub {
 
   /** Notes that a stream has events to flush. */
   touch(stream: WatchStream): void {
-    this.#touchedStreams.push(stream);
+    this.#touchedStreams.add(stream);
   }
 
   /** A stream may take more again. */
@@ -308,6 +309,8 @@ export class WatchHub {
       }
     }
     this.#delivered = this.#deliveredSoon;
+    // No pause before the rest of what was there: whoever writes more than a slice in each would have all watchers lag ever more.
+    if (this.#delivered < revision) this.#pumpedAtMs = Number.NEGATIVE_INFINITY;
   }
 
   *#feedAll(events: readonly SharedEvent[]): Generator<void, void, void> {
@@ -344,8 +347,8 @@ export class WatchHub {
 
   *#flush(): Generator<void, void, void> {
     const streams = this.#touchedStreams;
-    this.#touchedStreams = [];
-    this.#fedStreamCount += streams.length;
+    this.#touchedStreams = new Set();
+    this.#fedStreamCount += streams.size;
     for (const stream of streams) {
       stream.attempt(() => stream.flush());
       yield;

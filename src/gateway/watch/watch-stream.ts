@@ -125,7 +125,8 @@ export class WatchStream implements StreamHandler {
   #cancel(id: WatchId): void {
     const watcher = this.#watchers.get(nameOf(id));
     if (watcher === undefined) return;
-    // What was matched before the cancel goes out before it.
+    // What was matched before the cancel goes out before it, but for a delivery that may stand in the middle of a revision.
+    watcher.dropFrom(this.#hub.deliveredRevision + 1);
     this.#send([watcher]);
     this.#forget(watcher);
     this.#control({ watchId: id, canceled: true });

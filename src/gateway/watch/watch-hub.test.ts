@@ -1,0 +1,66 @@
+/** What a hub does between its deliveries. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { startGateway, until } from "../testing/fixture.ts";
+import { create, put, putAll } from "../testing/watching.ts";
+import { SharedEvent } from "./shared-event.ts";
+import { WatchHub } from "./watch-hub.ts";
+
+test("events that nobody watches are passed without a pause, however many there are", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const watch = create(client, { key: "w" });
+  await watch.next();
+  const keys = Array.from({ length: 128 }, (_, i) => `n${i}`);
+  const pumps = context.mock.method(WatchHub.prototype, "pump");
+  const timers = context.mock.method(globalThis, "setTimeout");
+  for (let i = 0; i < 200; i++) putAll(backend, keys);
+  put(backend, "w");
+  await watch.next();
+  assert.ok(pumps.mock.callCount() >= 100);
+  assert.ok(timers.mock.callCount() < 10, `${timers.mock.callCount()} pauses`);
+});
+
+test("a stream that only read up is not kept once it is closed", async (context) => {
+  const { client, backend } = await startGateway(context);
+  put(backend, "a");
+  // The hub lives as long as a stream of its client.
+  await create(client, { key: "b" }).next();
+  const { closed } = WatchHub.prototype;
+  let stream: WeakRef<object> | undefined;
+  WatchHub.prototype.closed = function (one) {
+    stream ??= new WeakRef(one);
+    closed.call(this, one);
+  };
+  context.after(() => void (WatchHub.prototype.closed = closed));
+  const watch = create(client, { key: "a", start_revision: 1 });
+  await watch.next();
+  await watch.next();
+  watch.cancel();
+  await until(() => stream !== undefined);
+  setFlagsFromString("--expose-gc");
+  const collect = runInNewContext("gc");
+  await until(() => {
+    collect();
+    return stream!.deref() === undefined;
+  });
+});
+
+test("a watcher that is canceled while a revision is delivered does not get half of it", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const watch = create(client, { key: "k", range_end: "l" });
+  const { watch_id } = await watch.next();
+  const { bytes } = SharedEvent.prototype;
+  let isCanceled = false;
+  context.mock.method(SharedEvent.prototype, "bytes", function (this: SharedEvent, withPrevKv: boolean) {
+    if (!isCanceled) watch.send({ cancel_request: { watch_id } });
+    isCanceled = true;
+    for (const untilMs = performance.now() + 5; performance.now() < untilMs; );
+    return bytes.call(this, withPrevKv);
+  });
+  const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
+  putAll(backend, keys, new Uint8Array(40_000));
+  const { canceled, events } = await watch.next();
+  assert.ok(canceled || events.length === keys.length, `${events?.length} events`);
+});
