@@ -27,6 +27,8 @@ const OVERDUE_MAX_MS = 1000;
  * and a client can have a million due at the same moment.
  */
 const ENDED_PER_BATCH = 2048;
+/** Under rules: those of one owner in a millisecond of agreed time. That is a tenth of what all masters can do (work-budget.ts). */
+const ENDED_PER_MS = 16;
 
 export class LeaseTerms {
   readonly #book: LeaseBook;
@@ -65,7 +67,7 @@ export class LeaseTerms {
       this.#endSome(() => this.#book.first(), beforeMs);
       return;
     }
-    if ((this.nextEndMs() ?? Number.POSITIVE_INFINITY) > this.#nowMs) return;
+    if ((this.#book.first()?.expiresAtMs ?? Number.POSITIVE_INFINITY) + this.graceMs > this.#nowMs) return;
     // Under rules each owner has as much: a party could else keep another's dead lock alive behind leases of its own.
     for (const owner of this.#book.owners()) {
       // A share of the batch that no author has.
@@ -76,30 +78,52 @@ export class LeaseTerms {
   }
 
   #endSome(first: () => Lease | undefined, beforeMs: number): void {
-    const { work } = this.#space;
+    const { work, permits } = this.#space;
+    const pacedMax = permits.pacesLeases ? ENDED_PER_MS * (this.#nowMs - beforeMs) : ENDED_PER_BATCH;
+    const endedMax = Math.min(pacedMax, ENDED_PER_BATCH);
     let ended = 0;
     for (let isFirst = true; ; isFirst = false) {
       const lease = first();
-      if (lease === undefined || lease.expiresAtMs + this.graceMs > this.#nowMs) return;
-      const endsAtMs = lease.expiresAtMs + this.graceMs;
+      if (lease === undefined) return;
+      const endsAtMs = this.#endOf(lease, beforeMs);
+      if (endsAtMs > this.#nowMs) return;
       const records = Math.max(lease.keys.size, 1);
       const fits = work.take(records, 0, lease.keysSizeBytes);
       if (!fits && !isFirst) return;
-      const hadNoChance = endsAtMs > beforeMs && this.#nowMs - endsAtMs > OVERDUE_MAX_MS;
+      const hadNoChance =
+        lease.expiresAtMs + this.graceMs > beforeMs && this.#nowMs - endsAtMs > OVERDUE_MAX_MS;
       if (hadNoChance && !lease.extended) {
         this.#renew(lease, true);
         continue;
       }
-      if (ended > 0 && ended + records > ENDED_PER_BATCH) return;
+      if (ended > 0 && ended + records > endedMax) return;
       ended += records;
       this.#remove(lease);
     }
   }
 
+  /**
+   * When a lease ends in a batch behind that of `beforeMs`. A large one ends as a whole, so under rules it waits for the next multiple of the
+   * time that its keys are worth, rounded up to a power of two: of each size one ends in that time, and nothing has to be remembered for that.
+   */
+  #endOf({ expiresAtMs, keys }: Lease, beforeMs: number): number {
+    const dueAtMs = expiresAtMs + this.graceMs;
+    if (keys.size <= ENDED_PER_MS || !this.#space.permits.pacesLeases) return dueAtMs;
+    let stepMs = 2;
+    while (stepMs * ENDED_PER_MS < keys.size) stepMs *= 2;
+    return Math.ceil(Math.max(dueAtMs, beforeMs + 1) / stepMs) * stepMs;
+  }
+
   /** Agreed time at which the next lease ends, or undefined. */
   nextEndMs(): number | undefined {
     const first = this.#book.first();
-    return first && first.expiresAtMs + this.graceMs;
+    if (first === undefined) return undefined;
+    const endsAtMs = this.#endOf(first, this.#nowMs);
+    if (endsAtMs === first.expiresAtMs + this.graceMs) return endsAtMs;
+    // It waits, and those of other owners do not.
+    return this.#book
+      .owners()
+      .reduce((ms, owner) => Math.min(ms, this.#endOf(this.#book.firstOf(owner)!, this.#nowMs)), endsAtMs);
   }
 
   /** @param wanted 0 for any that is free */

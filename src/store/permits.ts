@@ -38,6 +38,8 @@ const RESERVED_VOTES = 16;
 const STRICT_RULES = 8;
 /** The first with `objects`, `claim` and `hold` for some, places in decimal, each owner's leases apart, no key changed twice, void votes, and root's roles free. */
 const STRICTER_RULES = 10;
+/** The first by which the leases of one owner end at a bounded pace. */
+const PACED_LEASE_RULES = 13;
 
 /** A document that a quorum has voted for. */
 export interface Agreed {
@@ -87,6 +89,11 @@ export class Permits {
   /** Whether reading objects is work that their author pays for; and then his debt has a bound. */
   get paysForObjects(): boolean {
     return this.executionRules >= LABEL_RULES;
+  }
+
+  /** Whether no party can take all masters' time by leases that end together (lease-terms.ts). */
+  get pacesLeases(): boolean {
+    return this.executionRules >= PACED_LEASE_RULES && this.#rules !== undefined;
   }
 
   /** Takes up the rules that stand in the state. */

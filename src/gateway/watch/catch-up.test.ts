@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { startGateway } from "../testing/fixture.ts";
 import { brief, create, put, putAll } from "../testing/watching.ts";
+import { CatchUp } from "./catch-up.ts";
+import { EventSlices } from "./event-slices.ts";
 import { SharedEvent } from "./shared-event.ts";
 import { WatchStream } from "./watch-stream.ts";
 
@@ -167,4 +169,32 @@ test("a watcher that reads up does not have half a revision sent to another one 
     sizes.sort((a, b) => a - b),
     [old.length, live.length],
   );
+});
+
+test("watchers of a stream that read up share a slice, however long it takes to read", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const keys = Array.from({ length: 40 }, (_, i) => `w${i}`);
+  putAll(backend, keys);
+  const start_revision = backend.store.revision;
+  // They begin together.
+  const held = context.mock.method(CatchUp.prototype, "goOn", () => {});
+  const watch = create(client, { key: keys[0], start_revision });
+  for (const key of keys.slice(1)) watch.send({ create_request: { key, start_revision } });
+  for (const _ of keys) assert.ok((await watch.next()).created);
+  const { read } = EventSlices.prototype;
+  let nowMs = performance.now();
+  context.mock.method(performance, "now", () => nowMs);
+  const reads = context.mock.method(
+    EventSlices.prototype,
+    "read",
+    function (this: EventSlices, from: number, to: number) {
+      nowMs += 3;
+      return read.call(this, from, to);
+    },
+  );
+  const [first] = held.mock.calls;
+  held.mock.restore();
+  (first!.this as CatchUp).goOn(first!.arguments[0]!);
+  for (const _ of keys) assert.equal(brief(await watch.next()).length, 1);
+  assert.equal(reads.mock.callCount(), 1);
 });

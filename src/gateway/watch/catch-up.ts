@@ -12,6 +12,8 @@ import type { Watcher } from "./watcher.ts";
 
 /** A stream hands over to the next one after so long. */
 const STREAM_MS = 1;
+/** And after so many times what it took to read its slice. */
+const READ_TIMES = 4;
 /** A watcher's turn ends behind the revision with which it gets so much: previous values do not count for the size of a slice. */
 const TURN_SIZE_BYTES = 4 * 1024 * 1024;
 
@@ -116,7 +118,6 @@ export class CatchUp {
 
   /** Gives the watcher whose turn it is a slice, and with it others of the stream that can use it. */
   *#feed(stream: WatchStream, upTo: number): Generator<void, void, void> {
-    const untilMs = performance.now() + STREAM_MS;
     const [first] = stream.behind;
     if (first === undefined) return;
     const from = first.nextRevision;
@@ -126,11 +127,16 @@ export class CatchUp {
       stream.cancelCompacted(first, compactRevision);
       return;
     }
+    const beganMs = performance.now();
     const slice = from > upTo ? { events: [], to: upTo } : this.#options.slices.read(from, upTo);
     // Compacted while it was read: the next round cancels it.
     if (slice === undefined) return;
+    // A large revision takes long to read, whoever wrote it: that is not done anew for each watcher.
+    const readMs = performance.now() - beganMs;
+    let leftMs = STREAM_MS + READ_TIMES * readMs;
     for (const watcher of stream.behind) {
       if (watcher.nextRevision < from || watcher.nextRevision > slice.to + 1) continue;
+      const turnMs = performance.now();
       const events = slice.events.filter(
         ({ revision, key }) => revision >= watcher.nextRevision && watcher.watches(key),
       );
@@ -147,7 +153,9 @@ export class CatchUp {
         this.remove(watcher);
         this.#options.caughtUp(watcher);
       }
-      if (stream.blocked || performance.now() >= untilMs) break;
+      leftMs -= performance.now() - turnMs;
+      if (stream.blocked || leftMs <= 0) break;
+      if (readMs >= STREAM_MS) yield;
     }
     if (stream.behind.delete(first)) stream.behind.add(first);
     // A delivery that began meanwhile may have given other watchers of the stream half of a revision.

@@ -5,6 +5,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { startGateway, until } from "../testing/fixture.ts";
 import { create, put, putAll } from "../testing/watching.ts";
+import { EventSlices } from "./event-slices.ts";
 import { SharedEvent } from "./shared-event.ts";
 import { WatchHub } from "./watch-hub.ts";
 
@@ -13,12 +14,10 @@ test("events that nobody watches are passed without a pause, however many there 
   const watch = create(client, { key: "w" });
   await watch.next();
   const keys = Array.from({ length: 128 }, (_, i) => `n${i}`);
-  const pumps = context.mock.method(WatchHub.prototype, "pump");
   const timers = context.mock.method(globalThis, "setTimeout");
   for (let i = 0; i < 200; i++) putAll(backend, keys);
   put(backend, "w");
   await watch.next();
-  assert.ok(pumps.mock.callCount() >= 100);
   assert.ok(timers.mock.callCount() < 10, `${timers.mock.callCount()} pauses`);
 });
 
@@ -63,4 +62,18 @@ test("a watcher that is canceled while a revision is delivered does not get half
   putAll(backend, keys, new Uint8Array(40_000));
   const { canceled, events } = await watch.next();
   assert.ok(canceled || events.length === keys.length, `${events?.length} events`);
+});
+
+test("a hub passes more than a slice of events in a turn of the event loop", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const watch = create(client, { key: "w" });
+  await watch.next();
+  // Work takes no time, so that what is counted does not depend on the machine.
+  const nowMs = performance.now() + 1_000;
+  context.mock.method(performance, "now", () => nowMs);
+  const reads = context.mock.method(EventSlices.prototype, "readRecent");
+  const keys = Array.from({ length: 128 }, (_, i) => `n${i}`);
+  for (let i = 0; i < 100; i++) putAll(backend, keys);
+  for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate);
+  assert.equal(reads.mock.callCount(), 50);
 });

@@ -65,7 +65,7 @@ export class WatchHub {
   /** Synced watchers have every event up to here. */
   #delivered: number;
   /** A delivery that is not finished, and the last revision in it. */
-  #delivery: Generator<void, void, void> | undefined;
+  #delivery: Generator<void, boolean, void> | undefined;
   #deliveredSoon = 0;
   readonly #lane: Lane;
   readonly #idle: () => void;
@@ -263,8 +263,7 @@ export class WatchHub {
   };
 
   /**
-   * Gives synced watchers what has happened, at most a slice. What takes long goes on by itself, and so does what is
-   * left. Never throws.
+   * Gives synced watchers what has happened. What takes long goes on by itself. Never throws.
    */
   pump(): void {
     if (this.isDelivering || this.#closed || this.#context.revision === this.#delivered) return;
@@ -280,8 +279,14 @@ export class WatchHub {
   readonly #goOnDelivering = (): boolean => {
     const untilMs = performance.now() + PUMP_MS;
     try {
-      while (this.#delivery?.next().done === false) if (performance.now() >= untilMs) return true;
-      this.#delivery = undefined;
+      while (this.#delivery !== undefined) {
+        const { done, value: isCutShort } = this.#delivery.next();
+        const hasTime = performance.now() < untilMs;
+        if (done) this.#delivery = isCutShort && hasTime ? this.#deliver() : undefined;
+        else if (!hasTime) return true;
+        // No pause before the rest: whoever writes more than a slice in each would have all watchers lag ever more.
+        if (isCutShort) this.#pumpedAtMs = Number.NEGATIVE_INFINITY;
+      }
       if (this.#delivered < this.#context.revision) this.#schedulePump();
     } catch (error) {
       // Some watchers may have got an event and others not: all begin anew, from what they know they have.
@@ -296,7 +301,8 @@ export class WatchHub {
     return false;
   };
 
-  *#deliver(): Generator<void, void, void> {
+  /** Delivers a slice; gives whether there was more. */
+  *#deliver(): Generator<void, boolean, void> {
     const { revision } = this.#context;
     this.#deliveredSoon = revision;
     if (this.#synced.size > 0) {
@@ -309,8 +315,7 @@ export class WatchHub {
       }
     }
     this.#delivered = this.#deliveredSoon;
-    // No pause before the rest of what was there: whoever writes more than a slice in each would have all watchers lag ever more.
-    if (this.#delivered < revision) this.#pumpedAtMs = Number.NEGATIVE_INFINITY;
+    return this.#delivered < revision;
   }
 
   *#feedAll(events: readonly SharedEvent[]): Generator<void, void, void> {

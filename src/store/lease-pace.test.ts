@@ -1,0 +1,54 @@
+/** Leases that end together take a bounded part of all masters' time, under rules. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { op } from "./test-kit.ts";
+import { open } from "./testing/four-parties.ts";
+
+/** m4 has leases with so many keys each, and m1 a lock; all are due in a millisecond. */
+function withLeases(sizes: readonly number[]) {
+  const cluster = open("/locks/ claim\n");
+  for (const [i, size] of sizes.entries()) {
+    const lease = BigInt(i + 1);
+    cluster.run(4, op.grant(lease, 2));
+    const puts = Array.from({ length: size }, (_, k) => op.put(`/locks/${i}/${k}`, "", { lease }));
+    for (let at = 0; at < size; at += 128)
+      assert.equal(cluster.run(4, op.txn({ success: puts.slice(at, at + 128) })), "ok");
+  }
+  cluster.run(1, op.grant(100_000n, 2));
+  cluster.run(1, op.put("/locks/honest", "", { lease: 100_000n }));
+  cluster.wait(1, 2_499);
+  return cluster;
+}
+
+const SIZES = {
+  large: new Array<number>(8).fill(4096),
+  small: new Array<number>(2000).fill(8),
+  mixed: Array.from({ length: 40 }, (_, i) => 2048 >> (i % 8)),
+};
+
+for (const [name, sizes] of Object.entries(SIZES)) {
+  test(`${name} leases of one party end at a bounded pace, and another one's lock on time`, () => {
+    const { store, wait, get } = withLeases(sizes);
+    const [keyCount, beganMs] = [store.keyCount, store.timeMs];
+    const total = sizes.reduce((sum, size) => sum + size);
+    wait(1, 1);
+    assert.equal(get("/locks/honest"), undefined);
+    // As a leader does that has nothing else to propose.
+    for (let nextMs = store.nextExpiryMs(); nextMs !== undefined; nextMs = store.nextExpiryMs()) {
+      const before = store.keyCount;
+      wait(1, Math.max(nextMs - store.timeMs, 1));
+      assert.ok(store.keyCount < before, "no batch is asked for in vain");
+      const [ended, tookMs] = [keyCount - 1 - store.keyCount, store.timeMs - beganMs];
+      assert.ok(ended <= sizes[0]! + 32 * tookMs, `${ended} keys in ${tookMs} ms`);
+    }
+    assert.equal(store.keyCount, keyCount - 1 - total);
+    assert.ok(store.timeMs - beganMs <= total / 4);
+  });
+}
+
+test("by earlier rules of execution large leases end one after the other, at once", () => {
+  const { store, wait } = withLeases([4096, 4096]);
+  store.permits.executionRules = 12;
+  wait(2, 1);
+  assert.equal(store.nextExpiryMs(), undefined);
+});
