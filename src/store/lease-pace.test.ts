@@ -39,10 +39,10 @@ for (const [name, sizes] of Object.entries(SIZES)) {
       wait(1, Math.max(nextMs - store.timeMs, 1));
       assert.ok(store.keyCount < before, "no batch is asked for in vain");
       const [ended, tookMs] = [keyCount - 1 - store.keyCount, store.timeMs - beganMs];
-      assert.ok(ended <= sizes[0]! + 32 * tookMs, `${ended} keys in ${tookMs} ms`);
+      assert.ok(ended <= sizes[0]! + 16 * tookMs, `${ended} keys in ${tookMs} ms`);
     }
     assert.equal(store.keyCount, keyCount - 1 - total);
-    assert.ok(store.timeMs - beganMs <= total / 4);
+    assert.ok(store.timeMs - beganMs <= total / 2);
   });
 }
 
@@ -51,4 +51,18 @@ test("by earlier rules of execution large leases end one after the other, at onc
   store.permits.executionRules = 12;
   wait(2, 1);
   assert.equal(store.nextExpiryMs(), undefined);
+});
+
+test("long keys count for the pace by their bytes", () => {
+  const { store, run, wait } = open("/locks/ claim\n");
+  for (let lease = 1n; lease <= 10n; lease++) {
+    run(4, op.grant(lease, 2));
+    assert.equal(run(4, op.put(`/locks/${lease}`.padEnd(500_000, "x"), "", { lease })), "ok");
+  }
+  const { keyCount } = store;
+  wait(1, 2_499);
+  wait(100, 1);
+  assert.ok(keyCount - store.keyCount <= 2);
+  wait(1_000, 1);
+  assert.equal(keyCount - store.keyCount, 10);
 });

@@ -27,8 +27,14 @@ const OVERDUE_MAX_MS = 1000;
  * and a client can have a million due at the same moment.
  */
 const ENDED_PER_BATCH = 2048;
-/** Under rules: those of one owner in a millisecond of agreed time. That is a tenth of what all masters can do (work-budget.ts). */
-const ENDED_PER_MS = 16;
+/** Under rules: those of one owner in a millisecond of agreed time. That is a twentieth of what all masters can do (work-budget.ts). */
+const ENDED_PER_MS = 8;
+/** For that, so many bytes of long keys are as much work as a key. */
+const KEY_WORTH_BYTES = 1500;
+
+function weightOf({ keys, keysSizeBytes }: Lease): number {
+  return Math.max(keys.size, Math.ceil(keysSizeBytes / KEY_WORTH_BYTES), 1);
+}
 
 export class LeaseTerms {
   readonly #book: LeaseBook;
@@ -96,8 +102,9 @@ export class LeaseTerms {
         this.#renew(lease, true);
         continue;
       }
-      if (ended > 0 && ended + records > endedMax) return;
-      ended += records;
+      const weight = permits.pacesLeases ? weightOf(lease) : records;
+      if (ended > 0 && ended + weight > endedMax) return;
+      ended += weight;
       this.#remove(lease);
     }
   }
@@ -105,12 +112,14 @@ export class LeaseTerms {
   /**
    * When a lease ends in a batch behind that of `beforeMs`. A large one ends as a whole, so under rules it waits for the next multiple of the
    * time that its keys are worth, rounded up to a power of two: of each size one ends in that time, and nothing has to be remembered for that.
+   * Who chooses the sizes for it gets some five times the pace.
    */
-  #endOf({ expiresAtMs, keys }: Lease, beforeMs: number): number {
-    const dueAtMs = expiresAtMs + this.graceMs;
-    if (keys.size <= ENDED_PER_MS || !this.#space.permits.pacesLeases) return dueAtMs;
+  #endOf(lease: Lease, beforeMs: number): number {
+    const dueAtMs = lease.expiresAtMs + this.graceMs;
+    const weight = weightOf(lease);
+    if (weight <= ENDED_PER_MS || !this.#space.permits.pacesLeases) return dueAtMs;
     let stepMs = 2;
-    while (stepMs * ENDED_PER_MS < keys.size) stepMs *= 2;
+    while (stepMs * ENDED_PER_MS < weight) stepMs *= 2;
     return Math.ceil(Math.max(dueAtMs, beforeMs + 1) / stepMs) * stepMs;
   }
 

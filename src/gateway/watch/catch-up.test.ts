@@ -198,3 +198,22 @@ test("watchers of a stream that read up share a slice, however long it takes to 
   for (const _ of keys) assert.equal(brief(await watch.next()).length, 1);
   assert.equal(reads.mock.callCount(), 1);
 });
+
+test("streams that read up together share what is read", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const start_revision = backend.store.revision + 1;
+  const others = Array.from({ length: 128 }, (_, i) => `n${i}`);
+  for (let i = 0; i < 20; i++) putAll(backend, others);
+  const keys = Array.from({ length: 50 }, (_, i) => `w${i}`);
+  putAll(backend, keys);
+  const held = context.mock.method(CatchUp.prototype, "goOn", () => {});
+  const watches = keys.map((key, i) => create(client, { key, start_revision: start_revision + (i % 2) }));
+  for (const watch of watches) await watch.next();
+  const reads = context.mock.method(EventSlices.prototype, "read");
+  const { calls } = held.mock;
+  held.mock.restore();
+  for (const call of calls) (call.this as CatchUp).goOn(call.arguments[0]!);
+  for (const [i, watch] of watches.entries())
+    assert.deepEqual(brief(await watch.next()), [`PUT w${i} ${backend.store.revision}`]);
+  assert.ok(reads.mock.callCount() <= 22, `${reads.mock.callCount()} reads`);
+});

@@ -5,7 +5,7 @@
 import type { ClientShare } from "../../grpc/memory.ts";
 import { Lane, type Turns } from "../../grpc/turns.ts";
 import type { Backend } from "../backend.ts";
-import type { EventSlices } from "./event-slices.ts";
+import type { EventSlices, Slice } from "./event-slices.ts";
 import type { SharedEvent } from "./shared-event.ts";
 import type { WatchStream } from "./watch-stream.ts";
 import type { Watcher } from "./watcher.ts";
@@ -14,6 +14,8 @@ import type { Watcher } from "./watcher.ts";
 const STREAM_MS = 1;
 /** And after so many times what it took to read its slice. */
 const READ_TIMES = 4;
+/** Among so many streams that wait, those are looked for that can use a slice, too. */
+const SHARING_STREAMS_MAX = 1024;
 /** A watcher's turn ends behind the revision with which it gets so much: previous values do not count for the size of a slice. */
 const TURN_SIZE_BYTES = 4 * 1024 * 1024;
 
@@ -37,12 +39,21 @@ interface Turn {
   readonly parts: Generator<void, void, void>;
 }
 
+/** A slice that was read for one stream, and the others that can use it. */
+interface Shared {
+  readonly from: number;
+  readonly slice: Slice;
+  readonly readMs: number;
+  readonly streams: WatchStream[];
+}
+
 export class CatchUp {
   readonly #options: CatchUpOptions;
   /** Streams with watchers that can go on. Those that are blocked come back when they are drained. */
   readonly #streams = new Set<WatchStream>();
   readonly #lane: Lane;
   #turn: Turn | undefined;
+  #shared: Shared | undefined;
   #running = false;
   #size = 0;
 
@@ -92,6 +103,7 @@ export class CatchUp {
       this.#streams.clear();
     } else this.#goOnFeeding();
     this.#running = this.#turn !== undefined || this.#streams.size > 0;
+    if (!this.#running) this.#shared = undefined;
     return this.#running;
   };
 
@@ -110,10 +122,33 @@ export class CatchUp {
 
   #nextTurn(): Turn | undefined {
     const upTo = this.#options.delivered();
-    const [stream] = this.#streams;
-    if (upTo === undefined || stream === undefined) return undefined;
-    this.#streams.delete(stream);
-    return stream.blocked ? undefined : { stream, parts: this.#feed(stream, upTo) };
+    if (upTo === undefined) return undefined;
+    const sharing = this.#shared?.streams.pop();
+    if (sharing === undefined) this.#shared = undefined;
+    const [stream] = sharing === undefined ? this.#streams : [sharing];
+    if (stream === undefined || !this.#streams.delete(stream) || stream.blocked) return undefined;
+    return { stream, parts: this.#feed(stream, upTo) };
+  }
+
+  /**
+   * Else each stream would read all that others write anew, and hundreds of them could not keep up with that. Undefined when it was
+   * compacted while it was read.
+   */
+  #read(from: number, upTo: number): Shared | undefined {
+    const canUse = (revision: number, shared: Shared) =>
+      revision >= shared.from && revision <= shared.slice.to;
+    if (this.#shared !== undefined && canUse(from, this.#shared)) return this.#shared;
+    const beganMs = performance.now();
+    const slice = from > upTo ? { events: [], to: upTo } : this.#options.slices.read(from, upTo);
+    if (slice === undefined) return undefined;
+    const shared: Shared = { from, slice, readMs: performance.now() - beganMs, streams: [] };
+    let left = SHARING_STREAMS_MAX;
+    for (const other of this.#streams) {
+      if (left-- === 0) break;
+      const [first] = other.behind;
+      if (first !== undefined && canUse(first.nextRevision, shared)) shared.streams.push(other);
+    }
+    return (this.#shared = shared);
   }
 
   /** Gives the watcher whose turn it is a slice, and with it others of the stream that can use it. */
@@ -127,19 +162,22 @@ export class CatchUp {
       stream.cancelCompacted(first, compactRevision);
       return;
     }
-    const beganMs = performance.now();
-    const slice = from > upTo ? { events: [], to: upTo } : this.#options.slices.read(from, upTo);
-    // Compacted while it was read: the next round cancels it.
-    if (slice === undefined) return;
+    const shared = this.#read(from, upTo);
+    // The next round cancels it.
+    if (shared === undefined) return;
+    const { slice, readMs } = shared;
+    // What is encoded for this stream goes with its turn.
+    const copies = new Map<SharedEvent, SharedEvent>();
+    const copyOf = (event: SharedEvent) =>
+      copies.get(event) ?? copies.set(event, event.unencoded()).get(event)!;
     // A large revision takes long to read, whoever wrote it: that is not done anew for each watcher.
-    const readMs = performance.now() - beganMs;
     let leftMs = STREAM_MS + READ_TIMES * readMs;
     for (const watcher of stream.behind) {
       if (watcher.nextRevision < from || watcher.nextRevision > slice.to + 1) continue;
       const turnMs = performance.now();
-      const events = slice.events.filter(
-        ({ revision, key }) => revision >= watcher.nextRevision && watcher.watches(key),
-      );
+      const events = slice.events
+        .filter(({ revision, key }) => revision >= watcher.nextRevision && watcher.watches(key))
+        .map(copyOf);
       const { count, isTooLarge } = yield* encodeInParts(stream, watcher, events, revisionSizeBytesMax);
       if (stream.isOver) return;
       if (watcher.state !== "behind") continue;

@@ -24,6 +24,11 @@ export class SharedEvent {
     return this.#event.type === "delete";
   }
 
+  /** The same event, with bytes of its own. */
+  unencoded(): SharedEvent {
+    return new SharedEvent(this.#event);
+  }
+
   /** The event as it stands in a WatchResponse; encoded when first asked for. */
   bytes(withPrevKv: boolean): Buffer {
     if (!withPrevKv) return (this.#plain ??= encodeEvent(this.#event, false));

@@ -281,11 +281,17 @@ export class WatchHub {
     try {
       while (this.#delivery !== undefined) {
         const { done, value: isCutShort } = this.#delivery.next();
-        const hasTime = performance.now() < untilMs;
-        if (done) this.#delivery = isCutShort && hasTime ? this.#deliver() : undefined;
-        else if (!hasTime) return true;
+        const nowMs = performance.now();
+        if (!done) {
+          if (nowMs >= untilMs) return true;
+          continue;
+        }
+        // Only so long in a row: those that read up, and progress, wait for the end of a delivery.
+        const mayGoOn =
+          nowMs < this.#pumpedAtMs + PUMP_MS && this.#context.backend.unavailable() === undefined;
+        this.#delivery = isCutShort && mayGoOn ? this.#deliver() : undefined;
         // No pause before the rest: whoever writes more than a slice in each would have all watchers lag ever more.
-        if (isCutShort) this.#pumpedAtMs = Number.NEGATIVE_INFINITY;
+        if (isCutShort && !mayGoOn) this.#pumpedAtMs = Number.NEGATIVE_INFINITY;
       }
       if (this.#delivered < this.#context.revision) this.#schedulePump();
     } catch (error) {
