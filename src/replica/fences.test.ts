@@ -164,6 +164,22 @@ test("once a second it is timed how long each member takes to answer", () => {
   assert.equal(world.heard.length, 6);
 });
 
+test("a member that takes longer than that second is timed too, up to a bound", () => {
+  const heardAfter = (seconds: number) => {
+    const world = new World(3);
+    for (let second = 0; second < seconds; second++) {
+      world.run({ type: "read" });
+      // The questions to the last member pile up in front.
+      for (let quick = 0; quick < 2; quick++) world.run({ type: "answer", which: second, lie: 0 });
+      world.run({ type: "time", ms: 1_000 });
+    }
+    world.run({ type: "answer", which: 0, lie: 0 });
+    return world.heard.filter(({ member }) => member === N - 1);
+  };
+  assert.deepEqual(heardAfter(3), [{ member: N - 1, durationMs: 3_000 }]);
+  assert.deepEqual(heardAfter(17), []);
+});
+
 test("reads that come during a round share the next one", () => {
   const world = new World(3);
   for (let i = 0; i < 5; i++) world.run({ type: "read" });

@@ -16,6 +16,8 @@ const PATIENCE_FACTOR = 8;
 const PATIENCE_MAX_MS = 1_000;
 /** How long a member takes to answer is looked at once in this time. */
 const MEASURED_EACH_MS = 1_000;
+/** So many of these looks wait for answers: else the slowest members would be the ones that are never timed. */
+const MEASURED_MAX = 16;
 /** Reads that may wait at once, those that are ordered included. */
 export const FENCES_MAX = 100_000;
 
@@ -74,8 +76,8 @@ export class Fences {
   /** Reads in `#waiting`. */
   #waitingCount = 0;
   #instanceMs = 1;
-  /** The last question whose answers are timed, and who has not answered it. */
-  #measured = { nonce: 0, askedAtMs: Number.NEGATIVE_INFINITY, silent: new Set<number>() };
+  /** The last questions whose answers are timed, newest first, and who has not answered them. */
+  readonly #measured: { nonce: number; askedAtMs: number; silent: Set<number> }[] = [];
 
   constructor(host: FenceHost, incarnation: number) {
     this.#host = host;
@@ -107,15 +109,17 @@ export class Fences {
     this.#next = [];
     const others: number[] = [];
     for (let member = 0; member < n; member++) if (member !== self) others.push(member);
-    if (nowMs - this.#measured.askedAtMs >= MEASURED_EACH_MS) {
-      this.#measured = { nonce: this.#nonce, askedAtMs: nowMs, silent: new Set(others) };
+    if (nowMs - (this.#measured[0]?.askedAtMs ?? Number.NEGATIVE_INFINITY) >= MEASURED_EACH_MS) {
+      this.#measured.unshift({ nonce: this.#nonce, askedAtMs: nowMs, silent: new Set(others) });
+      if (this.#measured.length > MEASURED_MAX) this.#measured.pop();
     }
     this.#host.ask(this.#nonce, others);
   }
 
   onReply(member: number, nonce: number, accepted: number, nowMs: number): void {
-    const { nonce: measured, askedAtMs, silent } = this.#measured;
-    if (nonce === measured && silent.delete(member)) this.#host.heard(member, nowMs - askedAtMs);
+    const measured = this.#measured.find((each) => each.nonce <= nonce);
+    if (measured?.nonce === nonce && measured.silent.delete(member))
+      this.#host.heard(member, nowMs - measured.askedAtMs);
     const round = this.#round;
     if (round?.nonce !== nonce) {
       this.#onLateReply(member, nonce, accepted);
