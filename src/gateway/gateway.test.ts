@@ -98,6 +98,7 @@ test("the HTTP paths answer on the port of gRPC, over HTTP/1.1 and HTTP/2", asyn
     "kmmr_state_file_bytes 20480",
     "etcd_debugging_mvcc_keys_total 1",
     `etcd_mvcc_db_total_size_in_use_in_bytes ${backend.store.quotaUsedBytes}\n`,
+    `etcd_debugging_mvcc_db_total_size_in_bytes ${backend.store.quotaUsedBytes}\n`,
     "etcd_debugging_auth_revision 1",
     'etcd_cluster_version{cluster_version="3.7"} 1',
     "handling_seconds_bucket",

@@ -120,7 +120,12 @@ function registerState(registry: Registry, context: ServiceContext): void {
     () => backend.status().quotaBytes,
   );
   // Alerts hold these against the quota, and ask for a defragmentation where they differ: the file has to do with neither.
-  for (const name of ["etcd_mvcc_db_total_size_in_bytes", "etcd_mvcc_db_total_size_in_use_in_bytes"]) {
+  for (const name of [
+    "etcd_mvcc_db_total_size_in_bytes",
+    "etcd_mvcc_db_total_size_in_use_in_bytes",
+    // The board of etcd 3.4 has it so.
+    "etcd_debugging_mvcc_db_total_size_in_bytes",
+  ]) {
     gauge(registry, name, "Bytes that count for the quota.", () => backend.store.quotaUsedBytes);
   }
   gauge(
