@@ -1,4 +1,4 @@
-/** The series that etcd's own alerts and boards read (etcd-io/etcd, contrib/mixin). */
+/** The series that the alerts and the board of etcd 3.7 read (contrib/mixin): for runs with an older mixin, or none. */
 export const ETCD_SERIES: readonly string[] = [
   "etcd_disk_backend_commit_duration_seconds_bucket",
   "etcd_disk_wal_fsync_duration_seconds_bucket",

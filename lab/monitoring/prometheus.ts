@@ -8,6 +8,9 @@ import { freePorts } from "../../src/cli/free-ports.ts";
 import type { Cluster } from "../clusters/cluster.ts";
 import { logTail, spawnLogged, stopChild } from "../clusters/processes.ts";
 
+/** etcd's mixin looks only at jobs with "etcd" in their names. */
+export const JOB = "kmmr-etcd";
+
 const START_PATIENCE_MS = 30_000;
 
 const answerSchema = z.object({
@@ -40,7 +43,7 @@ export class Prometheus {
     const settings = {
       global: { scrape_interval: "1s", evaluation_interval: "1s" },
       rule_files: [rules],
-      scrape_configs: [{ job_name: "kmmr", static_configs: [{ targets }] }],
+      scrape_configs: [{ job_name: JOB, static_configs: [{ targets }] }],
     };
     writeFileSync(config, stringify(settings));
     const [port] = await freePorts(1);
@@ -65,9 +68,10 @@ export class Prometheus {
     }
   }
 
-  /** What an expression gives now. */
-  async ask(expression: string): Promise<Found[]> {
-    const response = await fetch(`${this.#url}/api/v1/query?query=${encodeURIComponent(expression)}`);
+  /** What an expression gives now; or so much later, were no more figures to come. */
+  async ask(expression: string, aheadMs = 0): Promise<Found[]> {
+    const parameters = new URLSearchParams({ query: expression, time: `${(Date.now() + aheadMs) / 1000}` });
+    const response = await fetch(`${this.#url}/api/v1/query?${parameters}`);
     if (!response.ok) throw new Error(`${expression}: ${await response.text()}`);
     const { data } = answerSchema.parse(await response.json());
     return data.result.map(({ metric, value }) => ({ labels: metric, value: Number(value[1]) }));

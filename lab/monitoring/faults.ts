@@ -1,0 +1,124 @@
+/** Faults of a cluster that goes on serving, each with the alerts and panels that must show it. */
+import { spawnSync } from "node:child_process";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { EtcdClient } from "../../src/client/etcd-client.ts";
+import { faultsTolerated } from "../../src/consensus/membership.ts";
+import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
+import type { Cluster } from "../clusters/cluster.ts";
+import { runKmmr } from "../clusters/command.ts";
+import { leaderOf } from "../clusters/leader.ts";
+import { spawnLogged, stopChild } from "../clusters/processes.ts";
+import { type Checks, comes, PATIENCE_MS } from "./checks.ts";
+
+export interface Scene {
+  readonly cluster: Cluster;
+  /** The one that the cluster was started with. */
+  readonly folder: string;
+  /** Of the last master, to which nothing is done. */
+  readonly client: EtcdClient;
+  readonly checks: Checks;
+}
+
+const key = "a";
+const QUOTA_MIB = 4;
+const PAUSE_MAX_MS = 4_000;
+const MINUTE_MS = 60_000;
+
+/** Whether it was done. */
+export function put(client: EtcdClient, sizeBytes = 1): Promise<boolean> {
+  return client.call(rpcs.put, { key, value: "x".repeat(sizeBytes) }).then(
+    () => true,
+    () => false,
+  );
+}
+
+/** A write and a read, whatever becomes of them. */
+export async function work(client: EtcdClient): Promise<void> {
+  await Promise.allSettled([put(client), client.call(rpcs.range, { key })]);
+}
+
+/** So many stand still for a moment, again and again, that the others must wait for them. */
+export async function slowMasters({ cluster, client, checks }: Scene): Promise<void> {
+  const slow = cluster.members.slice(0, faultsTolerated(cluster.members.length) + 1);
+  const signs = {
+    alerts: ["etcdGRPCRequestsSlow", "etcdMemberCommunicationSlow"],
+    panels: ["peer_round_trip_time"],
+  };
+  let pauseMs = 500;
+  const pause = async (): Promise<void> => {
+    for (const { pid } of slow) process.kill(pid!, "SIGSTOP");
+    const done = work(client);
+    await sleep(pauseMs);
+    // Until it is more than what a busy machine does to them.
+    pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS);
+    for (const { pid } of slow) process.kill(pid!, "SIGCONT");
+    await done;
+  };
+  await checks.fault(`${slow.length} masters pause`, signs, pause, pause);
+}
+
+/** strace holds back each call with which one master writes to its disk. */
+export async function slowDisk({ cluster, folder, client, checks }: Scene): Promise<void> {
+  const signs = {
+    alerts: ["KmmrSlowDisk", "etcdHighFsyncDurations", "etcdHighCommitDurations"],
+    panels: ["wal_fsync_duration", "backend_commit_duration"],
+  };
+  const calls = "pwrite64,pwritev,fdatasync,fsync";
+  const parameters = ["-f", `--trace=${calls}`, `--inject=${calls}:delay_enter=1200ms`];
+  // Only root may trace what it has not started, on most machines.
+  if (process.getuid?.() !== 0 || spawnSync("strace", [...parameters, "true"]).status !== 0)
+    return checks.notFired("a disk is slowed by strace, as root", signs.alerts);
+  const pid = `--attach=${cluster.members[0]!.pid}`;
+  let stop = async (): Promise<void> => {};
+  const slowDown = (): void => {
+    const tracer = spawnLogged(join(folder, "strace.log"), "strace", [...parameters, pid]);
+    stop = () => stopChild(tracer, PATIENCE_MS);
+  };
+  await checks.fault("a disk is slow", signs, slowDown, () => work(client));
+  await stop();
+}
+
+/** The leader is moved five times. etcd's alert counts from the first whole minute at which there were figures. */
+export async function leadersChange(
+  { cluster, client, checks }: Scene,
+  scrapedSinceMs: number,
+): Promise<void> {
+  await sleep(Math.max(0, Math.ceil(scrapedSinceMs / MINUTE_MS) * MINUTE_MS - Date.now()));
+  const listed = await client.members();
+  let moves = 0;
+  const move = async (): Promise<boolean> => {
+    const leader = await leaderOf(cluster);
+    if (leader === undefined) return false;
+    const asked = new EtcdClient(leader.clientUrl, {}, PATIENCE_MS);
+    const targetID = listed[(listed.findIndex(({ name }) => name === leader.name) + 1) % listed.length]!.id;
+    await asked.call(rpcs.moveLeader, { targetID }).then(
+      () => moves++,
+      () => {},
+    );
+    asked.close();
+    return moves === 5;
+  };
+  const signs = {
+    alerts: ["KmmrLeadersChange", "etcdHighNumberOfLeaderChanges"],
+    panels: ["leader_changes_seen"],
+    aheadMs: MINUTE_MS,
+  };
+  await checks.fault("leaders change", signs, () => comes(move));
+}
+
+/** The quota is lowered, and nearly filled. */
+export async function fullStore({ folder, client, checks }: Scene): Promise<void> {
+  const signs = {
+    alerts: ["KmmrAlmostFull", "etcdDatabaseQuotaLowSpace", "etcdExcessiveDatabaseGrowth"],
+    panels: ["db_total_size"],
+  };
+  await checks.fault("the store fills", signs, async () => {
+    await runKmmr(folder, "settings", "set", `quota=${QUOTA_MIB}MiB`, `--timeout=${PATIENCE_MS}`);
+    for (let tries = 0; tries < 100; tries++) {
+      const usedBytes = Number(/^etcd_mvcc_db_total_size_in_bytes (\d+)/m.exec(await client.metrics())?.[1]);
+      if (usedBytes > 0.96 * QUOTA_MIB * 2 ** 20) break;
+      await put(client, 2 ** 16);
+    }
+  });
+}
