@@ -4,7 +4,18 @@
  * 1 when a test fails.
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { chmodSync, copyFileSync, cpSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import {
+  chmodSync,
+  closeSync,
+  copyFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+} from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Command } from "commander";
@@ -56,12 +67,17 @@ function runTests(name: string, only: string): boolean {
   const main = join(root, "src", "cli", "main.ts");
   const env = { ...process.env, KMMR_NODE: process.execPath, KMMR_MAIN: main };
   const parameters = ["-test.v", "-test.timeout=60m", `-test.run=${only}`];
-  const options = { cwd: join(cache, "apiserver", "pkg", "storage", name), env, encoding: "utf8" } as const;
-  const { status, stdout } = spawnSync(program, parameters, { ...options, maxBuffer: 2 ** 30 });
+  const options = { cwd: join(cache, "apiserver", "pkg", "storage", name), env };
+  const logFile = join(cache, `${name}.log`);
+  process.stdout.write(`running, each test with a cluster of its own; see ${logFile}\n`);
+  const log = openSync(logFile, "w");
+  const { status } = spawnSync(program, parameters, { ...options, stdio: ["ignore", log, log] });
+  closeSync(log);
+  const stdout = readFileSync(logFile, "utf8");
   const outcomes = stdout.match(/^--- (PASS|FAIL|SKIP): .*$/gm) ?? [];
   const failed = outcomes.filter((line) => line.startsWith("--- FAIL"));
   process.stdout.write(`${outcomes.length} tests, ${failed.length} failed\n`);
-  if (status !== 0) process.stdout.write(`${failed.join("\n")}\n${stdout.slice(-10_000)}\n`);
+  if (status !== 0) process.stdout.write(`${failed.join("\n") || stdout.slice(-10_000)}\n`);
   return status === 0 && outcomes.length > 0;
 }
 
