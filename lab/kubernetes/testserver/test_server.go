@@ -4,6 +4,7 @@ package testserver
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -57,6 +58,10 @@ func RunEtcd(t testing.TB, cfg *embed.Config) *kubernetes.Client {
 		Logger:      zaptest.NewLogger(t, zaptest.Level(zapcore.ErrorLevel)).Named("etcd-client"),
 	})
 	if err != nil {
+		t.Fatal(err)
+	}
+	// TestCompact gives the first write 100 ms, and a master that has just started still compiles. This one makes no revision.
+	if _, err := client.Txn(context.Background()).Then(clientv3.OpDelete("none")).Commit(); err != nil {
 		t.Fatal(err)
 	}
 	recorder := storagetesting.NewKubernetesRecorder(client.Kubernetes)
