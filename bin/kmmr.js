@@ -12,6 +12,9 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const NODE_MAJOR_NEEDED = 24;
+/** That of the bundled one. Earlier ones, and those of 25, may hash strings of digits without a secret: a client could choose keys with one hash. */
+const NODE_MINOR_WANTED = 20;
+const NODE_MAJOR_SAFE = 26;
 const EXIT_FAILURE = 1;
 const PARENT_CHECK_MS = 500;
 /** A shell gives the end by a signal as this and the signal's number. */
@@ -68,17 +71,17 @@ function runIn(node) {
   });
 }
 
-if (Number(process.versions.node.split(".")[0]) >= NODE_MAJOR_NEEDED) {
+const [major, minor] = process.versions.node.split(".").map(Number);
+const isWanted = major >= NODE_MAJOR_SAFE || (major === NODE_MAJOR_NEEDED && minor >= NODE_MINOR_WANTED);
+const node = isWanted ? undefined : bundledNode();
+if (node !== undefined) runIn(node);
+else if (major >= NODE_MAJOR_NEEDED) {
   process.argv[1] = main;
   await import(main);
 } else {
-  const node = bundledNode();
-  if (node === undefined) {
-    console.error(
-      `kmmr: Node ${NODE_MAJOR_NEEDED} or newer is needed, this is ${process.version}. ` +
-        `Run "npm ci" (on Linux it brings one along), or install Node ${NODE_MAJOR_NEEDED} from https://nodejs.org.`,
-    );
-    process.exit(EXIT_FAILURE);
-  }
-  runIn(node);
+  console.error(
+    `kmmr: Node ${NODE_MAJOR_NEEDED} or newer is needed, this is ${process.version}. ` +
+      `Run "npm ci" (on Linux it brings one along), or install Node ${NODE_MAJOR_NEEDED} from https://nodejs.org.`,
+  );
+  process.exit(EXIT_FAILURE);
 }

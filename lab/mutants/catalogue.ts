@@ -343,8 +343,8 @@ sendLogged(core, cid, logged);`,
     patches: [
       {
         file: "src/store/lease-terms.ts",
-        find: "if (lease === undefined || lease.expiresAtMs + this.graceMs > this.#nowMs) return;",
-        replace: "if (lease === undefined || lease.expiresAtMs + this.graceMs > this.#nowMs + 600) return;",
+        find: "if (endsAtMs > this.#nowMs) return;",
+        replace: "if (endsAtMs > this.#nowMs + 600) return;",
       },
     ],
     focus: { behaviours: NONE, ambushes: [], leases: true },

@@ -208,10 +208,10 @@ function sink(heap: Lease[], lease: Lease): void {
 
 /**
  * How maps know a lease. Clients choose the ids, and V8 hashes a bigint in a way that everybody can compute: there could be
- * a hundred thousand with the same hash. Strings are hashed with a secret of the process.
+ * a hundred thousand with the same hash. Strings are hashed with a secret of the process; those of digits alone not by every Node.
  */
 function nameOf(id: bigint): string {
-  return id.toString(32);
+  return `L${id.toString(32)}`;
 }
 
 function isDueBefore(a: Lease, b: Lease): boolean {

@@ -66,3 +66,15 @@ test("long keys count for the pace by their bytes", () => {
   wait(1_000, 1);
   assert.equal(keyCount - store.keyCount, 10);
 });
+
+test("keys of a kilobyte count twice for the pace", () => {
+  const { store, run, wait } = open("/locks/ claim\n");
+  for (let lease = 1n; lease <= 100n; lease++) {
+    run(4, op.grant(lease, 2));
+    run(4, op.put(`/locks/${lease}`.padEnd(1_400, "x"), "", { lease }));
+  }
+  const { keyCount } = store;
+  wait(1, 2_499);
+  wait(10, 1);
+  assert.equal(keyCount - store.keyCount, 40);
+});

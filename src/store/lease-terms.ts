@@ -29,11 +29,11 @@ const OVERDUE_MAX_MS = 1000;
 const ENDED_PER_BATCH = 2048;
 /** Under rules: those of one owner in a millisecond of agreed time. That is a twentieth of what all masters can do (work-budget.ts). */
 const ENDED_PER_MS = 8;
-/** For that, so many bytes of long keys are as much work as a key. */
-const KEY_WORTH_BYTES = 1500;
+/** For that, so many bytes of keys are as much work as one key more: long ones that begin alike are slow to compare. */
+const KEY_WORTH_BYTES = 1024;
 
 function weightOf({ keys, keysSizeBytes }: Lease): number {
-  return Math.max(keys.size, Math.ceil(keysSizeBytes / KEY_WORTH_BYTES), 1);
+  return Math.max(keys.size + Math.floor(keysSizeBytes / KEY_WORTH_BYTES), 1);
 }
 
 export class LeaseTerms {
