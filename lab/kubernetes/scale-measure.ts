@@ -114,7 +114,9 @@ export async function measure({ plane, store, kwok }: Session, sizes: Sizes): Pr
   await timed("all apiservers start on the empty store", () => startReady(plane));
   const apis = plane.apiServers.map((server) => new Api(server));
   const [first, last] = [apis[0]!, apis.at(-1)!];
-  await plane.startController("kube-controller-manager", first.server, CONTROLLER_OPTIONS);
+  // On a busy machine kwok renews late, and unlike a kubelet it never makes the pods of a node ready again.
+  const patient = [...CONTROLLER_OPTIONS, "--node-monitor-grace-period=1h"];
+  await plane.startController("kube-controller-manager", first.server, patient);
   await plane.startController("kube-scheduler", first.server, CONTROLLER_OPTIONS);
   await timed("nodes are ready", () => startNodes(kwok, plane, first, sizes.nodes));
   await timed("pods are ready", () => runPods(last, sizes.pods));
