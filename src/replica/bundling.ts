@@ -12,6 +12,7 @@ import {
 import { unshared } from "../base/slab.ts";
 import { TransientMap } from "../base/transient-map.ts";
 import { OUTBOX_MAX } from "../consensus/outbox.ts";
+import { clientOpsTotalMax } from "../store/request-checks.ts";
 import type { BackendErrorCode, Operation } from "../store/types.ts";
 import {
   type AnyOperation,
@@ -19,7 +20,7 @@ import {
   isClusterOperation,
   isRulesWord,
 } from "./cluster-operation.ts";
-import { partsLoadBytes } from "./effort.ts";
+import { PART_LOAD_BYTES, partsLoadBytes } from "./effort.ts";
 import { HEAVY_LOAD_BYTES, HeavyOperations } from "./heavy-operations.ts";
 import { type WaitingOperation, WaitingOperations } from "./waiting-operations.ts";
 
@@ -39,6 +40,14 @@ const RECORD_LOAD_BYTES = 512;
 const RECORDS_MAX = IN_FLIGHT_LOAD_BYTES / RECORD_LOAD_BYTES;
 /** Light operations that wait for a bundle, and heavy ones; beyond it the door is told to refuse. One client can take half of it. */
 const WAITING_BOUNDS = { operations: 50_000, sizeBytes: 64 << 20 };
+
+/**
+ * The parts of transactions that a correct member has on their way at most, and so in one value: its last bundle goes beyond the load.
+ * A rule of execution (parts-allowance.ts): another result needs new rules.
+ */
+export function partsInFlightMax(maxTxnOps: number): number {
+  return Math.ceil(IN_FLIGHT_LOAD_BYTES / PART_LOAD_BYTES) + clientOpsTotalMax(maxTxnOps);
+}
 
 export interface BundlingHost {
   /** Signs and sends a bundle; gives its seq. */

@@ -9,9 +9,14 @@ export const PART_LOAD_BYTES: number = Math.floor(OPERATION_LOAD_BYTES / 3);
 /** Each byte is hashed three times and written twice: a full value of them takes far longer than one of small operations. */
 const BYTE_WEIGHT = 2;
 
-/** What the compares and requests of a transaction count for, in bytes. */
+/** The compares and requests of a transaction, also of one that is sent to all masters. */
+export function partsIn(operation: Uint8Array): number {
+  return countParts(operation, isBroadcast(operation) ? operationStartOf(operation) : 0);
+}
+
+/** What they count for, in bytes. */
 export function partsLoadBytes(operation: Uint8Array): number {
-  return PART_LOAD_BYTES * countParts(operation, isBroadcast(operation) ? operationStartOf(operation) : 0);
+  return PART_LOAD_BYTES * partsIn(operation);
 }
 
 /** What a bundle counts for the pace of its origin (consensus/pace.ts), in bytes; an empty one, too. */

@@ -32,6 +32,7 @@ import type { ClusterState } from "./cluster-state.ts";
 import type { ExecutionChoice } from "./execution-choice.ts";
 import { namesOf } from "./operation-names.ts";
 import type { Outputs } from "./outputs.ts";
+import { PartsAllowance } from "./parts-allowance.ts";
 import type { WriteTrail } from "./write-trail.ts";
 
 /** Where that row stands in the store. */
@@ -89,6 +90,7 @@ export class Execution {
   #hash: Uint8Array = new Uint8Array(0);
   /** Of the instance that is executed: who has had a signature checked in it, and for what. */
   readonly #checked = new Set<string>();
+  readonly #parts = new PartsAllowance();
 
   constructor(host: ExecutionHost) {
     this.#host = host;
@@ -174,6 +176,7 @@ export class Execution {
     this.#host.broadcasts.beginBatch();
     cluster.beginBatch();
     if (this.#checked.size > 0) this.#checked.clear();
+    this.#parts.beginBatch();
     // As the instance before left it, so that all judge alike, wherever in this one somebody is convicted.
     const { shutOut } = cluster.convictions;
     let sizeBytes = 0;
@@ -223,6 +226,9 @@ export class Execution {
           changes += 1;
           const refusal = changes > 1 ? "tooMany" : this.#executeCluster(bytes, origin, cid);
           if (id !== undefined) this.#host.answerCluster(id, { refusal });
+        } else if (!this.#parts.take(store, origin, bytes)) {
+          // Only behind bundles of before its restart, or that it has given up.
+          if (id !== undefined) this.#host.giveUp(id);
         } else if (isBroadcast(bytes)) {
           this.#host.broadcasts.execute(bytes, origin, id);
         } else {

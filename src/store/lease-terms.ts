@@ -85,7 +85,7 @@ export class LeaseTerms {
 
   #endSome(first: () => Lease | undefined, beforeMs: number): void {
     const { work, permits } = this.#space;
-    const pacedMax = permits.pacesLeases ? ENDED_PER_MS * (this.#nowMs - beforeMs) : ENDED_PER_BATCH;
+    const pacedMax = permits.isPaced ? ENDED_PER_MS * (this.#nowMs - beforeMs) : ENDED_PER_BATCH;
     const endedMax = Math.min(pacedMax, ENDED_PER_BATCH);
     let ended = 0;
     for (let isFirst = true; ; isFirst = false) {
@@ -102,7 +102,7 @@ export class LeaseTerms {
         this.#renew(lease, true);
         continue;
       }
-      const weight = permits.pacesLeases ? weightOf(lease) : records;
+      const weight = permits.isPaced ? weightOf(lease) : records;
       if (ended > 0 && ended + weight > endedMax) return;
       ended += weight;
       this.#remove(lease);
@@ -117,7 +117,7 @@ export class LeaseTerms {
   #endOf(lease: Lease, beforeMs: number): number {
     const dueAtMs = lease.expiresAtMs + this.graceMs;
     const weight = weightOf(lease);
-    if (weight <= ENDED_PER_MS || !this.#space.permits.pacesLeases) return dueAtMs;
+    if (weight <= ENDED_PER_MS || !this.#space.permits.isPaced) return dueAtMs;
     let stepMs = 2;
     while (stepMs * ENDED_PER_MS < weight) stepMs *= 2;
     return Math.ceil(Math.max(dueAtMs, beforeMs + 1) / stepMs) * stepMs;

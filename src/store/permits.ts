@@ -38,8 +38,8 @@ const RESERVED_VOTES = 16;
 const STRICT_RULES = 8;
 /** The first with `objects`, `claim` and `hold` for some, places in decimal, each owner's leases apart, no key changed twice, void votes, and root's roles free. */
 const STRICTER_RULES = 10;
-/** The first by which the leases of one owner end at a bounded pace. */
-const PACED_LEASE_RULES = 13;
+/** The first by which the leases of one owner end at a bounded pace, and the parts of his transactions are counted. */
+export const PACED_RULES = 13;
 
 /** A document that a quorum has voted for. */
 export interface Agreed {
@@ -91,9 +91,9 @@ export class Permits {
     return this.executionRules >= LABEL_RULES;
   }
 
-  /** Whether no party can take all masters' time by leases that end together (lease-terms.ts). */
-  get pacesLeases(): boolean {
-    return this.executionRules >= PACED_LEASE_RULES && this.#rules !== undefined;
+  /** Whether no party can take all masters' time by leases that end together (lease-terms.ts), or by long transactions. */
+  get isPaced(): boolean {
+    return this.executionRules >= PACED_RULES && this.#rules !== undefined;
   }
 
   /** Takes up the rules that stand in the state. */

@@ -57,6 +57,14 @@ export function checkTxn(
   return duplicate ? StoreErrorCode.duplicateKey : undefined;
 }
 
+/** Compares and operations of all branches and levels. */
+export function partsOf({ compare, success, failure }: TxnRequest): number {
+  let parts = compare.length;
+  for (const branch of [success, failure])
+    for (const op of branch) parts += op.type === "txn" ? 1 + partsOf(op.txn) : 1;
+  return parts;
+}
+
 const SORT_ORDERS: Record<number, true> = Object.fromEntries(
   Object.values(SortOrder).map((value) => [value, true]),
 );

@@ -37,7 +37,7 @@ import { type PartLimits, type RangePart, readRangeInParts } from "./range-parts
 import type { StoredRecord } from "./record.ts";
 import { GROUP_SIZE_MAX_BYTES } from "./record-chunks.ts";
 import { attachKeys, repeatChanges } from "./repetition.ts";
-import { checkDeleteRange, checkPut, checkRange, checkTxn, TXN_OPS_MAX } from "./request-checks.ts";
+import { checkDeleteRange, checkPut, checkRange, checkTxn, partsOf, TXN_OPS_MAX } from "./request-checks.ts";
 import { type RestoredChange, UnfitStateError } from "./restored-state.ts";
 import { Rows, RowTable } from "./rows.ts";
 import { LEASE_COST_BYTES } from "./size-book.ts";
@@ -413,6 +413,10 @@ export class Store {
   }
 
   #txn(request: TxnRequest, wantResult: boolean): OperationResult {
+    const { work, permits } = this.#space;
+    // Before it is looked at: one that is refused takes all masters a third of the time, too.
+    const parts = permits.isPaced ? partsOf(request) : 0;
+    if (parts > FEW_PARTS && !work.take(parts, 0)) return refusal(work.refusal!);
     const error = checkTxn(request, this.maxTxnOps);
     if (error !== undefined) return refusal(error);
     const chosen = prepareTxn(this.#space, request);
@@ -899,6 +903,8 @@ export function putStateRow(engine: Engine, misc: Omit<StateMisc, "extra">): voi
 }
 
 const NO_EXTRA = new Uint8Array(0);
+/** Transactions of Kubernetes and of locks have no more parts; they cost no more than the operation that they are. */
+const FEW_PARTS = 4;
 const MALFORMED: OperationResult = { type: "error", error: StoreErrorCode.malformed };
 
 function refusal(error: StoreErrorCode): OperationResult {

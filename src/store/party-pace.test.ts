@@ -1,4 +1,4 @@
-/** Leases that end together take a bounded part of all masters' time, under rules. */
+/** Leases that end together, and long transactions, take a bounded part of all masters' time, under rules. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { op } from "./test-kit.ts";
@@ -77,4 +77,18 @@ test("keys of a kilobyte count twice for the pace", () => {
   wait(1, 2_499);
   wait(10, 1);
   assert.equal(keyCount - store.keyCount, 40);
+});
+
+test("under rules long transactions use up their party's share of time, also refused ones, and short ones go on", () => {
+  const { run, wait } = open("/locks/ claim\n");
+  const putting = (prefix: string, length: number) =>
+    op.txn({ success: Array.from({ length }, (_, i) => op.put(`${prefix}${i}`, "")) });
+  const long = op.txn({
+    success: Array.from({ length: 16 }, (_, i) => putting(`/other/${i}/`, 63)),
+  } as never);
+  const answers = Array.from({ length: 400 }, () => run(4, long));
+  assert.deepEqual([answers[0], answers.at(-1)], ["permissionDenied", "tooManyRequests"]);
+  assert.deepEqual([run(4, putting("/locks/", 3)), run(1, long)], ["ok", "permissionDenied"]);
+  wait(1);
+  assert.equal(run(4, long), "permissionDenied");
 });
