@@ -7,7 +7,7 @@ import { readIf } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
 import { MAX_OPERATION_SIZE_BYTES } from "../base/limits.ts";
 import type { Core } from "../consensus/core.ts";
-import { checkTxn } from "../store/request-checks.ts";
+import { checkTxn, clientOpsTotalMax } from "../store/request-checks.ts";
 import type { Store } from "../store/store.ts";
 import {
   type BackendErrorCode,
@@ -191,6 +191,8 @@ export class Broadcasts {
     }
     const units = stepsOf(request.operation) / STEPS_PER_UNIT + bytes.length / HASHED_BYTES_PER_UNIT;
     core.budget.charge(learner, units);
+    // It would be refused, and count for this master's pace all the same. The learner may not have seen the rules yet.
+    if (store.permits.rules !== undefined) return;
     if (this.#done.has(toByteString(hasher.hash(identityOf(bytes))))) return;
     const client = core.learners[learner - core.membership.n]!;
     // It answers its clients itself, and without this copy it asks others.
@@ -343,7 +345,7 @@ export class Broadcasts {
 
 function isRefused(asked: Operation, opsMax: number): boolean {
   if (asked.type === "asUser") return isRefused(asked.operation, opsMax);
-  return asked.type === "txn" && checkTxn(asked.txn, opsMax) !== undefined;
+  return asked.type === "txn" && checkTxn(asked.txn, opsMax, clientOpsTotalMax(opsMax)) !== undefined;
 }
 
 /** Operations and compares, those of nested transactions, too. */

@@ -1,7 +1,7 @@
 /** Leases that end together, and long transactions, take a bounded part of all masters' time, under rules. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { op } from "./test-kit.ts";
+import { op, rangeOf } from "./test-kit.ts";
 import { open } from "./testing/four-parties.ts";
 
 /** m4 has leases with so many keys each, and m1 a lock; all are due in a millisecond. */
@@ -91,4 +91,20 @@ test("under rules long transactions use up their party's share of time, also ref
   assert.deepEqual([run(4, putting("/locks/", 3)), run(1, long)], ["ok", "permissionDenied"]);
   wait(1);
   assert.equal(run(4, long), "permissionDenied");
+});
+
+test("a party whose share of time is used up still takes locks", () => {
+  const { store, run } = open("/locks/ claim\n");
+  const long = op.txn({ success: Array.from({ length: 128 }, (_, i) => op.put(`/other/${i}`, "")) });
+  const longer = op.txn({ success: Array.from({ length: 7 }, () => long) } as never);
+  for (let i = 0; i < 500; i++) run(4, longer);
+  // As etcd's client asks, but for a read in place of its compare.
+  const get = { type: "range", range: rangeOf("/locks/a") } as const;
+  const lock = op.txn({ success: [op.put("/locks/a", ""), get, get], failure: [get, get] } as never);
+  store.beginBatch(store.timeMs);
+  store.setAuthor(4n);
+  const types = [long, long, long, long, long, lock].map((each) => store.execute(each));
+  store.endBatch();
+  assert.deepEqual(types.at(-2), { type: "error", error: "tooManyRequests" });
+  assert.equal(types.at(-1)!.type, "txn");
 });

@@ -904,7 +904,7 @@ export function putStateRow(engine: Engine, misc: Omit<StateMisc, "extra">): voi
 
 const NO_EXTRA = new Uint8Array(0);
 /** Transactions of Kubernetes and of locks have no more parts; they cost no more than the operation that they are. */
-const FEW_PARTS = 4;
+const FEW_PARTS = 5;
 const MALFORMED: OperationResult = { type: "error", error: StoreErrorCode.malformed };
 
 function refusal(error: StoreErrorCode): OperationResult {
