@@ -4,6 +4,7 @@
  * What arrived was only recorded (incoming.ts); `advance` then does whatever the state allows, so that the order of
  * arrival does not matter.
  */
+import { toByteString } from "../base/bytes.ts";
 import type { Bundle } from "./bundle.ts";
 import { falseProposal, type Proposed, unsoundProposal } from "./contradictions.ts";
 import type { Core } from "./core.ts";
@@ -96,6 +97,7 @@ function nextValue(core: Core): KeptValue | undefined {
   const bundles = core.pool.hasProposable()
     ? core.pool.take(batchBundlesMax, batchSizeBytesMax, (bundle) => isReady(core, bundle))
     : [];
+  if (findsUnsigned(core, bundles)) return nextValue(core);
   if (bundles.length === 0 && !core.application.timeIsDue(core.timeMs)) return undefined;
   const value: Value = {
     cid: core.instance.cid,
@@ -104,6 +106,20 @@ function nextValue(core: Core): KeptValue | undefined {
     bundles,
   };
   return core.keepValue(encodeValue(value), value);
+}
+
+/**
+ * Whether the origin of one of these has not signed it; its bundles are checked from then on, so this is true once for each. Looked at only
+ * until a new leader has decided something: a liar could else have each hand over with nothing done (`onUnsigned`), and lead again with longer timeouts.
+ */
+function findsUnsigned(core: Core, references: Value["bundles"]): boolean {
+  if (core.installed.hasDecided || core.regency === 1) return false;
+  const unsigned = references.find(({ origin, digest }) => {
+    const bundle = core.pool.get(toByteString(digest))!;
+    return !core.peers[origin]!.suspect && core.direct.has(bundle) && !core.validAtOriginsCost(bundle);
+  });
+  if (unsigned !== undefined) core.suspect(unsigned.origin, "bad signature on a bundle");
+  return unsigned !== undefined;
 }
 
 // ---- WRITE

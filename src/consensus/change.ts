@@ -23,8 +23,6 @@ export class LeaderChange {
   stopSentAtMs = 0;
   /** When this member last had a reason for that STOP. */
   stopWantedAtMs = 0;
-  /** This member leads, and has proposed a bundle that its origin did not sign. */
-  wasDeceived = false;
   /** Valid STOPs for the next regency by member, with when each was last heard. */
   readonly stops = new Map<number, HeardStop>();
   /** By member: until when no leader change is made on its word alone, and how many were (stops.ts). */
@@ -47,7 +45,6 @@ export class LeaderChange {
     this.accusation = "";
     this.ownStopData = undefined;
     this.syncTurn = 0;
-    this.wasDeceived = false;
     this.sought = [];
     this.stops.clear();
     this.collects.clear();

@@ -314,7 +314,6 @@ export function onUnsigned(core: Core, bundle: Bundle): void {
   if (!core.isLeader || ballot?.proposal === undefined || ballot.writes.winner(core.quorum)) return;
   const { value } = ballot.proposal;
   if (value?.bundles.some(({ digest }) => equalBytes(digest, bundle.digest))) {
-    core.change.wasDeceived = true;
     core.accuse(HANDING_OVER.deceived);
   }
 }

@@ -77,7 +77,7 @@ export function onAuthority(core: Core, from: number, authority: AuthorityCertif
 /** Enters a regency on its (checked) certificate of authority. */
 export function installRegency(core: Core, authority: AuthorityCertificate): void {
   // Else a liar could name another one that comes many turns later, and all would have patience with that for a minute.
-  const keepsTimeouts = core.installed.hasDecided || isMoving(core) || endsEarly(core) || isHandedOver(core);
+  const keepsTimeouts = core.installed.hasDecided || isMoving(core) || endsEarly(core);
   endTurn(core, authority.regency);
   setRegency(core, authority);
   core.timers.timeoutFactor = keepsTimeouts
@@ -102,13 +102,6 @@ export function installRegency(core: Core, authority: AuthorityCertificate): voi
  */
 function endsEarly({ installed, options, timers, monotonicMs }: Core): boolean {
   return monotonicMs - installed.installedAtMs < options.leaderUnlinkedTimeoutMs * timers.timeoutFactor;
-}
-
-/** Whether the leader had begun, and goes by its own word, with no fault that this member has seen. The liar can wait for that, too. */
-function isHandedOver({ installed, change, turns, leader, isLeader, regency }: Core): boolean {
-  // A leader may go because its own time has run out: then it needs more.
-  if (isLeader) return change.wasDeceived;
-  return !installed.isSyncing && change.stops.has(leader) && turns.failing.regency !== regency;
 }
 
 /** The part that recovery repeats from the log. */

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
-import { Forge, WALL_START_MS } from "../replica/testing/forge.ts";
-import { type AuthorityCertificate, decodeMessage } from "./messages.ts";
+import { Forge } from "../replica/testing/forge.ts";
+import { decodeMessage } from "./messages.ts";
 
 for (const n of [4, 7]) {
   test(`${n} members: an origin that sends each another bundle without its signature costs one leader at most`, () => {
@@ -41,7 +41,7 @@ test("what an origin sends after the bundle with which it is found out is checke
   assert.ok(cluster.nodes[1]!.replica.regency <= 2);
 });
 
-test("an origin that deceives each leader as its turn begins has no longer timeouts in its own", () => {
+test("an origin that deceives each leader as its turn begins does not come to lead by that", () => {
   const cluster = new TestCluster(7);
   const forge = new Forge(cluster.membership);
   cluster.run(50);
@@ -59,34 +59,20 @@ test("an origin that deceives each leader as its turn begins has no longer timeo
   cluster.run(1);
   const id = cluster.submit(1, put("key", "of a client"));
   cluster.run(2_000);
-  assert.equal(cluster.nodes[1]!.replica.regency, 8);
+  assert.equal(cluster.nodes[1]!.replica.regency, 2);
   assert.ok(cluster.results.has(id));
 });
 
-test("nor if it lets each leader sit for a moment first", () => {
+test("a new leader that is deceived before it has decided anything stays, however long it has led", () => {
   const cluster = new TestCluster(4);
   const forge = new Forge(cluster.membership);
   cluster.run(300);
-  const faulty = 3;
-  let authority: AuthorityCertificate | undefined;
-  cluster.alter = (from, _, bytes) => {
-    const message = decodeMessage(bytes);
-    if (message.type === "sync") authority = message.sync.authority;
-    return from === faulty && (message.type === "propose" || message.type === "stop") ? [] : undefined;
-  };
-  for (const [leader, waitMs] of [0, 260, 510].entries()) {
-    cluster.run(waitMs);
-    cluster.send(faulty, leader, forge.bundle(faulty, 1, { incarnation: 1000 + leader, signer: 0 }).message);
-    for (let ms = 0; ms < 200 && cluster.nodes[0]!.replica.regency < leader + 2; ms++) cluster.run(1);
-  }
-  cluster.run(10);
-  assert.equal(cluster.nodes[0]!.replica.regency, 4);
-  // It proposes a bundle that nobody gets.
-  const [id, beganMs] = [cluster.submit(1, put("key", "of a client")), cluster.now];
-  const value = forge.value([forge.bundle(faulty, 1, { incarnation: 3000 })], {
-    timestampMs: WALL_START_MS + cluster.now,
-  });
-  for (const to of [0, 1, 2]) cluster.send(faulty, to, forge.propose(4, value, { authority: authority! }));
-  while (!cluster.results.has(id) && cluster.now - beganMs < 20_000) cluster.run(10);
-  assert.ok(cluster.now - beganMs < 3_000, `${cluster.now - beganMs} ms`);
+  cluster.handOver(0);
+  cluster.run(600);
+  cluster.send(3, 1, forge.bundle(3, 1, { incarnation: 1000, signer: 0 }).message);
+  cluster.run(1);
+  const id = cluster.submit(2, put("key", "of a client"));
+  cluster.run(150);
+  assert.ok(cluster.results.has(id));
+  assert.equal(cluster.nodes[2]!.replica.regency, 2);
 });
