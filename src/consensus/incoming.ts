@@ -312,6 +312,8 @@ export function onUnsigned(core: Core, bundle: Bundle): void {
   if (!core.peers[bundle.origin]!.suspect) core.suspect(bundle.origin, "bad signature on a bundle");
   const ballot = core.instance.find(core.regency);
   if (!core.isLeader || ballot?.proposal === undefined || ballot.writes.winner(core.quorum)) return;
+  // All take the bodies of a bound value by their digests, and the next leader would have to propose it again.
+  if (core.installed.sync?.bindings.has(core.instance.cid)) return;
   const { value } = ballot.proposal;
   if (value?.bundles.some(({ digest }) => equalBytes(digest, bundle.digest))) {
     core.accuse(HANDING_OVER.deceived);
