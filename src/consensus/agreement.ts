@@ -105,7 +105,13 @@ function nextValue(core: Core): KeptValue | undefined {
     timestampMs: Math.max(core.lastTimestampMs + 1, core.timeMs),
     bundles,
   };
-  return core.keepValue(encodeValue(value), value);
+  const kept = core.keepValue(encodeValue(value), value);
+  // The digest does not cover the signature: by a value of its own a liar can have left another copy here than the one that was checked.
+  for (const { digest } of bundles) {
+    const key = toByteString(digest);
+    core.instance.bodies.set(key, core.pool.get(key)!);
+  }
+  return kept;
 }
 
 /**
