@@ -3,8 +3,7 @@
  * says that it holds it, or was given it from here: else an origin that hides its bundles from the leader could depose it.
  */
 
-import { toByteString } from "../base/bytes.ts";
-import { RATION_BYTES_PER_SECOND, VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
+import { MAX_BODIES_SIZE_BYTES, RATION_BYTES_PER_SECOND, VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
 import { type Bundle, loadBytesOf } from "./bundle.ts";
 import { isLight, type Pooled } from "./bundle-pool.ts";
 import type { Core } from "./core.ts";
@@ -371,11 +370,10 @@ export function complaint(core: Core): string | undefined {
   const proposal = core.instance.find(core.regency)?.proposal;
   let owed = 0;
   for (let origin = 0; origin < core.membership.n; origin++) owed = Math.max(owed, owedMs(core, origin));
-  // What is proposed takes the time that its bodies take.
-  let sizeBytes = 0;
-  for (const { digest } of proposal?.value?.bundles ?? []) {
-    sizeBytes += core.instance.bodies.get(toByteString(digest))?.encoded.length ?? 0;
-  }
+  // What is proposed takes the time that its bodies take. Only with all of them is it known that the value names each truly, and once.
+  const bodies = (proposal?.value && core.bodiesOf(proposal.value)) ?? [];
+  const heldBytes = bodies.reduce((sum, { encoded }) => sum + encoded.length, 0);
+  const sizeBytes = Math.min(heldBytes, MAX_BODIES_SIZE_BYTES);
   if (owed > options.requestTimeoutMs * timeoutFactor + transferMs(sizeBytes)) {
     return "a request waits for its decision";
   }
