@@ -1,6 +1,7 @@
 /** A leader change binds a value with a bundle that its origin did not sign, and each leader that must propose it is asked for that bundle. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Agenda } from "../replica/testing/agenda.ts";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
 import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
@@ -14,25 +15,17 @@ for (const delayMs of [5, 25]) {
   test(`${delayMs} ms apart: no leader hands over for an unsigned bundle in a value that it is bound to`, () => {
     const cluster = new TestCluster(4, { certifyInstances: DEFAULT_OPTIONS.certifyInstances });
     const forge = new Forge(cluster.membership);
-    const due = new Map<number, (() => void)[]>();
-    const after = (ms: number, what: () => void) =>
-      due.set(cluster.now + ms, [...(due.get(cluster.now + ms) ?? []), what]);
+    const agenda = new Agenda(cluster);
     const post = (from: number, to: number, bytes: Uint8Array) =>
-      after(delayMs, () => cluster.send(from, to, bytes));
-    const run = (ms: number) => {
-      for (let i = 0; i < ms; i++) {
-        cluster.run(1);
-        for (const what of due.get(cluster.now) ?? []) what();
-      }
-    };
+      agenda.after(delayMs, () => cluster.send(from, to, bytes));
     let isLying = false;
     cluster.alter = (from, to, bytes) => {
       if (!isLying || from !== LIAR || !KEPT_BACK.has(decodeMessage(bytes).type)) post(from, to, bytes);
       return [];
     };
-    run(1_000);
+    agenda.run(1_000);
     cluster.submit(1, put("before", "x"));
-    run(2_000);
+    agenda.run(2_000);
 
     const say = (to: number, message: Message) => post(LIAR, to, encodeMessage(message));
     const bundle = forge.bundle(LIAR, 1, { incarnation: 1000, signer: 0 });
@@ -46,7 +39,7 @@ for (const delayMs of [5, 25]) {
       if (member !== LIAR || output.type !== "trace" || output.event.kind !== "regency") return;
       const { regency, leader } = output.event;
       for (let ms = 1; leader !== LIAR && ms <= 7 * delayMs; ms += stepMs) {
-        after(ms, () => {
+        agenda.after(ms, () => {
           ask(leader);
           stop(regency + 1, CORRECT);
         });
@@ -54,12 +47,12 @@ for (const delayMs of [5, 25]) {
     };
     isLying = true;
     for (const to of CORRECT) say(to, bundle.message);
-    after(stepMs + 1, () => ask(0));
+    agenda.after(stepMs + 1, () => ask(0));
     // Not before the PROPOSE is there, and to one alone: the other two ACCEPT, which binds the value.
-    after(delayMs + stepMs + 1, () => stop(2, [1]));
-    run(delayMs + 5);
+    agenda.after(delayMs + stepMs + 1, () => stop(2, [1]));
+    agenda.run(delayMs + 5);
     const id = cluster.submit(1, put("key", "of a client"));
-    run(3_000);
+    agenda.run(3_000);
     assert.equal((cluster.results.get(id) as { type?: string } | undefined)?.type, "put");
     assert.equal(cluster.nodes[0]!.replica.regency, 2);
   });

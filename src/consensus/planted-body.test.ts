@@ -1,6 +1,7 @@
 /** A liar has a bundle unsigned in `instance.bodies` and signed in the pool: a leader checks the one, and hands out the other. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Agenda } from "../replica/testing/agenda.ts";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
 import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
@@ -15,18 +16,14 @@ for (const delayMs of [5, 25]) {
   test(`${delayMs} ms apart: a planted unsigned copy of a signed bundle stops no writes`, () => {
     const cluster = new TestCluster(4, { certifyInstances: DEFAULT_OPTIONS.certifyInstances });
     const forge = new Forge(cluster.membership);
-    const due = new Map<number, (() => void)[]>();
-    const after = (ms: number, what: () => void) =>
-      due.set(cluster.now + ms, [...(due.get(cluster.now + ms) ?? []), what]);
+    const agenda = new Agenda(cluster);
     const post = (from: number, to: number, bytes: Uint8Array) =>
-      after(delayMs - 1, () => cluster.send(from, to, bytes));
+      agenda.after(delayMs - 1, () => cluster.send(from, to, bytes));
     const say = (to: number, message: Message) => post(LIAR, to, encodeMessage(message));
     const ids: number[] = [];
     const run = (ms: number) => {
       for (let i = 0; i < ms; i++) {
-        cluster.run(1);
-        for (const what of due.get(cluster.now) ?? []) what();
-        due.delete(cluster.now);
+        agenda.run(1);
         if (cluster.now % 100 === 0 && ids.length < 100)
           ids.push(cluster.submit(ids.length % 3, put("k", "v")));
       }
@@ -64,7 +61,7 @@ for (const delayMs of [5, 25]) {
       }
     };
     cluster.alter = (from, to, bytes) => {
-      if (isLying && to === LIAR) after(delayMs, () => isLying && hear(decodeMessage(bytes)));
+      if (isLying && to === LIAR) agenda.after(delayMs, () => isLying && hear(decodeMessage(bytes)));
       if (!isLying || from !== LIAR) post(from, to, bytes);
       return [];
     };

@@ -7,14 +7,13 @@ import { readIf } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
 import { MAX_OPERATION_SIZE_BYTES } from "../base/limits.ts";
 import type { Core } from "../consensus/core.ts";
-import { checkTxn, clientOpsTotalMax } from "../store/request-checks.ts";
+import { checkTxn, clientOpsTotalMax, partsOf } from "../store/request-checks.ts";
 import type { Store } from "../store/store.ts";
 import {
   type BackendErrorCode,
   type KeyValue,
   type Operation,
   type OperationResult,
-  type RequestOp,
   type ResponseOp,
   StoreErrorCode,
 } from "../store/types.ts";
@@ -349,11 +348,9 @@ function isRefused(asked: Operation, opsMax: number): boolean {
 }
 
 /** Operations and compares, those of nested transactions, too. */
-function stepsOf(asked: Operation | RequestOp): number {
+function stepsOf(asked: Operation): number {
   if (asked.type === "asUser") return stepsOf(asked.operation);
-  if (asked.type !== "txn") return 1;
-  const { compare, success, failure } = asked.txn;
-  return [...success, ...failure].reduce((sum, op) => sum + stepsOf(op), 1 + compare.length);
+  return asked.type === "txn" ? 1 + partsOf(asked.txn) : 1;
 }
 
 /** By what is in it. What was charged for it can be far less: a transaction can delete, and show, what it has put itself. */
