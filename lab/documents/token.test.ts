@@ -17,6 +17,8 @@ import { commandsOf } from "./commands.ts";
 
 const MODULE = "/usr/lib/softhsm/libsofthsm2.so";
 const PIN = "123456";
+/** A command that waits for ever would outlive its test, and keep the whole run from ending. */
+const COMMAND_TIMEOUT_MS = 60_000;
 const tool = spawnSync("sh", ["-c", "command -v script >/dev/null && command -v pkcs11-tool"], {
   encoding: "utf8",
 }).stdout.trim();
@@ -36,14 +38,19 @@ function newToken() {
   const pins = ["--pin", PIN, "--so-pin", PIN];
   execFileSync("softhsm2-util", ["--init-token", "--free", "--label", "kmmr", ...pins], { env });
   const run = async (command: string) => {
-    const terminal = spawn("script", ["-qec", command, "/dev/null"], { cwd: folder, env });
+    const terminal = spawn("script", ["-qec", command, "/dev/null"], {
+      cwd: folder,
+      env,
+      timeout: COMMAND_TIMEOUT_MS,
+      killSignal: "SIGKILL",
+    });
     let said = "";
     terminal.stdout.on("data", (chunk: Buffer) => {
       said += chunk.toString();
     });
     terminal.stdin.on("error", () => {});
-    // Again and again: what is typed while the question is being put is thrown away.
-    const typing = setInterval(() => said.endsWith("PIN: ") && terminal.stdin.write(`${PIN}\n`), 50);
+    // Again and again: what is typed while the question is being put is shown, and thrown away.
+    const typing = setInterval(() => /PIN: (\d+\r\n)*$/.test(said) && terminal.stdin.write(`${PIN}\n`), 50);
     const [code] = await once(terminal, "close");
     clearInterval(typing);
     assert.equal(code, 0, `${command}\n${said}`);
