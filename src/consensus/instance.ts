@@ -129,6 +129,8 @@ export interface Ballot {
   bodiesVouchedAtMs: number;
   /** Whether this member has asked those that voted for bodies that it lacks (missing-parts.ts). */
   areVotersAsked: boolean;
+  /** What it has asked those for that hold the bound value (missing-parts.ts). */
+  askedOfHolders: "value" | "bodies" | undefined;
 }
 
 /** An ACCEPT as it is kept in certificates and as it is sent. */
@@ -220,6 +222,14 @@ export class Instance {
     });
   }
 
+  /** What was waited for and asked for under the leader before says nothing now: the new one, which has what it proposes, is asked first. */
+  awaitNewLeader(): void {
+    this.proposalSeenAtMs = 0;
+    this.missingSinceMs = 0;
+    this.fetchedAtMs = 0;
+    this.fetchTurn = 0;
+  }
+
   ballot(regency: number): Ballot {
     let ballot = this.find(regency);
     if (ballot === undefined) {
@@ -233,6 +243,7 @@ export class Instance {
         vouchedAtMs: 0,
         bodiesVouchedAtMs: 0,
         areVotersAsked: false,
+        askedOfHolders: undefined,
       };
       this.#ballots.push(ballot);
       if (this.#ballots.length > BALLOTS_MAX) {

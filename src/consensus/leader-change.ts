@@ -84,7 +84,7 @@ export function installRegency(core: Core, authority: AuthorityCertificate): voi
     ? core.timers.timeoutFactor
     : Math.min(core.timers.timeoutFactor * 2, core.options.timeoutFactorMax);
   core.timers.leaderHeardAtMs = core.monotonicMs;
-  core.instance.proposalSeenAtMs = 0;
+  core.instance.awaitNewLeader();
   core.promises.regencySequence = core.disk.append({ type: "regency", authority }, true);
   core.effects.push({
     type: "trace",
@@ -386,6 +386,14 @@ function acceptSync(core: Core, sync: SyncBody, reports: readonly StopDataBody[]
   const { highest, bindings } = derived;
   if (highest !== undefined) core.learnDecision(highest);
   const lastBound = Math.max(0, ...bindings.keys());
-  core.installed.synchronise(sync.authority, { message, bindings, lastBound }, core.monotonicMs);
+  const holders = new Map<number, number[]>();
+  for (const [cid, { digestKey }] of bindings) {
+    const naming = sync.collects.filter((_, i) => names(reports[i]!, { cid, digestKey }));
+    holders.set(
+      cid,
+      naming.slice(0, core.membership.f + 1).map(({ member }) => member),
+    );
+  }
+  core.installed.synchronise(sync.authority, { message, bindings, holders, lastBound }, core.monotonicMs);
   core.timers.leaderHeardAtMs = core.monotonicMs;
 }

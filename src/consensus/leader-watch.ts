@@ -268,7 +268,8 @@ export function noteProposal(core: Core, value: Pick<Value, "cid" | "bundles">):
   const { watch } = core;
   watch.begin(core.regency, core.monotonicMs);
   if (core.isLeader || core.installed.sync?.bindings.has(value.cid) === true) return;
-  let waitedMs = -1;
+  // Bundles that are not here yet were proposed at once: that makes up for the moment by which their origin can have them come late.
+  let waitedMs = value.bundles.length > 0 ? 0 : -1;
   for (let origin = 0; origin < core.membership.n; origin++) {
     if (core.pool.next(origin) === undefined) continue;
     // A full value excuses that a bundle is left out, and not the time before it.

@@ -13,6 +13,7 @@ import { lateMs } from "./outbox.ts";
 /** Asks for what the instance in progress lacks, once that is late. */
 export function askForInstance(core: Core): void {
   const { instance, monotonicMs: now, options } = core;
+  askHolders(core);
   if (instance.missingSinceMs === 0) return;
   const isKnownLate = lacksBodyOf(core, (origin) => core.lateBodies.patience.isUsedUp(origin));
   // What comes in another order than usual is here in a moment: this is looked at with each message.
@@ -29,6 +30,24 @@ export function askForInstance(core: Core): void {
   for (const digestKey of wantedValues(core)) askForParts(core, target, digestKey);
   // A leader could else have all go round in vain, and that time would count as what agreement takes.
   if (turn > 0 || lacksBodyOf(core, (origin) => origin === core.leader)) askVoters(core, target);
+}
+
+/**
+ * Nothing of a bound value is on its way: those that have it are asked at once. Asking all in turn, with the waits for a large one,
+ * would take longer than the new leader has.
+ */
+function askHolders(core: Core): void {
+  const { sync } = core.installed;
+  const { instance } = core;
+  const bound = sync?.bindings.get(instance.cid);
+  if (sync === undefined || bound === undefined) return;
+  const ballot = instance.ballot(core.regency);
+  const part = instance.values.has(bound.digestKey) ? "bodies" : "value";
+  if (ballot.askedOfHolders === part) return;
+  ballot.askedOfHolders = part;
+  for (const member of sync.holders.get(instance.cid)!) {
+    if (member !== core.self) askForParts(core, member, bound.digestKey);
+  }
 }
 
 /**

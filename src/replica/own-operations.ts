@@ -25,6 +25,8 @@ export class OwnOperations {
   readonly #host: OwnOperationsHost;
   #rulesToldAtMs = 0;
   #checkpointAskedAtMs = 0;
+  /** The last instance for which this member asked for something because its vote was left waiting. */
+  #hurriedCid = 0;
   /** The view of which this member said last that it came, and when. */
   #witnessed = { viewId: 0, atMs: 0 };
   readonly proofs: Proofs;
@@ -38,6 +40,7 @@ export class OwnOperations {
   tick(): void {
     if (this.#host.core.isLearner) return;
     this.#tellRules();
+    this.#hurryVote();
     this.#witness();
     this.#askLackingCheckpoint();
     this.proofs.order();
@@ -48,6 +51,19 @@ export class OwnOperations {
     const { core, cluster } = this.#host;
     if (!cluster.isNews(core.self) || core.monotonicMs - this.#rulesToldAtMs < TELL_INTERVAL_MS) return;
     this.#rulesToldAtMs = core.monotonicMs;
+    this.#order({ type: "knowRules", rules: cluster.knownRules });
+  }
+
+  /**
+   * A vote vouches for its value's time for ever, and in an idle cluster a leader could keep it and have its write decided when it
+   * likes, dated back. So this member asks for something that changes nothing, which sets everybody's timers going.
+   */
+  #hurryVote(): void {
+    const { core, cluster } = this.#host;
+    const { cid, writtenIn, proposalSeenAtMs } = core.instance;
+    if (writtenIn !== core.regency || cid === this.#hurriedCid || core.outbox.sizeBytes > 0) return;
+    if (core.monotonicMs - proposalSeenAtMs < core.options.requestTimeoutMs) return;
+    this.#hurriedCid = cid;
     this.#order({ type: "knowRules", rules: cluster.knownRules });
   }
 

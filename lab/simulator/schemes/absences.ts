@@ -42,14 +42,18 @@ export function oldStops(ring: Ring): Scheme {
   const waitMs = 5_000;
   let regency = 0;
   let atMs = 0;
+  let haveAsked = true;
   return {
     act() {
-      if (ring.regency !== regency) {
-        regency = ring.regency;
+      // Where the liars are shut out each glitch brings a new leader: one more for that, and the network would never be whole.
+      if (ring.regency !== regency && haveAsked) {
+        haveAsked = false;
         atMs = ring.nowMs;
         ring.cut(ring.leader, follower(ring), glitchMs);
       }
+      regency = ring.regency;
       if (ring.nowMs < atMs + glitchMs + waitMs) return;
+      haveAsked = true;
       for (const liar of ring.liars) {
         for (const to of ring.correct)
           ring.tell(liar, to, ring.forge.stop(liar, regency + 1, ring.standings.get(to)!.cid));
