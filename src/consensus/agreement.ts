@@ -11,7 +11,7 @@ import type { Core } from "./core.ts";
 import { completeValue, considerDecision } from "./decision.ts";
 import { isFast, logWrite, mayOfferFast, waitsForAll } from "./fast-path.ts";
 import type { KeptValue, OwnAccept, Proposal } from "./instance.ts";
-import { isSpread, sendAhead } from "./late-bodies.ts";
+import { isSpread, limitAhead, sendAhead } from "./late-bodies.ts";
 import { followVoters, showLeftOut } from "./left-out.ts";
 import { doubtAbout, faultOf, faultOfBodies, isLeap, noteTime, outrunsClock } from "./proposal-check.ts";
 import { encodeValue, type Value } from "./value.ts";
@@ -94,8 +94,9 @@ function isReady(core: Core, bundle: Bundle): boolean {
 function nextValue(core: Core): KeptValue | undefined {
   if (outrunsClock(core)) return undefined;
   const { batchBundlesMax, batchSizeBytesMax } = core.options;
+  const mayGo = limitAhead(core);
   const bundles = core.pool.hasProposable()
-    ? core.pool.take(batchBundlesMax, batchSizeBytesMax, (bundle) => isReady(core, bundle))
+    ? core.pool.take(batchBundlesMax, batchSizeBytesMax, (bundle) => isReady(core, bundle) && mayGo(bundle))
     : [];
   if (findsUnsigned(core, bundles)) return nextValue(core);
   if (bundles.length === 0 && !core.application.timeIsDue(core.timeMs)) return undefined;

@@ -13,7 +13,7 @@ import type { BundleReference } from "./value.ts";
 export interface Pooled {
   readonly bundle: Bundle;
   readonly arrivedAtMs: number;
-  /** Since when the leader of that regency is known to have it, too; regency 0 before (leader-watch.ts). */
+  /** Since when the leader of that regency is known to have it, too; regency 0 before (leader-holds.ts). */
   leaderHas: { readonly regency: number; readonly sinceMs: number };
   /** When this member handed it over to a leader last, or as leader handed it on. */
   handedAtMs: number;

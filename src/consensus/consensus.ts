@@ -33,7 +33,7 @@ import {
   onSync,
   resumeSync,
 } from "./leader-change.ts";
-import { witness } from "./leader-watch.ts";
+import { witness } from "./leader-holds.ts";
 import { withOwnValue } from "./log-gap.ts";
 import { encodeBundleMessage, type Message } from "./messages.ts";
 import { askForInstance, onBundleRequest, onValueRequest } from "./missing-parts.ts";

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { Agenda } from "../replica/testing/agenda.ts";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
+import { rangeOf } from "../store/range-request.ts";
 import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
 import { DEFAULT_OPTIONS } from "./options.ts";
 import { decodeValue } from "./value.ts";
@@ -72,5 +73,69 @@ for (const holdMs of [1810, 1850, 1890, 1930]) {
     agenda.run(holdMs + 600);
     assert.ok(hasLied && cluster.results.has(id));
     assert.equal(cluster.nodes[1]!.replica.regency, 2);
+  });
+}
+
+test("an origin that hides a bundle now and then, too seldom to have them sent ahead, deposes no correct leader", () => {
+  const [liar, hopMs] = [3, 25];
+  const { cluster, agenda, post } = setUp();
+  cluster.alter = (from, to, bytes) => {
+    const type = from === liar ? decodeMessage(bytes).type : undefined;
+    // Its late WRITE keeps the others from seeing that more than f have the body.
+    if (type !== "bundle" || to === 0)
+      post(from, to, bytes, (type === "write" ? 2 * hopMs + 1 : hopMs) - DELAY_MS);
+    return [];
+  };
+  agenda.run(500);
+  for (let i = 0; i < 35; i++) {
+    cluster.submit(liar, put("key", "of the liar"));
+    agenda.run(1_300);
+  }
+  assert.equal(cluster.nodes[1]!.replica.regency, 1);
+});
+
+/** What a lone writer gets done in 2.5 s over links of 100 Mbit/s, while a liar floods these members, and asks for another leader. */
+function writeBesideFlood(flooded: readonly number[]) {
+  const [liar, bytesPerMs, waitingMax] = [3, 12_500, 240];
+  const { cluster, agenda, post } = setUp();
+  const forge = new Forge(cluster.membership);
+  const freeAtMs = new Map<string, number>();
+  const carry = (from: number, to: number, lane: string, bytes: Uint8Array) => {
+    const link = `${from} ${to} ${lane}`;
+    const endMs = Math.max(freeAtMs.get(link) ?? 0, cluster.now) + bytes.length / bytesPerMs;
+    freeAtMs.set(link, endMs);
+    post(from, to, bytes, Math.floor(endMs - cluster.now) + 2 - DELAY_MS);
+  };
+  agenda.run(500);
+  let lane = "vote";
+  cluster.observe = (_, output) => {
+    if (output.type === "send") lane = output.lane;
+  };
+  cluster.alter = (from, to, bytes) => {
+    if (from !== liar && to !== liar) carry(from, to, lane, bytes);
+    return [];
+  };
+  const leader = cluster.nodes[0]!.replica;
+  let [id, writes, seq] = [cluster.submit(2, put("key", "of a client")), 0, 0];
+  for (let ms = 0; ms < 2_500; ms++) {
+    agenda.run(1);
+    if (cluster.results.has(id)) [id, writes] = [cluster.submit(2, put("key", "of a client")), writes + 1];
+    const decided = leader.store.range(rangeOf(`of-${liar}`)).kvs[0]?.version ?? 0;
+    while (seq < decided + waitingMax) {
+      const { message } = forge.bundle(liar, ++seq, { incarnation: 6000, content: "x".repeat(1_600) });
+      for (const to of flooded) carry(liar, to, "vote", encodeMessage(message));
+    }
+    if (ms % 200 === 0)
+      for (const to of [1, 2]) cluster.send(liar, to, forge.stop(liar, 2, leader.lastDecided));
+  }
+  return { writes, regency: leader.regency };
+}
+
+for (const flooded of [[0], [0, 1]]) {
+  test(`a flood of small bundles that only members ${flooded} get deposes no leader, and is hardly worse than one for all`, () => {
+    const { writes, regency } = writeBesideFlood(flooded);
+    assert.equal(regency, 1);
+    const usual = writeBesideFlood([0, 1, 2]).writes;
+    assert.ok(writes > 0.6 * usual, `${writes} writes against ${usual}`);
   });
 }

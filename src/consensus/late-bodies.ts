@@ -20,6 +20,11 @@ const HAND_ON_AFTER_MS = 100;
 const HAND_ON_AGAIN_MS = 500;
 /** What is kept of bodies that came ahead: two values full. */
 const AHEAD_LOAD_BYTES = 2 * MAX_BODIES_SIZE_BYTES;
+/**
+ * A value has so much of an origin's small bundles that must be handed on, for each millisecond that an instance takes. No less,
+ * for a liar can say that it lacks a correct origin's.
+ */
+const AHEAD_BYTES_PER_MS = 2048;
 
 /** An empty bundle counts, too. */
 function roomFor(bundle: Bundle): number {
@@ -142,15 +147,46 @@ export function spread(core: Core): void {
   }
 }
 
-/** The leader, before it proposes these bundles: sends them to the members that would have to ask for them. */
+/**
+ * The leader, before it proposes these bundles: sends them to the members that would have to ask for them. Few go before the PROPOSE
+ * in its lane, for the leader answers for the time that it takes.
+ */
 export function sendAhead(core: Core, bundles: readonly Bundle[]): void {
+  const sentBytes: number[] = [];
   for (const bundle of bundles) {
-    if (bundle.origin === core.self) continue;
-    const members = core.lateBodies.lackedBy(bundle.origin, core.monotonicMs);
+    const { origin, encoded } = bundle;
+    if (origin === core.self) continue;
+    const members = core.lateBodies.lackedBy(origin, core.monotonicMs);
     if (members.length === 0 || !core.validForLacking(bundle)) continue;
+    sentBytes[origin] = (sentBytes[origin] ?? 0) + smallSizeOf(bundle);
+    const lane = sentBytes[origin] <= VOTE_LANE_SIZE_BYTES ? laneFor(encoded) : "bulk";
     for (const member of members) {
-      if (member === bundle.origin) continue;
-      core.send(member, { type: "bundle", bundle: bundle.encoded }, laneFor(bundle.encoded));
+      if (member !== origin) core.send(member, { type: "bundle", bundle: encoded }, lane);
     }
   }
+}
+
+/** A large one counts as nothing: a quorum holds it before it is proposed. */
+function smallSizeOf({ encoded }: Bundle): number {
+  return encoded.length <= VOTE_LANE_SIZE_BYTES ? encoded.length : 0;
+}
+
+/**
+ * Gives what says whether the next value may have a bundle. An origin that gives many small ones to the leader alone would else
+ * have each instance wait until they are handed on.
+ */
+export function limitAhead(core: Core): (bundle: Bundle) => boolean {
+  const lastSeqs: number[] = [];
+  return ({ origin, seq }) => seq <= (lastSeqs[origin] ??= lastSeqAhead(core, origin));
+}
+
+function lastSeqAhead(core: Core, origin: number): number {
+  if (origin === core.self || core.lateBodies.lackedBy(origin, core.monotonicMs).length === 0)
+    return Infinity;
+  let leftBytes = Math.max(VOTE_LANE_SIZE_BYTES, AHEAD_BYTES_PER_MS * core.watch.agreementMs);
+  for (const { bundle } of core.pool.run(origin)) {
+    leftBytes -= smallSizeOf(bundle);
+    if (leftBytes < 0) return bundle.seq - 1;
+  }
+  return Infinity;
 }

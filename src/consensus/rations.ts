@@ -25,7 +25,7 @@ export function takeRations(core: Core, isServing: boolean, elapsedMs: number): 
   const { membership, peers } = core;
   const isByTime = !isServing || core.isLearner || isBehind(core) || core.installed.isSyncing;
   const decidedBytes = peers.reduce((sum, peer) => sum + peer.decidedSizeBytes, 0);
-  // Each further liar can have as much handed over again (leader-watch.ts).
+  // Each further liar can have as much handed over again (leader-holds.ts).
   const spareBytes = (Math.max(0, membership.f - 1) * RATION_BYTES_PER_SECOND * elapsedMs) / 2_000;
   // All the others together can keep it busy, as a state that comes from them does; f liars on two lanes leave it a third.
   const share = 1 / (3 * Math.max(1, membership.f)) - RATION_MS_PER_SECOND / 1_000;

@@ -13,8 +13,8 @@ const LIAR = 0;
 const CORRECT = [1, 2, 3];
 const KEY = "/names/x";
 
-/** When the correct members say the key was written: before and after the leader shows its value to all, so long after the first. */
-function attestedAround(keptMs: number) {
+/** A cluster whose leader falls silent but for its heartbeats, with the value that it would like to keep. */
+function setUp(signer = LIAR) {
   const cluster = new TestCluster(4, { certifyInstances: 32 }, [], undefined, EXECUTION_RULES);
   const forge = new Forge(cluster.membership);
   let previous: ForgedValue | undefined;
@@ -30,12 +30,22 @@ function attestedAround(keptMs: number) {
   cluster.run(500);
   cluster.alter = (from, _, bytes) =>
     from === LIAR && decodeMessage(bytes).type !== "heartbeat" ? [] : undefined;
-  const bundle = forge.bundle(LIAR, 1, { incarnation: 2, operations: [encodeOperation(put(KEY, "mine"))] });
+  const bundle = forge.bundle(LIAR, 1, {
+    incarnation: 2,
+    signer,
+    operations: [encodeOperation(put(KEY, "mine"))],
+  });
   const value = forge.value([bundle], { previous, timestampMs: 1_700_000_000_000 + cluster.now });
   const show = (member: number) => {
     cluster.send(LIAR, member, forge.propose(1, value));
     cluster.send(LIAR, member, bundle.message);
   };
+  return { cluster, forge, cid: value.value.cid, show };
+}
+
+/** When the correct members say the key was written: before and after the leader shows its value to all, so long after the first. */
+function attestedAround(keptMs: number) {
+  const { cluster, show } = setUp();
   const question = { clusterId: 1n, challenge: "", key: KEY };
   const attested = () =>
     CORRECT.map((member) => attestationOf(cluster.nodes[member]!.replica.store, question).found?.changedAtMs);
@@ -56,4 +66,17 @@ test("a write that is kept for a moment has the time of then", () => {
 test("a leader cannot keep a vote for its write and have that dated back", () => {
   const { before, after } = attestedAround(4_500);
   assert.deepEqual(after, before);
+});
+
+test("nor can it hand over and keep the vote for a claim in a later leader change", () => {
+  // Unsigned, so that no other leader proposes it.
+  const { cluster, forge, cid, show } = setUp(1);
+  show(2);
+  cluster.run(20);
+  for (const to of CORRECT) cluster.send(LIAR, to, forge.stop(LIAR, 2, cid - 1));
+  cluster.run(4_500);
+  assert.deepEqual(
+    CORRECT.map((member) => cluster.nodes[member]!.replica.lastDecided),
+    [cid, cid, cid],
+  );
 });

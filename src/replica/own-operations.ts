@@ -61,8 +61,9 @@ export class OwnOperations {
   #hurryVote(): void {
     const { core, cluster } = this.#host;
     const { cid, writtenIn, proposalSeenAtMs } = core.instance;
-    if (writtenIn !== core.regency || cid === this.#hurriedCid || core.outbox.sizeBytes > 0) return;
-    if (core.monotonicMs - proposalSeenAtMs < core.options.requestTimeoutMs) return;
+    if (writtenIn === 0 || cid === this.#hurriedCid || core.outbox.sizeBytes > 0) return;
+    if (core.monotonicMs - (proposalSeenAtMs || core.installed.installedAtMs) < core.options.requestTimeoutMs)
+      return;
     this.#hurriedCid = cid;
     this.#order({ type: "knowRules", rules: cluster.knownRules });
   }

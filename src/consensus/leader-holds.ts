@@ -1,0 +1,109 @@
+/** Which bundles the leader is known to have, so that it owes them (leader-watch.ts). What it lacks it is given from here. */
+import { RATION_BYTES_PER_SECOND } from "../base/limits.ts";
+import type { Pooled } from "./bundle-pool.ts";
+import type { Core } from "./core.ts";
+import type { HeldRun } from "./messages.ts";
+import { INCARNATION_AHEAD_MAX_MS } from "./origin-table.ts";
+import { laneFor, transferMs } from "./outbox.ts";
+
+/** A bundle that came here and not to the leader is on its way there for so long before it is handed over. */
+const HAND_OVER_AFTER_MS = 100;
+/** Where the leader says that it lacks what it was given or had before, it is given that again after so long. */
+const HAND_OVER_AGAIN_MS = 500;
+/**
+ * An origin has witnesses for so long after its last STOP. Each of its bundles costs them a signature check, and a STOP after one
+ * hiccup stays as long as the leader. A leader that waits for the end of it gains what it may hold back once.
+ */
+const WITNESSED_MS = 20_000;
+/** Bytes that one heartbeat of the leader makes this member hand over at most, unless one bundle is larger. */
+const HAND_OVER_SIZE_BYTES = 1 << 20;
+/** Bundles that are handed over at once: the leader checks a signature for each. */
+const HAND_OVER_MAX = 8;
+/**
+ * What one counts for at least, for each origin that needs it: all of the liars' are then 256 a second, a quarter of what this
+ * member may make the leader check (work-budget.ts). An origin can bring about any number of heartbeats.
+ */
+const HANDED_OVER_SIZE_MIN_BYTES = 8 << 10;
+/** The leader's own bundles are gone through so often at most: it can have thousands wait, and heartbeats are always heard. */
+const OWN_HELD_INTERVAL_MS = 10;
+
+/** Notes since when the leader has this bundle for certain, and gives that time. */
+export function noteHas(core: Core, pooled: Pooled, sinceMs: number): number {
+  pooled.leaderHas = { regency: core.regency, sinceMs };
+  return sinceMs;
+}
+
+/** The leader says how far it holds each origin's bundles. What it lacks, and has been here for a while, it is given. */
+export function onLeaderHolds(core: Core, held: readonly HeldRun[]): void {
+  for (const [origin, upTo] of held.entries()) {
+    if (origin >= core.membership.n) return;
+    if (origin === core.leader && !core.mayAnswer("holds", origin, OWN_HELD_INTERVAL_MS)) continue;
+    for (const pooled of core.pool.run(origin)) {
+      const { incarnation, seq } = pooled.bundle;
+      if (incarnation !== upTo.incarnation || seq > upTo.seq) break;
+      const { regency, sinceMs } = pooled.leaderHas;
+      if (regency !== core.regency || sinceMs > core.monotonicMs) noteHas(core, pooled, core.monotonicMs);
+    }
+    if (origin !== core.self && origin !== core.leader) handOver(core, origin, HAND_OVER_AFTER_MS);
+  }
+}
+
+/**
+ * An origin that asks for another leader gets witnesses: its small bundles are handed over as they come, so that this
+ * member knows how long the leader takes for them.
+ */
+export function witness(core: Core, origin: number): void {
+  const stop = core.change.stops.get(origin);
+  if (core.isLeader || origin === core.leader || stop === undefined) return;
+  if (core.monotonicMs - stop.heardAtMs > WITNESSED_MS) return;
+  if (core.mayAnswer("witness", origin, 10)) handOver(core, origin, 0);
+}
+
+/** Whether the leader says that it lacks a bundle that it should have: it was lost, or was a false copy that it dropped. */
+function hasLost(core: Core, { bundle, leaderHas, handedAtMs }: Pooled): boolean {
+  const held = core.peers[core.leader]!.held[bundle.origin];
+  if (held === undefined || (held.incarnation === bundle.incarnation && held.seq >= bundle.seq)) return false;
+  return core.monotonicMs - Math.max(leaderHas.sinceMs, handedAtMs) > HAND_OVER_AGAIN_MS;
+}
+
+/**
+ * Gives the leader an origin's bundles that it is not known to have and that came here so long ago. What it gets again it
+ * owes since the first time, or it could put a request off for ever.
+ */
+function handOver(core: Core, origin: number, afterMs: number): void {
+  let sizeBytes = 0;
+  let count = 0;
+  for (const pooled of core.pool.run(origin)) {
+    const { bundle, arrivedAtMs, leaderHas } = pooled;
+    const isKnown = leaderHas.regency === core.regency;
+    if (isKnown && !hasLost(core, pooled)) continue;
+    // The leader goes by its own clock, and would drop what is only just near enough by this one.
+    if (bundle.incarnation > core.timeMs + INCARNATION_AHEAD_MAX_MS - 2 * core.options.clockBoundMs) return;
+    const { length } = bundle.encoded;
+    if (core.monotonicMs - arrivedAtMs < afterMs + transferMs(length)) return;
+    if (count === HAND_OVER_MAX || (count > 0 && sizeBytes + length > HAND_OVER_SIZE_BYTES)) return;
+    // An origin must not use up this member's ration with the leader (rations.ts).
+    const { handedOverBytes } = core.peers[origin]!;
+    if (handedOverBytes.at(core.monotonicMs) > RATION_BYTES_PER_SECOND / 2) return;
+    // Else the leader would pay, whose heartbeat this is.
+    if (!core.validAtOriginsCost(bundle)) {
+      if (core.direct.has(bundle)) core.suspect(origin, "bad signature on a bundle");
+      return;
+    }
+    core.send(core.leader, { type: "bundle", bundle: bundle.encoded }, laneFor(bundle.encoded));
+    handedOverBytes.add(Math.max(length, handedOverSizeMinBytes(core, origin)), core.monotonicMs);
+    sizeBytes += length;
+    count += 1;
+    pooled.handedAtMs = core.monotonicMs;
+    if (!isKnown) noteHas(core, pooled, core.monotonicMs + transferMs(sizeBytes));
+  }
+}
+
+/** An origin that the leader alone ignores shares with nobody, and none with more than there may be liars. */
+function handedOverSizeMinBytes({ peers, membership, monotonicMs }: Core, origin: number): number {
+  const needy = peers.filter(
+    (peer, member) =>
+      member === origin || peer.handedOverBytes.at(monotonicMs) > HANDED_OVER_SIZE_MIN_BYTES / 2,
+  );
+  return Math.min(needy.length, membership.f) * HANDED_OVER_SIZE_MIN_BYTES;
+}
