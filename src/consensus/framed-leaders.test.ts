@@ -94,6 +94,26 @@ test("an origin that hides a bundle now and then, too seldom to have them sent a
   assert.equal(cluster.nodes[1]!.replica.regency, 1);
 });
 
+test("nor does it where it keeps the followers' pools filled with bundles that the leader never gets", () => {
+  const [liar, hopMs] = [3, 25];
+  const { cluster, agenda, post } = setUp();
+  const forge = new Forge(cluster.membership);
+  cluster.alter = (from, to, bytes) => {
+    const isLate = from === liar && decodeMessage(bytes).type === "write";
+    post(from, to, bytes, (isLate ? 2 * hopMs + 1 : hopMs) - DELAY_MS);
+    return [];
+  };
+  agenda.run(500);
+  for (let ms = 0; ms < 70_000; ms += 50) {
+    // Each displaces the one before, sooner than that is handed over.
+    const { message } = forge.bundle(liar, 1, { incarnation: 7000 + ms });
+    const receivers = ms % 1_300 === 0 ? [0] : ms % 1_300 >= 200 ? [1, 2] : [];
+    for (const to of receivers) cluster.send(liar, to, message);
+    agenda.run(50);
+  }
+  assert.equal(cluster.nodes[1]!.replica.regency, 1);
+});
+
 /** What a lone writer gets done in 2.5 s over links of 100 Mbit/s, while a liar floods these members, and asks for another leader. */
 function writeBesideFlood(flooded: readonly number[]) {
   const [liar, bytesPerMs, waitingMax] = [3, 12_500, 240];
@@ -139,3 +159,28 @@ for (const flooded of [[0], [0, 1]]) {
     assert.ok(writes > 0.6 * usual, `${writes} writes against ${usual}`);
   });
 }
+
+test("a liar that asks for a correct origin's bundles does not slow that down", () => {
+  const [liar, origin] = [3, 2];
+  const [calm, attacked] = [false, true].map((asks) => {
+    const { cluster, agenda, post } = setUp();
+    cluster.alter = (from, to, bytes) => {
+      const message = asks && to === liar ? decodeMessage(bytes) : undefined;
+      if (message?.type === "propose") {
+        const digests = decodeValue(message.value).bundles.map(({ digest }) => digest);
+        cluster.send(liar, from, { type: "bundleRequest", digests });
+      }
+      post(from, to, bytes, 3 - DELAY_MS);
+      return [];
+    };
+    agenda.run(500);
+    const ids: number[] = [];
+    for (let ms = 0; ms < 1_000; ms++) {
+      if (ids.length - cluster.results.size < 4)
+        ids.push(cluster.submit(origin, put("key", "x".repeat(15_000))));
+      agenda.run(1);
+    }
+    return ids.length;
+  });
+  assert.ok(attacked! > 0.9 * calm!, `${attacked} writes against ${calm}`);
+});

@@ -21,10 +21,12 @@ const HAND_ON_AGAIN_MS = 500;
 /** What is kept of bodies that came ahead: two values full. */
 const AHEAD_LOAD_BYTES = 2 * MAX_BODIES_SIZE_BYTES;
 /**
- * A value has so much of an origin's small bundles that must be handed on, for each millisecond that an instance takes. No less,
- * for a liar can say that it lacks a correct origin's.
+ * What a value has of an origin's small bundles that must be handed on: so much for each millisecond that an instance takes, and so
+ * much at least. Where more than f lack them the leader is blamed for their way, so it is half of what the slowest link carries.
  */
-const AHEAD_BYTES_PER_MS = 2048;
+const AHEAD_FOR_MANY = { bytesPerMs: 512, leastBytes: VOTE_LANE_SIZE_BYTES };
+/** Fewer may all lie, to slow a correct origin down: the four bundles that it has under way still fit. */
+const AHEAD_FOR_FEW = { bytesPerMs: 2048, leastBytes: 4 * VOTE_LANE_SIZE_BYTES };
 
 /** An empty bundle counts, too. */
 function roomFor(bundle: Bundle): number {
@@ -181,9 +183,10 @@ export function limitAhead(core: Core): (bundle: Bundle) => boolean {
 }
 
 function lastSeqAhead(core: Core, origin: number): number {
-  if (origin === core.self || core.lateBodies.lackedBy(origin, core.monotonicMs).length === 0)
-    return Infinity;
-  let leftBytes = Math.max(VOTE_LANE_SIZE_BYTES, AHEAD_BYTES_PER_MS * core.watch.agreementMs);
+  const lackers = origin === core.self ? 0 : core.lateBodies.lackedBy(origin, core.monotonicMs).length;
+  if (lackers === 0) return Infinity;
+  const { bytesPerMs, leastBytes } = lackers > core.membership.f ? AHEAD_FOR_MANY : AHEAD_FOR_FEW;
+  let leftBytes = Math.max(leastBytes, bytesPerMs * core.watch.agreementMs);
   for (const { bundle } of core.pool.run(origin)) {
     leftBytes -= smallSizeOf(bundle);
     if (leftBytes < 0) return bundle.seq - 1;

@@ -283,7 +283,7 @@ export function complaint(core: Core): string | undefined {
   const proposal = core.instance.find(core.regency)?.proposal;
   let owed = 0;
   for (let origin = 0; origin < core.membership.n; origin++) owed = Math.max(owed, owedMs(core, origin));
-  watch.noteTick(proposal === undefined && !core.pool.hasProposable(), core.monotonicMs);
+  watch.noteTick(proposal === undefined && owed === 0, core.monotonicMs);
   // What is proposed takes the time that its bodies take. Only with all of them is it known that the value names each truly, and once.
   const bodies = (proposal?.value && core.bodiesOf(proposal.value)) ?? [];
   const heldBytes = bodies.reduce((sum, { encoded }) => sum + encoded.length, 0);
