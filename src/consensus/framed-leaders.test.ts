@@ -151,14 +151,14 @@ function writeBesideFlood(flooded: readonly number[]) {
   return { writes, regency: leader.regency };
 }
 
-for (const flooded of [[0], [0, 1]]) {
-  test(`a flood of small bundles that only members ${flooded} get deposes no leader, and is hardly worse than one for all`, () => {
+test("a flood of small bundles that only some members get deposes no leader, and is hardly worse than one for all", () => {
+  const usual = writeBesideFlood([0, 1, 2]).writes;
+  for (const flooded of [[0], [0, 1]]) {
     const { writes, regency } = writeBesideFlood(flooded);
     assert.equal(regency, 1);
-    const usual = writeBesideFlood([0, 1, 2]).writes;
-    assert.ok(writes > 0.6 * usual, `${writes} writes against ${usual}`);
-  });
-}
+    assert.ok(writes > 0.6 * usual, `${writes} writes against ${usual}, where ${flooded} are flooded`);
+  }
+});
 
 test("a liar that asks for a correct origin's bundles does not slow that down", () => {
   const [liar, origin] = [3, 2];
