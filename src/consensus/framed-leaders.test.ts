@@ -2,9 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Agenda } from "../replica/testing/agenda.ts";
-import { put, TestCluster } from "../replica/testing/cluster.ts";
+import { put, readKey, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
-import { rangeOf } from "../store/range-request.ts";
 import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
 import { DEFAULT_OPTIONS } from "./options.ts";
 import { decodeValue } from "./value.ts";
@@ -17,6 +16,32 @@ function setUp() {
   const post = (from: number, to: number, bytes: Uint8Array, laterMs = 0) =>
     agenda.after(DELAY_MS - 1 + laterMs, () => cluster.send(from, to, bytes));
   return { cluster, agenda, post };
+}
+
+/**
+ * The first leader has a write done. From then on it sends heartbeats alone, and `lie` takes the place of its PROPOSE for the next.
+ * Gives what says whether it has lied, and that write is done.
+ */
+function lieForNextWrite(
+  { cluster, agenda, post }: ReturnType<typeof setUp>,
+  lie: (propose: Extract<Message, { type: "propose" }>) => void,
+): () => boolean {
+  let isArmed = false;
+  let hasLied = false;
+  cluster.alter = (from, to, bytes) => {
+    const message = isArmed && from === 0 ? decodeMessage(bytes) : undefined;
+    if (message === undefined || message.type === "heartbeat") post(from, to, bytes);
+    if (message?.type !== "propose" || hasLied) return [];
+    hasLied = true;
+    lie(message);
+    return [];
+  };
+  agenda.run(500);
+  cluster.submit(1, put("key", "before"));
+  agenda.run(500);
+  isArmed = true;
+  const id = cluster.submit(1, put("key", "of a client"));
+  return () => hasLied && cluster.results.has(id);
 }
 
 test("an origin whose bodies come a moment after the PROPOSE deposes no correct leader", () => {
@@ -51,28 +76,46 @@ for (const holdMs of [1810, 1850, 1890, 1930]) {
       }
       for (const to of [1, 2, 3]) say(to, forge.stop(liar, 2, cluster.nodes[liar]!.replica.lastDecided));
     };
-    let isArmed = false;
-    let hasLied = false;
-    cluster.alter = (from, to, bytes) => {
-      const message = decodeMessage(bytes);
-      if (!isArmed || from !== liar || message.type === "heartbeat") post(from, to, bytes);
-      if (!isArmed || from !== liar || message.type !== "propose" || hasLied) return [];
-      hasLied = true;
+    const isDone = lieForNextWrite({ cluster, agenda, post }, (message) => {
       const never = forge.bundle(liar, 1, { incarnation: 5000 });
       const value = forge.value([], { ...decodeValue(message.value), bundles: [never.reference] });
       for (const to of [1, 2, 3])
         say(to, { ...forge.propose(1, value), authorityHash: message.authorityHash });
       agenda.after(holdMs, handOver);
-      return [];
-    };
-    agenda.run(500);
-    cluster.submit(1, put("key", "before"));
-    agenda.run(500);
-    isArmed = true;
-    const id = cluster.submit(1, put("key", "of a client"));
+    });
     agenda.run(holdMs + 600);
-    assert.ok(hasLied && cluster.results.has(id));
+    assert.ok(isDone());
     assert.equal(cluster.nodes[1]!.replica.regency, 2);
+  });
+}
+
+for (const holder of [2, 3]) {
+  test(`the next leader fetches a large bound value from member ${holder}, whose report names it, and stays`, () => {
+    const [liar, nextLeader] = [0, 1];
+    const { cluster, agenda, post: postEvenly } = setUp();
+    const forge = new Forge(cluster.membership);
+    // The report of the third correct member comes too late for the SYNC.
+    const post = (from: number, to: number, bytes: Uint8Array) =>
+      postEvenly(from, to, bytes, from !== liar && from !== holder && to === nextLeader ? 21 : 0);
+    const say = (to: number, message: Message) => post(liar, to, encodeMessage(message));
+    const isDone = lieForNextWrite({ cluster, agenda, post }, (message) => {
+      const large = forge.bundle(liar, 1, { incarnation: 5000, content: "x".repeat(2_000_000) });
+      const value = forge.value([large], { ...decodeValue(message.value), bundles: [large.reference] });
+      const { cid } = value.value;
+      say(holder, { ...forge.propose(1, value, { fast: true }), authorityHash: message.authorityHash });
+      say(holder, large.message);
+      for (const to of [1, 2, 3]) agenda.after(20, () => say(to, forge.stop(liar, 2, cid - 1)));
+      cluster.observe = (member, output) => {
+        if (member !== nextLeader || output.type !== "trace" || output.event.kind !== "regency") return;
+        say(nextLeader, forge.stopData(liar, 2, { logged: [{ cid, regency: 1, digest: value.digest }] }));
+      };
+    });
+    agenda.run(500);
+    const { replica } = cluster.nodes[nextLeader]!;
+    assert.ok(isDone());
+    assert.equal(replica.lastDecided, 3, "the bound value is decided, too");
+    agenda.run(2_000);
+    assert.equal(replica.regency, 2);
   });
 }
 
@@ -140,7 +183,7 @@ function writeBesideFlood(flooded: readonly number[]) {
   for (let ms = 0; ms < 2_500; ms++) {
     agenda.run(1);
     if (cluster.results.has(id)) [id, writes] = [cluster.submit(2, put("key", "of a client")), writes + 1];
-    const decided = leader.store.range(rangeOf(`of-${liar}`)).kvs[0]?.version ?? 0;
+    const decided = readKey(cluster, 0, `of-${liar}`)[0]?.[1] ?? 0;
     while (seq < decided + waitingMax) {
       const { message } = forge.bundle(liar, ++seq, { incarnation: 6000, content: "x".repeat(1_600) });
       for (const to of flooded) carry(liar, to, "vote", encodeMessage(message));

@@ -7,7 +7,7 @@ import { attestationOf } from "../gateway/attestation.ts";
 import { encodeOperation } from "../store/operation.ts";
 import { EXECUTION_RULES } from "./cluster-state.ts";
 import { put, TestCluster, testHasher } from "./testing/cluster.ts";
-import { Forge, type ForgedValue } from "./testing/forge.ts";
+import { Forge, type ForgedValue, WALL_START_MS } from "./testing/forge.ts";
 
 const LIAR = 0;
 const CORRECT = [1, 2, 3];
@@ -35,7 +35,7 @@ function setUp(signer = LIAR) {
     signer,
     operations: [encodeOperation(put(KEY, "mine"))],
   });
-  const value = forge.value([bundle], { previous, timestampMs: 1_700_000_000_000 + cluster.now });
+  const value = forge.value([bundle], { previous, timestampMs: WALL_START_MS + cluster.now });
   const show = (member: number) => {
     cluster.send(LIAR, member, forge.propose(1, value));
     cluster.send(LIAR, member, bundle.message);
