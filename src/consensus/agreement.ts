@@ -14,7 +14,7 @@ import type { KeptValue, OwnAccept, Proposal } from "./instance.ts";
 import { isSpread, limitAhead, sendAhead } from "./late-bodies.ts";
 import { followVoters, showLeftOut } from "./left-out.ts";
 import { doubtAbout, faultOf, faultOfBodies, isLeap, noteTime, outrunsClock } from "./proposal-check.ts";
-import { encodeValue, type Value } from "./value.ts";
+import { type BundleReference, encodeValue, type Value } from "./value.ts";
 import { proposeDecided } from "./vote-again.ts";
 import { appendVote, sendOnceDurable, signAccept } from "./votes.ts";
 
@@ -86,18 +86,18 @@ function proposeIfLeader(core: Core): void {
   if (fast) logWrite(core, ballot, kept, bodies);
 }
 
-function isReady(core: Core, bundle: Bundle): boolean {
-  return core.pace.pausesUntilMs(bundle.origin) <= core.monotonicMs && isSpread(core, bundle);
+function takeBundles(core: Core): BundleReference[] {
+  const { pool, pace, options } = core;
+  const mayGo = limitAhead(core);
+  const isReady = (bundle: Bundle) =>
+    pace.pausesUntilMs(bundle.origin) <= core.monotonicMs && isSpread(core, bundle) && mayGo(bundle);
+  return pool.take(options.batchBundlesMax, options.batchSizeBytesMax, isReady);
 }
 
 /** What the leader would propose now, or undefined while nobody asks for anything. */
 function nextValue(core: Core): KeptValue | undefined {
   if (outrunsClock(core)) return undefined;
-  const { batchBundlesMax, batchSizeBytesMax } = core.options;
-  const mayGo = limitAhead(core);
-  const bundles = core.pool.hasProposable()
-    ? core.pool.take(batchBundlesMax, batchSizeBytesMax, (bundle) => isReady(core, bundle) && mayGo(bundle))
-    : [];
+  const bundles = core.pool.hasProposable() ? takeBundles(core) : [];
   if (findsUnsigned(core, bundles)) return nextValue(core);
   if (bundles.length === 0 && !core.application.timeIsDue(core.timeMs)) return undefined;
   const value: Value = {

@@ -17,6 +17,8 @@ export interface Pooled {
   leaderHas: { readonly regency: number; readonly sinceMs: number };
   /** When this member handed it over to a leader last, or as leader handed it on. */
   handedAtMs: number;
+  /** Whether that leader was behind then, so that it gets it again as soon as it has caught up. */
+  wasHandedEarly: boolean;
   /** When this member first saw that a quorum holds it, where it is a large one; 0 before (late-bodies.ts). */
   spreadAtMs: number;
 }
@@ -133,6 +135,7 @@ export class BundlePool {
       arrivedAtMs: nowMs,
       leaderHas: NOWHERE,
       handedAtMs: 0,
+      wasHandedEarly: false,
       spreadAtMs: 0,
     });
     pool.sizeBytes += sizeBytes;

@@ -60,10 +60,17 @@ export function witness(core: Core, origin: number): void {
 }
 
 /** Whether the leader says that it lacks a bundle that it should have: it was lost, or was a false copy that it dropped. */
-function hasLost(core: Core, { bundle, leaderHas, handedAtMs }: Pooled): boolean {
+function hasLost(core: Core, { bundle, leaderHas, handedAtMs, wasHandedEarly }: Pooled): boolean {
   const held = core.peers[core.leader]!.held[bundle.origin];
   if (held === undefined || (held.incarnation === bundle.incarnation && held.seq >= bundle.seq)) return false;
+  if (wasHandedEarly && !isLeaderBehind(core, bundle.origin)) return true;
   return core.monotonicMs - Math.max(leaderHas.sinceMs, handedAtMs) > HAND_OVER_AGAIN_MS;
+}
+
+/** Whether the leader says that it lacks bundles of this origin that are decided here. Its pool may then refuse the next ones. */
+function isLeaderBehind(core: Core, origin: number): boolean {
+  const held = core.peers[core.leader]!.held[origin];
+  return held !== undefined && core.table.isPast(origin, held.incarnation, held.seq + 1);
 }
 
 /**
@@ -95,6 +102,7 @@ function handOver(core: Core, origin: number, afterMs: number): void {
     sizeBytes += length;
     count += 1;
     pooled.handedAtMs = core.monotonicMs;
+    pooled.wasHandedEarly = isLeaderBehind(core, origin);
     if (!isKnown) noteHas(core, pooled, core.monotonicMs + transferMs(sizeBytes));
   }
 }

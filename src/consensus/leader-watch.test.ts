@@ -111,6 +111,35 @@ test("what was handed over and got lost on the way is handed over again, and dep
   assert.equal(cluster.nodes[0]!.replica.lastDecided, 1);
 });
 
+test("what a leader was given while it was behind it is given again as soon as it has caught up, once", () => {
+  const cluster = new TestCluster();
+  const forge = new Forge(cluster.membership);
+  const send = (seq: number, members: readonly number[]) => {
+    for (const to of members) cluster.send(LIAR, to, forge.bundle(LIAR, seq, { incarnation: 1000 }).message);
+  };
+  cluster.run(200);
+  send(1, [0, 1, 2]);
+  cluster.run(200);
+  let isBehind = true;
+  let handedOver = 0;
+  cluster.alter = (from, to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (from === 0 && message.type === "heartbeat" && isBehind)
+      return [encodeMessage({ ...message, held: message.held.with(LIAR, { incarnation: 999, seq: 5 }) })];
+    if (from !== 1 || to !== 0 || message.type !== "bundle") return undefined;
+    handedOver++;
+    return [];
+  };
+  send(2, [1]);
+  cluster.run(300);
+  assert.equal(handedOver, 1);
+  isBehind = false;
+  cluster.run(250);
+  assert.equal(handedOver, 2);
+  cluster.run(200);
+  assert.equal(handedOver, 2);
+});
+
 /**
  * Member 0 leads and leaves out the bundles of some origins until they are so old; it says that it does not hold them.
  * Returns the times that the puts of the origins took.
