@@ -117,7 +117,10 @@ function neededFiles(path: string, addons: ReadonlySet<string>): string[] {
 function stageProduct(folder: string, packages: readonly Package[], addons: readonly string[]): void {
   const home = join(folder, HOME);
   for (const path of ["dist", "package.json", "LICENSE"]) {
-    cpSync(join(root, path), join(home, path), { recursive: true });
+    cpSync(join(root, path), join(home, path), {
+      recursive: true,
+      filter: (file) => !file.endsWith(".d.ts"),
+    });
   }
   const wanted = new Set(addons);
   for (const { path } of packages) {

@@ -21,7 +21,7 @@ import { untilServing } from "../clusters/serving.ts";
 import { findingsWith } from "../kubernetes/preflight.ts";
 import { checkBill } from "./bill.ts";
 import { checkHub } from "./hub.ts";
-import { Podman } from "./podman.ts";
+import { Podman, REMOVE_CONTAINERS } from "./podman.ts";
 import { hasSystemd, startHost } from "./systemd.ts";
 
 const IMAGE_MAX_BYTES = 150e6;
@@ -199,8 +199,7 @@ async function main(): Promise<void> {
   }
 
   // Eight masters at once are too many for a small machine.
-  machine.run("pod", "rm", "--all", "--force", "--time=1");
-  machine.run("rm", "--all", "--force", "--time=1");
+  for (const command of REMOVE_CONTAINERS) machine.run(...command);
   await checkHub(machine, image, network, root, folder, say);
 }
 

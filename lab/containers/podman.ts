@@ -6,6 +6,12 @@ import { join } from "node:path";
 /** Low, as on many hosts. Soft and hard ones are the same, for podman 4.3 takes the one for the other in pods. */
 const LIMIT = "4096:4096";
 
+/** Without a time to stop: podman 4.3 fails where a container ends by itself just when that is over. */
+export const REMOVE_CONTAINERS = [
+  ["pod", "rm", "--all", "--force", "--time=0"],
+  ["rm", "--all", "--force", "--time=0"],
+] as const;
+
 /** Throws an Error with what podman says. */
 export class Podman {
   readonly #options: readonly string[];
@@ -61,8 +67,7 @@ network_config_dir = "${networks}"
   removeAll(): void {
     const remove = (...parameters: readonly string[]) =>
       spawnSync("podman", [...this.#options, ...parameters], { env: this.#environment, stdio: "ignore" });
-    remove("pod", "rm", "--all", "--force", "--time", "1");
-    remove("rm", "--all", "--force", "--time", "1");
+    for (const command of REMOVE_CONTAINERS) remove(...command);
     remove("network", "rm", "--force", this.#network);
     remove("rmi", "--all", "--force");
   }
