@@ -63,7 +63,9 @@ export function witness(core: Core, origin: number): void {
 function hasLost(core: Core, { bundle, leaderHas, handedAtMs, wasHandedEarly }: Pooled): boolean {
   const held = core.peers[core.leader]!.held[bundle.origin];
   if (held === undefined || (held.incarnation === bundle.incarnation && held.seq >= bundle.seq)) return false;
-  if (wasHandedEarly && !isLeaderBehind(core, bundle.origin)) return true;
+  // A second copy of what is still on its way would hold up the next ones, and the leader be blamed for that.
+  const hasArrived = core.monotonicMs >= leaderHas.sinceMs;
+  if (wasHandedEarly && hasArrived && !isLeaderBehind(core, bundle.origin)) return true;
   return core.monotonicMs - Math.max(leaderHas.sinceMs, handedAtMs) > HAND_OVER_AGAIN_MS;
 }
 

@@ -111,11 +111,13 @@ test("what was handed over and got lost on the way is handed over again, and dep
   assert.equal(cluster.nodes[0]!.replica.lastDecided, 1);
 });
 
-test("what a leader was given while it was behind it is given again as soon as it has caught up, once", () => {
+/** Member 1 alone gets a bundle, while the leader says that it lacks the one before. What it hands over is counted, and lost. */
+function besideLeaderBehind(content: string) {
   const cluster = new TestCluster();
   const forge = new Forge(cluster.membership);
   const send = (seq: number, members: readonly number[]) => {
-    for (const to of members) cluster.send(LIAR, to, forge.bundle(LIAR, seq, { incarnation: 1000 }).message);
+    const { message } = forge.bundle(LIAR, seq, { incarnation: 1000, content: seq === 1 ? "" : content });
+    for (const to of members) cluster.send(LIAR, to, message);
   };
   cluster.run(200);
   send(1, [0, 1, 2]);
@@ -131,13 +133,22 @@ test("what a leader was given while it was behind it is given again as soon as i
     return [];
   };
   send(2, [1]);
-  cluster.run(300);
-  assert.equal(handedOver, 1);
+  for (let ms = 0; handedOver === 0 && ms < 2_000; ms++) cluster.run(1);
   isBehind = false;
-  cluster.run(250);
-  assert.equal(handedOver, 2);
-  cluster.run(200);
-  assert.equal(handedOver, 2);
+  return (ms: number) => {
+    cluster.run(ms);
+    return handedOver;
+  };
+}
+
+test("what a leader was given while it was behind it is given again as soon as it has caught up, once", () => {
+  const copiesAfter = besideLeaderBehind("small");
+  assert.deepEqual([copiesAfter(0), copiesAfter(250), copiesAfter(200)], [1, 2, 2]);
+});
+
+test("but not while the first copy may still be on its way", () => {
+  const copiesAfter = besideLeaderBehind("x".repeat(500_000));
+  assert.deepEqual([copiesAfter(400), copiesAfter(350)], [1, 2]);
 });
 
 /**
