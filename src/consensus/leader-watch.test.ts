@@ -151,6 +151,30 @@ test("but not while the first copy may still be on its way", () => {
   assert.deepEqual([copiesAfter(400), copiesAfter(350)], [1, 2]);
 });
 
+test("a new leader whose PROPOSE overtakes its SYNC is not blamed for the time before it led", () => {
+  const cluster = new TestCluster();
+  const delayed = new Delayed(cluster);
+  const released = new Set<Uint8Array>();
+  cluster.run(200);
+  let isCut = true;
+  cluster.drop = (from, to, bytes) => {
+    if (from === 0 || to === 0) return true;
+    const { type } = decodeMessage(bytes);
+    if (type === "stop") return isCut;
+    if (type !== "sync" || released.delete(bytes)) return false;
+    released.add(bytes);
+    delayed.add(cluster.now + 5, from, to, bytes);
+    return true;
+  };
+  const ids = [2, 3].map((member) => cluster.submit(member, put(`of${member}`, "x")));
+  cluster.run(3_000);
+  isCut = false;
+  for (let ms = 0; ms < 2_000; ms++) delayed.run();
+  assert.ok(ids.every((id) => cluster.results.has(id)));
+  assert.ok(!stopReasons(cluster).includes("the leader is slow"), stopReasons(cluster).join());
+  assert.equal(cluster.nodes[1]!.replica.regency, 2);
+});
+
 /**
  * Member 0 leads and leaves out the bundles of some origins until they are so old; it says that it does not hold them.
  * Returns the times that the puts of the origins took.

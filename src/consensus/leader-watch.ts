@@ -160,13 +160,11 @@ function leaderHasSince(core: Core, pooled: Pooled): number | undefined {
 function owedMs(core: Core, origin: number): number {
   const next = core.pool.next(origin);
   const since = next && proposableSince(core, next);
-  if (since === undefined) return 0;
+  // A PROPOSE or a decision can overtake the SYNC. The time before that went by under other leaders, or has a limit of its own.
+  if (since === undefined || core.installed.isSyncing) return 0;
   const passedOverMs = core.watch.passedOverMs[origin]!;
-  if (passedOverMs > 0) return core.monotonicMs - passedOverMs;
-  return Math.max(
-    0,
-    core.monotonicMs - Math.max(since, core.timers.lastDecidedAtMs, core.installed.readyAtMs),
-  );
+  const owedSinceMs = passedOverMs > 0 ? passedOverMs : Math.max(since, core.timers.lastDecidedAtMs);
+  return Math.max(0, core.monotonicMs - Math.max(owedSinceMs, core.installed.readyAtMs));
 }
 
 /** Whether one of the bundles is of this origin. */
@@ -234,7 +232,7 @@ export function noteDecision(
     if (isFull && isExcused(core, next.bundle, bundles)) {
       watch.passedOverMs[origin] = 0;
     } else if (watch.passedOverMs[origin] === 0) {
-      watch.passedOverMs[origin] = Math.max(since, before, core.installed.readyAtMs);
+      watch.passedOverMs[origin] = Math.max(since, before);
     }
   }
   // What the leader lets through in a pause keeps everybody else waiting.
