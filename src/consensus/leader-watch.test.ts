@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { toHex } from "../base/bytes.ts";
+import { Agenda } from "../replica/testing/agenda.ts";
 import { put, TestCluster, testHasher, testSigner } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
 import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
@@ -10,36 +11,16 @@ import { decodeValue, encodeValue, valueDigest } from "./value.ts";
 
 const LIAR = 3;
 
-function stopReasons(cluster: TestCluster): string[] {
-  return cluster.traces.flatMap(({ event }) => (event.kind === "stop" ? [event.reason] : []));
-}
-
-/** Bytes that leave later than their sender thinks. */
-class Delayed {
-  readonly #cluster: TestCluster;
-  #held: { readonly atMs: number; readonly from: number; readonly to: number; readonly bytes: Uint8Array }[] =
-    [];
-
-  constructor(cluster: TestCluster) {
-    this.#cluster = cluster;
-  }
-
-  add(atMs: number, from: number, to: number, bytes: Uint8Array): void {
-    this.#held.push({ atMs, from, to, bytes });
-  }
-
-  /** Lets a millisecond pass. */
-  run(): void {
-    const due = this.#held.filter(({ atMs }) => atMs <= this.#cluster.now);
-    this.#held = this.#held.filter(({ atMs }) => atMs > this.#cluster.now);
-    for (const { from, to, bytes } of due) this.#cluster.send(from, to, bytes);
-    this.#cluster.run(1);
-  }
+/** Why members asked for a regency above this one. */
+function stopReasons(cluster: TestCluster, regency = 1): string[] {
+  return cluster.traces.flatMap(({ event }) =>
+    event.kind === "stop" && event.regency > regency ? [event.reason] : [],
+  );
 }
 
 test("large values over slow links depose no leader, and cross each link once", () => {
   const cluster = new TestCluster();
-  const delayed = new Delayed(cluster);
+  const agenda = new Agenda(cluster);
   const busyUntilMs = new Map<string, number>();
   const sizeBytes = 1 << 18;
   let copies = 0;
@@ -50,7 +31,7 @@ test("large values over slow links depose no leader, and cross each link once", 
     const link = `${from}-${to}`;
     const atMs = Math.max(cluster.now, busyUntilMs.get(link) ?? 0) + bytes.length / 1_100;
     busyUntilMs.set(link, atMs);
-    delayed.add(atMs, from, to, bytes);
+    agenda.after(Math.max(1, Math.ceil(atMs - cluster.now)), () => cluster.send(from, to, bytes));
     return [];
   };
   cluster.run(50);
@@ -63,7 +44,7 @@ test("large values over slow links depose no leader, and cross each link once", 
       last.set(member, id);
       asked.push(id);
     }
-    delayed.run();
+    agenda.run(1);
   }
   assert.deepEqual(stopReasons(cluster), []);
   assert.ok(cluster.results.size > 32, `${cluster.results.size} values decided`);
@@ -153,7 +134,7 @@ test("but not while the first copy may still be on its way", () => {
 
 test("a new leader whose PROPOSE overtakes its SYNC is not blamed for the time before it led", () => {
   const cluster = new TestCluster();
-  const delayed = new Delayed(cluster);
+  const agenda = new Agenda(cluster);
   const released = new Set<Uint8Array>();
   cluster.run(200);
   let isCut = true;
@@ -163,16 +144,51 @@ test("a new leader whose PROPOSE overtakes its SYNC is not blamed for the time b
     if (type === "stop") return isCut;
     if (type !== "sync" || released.delete(bytes)) return false;
     released.add(bytes);
-    delayed.add(cluster.now + 5, from, to, bytes);
+    agenda.after(5, () => cluster.send(from, to, bytes));
     return true;
   };
   const ids = [2, 3].map((member) => cluster.submit(member, put(`of${member}`, "x")));
   cluster.run(3_000);
   isCut = false;
-  for (let ms = 0; ms < 2_000; ms++) delayed.run();
+  agenda.run(2_000);
   assert.ok(ids.every((id) => cluster.results.has(id)));
-  assert.ok(!stopReasons(cluster).includes("the leader is slow"), stopReasons(cluster).join());
+  assert.deepEqual(stopReasons(cluster, 2), []);
   assert.equal(cluster.nodes[1]!.replica.regency, 2);
+});
+
+test("nor for what the one before left out of a decision that comes here ahead of the SYNC", () => {
+  const cluster = new TestCluster();
+  const agenda = new Agenda(cluster);
+  const released = new Set<Uint8Array>();
+  const late = cluster.nodes[3]!.replica;
+  cluster.run(200);
+  // Member 3's bundle does not reach the leader. Of two decisions without it, member 3 hears of the first only.
+  cluster.drop = (from, to) => (from === 3 && to === 0) || (to === 3 && late.lastDecided > 0);
+  const id = cluster.submit(3, put("left out", "x"));
+  for (const key of ["first", "second"]) {
+    cluster.run(10);
+    cluster.submit(1, put(key, "x"));
+  }
+  cluster.run(10);
+  cluster.drop = () => true;
+  cluster.run(3_000);
+  cluster.drop = (from, to, bytes) => {
+    if (from === 0 || to === 0) return true;
+    if (to !== 3 || released.delete(bytes)) return false;
+    const { type } = decodeMessage(bytes);
+    if (late.regency === 1) return type !== "stop" && type !== "authority";
+    // The leader's word that it holds the bundle would make the wait begin then.
+    if (type === "heartbeat") return from === 1 && late.lastDecided < 2;
+    if (!["sync", "propose", "write", "accept"].includes(type)) return false;
+    const copy = bytes.slice();
+    released.add(copy);
+    agenda.after(type === "sync" ? 250 : 300, () => cluster.send(from, to, copy));
+    return true;
+  };
+  agenda.run(2_000);
+  assert.ok(cluster.results.has(id));
+  assert.deepEqual(stopReasons(cluster, 2), []);
+  assert.equal(late.regency, 2);
 });
 
 /**
@@ -180,7 +196,7 @@ test("a new leader whose PROPOSE overtakes its SYNC is not blamed for the time b
  * Returns the times that the puts of the origins took.
  */
 function underCensor(cluster: TestCluster, origins: readonly number[], holdMs: number): number[] {
-  const delayed = new Delayed(cluster);
+  const agenda = new Agenda(cluster);
   const seenAtMs = new Map<string, number>();
   const lies = new Map<number, Extract<Message, { type: "propose" }>>();
   const lie = (message: Extract<Message, { type: "propose" }>) => {
@@ -209,7 +225,7 @@ function underCensor(cluster: TestCluster, origins: readonly number[], holdMs: n
     if (message.type !== "propose" || message.regency !== 1) return undefined;
     lies.set(message.cid, lies.get(message.cid) ?? lie(message));
     // Values in quick succession, so that it is never slow to propose something.
-    delayed.add(cluster.now + 10, 0, to, encodeMessage(lies.get(message.cid)!));
+    agenda.after(10, () => cluster.send(0, to, encodeMessage(lies.get(message.cid)!)));
     return [];
   };
   const asked = new Map<number, number>();
@@ -217,7 +233,7 @@ function underCensor(cluster: TestCluster, origins: readonly number[], holdMs: n
   for (let ms = 0; ms < 12_000; ms++) {
     if (ms % 50 === 0)
       asked.set(cluster.submit(origins[(ms / 50) % origins.length]!, put("key", "x")), cluster.now);
-    delayed.run();
+    agenda.run(1);
     for (const [id, atMs] of asked) {
       if (!cluster.results.has(id)) continue;
       tookMs.push(cluster.now - atMs);
@@ -251,7 +267,7 @@ test("a leader that holds requests back is replaced after a few of them, whoseve
 
 test("a leader that is slow for one member at a time does not make all of them patient", () => {
   const cluster = new TestCluster();
-  const delayed = new Delayed(cluster);
+  const agenda = new Agenda(cluster);
   const released = new Set<Uint8Array>();
   const holdMs = [0, 0, 0, 0];
   const askedAtMs = [0, 0, 0, 0];
@@ -262,7 +278,7 @@ test("a leader that is slow for one member at a time does not make all of them p
     if (type === "stop") askedAtMs[from] = cluster.now;
     if (type !== "bundle" || holdMs[from] === 0 || released.delete(bytes)) return false;
     released.add(bytes);
-    delayed.add(cluster.now + holdMs[from]!, from, to, bytes);
+    agenda.after(holdMs[from]!, () => cluster.send(from, to, bytes));
     return true;
   };
   const waiting = new Map<number, number>();
@@ -276,7 +292,7 @@ test("a leader that is slow for one member at a time does not make all of them p
         done += 1;
         waiting.set(member, cluster.submit(member, put(`of${member}`, "x")));
       }
-      delayed.run();
+      agenda.run(1);
     }
   };
   const donePerSecond = () => {
@@ -305,14 +321,14 @@ test("a leader that is slow for one member at a time does not make all of them p
 
 test("whoever slows one leader after the other does not make members patient", () => {
   const cluster = new TestCluster();
-  const delayed = new Delayed(cluster);
+  const agenda = new Agenda(cluster);
   const released = new Set<Uint8Array>();
   let victim = -1;
   // What comes over a full link comes late, and is not lost.
   cluster.drop = (from, to, bytes) => {
     if (to !== victim || released.delete(bytes)) return false;
     released.add(bytes);
-    delayed.add(cluster.now + 60, from, to, bytes);
+    agenda.after(60, () => cluster.send(from, to, bytes));
     return true;
   };
   const waiting = new Map<number, number>();
@@ -324,7 +340,7 @@ test("whoever slows one leader after the other does not make members patient", (
         if (id !== undefined && !cluster.results.has(id)) continue;
         waiting.set(member, cluster.submit(member, put(`of${member}`, "x")));
       }
-      delayed.run();
+      agenda.run(1);
     }
     return cluster.now - since;
   };
