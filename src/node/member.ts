@@ -46,6 +46,7 @@ import { Roster } from "./roster.ts";
 import { warnOfRole, warnOfSettings } from "./settings-warnings.ts";
 import { StateFindings } from "./state-findings.ts";
 import { TraceLog } from "./trace-log.ts";
+import { paceCompiler } from "./v8-flags.ts";
 
 /** What has no answer by then is told so, and no client tries that again: long enough for a leader change, and over before the door's third second. */
 const STOP_PATIENCE_MS = 2_800;
@@ -294,6 +295,7 @@ export class Member {
     this.#compaction.tick(monotonicMs);
     this.#peerLinks.ration(this.#replica, monotonicMs);
     this.#traceLog.serving(this.#replica.serving, this.#replica.store.revision);
+    paceCompiler(this.#replica.serving);
     const { membership, isRemoved } = this.#succession;
     const linked = () => membership.n - this.#replica.overview().unlinked.length;
     if (!isRemoved) this.#traceLog.links(monotonicMs, linked, membership.quorum);

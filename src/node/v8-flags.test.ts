@@ -86,3 +86,24 @@ test("ticks keep their shape over collections, without which V8 makes each one t
   assert.match(printed, /DefineKeyedOwnPropertyInLiteral MONOMORPHIC/);
   assert.doesNotMatch(printed, /DefineKeyedOwnPropertyInLiteral MEGAMORPHIC/);
 });
+
+test("the best compiler takes up a master's code sooner while it serves, and not while it catches up", () => {
+  const program = `
+    import { paceCompiler, setV8Flags } from "./src/node/v8-flags.ts";
+    setV8Flags();
+    const isTurbofanned = new Function("f", "return %ActiveTierIsTurbofan(f)");
+    const callsTaken = (salt) => {
+      const work = new Function("a", "return " + Array.from({ length: 60 }, (_, i) => "(a ^ " + (i + salt) + ")").join("+"));
+      let calls = 0;
+      // Through Reflect, so that it does not become a part of this loop's code.
+      while (!isTurbofanned(work) && calls < 20_000) Reflect.apply(work, undefined, [calls++]);
+      return calls;
+    };
+    const taken = [true, false].map((isServing, salt) => (paceCompiler(isServing), callsTaken(salt)));
+    console.log(JSON.stringify(taken));`;
+  const flags = ["--allow-natives-syntax", "--no-concurrent-recompilation", "--input-type=module-typescript"];
+  const cwd = fileURLToPath(new URL("../..", import.meta.url));
+  const printed = execFileSync(process.execPath, [...flags, "-e", program], { cwd, encoding: "utf8" });
+  const [serving, catchingUp] = JSON.parse(printed) as [number, number];
+  assert.ok(serving < 1_000 && catchingUp > 2_000, printed);
+});

@@ -8,8 +8,7 @@ const MANY_BUFFERS_FLAG = "--external-memory-accounted-in-global-limit";
 
 const RUNTIME_FLAGS = [
   // A master with one client runs each part of the protocol a few hundred times a second: with V8's own counts (400 calls for
-  // Maglev, 500 after a change of types) it is slow for long after each start. Turbofan keeps its 3000: with 150 it took nearly
-  // half of all processor time just when a master had to catch up, and a restart under load twice as long.
+  // Maglev, 500 after a change of types) it is slow for long after each start.
   "--invocation-count-for-maglev=30",
   "--minimum-invocations-after-ic-update=50",
   MANY_BUFFERS_FLAG,
@@ -34,6 +33,20 @@ export function setV8Flags(): void {
   for (const name of ["Buffer", "performance", "process"] as const) {
     Object.defineProperty(globalThis, name, { value: globalThis[name], writable: true });
   }
+}
+
+/** Calls after which V8 hands a function to Turbofan, its best compiler; the first is V8's own number. */
+const TURBOFAN_AFTER_CALLS = { catchingUp: 3000, serving: 500 } as const;
+let turbofanAfterCalls: number = TURBOFAN_AFTER_CALLS.catchingUp;
+
+/**
+ * A master that serves has its code made quick soon: with one client, half of it would else be in the slower form for minutes.
+ * Not one that catches up: Turbofan then took nearly half of its processor time, and a restart under load twice as long.
+ */
+export function paceCompiler(isServing: boolean): void {
+  const calls = TURBOFAN_AFTER_CALLS[isServing ? "serving" : "catchingUp"];
+  if (calls !== turbofanAfterCalls) setFlagsFromString(`--invocation-count-for-turbofan=${calls}`);
+  turbofanAfterCalls = calls;
 }
 
 /** For a command through which a whole state passes: those collections are a third of its processor time. */
