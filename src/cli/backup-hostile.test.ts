@@ -54,6 +54,22 @@ test("no answer is decoded whose lists would fill the heap", async (context) => 
   await assert.rejects(client.call(kmmrRpcs.signedState, {}), refusal);
 });
 
+test("nor are findings, changes, parties, settings or names of masters without end", async (context) => {
+  const client = await clientOf(context, {
+    checkState: () => ({ findings: many(70_000, {}) }),
+    history: () => ({ changes: many(70_000, {}) }),
+    parties: () => ({ parties: many(70_000, {}) }),
+    settings: () => ({ settings: many(70_000, {}) }),
+    execution: () => ({ same: many(70_000, "") }),
+  });
+  const refusal = { name: "CallError", message: /cannot be read/ };
+  await assert.rejects(client.call(kmmrRpcs.checkState, {}), refusal);
+  await assert.rejects(client.call(kmmrRpcs.history, {}), refusal);
+  await assert.rejects(client.call(kmmrRpcs.parties, {}), refusal);
+  await assert.rejects(client.call(kmmrRpcs.settings, {}), refusal);
+  await assert.rejects(client.call(kmmrRpcs.execution, {}), refusal);
+});
+
 test("of all answers together only so many views, witnesses and bytes are kept", async (context) => {
   const large = "x".repeat(2 ** 22);
   for (const [answersMax, changes] of [

@@ -7,9 +7,7 @@ import { CallError } from "./call-error.ts";
 
 /** Answers with short lists, which commands ask of masters that they do not trust. A range has as many keys as fit. */
 const WITH_SHORT_LISTS: ReadonlySet<MessageType> = new Set(
-  [rpcs.status, rpcs.memberList, kmmrRpcs.views, kmmrRpcs.convictions, kmmrRpcs.signedState].map(
-    ({ response }) => response,
-  ),
+  [rpcs.status, rpcs.memberList, ...Object.values(kmmrRpcs)].map(({ response }) => response),
 );
 const SHORT_LISTS_ITEMS_MAX = 65_536;
 
