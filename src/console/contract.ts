@@ -82,7 +82,8 @@ export interface LiveView {
   /** When all of it was last looked at here, and found to be what a quorum signed; 0 for not since the start. */
   readonly checkedAtMs: number;
   readonly masters: readonly MasterView[];
-  readonly caught: readonly Conviction[];
+  /** `isMember` is false once it was replaced, perhaps by one of the same name. */
+  readonly caught: readonly (Conviction & { readonly isMember: boolean })[];
   /** The first message of a connection has all that are kept, the others what is new. */
   readonly isFirst: boolean;
   readonly samples: readonly Sample[];

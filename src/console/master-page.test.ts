@@ -146,6 +146,7 @@ describe("the page of a master", () => {
   test("it is live: all that is kept at first, then what is new", async () => {
     restraints.push({ member: 0, from: "fast_path" }, { member: 1, from: "leading" });
     backend.dissents.push({ member: 1, what: "signed another execution" } as ConvictionRecord);
+    for (const member of [1, 0]) backend.convictions.push({ member, by: 0 } as ConvictionRecord);
     const response = await fetch(`http://127.0.0.1:${port}/api/live`, {
       headers: { authorization: `Bearer ${TOKEN}` },
     });
@@ -170,6 +171,10 @@ describe("the page of a master", () => {
       ["local leads now (regency 2)"],
     );
     assert.deepEqual(second!.revision - first!.revision, 2);
+    assert.deepEqual(
+      first!.caught.map(({ isMember }) => isMember),
+      [false, true],
+    );
     const heldAgainst = ({ masters }: LiveView) => [masters[0]!.isBarred, masters[0]!.dissents];
     assert.deepEqual(heldAgainst(first!), [false, []]);
     assert.deepEqual(heldAgainst(second!), [true, ["signed another state"]]);

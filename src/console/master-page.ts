@@ -171,6 +171,7 @@ export class MasterPage {
         what,
         by: this.#nameOf(by),
         atMs,
+        isMember: members.some(({ number }) => number === member),
       })),
     };
   }

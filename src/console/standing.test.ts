@@ -47,7 +47,7 @@ function view(masters: readonly MasterView[], of: Partial<LiveView> = {}): LiveV
 
 const AWAY = { isLinked: false, silentMs: 12_000 };
 const caught = (...names: string[]) =>
-  names.map((name) => ({ master: name, what: "lied", by: "m1", atMs: 0 }));
+  names.map((name) => ({ master: name, what: "lied", by: "m1", atMs: 0, isMember: true }));
 const [m1, m2, m3, m4] = [master("m1"), master("m2"), master("m3"), master("m4")];
 
 test("the first sentence says how the cluster is, the next what that means", () => {
@@ -97,6 +97,17 @@ test("the first sentence says how the cluster is, the next what that means", () 
     said([m1, m2, m3, m4], { serving: false }),
     "late: Three of four masters agree. m1 does not serve yet. m2 leads. One of them may fail or lie, and nothing stops.",
   );
+});
+
+test("liars that were replaced count no more, also where the new master has the same name", () => {
+  const replaced = caught("m3", "m4").map((one) => ({ ...one, isMember: false }));
+  for (const masters of [
+    [m1, m2, master("m5"), master("m6")],
+    [m1, m2, m3, m4],
+  ])
+    assert.deepEqual(summaryOf(view(masters, { caught: replaced })), summaryOf(view(masters)));
+  const again = view([m1, m2, m3, m4], { caught: [...replaced, ...caught("m4")] });
+  assert.equal(summaryOf(again).headline, "m4 was caught lying");
 });
 
 test("six masters go on without two of them, and bear one liar", () => {

@@ -23,12 +23,22 @@ const STALLED_MS = 2_500;
 const SILENT = ["is silent", "are silent"];
 
 /**
+ * A conviction stays on record when its master is replaced, perhaps by one of the same name.
+ *
+ * @param {MasterView} master
+ * @param {LiveView["caught"]} caught
+ */
+function isCaught({ name }, caught) {
+  return caught.some(({ master, isMember }) => isMember && master === name);
+}
+
+/**
  * @param {MasterView} master
  * @param {Pick<LiveView, "caught" | "serving" | "isShutOut" | "leader" | "problems">} view
  * @returns {Standing}
  */
 export function standingOf(master, view) {
-  if (view.caught.some(({ master: name }) => name === master.name)) {
+  if (isCaught(master, view.caught)) {
     return { kind: "wrong", text: "caught lying, shut out", is: ["was caught lying", "were caught lying"] };
   }
   return master.isSelf ? standingOfSelf(view) : standingOfOther(master);
@@ -109,7 +119,7 @@ export function summaryOf(view) {
   const { masters, leader, quorum, caught, samples } = view;
   const count = masters.length;
   const standings = masters.map((master) => ({ name: master.name, ...standingOf(master, view) }));
-  const liars = [...new Set(caught.map(({ master }) => master))];
+  const liars = masters.filter((master) => isCaught(master, caught)).map(({ name }) => name);
   const unwell = standings.filter(({ kind, name }) => kind !== "well" && !liars.includes(name));
   const rest = [...Map.groupBy(unwell, ({ is }) => is.join())]
     .map(
