@@ -139,3 +139,25 @@ kmmr_certificate_end_timestamp_seconds ${end}
   assert.match(verdict, /somebody has to look after it/);
   assert.match(complaints.map(({ what }) => what).join("\n"), /^81 % of the quota.*\n.*ends in 29.0 days$/);
 });
+
+test("a liar that says under another's id that it was caught has nobody replaced", () => {
+  const words = "caught: it signed two values; found by m1";
+  const honest = [1, 2, 3].map((i) => answerOf(i));
+  const liar = { ...answerOf(4), status: answerOf(2, [words]).status };
+  for (const [last, master, what] of [
+    [liar, "m4", `says: ${words}`],
+    [{ ...liar, endpoint: "http://tunnel" }, "m2 at http://tunnel", `says: ${words}`],
+    [{ ...down(4), problem: words }, "m4", words],
+  ] as const) {
+    const status = summarize([...honest, last]);
+    const { complaints } = diagnose(status);
+    assert.deepEqual(
+      complaints.map((one) => [one.master, one.what]),
+      [[master, what]],
+    );
+    assert.doesNotMatch(complaints[0]!.action, /replace/);
+    assert.match(statusText(status), new RegExp(`^${master}  .*  ${what}$`, "m"));
+  }
+  const proven = summarize([1, 2, 3, 4].map((i) => ({ ...answerOf(i), caught })));
+  assert.match(diagnose(proven).complaints[0]!.action, /intruder's.*kmmr member replace/);
+});

@@ -16,6 +16,7 @@ interface Complaint {
   readonly action: string;
 }
 
+const REPLACE_LIAR = "Take its machine for an intruder's. kmmr evidence list; then kmmr member replace.";
 const START_OR_REPLACE =
   "Start it, or its host. It catches up by itself. If it is gone for good: kmmr member replace.";
 /** A change of the masters takes a quorum. */
@@ -24,11 +25,6 @@ const START_OR_RECOVER =
 
 /** By what `kmmr status` says of a master, the first that fits. */
 const ADVICE: readonly (readonly [says: RegExp, what: string | undefined, action: string])[] = [
-  [
-    /^caught:/,
-    undefined,
-    "Take its machine for an intruder's. kmmr evidence list; then kmmr member replace.",
-  ],
   [
     new RegExp(`^${DISSENTED}`),
     "it signed another state or execution than a quorum in the last day: it was damaged, or it lies",
@@ -56,7 +52,7 @@ const ADVICE: readonly (readonly [says: RegExp, what: string | undefined, action
     "it hears of no leader",
     "If others are down, bring those back. If they serve, look at its network, and whether kmmr member list there still has it.",
   ],
-  [/^learner:|takes its state/, undefined, "Wait: it takes its state."],
+  [/^learner,|takes its state/, undefined, "Wait: it takes its state."],
   [/^behind$/, "it is behind the others", "Wait. If it does not end, look at its disk and processor."],
   [
     /certificate has expired/,
@@ -73,12 +69,13 @@ const ADVICE: readonly (readonly [says: RegExp, what: string | undefined, action
   [/refused|no answer|ENOTFOUND|EHOSTUNREACH/, undefined, START_OR_REPLACE],
 ];
 
-function complaintOf(row: StatusRow, lacksQuorum: boolean): Complaint {
-  const { problem } = row;
+function complaintOf(master: string, { problem, caught }: StatusRow, lacksQuorum: boolean): Complaint {
+  // Not by the text, which a liar can write.
+  if (caught) return { master, what: problem!, action: REPLACE_LIAR };
   const found = ADVICE.find(([says]) => says.test(problem!));
   const action = found?.[2] ?? "Look at its log; kmmr doctor 'LINE' explains a line of it.";
   return {
-    master: nameOf(row),
+    master,
     what: found?.[1] ?? problem!,
     action: lacksQuorum && action === START_OR_REPLACE ? START_OR_RECOVER : action,
   };
@@ -112,7 +109,7 @@ async function lookAhead({ rows }: ClusterStatus, { tls, timeoutMs }: Target): P
     .filter(({ healthy }) => healthy)
     .map(async (row) => {
       const page = await new EtcdClient(row.endpoint, tls, timeoutMs).metrics();
-      return troublesAhead(nameOf(row), page, Date.now());
+      return troublesAhead(nameOf(row, rows), page, Date.now());
     });
   return (await Promise.all(found)).flat();
 }
@@ -126,7 +123,10 @@ interface Diagnosis {
 export function diagnose(status: ClusterStatus, ahead: readonly Complaint[] = []): Diagnosis {
   const { rows, quorum, tolerated, localOnly, exitCode, advice } = status;
   const unwell = rows.filter(({ problem }) => problem !== null);
-  const complaints = [...unwell.map((row) => complaintOf(row, exitCode === ExitCode.severe)), ...ahead];
+  const complaints = [
+    ...unwell.map((row) => complaintOf(nameOf(row, rows), row, exitCode === ExitCode.severe)),
+    ...ahead,
+  ];
   const voters = rows.filter(({ learner }) => !learner).length + localOnly;
   if (advice !== null) return { verdict: `${advice}.`, complaints };
   if (tolerated !== null && tolerated < 0) {

@@ -93,7 +93,7 @@ async function ask(endpoint: string, tls: TlsMaterial, timeoutMs: number): Promi
 export async function askAll({ endpoints, tls, timeoutMs }: Target): Promise<Answer[]> {
   const answers = await Promise.all(endpoints.map((endpoint) => ask(endpoint, tls, timeoutMs)));
   const members = membersOf(answers);
-  const answered = new Set(answers.map((answer) => answer.status?.memberId));
+  const answered = new Set(answers.map((answer) => answer.status && memberAt(members, answer)?.id));
   const asked = new Set(endpoints);
   const further = members
     .filter((member) => !answered.has(member.id) && !member.clientUrls.some((url) => asked.has(url)))
@@ -118,4 +118,18 @@ export function isOnOwnHost(members: readonly ListedMember[], { id, clientUrls }
 export function membersOf(answers: readonly Answer[]): readonly ListedMember[] {
   const lists = answers.map(({ members }) => members).filter((list) => list !== undefined);
   return commonest(lists) ?? [];
+}
+
+const isLoopback = (url: string): boolean => /^\w+:\/\/(127\.|localhost\b|\[::1\])/.test(url);
+
+/** Whose answer it is: by the listed address where that tells, since a liar can give another's id. */
+export function memberAt(
+  members: readonly ListedMember[],
+  { endpoint, status }: Answer,
+): ListedMember | undefined {
+  const listed = members.filter(({ clientUrls }) => clientUrls.includes(endpoint));
+  if (status === undefined) return listed[0];
+  // Among masters on several hosts, the loopback that one lists need not be this host's.
+  const tells = !isLoopback(endpoint) || members.every(({ clientUrls }) => clientUrls.some(isLoopback));
+  return listed.length === 1 && tells ? listed[0] : members.find(({ id }) => id === status.memberId);
 }

@@ -14,6 +14,7 @@ function statusWith(
   context: TestContext,
   agesHours: readonly (number | undefined)[],
   urlOf = (number: number) => `http://127.0.0.1:${number}`,
+  idOf = (number: number) => BigInt(number),
 ): Promise<ClusterStatus> {
   const numberOf = ({ endpoint }: EtcdClient) => Number(endpoint.at(-1));
   const members = NUMBERS.map((i) => ({
@@ -28,7 +29,7 @@ function statusWith(
   context.mock.method(prototype, "members", async () => members);
   context.mock.method(prototype, "status", async function (this: EtcdClient) {
     return {
-      ...{ memberId: BigInt(numberOf(this)), leaderId: 2n, version: "3.7.0", revision: 5, term: 1 },
+      ...{ memberId: idOf(numberOf(this)), leaderId: 2n, version: "3.7.0", revision: 5, term: 1 },
       ...{ lastDecided: 9, lastExecuted: 9, dbSizeBytes: 1, isLearner: false, errors: [] },
     };
   });
@@ -66,4 +67,12 @@ test("where masters answer on their own hosts only, that of this host tells of i
   const status = await statusWith(context, [0, 0, 0, 0], () => "http://127.0.0.1:2");
   assert.equal(status.exitCode, ExitCode.failure);
   assert.match(statusText(status), /^m1 .* dissented in the last day$/m);
+});
+
+test("a master is asked also where the one that was named gives its id", async (context) => {
+  const { rows } = await statusWith(context, [], undefined, (number) => BigInt(number === 2 ? 1 : number));
+  assert.deepEqual(
+    rows.map(({ name, healthy }) => healthy && name),
+    ["m1", false, "m3", "m4"],
+  );
 });

@@ -93,7 +93,10 @@ test("a learner is no master that a quorum needs, and is seen while it lacks the
   assert.match(statusText(ready), /^m5 .* learner\n\n4 of 4 masters healthy\n$/m);
   const behind = summarize(answers(["it takes its state from the others"]));
   assert.equal(behind.exitCode, ExitCode.failure);
-  assert.match(statusText(behind), /learner: it takes its state from the others\n\n4 of 4 masters healthy/);
+  assert.match(
+    statusText(behind),
+    /learner, says: it takes its state from the others\n\n4 of 4 masters healthy/,
+  );
 });
 
 test("who runs which version is said while they differ", () => {
@@ -154,7 +157,7 @@ test("a member's own errors are shown", () => {
     answer(3),
     answer(4, { errors: ["etcdserver: no leader"] }),
   ]);
-  assert.equal(summary.rows[3]!.problem, "etcdserver: no leader");
+  assert.equal(summary.rows[3]!.problem, "says: etcdserver: no leader");
   assert.equal(summary.rows[3]!.healthy, false);
 });
 
@@ -241,4 +244,23 @@ test("who signed another result, is passed over or is waited for is named, and n
     "4 of 4 masters healthy",
   ]);
   assert.equal(status.tolerated, 1);
+});
+
+test("a row has the name that is listed for its address, whatever id is given there", () => {
+  const { rows } = summarize([answer(1), answer(2), silent(3), answer(4, { memberId: 3n })]);
+  assert.deepEqual(
+    rows.slice(2).map(({ name, problem }) => [name, problem]),
+    [
+      ["m3", "connection refused"],
+      ["m4", "answers under another's id"],
+    ],
+  );
+});
+
+test("the loopback that one master of several hosts lists does not name the master of this host", () => {
+  const members = MEMBERS.map((one) =>
+    one.id === 1n ? one : { ...one, clientUrls: [`http://${one.name}`] },
+  );
+  const [row] = summarize([{ ...answer(1, { memberId: 2n }), members }]).rows;
+  assert.deepEqual([row!.name, row!.healthy], ["m2", true]);
 });

@@ -9,7 +9,7 @@ import { readTerm } from "../replica/term.ts";
 import { ExitCode } from "./exit-code.ts";
 import { outputOption, withExamples } from "./output-option.ts";
 import { type ScreenOptions, show, watchOption, wrapped } from "./screen.ts";
-import { type Answer, askAll, countedOf, isOnOwnHost, membersOf } from "./status-answers.ts";
+import { type Answer, askAll, countedOf, isOnOwnHost, memberAt, membersOf } from "./status-answers.ts";
 import { formatSize, formatTable, printable } from "./table.ts";
 import { type Target, type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
@@ -69,13 +69,18 @@ export const DISSENTED = "dissented in the last day";
 /** No cluster has fewer. */
 const FEWEST_MASTERS = 4;
 
-/** Its endpoint, where nobody has said who the members are. */
-export const nameOf = ({ name, endpoint }: StatusRow): string => (name === "?" ? endpoint : name);
+/** Its endpoint, where nobody has said who the members are; both where two of `rows` go by one name, of which one may lie. */
+export function nameOf({ name, endpoint }: StatusRow, rows: readonly StatusRow[]): string {
+  if (name === "?") return endpoint;
+  return rows.filter((row) => row.name === name).length > 1 ? `${name} at ${endpoint}` : name;
+}
 
-function problemOf(answer: Answer, lag: number | null): string | null {
+function problemOf(answer: Answer, member: ListedMember | undefined, lag: number | null): string | null {
   if (answer.problem !== undefined) return answer.problem;
   const { errors = [], isLearner = false } = answer.status ?? {};
-  if (errors.length > 0) return `${isLearner ? "learner: " : ""}${errors.join(", ")}`;
+  // Marked, or a liar could pass its words off as those of the others.
+  if (errors.length > 0) return `${isLearner ? "learner, " : ""}says: ${errors.join(", ")}`;
+  if (member !== undefined && member.id !== answer.status?.memberId) return "answers under another's id";
   if (answer.healthy) return null;
   return lag !== null && lag > 0 ? "behind" : "not healthy";
 }
@@ -116,7 +121,7 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
     const lag = status === undefined ? null : Math.max(0, newest - status.lastExecuted);
     const lie = caught.get(member?.name ?? "");
     const dissent = freshDissents.has(member?.name ?? "") ? DISSENTED : null;
-    const problem = lie === undefined ? (problemOf(answer, lag) ?? dissent) : `caught: it ${lie}`;
+    const problem = lie === undefined ? (problemOf(answer, member, lag) ?? dissent) : `caught: it ${lie}`;
     return {
       name: printable(member?.name ?? "?"),
       endpoint: answer.endpoint,
@@ -138,11 +143,7 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
       version: answer.version ?? null,
     };
   };
-  const asked = answers.map(({ status, endpoint }) =>
-    members.find(({ id, clientUrls }) =>
-      status === undefined ? clientUrls.includes(endpoint) : id === status.memberId,
-    ),
-  );
+  const asked = answers.map((answer) => memberAt(members, answer));
   // They answer on their own hosts only, or under the id of another.
   const unseen = members.filter(
     (member) =>
@@ -192,13 +193,13 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
   const mayServe = unasked + voting.filter((row) => !idle.includes(row)).length;
   const isOpen = voters.length === 0 ? voting.length < FEWEST_MASTERS : unasked > 0 && mayServe >= quorum;
   if (isOpen && idle.length > 0 && !hasQuorum && !isLost && tolerated >= 0)
-    return { ...known, exitCode: ExitCode.unknown, advice: askElsewhere(idle) };
+    return { ...known, exitCode: ExitCode.unknown, advice: askElsewhere(idle, rows) };
   const exitCode = allHealthy ? ExitCode.ok : hasQuorum && !isLost ? ExitCode.failure : ExitCode.severe;
   return { ...known, exitCode, advice: isLost ? lossOf(lostCount, n) : null };
 }
 
-function askElsewhere(idle: readonly StatusRow[]): string {
-  const who = idle.length === 1 ? `${nameOf(idle[0]!)} does` : `${idle.map(nameOf).join(", ")} do`;
+function askElsewhere(idle: readonly StatusRow[], rows: readonly StatusRow[]): string {
+  const who = `${idle.map((row) => nameOf(row, rows)).join(", ")} ${idle.length === 1 ? "does" : "do"}`;
   return `${who} not serve; whether the other masters do cannot be seen from here: ask on another host`;
 }
 
@@ -221,7 +222,9 @@ function lossOf(count: number, n: number): string {
 /** Of the wide table only. */
 const DETAILS: readonly string[] = ["ENDPOINT", "VIEW", "REGENCY", "INSTANCE"];
 const NUMBERS: readonly string[] = ["VIEW", "REGENCY", "INSTANCE", "REVISION", "LAG", "DB SIZE"];
-const COLUMNS: Readonly<Record<string, (row: StatusRow) => string | number | null>> = {
+const COLUMNS: Readonly<
+  Record<string, (row: StatusRow, rows: readonly StatusRow[]) => string | number | null>
+> = {
   NAME: nameOf,
   ENDPOINT: (row) => row.endpoint,
   VERSION: (row) => row.version,
@@ -238,7 +241,9 @@ const COLUMNS: Readonly<Record<string, (row: StatusRow) => string | number | nul
 /** The table for people, with one line under it that says how things are. */
 export function statusText(status: ClusterStatus, isWide = false): string {
   const header = Object.keys(COLUMNS).filter((title) => isWide || !DETAILS.includes(title));
-  const rows = status.rows.map((row) => header.map((title) => String(COLUMNS[title]!(row) ?? "-")));
+  const rows = status.rows.map((row) =>
+    header.map((title) => String(COLUMNS[title]!(row, status.rows) ?? "-")),
+  );
   const { healthyCount, localOnly, quorum, tolerated, exitCode, advice } = status;
   const elsewhere =
     localOnly === 0 ? "" : `; the other ${localOnly} answer on their own hosts only: ask there for more`;
