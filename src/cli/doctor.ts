@@ -6,7 +6,15 @@ import { CommandError, ExitCode } from "./exit-code.ts";
 import { explain } from "./explanations.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { type ScreenOptions, show, watchOption, wrapped } from "./screen.ts";
-import { askStatus, type ClusterStatus, DISSENTED, nameOf, type StatusRow } from "./status.ts";
+import {
+  askStatus,
+  type ClusterStatus,
+  CONFIRM,
+  DISSENTED,
+  nameOf,
+  type StatusRow,
+  unconfirmedText,
+} from "./status.ts";
 import { type Target, type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
 /** What is wrong with one master, and what to do. */
@@ -125,6 +133,11 @@ export function diagnose(status: ClusterStatus, ahead: readonly Complaint[] = []
   const unwell = rows.filter(({ problem }) => problem !== null);
   const complaints = [
     ...unwell.map((row) => complaintOf(nameOf(row, rows), row, exitCode === ExitCode.severe)),
+    ...status.unconfirmed.map((claim) => ({
+      master: claim.names.join(", "),
+      what: unconfirmedText(claim),
+      action: CONFIRM,
+    })),
     ...ahead,
   ];
   const voters = rows.filter(({ learner }) => !learner).length + localOnly;

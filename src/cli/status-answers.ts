@@ -6,6 +6,7 @@ import {
   type MemberStatus,
   type TlsMaterial,
 } from "../client/etcd-client.ts";
+import { faultsTolerated, quorumSize } from "../consensus/membership.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import type { Restraint } from "../replica/overview.ts";
 import { commonest } from "./commonest.ts";
@@ -14,6 +15,12 @@ import type { Target } from "./target.ts";
 
 /** As the alert KmmrMasterDissented has it: the record stays for ever, also of a master that has mended itself. */
 const DISSENT_FRESH_MS = 24 * 60 * 60 * 1000;
+
+/** No cluster has fewer. */
+export const FEWEST_MASTERS = 4;
+
+/** Of one endpoint, which may make up names without end. */
+const UNCONFIRMED_NAMES_MAX = 10;
 
 /** What one endpoint says. */
 export interface Answer {
@@ -132,4 +139,65 @@ export function memberAt(
   // Among masters on several hosts, the loopback that one lists need not be this host's.
   const tells = !isLoopback(endpoint) || members.every(({ clientUrls }) => clientUrls.some(isLoopback));
   return listed.length === 1 && tells ? listed[0] : members.find(({ id }) => id === status.memberId);
+}
+
+const votersIn = (members: readonly ListedMember[]): number =>
+  members.filter(({ isLearner }) => !isLearner).length;
+
+/** So many of n masters are more than may fail or lie. */
+const enoughOf = (n: number): number => Math.max(0, n - quorumSize(n)) + 1;
+
+/** What is said against masters, by the word of more than may lie, where so many answer: one alone could slander the others. */
+export function heldAgainst(
+  answers: readonly Answer[],
+  kind: "caught" | "complaints" | "dissents" | "freshDissents" | "barred" | "unlinked",
+  members: readonly ListedMember[],
+): ReadonlyMap<string, string> {
+  const n = votersIn(members);
+  const lists = countedOf(answers, faultsTolerated(n)).flatMap((answer) =>
+    answer[kind] === undefined ? [] : [{ by: memberAt(members, answer)?.name, said: answer[kind] }],
+  );
+  const needed = Math.min(lists.length, enoughOf(n));
+  const held = new Map<string, string>();
+  for (const name of new Set(lists.flatMap(({ said }) => [...said.keys()]))) {
+    const accusers = lists.filter(({ said }) => said.has(name));
+    if (accusers.length < needed) continue;
+    // Where others tell what it did, the accused has no say in the words.
+    const others = accusers.filter(({ by }) => by !== name);
+    held.set(name, commonest((others.length > 0 ? others : accusers).map(({ said }) => said.get(name)!))!);
+  }
+  return held;
+}
+
+/** An endpoint's word that masters were caught, where too few answer to confirm or refute it. */
+export interface Unconfirmed {
+  readonly endpoint: string;
+  readonly names: readonly string[];
+}
+
+/** Convictions beside those `shown` that are denied by so few that these may be the convicted. */
+export function unconfirmedOf(
+  answers: readonly Answer[],
+  members: readonly ListedMember[],
+  shown: ReadonlySet<string>,
+): Unconfirmed[] {
+  // Among few answers the list of members may be the liar's, with another name for itself or fewer masters.
+  const enough = enoughOf(Math.max(votersIn(members), FEWEST_MASTERS));
+  const isOpen = (name: string) => {
+    const denials = answers.filter(({ caught }) => caught?.has(name) === false).length;
+    return !shown.has(name) && denials > 0 && denials < enough;
+  };
+  return answers.flatMap(({ endpoint, caught }) => {
+    const names = [...(caught?.keys() ?? [])].filter(isOpen).slice(0, UNCONFIRMED_NAMES_MAX);
+    return names.length === 0 ? [] : [{ endpoint, names: names.map(printable) }];
+  });
+}
+
+/** The last instance that more voters than may lie say is decided; where fewer answer, all of them. 0 where none does. */
+export function newestOf(answers: readonly Answer[], members: readonly ListedMember[]): number {
+  const claims = answers
+    .filter((answer) => memberAt(members, answer)?.isLearner !== true)
+    .flatMap(({ status }) => status?.lastDecided ?? [])
+    .sort((a, b) => b - a);
+  return claims[faultsTolerated(Math.max(votersIn(members), FEWEST_MASTERS))] ?? claims.at(-1) ?? 0;
 }

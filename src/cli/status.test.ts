@@ -6,6 +6,7 @@ import { test } from "node:test";
 import type { MemberStatus } from "../client/etcd-client.ts";
 import { createPeerCertificate } from "../node/pki.ts";
 import { LOST_DATA } from "../node/state-findings.ts";
+import { diagnose } from "./doctor.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { statusText, summarize } from "./status.ts";
 import { formatSize, formatTable } from "./table.ts";
@@ -263,4 +264,50 @@ test("the loopback that one master of several hosts lists does not name the mast
   );
   const [row] = summarize([{ ...answer(1, { memberId: 2n }), members }]).rows;
   assert.deepEqual([row!.name, row!.healthy], ["m2", true]);
+});
+
+const against = (index: number, caught: Record<string, string> = {}) => ({
+  ...answer(index),
+  serves: true,
+  caught: new Map(Object.entries(caught)),
+});
+
+test("of two that answer, the convicted one does not veto its conviction: it is NOT CONFIRMED", () => {
+  const members = MEMBERS.map((member) => ({ ...member, clientUrls: ["https://127.0.0.1:2379"] }));
+  const renamed = members.map((member) => ({ ...member, name: `${member.name}x` }));
+  for (const ownList of [members, renamed, [renamed[0]!, renamed[3]!]]) {
+    const seen = summarize([
+      { ...against(4), members: ownList },
+      { ...against(1, { m4: "lied" }), members },
+    ]);
+    assert.equal(seen.exitCode, ExitCode.failure);
+    assert.match(statusText(seen), /^NOT CONFIRMED: http:\/\/127.0.0.1:1 says that m4 was caught/m);
+    assert.match(diagnose(seen).complaints[0]!.what, /^NOT CONFIRMED/);
+    assert.ok(seen.rows.every(({ caught }) => !caught));
+  }
+  const slandered = summarize([against(1), against(2), against(3), against(4, { m1: "lied" })]);
+  assert.deepEqual([slandered.exitCode, slandered.unconfirmed], [ExitCode.ok, []]);
+  const proven = summarize([against(1, { m4: "lied" }), against(2, { m4: "lied" }), against(4)]);
+  assert.deepEqual(proven.unconfirmed, []);
+});
+
+test("a liar does not write the text of a conviction, wherever it is listed", () => {
+  const [m1, m2, m4] = [1, 2, 4].map((index) => against(index, { m4: "lied" }));
+  const told = (index: number) => against(index, { m4: "was a false alarm" });
+  for (const answers of [
+    [m1!, m2!, told(4)],
+    [told(4), m1!],
+    [told(3), m1!, m2!, m4!],
+    [m1!, m2!, m4!, told(3)],
+  ])
+    assert.equal(summarize(answers).rows.at(-1)!.problem, "caught: it lied");
+});
+
+test("a liar does not set the lag of the others", () => {
+  const lags = (...answers: ReturnType<typeof answer>[]) => summarize(answers).rows.map(({ lag }) => lag);
+  const liar = answer(4, { lastDecided: 1e9, lastExecuted: 1e9 });
+  const behind = answer(3, { lastDecided: 90, lastExecuted: 80 });
+  assert.deepEqual(lags(answer(1), answer(2), behind, liar), [0, 0, 20, 0]);
+  assert.deepEqual(lags(behind, liar), [10, 0]);
+  assert.deepEqual(lags(behind), [10]);
 });

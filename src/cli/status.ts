@@ -9,7 +9,19 @@ import { readTerm } from "../replica/term.ts";
 import { ExitCode } from "./exit-code.ts";
 import { outputOption, withExamples } from "./output-option.ts";
 import { type ScreenOptions, show, watchOption, wrapped } from "./screen.ts";
-import { type Answer, askAll, countedOf, isOnOwnHost, memberAt, membersOf } from "./status-answers.ts";
+import {
+  type Answer,
+  askAll,
+  countedOf,
+  FEWEST_MASTERS,
+  heldAgainst,
+  isOnOwnHost,
+  memberAt,
+  membersOf,
+  newestOf,
+  type Unconfirmed,
+  unconfirmedOf,
+} from "./status-answers.ts";
 import { formatSize, formatTable, printable } from "./table.ts";
 import { type Target, type TargetOptions, targetOf, withTargetOptions } from "./target.ts";
 
@@ -27,7 +39,7 @@ export interface StatusRow {
   readonly regency: number | null;
   readonly lastInstance: number | null;
   readonly revision: number | null;
-  /** Instances that another master has decided and this one has not executed. */
+  /** Instances that it has not executed, of those that it or more masters than may lie have decided. */
   readonly lag: number | null;
   readonly dbSizeBytes: number | null;
   readonly healthy: boolean;
@@ -58,6 +70,7 @@ export interface ClusterStatus {
   readonly quorum: number | null;
   /** Masters that may fail or lie, less those that were caught: they are shut out until they are replaced. Below 0: too many. */
   readonly tolerated: number | null;
+  readonly unconfirmed: readonly Unconfirmed[];
   readonly exitCode: ExitCode;
   /** What to do when nothing is known, or most is lost; null else. */
   readonly advice: string | null;
@@ -65,9 +78,6 @@ export interface ClusterStatus {
 
 /** The problem of a master that has no other, for a day after it signed a result against that of a quorum. */
 export const DISSENTED = "dissented in the last day";
-
-/** No cluster has fewer. */
-const FEWEST_MASTERS = 4;
 
 /** Its endpoint, where nobody has said who the members are; both where two of `rows` go by one name, of which one may lie. */
 export function nameOf({ name, endpoint }: StatusRow, rows: readonly StatusRow[]): string {
@@ -89,36 +99,25 @@ function isAnswerOf(answers: readonly Answer[], { id }: ListedMember): boolean {
   return answers.some(({ status }) => status?.memberId === id);
 }
 
-/** What is said against masters, by the word of more than may lie, where so many answer: one alone could slander the others. */
-function heldAgainst(
-  answers: readonly Answer[],
-  kind: "caught" | "complaints" | "dissents" | "freshDissents" | "barred" | "unlinked",
-  n: number,
-): ReadonlyMap<string, string> {
-  const lists = countedOf(answers, faultsTolerated(n)).flatMap((answer) => answer[kind] ?? []);
-  const needed = Math.min(lists.length, Math.max(0, n - quorumSize(n)) + 1);
-  const all = new Map(lists.flatMap((list) => [...list]));
-  return new Map([...all].filter(([name]) => lists.filter((list) => list.has(name)).length >= needed));
-}
-
 /** Puts the answers together: rows by name, health, and what the exit code says. */
 export function summarize(answers: readonly Answer[]): ClusterStatus {
   const members = membersOf(answers);
-  const newest = Math.max(0, ...answers.map((answer) => answer.status?.lastDecided ?? 0));
+  const newest = newestOf(answers, members);
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const caught = heldAgainst(answers, "caught", voters.length);
-  const complaints = heldAgainst(answers, "complaints", voters.length);
-  const dissents = heldAgainst(answers, "dissents", voters.length);
+  const caught = heldAgainst(answers, "caught", members);
+  const complaints = heldAgainst(answers, "complaints", members);
+  const dissents = heldAgainst(answers, "dissents", members);
   // Counted by itself, or a liar could make an old record new.
-  const freshDissents = heldAgainst(answers, "freshDissents", voters.length);
-  const barred = heldAgainst(answers, "barred", voters.length);
-  const unlinked = heldAgainst(answers, "unlinked", voters.length);
+  const freshDissents = heldAgainst(answers, "freshDissents", members);
+  const barred = heldAgainst(answers, "barred", members);
+  const unlinked = heldAgainst(answers, "unlinked", members);
   const slow = answers.find(
     ({ status }) => status !== undefined && status.leaderId === status.memberId,
   )?.slow;
   const rowOf = (answer: Answer, member: ListedMember | undefined): StatusRow => {
     const { status } = answer;
-    const lag = status === undefined ? null : Math.max(0, newest - status.lastExecuted);
+    const lag =
+      status === undefined ? null : Math.max(0, Math.max(newest, status.lastDecided) - status.lastExecuted);
     const lie = caught.get(member?.name ?? "");
     const dissent = freshDissents.has(member?.name ?? "") ? DISSENTED : null;
     const problem = lie === undefined ? (problemOf(answer, member, lag) ?? dissent) : `caught: it ${lie}`;
@@ -170,6 +169,7 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
       localOnly,
       quorum: null,
       tolerated: null,
+      unconfirmed: [],
       exitCode: ExitCode.unknown,
       advice,
     };
@@ -179,14 +179,17 @@ export function summarize(answers: readonly Answer[]): ClusterStatus {
   const quorum = quorumSize(n);
   const tolerated = faultsTolerated(n) - caught.size;
   const healthyCount = voting.filter((row) => row.healthy).length;
-  const allHealthy = rows.every((row) => row.healthy) && rows.length + localOnly >= members.length;
+  const shown = new Set(rows.filter((row) => row.caught).map(({ name }) => name));
+  const unconfirmed = unconfirmedOf(answers, members, shown);
+  const allHealthy =
+    unconfirmed.length === 0 && rows.every((row) => row.healthy) && rows.length + localOnly >= members.length;
   // Who has a full disk quota or a wrong clock is not healthy, and a quorum may be there all the same.
   const counted = countedOf(answers, faultsTolerated(n));
   const serving = counted.filter(({ serves }) => serves === true).length;
   const hasQuorum = healthyCount >= quorum || serving >= Math.min(counted.length, faultsTolerated(n) + 1);
   const lostCount = answers.filter(({ status }) => status?.errors.includes(LOST_DATA)).length;
   const isLost = isQuorumLost(lostCount, n, hasQuorum);
-  const known = { rows, healthyCount, localOnly, quorum, tolerated };
+  const known = { rows, healthyCount, localOnly, quorum, tolerated, unconfirmed };
   const idle = heard.filter(({ healthy }, i) => !healthy && answers[i]!.serves !== true);
   // Those that were not asked may be writing, also where this one has no link to them: it may be the one that is cut off.
   const unasked = voters.filter((member) => !asked.includes(member) && !caught.has(member.name)).length;
@@ -271,7 +274,17 @@ export function statusText(status: ClusterStatus, isWide = false): string {
     .filter(({ healthy, suspected }) => healthy && suspected !== null)
     .map(({ name, suspected }) => `others complained of ${name} in the last minute: ${suspected}\n`);
   const notes = status.rows.filter((row) => !row.caught).flatMap((row) => notesOn(row, isWide));
+  for (const claim of status.unconfirmed) notes.push(`${unconfirmedText(claim)}. ${CONFIRM}\n`);
   return `${formatTable(header, rows, NUMBERS)}\n${doubts.join("")}${notes.join("")}${verdict}\n${shutOut}${versionsText(status.rows)}`;
+}
+
+/** What to do about a conviction that is not confirmed. */
+export const CONFIRM = "Name more masters in --endpoints, or check it with kmmr evidence verify.";
+
+/** One sentence, without its full stop. */
+export function unconfirmedText({ endpoint, names }: Unconfirmed): string {
+  const who = `${names.join(", ")} ${names.length === 1 ? "was" : "were"}`;
+  return `NOT CONFIRMED: ${printable(endpoint)} says that ${who} caught, and too few answer to tell who lies`;
 }
 
 function notesOn({ name, dissented, barred, slow }: StatusRow, isWide: boolean): string[] {
@@ -307,10 +320,10 @@ async function showStatus(options: StatusOptions): Promise<void> {
   const target = targetOf(options);
   await show(options, async () => {
     const status = await askStatus(target);
-    const { rows, healthyCount, quorum, tolerated, exitCode } = status;
+    const { rows, healthyCount, quorum, tolerated, unconfirmed, exitCode } = status;
     process.exitCode = exitCode;
     if (output === "json")
-      return `${JSON.stringify({ healthy: healthyCount, quorum, tolerated, members: rows })}\n`;
+      return `${JSON.stringify({ healthy: healthyCount, quorum, tolerated, unconfirmed, members: rows })}\n`;
     const text = statusText(status, wide);
     // Programs get whole lines.
     return wide || !process.stdout.isTTY
@@ -339,7 +352,7 @@ export function statusCommand(): Command {
     ],
     [
       "0  all masters are healthy",
-      "1  some are not, a quorum is",
+      "1  some are not, or a conviction is not confirmed; a quorum is there",
       "2  wrong use",
       "3  no quorum",
       "4  unknown: no endpoint answered, or too few masters could be asked",
