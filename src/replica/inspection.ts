@@ -51,6 +51,8 @@ export class Inspection {
   #pass: Generator<number, Damage | undefined> | undefined;
   #passes = 0;
   #isAsked = false;
+  /** Whether the pass has looked at all that it can. */
+  #isThrough = false;
   /** What may be looked at now. */
   #allowedBytes = 0;
   #tickedAtMs = 0;
@@ -64,6 +66,11 @@ export class Inspection {
     return { isAsked: this.#isAsked, passes: this.#passes, ...this.#host.store.checkProgress };
   }
 
+  /** Whether the pass waits for the next checkpoint. */
+  get wantsCheckpoint(): boolean {
+    return this.#pass !== undefined && this.#isThrough && this.#host.store.hasUncertifiedLoad;
+  }
+
   /** Begins anew, at once and quickly. */
   ask(): void {
     this.#isAsked = true;
@@ -71,7 +78,7 @@ export class Inspection {
   }
 
   tick(): void {
-    const { core, isSettled, store } = this.#host;
+    const { core, isSettled } = this.#host;
     const now = core.monotonicMs;
     const passedMs = Math.min(now - this.#tickedAtMs, SAVED_MS_MAX);
     this.#tickedAtMs = now;
@@ -82,11 +89,21 @@ export class Inspection {
     }
     if (this.#pass === undefined) {
       if (!this.#isAsked && (now < this.#nextAtMs || this.#host.rateMib === 0)) return;
-      this.#pass = store.check();
+      this.#pass = this.#wholePass();
+      this.#isThrough = false;
     }
     this.#allowedBytes =
       Math.min(this.#allowedBytes, SLICE_SIZE_BYTES) + (this.#rateMib * MIB * passedMs) / 1000;
     if (this.#allowedBytes >= SLICE_SIZE_BYTES) this.#host.outputs.workLater();
+  }
+
+  /** What lay on the disk behind the last checkpoint is shown to be right only by the next one. A learner cannot ask for that. */
+  *#wholePass(): Generator<number, Damage | undefined> {
+    const { core, store } = this.#host;
+    const damage = yield* store.check();
+    this.#isThrough = true;
+    while (damage === undefined && store.hasUncertifiedLoad && !core.isLearner) yield 0;
+    return damage;
   }
 
   get #rateMib(): number {

@@ -19,6 +19,8 @@ export interface OwnOperationsHost {
   readonly bundling: Bundling;
   readonly outputs: Outputs;
   readonly checkpoints: Pick<Checkpoints, "hasCaptured" | "isWantedForWrites">;
+  /** Whether the check of the state waits for a checkpoint. */
+  checkWaits(): boolean;
 }
 
 export class OwnOperations {
@@ -83,10 +85,11 @@ export class OwnOperations {
   #askLackingCheckpoint(): void {
     const { core, checkpoints } = this.#host;
     // A crash may take the first checkpoints of a view before they are stable, and new members have nothing to begin with.
-    const lacksFirst = core.viewStart > 0 && core.offered === undefined && !checkpoints.hasCaptured;
+    const lacksFirst = core.viewStart > 0 && core.offered === undefined;
+    const lacksOne = (lacksFirst || this.#host.checkWaits()) && !checkpoints.hasCaptured;
     // A probation ends with a further instance, which an idle cluster would not have.
     const waitsForInstance = (core.promises.probation?.limit?.cid ?? 0) > core.lastDecided;
-    if (!lacksFirst && !waitsForInstance && !checkpoints.isWantedForWrites) return;
+    if (!lacksOne && !waitsForInstance && !checkpoints.isWantedForWrites) return;
     // Questions do not pile up while nothing is decided.
     if (core.timers.lastDecidedAtMs < this.#checkpointAskedAtMs) return;
     if (core.monotonicMs - this.#checkpointAskedAtMs < ASK_CHECKPOINT_INTERVAL_MS) return;

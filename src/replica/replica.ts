@@ -176,6 +176,7 @@ export class Replica {
       bundling: this.#bundling,
       outputs,
       checkpoints: this.#checkpoints,
+      checkWaits: () => this.inspection.wantsCheckpoint,
     });
     this.#broadcasts = new Broadcasts({
       core,

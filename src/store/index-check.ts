@@ -7,7 +7,8 @@ import type { StoredRecord } from "./record.ts";
 export function fitsIndex(space: Keyspace, record: StoredRecord): boolean {
   if (!isIndexed(space, record)) return false;
   const entry = space.index.get(record.key)!;
-  if (entry.modRevision !== record.modRevision || entry.sub !== record.sub) return true;
+  const newerBy = entry.modRevision - record.modRevision || entry.sub - record.sub;
+  if (newerBy !== 0) return newerBy > 0;
   const isSame =
     entry.tombstone === (record.type === "delete") &&
     entry.createRevision === record.createRevision &&

@@ -22,10 +22,13 @@ import { type Layer, newLayer } from "./tree-layers.ts";
 
 /** To look at a row takes as long as to read so many bytes. */
 const ROW_COST_BYTES = 1024;
+/** Entries of the index are held against their records up to so many bytes at a step. */
+const ENTRIES_STEP_BYTES = 64 * ROW_COST_BYTES;
 
 /** What the state is held against, while the engine has nothing older than that any more. */
 export interface CertifiedState {
   readonly kept: KeptCheckpoint;
+  readonly compactRevision: number;
   readonly tree: Layer;
 }
 
@@ -60,6 +63,8 @@ export class StateCheck {
   readonly #parts: StateCheckParts;
   #checkedBytes = 0;
   #totalBytes = 0;
+  /** Which opening of the state has had each entry of its index looked at. */
+  #entriesOfLoad = 0;
 
   constructor(parts: StateCheckParts) {
     this.#parts = parts;
@@ -95,7 +100,7 @@ export class StateCheck {
         if (wrong !== undefined) return wrong;
       }
     }
-    return (yield* this.#strangers()) ?? (yield* this.#recent());
+    return (yield* this.#strangers()) ?? (yield* this.#recent()) ?? (yield* this.#entries());
   }
 
   /** Waits until something can be said; undefined only where there is no checkpoint. */
@@ -153,11 +158,41 @@ export class StateCheck {
 
   /** A record that the state contains: the index has to lead to it. */
   #inMemory(bytes: Uint8Array): string | undefined {
-    const { space, reader } = this.#parts;
+    const { space, reader, certified } = this.#parts;
     const record = decodeRecord(bytes, space);
-    // What a later compaction removes is forgotten here first.
-    if (fitsIndex(space, record) || record.modRevision <= reader.collectedRevision) return undefined;
-    return `the index in memory does not fit the record of revision ${record.modRevision}.${record.sub}`;
+    if (fitsIndex(space, record)) return undefined;
+    // What a later compaction removes is forgotten here first, until the next checkpoint is signed.
+    const isCollecting = reader.collectedRevision > certified()!.compactRevision;
+    return isCollecting && record.modRevision <= reader.collectedRevision ? undefined : misleads(record);
+  }
+
+  /** The other way round, once for each opening: an index that was kept on the disk may have entries that no record has made. */
+  *#entries(): Generator<number, string | undefined> {
+    const { engine, space } = this.#parts;
+    const { loadCount } = space;
+    let from: string | undefined = this.#entriesOfLoad === loadCount ? undefined : "";
+    while (from !== undefined) {
+      const first: string = from;
+      let costBytes = ROW_COST_BYTES;
+      let wrong: string | undefined;
+      from = undefined;
+      space.index.scanAll(first, undefined, (entry) => {
+        if (costBytes > ENTRIES_STEP_BYTES) {
+          from = entry.key;
+          return false;
+        }
+        const stored = engine.get(Table.record, recordKey(entry.modRevision, entry.sub));
+        const record = stored && decodeRecord(stored, space);
+        if (record?.key !== entry.key || !fitsIndex(space, record)) wrong = misleads(entry);
+        costBytes += entry.sizeBytes + ROW_COST_BYTES;
+        this.#checkedBytes += entry.sizeBytes;
+        return wrong === undefined;
+      });
+      if (wrong !== undefined) return wrong;
+      yield costBytes;
+    }
+    this.#entriesOfLoad = loadCount;
+    return undefined;
   }
 
   *#rowChunk(leaf: Child): Generator<number, string | undefined> {
@@ -237,4 +272,8 @@ export class StateCheck {
 
 function differs(chunk: number): string {
   return `chunk ${chunk} does not have its certified hash`;
+}
+
+function misleads({ modRevision, sub }: { readonly modRevision: number; readonly sub: number }): string {
+  return `the index in memory does not fit the record of revision ${modRevision}.${sub}`;
 }

@@ -332,7 +332,8 @@ export class StateDigest {
   /** What the check holds the state against (state-check.ts), while the engine has nothing more that is older. */
   get certified(): CertifiedState | undefined {
     if (this.#kept === undefined || this.#paused || !this.removal.isEmpty) return undefined;
-    return this.#job?.type === "cleaning" ? undefined : { kept: this.#kept, tree: this.#tree };
+    if (this.#job?.type === "cleaning") return undefined;
+    return { kept: this.#kept, compactRevision: this.#keptCompactRevision, tree: this.#tree };
   }
 
   /** Whether rows of this chunk may be others than in the kept checkpoint. */

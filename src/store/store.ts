@@ -740,6 +740,11 @@ export class Store {
     return this.#check.pass();
   }
 
+  /** Whether it was opened with records that no checkpoint covers yet: `check` has nothing to hold those against. */
+  get hasUncertifiedLoad(): boolean {
+    return this.#space.loadedRevision > (this.#digest.kept?.revision ?? 1);
+  }
+
   get checkProgress(): CheckProgress {
     return this.#check.progress;
   }

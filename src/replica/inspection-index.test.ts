@@ -1,0 +1,131 @@
+/** What is changed while a master is stopped, in the index that it has kept or behind its last checkpoint, is found and mended. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fromByteString, toByteString } from "../base/bytes.ts";
+import { type Engine, Table } from "../store/engine.ts";
+import type { KeyEntry } from "../store/key-index.ts";
+import { Keyspace } from "../store/keyspace.ts";
+import { op, rangeOf } from "../store/test-kit.ts";
+import { put, TestCluster } from "./testing/cluster.ts";
+
+const VICTIM = 1;
+const EVERYTHING = [new Uint8Array(0), new Uint8Array(20).fill(255), 1e6] as const;
+
+function write(cluster: TestCluster, key: string, value = "right"): void {
+  cluster.submit(0, put(key, value));
+  cluster.run(10);
+}
+
+/** The key `role` has had two values, and checkpoints cover that. */
+function clusterWithRole(isCompacted: boolean): TestCluster {
+  const cluster = new TestCluster(4, { checkpointInstances: 8 });
+  write(cluster, "role", "admin");
+  write(cluster, "role", "guest");
+  write(cluster, "other");
+  if (isCompacted) cluster.submit(0, op.compact(cluster.nodes[0]!.replica.store.revision));
+  for (let i = 0; i < 70; i++) write(cluster, `k${i}`);
+  cluster.run(1_000);
+  return cluster;
+}
+
+/** Starts the victim again, and gives what it has loaded. */
+function restart(cluster: TestCluster, edit: (engine: Engine) => void = () => {}): Keyspace {
+  const { load } = Keyspace.prototype;
+  let loaded: Keyspace | undefined;
+  Keyspace.prototype.load = function (...given) {
+    loaded = this;
+    return load.apply(this, given);
+  };
+  try {
+    cluster.kill(VICTIM);
+    edit(cluster.nodes[VICTIM]!.engine);
+    cluster.nodes[VICTIM]!.engine.commit();
+    cluster.start(VICTIM);
+  } finally {
+    Keyspace.prototype.load = load;
+  }
+  return loaded!;
+}
+
+function assertMended(cluster: TestCluster): void {
+  const { replica } = cluster.nodes[VICTIM]!;
+  const all = (member: number) => cluster.nodes[member]!.replica.store.range(rangeOf("\0", "\0")).kvs;
+  const told = cluster.traces.filter(({ event }) => event.kind === "mended").map(({ member }) => member);
+  assert.deepEqual(told, [VICTIM]);
+  assert.ok(replica.serving);
+  assert.deepEqual(all(VICTIM), all(0));
+}
+
+function change({ index }: Keyspace, key: string, edit: (entry: KeyEntry) => Partial<KeyEntry>): void {
+  const entry = index.get("role")!;
+  index.set({ ...entry, ...edit(entry), key }, index.get(key));
+}
+
+for (const [what, edit] of Object.entries<(space: Keyspace) => void>({
+  "has lost a key": ({ index }) => index.set({ ...index.get("role")!, tombstone: true }, index.get("role")),
+  "has another version": (space) => change(space, "role", () => ({ version: 77 })),
+})) {
+  test(`an index that ${what} from before the last compaction is mended`, () => {
+    const cluster = clusterWithRole(true);
+    const space = restart(cluster);
+    cluster.run(5_000);
+    edit(space);
+    cluster.run(15_000);
+    assertMended(cluster);
+  });
+}
+
+test("an index that leads to an older value of a key, and has the newest among the older ones, is mended", () => {
+  const cluster = clusterWithRole(false);
+  const space = restart(cluster);
+  cluster.run(5_000);
+  change(space, "role", ({ history }) => ({ modRevision: 2, version: 1, history: [...history!, 3, 0] }));
+  cluster.run(15_000);
+  assertMended(cluster);
+});
+
+for (const [what, key, edit] of [
+  ["a key that nobody has written", "rolf", () => ({ history: undefined })],
+  [
+    "a deletion that nobody has made",
+    "role",
+    ({ history }: KeyEntry) => ({ modRevision: 9, tombstone: true, history: [...history!, 3, 0] }),
+  ],
+] as const) {
+  test(`an index that is loaded with ${what} is mended`, () => {
+    const cluster = clusterWithRole(false);
+    change(restart(cluster), key, edit);
+    cluster.run(5_000);
+    assertMended(cluster);
+  });
+}
+
+test("a record behind the last checkpoint that is changed while its master is stopped is mended, though nobody writes", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 64 });
+  for (let i = 0; i < 70; i++) write(cluster, `k${i}`);
+  write(cluster, "secret");
+  cluster.run(500);
+  const sinceCount = cluster.traces.length;
+  restart(cluster, (engine) => {
+    const { key, value } = engine.range(Table.record, ...EVERYTHING).at(-1)!;
+    engine.put(Table.record, key, fromByteString(toByteString(value).replace("right", "wrong")));
+  });
+  cluster.run(8_000);
+  assertMended(cluster);
+  const own = cluster.traces.slice(sinceCount).filter(({ member }) => member === VICTIM);
+  const kinds = own.map(({ event }) => event.kind);
+  assert.ok(kinds.indexOf("inspected") > kinds.indexOf("mended"), "no pass calls it right before");
+});
+
+test("a master that starts with nothing wrong has one checkpoint made, and then leaves the others in peace", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 64 });
+  for (let i = 0; i < 70; i++) write(cluster, `k${i}`);
+  restart(cluster);
+  cluster.run(8_000);
+  const { replica } = cluster.nodes[VICTIM]!;
+  const { lastDecided } = replica;
+  assert.equal(replica.inspection.report.passes, 1);
+  cluster.run(30_000);
+  assert.equal(replica.lastDecided, lastDecided);
+  assert.ok(replica.inspection.report.passes > 1);
+});
