@@ -3,7 +3,7 @@
 import type { Core } from "../consensus/core.ts";
 import { type Bundling, NOBODY } from "./bundling.ts";
 import type { Checkpoints } from "./checkpoints.ts";
-import type { ClusterOperation } from "./cluster-operation.ts";
+import type { AnyOperation } from "./cluster-operation.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { Outputs } from "./outputs.ts";
 import { Proofs } from "./proofs.ts";
@@ -61,13 +61,13 @@ export class OwnOperations {
    * likes, dated back. So this member asks for something that changes nothing, which sets everybody's timers going.
    */
   #hurryVote(): void {
-    const { core, cluster } = this.#host;
+    const { core } = this.#host;
     const { cid, writtenIn, proposalSeenAtMs } = core.instance;
     if (writtenIn === 0 || cid === this.#hurriedCid || core.outbox.sizeBytes > 0) return;
     if (core.monotonicMs - (proposalSeenAtMs || core.installed.installedAtMs) < core.options.requestTimeoutMs)
       return;
     this.#hurriedCid = cid;
-    this.#order({ type: "knowRules", rules: cluster.knownRules });
+    this.#order({ type: "noop" });
   }
 
   /** Says of a view that it came, while too few others have said so. */
@@ -111,7 +111,7 @@ export class OwnOperations {
     return decided.incarnation > incarnation || isSame ? decided.incarnation : undefined;
   }
 
-  #order(operation: ClusterOperation): void {
+  #order(operation: AnyOperation): void {
     if (this.#host.core.isLearner) return;
     this.#host.bundling.add(NOBODY, operation);
     this.#host.outputs.workLater();

@@ -1,9 +1,10 @@
 /** A change of members is refused until the next view can begin, and be proven, without the help of any liar. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { decodeMessage } from "../consensus/messages.ts";
 import { FIRST_RULES } from "../node/genesis.ts";
 import type { ClusterRefusal } from "./cluster-operation.ts";
-import { isPlain } from "./envelope.ts";
+import { isPlain, unwrap } from "./envelope.ts";
 import { TestCluster } from "./testing/cluster.ts";
 import { assertGoesOn } from "./testing/going-on.ts";
 import { changeTo } from "./testing/operator.ts";
@@ -118,6 +119,24 @@ test("nor does a second change take away the last witness of the first", () => {
   assert.equal(change(cluster, [0, 1, 4, 5]), undefined);
   cluster.run(3_000);
   assert.ok(isProven(cluster));
+});
+
+test("nor where the liar holds its vote back, so that the others ask for something to hurry it", () => {
+  const cluster = started();
+  cluster.kill(2);
+  assert.equal(change(cluster, [0, 1, 2, 4]), undefined);
+  cluster.nodes[LIAR]!.replica.cluster.witnesses.wantedOf = () => undefined;
+  cluster.run(3_000);
+  cluster.drop = (from, _to, bytes) => {
+    const envelope = unwrap(bytes);
+    const type = envelope.type === "ofView" ? decodeMessage(envelope.bytes).type : "";
+    return from === LIAR && ["accept", "decided", "decisions"].includes(type);
+  };
+  cluster.submit(LIAR, { type: "knowRules", rules: FIRST_RULES });
+  cluster.run(2_100);
+  cluster.drop = () => false;
+  cluster.run(3_000);
+  assert.equal(change(cluster, [0, 1, 4, 5]), "notReady");
 });
 
 test("what a member says in the instance of a change does not count for it: whether a view ends is known before", () => {
