@@ -5,10 +5,10 @@ import { DecodeError } from "../base/codec.ts";
 import { CallError, type EtcdClient } from "../client/etcd-client.ts";
 import { decodeEvidence, isProven, readEvidence, statementsOf, viewOf } from "../consensus/evidence.ts";
 import type { Membership } from "../consensus/membership.ts";
-import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { NodeHasher, NodeVerifier } from "../node/crypto.ts";
 import { type Genesis, GenesisError, parseGenesis } from "../node/genesis.ts";
 import { proveViews } from "../node/view-chain.ts";
+import { allEvidence } from "./all-evidence.ts";
 import { askEach } from "./call-any.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
@@ -40,7 +40,7 @@ interface ToldProof extends Proof {
 }
 
 async function proofsOf(client: EtcdClient): Promise<Proof[]> {
-  const { convictions = [], dissents = [] } = await client.call(kmmrRpcs.convictions, {});
+  const { convictions, dissents } = await allEvidence(client);
   return [...convictions, ...dissents].map(({ member = "", what = "", atMs = 0, by = "", evidence = "" }) => {
     const at = new Date(atMs);
     if (Number.isNaN(at.getTime())) throw new CallError("tells a proof of a time that there is not");

@@ -5,12 +5,12 @@ import { DecodeError } from "../base/codec.ts";
 import { CallError, type EtcdClient } from "../client/etcd-client.ts";
 import { decodeEvidence, isDissent, isProven, readEvidence, viewOf } from "../consensus/evidence.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
-import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { NodeHasher, NodeVerifier } from "../node/crypto.ts";
 import { formatId, type Genesis, GenesisError } from "../node/genesis.ts";
 import { LOST_DATA } from "../node/state-findings.ts";
 import { followViews, type KnownView, proveViews } from "../node/view-chain.ts";
 import { SETTINGS } from "../replica/settings.ts";
+import { allEvidence } from "./all-evidence.ts";
 import { CommandError } from "./exit-code.ts";
 import { readChange } from "./read-change.ts";
 import { readSnapshot } from "./save-snapshot.ts";
@@ -138,7 +138,7 @@ export async function convictedMasters(
   const names = new Set<string>();
   for (const { client } of survivors) {
     try {
-      const { convictions = [] } = await client.call(kmmrRpcs.convictions, {});
+      const { convictions } = await allEvidence(client);
       for (const { evidence: bytes = "" } of convictions) {
         const evidence = decodeEvidence(fromByteString(bytes));
         const view = views.find(({ digest }) => equalBytes(digest, viewOf(evidence)));

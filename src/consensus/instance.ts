@@ -50,6 +50,8 @@ export interface Vote<T extends MemberSignature> {
   readonly digest: Uint8Array;
   readonly digestKey: string;
   readonly vote: T;
+  /** Of a leader's that was to be shown: whether it bears its signature (shown-votes.ts). */
+  isSigned?: boolean;
 }
 
 /** The votes of one kind in one ballot: the first of each member counts. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { otherProposal } from "../lies/lie.ts";
 import { put, TestCluster, type TestOptions, testHasher, testSigner } from "../replica/testing/cluster.ts";
-import { Forge } from "../replica/testing/forge.ts";
+import { Forge, WALL_START_MS } from "../replica/testing/forge.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
 import { writeStatement } from "./statements.ts";
 
@@ -85,6 +85,28 @@ for (const type of ["write", "accept"] as const) {
     assert.ok(until(cluster, 3, isConvicted(cluster, 3)) <= 10);
   });
 }
+
+test("a leader that proposes three values is convicted, also as a suspect that has used up its budget", () => {
+  const cluster = new TestCluster();
+  const forge = new Forge(cluster.membership);
+  cluster.run(300);
+  cluster.submit(1, put("key", "1"));
+  cluster.run(100);
+  const decided = cluster.traces.flatMap(({ event }) => (event.kind === "decided" ? [event] : [])).at(-1)!;
+  cluster.alter = (from) => (from === 0 ? [] : undefined);
+  const digests = Array.from({ length: 512 }, () => new Uint8Array(32));
+  for (const to of [1, 2, 3]) {
+    for (const signer of [3, 0]) cluster.send(0, to, forge.bundle(0, 1, { incarnation: 77, signer }).message);
+    const timestampMs = WALL_START_MS + cluster.now + to;
+    const value = forge.value([], { cid: decided.cid + 1, previousDigest: decided.digest, timestampMs });
+    cluster.send(0, to, forge.propose(1, value));
+    for (let i = 0; i < 300; i++) cluster.send(0, to, { type: "bundleRequest", digests });
+  }
+  until(cluster, 0, (member) => {
+    for (const to of [1, 2, 3]) cluster.send(0, to, { type: "bundleRequest", digests });
+    return isConvicted(cluster, 0)(member);
+  });
+});
 
 test("who shows a vote that nobody gave is found out, and frames nobody", () => {
   const cluster = new TestCluster();

@@ -31,7 +31,12 @@ export function showOther(
   ];
   // What is not signed uses up a show only once: its member is a suspect then, whose votes are checked first and have their own turn.
   const suspects = shown.filter((one) => core.peers[one.member]!.suspect);
-  if (!suspects.every((one) => core.signedAtOwnCost(signedVote(core, one.member, one.vote)))) return;
+  for (const one of suspects) {
+    // That of the present leader is checked once for nothing: it would else get away with two values by using up its budget.
+    const isFree = one.vote === own && regency === core.regency;
+    if (isFree) proposed.isSigned ??= isSigned(core, leader, own);
+    if (!(isFree ? proposed.isSigned : core.signedAtOwnCost(signedVote(core, one.member, one.vote)))) return;
+  }
   if (!core.mayAnswer(`show${suspects.length}`, member)) return;
   // Both were taken unchecked over their senders' links. What is not signed proves nothing to the others.
   const unsigned = shown.find((one) => one.member !== core.self && !isSigned(core, one.member, one.vote));

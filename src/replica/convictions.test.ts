@@ -15,6 +15,7 @@ import {
 import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import { checkpointStatement, writeStatement } from "../consensus/statements.ts";
 import { valueDigest } from "../consensus/value.ts";
+import { FIRST_RULES } from "../node/genesis.ts";
 import { encodeClusterOperation } from "./cluster-operation.ts";
 import { put, TestCluster, testHasher, testSigner, testVerifier } from "./testing/cluster.ts";
 import { Forge, WALL_START_MS } from "./testing/forge.ts";
@@ -225,4 +226,22 @@ test("while nothing is decided a proof is ordered once, and not again each secon
   cluster.start(2);
   cluster.run(5_000);
   assert.deepEqual([...cluster.nodes[0]!.replica.cluster.convictions.shutOut], [3]);
+});
+
+test("a liar has no large proof against itself ordered beside the one that convicts it", () => {
+  const cluster = new TestCluster(4, {}, [], undefined, FIRST_RULES);
+  cluster.run(300);
+  const signedWrite = (digest: Uint8Array) => {
+    const statement = writeStatement(cluster.membership.digest, 4, 1, digest).slice();
+    return { statement, signature: testSigner(3).sign(statement) };
+  };
+  const junk = new Uint8Array(255 << 10).fill(255);
+  const large = withExhibit({ member: 3, ...signedWrite(valueDigest(testHasher, junk)) }, junk);
+  const [first, second] = [1, 2].map((byte) => signedWrite(new Uint8Array(32).fill(byte)));
+  assert.ok(cluster.nodes[0]!.replica.cluster.convictions.isProven(large));
+  for (const evidence of [{ member: 3, first: first!, second: second! }, large]) {
+    for (const to of [0, 1, 2]) cluster.send(3, to, { type: "proof", evidence: encodeEvidence(evidence) });
+  }
+  cluster.run(3_000);
+  assert.deepEqual(convicted(cluster)[0], ["3 write"]);
 });

@@ -3,6 +3,7 @@
  * shut out hears of nothing else any more, and so learns why.
  */
 import { DecodeError } from "../base/codec.ts";
+import { VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
 import { CAUGHT, type Core } from "../consensus/core.ts";
 import {
   type Conviction,
@@ -73,14 +74,15 @@ export class Proofs {
       core.report("unsound", evidence.member, `what it signed makes no proof: ${error.message}`);
       return;
     }
-    if (this.#isKnown(conviction)) return;
+    const encoded = encodeEvidence(evidence);
+    if (this.#isKnown(conviction, encoded.length)) return;
     if (isDissent(evidence)) {
       // Nothing hangs on it: it is ordered with a tick.
       this.#proofs.set(nameOf(conviction), { conviction, evidence, orderedAtMs: 0 });
       return;
     }
     this.#keep(conviction, evidence, 0);
-    const bytes = encodeMessage({ type: "proof", evidence: encodeEvidence(evidence) });
+    const bytes = encodeMessage({ type: "proof", evidence: encoded });
     for (let to = 0; to < core.membership.n; to++) {
       if (to !== core.self && to !== evidence.member) core.sendBytes(to, bytes, laneFor(bytes));
     }
@@ -94,8 +96,16 @@ export class Proofs {
     if (conviction.member === core.membership.numberOf(core.leader)) core.accuse(CAUGHT);
   }
 
-  #isKnown(conviction: Conviction): boolean {
-    return this.#proofs.has(nameOf(conviction)) || this.#host.cluster.convictions.has(conviction);
+  /** A large proof is of no use beside another one: a liar could have all order hundreds of kilobytes of each kind against itself. */
+  #isKnown(conviction: Conviction, sizeBytes: number): boolean {
+    const { cluster } = this.#host;
+    if (this.#proofs.has(nameOf(conviction)) || cluster.convictions.has(conviction)) return true;
+    if (sizeBytes <= VOTE_LANE_SIZE_BYTES) return false;
+    if (cluster.convictions.records.some(({ member }) => member === conviction.member)) return true;
+    return [...this.#proofs.values()].some(
+      ({ conviction: { member }, evidence }) =>
+        member === conviction.member && !isDissent(evidence) && cluster.admits(evidence),
+    );
   }
 
   /** Another member shows what convicts somebody. */
@@ -115,7 +125,7 @@ export class Proofs {
     // It deposes no leader, and tells nobody that it is shut out.
     if (isDissent(evidence)) return;
     const isOwn = conviction.member === core.membership.numberOf(core.self);
-    if (isOwn ? this.#shownBy.has(from) : this.#isKnown(conviction)) return;
+    if (isOwn ? this.#shownBy.has(from) : this.#isKnown(conviction, bytes.length)) return;
     core.budget.charge(from, 1 + core.membership.n);
     if (!convictions.isProven(evidence)) core.report("untrue", from, "shows a proof that is none");
     else if (isOwn) {

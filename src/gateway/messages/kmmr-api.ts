@@ -184,7 +184,10 @@ export const kmmrRpcs = {
   },
   convictions: {
     path: "/kmmr.Cluster/Convictions",
-    request: messageType("ConvictionsRequest", {}),
+    request: messageType("ConvictionsRequest", {
+      /** All convictions are listed; those from this one on have their evidence, as far as one answer holds it. */
+      evidenceFrom: [1, "uint32"],
+    }),
     response: messageType("ConvictionsResponse", {
       header: [1, () => responseHeader],
       convictions: [2, () => conviction, "repeated"],
