@@ -130,3 +130,34 @@ test("two liars of seven that answer for each other, one instance at a time, are
   });
   assert.ok(waitedMs < 1_000, `${waitedMs} ms`);
 });
+
+test("a liar that does not vote cannot keep a member that is behind from asking, by giving it one decision at a time", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 100_000 });
+  cluster.run(50);
+  // What the member that is away misses of each instance, as the liar can pass it on.
+  const missed: Message[][] = [];
+  cluster.alter = (from, to, bytes) => {
+    if (to !== AWAY) return undefined;
+    const message = decodeMessage(bytes.slice());
+    const pass = (passed: Message) => missed.at(-1)!.push(passed);
+    if (message.type === "bundle") pass(message);
+    if (message.type === "propose") pass({ type: "value", cid: message.cid, value: message.value });
+    if (message.type === "accept")
+      missed.at(-1)!.unshift({ type: "shown", votes: [{ member: from, vote: bytes.slice() }] });
+    return [];
+  };
+  for (let i = 0; i < 60; i++) {
+    missed.push([]);
+    cluster.submit(0, put("key", `${i}`));
+    cluster.run(8);
+  }
+  cluster.alter = (from, _to, bytes) =>
+    from === LIAR && decodeMessage(bytes).type !== "heartbeat" ? [] : undefined;
+  const since = cluster.now;
+  const id = cluster.submit(1, put("key", "last"));
+  while (!cluster.results.has(id)) {
+    for (const message of missed.shift() ?? []) cluster.send(LIAR, AWAY, message);
+    cluster.run(40);
+  }
+  assert.ok(cluster.now - since <= 500, `${cluster.now - since} ms`);
+});

@@ -7,6 +7,7 @@ import { DecodeError } from "../base/codec.ts";
 import { DECISIONS_SIZE_BYTES, MAX_CLAIMS } from "../base/limits.ts";
 import { isFullAndAlone } from "./alone.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
+import { completeCertificate, LEARNER_INTERVAL_MS } from "./certifying.ts";
 import { compareCertified } from "./contradictions.ts";
 import type { Core, Learner } from "./core.ts";
 import { adopt } from "./decision.ts";
@@ -15,16 +16,11 @@ import type { DecidedInstance, DecisionCertificate, Message } from "./messages.t
 import { missingSizeBytes } from "./missing-parts.ts";
 import { lateMs } from "./outbox.ts";
 import { decodeValue, type Value, valueDigest } from "./value.ts";
-import { signAccept, signDecided } from "./votes.ts";
+import { signDecided } from "./votes.ts";
 
 const DECISIONS_COUNT = 256;
 /** Longest time that an answer with decisions may take before the next member is asked, however long the last one took. */
 const DECISIONS_WAIT_MAX_MS = 2000;
-/**
- * Uncertified decisions after which the newest certificate is checked without anybody asking: those of two certifying
- * instances, and a few more until the ACCEPTs of the second are here.
- */
-const CERTIFY_LAG = 40;
 /** A member answers no two questions for decisions of one peer within so long. */
 const DECISIONS_INTERVAL_MS = 5;
 /** What is left of a member's cost each time that another one is asked. */
@@ -33,8 +29,8 @@ const COST_KEPT = 0.8;
 const UNUSED_RUN_UNITS = 128;
 /** A member this far behind asks at once. */
 const FAR_BEHIND = 64;
-/** A learner is given decisions so often at most: for each time members sign, and one checks, a certificate. */
-const LEARNER_INTERVAL_MS = 10;
+/** So does one that trails for so many times its usual wait: a liar can feed it one decision at a time. */
+const TRAILING_WAITS = 5;
 
 /** The instance that at least one correct other member has decided. */
 export function decidedByOthers({ peers, self, membership, knownDecision }: Core): number {
@@ -70,7 +66,8 @@ export function askForDecisions(core: Core): void {
   const delays = !isBehind ? 2 : core.lag.isRejoining ? 0 : 1;
   const waitMs = delays * options.catchUpDelayMs + lateMs(missingSizeBytes(core));
   const stalled = now - Math.max(core.lag.behindSinceMs, core.timers.lastDecidedAtMs) >= waitMs;
-  if (!stalled && ahead - core.lastDecided < FAR_BEHIND) return;
+  const trails = core.lag.trailingMs(core.lastDecided, ahead, now) > TRAILING_WAITS * waitMs;
+  if (!stalled && !trails && ahead - core.lastDecided < FAR_BEHIND) return;
   // It still asks now and then: the answer may be a checkpoint.
   if (isFullAndAlone(core) && now - core.lag.decisionsAskedAtMs < DECISIONS_WAIT_MAX_MS) return;
   const hasAsked =
@@ -333,66 +330,4 @@ function checkRun(
     throw error;
   }
   return run;
-}
-
-// ---- completing certificates
-
-/**
- * Signs a DECIDED for a certifying instance that was decided by the WRITEs of all, once the next one is decided, since
- * nobody waits for it: its certificate covers those before it, too. On ticks (`idle`) without a next one.
- */
-export function signCertifying(core: Core, idle: boolean): void {
-  const { lastDecided, history, isEnding } = core;
-  // With the certificate of its last instance a view ends: there is no next one, and all wait.
-  const cid = isEnding ? lastDecided : lastDecided - (lastDecided % core.options.certifyInstances);
-  if (cid <= history.certified || (cid === lastDecided && !idle && !isEnding)) return;
-  const entry = history.get(cid);
-  if (entry === undefined || entry.loggedIn !== entry.regency || core.lag.toldDecided === cid) return;
-  const message = entry.accepts[core.self]?.late === false ? undefined : signDecided(core, cid);
-  if (message === undefined) return;
-  core.lag.toldDecided = cid;
-  core.broadcast(message);
-}
-
-/** Sees to it that certificates keep up with decisions, so that no leader change has much to report. */
-export function keepCertified(core: Core): void {
-  // Who is left behind in a view that has ended gets this from those that are in the next one.
-  if (core.isEnding) {
-    completeCertificate(core);
-    core.logEnd();
-  }
-  if (core.lastDecided - core.promises.loggedCertificate >= CERTIFY_LAG) {
-    core.logCertificate();
-    if (core.lastDecided - core.promises.loggedCertificate >= CERTIFY_LAG) completeCertificate(core);
-  }
-  // A member on probation votes again when there is a certificate, and that may be the one thing it waits for.
-  const limit = core.promises.probation?.limit;
-  if (limit !== undefined && core.lastDecided >= limit.cid && core.history.covered < limit.cid) {
-    completeCertificate(core);
-  }
-}
-
-/**
- * Checks the certificate of the newest decision, and asks for ACCEPTs where it is short of a quorum: a fast
- * instance had none, or a signature was bad.
- */
-function completeCertificate(core: Core, intervalMs = core.options.resendIntervalMs): void {
-  if (core.lastDecided === 0 || core.history.certify(core.lastDecided) !== undefined) return;
-  if (core.history.get(core.lastDecided) === undefined) return;
-  if (core.monotonicMs - core.lag.certificateAskedAtMs < intervalMs) return;
-  core.lag.certificateAskedAtMs = core.monotonicMs;
-  signDecided(core, core.lastDecided);
-  core.broadcast({ type: "acceptRequest", cid: core.lastDecided });
-}
-
-/** The own ACCEPT of the instance in progress, once it is on disk: it may be given again and again. */
-function ownAccept(core: Core): Extract<Message, { type: "accept" }> | undefined {
-  const { accepted, cid } = core.instance;
-  return accepted?.durable === true ? signAccept(core, cid, accepted)?.message : undefined;
-}
-
-export function onAcceptRequest(core: Core, from: number, cid: number): void {
-  if (!core.mayAnswer("accept", from, LEARNER_INTERVAL_MS / 2)) return;
-  const message = cid === core.instance.cid ? ownAccept(core) : signDecided(core, cid);
-  if (message !== undefined) core.send(from, message);
 }

@@ -10,15 +10,8 @@ import { JUMP_MIN_MS } from "./agreed-clock.ts";
 import { advance, presign } from "./agreement.ts";
 import { askWhoHears } from "./alone.ts";
 import { bundleDigest, encodeBundleBody, readBundle } from "./bundle.ts";
-import {
-  answerLearners,
-  askForDecisions,
-  keepCertified,
-  onAcceptRequest,
-  onDecisions,
-  onDecisionsRequest,
-  signCertifying,
-} from "./catch-up.ts";
+import { answerLearners, askForDecisions, onDecisions, onDecisionsRequest } from "./catch-up.ts";
+import { keepCertified, onAcceptRequest, signCertifying } from "./certifying.ts";
 import { Core, type CoreConfig } from "./core.ts";
 import { settleDoubts } from "./dissent.ts";
 import type { EffectSink } from "./effects.ts";

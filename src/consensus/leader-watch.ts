@@ -232,7 +232,7 @@ export function noteDecision(
     if (isFull && isExcused(core, next.bundle, bundles)) {
       watch.passedOverMs[origin] = 0;
     } else if (watch.passedOverMs[origin] === 0) {
-      watch.passedOverMs[origin] = Math.max(since, before);
+      watch.passedOverMs[origin] = before;
     }
   }
   // What the leader lets through in a pause keeps everybody else waiting.

@@ -19,6 +19,8 @@ export class Timers {
 /** For a member that is behind (catch-up.ts). */
 export class Lag {
   behindSinceMs = 0;
+  /** An instance that others had decided at that time, and this member had not. */
+  #goal = { cid: 0, sinceMs: 0 };
   decisionsAskedAtMs = 0;
   /** From a state transfer until this member decides by itself. Meanwhile it asks for decisions at once: others may cut their logs sooner than it would wait. */
   isRejoining = false;
@@ -32,5 +34,11 @@ export class Lag {
 
   constructor(decisionsWaitMs: number) {
     this.decisionsWaitMs = decisionsWaitMs;
+  }
+
+  /** For how long this member has been on its way to where the others were then; they are at `ahead` now. */
+  trailingMs(lastDecided: number, ahead: number, nowMs: number): number {
+    if (lastDecided >= this.#goal.cid) this.#goal = { cid: ahead, sinceMs: nowMs };
+    return nowMs - this.#goal.sinceMs;
   }
 }
