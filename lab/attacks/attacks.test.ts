@@ -8,9 +8,11 @@ import { SCHEME_NAMES } from "../simulator/schemes/catalogue.ts";
 import type { Attack } from "./attack.ts";
 import { ATTACKS, SHORT_SET } from "./catalogue.ts";
 import { KNOWN } from "./known.ts";
-import { harmOf, isOutage, isUnsafe, type Sighting } from "./measure.ts";
+import { harmOf, isOutage, isUnsafe, type Sighting, tryThatCounts } from "./measure.ts";
 import { type Tried, withResults } from "./page.ts";
 import { cancelFrame, deleteOp, putOp, txnOf } from "./requests.ts";
+
+const named = (wanted: string) => ATTACKS.find(({ name }) => name === wanted)!;
 
 /** What honest clients may see of any attack. */
 const BORNE: Sighting = {
@@ -99,7 +101,6 @@ test("an outage is what no busy machine does by itself", () => {
     delays: ["a probe failed"],
     caught: [],
   };
-  const named = (wanted: string) => ATTACKS.find(({ name }) => name === wanted)!;
   const censor = named("censor");
   assert.equal(isOutage(censor, slow), false);
   assert.equal(isOutage(censor, { ...slow, gapMs: 7_000 }), true);
@@ -107,6 +108,21 @@ test("an outage is what no busy machine does by itself", () => {
   assert.equal(isOutage(censor, { ...slow, lost: ["m1"] }), true);
   for (const provable of ["twoValues", "lie-hidden-vote"])
     assert.equal(isOutage(named(provable), slow), true);
+});
+
+test("a first try that stopped the service or made it wrong counts, whatever a second one would show", async () => {
+  const counted = async (name: string, harm: Partial<Sighting>) => {
+    const first = { ...BORNE, ...harm };
+    const seen = await tryThatCounts(named(name), async (which) => (which === "first" ? first : BORNE));
+    return seen === first ? "first" : "second";
+  };
+  assert.equal(await counted("censor", {}), "first");
+  assert.equal(await counted("censor", { gapMs: 4_000 }), "second");
+  assert.equal(await counted("censor", { gapMs: 7_000 }), "first");
+  assert.equal(await counted("censor", { lost: ["m3"] }), "first");
+  assert.equal(await counted("censor", { wrongAnswer: "a stale read" }), "first");
+  assert.equal(await counted("twoValues", { caught: [] }), "second");
+  assert.equal(await counted("twoValues", { caught: [], lost: ["m3"] }), "first");
 });
 
 test("names are names of one attack, and those that are listed exist", () => {

@@ -10,7 +10,7 @@ import { temporaryFolder } from "../clusters/processes.ts";
 import type { Attack } from "./attack.ts";
 import { ATTACKS, SHORT_SET } from "./catalogue.ts";
 import { KNOWN } from "./known.ts";
-import { harmOf, isOutage, isUnsafe, measure, type Sighting } from "./measure.ts";
+import { harmOf, isOutage, measure, type Sighting, tryThatCounts } from "./measure.ts";
 import { type Tried, writePage } from "./page.ts";
 
 const USAGE = `usage: npm run attacks -- [options] [ATTACK...]
@@ -100,9 +100,7 @@ async function tryAttack(
   let exit: AttacksExit = AttacksExit.borne;
   for (const kind of kinds) {
     const attempt = (name: string) => measure(attack, kind, join(folder, attack.name, name), attackMs);
-    let seen = await attempt("first");
-    // What a busy machine did once it does not do twice; an attack does.
-    if (harmOf(attack, seen).length > 0 && !isUnsafe(seen)) seen = await attempt("second");
+    const seen = await tryThatCounts(attack, attempt);
     const harm = harmOf(attack, seen);
     tried.push({ attack, kind, seen, harm });
     const known = KNOWN[attack.name];

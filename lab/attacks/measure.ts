@@ -216,10 +216,24 @@ function gotAway({ isProvable }: Attack, { caught }: Sighting): boolean {
   return isProvable === true && caught.length === 0;
 }
 
+function hasStopped({ lost, gapMs, calmGapMs }: Sighting): boolean {
+  return lost.length > 0 || gapMs > OUTAGE_MS + 2 * calmGapMs;
+}
+
 /** Whether it did harm of which no busy machine can be the cause, whereas it can be of all other harm. */
 export function isOutage(attack: Attack, seen: Sighting): boolean {
-  const { lost, gapMs, calmGapMs } = seen;
-  return isUnsafe(seen) || gotAway(attack, seen) || lost.length > 0 || gapMs > OUTAGE_MS + 2 * calmGapMs;
+  return isUnsafe(seen) || gotAway(attack, seen) || hasStopped(seen);
+}
+
+/** The first try, or a second one where a busy machine may have done the harm: it does not do so twice, and an attack does. */
+export async function tryThatCounts(
+  attack: Attack,
+  attempt: (name: string) => Promise<Sighting>,
+): Promise<Sighting> {
+  const first = await attempt("first");
+  // A stop that comes every second time is a stop.
+  if (isUnsafe(first) || hasStopped(first)) return first;
+  return harmOf(attack, first).length === 0 ? first : attempt("second");
 }
 
 /** What of it is more than an attack may do; empty when it is borne. */
