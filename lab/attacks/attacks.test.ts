@@ -106,6 +106,9 @@ test("an outage is what no busy machine does by itself", () => {
   assert.equal(isOutage(censor, { ...slow, gapMs: 7_000 }), true);
   assert.equal(isOutage(censor, { ...slow, ended: ["m1"] }), true);
   assert.equal(isOutage(censor, { ...slow, lost: ["m1"] }), true);
+  const client = named("many-deletes");
+  assert.equal(isOutage(client, slow), true);
+  assert.equal(isOutage(client, { ...slow, ownGapMs: 5_300 }), false);
   for (const provable of ["twoValues", "lie-hidden-vote"])
     assert.equal(isOutage(named(provable), slow), true);
 });
@@ -121,6 +124,8 @@ test("a first try that stopped the service or made it wrong counts, whatever a s
   assert.equal(await counted("censor", { gapMs: 7_000 }), "first");
   assert.equal(await counted("censor", { lost: ["m3"] }), "first");
   assert.equal(await counted("censor", { wrongAnswer: "a stale read" }), "first");
+  assert.equal(await counted("many-deletes", { ownGapMs: 2_000 }), "second");
+  assert.equal(await counted("many-deletes", { ownGapMs: 7_000 }), "first");
   assert.equal(await counted("twoValues", { caught: [] }), "second");
   assert.equal(await counted("twoValues", { caught: [], lost: ["m3"] }), "first");
 });

@@ -27,7 +27,7 @@ const CALM_MS = 3_000;
 /** A leader that lies has to be found out and replaced; the rate is measured after that. */
 const SETTLING_MS = 3_000;
 const SAMPLE_MS = 250;
-/** How long after an attack a client of another master may wait for its next answer before its service counts as lost. */
+/** How long after an attack a client of an honest master may wait for its next answer before its service counts as lost. */
 const RECOVERY_MAX_MS = 15_000;
 /** No machine that is merely busy keeps clients waiting for as long. */
 const OUTAGE_MS = 5_000;
@@ -54,7 +54,7 @@ export interface Sighting {
   readonly largestSizeBytes: number;
   /** Masters whose processes ended. */
   readonly ended: readonly string[];
-  /** Other masters whose clients had no answer any more once the attack was over. */
+  /** Honest masters, an attacked one too, whose clients had no answer any more once the attack was over. */
   readonly lost: readonly string[];
   /** Calls at other masters that ended in an error. */
   readonly failed: number;
@@ -125,10 +125,9 @@ export async function measure(
     going = false;
     clearInterval(sampler);
     await attacking;
-    const elsewhere = witnesses.filter(({ member }) => member !== target.name);
-    const others = elsewhere.filter(({ member }) => !restarts.names.has(member));
+    const others = witnesses.filter(({ member }) => member !== target.name && !restarts.names.has(member));
     const deadlineMs = performance.now() + RECOVERY_MAX_MS;
-    const answered = await Promise.all(elsewhere.map((witness) => witness.answersBy(deadlineMs)));
+    const answered = await Promise.all(witnesses.map((witness) => witness.answersBy(deadlineMs)));
     await Promise.all(witnesses.map((witness) => witness.stop()));
     const caught = kind === "kmmr" ? await caughtSince(cluster, others[0]!.member, sinceMs) : [];
     const own = witnesses.filter(({ member }) => member === target.name);
@@ -146,7 +145,7 @@ export async function measure(
       grownSizeBytes,
       largestSizeBytes,
       ended: [...ended],
-      lost: elsewhere.filter((_, index) => !answered[index]).map(({ member }) => member),
+      lost: witnesses.filter((_, index) => !answered[index]).map(({ member }) => member),
       failed: others.reduce((total, witness) => total + witness.failures(fromMs, toMs), 0),
       wrongAnswer: wrongAnswerIn(witnesses.flatMap(({ calls }) => calls)),
       framed: caught.map(({ name }) => name).filter((name) => pids.has(name)),
@@ -216,13 +215,15 @@ function gotAway({ isProvable }: Attack, { caught }: Sighting): boolean {
   return isProvable === true && caught.length === 0;
 }
 
-function hasStopped({ lost, gapMs, calmGapMs }: Sighting): boolean {
-  return lost.length > 0 || gapMs > OUTAGE_MS + 2 * calmGapMs;
+function hasStopped({ by }: Attack, { lost, gapMs, ownGapMs, calmGapMs }: Sighting): boolean {
+  // A master that a client attacks is honest, and owes its other clients their answers.
+  const longestMs = by === "client" ? Math.max(gapMs, ownGapMs) : gapMs;
+  return lost.length > 0 || longestMs > OUTAGE_MS + 2 * calmGapMs;
 }
 
 /** Whether it did harm of which no busy machine can be the cause, whereas it can be of all other harm. */
 export function isOutage(attack: Attack, seen: Sighting): boolean {
-  return isUnsafe(seen) || gotAway(attack, seen) || hasStopped(seen);
+  return isUnsafe(seen) || gotAway(attack, seen) || hasStopped(attack, seen);
 }
 
 /** The first try, or a second one where a busy machine may have done the harm: it does not do so twice, and an attack does. */
@@ -232,7 +233,7 @@ export async function tryThatCounts(
 ): Promise<Sighting> {
   const first = await attempt("first");
   // A stop that comes every second time is a stop.
-  if (isUnsafe(first) || hasStopped(first)) return first;
+  if (isUnsafe(first) || hasStopped(attack, first)) return first;
   return harmOf(attack, first).length === 0 ? first : attempt("second");
 }
 
