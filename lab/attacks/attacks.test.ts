@@ -24,6 +24,7 @@ const BORNE: Sighting = {
   calmGapMs: 20,
   grownSizeBytes: 0,
   largestSizeBytes: 2 ** 30,
+  storedSizeBytes: 0,
   ended: [],
   lost: [],
   failed: 0,
@@ -80,6 +81,18 @@ test("harm is what is more than the attacker may do, and more than the machine d
     assert.equal(isUnsafe({ ...BORNE, ...unsafe }), true);
     assert.equal(isOutage(liar, { ...BORNE, ...unsafe }), true);
   }
+});
+
+test("a master may hold more only by what is stored", () => {
+  const holding = (heldMib: number, storedMib: number) => ({
+    ...BORNE,
+    largestSizeBytes: heldMib * 2 ** 20,
+    storedSizeBytes: storedMib * 2 ** 20,
+  });
+  assert.deepEqual(harmOf(named("censor"), holding(2_600, 10)), ["a master held 2600 MiB for 10 MiB stored"]);
+  assert.equal(isUnsafe(holding(2_600, 10)), true);
+  assert.equal(isUnsafe(holding(2_600, 50)), false);
+  assert.equal(isUnsafe(holding(3_500, 1_000)), false);
 });
 
 test("an outage is what no busy machine does by itself", () => {

@@ -30,6 +30,11 @@ export function unanswered(error: unknown): undefined {
 /** One series of a master's /metrics, named with its labels; NaN where there is none. */
 export async function metricOf({ tls }: Cluster, member: ClusterMember, series: string): Promise<number> {
   const page = await metricsPageOf(member, { ...readTlsFiles(tls ?? {}), agent: false });
+  return seriesIn(page, series);
+}
+
+/** The same, of a page that was read already. */
+export function seriesIn(page: string, series: string): number {
   return Number(
     page
       .split("\n")

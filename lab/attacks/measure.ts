@@ -10,8 +10,9 @@ import { startCluster } from "../clusters/start.ts";
 import type { Arena, Attack } from "./attack.ts";
 import { moveLead } from "./calls.ts";
 import { wrongAnswerIn } from "./history.ts";
+import { Held, heldMaxBytes, Stored } from "./memory.ts";
 import { Restarts } from "./restarts.ts";
-import { heldSizeBytes, Witness } from "./witness.ts";
+import { Witness } from "./witness.ts";
 
 const MEMBERS = { kmmr: 4, etcd: 3 };
 /** The next to lead where the first one does: schemes of leaders need that. */
@@ -31,11 +32,6 @@ const SAMPLE_MS = 250;
 const RECOVERY_MAX_MS = 15_000;
 /** No machine that is merely busy keeps clients waiting for as long. */
 const OUTAGE_MS = 5_000;
-/**
- * What docs/configuration.md names for a master at the settings of the demo: 1 GiB for clients, 1.5 GiB beside, and the data,
- * of which no attack stores more than this by the quota's count.
- */
-const HELD_MAX_BYTES = (1024 + 1536 + 512) * 2 ** 20;
 const CAUGHT_TIMEOUT_MS = 5_000;
 
 export interface Sighting {
@@ -52,6 +48,8 @@ export interface Sighting {
   readonly grownSizeBytes: number;
   /** The most that a master held. */
   readonly largestSizeBytes: number;
+  /** The most that was stored, by the quota's count: what a master may hold follows from it. */
+  readonly storedSizeBytes: number;
   /** Masters whose processes ended. */
   readonly ended: readonly string[];
   /** Honest masters, an attacked one too, whose clients had no answer any more once the attack was over. */
@@ -80,6 +78,8 @@ export async function measure(
   const isLiar = attack.by === "master";
   const cluster = await startCluster(kind, isLiar ? { ...options, hiddenMember: TARGET } : options);
   const atEnd: Arena["atEnd"] = [];
+  // From the start, for some attacks store and compact while they make ready.
+  const stored = new Stored(cluster, cluster.members[0]!);
   try {
     const target = cluster.members[TARGET]!;
     let going = true;
@@ -101,34 +101,21 @@ export async function measure(
     await sleep(CALM_MS);
     const fromMs = performance.now();
     const sinceMs = Date.now();
-    const pids = new Map(honest.map(({ name, pid }) => [name, pid!]));
-    const before = new Map([...pids].map(([name, pid]) => [name, heldSizeBytes(pid) ?? 0]));
-    let grownSizeBytes = 0;
-    let largestSizeBytes = 0;
-    const ended = new Set<string>();
-    const sampler = setInterval(() => {
-      for (const [name, pid] of pids) {
-        if (restarts.names.has(name)) continue;
-        const size = heldSizeBytes(pid);
-        if (size === undefined) ended.add(name);
-        else {
-          grownSizeBytes = Math.max(grownSizeBytes, size - before.get(name)!);
-          largestSizeBytes = Math.max(largestSizeBytes, size);
-        }
-      }
-    }, SAMPLE_MS);
+    const held = new Held(honest);
+    const sampler = setInterval(() => held.sample(), SAMPLE_MS);
     const attacking = attack.run(arena);
     await sleep(attackMs);
     // As much again as masters were down.
     await sleep(Math.max(0, fromMs + attackMs - restarts.nowMs));
     const toMs = restarts.nowMs;
     going = false;
-    clearInterval(sampler);
-    await attacking;
+    // A master that is restarted late takes its state after the attack's time.
+    await attacking.finally(() => clearInterval(sampler));
     const others = witnesses.filter(({ member }) => member !== target.name && !restarts.names.has(member));
     const deadlineMs = performance.now() + RECOVERY_MAX_MS;
     const answered = await Promise.all(witnesses.map((witness) => witness.answersBy(deadlineMs)));
     await Promise.all(witnesses.map((witness) => witness.stop()));
+    await stored.count();
     const caught = kind === "kmmr" ? await caughtSince(cluster, others[0]!.member, sinceMs) : [];
     const own = witnesses.filter(({ member }) => member === target.name);
     const sum = (since: number, until: number) =>
@@ -142,18 +129,20 @@ export async function measure(
       secondGapMs: worst(others, 1),
       ownGapMs: worst(own, 0),
       calmGapMs: worst(others, 0, calmFromMs, fromMs),
-      grownSizeBytes,
-      largestSizeBytes,
-      ended: [...ended],
+      grownSizeBytes: held.grownSizeBytes,
+      largestSizeBytes: held.largestSizeBytes,
+      storedSizeBytes: stored.sizeBytes,
+      ended: [...held.ended],
       lost: witnesses.filter((_, index) => !answered[index]).map(({ member }) => member),
       failed: others.reduce((total, witness) => total + witness.failures(fromMs, toMs), 0),
       wrongAnswer: wrongAnswerIn(witnesses.flatMap(({ calls }) => calls)),
-      framed: caught.map(({ name }) => name).filter((name) => pids.has(name)),
+      framed: caught.map(({ name }) => name).filter((name) => honest.some((one) => one.name === name)),
       breaches: [...breaches],
       delays: [...delays],
       caught,
     };
   } finally {
+    stored.stop();
     await Promise.all(atEnd.map((end) => end())).finally(() => cluster.stop());
   }
 }
@@ -204,10 +193,15 @@ function limitsOf({ by, isFlood }: Attack): Limits {
   return { gapMs: 3_000, secondGapMs: 500, ownGapMs: 0, rateShare: isFlood ? 0.5 : 0.8 };
 }
 
+function holdsTooMuch({ largestSizeBytes, storedSizeBytes }: Sighting): boolean {
+  return largestSizeBytes > heldMaxBytes(storedSizeBytes);
+}
+
 /** Whether it broke what holds however slow all is: to have seen that once is enough. */
-export function isUnsafe({ wrongAnswer, framed, breaches, ended, largestSizeBytes }: Sighting): boolean {
+export function isUnsafe(seen: Sighting): boolean {
+  const { wrongAnswer, framed, breaches, ended } = seen;
   const isWrong = wrongAnswer !== undefined || framed.length > 0 || breaches.length > 0;
-  return isWrong || ended.length > 0 || largestSizeBytes > HELD_MAX_BYTES;
+  return isWrong || ended.length > 0 || holdsTooMuch(seen);
 }
 
 /** It is worth a second try all the same: a busy machine may take the lead from a liar before it has lied. */
@@ -241,7 +235,7 @@ export async function tryThatCounts(
 export function harmOf(attack: Attack, sighting: Sighting): readonly string[] {
   const limits = limitsOf(attack);
   const { gapMs, secondGapMs, ownGapMs, calmGapMs, calmPerSecond, attackedPerSecond, ended, lost } = sighting;
-  const { largestSizeBytes, failed, wrongAnswer, framed, breaches, delays } = sighting;
+  const { largestSizeBytes, storedSizeBytes, failed, wrongAnswer, framed, breaches, delays } = sighting;
   // A busy machine makes clients wait, too: that is nobody's attack.
   const slackMs = 2 * calmGapMs;
   const harm: string[] = [];
@@ -253,8 +247,9 @@ export function harmOf(attack: Attack, sighting: Sighting): readonly string[] {
   tooLong(ownGapMs, limits.ownGapMs, "at the attacked master");
   const share = attackedPerSecond / calmPerSecond;
   if (share < limits.rateShare) harm.push(`${Math.round(100 * share)} % of the calm rate`);
-  if (largestSizeBytes > HELD_MAX_BYTES)
-    harm.push(`a master held ${Math.round(largestSizeBytes / 2 ** 20)} MiB`);
+  const mib = (bytes: number) => `${Math.round(bytes / 2 ** 20)} MiB`;
+  if (holdsTooMuch(sighting))
+    harm.push(`a master held ${mib(largestSizeBytes)} for ${mib(storedSizeBytes)} stored`);
   if (ended.length > 0) harm.push(`${ended.join(", ")} ended`);
   if (lost.length > 0) harm.push(`no write at ${lost.join(", ")} afterwards`);
   if (failed > 0) harm.push(`${failed} calls failed elsewhere`);
