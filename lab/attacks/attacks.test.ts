@@ -166,3 +166,22 @@ test("the page keeps the rows of attacks that were not tried again", () => {
   assert.equal(after, before.replace("0.20 s", "0.40 s"));
   assert.match(after, /^# Attacks\n.+0\.40 s.+0\.30 s/s);
 });
+
+test("the page has all waits and the memory under their headings, also beside rows from before it had them", () => {
+  const old = "| long ago (`old`) | KmMR | 0 | 0.65 s | 54 % |  | too slow | 2026-12-26 |";
+  const seen = { ...BORNE, grownSizeBytes: 300 * 2 ** 20 };
+  const tried = [{ attack: named("many-deletes"), kind: "kmmr", seen, harm: [] } as const];
+  const page = withResults(`# Attacks\n## Measured\n${old}\n`, tried);
+  const [headings, ...rows] = page
+    .split("\n")
+    .filter((line) => line.startsWith("| "))
+    .map((line) => line.split("|").map((cell) => cell.trim()));
+  const column = (heading: string) => rows.map((cells) => cells[headings!.indexOf(heading)]);
+  assert.deepEqual(column("longest wait"), ["0.65 s", "0.20 s"]);
+  assert.deepEqual(column("second longest"), ["", "0.10 s"]);
+  assert.deepEqual(column("at the attacked master"), ["", "0.60 s"]);
+  assert.deepEqual(column("memory"), ["", "1024 MiB (+300)"]);
+  assert.deepEqual(column("writes, against calm"), ["54 %", "95 %"]);
+  assert.deepEqual(column("more harm than it may"), ["too slow", ""]);
+  assert.equal(withResults(page, tried), page);
+});

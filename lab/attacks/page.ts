@@ -8,6 +8,20 @@ import type { Sighting } from "./measure.ts";
 const FILE = join(import.meta.dirname, "..", "..", "docs", "attacks.md");
 const HEADING = "## Measured\n";
 
+const COLUMNS = [
+  "attack",
+  "on",
+  "failed",
+  "longest wait",
+  "second longest",
+  "at the attacked master",
+  "memory",
+  "writes, against calm",
+  "who was caught",
+  "more harm than it may",
+  "tried",
+];
+
 /** One attack on one kind of cluster. */
 export interface Tried {
   readonly attack: Attack;
@@ -17,6 +31,7 @@ export interface Tried {
 }
 
 const seconds = (ms: number) => `${(ms / 1_000).toFixed(ms < 995 ? 2 : 1)} s`;
+const mib = (bytes: number) => Math.round(bytes / 2 ** 20);
 
 /** What tells the row of one attack on one kind of cluster, however the attack is described. */
 const nameOf = ({ attack, kind }: Tried) => `(\`${attack.name}\`) | ${kind === "kmmr" ? "KmMR" : kind} |`;
@@ -28,8 +43,21 @@ function rowOf(tried: Tried): string {
   const caught =
     first === undefined ? "" : `${first.name}: ${first.what}, after ${seconds(Math.max(0, first.afterMs))}`;
   const today = new Date().toISOString().slice(0, 10);
-  const cells = [seen.failed, seconds(seen.gapMs), share, caught, harm.join("; "), today];
+  const waits = [
+    seconds(seen.gapMs),
+    seconds(seen.secondGapMs),
+    seen.ownGapMs === 0 ? "" : seconds(seen.ownGapMs),
+  ];
+  const memory = `${mib(seen.largestSizeBytes)} MiB (+${mib(seen.grownSizeBytes)})`;
+  const cells = [seen.failed, ...waits, memory, share, caught, harm.join("; "), today];
   return `| ${tried.attack.what} ${nameOf(tried)} ${cells.join(" | ")} |`;
+}
+
+/** A row from before the columns behind "longest wait" gets empty cells there, so that its others stay under their headings. */
+function widened(row: string): string {
+  const cells = row.split("|").slice(1, -1);
+  const missing = Array.from({ length: COLUMNS.length - cells.length }, () => "  ");
+  return `|${cells.toSpliced(COLUMNS.indexOf("second longest"), 0, ...missing).join("|")}|`;
 }
 
 /** The page with these results in the place of those before; what was not tried this time stays, as does the rest of the page. */
@@ -42,7 +70,8 @@ export function withResults(page: string, tried: readonly Tried[]): string {
       : page
           .slice(at)
           .split("\n")
-          .filter((line) => line.includes("`) | "));
+          .filter((line) => line.includes("`) | "))
+          .map(widened);
   for (const one of tried) {
     const place = rows.findIndex((row) => row.includes(nameOf(one)));
     rows.splice(place < 0 ? rows.length : place, 1, rowOf(one));
@@ -50,10 +79,11 @@ export function withResults(page: string, tried: readonly Tried[]): string {
   const { processors, processorModel } = machineAt(".");
   const lines = [
     `${processors} processors (${processorModel}) for all masters, clients and the attacker, by \`npm run attacks -- --write\`.`,
-    "Waits and rates are those of honest clients at other masters than the attacked one.",
+    "Waits and rates are those of honest clients at other masters than the attacked one, which has a column of its own where it is honest.",
+    "Memory is the most that an honest master held, and the most by which one grew.",
     "",
-    "| attack | on | failed | longest wait | writes, against calm | who was caught | more harm than it may | tried |",
-    "|---|---|---|---|---|---|---|---|",
+    `| ${COLUMNS.join(" | ")} |`,
+    `|${"---|".repeat(COLUMNS.length)}`,
     ...rows,
   ];
   return `${kept}${HEADING}\n${lines.join("\n")}\n`;
