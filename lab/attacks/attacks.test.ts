@@ -1,5 +1,6 @@
 /** What attacks send is what they say, and the judgement of what clients saw. The attacks themselves: npm run attacks. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { decodeMessage, type Message } from "../../src/gateway/testing/client.ts";
@@ -151,6 +152,13 @@ test("names are names of one attack, and those that are listed exist", () => {
     .map(({ name }) => name)
     .filter((name) => !name.includes("-"));
   for (const scheme of schemes) assert.ok((SCHEME_NAMES as readonly string[]).includes(scheme), scheme);
+});
+
+test("docs/attacks.md names the masters that need leave only half of the calm rate, and no others", () => {
+  const page = readFileSync(new URL("../../docs/attacks.md", import.meta.url), "utf8");
+  const sentence = /judged as floods [^.]+/.exec(page)?.[0] ?? "";
+  for (const { name, isFlood } of ATTACKS.filter(({ by }) => by === "master"))
+    assert.equal(sentence.includes(`\`${name.startsWith("peer-") ? "peer-" : name}\``), isFlood, name);
 });
 
 test("the page keeps the rows of attacks that were not tried again", () => {

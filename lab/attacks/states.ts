@@ -48,6 +48,7 @@ function keepCheckpointsComing({ cluster, target, going }: Arena): Promise<void>
 export const withheldCheckpoints: Attack = lyingMaster(
   "withheldCheckpoints",
   "no checkpoints and large writes while another master is cut off",
+  // A flood, for its writes are up to 10 MB a second, which all masters have to order and store.
   { cutsLinks: true, isFlood: true, beside: keepCheckpointsComing },
 );
 
