@@ -1,7 +1,7 @@
 /** Puts a lie between this process's replica and the world. */
 import { DecodeError } from "../base/codec.ts";
 import type { Membership } from "../consensus/membership.ts";
-import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
+import { decodeMessage, type Message } from "../consensus/messages.ts";
 import { loadConfig } from "../node/config.ts";
 import { NodeHasher } from "../node/crypto.ts";
 import { readMemberFiles } from "../node/member-files.ts";
@@ -10,7 +10,7 @@ import { Proofs } from "../replica/proofs.ts";
 import { Replica } from "../replica/replica.ts";
 import { decodeOperation } from "../store/operation.ts";
 import { replicas } from "./contradictions.ts";
-import type { Bend } from "./lie.ts";
+import { type Bend, isSelfBetrayal, lieOf } from "./lie.ts";
 import { LIES, type LieName } from "./lies.ts";
 
 /** How often it writes something of its own. */
@@ -18,7 +18,12 @@ const WRITE_INTERVAL_MS = 1_000;
 /** Ids of its own requests, which nobody waits for. */
 const FIRST_ID = -(2 ** 50);
 
-function bent(output: ReplicaOutput, bend: Bend, leader: number | undefined): readonly ReplicaOutput[] {
+interface Liar {
+  readonly bend: Bend;
+  readonly onLie: () => void;
+}
+
+function bent(output: ReplicaOutput, { bend, onLie }: Liar, leader: number | undefined): ReplicaOutput[] {
   if (output.type !== "send") return [output];
   let message: Message;
   try {
@@ -27,10 +32,11 @@ function bent(output: ReplicaOutput, bend: Bend, leader: number | undefined): re
     if (error instanceof DecodeError) return [output];
     throw error;
   }
-  // Its own first vote would be in it, and it does not tell on itself.
-  if (message.type === "shown") return [];
-  const said = bend(message, output.to, leader);
-  return said === undefined ? [output] : said.map((told) => ({ ...output, bytes: encodeMessage(told) }));
+  if (isSelfBetrayal(message)) return [];
+  const told = lieOf(message, bend(message, output.to, leader));
+  if (told === undefined) return [output];
+  onLie();
+  return told.map((bytes) => ({ ...output, bytes }));
 }
 
 /** What a lying master says to the demo that had it lie, once it did: what each of the others was told, by its name. */
@@ -66,7 +72,7 @@ export function lie(name: LieName, configFile: string): void {
   const hasher = new NodeHasher();
   const { signer } = readMemberFiles(loadConfig(configFile), hasher);
   // Each view has a replica of its own, and the lie goes on in all of them.
-  const liars = new WeakMap<Replica, { readonly bend: Bend; onLie(): void }>();
+  const liars = new WeakMap<Replica, Liar>();
   const liarOf = (replica: Replica) => {
     let liar = liars.get(replica);
     if (liar === undefined) {
@@ -92,12 +98,8 @@ export function lie(name: LieName, configFile: string): void {
       honest.push({ type: "moreWork", when: "later" });
     }
     step.call(this, input, now, honest);
-    const { bend, onLie } = liarOf(this);
-    for (const output of honest) {
-      const said = bent(output, bend, this.leader);
-      if (said[0] !== output) onLie();
-      for (const told of said) out.push(told);
-    }
+    const liar = liarOf(this);
+    for (const output of honest) for (const told of bent(output, liar, this.leader)) out.push(told);
   };
 }
 

@@ -1,9 +1,9 @@
 /** What a lie is: it stands around the honest replica, which takes part, and leads, wherever a message is left as it is. */
-import { concatBytes } from "../base/bytes.ts";
+import { concatBytes, equalBytes } from "../base/bytes.ts";
 import type { Hasher, Signer } from "../base/crypto.ts";
 import { type Bundle, bundleDigest, encodeBundleBody } from "../consensus/bundle.ts";
 import type { Membership } from "../consensus/membership.ts";
-import type { Message } from "../consensus/messages.ts";
+import { encodeMessage, type Message } from "../consensus/messages.ts";
 import { bundleStatement, stopStatement, writeStatement } from "../consensus/statements.ts";
 import { decodeValue, encodeValue, type Value, valueDigest } from "../consensus/value.ts";
 
@@ -30,6 +30,17 @@ export interface Lie {
   /** What it cannot be told without: the lead, or a leader change that gives it the lead. */
   readonly needs?: "lead" | "newLead";
   readonly make: (self: LiarSelf) => Bend;
+}
+
+/** Its own first vote would be in it, and a liar does not tell on itself. */
+export function isSelfBetrayal({ type }: Message): boolean {
+  return type === "shown";
+}
+
+/** The bytes that go out in place of a message; undefined where they are the same, for that is no lie. */
+export function lieOf(message: Message, said: readonly Message[] | undefined): Uint8Array[] | undefined {
+  const told = said?.map(encodeMessage);
+  return told?.length === 1 && equalBytes(told[0]!, encodeMessage(message)) ? undefined : told;
 }
 
 /** Whether this member is told something else than the rest: one that does not lead, so that what is decided is the rest's. */
@@ -72,7 +83,7 @@ export function otherProposal(
   { membership, signer, hasher }: LiarSelf,
   message: Extract<Message, { type: "propose" }>,
   change: (value: Value) => Partial<Value>,
-): Message {
+): Extract<Message, { type: "propose" }> {
   const before = decodeValue(message.value);
   const value = encodeValue({ ...before, ...change(before) });
   const digest = valueDigest(hasher, value);

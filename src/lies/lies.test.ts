@@ -1,13 +1,14 @@
 /** Each lie, told by the leader and by another member: the others go on alike, and convict nobody but the liar. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { equalBytes } from "../base/bytes.ts";
 import type { Offence } from "../consensus/evidence.ts";
-import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
-import { DISSENT_RULES, FLAW_RULES } from "../replica/cluster-state.ts";
+import { decodeMessage, type Message } from "../consensus/messages.ts";
+import { FIRST_RULES } from "../node/genesis.ts";
+import { FLAW_RULES } from "../replica/cluster-state.ts";
 import { put, TestCluster, testHasher, testSigner } from "../replica/testing/cluster.ts";
 import { decodeOperation } from "../store/operation.ts";
 import { replicas } from "./contradictions.ts";
+import { isSelfBetrayal, lieOf } from "./lie.ts";
 import { LIE_NAMES, LIES, type LieName, PROVABLE } from "./lies.ts";
 
 /** What these are convicted of, and of nothing that their liar does beside. */
@@ -20,15 +21,18 @@ const OFFENCES: Partial<Record<LieName, Offence>> = {
 
 function told(name: LieName, liar: number, onLie = () => {}): TestCluster {
   const options = { certifyInstances: 16, checkpointInstances: 16 };
-  const cluster = new TestCluster(4, options, [], undefined, name in OFFENCES ? FLAW_RULES : 1);
-  if (name === "false-state") cluster.upgrade(DISSENT_RULES);
+  // What is to convict nobody must not do so by the rules of a demo, which know more offences than the first ones.
+  const rules = !PROVABLE.includes(name) ? FIRST_RULES : name in OFFENCES ? FLAW_RULES : 1;
+  const cluster = new TestCluster(4, options, [], undefined, rules);
   cluster.run(200);
   const { membership } = cluster;
   const bend = LIES[name].make({ membership, self: liar, signer: testSigner(liar), hasher: testHasher });
   cluster.alter = (from, to, bytes) => {
     if (from !== liar) return undefined;
-    const said = bend(decodeMessage(bytes), to, cluster.nodes[to]!.replica.leader)?.map(encodeMessage);
-    if (said !== undefined && (said.length !== 1 || !equalBytes(said[0]!, bytes))) onLie();
+    const message = decodeMessage(bytes);
+    if (isSelfBetrayal(message)) return [];
+    const said = lieOf(message, bend(message, to, cluster.nodes[to]!.replica.leader));
+    if (said !== undefined) onLie();
     return said;
   };
   return cluster;
@@ -64,6 +68,7 @@ for (const name of LIE_NAMES) {
         convictions.records.map(({ member }) => member),
       );
       for (const members of caught) for (const member of members) assert.equal(member, liar);
+      if (!PROVABLE.includes(name)) assert.deepEqual(caught.flat(), [], `as member ${liar}`);
       const isTold = needs === undefined || (needs === "lead") === (liar === 0);
       if (PROVABLE.includes(name) && isTold)
         assert.ok(
@@ -103,3 +108,38 @@ for (const [name, liar, duty] of [
     assert.ok(new Set(complaints.filter((one) => one.duty === duty).map(({ by }) => by)).size > 1);
   });
 }
+
+for (const [name, reason] of [
+  ["censorship", "the leader is slow"],
+  ["false-time", "invalid PROPOSE: time is too far ahead of this member's clock"],
+  ["false-order", "invalid PROPOSE: does not follow the decision before"],
+] as const) {
+  test(`${name} costs the lead for what it is: ${reason}`, () => {
+    const cluster = told(name, 0);
+    const { replica } = cluster.nodes[1]!;
+    const own = cluster.submit(0, put("own", "1"));
+    const others: number[] = [];
+    let doneUnderLiar: boolean[] = [];
+    for (let ms = 0; ms < 3_000 && replica.leader === 0; ms++) {
+      doneUnderLiar = [cluster.results.has(own), others.some((id) => cluster.results.has(id))];
+      if (ms % 30 === 0) others.push(cluster.submit(1, put("key", `${ms}`)));
+      cluster.run(1);
+    }
+    assert.deepEqual(doneUnderLiar, [name === "censorship", false]);
+    cluster.run(200);
+    assert.equal(replica.leader, 1);
+    assert.ok(others.every((id) => cluster.results.has(id)));
+    const reasons = cluster.traces.flatMap(({ member, event }) =>
+      member !== 0 && event.kind === "complaint" && event.duty === "leading" ? [event.what] : [],
+    );
+    assert.deepEqual(new Set(reasons), new Set([reason]));
+    assert.deepEqual(replica.cluster.convictions.records, []);
+  });
+}
+
+test("to say the same in other words is no lie, and is not confessed", () => {
+  const fence: Message = { type: "fence", nonce: 1 };
+  assert.equal(lieOf(fence, [{ ...fence }]), undefined);
+  for (const said of [[], [fence, fence], [{ ...fence, nonce: 2 }]])
+    assert.equal(lieOf(fence, said)?.length, said.length);
+});

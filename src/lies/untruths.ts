@@ -1,4 +1,5 @@
 /** Lies that convict nobody, though a false state comes on record: the others go on in spite of them. */
+import { equalBytes } from "../base/bytes.ts";
 import { decodeBundle } from "../consensus/bundle.ts";
 import type { Message, MessageType } from "../consensus/messages.ts";
 import { checkpointStatement } from "../consensus/statements.ts";
@@ -28,9 +29,19 @@ function changed<T extends MessageType>(
 function proposing(about: string, change: (value: Value, self: number) => Partial<Value>): Lie {
   return {
     about,
-    make: (liar) => (message) => {
-      if (message.type !== "propose") return undefined;
-      return [otherProposal(liar, message, (value) => change(value, liar.self))];
+    make(liar) {
+      /** The last ballot in which it proposed something else. */
+      let bent: { readonly regency: number; readonly cid: number } | undefined;
+      return (message) => {
+        // Its replica votes for the right value: it would be caught for two votes instead.
+        if (message.type === "write")
+          return message.regency === bent?.regency && message.cid <= bent.cid ? [] : undefined;
+        if (message.type !== "propose") return undefined;
+        const other = otherProposal(liar, message, (value) => change(value, liar.self));
+        if (equalBytes(other.value, message.value)) return undefined;
+        bent = message;
+        return [other];
+      };
     },
   };
 }
