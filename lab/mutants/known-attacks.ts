@@ -446,6 +446,50 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
     test: "who has a vote is made no learner",
     without: patch("src/replica/replica.ts", "if (!ASKED_BY_LEARNERS.has(message.type) || ", "if ("),
   },
+  {
+    name: "Convict's STOP",
+    attack: "A liar asks for another leader before it is caught, and one doubter then deposes a correct one",
+    rule: "the STOP of a convicted member is forgotten",
+    file: "src/replica/shut-out.test.ts",
+    test: "a convicted member's STOP from before counts no more",
+    without: patch(`${CONSENSUS}/shut-out.ts`, "core.change.stops.delete(member);", ""),
+  },
+  {
+    name: "Convict's bundles",
+    attack: "A liar fills the pools of the others before it is caught, and that stays in their memory",
+    rule: "the bundles of a convicted member leave the pool",
+    file: "src/replica/shut-out.test.ts",
+    test: "a convicted member's bundles that wait are dropped",
+    without: patch(`${CONSENSUS}/shut-out.ts`, "core.pool.keepOnly(member, () => false);", ""),
+  },
+  {
+    name: "Convict's ration",
+    attack: "A convicted member goes on to have the others read large messages",
+    rule: "it earns nothing by what is decided, and no share of their time",
+    file: "src/replica/shut-out.test.ts",
+    test: "a convicted member earns no ration",
+    without: patch(`${CONSENSUS}/rations.ts`, "peer.isShutOut ? byBytes(0) : ", ""),
+  },
+  {
+    name: "Hasty change",
+    attack: "A liar helps to end a view that a correct member has not reached, and is silent in the next one",
+    rule: "a view ends only when more than 2f of those that stay have spoken in it",
+    file: "src/replica/succession-ready.test.ts",
+    test: "a second change waits for the correct member that has missed the first",
+    without: patch("src/replica/view-readiness.ts", ".length > 2 * next.f ?", ".length > next.f ?"),
+  },
+  {
+    name: "False witness",
+    attack: "A liar takes a place among the witnesses of a view with a signature that proves nothing",
+    rule: "a witness is taken only with its own signature over both views",
+    file: "src/replica/witnesses.test.ts",
+    test: "only a member of the view before is a witness",
+    without: patch(
+      "src/replica/witnesses.ts",
+      'if (!verifier.verify(publicKey, statement, signature)) return "badSignature";',
+      "",
+    ),
+  },
 ];
 
 /** The table in docs/protocol.md. */

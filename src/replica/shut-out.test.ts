@@ -140,6 +140,45 @@ test("a convicted member is not heard, also where it learns of a proposal and vo
   assert.equal(cluster.results.get(waiting), undefined);
 });
 
+test("a convicted member's STOP from before counts no more: one other member deposes no leader with it", () => {
+  const isJoined = (isCaught: boolean) => {
+    const cluster = withLiars(isCaught ? [3] : []);
+    const forge = new Forge(cluster.membership);
+    cluster.send(3, 2, { ...forge.stop(3, 2), mayNotVote: false });
+    if (isCaught) convict(cluster, 3);
+    cluster.run(10);
+    cluster.send(1, 2, { ...forge.stop(1, 2), mayNotVote: false });
+    cluster.run(10);
+    return cluster.traces.some(({ member, event }) => member === 2 && event.kind === "stop");
+  };
+  assert.deepEqual([isJoined(false), isJoined(true)], [true, false]);
+});
+
+test("a convicted member's bundles that wait are dropped", () => {
+  const cluster = withLiars([3]);
+  const pooled = () => cluster.nodes[1]!.replica.holdings().pooled[3]!.count;
+  // Behind a gap, so that no decision takes it away.
+  cluster.send(3, 1, new Forge(cluster.membership).bundle(3, 5).message);
+  cluster.run(5);
+  assert.equal(pooled(), 1);
+  convict(cluster, 3);
+  assert.equal(pooled(), 0);
+});
+
+test("a convicted member earns no ration, of bytes or of time", () => {
+  const cluster = withLiars([3]);
+  convict(cluster, 3);
+  const earners = () =>
+    [...cluster.nodes[0]!.replica.takeRations(20)].flatMap(([member, { sizeBytes, timeMs }]) =>
+      sizeBytes > 0 && timeMs > 0 ? [member] : [],
+    );
+  assert.deepEqual(earners(), [0, 1, 2]);
+  // Who does not serve yet gives time instead.
+  cluster.kill(0);
+  cluster.start(0);
+  assert.deepEqual(earners(), [0, 1, 2]);
+});
+
 test("a convicted member hears of nothing but the reason, serves nobody, and knows it after a restart", () => {
   const cluster = withLiars([3]);
   convict(cluster, 3);
