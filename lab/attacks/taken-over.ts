@@ -128,7 +128,7 @@ export function demoLie(how: LieName): Attack {
     leads: !takesOver,
     isProvable: PROVABLE.includes(how) || how === "false-state",
     async run(arena) {
-      const { cluster, target } = arena;
+      const { cluster, target, going, delays } = arena;
       await order(arena, { command: "lie", how });
       if (takesOver) {
         await sleep(LOADING_MS);
@@ -138,14 +138,16 @@ export function demoLie(how: LieName): Attack {
       // The next checkpoint may else come after the attack.
       if (how === "false-state")
         await calling(cluster, cluster.members[0]!, (client) => client.call(kmmrRpcs.signState, {}));
+      while (going()) await sleep(50);
+      // No breach, for a busy machine may take the lead from it before it has anything to lie about.
+      if (!cluster.events?.some((event) => event.startsWith(`${target.name} lies: `)))
+        delays.add("the lie was never told");
       if (how === "last-number") await writeWhenHonest(arena);
     },
   };
 }
 
-async function writeWhenHonest(arena: Arena): Promise<void> {
-  const { cluster, target, going, breaches } = arena;
-  while (going()) await sleep(50);
+async function writeWhenHonest({ cluster, target, breaches }: Arena): Promise<void> {
   cluster.kill(target.name);
   await cluster.restart(target.name);
   const put = await calling(cluster, target, (client) => client.call(rpcs.put, { key: "honest" })).catch(

@@ -38,6 +38,8 @@ export interface Cluster {
   readonly members: readonly ClusterMember[];
   /** Client certificates; undefined where the client port is plain. */
   readonly tls: TlsFiles | undefined;
+  /** What the demo has announced so far, oldest first; undefined where it is none. */
+  readonly events?: readonly string[];
   /** Ends a member with kill -9, as the death of its host does, or with another signal; its data stays. */
   kill(name: string, signal?: NodeJS.Signals): void;
   /** Starts such a member again on its data, once its process is gone; returns when the new one runs, maybe before it serves. */

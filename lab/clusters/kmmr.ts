@@ -4,6 +4,7 @@
  */
 import { closeSync, mkdirSync, openSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -62,6 +63,7 @@ export async function startKmmr(options: ClusterOptions): Promise<Cluster & { re
     const reason = error instanceof Error ? error.message : String(error);
     throw new ClusterStartError(`kmmr demo does not serve: ${reason}\n${logTail(logPath)}`);
   }
+  const events = eventsOf(child.stdout!);
   const members: ClusterMember[] = demo.masters.map(({ name, pid, clientUrl, peerUrl, dataDir }) => {
     const file = join(dirname(dataDir), "apiserver-client");
     const tls =
@@ -106,7 +108,19 @@ export async function startKmmr(options: ClusterOptions): Promise<Cluster & { re
     releasePids(pids);
     if (left.length > 0) throw new Error(`kmmr demo left ${left.length} masters running; they were killed`);
   };
-  return { name: "kmmr", description: "KmMR", members, tls, page: demo.page, kill, restart, stop };
+  return { name: "kmmr", description: "KmMR", members, tls, page: demo.page, events, kill, restart, stop };
+}
+
+/** Grows with each event among the demo's lines of JSON. */
+function eventsOf(output: Readable): readonly string[] {
+  const events: string[] = [];
+  createInterface({ input: output }).on("line", (line) => {
+    // A demo that is killed may leave half a line.
+    if (!line.endsWith("}")) return;
+    const { event } = JSON.parse(line) as { readonly event?: string };
+    if (event !== undefined) events.push(event);
+  });
+  return events;
 }
 
 const startAnswerSchema = z.object({ ok: z.boolean(), text: z.string(), pid: z.int().nullable() });
