@@ -48,6 +48,8 @@ export interface MasterView {
   readonly faults: readonly FaultCount[];
   /** It failed as leader, and this master passes over its turn for a while. */
   readonly isBarred: boolean;
+  /** For half a minute this master has done without fast instances because of its late votes; mostly the leader sees that. */
+  readonly isSlow: boolean;
   /** Results that it signed against those of a quorum, each as the end of a sentence that begins with its name. */
   readonly dissents: readonly string[];
 }

@@ -192,3 +192,29 @@ describe("the page of a master", () => {
     await Promise.all(open.map(({ body }) => body!.cancel()));
   });
 });
+
+test("the page names a master as slow once it has cost the fast path for half a minute", async (t) => {
+  t.mock.timers.enable({ apis: ["setInterval"] });
+  const restraints: Restraint[] = [{ member: 0, from: "fast_path" }];
+  const page = new MasterPage({
+    token: TOKEN,
+    backend: new LocalBackend(),
+    overview: () => ({ electedBy: [], restraints, unlinked: [], members: [] }),
+    takeLongestWaitMs: () => 0,
+    onFault: (error) => assert.ifError(error),
+  });
+  const port = await page.listen({ host: "127.0.0.1", port: 0 });
+  t.after(() => page.close());
+  const isSlowAfter = async (seconds: number) => {
+    for (let i = 0; i < seconds; i++) t.mock.timers.tick(1_000);
+    const headers = { authorization: `Bearer ${TOKEN}` };
+    const { body } = await fetch(`http://127.0.0.1:${port}/api/live`, { headers });
+    let text = "";
+    for await (const part of body!.pipeThrough(new TextDecoderStream())) {
+      text += part;
+      if (text.endsWith("\n\n")) break;
+    }
+    return (JSON.parse(text.replace(/^data: /, "")) as LiveView).masters[0]!.isSlow;
+  };
+  assert.deepEqual([await isSlowAfter(10), await isSlowAfter(20)], [false, true]);
+});

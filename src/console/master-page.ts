@@ -103,7 +103,7 @@ export class MasterPage {
   }
 
   #tick(): void {
-    const { backend, takeLongestWaitMs } = this.#options;
+    const { backend, overview, takeLongestWaitMs } = this.#options;
     const nowMs = Date.now();
     const { lastDecided } = backend.status();
     const sample = this.#recent.sample(nowMs, {
@@ -112,6 +112,7 @@ export class MasterPage {
       waitMs: takeLongestWaitMs(),
       isServing: backend.unavailable() === undefined,
     });
+    this.#recent.waitsFor(overview().restraints.find(({ from }) => from === "fast_path")?.member);
     const masters = this.#masters(nowMs);
     for (const { name, isSelf, isLinked, silentMs } of masters) {
       const isAway = !isSelf && !isLinked && (silentMs ?? 0) > AWAY_MS;
@@ -195,6 +196,7 @@ export class MasterPage {
         refusedWork: seen.refusedWork,
         faults: this.#recent.faultsOf(member),
         isBarred: restraints.some((one) => one.member === member && one.from === "leading"),
+        isSlow: this.#recent.isSlow(member),
         dissents: backend.dissents.filter((one) => one.member === member).map(({ what }) => what),
       };
     });

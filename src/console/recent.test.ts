@@ -53,3 +53,19 @@ test("a wrong value is named when it is mended, and only then", () => {
     ["m4 has mended its data: revision 7 of a", "m4 has mended its data: no value in it was wrong"],
   );
 });
+
+test("slow is who is waited for all the time, not who is now and then on a busy machine", () => {
+  const recent = new Recent(names, "m1");
+  const slowIn = (seconds: string) =>
+    new Set(
+      [...seconds].flatMap((named) => {
+        recent.waitsFor(named === "." ? undefined : Number(named));
+        return [1, 2, 3, 4].filter((member) => recent.isSlow(member));
+      }),
+    );
+  // As the leader of four healthy masters saw it, on two cores with other work.
+  assert.deepEqual(slowIn(".3.33.4.33333333244444423333.44443333.4444.22..2222..3333.22"), new Set());
+  assert.deepEqual(slowIn(`${"4".repeat(15)}.${"4".repeat(15)}`), new Set([4]));
+  slowIn("....");
+  assert.equal(recent.isSlow(4), false);
+});

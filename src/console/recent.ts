@@ -5,6 +5,9 @@ import type { FaultCount, Happening, Sample } from "./contract.ts";
 
 const SAMPLES_KEPT = 300;
 const HAPPENINGS_KEPT = 100;
+/** On a busy machine some healthy master is waited for in most seconds, but the same one seldom for more than ten. */
+const SLOW_SAMPLES = 27;
+const SLOW_OF_SAMPLES = 30;
 
 /** What a sample is made of: counters, and how far this master is. */
 export interface Reading {
@@ -24,6 +27,7 @@ export class Recent {
   #news: Happening[] = [];
   /** Of each member by kind, in the order in which they were first seen. */
   readonly #faults = new Map<number, Map<string, FaultCount>>();
+  #waitedFor: readonly (number | undefined)[] = [];
   #revision: number | undefined;
   #failed = 0;
 
@@ -66,6 +70,16 @@ export class Recent {
     this.#failed = 0;
     this.#samples = [...this.#samples.slice(1 - SAMPLES_KEPT), sample];
     return sample;
+  }
+
+  /** Once a second: the member because of which there are no fast instances, if that is so. */
+  waitsFor(member: number | undefined): void {
+    this.#waitedFor = [...this.#waitedFor.slice(1 - SLOW_OF_SAMPLES), member];
+  }
+
+  /** Whether it was this one nearly all through the last half minute. */
+  isSlow(member: number): boolean {
+    return this.#waitedFor.filter((one) => one === member).length >= SLOW_SAMPLES;
   }
 
   /** For how long this master has decided more than that, to the second. */

@@ -15,6 +15,7 @@ function master(name: string, of: Partial<MasterView> = {}): MasterView {
     refusedWork: 0,
     faults: [],
     isBarred: false,
+    isSlow: false,
     dissents: [],
     ...of,
   };

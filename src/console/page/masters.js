@@ -24,7 +24,7 @@ export function showMasters(list, view) {
     item.className = `${standing.kind}${isLeader ? " leader" : ""}`;
     const content = {
       name: master.name,
-      roles: rolesOf(master, view),
+      roles: [...rolesOf(master, view), ...(master.isSlow ? ["slow to vote"] : [])],
       standing,
       doubts: doubtsAbout(master),
     };
