@@ -56,3 +56,10 @@ test("a file that age 1.3.1 has written is read", () => {
   );
   assert.equal(openAge(sourceOf(file), keys).read(0, 100).toString(), "written by age\n");
 });
+
+test("a key of small order in the first lines is refused like other damage", () => {
+  const { secret, recipient } = newAgeKey();
+  const text = encrypted(randomBytes(10), recipient).toString("latin1");
+  const file = Buffer.from(text.replace(/(?<=X25519 ).*/, "A".repeat(43)), "latin1");
+  assert.throws(() => openAge(sourceOf(file), parseSecretKeys(secret)), AgeError);
+});

@@ -109,7 +109,13 @@ const NO_NONCE = Buffer.alloc(12);
 
 /** What encrypts the file's key to a recipient. */
 function wrapKey(secret: KeyObject, other: Uint8Array, share: Uint8Array, recipient: Uint8Array): Buffer {
-  const shared = diffieHellman({ privateKey: secret, publicKey: publicKeyOf(other) });
+  let shared: Buffer;
+  try {
+    shared = diffieHellman({ privateKey: secret, publicKey: publicKeyOf(other) });
+  } catch {
+    // With a point of small order the secret would be zero, which OpenSSL refuses.
+    throw new AgeError("it names a public key that nobody can have");
+  }
   return derived(shared, Buffer.concat([share, recipient]), `${FIRST_LINE}/X25519`);
 }
 
