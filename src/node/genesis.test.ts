@@ -132,3 +132,9 @@ describe("genesis", () => {
     );
   });
 });
+
+it("nothing of a genesis comes to the terminal as a warning", (context) => {
+  const warn = context.mock.method(process, "emitWarning", () => {});
+  assert.throws(() => parseGenesis('a: !tag "\x1b[2J"'), GenesisError);
+  assert.equal(warn.mock.callCount(), 0);
+});

@@ -142,7 +142,8 @@ const schema = z.strictObject({
 export function parseGenesis(text: string): Genesis {
   let document: unknown;
   try {
-    document = parse(text);
+    // A warning would put a line of the text on the terminal as it is, and a backup may bring any text.
+    document = parse(text, { logLevel: "error" });
   } catch (error) {
     throw new GenesisError([`not YAML or JSON: ${String((error as Error).message).split("\n")[0]}`]);
   }
