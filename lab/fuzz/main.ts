@@ -1,5 +1,5 @@
 /**
- * `npm run fuzz`: damaged messages for every parser of the client port and for those of peers, and damaged HTTP/2
+ * `npm run fuzz`: damaged messages for every parser of the client port and for those of peers, damaged files, and damaged HTTP/2
  * conversations for the client port, from seeds that are printed. Exits with 1 at the first fault.
  */
 import { parseArgs } from "node:util";
@@ -8,6 +8,7 @@ import { Gateway } from "../../src/gateway/gateway.ts";
 import { fuzzConnection, fuzzParsers } from "../../src/gateway/testing/fuzz.ts";
 import { fuzzTexts } from "../../src/gateway/testing/fuzz-text.ts";
 import { LocalBackend } from "../../src/gateway/testing/local-backend.ts";
+import { fuzzFiles } from "./files.ts";
 import { fuzzFrames } from "./frames.ts";
 import { fuzzPeerParsers } from "./peer-parsers.ts";
 import { fuzzRulesTexts } from "./rules-texts.ts";
@@ -15,7 +16,7 @@ import { fuzzRulesTexts } from "./rules-texts.ts";
 const USAGE = `usage: npm run fuzz -- [options]
   --seconds N    how long (60)
   --seed N       the first seed, the others follow (1)`;
-const FUZZERS = [fuzzParsers, fuzzPeerParsers, fuzzTexts, fuzzFrames, fuzzRulesTexts];
+const FUZZERS = [fuzzParsers, fuzzPeerParsers, fuzzTexts, fuzzFrames, fuzzRulesTexts, fuzzFiles];
 const PARSER_ROUNDS = 5_000;
 const CONNECTIONS = 50;
 
