@@ -24,7 +24,7 @@ function patch(file: string, find: string, replace: string): readonly Patch[] {
 }
 
 /** The changes that leave the rule out. */
-export function patchesAgainst({ without }: KnownAttack): readonly Patch[] {
+export function patchesAgainst({ without }: Pick<KnownAttack, "without">): readonly Patch[] {
   if (typeof without !== "string") return without;
   return MUTANTS.find(({ name }) => name === without)!.patches;
 }

@@ -1,17 +1,19 @@
 /**
- * `npm run known-attacks`: leaves each rule out that stands against a known attack, and looks whether its test notices. With
- * names only those. It loads itself before each test, to leave out the one rule for that process.
+ * `npm run known-attacks`: leaves each rule out that stands against a known attack or an old hole, and looks whether its test
+ * notices. With names ("W3", "A12") only those. It loads itself before each test, to leave out the one rule for that process.
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { KNOWN_ATTACKS, type KnownAttack, patchesAgainst } from "./known-attacks.ts";
+import { KNOWN_ATTACKS, patchesAgainst } from "./known-attacks.ts";
 import { leaveOut } from "./leave-out.ts";
+import { OLD_HOLES, type OldHole } from "./old-holes.ts";
 
 const ROOT = join(import.meta.dirname, "..", "..");
 const TIMEOUT_MS = 120_000;
+const ALL = [...KNOWN_ATTACKS, ...OLD_HOLES];
 
 /** Why the test of this attack did not notice that the rule is left out; undefined where it did. */
-function problemOf({ name, file, test }: KnownAttack): string | undefined {
+function problemOf({ name, file, test }: OldHole): string | undefined {
   const pattern = `--test-name-pattern=${test.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}`;
   const env = { ...process.env, KMMR_RULE_LEFT_OUT: name, NODE_TEST_CONTEXT: undefined };
   const args = ["--import", import.meta.filename, pattern, "--test-reporter=tap", file];
@@ -27,8 +29,8 @@ function problemOf({ name, file, test }: KnownAttack): string | undefined {
 
 function main(asked: readonly string[]): void {
   let failures = 0;
-  for (const attack of KNOWN_ATTACKS) {
-    if (asked.length > 0 && !asked.includes(attack.name)) continue;
+  for (const attack of ALL) {
+    if (asked.length > 0 && !asked.some((name) => `${attack.name},`.startsWith(`${name},`))) continue;
     const problem = problemOf(attack);
     if (problem !== undefined) failures += 1;
     console.log(problem === undefined ? `ok      ${attack.name}` : `FAILED  ${attack.name}: ${problem}`);
@@ -36,6 +38,6 @@ function main(asked: readonly string[]): void {
   process.exitCode = failures === 0 ? 0 : 1;
 }
 
-const leftOut = KNOWN_ATTACKS.find(({ name }) => name === process.env.KMMR_RULE_LEFT_OUT);
+const leftOut = ALL.find(({ name }) => name === process.env.KMMR_RULE_LEFT_OUT);
 if (leftOut === undefined) main(process.argv.slice(2));
 else leaveOut(leftOut.name, patchesAgainst(leftOut));

@@ -1,0 +1,177 @@
+/**
+ * The first holes of the protocol (docs/holes.md), put back: each with a patch that undoes its mend, and the test that must fail
+ * then. A mend of several parts has an entry for each. `npm run known-attacks` runs them behind the published attacks.
+ *
+ * Missing, for the tests named there pass without the mend: A14, the whole run that is handed over in A4, and the trickle of A12.
+ */
+import type { Patch } from "./catalogue.ts";
+import type { KnownAttack } from "./known-attacks.ts";
+
+/** Its name begins with the number of the hole. */
+export type OldHole = Omit<KnownAttack, "attack" | "rule">;
+
+function patch(file: string, find: string, replace: string): Patch {
+  return { file: `src/${file}`, find, replace };
+}
+
+function hole(name: string, file: string, test: string, ...without: Patch[]): OldHole {
+  return { name, file: `src/${file}`, test, without };
+}
+
+const NO_VOTE_WITHOUT_PROPOSE = patch("consensus/agreement.ts", "followVoters(core);", "");
+
+export const OLD_HOLES: readonly OldHole[] = [
+  // In the first test of that file the member that is left out votes all the same (A16), and no certificate is needed.
+  hole(
+    "A1, a certificate in a report decides nothing",
+    "consensus/hidden-decision.test.ts",
+    "and where those who accepted it have lost the newest state",
+    patch("consensus/decision.ts", "if (certificate?.cid === instance.cid) {", "if (false) {"),
+  ),
+  hole(
+    "A2, a value is bound that nobody has",
+    "consensus/lost-value.test.ts",
+    "a value that nobody has any more is not bound",
+    patch("consensus/leader-change.ts", "bound.filter((value) => !canBeHad(value))", "[]"),
+  ),
+  hole(
+    "A2b, a deceived leader stays",
+    "consensus/unsigned-bundles.test.ts",
+    "an origin that sends each another bundle",
+    patch("consensus/incoming.ts", "core.accuse(HANDING_OVER.deceived);", ""),
+  ),
+  // Either mend alone gets this test through: the other is that of A16.
+  hole(
+    "A3, one member that is ahead is not asked",
+    "consensus/hidden-decision.test.ts",
+    "what one correct member alone knows to be decided",
+    patch("consensus/catch-up.ts", "!(isBehind || mayBeBehind)", "!isBehind"),
+    NO_VOTE_WITHOUT_PROPOSE,
+  ),
+  hole(
+    "A4, the leader owes what it was never given",
+    "consensus/leader-watch.test.ts",
+    "an origin that hides its bundles from the leader",
+    patch(
+      "consensus/leader-watch.ts",
+      "if (core.isLeader) return pooled.arrivedAtMs;",
+      "return pooled.arrivedAtMs;",
+    ),
+  ),
+  hole(
+    "A4, requests may be held back until their timeout",
+    "consensus/leader-watch.test.ts",
+    "a leader that holds requests back is replaced",
+    patch("consensus/leader-watch.ts", "heldBackMs <= (watch.wasTooSlow ? 0 : limitMs)", "true"),
+  ),
+  hole(
+    "A5, only a quorum makes a checkpoint stable",
+    "replica/checkpoints.test.ts",
+    "logs stay bounded while one member is away",
+    patch("replica/checkpoints.ts", "own.length >= OVERDUE || ", ""),
+  ),
+  hole(
+    "A5, writes are taken whatever piles up",
+    "replica/full-history.test.ts",
+    "takes no writes, until a checkpoint is stable",
+    patch("replica/bundling.ts", "this.#host.historySizeBytes() > HISTORY_SIZE_BYTES_MAX", "false"),
+  ),
+  hole(
+    "A6, any incarnation is taken",
+    "consensus/origin-table.test.ts",
+    "an incarnation far ahead of agreed time",
+    patch("consensus/origin-table.ts", "incarnation > timestampMs + INCARNATION_AHEAD_MAX_MS", "false"),
+  ),
+  hole(
+    "A7, the pen signs a second WRITE",
+    "consensus/pen.test.ts",
+    "one value for each ballot",
+    patch(
+      "consensus/pen.ts",
+      "if (!this.#writes.allows(regency, cid, digest))",
+      "if (!this.#writes.allows(regency, cid, digest) && false)",
+    ),
+  ),
+  hole(
+    "A7, the pen signs a second ACCEPT",
+    "consensus/pen.test.ts",
+    "one value for each ballot",
+    patch(
+      "consensus/pen.ts",
+      "if (!this.#accepts.allows(regency, cid, digest))",
+      "if (!this.#accepts.allows(regency, cid, digest) && false)",
+    ),
+  ),
+  hole(
+    "A8, agreed time may be 5 s off",
+    "consensus/weaknesses-content.test.ts",
+    "W7: the leader's time is the members' time",
+    patch("consensus/options.ts", "clockBoundMs: 2000,", "clockBoundMs: 5000,"),
+  ),
+  hole(
+    "A8, the bound of the genesis does not count",
+    "cli/init.test.ts",
+    "the genesis says how far agreed time",
+    patch("node/genesis.ts", "clockBoundMs === undefined ? {} : { clockBoundMs }", "{}"),
+  ),
+  hole(
+    "A9, own bundles are not compared with those decided",
+    "replica/lost-state.test.ts",
+    "a member that starts from an older disk",
+    patch("consensus/decision.ts", "if (!core.outbox.holds(seq, digest)) core.isOutlived = true;", ""),
+  ),
+  hole(
+    "A10, STOPs never get old",
+    "consensus/asking-for-leaders.test.ts",
+    "a disturbance that is over does not help",
+    patch("consensus/stops.ts", "now - heardAtMs <= STOP_FRESH_RESENDS * options.resendIntervalMs", "true"),
+  ),
+  hole(
+    "A10, a STOP is repeated for ever",
+    "consensus/asking-for-leaders.test.ts",
+    "a disturbance that is over does not help",
+    patch("consensus/stops.ts", "return stopWantedAtMs >= lastDecidedAtMs ||", "return true ||"),
+  ),
+  // The mend was another format of the state. This takes the room that leases took in the old one.
+  hole(
+    "A11, the manifest grows with each lease",
+    "store/store.test.ts",
+    "what a checkpoint's manifest holds",
+    patch(
+      "store/store.ts",
+      "encodeMisc(this.#misc(extra)), isNeeded",
+      "encodeMisc(this.#misc(new Uint8Array(extra.length + 24 * this.#leases.count))), isNeeded",
+    ),
+  ),
+  hole(
+    "A12, the newest checkpoint is taken, whoever offers it",
+    "replica/state-sync.test.ts",
+    "a checkpoint that more than f members offer takes",
+    patch("replica/checkpoint-offers.ts", "if (same.length <= this.#f) continue;", ""),
+  ),
+  hole(
+    "A13, nobody remembers whose bodies are missing",
+    "consensus/late-bodies.test.ts",
+    "an origin that gives its bundles to the leader alone",
+    patch("consensus/late-bodies.ts", "requests[member]!.at(nowMs) > REQUESTS_MAX", "false"),
+    patch("consensus/missing-parts.ts", "core.lateBodies.patience.isUsedUp(origin)", "false"),
+  ),
+  hole(
+    "A15, a member that may not vote tells nobody",
+    "consensus/asking-for-leaders.test.ts",
+    "a restarted member whose vote is missing",
+    patch("consensus/stops.ts", "core.accuse(OWN_VOTE_MISSING);", ""),
+  ),
+  hole(
+    "A15, nobody joins a member that may not vote",
+    "consensus/asking-for-leaders.test.ts",
+    "a restarted member whose vote is missing",
+    patch("consensus/stops.ts", 'join(core, "a restarted member may not vote");', ""),
+  ),
+  hole(
+    "A16, no vote without the leader's PROPOSE",
+    "consensus/left-out.test.ts",
+    "a member that the leader leaves out votes",
+    NO_VOTE_WITHOUT_PROPOSE,
+  ),
+];
