@@ -100,7 +100,8 @@ test("a cluster at rest says nothing but that it is alive, also after a leader c
 });
 
 test("what a member knew to be certified in a leader change it still knows after a restart", () => {
-  const cluster = new TestCluster(4, { certifyInstances: 16 });
+  // The check of the state would have further instances decided after each restart.
+  const cluster = new TestCluster(4, { certifyInstances: 16, inspectionRateMib: 0 });
   const reports: StopDataBody[] = [];
   cluster.observe = (member, output) => {
     if (member !== 1 || output.type !== "send") return;

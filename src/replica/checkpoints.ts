@@ -119,9 +119,9 @@ export class Checkpoints {
     this.#computing.push(cid);
   }
 
-  /** Whether a checkpoint is computed here, or was since the start. */
-  get hasCaptured(): boolean {
-    return this.#computing.length > 0 || this.#unconfirmed > 0;
+  /** The newest checkpoint that is computed here, or was since the start; 0 for none. */
+  get lastCaptured(): number {
+    return this.#computing.at(-1) ?? this.#unconfirmed;
   }
 
   /** Whether writes are refused for want of a stable checkpoint, and fewer than OVERDUE own ones wait: a restart loses those. */

@@ -2,11 +2,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromByteString, toByteString } from "../base/bytes.ts";
+import { MemoryEngine } from "../storage/memory-engine.ts";
+import { markBeginning } from "../store/beginning.ts";
 import { type Engine, Table } from "../store/engine.ts";
 import type { KeyEntry } from "../store/key-index.ts";
 import { Keyspace } from "../store/keyspace.ts";
+import { metaKey } from "../store/meta-keys.ts";
+import { StateWriter } from "../store/state-writer.ts";
+import { Store } from "../store/store.ts";
 import { op, rangeOf } from "../store/test-kit.ts";
-import { put, TestCluster } from "./testing/cluster.ts";
+import { put, TestCluster, testHasher } from "./testing/cluster.ts";
 
 const VICTIM = 1;
 const EVERYTHING = [new Uint8Array(0), new Uint8Array(20).fill(255), 1e6] as const;
@@ -115,6 +120,91 @@ test("a record behind the last checkpoint that is changed while its master is st
   const own = cluster.traces.slice(sinceCount).filter(({ member }) => member === VICTIM);
   const kinds = own.map(({ event }) => event.kind);
   assert.ok(kinds.indexOf("inspected") > kinds.indexOf("mended"), "no pass calls it right before");
+});
+
+test("so is a row, and a last write that is taken back, where nothing else is newer than the checkpoint", () => {
+  const editRow = (engine: Engine) => {
+    const { key, value } = engine
+      .range(Table.row, ...EVERYTHING)
+      .find((row) => toByteString(row.value).includes("right"))!;
+    engine.put(Table.row, key, fromByteString(toByteString(value).replace("right", "wrong")));
+  };
+  const takeBack = (engine: Engine) => {
+    engine.delete(Table.record, engine.range(Table.record, ...EVERYTHING).at(-1)!.key);
+    const state = engine.get(Table.meta, metaKey("store/state"))!.slice();
+    // The last byte of the revision.
+    state[7]! -= 1;
+    engine.put(Table.meta, metaKey("store/state"), state);
+  };
+  for (const edit of [editRow, takeBack]) {
+    const cluster = new TestCluster(4, { checkpointInstances: 1024, certifyInstances: 16 });
+    cluster.upgrade(2);
+    const passwordHash = fromByteString("right");
+    cluster.submit(0, {
+      type: "auth",
+      change: { type: "addUser", name: "alice", hasPassword: true, passwordHash },
+    });
+    write(cluster, "role", "admin");
+    restart(cluster);
+    cluster.run(11_000);
+    if (edit === takeBack) write(cluster, "role", "guest");
+    restart(cluster, edit);
+    cluster.run(6_000);
+    assertMended(cluster);
+  }
+});
+
+test("a master whose checkpoints from catching up never become stable asks for another one, and ends its pass", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 32, certifyInstances: 16, keptCheckpoints: 4 });
+  for (let i = 0; i < 10; i++) write(cluster, `k${i}`);
+  cluster.kill(VICTIM);
+  for (let i = 0; i < 100; i++) write(cluster, `x${i}`);
+  cluster.run(500);
+  cluster.start(VICTIM);
+  cluster.run(35_000);
+  assert.equal(cluster.nodes[VICTIM]!.replica.inspection.report.passes, 1);
+});
+
+test("while no checkpoint can be had, a master goes on looking at the rest", () => {
+  const cluster = clusterWithRole(false);
+  for (const member of [2, 3]) cluster.kill(member);
+  const space = restart(cluster);
+  cluster.run(1_000);
+  change(space, "role", () => ({ version: 77 }));
+  cluster.run(61_000);
+  assert.ok(cluster.traces.some(({ event }) => event.kind === "damaged"));
+});
+
+test("a key that came from an etcd with a lease that was gone is no damage, nor once that lease is granted", () => {
+  const cluster = new TestCluster(4);
+  for (const [member, node] of cluster.nodes.entries()) {
+    cluster.kill(member);
+    const options = { engine: new MemoryEngine(), hasher: testHasher };
+    const writer = new StateWriter({ ...options, compactRevision: 10 });
+    const value = fromByteString("x");
+    writer.add({
+      type: "put",
+      revision: 50,
+      sub: 0,
+      key: "old",
+      createRevision: 50,
+      version: 1,
+      lease: 7n,
+      value,
+    });
+    writer.end();
+    Array.from(markBeginning(new Store(options)));
+    node.engine = options.engine;
+    node.log = [];
+  }
+  // What is on its way is from members that had no state.
+  cluster.run(10);
+  for (const member of cluster.nodes.keys()) cluster.start(member);
+  cluster.run(3_000);
+  cluster.submit(0, op.grant(7n, 100));
+  cluster.run(12_000);
+  assert.ok(!cluster.traces.some(({ event }) => event.kind === "damaged"));
+  for (const { replica } of cluster.nodes) assert.equal(replica.inspection.report.passes, 2);
 });
 
 test("a master that starts with nothing wrong has one checkpoint made, and then leaves the others in peace", () => {

@@ -18,6 +18,8 @@ const ASKED_RATE_MIB = 64;
 const LOADED_SHARE = 1 / 4;
 /** A small state is not looked at without end. */
 const PAUSE_MS = 10_000;
+/** Where no checkpoint comes for so long, all that can be is looked at again meanwhile. */
+const CHECKPOINT_WAIT_MS = 60_000;
 /**
  * What is looked at in one go, which takes about a millisecond: less at a time costs more, for each time begins with cold
  * caches. And what may be made up for after a pause.
@@ -100,10 +102,15 @@ export class Inspection {
   /** What lay on the disk behind the last checkpoint is shown to be right only by the next one. A learner cannot ask for that. */
   *#wholePass(): Generator<number, Damage | undefined> {
     const { core, store } = this.#host;
-    const damage = yield* store.check();
-    this.#isThrough = true;
-    while (damage === undefined && store.hasUncertifiedLoad && !core.isLearner) yield 0;
-    return damage;
+    const waits = () => store.hasUncertifiedLoad && !core.isLearner;
+    do {
+      const damage = yield* store.check();
+      if (damage !== undefined) return damage;
+      this.#isThrough = true;
+      const againAtMs = core.monotonicMs + CHECKPOINT_WAIT_MS;
+      while (waits() && core.monotonicMs < againAtMs) yield 0;
+    } while (waits());
+    return undefined;
   }
 
   get #rateMib(): number {

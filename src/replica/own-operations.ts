@@ -12,13 +12,15 @@ import { Proofs } from "./proofs.ts";
 const TELL_INTERVAL_MS = 1_000;
 /** A checkpoint stands behind one of so many instances, and where nobody writes each of these questions is one. */
 const ASK_CHECKPOINT_INTERVAL_MS = 100;
+/** What a checkpoint is given to become stable, before another one is asked for in its place. */
+const STABLE_WAIT_MS = 30_000;
 
 export interface OwnOperationsHost {
   readonly core: Core;
   readonly cluster: ClusterState;
   readonly bundling: Bundling;
   readonly outputs: Outputs;
-  readonly checkpoints: Pick<Checkpoints, "hasCaptured" | "isWantedForWrites">;
+  readonly checkpoints: Pick<Checkpoints, "lastCaptured" | "isWantedForWrites">;
   /** Whether the check of the state waits for a checkpoint. */
   checkWaits(): boolean;
 }
@@ -27,6 +29,8 @@ export class OwnOperations {
   readonly #host: OwnOperationsHost;
   #rulesToldAtMs = 0;
   #checkpointAskedAtMs = 0;
+  /** The newest checkpoint made here, and until when it is waited for. */
+  #captured = { cid: 0, untilMs: 0 };
   /** The last instance for which this member asked for something because its vote was left waiting. */
   #hurriedCid = 0;
   /** The view of which this member said last that it came, and when. */
@@ -85,16 +89,23 @@ export class OwnOperations {
   #askLackingCheckpoint(): void {
     const { core, checkpoints } = this.#host;
     // A crash may take the first checkpoints of a view before they are stable, and new members have nothing to begin with.
-    const lacksFirst = core.viewStart > 0 && core.offered === undefined;
-    const lacksOne = (lacksFirst || this.#host.checkWaits()) && !checkpoints.hasCaptured;
+    const lacksFirst = core.viewStart > 0 && core.offered === undefined && checkpoints.lastCaptured === 0;
     // A probation ends with a further instance, which an idle cluster would not have.
     const waitsForInstance = (core.promises.probation?.limit?.cid ?? 0) > core.lastDecided;
-    if (!lacksOne && !waitsForInstance && !checkpoints.isWantedForWrites) return;
+    if (!this.#lacksForCheck() && !lacksFirst && !waitsForInstance && !checkpoints.isWantedForWrites) return;
     // Questions do not pile up while nothing is decided.
     if (core.timers.lastDecidedAtMs < this.#checkpointAskedAtMs) return;
     if (core.monotonicMs - this.#checkpointAskedAtMs < ASK_CHECKPOINT_INTERVAL_MS) return;
     this.#checkpointAskedAtMs = core.monotonicMs;
     this.askCheckpoint();
+  }
+
+  /** Not while one may be on its way. One that was made while this member caught up may never become stable here. */
+  #lacksForCheck(): boolean {
+    const { core, checkpoints } = this.#host;
+    const cid = checkpoints.lastCaptured;
+    if (cid !== this.#captured.cid) this.#captured = { cid, untilMs: core.monotonicMs + STABLE_WAIT_MS };
+    return this.#host.checkWaits() && core.monotonicMs >= this.#captured.untilMs;
   }
 
   /** Has a checkpoint made soon, whatever its turn is. */

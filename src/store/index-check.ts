@@ -17,6 +17,7 @@ export function fitsIndex(space: Keyspace, record: StoredRecord): boolean {
     entry.owner === record.owner &&
     entry.author === record.author &&
     entry.sizeBytes === record.bytes.length;
-  const isAttached = entry.lease === 0n || space.leases.get(entry.lease)?.keys.has(record.key) === true;
-  return isSame && isAttached;
+  // A key that came from an etcd, with the time 0, may name a lease that was gone there.
+  if (entry.lease === 0n || record.timeMs === 0) return isSame;
+  return isSame && space.leases.get(entry.lease)?.keys.has(record.key) === true;
 }

@@ -59,8 +59,6 @@ export class Keyspace implements PreviousSource {
   readonly origin: ChangeOrigin = { author: 0, timeMs: 0 };
   /** How often a state was opened: what was read of the one before does not hold for the next. */
   loadCount = 0;
-  /** The revision with which it was opened last. */
-  loadedRevision = 1;
   #revision = 1;
   #compactRevision = -1;
   #changes: Uint8Array[] = [];
@@ -281,7 +279,6 @@ export class Keyspace implements PreviousSource {
    */
   *load(revision: number, compactRevision: number, state: Uint8Array | undefined): Generator<void, void> {
     this.loadCount++;
-    this.loadedRevision = revision;
     this.index.clear();
     this.recent.clear();
     this.#changes = [];

@@ -124,6 +124,7 @@ export class Store {
   readonly #hasher: Hasher;
   readonly #digest: StateDigest;
   readonly #check: StateCheck;
+  #hasUncertifiedLoad: boolean;
   readonly #changes: ChangeDigest;
   readonly #rows: Rows;
   readonly #authors: Authors;
@@ -165,6 +166,7 @@ export class Store {
     // Where the engine writes behind, whoever opens it has done this already, and given it time to write.
     atOnce(installStaged(this.#engine));
     atOnce(this.#load());
+    this.#hasUncertifiedLoad = this.getMeta(STATE_NAME) !== undefined;
   }
 
   /** etcd's store revision: 1 when empty, one more with every batch operation that changed a key. */
@@ -678,7 +680,9 @@ export class Store {
    */
   keepCheckpoint(cid: number, proof: Uint8Array): boolean {
     assert(!this.#inBatch, "checkpoints lie between batches");
-    return this.#digest.keep(cid, proof);
+    const isKept = this.#digest.keep(cid, proof);
+    if (isKept) this.#hasUncertifiedLoad = false;
+    return isKept;
   }
 
   /** The kept checkpoint, or undefined. */
@@ -728,6 +732,7 @@ export class Store {
         putKept(this.#engine, this.#hasher, checkpoint);
         putCleanRevision(this.#engine, this.#hasher, misc.compactRevision);
         this.#digest.forgetComputed();
+        this.#hasUncertifiedLoad = false;
       },
       reload: () => this.#load(),
     };
@@ -740,9 +745,9 @@ export class Store {
     return this.#check.pass();
   }
 
-  /** Whether it was opened with records that no checkpoint covers yet: `check` has nothing to hold those against. */
+  /** Whether it was opened with a state, and no checkpoint has come of that yet: only that shows what is newer than the last to be right. */
   get hasUncertifiedLoad(): boolean {
-    return this.#space.loadedRevision > (this.#digest.kept?.revision ?? 1);
+    return this.#hasUncertifiedLoad;
   }
 
   get checkProgress(): CheckProgress {
