@@ -1,8 +1,6 @@
 /**
  * The first holes of the protocol (docs/holes.md), put back: each with a patch that undoes its mend, and the test that must fail
  * then. A mend of several parts has an entry for each. `npm run known-attacks` runs them behind the published attacks.
- *
- * Missing, for the tests named there pass without the mend: A14, the whole run that is handed over in A4, and the trickle of A12.
  */
 import type { Patch } from "./catalogue.ts";
 import type { KnownAttack } from "./known-attacks.ts";
@@ -17,8 +15,6 @@ function patch(file: string, find: string, replace: string): Patch {
 function hole(name: string, file: string, test: string, ...without: Patch[]): OldHole {
   return { name, file: `src/${file}`, test, without };
 }
-
-const NO_VOTE_WITHOUT_PROPOSE = patch("consensus/agreement.ts", "followVoters(core);", "");
 
 export const OLD_HOLES: readonly OldHole[] = [
   // In the first test of that file the member that is left out votes all the same (A16), and no certificate is needed.
@@ -40,13 +36,11 @@ export const OLD_HOLES: readonly OldHole[] = [
     "an origin that sends each another bundle",
     patch("consensus/incoming.ts", "core.accuse(HANDING_OVER.deceived);", ""),
   ),
-  // Either mend alone gets this test through: the other is that of A16.
   hole(
     "A3, one member that is ahead is not asked",
     "consensus/hidden-decision.test.ts",
     "what one correct member alone knows to be decided",
     patch("consensus/catch-up.ts", "!(isBehind || mayBeBehind)", "!isBehind"),
-    NO_VOTE_WITHOUT_PROPOSE,
   ),
   hole(
     "A4, the leader owes what it was never given",
@@ -56,6 +50,16 @@ export const OLD_HOLES: readonly OldHole[] = [
       "consensus/leader-watch.ts",
       "if (core.isLeader) return pooled.arrivedAtMs;",
       "return pooled.arrivedAtMs;",
+    ),
+  ),
+  hole(
+    "A4, only the first bundle of a run is handed over",
+    "consensus/leader-holds.test.ts",
+    "bundles in a row that are hidden from the leader",
+    patch(
+      "consensus/leader-holds.ts",
+      "let count = 0;\n  for (const pooled of core.pool.run(origin)) {",
+      "let count = 0;\n  for (const pooled of [...core.pool.run(origin)].slice(0, 1)) {",
     ),
   ),
   hole(
@@ -150,11 +154,55 @@ export const OLD_HOLES: readonly OldHole[] = [
     patch("replica/checkpoint-offers.ts", "if (same.length <= this.#f) continue;", ""),
   ),
   hole(
+    "A12, any part keeps a transfer going",
+    "replica/state-sync.test.ts",
+    "a liar that hands its state out in a trickle",
+    patch(
+      "replica/state-sync.ts",
+      "Math.min(core.monotonicMs, transfer.progressAtMs + boughtMs)",
+      "core.monotonicMs",
+    ),
+  ),
+  hole(
     "A13, nobody remembers whose bodies are missing",
     "consensus/late-bodies.test.ts",
     "an origin that gives its bundles to the leader alone",
     patch("consensus/late-bodies.ts", "requests[member]!.at(nowMs) > REQUESTS_MAX", "false"),
     patch("consensus/missing-parts.ts", "core.lateBodies.patience.isUsedUp(origin)", "false"),
+  ),
+  hole(
+    "A14, what was found equal is compared again",
+    "store/state-transfer.test.ts",
+    "a transfer to a newer state takes over",
+    patch("store/state-transfer.ts", "else this.#gathered.chunks.set(chunk, { hash, isStaged: false });", ""),
+  ),
+  hole(
+    "A14, what was fetched is compared again",
+    "store/state-transfer.test.ts",
+    "a transfer to a newer state takes over",
+    patch("store/state-transfer.ts", "this.#gathered.chunks.set(chunk, { hash, isStaged: true });", ""),
+  ),
+  hole(
+    "A14, each checkpoint begins the transfer anew",
+    "replica/state-sync-compared.test.ts",
+    "what was compared for one checkpoint",
+    patch("replica/state-sync.ts", "certificate.root, this.#transfer?.installer)", "certificate.root)"),
+  ),
+  hole(
+    "A14, comparing goes on at ticks only",
+    "replica/state-sync-compared.test.ts",
+    "a long comparison goes on in each turn",
+    patch("replica/state-sync.ts", "else if (this.#transfer?.isComparing === true) this.#advance();", ""),
+  ),
+  hole(
+    "A14, comparing asks for no turn of work",
+    "replica/state-sync-compared.test.ts",
+    "a long comparison goes on in each turn",
+    patch(
+      "replica/state-sync.ts",
+      "transfer.progressAtMs = core.monotonicMs;\n      this.#host.workAhead();",
+      "transfer.progressAtMs = core.monotonicMs;",
+    ),
   ),
   hole(
     "A15, a member that may not vote tells nobody",
@@ -172,6 +220,6 @@ export const OLD_HOLES: readonly OldHole[] = [
     "A16, no vote without the leader's PROPOSE",
     "consensus/left-out.test.ts",
     "a member that the leader leaves out votes",
-    NO_VOTE_WITHOUT_PROPOSE,
+    patch("consensus/agreement.ts", "followVoters(core);", ""),
   ),
 ];

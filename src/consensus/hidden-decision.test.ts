@@ -129,11 +129,13 @@ test("what one correct member alone knows to be decided, the others ask it for",
   }
   cluster.run(10);
   cluster.send(0, 3, forge.accept(0, 1, 1, value.digest));
-  cluster.run(10);
+  cluster.run(1);
   assert.deepEqual(decided(cluster), [0, 0, 1]);
-  // Its reports come too late for every leader change.
+  // Given no value, member 2 would soon vote as the others did, and nobody would have to ask (left-out.test.ts).
+  cluster.send(0, 2, bundle.message);
+  cluster.send(0, 2, forge.propose(1, forge.value([bundle], { timestampMs: value.value.timestampMs + 1 })));
+  // The reports of member 3 come too late for every leader change.
   cluster.drop = (from, _to, bytes) => from === 3 && decodeMessage(bytes).type === "stopData";
   cluster.run(500);
   assert.deepEqual(decided(cluster), [1, 1, 1]);
-  assert.equal(cluster.nodes[1]!.replica.regency, 1);
 });

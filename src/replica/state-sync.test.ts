@@ -11,8 +11,11 @@ import {
 import { StateDigest } from "../store/state-digest.ts";
 import { StateInstaller } from "../store/state-transfer.ts";
 import type { ReplicaOutput } from "./contract.ts";
+import { decodeRequest } from "./state-requests.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
 import { overwriteKeys } from "./testing/writes.ts";
+
+type StateReply = Extract<Message, { type: "stateReply" }>;
 
 const LIAR = 0;
 const VICTIM = 3;
@@ -34,15 +37,16 @@ class Attack {
   readonly #checkpoints = new Map<number, CheckpointCertificate>();
   readonly #decisions = new Map<number, DecisionCertificate>();
   /** Whether an answer of the liar to a request for a part of a state leaves. */
-  answers: () => boolean = () => false;
+  answers: (reply: StateReply) => boolean = () => false;
 
   constructor(cluster: TestCluster) {
     this.#cluster = cluster;
     cluster.alter = (from, _to, bytes) => {
       if (from !== LIAR) return undefined;
-      const { type } = decodeMessage(bytes);
+      const message = decodeMessage(bytes);
+      const { type } = message;
       if (type === "checkpoint" || type === "checkpointCertificate" || type === "decisions") return [];
-      return type === "stateReply" && !this.answers() ? [] : undefined;
+      return type === "stateReply" && !this.answers(message) ? [] : undefined;
     };
     cluster.observe = (member, output) => {
       if (output.type === "send" && output.to === VICTIM) this.#note(member, decodeMessage(output.bytes));
@@ -129,7 +133,10 @@ test("once a transfer is given up, the own state is looked after again", (contex
  * A victim that is back after so long that only a state helps, and a liar that shows it others all the time. What the
  * others offer reaches it once there was a transfer of this phase, so that the liar's is tried first.
  */
-function assertComesBack(phase: "start" | "failed", answers: (cluster: TestCluster) => boolean): void {
+function assertComesBack(
+  phase: "start" | "failed",
+  answers: (reply: StateReply, nowMs: number) => boolean,
+): void {
   const cluster = new TestCluster(4, { checkpointInstances: EVERY });
   cluster.run(50);
   overwriteKeys(cluster, 2);
@@ -137,7 +144,7 @@ function assertComesBack(phase: "start" | "failed", answers: (cluster: TestClust
   // Some two dozen chunks of state.
   overwriteKeys(cluster, 40, 40);
   const attack = new Attack(cluster);
-  attack.answers = () => answers(cluster);
+  attack.answers = (reply) => answers(reply, cluster.now);
   overwriteKeys(cluster, 2 * EVERY);
   cluster.drop = (from, to, bytes) =>
     from !== LIAR &&
@@ -149,9 +156,9 @@ function assertComesBack(phase: "start" | "failed", answers: (cluster: TestClust
     attack.show();
     cluster.run(100);
   }
+  assert.equal(transfers(cluster, "done"), 1, "a state has come");
   assert.ok(transfers(cluster, "start") > 1, "the liar's checkpoint was tried");
   assert.equal(transfers(cluster, "failed"), phase === "failed" ? 1 : 0);
-  assert.equal(transfers(cluster, "done"), 1);
   cluster.run(1_000);
   assert.equal(cluster.nodes[VICTIM]!.replica.lastExecuted, cluster.nodes[1]!.replica.lastExecuted);
 }
@@ -160,13 +167,17 @@ test("a checkpoint that more than f members offer takes the place of a newer one
   assertComesBack("start", () => false);
 });
 
-test("a liar that hands its state out in a trickle holds nobody up for long", () => {
+test("a liar that hands its state out in a trickle holds nobody up for long", (context) => {
+  const { mock } = context.mock.method(StateInstaller.prototype, "addChunkPart");
   let answeredAtMs = 0;
-  assertComesBack("failed", ({ now }) => {
-    if (now - answeredAtMs < 5_000) return false;
-    answeredAtMs = now;
+  assertComesBack("failed", ({ request }, nowMs) => {
+    if (decodeRequest(request)?.type !== "chunkPart") return true;
+    if (nowMs - answeredAtMs < 3_000) return false;
+    answeredAtMs = nowMs;
     return true;
   });
+  const ofLiar = mock.calls.filter((call) => call.this === mock.calls[0]!.this);
+  assert.ok(ofLiar.length >= 3 && ofLiar.length < mock.callCount(), `${ofLiar.length} parts of the liar's`);
 });
 
 test("messages that came for what lies behind one state are forgotten when another one is fetched", () => {

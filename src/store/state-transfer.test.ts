@@ -6,7 +6,7 @@ import { encodeOperation } from "./operation.ts";
 import { StateInstaller, TransferError } from "./state-transfer.ts";
 import { Store } from "./store.ts";
 import { plain } from "./test-arbitraries.test.ts";
-import { answer, fetchAll, finishAll, give, op, rangeOf, weakHasher } from "./test-kit.ts";
+import { answer, fetchAll, finishAll, give, noteCompared, op, rangeOf, weakHasher } from "./test-kit.ts";
 import type { Operation } from "./types.ts";
 
 const NO_EXTRA = new Uint8Array(0);
@@ -137,14 +137,22 @@ test("only what differs is fetched, and what is too much goes away", () => {
 });
 
 test("a transfer to a newer state takes over what the one before has fetched and compared", () => {
-  const source = grownStore(3, 4000);
-  const target = open(new MemoryEngine());
+  const [source, target] = [open(new MemoryEngine()), open(new MemoryEngine())];
+  const write = (store: Store, count: number) => {
+    for (let i = 0; i < count; i++) execute(store, 1, [op.put(`k${i % 40}`, `${i}`)]);
+  };
+  write(source, 4000);
+  // It has the first half, and fetches the second.
+  write(target, 2000);
+  const compared = noteCompared(target);
   const first = new StateInstaller(target, checkpointOf(source, 1).root);
   const count = fetchAll(first, source);
-  grow(source, 4, 100);
+  const before = new Set(compared.splice(0));
+  write(source, 100);
   const second = new StateInstaller(target, checkpointOf(source, 2).root, first);
   const parts = fetchAll(second, source);
-  assert.ok(count > 60 && parts < count / 2, `${parts} parts after ${count}`);
+  assert.ok(before.size > 60 && compared.length < 10, `${compared.length} comparisons after ${before.size}`);
+  assert.ok(parts < count / 2, `${parts} parts after ${count}`);
   finishAll(second, 2, PROOF);
   assertSameState(source, target);
 });
@@ -300,26 +308,18 @@ test("no more chunks have memory than are asked for at once", () => {
   const source = grownStore(11, 3_000);
   const { root } = checkpointOf(source, 5);
   const store = open(new MemoryEngine());
-  const target = store.installTarget();
-  let compared = 0;
   // A chunk gets its memory when it turns out not to be there already.
-  store.installTarget = () => ({
-    ...target,
-    chunkNow: (chunk) => {
-      compared += 1;
-      return target.chunkNow(chunk);
-    },
-  });
+  const compared = noteCompared(store);
   const installer = new StateInstaller(store, root);
-  while (compared === 0) {
+  while (compared.length === 0) {
     for (const request of installer.requests(2))
       give(installer, request, answer(source, request, 4000)!.slice());
   }
   // Nobody answers for a while.
   for (let i = 0; i < 10; i++) assert.equal(installer.requests(2).length, 2);
-  assert.ok(compared <= 4, `${compared} chunks are compared, and two of them asked for`);
+  assert.ok(compared.length <= 4, `${compared.length} chunks are compared, and two of them asked for`);
   fetchAll(installer, source);
-  assert.ok(compared > 10, `${compared} chunks`);
+  assert.ok(compared.length > 10, `${compared.length} chunks`);
 });
 
 test("the checkpoint before is served until the next is kept", () => {

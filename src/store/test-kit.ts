@@ -131,3 +131,18 @@ export function askedOfMaps(work: () => void): unknown[] {
   }
   return asked;
 }
+
+/** The chunks of its own state that transfers to this store read from now on, each as often as it is read. */
+export function noteCompared(store: Store): number[] {
+  const compared: number[] = [];
+  const installTarget = store.installTarget.bind(store);
+  store.installTarget = () => {
+    const target = installTarget();
+    const chunkNow = (chunk: number) => {
+      compared.push(chunk);
+      return target.chunkNow(chunk);
+    };
+    return { ...target, chunkNow };
+  };
+  return compared;
+}
