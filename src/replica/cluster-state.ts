@@ -59,7 +59,7 @@ const READY_RULES = 9;
 export const SHORTENED_RULES = 11;
 
 /** Least agreed time between two checkpoints out of turn. */
-const CHECKPOINT_ASKED_MS = 10_000;
+export const CHECKPOINT_ASKED_MS = 10_000;
 
 /** The masters execute by rules that this program does not know: an older version was put in place of a newer one. */
 export class RulesError extends Error {

@@ -8,6 +8,7 @@ import { type Engine, Table } from "../store/engine.ts";
 import type { KeyEntry } from "../store/key-index.ts";
 import { Keyspace } from "../store/keyspace.ts";
 import { metaKey } from "../store/meta-keys.ts";
+import { RecordEncoder, recordKey } from "../store/record.ts";
 import { StateWriter } from "../store/state-writer.ts";
 import { Store } from "../store/store.ts";
 import { op, rangeOf } from "../store/test-kit.ts";
@@ -105,6 +106,45 @@ for (const [what, key, edit] of [
   });
 }
 
+for (const [what, history] of [
+  ["takes an older value for a deletion", [2, 1]],
+  ["has a deletion between two values", [2, 0, 2, 3]],
+] as const) {
+  test(`an index that ${what} is mended`, () => {
+    const cluster = clusterWithRole(false);
+    change(restart(cluster), "role", () => ({ history: [...history] }));
+    cluster.run(5_000);
+    assertMended(cluster);
+  });
+}
+
+test("an index that leads to a record which was added at a revision to come is mended", () => {
+  const cluster = clusterWithRole(false);
+  const modRevision = 1e9;
+  change(restart(cluster), "role", (entry) => {
+    const fields = { ...entry, put: true, modRevision, prevRevision: 0, prevSub: 0 };
+    const bytes = new RecordEncoder().encode(
+      fields,
+      { author: entry.author, timeMs: 5 },
+      fromByteString("admin"),
+    );
+    cluster.nodes[VICTIM]!.engine.put(Table.record, recordKey(modRevision, 0), bytes);
+    return { modRevision, history: [...entry.history!, entry.modRevision, 0] };
+  });
+  cluster.run(5_000);
+  assertMended(cluster);
+});
+
+test("the first pass finds that the index lacks a key which is newer than the last checkpoint", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 64 });
+  for (let i = 0; i < 70; i++) write(cluster, `k${i}`);
+  const { index } = restart(cluster);
+  index.set({ ...index.get("k69")!, tombstone: true }, index.get("k69"));
+  index.remove(index.get("k69")!);
+  cluster.run(5_000);
+  assertMended(cluster);
+});
+
 test("a record behind the last checkpoint that is changed while its master is stopped is mended, though nobody writes", () => {
   const cluster = new TestCluster(4, { checkpointInstances: 64 });
   for (let i = 0; i < 70; i++) write(cluster, `k${i}`);
@@ -149,7 +189,7 @@ test("so is a row, and a last write that is taken back, where nothing else is ne
     cluster.run(11_000);
     if (edit === takeBack) write(cluster, "role", "guest");
     restart(cluster, edit);
-    cluster.run(6_000);
+    cluster.run(8_000);
     assertMended(cluster);
   }
 });
@@ -169,13 +209,13 @@ test("while no checkpoint can be had, a master goes on looking at the rest", () 
   const cluster = clusterWithRole(false);
   for (const member of [2, 3]) cluster.kill(member);
   const space = restart(cluster);
-  cluster.run(1_000);
+  cluster.run(16_000);
   change(space, "role", () => ({ version: 77 }));
-  cluster.run(61_000);
+  cluster.run(16_000);
   assert.ok(cluster.traces.some(({ event }) => event.kind === "damaged"));
 });
 
-test("a key that came from an etcd with a lease that was gone is no damage, nor once that lease is granted", () => {
+test("a key that came from an etcd with a lease that was gone is no damage, nor once it is written again and that lease is granted", () => {
   const cluster = new TestCluster(4);
   for (const [member, node] of cluster.nodes.entries()) {
     cluster.kill(member);
@@ -201,6 +241,7 @@ test("a key that came from an etcd with a lease that was gone is no damage, nor 
   cluster.run(10);
   for (const member of cluster.nodes.keys()) cluster.start(member);
   cluster.run(3_000);
+  cluster.submit(0, op.put("old", "y", { ignoreLease: true }));
   cluster.submit(0, op.grant(7n, 100));
   cluster.run(12_000);
   assert.ok(!cluster.traces.some(({ event }) => event.kind === "damaged"));
@@ -218,4 +259,17 @@ test("a master that starts with nothing wrong has one checkpoint made, and then 
   cluster.run(30_000);
   assert.equal(replica.lastDecided, lastDecided);
   assert.ok(replica.inspection.report.passes > 1);
+});
+
+test("masters that start one after the other do not ask for checkpoints that would be refused", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 64 });
+  write(cluster, "key");
+  for (const member of [1, 2, 3]) {
+    cluster.kill(member);
+    cluster.start(member);
+    cluster.run(1_000);
+  }
+  cluster.run(12_000);
+  assert.ok(cluster.nodes[0]!.replica.lastDecided < 10);
+  for (const { replica } of cluster.nodes) assert.ok(replica.inspection.report.passes > 0);
 });

@@ -18,8 +18,8 @@ const ASKED_RATE_MIB = 64;
 const LOADED_SHARE = 1 / 4;
 /** A small state is not looked at without end. */
 const PAUSE_MS = 10_000;
-/** Where no checkpoint comes for so long, all that can be is looked at again meanwhile. */
-const CHECKPOINT_WAIT_MS = 60_000;
+/** Where no checkpoint comes for so long, the rest is looked at meanwhile. */
+const CHECKPOINT_WAIT_MS = 15_000;
 /**
  * What is looked at in one go, which takes about a millisecond: less at a time costs more, for each time begins with cold
  * caches. And what may be made up for after a pause.
@@ -53,8 +53,6 @@ export class Inspection {
   #pass: Generator<number, Damage | undefined> | undefined;
   #passes = 0;
   #isAsked = false;
-  /** Whether the pass has looked at all that it can. */
-  #isThrough = false;
   /** What may be looked at now. */
   #allowedBytes = 0;
   #tickedAtMs = 0;
@@ -70,7 +68,7 @@ export class Inspection {
 
   /** Whether the pass waits for the next checkpoint. */
   get wantsCheckpoint(): boolean {
-    return this.#pass !== undefined && this.#isThrough && this.#host.store.hasUncertifiedLoad;
+    return this.#pass !== undefined && this.#lacksCheckpoint;
   }
 
   /** Begins anew, at once and quickly. */
@@ -92,25 +90,26 @@ export class Inspection {
     if (this.#pass === undefined) {
       if (!this.#isAsked && (now < this.#nextAtMs || this.#host.rateMib === 0)) return;
       this.#pass = this.#wholePass();
-      this.#isThrough = false;
     }
     this.#allowedBytes =
       Math.min(this.#allowedBytes, SLICE_SIZE_BYTES) + (this.#rateMib * MIB * passedMs) / 1000;
     if (this.#allowedBytes >= SLICE_SIZE_BYTES) this.#host.outputs.workLater();
   }
 
-  /** What lay on the disk behind the last checkpoint is shown to be right only by the next one. A learner cannot ask for that. */
   *#wholePass(): Generator<number, Damage | undefined> {
     const { core, store } = this.#host;
-    const waits = () => store.hasUncertifiedLoad && !core.isLearner;
-    do {
+    for (;;) {
+      const untilMs = core.monotonicMs + CHECKPOINT_WAIT_MS;
+      while (this.#lacksCheckpoint && core.monotonicMs < untilMs) yield 0;
+      const isWhole = !this.#lacksCheckpoint;
       const damage = yield* store.check();
-      if (damage !== undefined) return damage;
-      this.#isThrough = true;
-      const againAtMs = core.monotonicMs + CHECKPOINT_WAIT_MS;
-      while (waits() && core.monotonicMs < againAtMs) yield 0;
-    } while (waits());
-    return undefined;
+      if (damage !== undefined || isWhole) return damage;
+    }
+  }
+
+  /** What lay on the disk behind the last checkpoint can be held against the next one only. A learner cannot ask for that. */
+  get #lacksCheckpoint(): boolean {
+    return this.#host.store.hasUncertifiedLoad && !this.#host.core.isLearner;
   }
 
   get #rateMib(): number {

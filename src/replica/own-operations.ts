@@ -4,7 +4,7 @@ import type { Core } from "../consensus/core.ts";
 import { type Bundling, NOBODY } from "./bundling.ts";
 import type { Checkpoints } from "./checkpoints.ts";
 import type { AnyOperation } from "./cluster-operation.ts";
-import type { ClusterState } from "./cluster-state.ts";
+import { CHECKPOINT_ASKED_MS, type ClusterState } from "./cluster-state.ts";
 import type { Outputs } from "./outputs.ts";
 import { Proofs } from "./proofs.ts";
 
@@ -30,7 +30,7 @@ export class OwnOperations {
   #rulesToldAtMs = 0;
   #checkpointAskedAtMs = 0;
   /** The newest checkpoint made here, and until when it is waited for. */
-  #captured = { cid: 0, untilMs: 0 };
+  #captured = { cid: 0, untilMs: 0, isNextAsked: false };
   /** The last instance for which this member asked for something because its vote was left waiting. */
   #hurriedCid = 0;
   /** The view of which this member said last that it came, and when. */
@@ -100,12 +100,18 @@ export class OwnOperations {
     this.askCheckpoint();
   }
 
-  /** Not while one may be on its way. One that was made while this member caught up may never become stable here. */
+  /**
+   * For the check of the state: from when one would be granted until one is made. That may never become stable here, where this
+   * member was catching up.
+   */
   #lacksForCheck(): boolean {
-    const { core, checkpoints } = this.#host;
+    const { core, checkpoints, cluster } = this.#host;
     const cid = checkpoints.lastCaptured;
-    if (cid !== this.#captured.cid) this.#captured = { cid, untilMs: core.monotonicMs + STABLE_WAIT_MS };
-    return this.#host.checkWaits() && core.monotonicMs >= this.#captured.untilMs;
+    if (cid !== this.#captured.cid)
+      this.#captured = { cid, untilMs: core.monotonicMs + STABLE_WAIT_MS, isNextAsked: false };
+    if (!this.#host.checkWaits() || core.monotonicMs < this.#captured.untilMs) return false;
+    this.#captured.isNextAsked ||= core.timeMs - cluster.checkpointGrantedAtMs >= CHECKPOINT_ASKED_MS;
+    return this.#captured.isNextAsked;
   }
 
   /** Has a checkpoint made soon, whatever its turn is. */

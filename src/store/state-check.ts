@@ -183,7 +183,8 @@ export class StateCheck {
         }
         const stored = engine.get(Table.record, recordKey(entry.modRevision, entry.sub));
         const record = stored && decodeRecord(stored, space);
-        if (record?.key !== entry.key || !fitsIndex(space, record)) wrong = misleads(entry);
+        const isReal = record?.key === entry.key && entry.modRevision <= space.revision;
+        if (!isReal || !fitsIndex(space, record)) wrong = misleads(entry);
         costBytes += entry.sizeBytes + ROW_COST_BYTES;
         this.#checkedBytes += entry.sizeBytes;
         return wrong === undefined;
