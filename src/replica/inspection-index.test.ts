@@ -43,6 +43,7 @@ function restart(cluster: TestCluster, edit: (engine: Engine) => void = () => {}
     return load.apply(this, given);
   };
   try {
+    Array.from(cluster.nodes[VICTIM]!.replica.store.keepIndex());
     cluster.kill(VICTIM);
     edit(cluster.nodes[VICTIM]!.engine);
     cluster.nodes[VICTIM]!.engine.commit();

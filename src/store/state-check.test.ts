@@ -160,3 +160,23 @@ test("snapshots that overlap keep no more than a quota of garbage on the disk", 
   assert.ok(sizeBytes < 2 * store.quotaBytes, `${sizeBytes} bytes, of which ${store.quotaUsedBytes} count`);
   assert.ok(broken > 0 && broken < 50);
 });
+
+test("a pass over an index that was built from the records does not chase a writer of ever new keys", () => {
+  const engine = new MemoryEngine();
+  let written = 0;
+  const writeMore = (store: Store) =>
+    execute(
+      store,
+      1,
+      Array.from({ length: 100 }, () => op.put(`k${1e6 + written++}`, "")),
+    );
+  const before = new Store({ engine, hasher: weakHasher });
+  writeMore(before);
+  keepNow(before, 1);
+  const store = new Store({ engine, hasher: weakHasher });
+  const damage = check(store, (step) => {
+    assert.ok(step < 1_500, "it does not end");
+    writeMore(store);
+  });
+  assert.equal(damage, undefined);
+});

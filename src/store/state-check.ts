@@ -63,8 +63,6 @@ export class StateCheck {
   readonly #parts: StateCheckParts;
   #checkedBytes = 0;
   #totalBytes = 0;
-  /** Which opening of the state has had each entry of its index looked at. */
-  #entriesOfLoad = 0;
 
   constructor(parts: StateCheckParts) {
     this.#parts = parts;
@@ -166,11 +164,10 @@ export class StateCheck {
     return isCollecting && record.modRevision <= reader.collectedRevision ? undefined : misleads(record);
   }
 
-  /** The other way round, once for each opening: an index that was kept on the disk may have entries that no record has made. */
+  /** The other way round, once: an index that was kept on the disk may have entries that no record has made. */
   *#entries(): Generator<number, string | undefined> {
     const { engine, space } = this.#parts;
-    const { loadCount } = space;
-    let from: string | undefined = this.#entriesOfLoad === loadCount ? undefined : "";
+    let from: string | undefined = space.isIndexUnchecked ? "" : undefined;
     while (from !== undefined) {
       const first: string = from;
       let costBytes = ROW_COST_BYTES;
@@ -192,7 +189,7 @@ export class StateCheck {
       if (wrong !== undefined) return wrong;
       yield costBytes;
     }
-    this.#entriesOfLoad = loadCount;
+    space.isIndexUnchecked = false;
     return undefined;
   }
 
@@ -223,14 +220,18 @@ export class StateCheck {
       const [leaves] = certified()?.tree ?? [];
       return leaves !== undefined && chunks.every((chunk) => !leaves.has(chunk));
     };
+    // What is written meanwhile is for the next pass, or a quick writer would keep this one from ending.
+    const lastRevision = (yield* this.#certified())?.kept.revision ?? 0;
     for (const { chunk: group, readBytes } of storedChunks(engine, Table.record)) {
+      const [first, last] = revisionsOf(group);
+      if (first > lastRevision) break;
       yield ROW_COST_BYTES + readBytes;
       yield* this.#certified();
       if (!isFree(group)) continue;
-      for (const { chunk: part, readBytes } of storedParts(engine, ...revisionsOf(group))) {
+      for (const { chunk: part, readBytes } of storedParts(engine, first, Math.min(last, lastRevision))) {
         yield* this.#certified();
-        const [first] = isFree(group, part) ? reader.stored(part, certified()!.kept.revision) : [];
-        if (first !== undefined && first.length > 0) return differs(part);
+        const [found] = isFree(group, part) ? reader.stored(part, certified()!.kept.revision) : [];
+        if (found !== undefined && found.length > 0) return differs(part);
         yield ROW_COST_BYTES + readBytes;
       }
     }
