@@ -82,6 +82,11 @@ test("the quota is changed on running masters by the operator alone, and outlive
     }
     const now = await kmmr("settings", "--output", "json", ...of);
     assert.deepEqual(JSON.parse(now.stdout).settings, { quotaBytes: 2 ** 23, maxTxnOps: 200 }, now.stderr);
+
+    assert.doesNotMatch(raised.stderr, /heap/);
+    const huge = await kmmr("settings", "set", "quota=100TiB", ...of);
+    assert.equal(huge.code, 0);
+    assert.equal(huge.stderr.match(/is too small for this quota.*size=104858112$/gm)?.length, 4, huge.stderr);
   } finally {
     rmSync(strange, { recursive: true });
     child.kill("SIGTERM");

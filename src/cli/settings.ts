@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import { Command, InvalidArgumentError } from "commander";
 import { fromByteString } from "../base/bytes.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
+import { heapLimitNeededMib } from "../node/heap-limit.ts";
 import { encodeSettingsChange, SETTING_NAMES, SETTINGS, type SettingName } from "../replica/settings.ts";
 import { signatoriesOf } from "../replica/signed-change.ts";
 import { askEach, callAny } from "./call-any.ts";
@@ -154,9 +155,22 @@ export async function changeSettings(values: Changes, options: SetOptions): Prom
   return await submitChange(options, signed);
 }
 
+/** No refusal: a master that lies could else keep a full store from getting room. */
+async function warnOfHeaps(quotaBytes: number, options: TargetOptions): Promise<void> {
+  const { answers } = await askEach(options, (client) => client.call(kmmrRpcs.settings, {}));
+  for (const [endpoint, { heapLimitBytes = 0 }] of answers) {
+    const neededMib = heapLimitNeededMib(quotaBytes, heapLimitBytes);
+    if (heapLimitBytes === 0 || neededMib === undefined) continue;
+    console.error(
+      `warning: the heap of ${endpoint} is too small for this quota, and it may end before the store is full. Restart it with NODE_OPTIONS=--max-old-space-size=${neededMib}`,
+    );
+  }
+}
+
 async function set(values: Changes, options: SetOptions): Promise<void> {
   const answer = await changeSettings(values, options);
   if (answer !== undefined) print(answer, options.output);
+  if (values.quotaBytes !== undefined) await warnOfHeaps(values.quotaBytes, options);
 }
 
 /** The `settings` command. */

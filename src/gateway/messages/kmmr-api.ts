@@ -33,6 +33,8 @@ const settingsResponse = messageType("SettingsResponse", {
   neededOperators: [6, "int64"],
   /** Masters for whose word newer rules wait. */
   holdingBack: [7, "string", "repeated"],
+  /** What the heap of the master that answers may take. */
+  heapLimitBytes: [8, "int64"],
 });
 
 const complaint = messageType("Complaint", { member: [1, "string"], what: [2, "string"] });

@@ -3,6 +3,7 @@
  * operators change them.
  */
 
+import { getHeapStatistics } from "node:v8";
 import { fromByteString, toByteString } from "../../base/bytes.ts";
 import { SIGNATURE_SIZE_BYTES } from "../../base/crypto.ts";
 import { JOINT_SIGNATURE_MAX_BYTES } from "../../base/limits.ts";
@@ -165,6 +166,7 @@ export class SettingsService {
         version,
         rules,
         holdingBack,
+        heapLimitBytes: getHeapStatistics().heap_size_limit,
         settings: SETTING_NAMES.map((name) => ({ name, value: settings[name] })),
         operators: operators.publicKeys.map((key) => toByteString(key)),
         neededOperators: operators.needed,
