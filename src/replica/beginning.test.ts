@@ -1,33 +1,10 @@
 /** Clusters that begin with a state that was restored. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fromByteString } from "../base/bytes.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
-import { markBeginning } from "../store/beginning.ts";
-import { StateWriter } from "../store/state-writer.ts";
-import { Store } from "../store/store.ts";
 import { rangeOf } from "../store/test-kit.ts";
-import { testHasher as hasher, put, TestCluster } from "./testing/cluster.ts";
-
-/** An engine with what a restore has left of one key. */
-function beginningWith(text: string): MemoryEngine {
-  const engine = new MemoryEngine();
-  const writer = new StateWriter({ engine, hasher, compactRevision: 99 });
-  const value = fromByteString(text);
-  writer.add({
-    type: "put",
-    revision: 50,
-    sub: 0,
-    key: "old",
-    createRevision: 50,
-    version: 1,
-    lease: 0n,
-    value,
-  });
-  writer.end();
-  for (const _ of markBeginning(new Store({ engine, hasher })));
-  return engine;
-}
+import { put, TestCluster } from "./testing/cluster.ts";
+import { beginningWith } from "./testing/restored.ts";
 
 /** Members that begin with these states; undefined: with none. */
 function clusterOf(...states: readonly (string | undefined)[]): TestCluster {

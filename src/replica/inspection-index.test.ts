@@ -2,17 +2,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromByteString, toByteString } from "../base/bytes.ts";
-import { MemoryEngine } from "../storage/memory-engine.ts";
-import { markBeginning } from "../store/beginning.ts";
 import { type Engine, Table } from "../store/engine.ts";
 import type { KeyEntry } from "../store/key-index.ts";
 import { Keyspace } from "../store/keyspace.ts";
 import { metaKey } from "../store/meta-keys.ts";
 import { RecordEncoder, recordKey } from "../store/record.ts";
-import { StateWriter } from "../store/state-writer.ts";
-import { Store } from "../store/store.ts";
 import { op, rangeOf } from "../store/test-kit.ts";
-import { put, TestCluster, testHasher } from "./testing/cluster.ts";
+import { put, TestCluster } from "./testing/cluster.ts";
+import { beginningWith } from "./testing/restored.ts";
 
 const VICTIM = 1;
 const EVERYTHING = [new Uint8Array(0), new Uint8Array(20).fill(255), 1e6] as const;
@@ -220,22 +217,7 @@ test("a key that came from an etcd with a lease that was gone is no damage, nor 
   const cluster = new TestCluster(4);
   for (const [member, node] of cluster.nodes.entries()) {
     cluster.kill(member);
-    const options = { engine: new MemoryEngine(), hasher: testHasher };
-    const writer = new StateWriter({ ...options, compactRevision: 10 });
-    const value = fromByteString("x");
-    writer.add({
-      type: "put",
-      revision: 50,
-      sub: 0,
-      key: "old",
-      createRevision: 50,
-      version: 1,
-      lease: 7n,
-      value,
-    });
-    writer.end();
-    Array.from(markBeginning(new Store(options)));
-    node.engine = options.engine;
+    node.engine = beginningWith("x", { lease: 7n, compactRevision: 10 });
     node.log = [];
   }
   // What is on its way is from members that had no state.
