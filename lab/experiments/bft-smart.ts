@@ -1,4 +1,4 @@
-/** BFT-SMaRt itself, on hosts of this machine, where `BFT_SMART_HOME` names the folder that its own build leaves. */
+/** BFT-SMaRt under its own 0/0 benchmark, on hosts of this machine, where `BFT_SMART_HOME` names the folder that its own build leaves. */
 import { type ChildProcess, execFileSync, spawnSync } from "node:child_process";
 import {
   appendFileSync,
@@ -27,6 +27,8 @@ import type { MemberState, Subject } from "./subject.ts";
 
 const HOME_VARIABLE = "BFT_SMART_HOME";
 const PROGRAMS = fileURLToPath(new URL("./bft-smart/", import.meta.url));
+/** That of the benchmark, whose client is not public. */
+const PACKAGE = "bftsmart.demo.microbenchmarks";
 const CLIENT_PORT = 11_000;
 const PEER_PORT = 11_001;
 /** Ids of clients begin behind those of masters. */
@@ -75,7 +77,7 @@ export async function startBftSmart({ members: n, folder, hosts = [] }: ClusterO
   const libraries = join(home, "lib", "*");
   const sources = ["BftSmartMaster.java", "BftSmartWork.java"].map((name) => join(PROGRAMS, name));
   execFileSync("javac", ["-nowarn", "-d", classes, "-cp", libraries, ...sources]);
-  /** Each process has a folder of its own: it finds some of its files in "config" there, whatever it is told. */
+  /** Each process has a folder of its own: it reads "config" there, and writes into it. */
   const java = (host: Host, program: string, id: number): ChildProcess => {
     const cwd = join(folder, String(id));
     const configuration = join(cwd, "config");
@@ -86,9 +88,8 @@ export async function startBftSmart({ members: n, folder, hosts = [] }: ClusterO
       `-Dlogback.configurationFile=${join(configuration, "logback.xml")}`,
       "-cp",
       `${classes}:${libraries}`,
-      program,
+      `${PACKAGE}.${program}`,
       String(id),
-      configuration,
     ];
     const log = openSync(join(folder, `${id}.log`), "a");
     const child = spawnBound(first, [...rest, "java", ...parameters], {

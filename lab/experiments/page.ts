@@ -92,7 +92,7 @@ function method(results: Results): Block[] {
   ];
   if (systems.includes("BFT-SMaRt")) {
     list.push(
-      "**BFT-SMaRt** is its own library with its own settings, under our imitation of its 0/0 benchmark (empty requests, empty replies; `lab/experiments/bft-smart`), not under that program itself: the harness needs the time of each request. It keeps its log in memory, while KmMR and etcd wait for their disks. Its time at a master is taken as that benchmark takes its consensus latency, from the proposal to the decision, without the wait before. Of the other floods only its leader gets any.",
+      "**BFT-SMaRt** runs with its own settings under its own 0/0 benchmark (empty requests, empty replies): `ThroughputLatencyServer`, and the client of `ThroughputLatencyClient`. Two small programs in `lab/experiments/bft-smart` start them and pass their times on. It keeps its log in memory, while KmMR and etcd wait for their disks. Its time at a master is that benchmark's consensus latency, from the proposal to the decision, without the wait before. Of the other floods only its leader gets any.",
     );
   }
   return [{ heading: "How it is measured", level: 2 }, { list }, ...runsBlocks(results)];

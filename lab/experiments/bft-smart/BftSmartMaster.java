@@ -1,57 +1,58 @@
-import bftsmart.tom.MessageContext;
-import bftsmart.tom.ServiceReplica;
-import bftsmart.tom.core.messages.TOMMessage;
-import bftsmart.tom.server.defaultservices.DefaultReplier;
-import bftsmart.tom.server.defaultservices.DefaultSingleRecoverable;
+package bftsmart.demo.microbenchmarks;
+
+import bftsmart.tom.core.TOMLayer;
+import bftsmart.tom.util.Storage;
+import java.lang.reflect.Field;
 
 /**
- * One master of BFT-SMaRt: {@code java BftSmartMaster ID FOLDER}, with its configuration in that folder. It answers each request
- * with nothing, as BFT-SMaRt's own 0/0 benchmark does, and prints "counts LEADER INSTANCE REQUESTS MS" twenty times a second.
+ * The server of BFT-SMaRt's own 0/0 benchmark, unchanged: {@code java BftSmartMaster ID}, with its configuration in ./config.
+ * It tells nobody who leads, so this looks into it, and prints "counts LEADER INSTANCE REQUESTS MS" twenty times a second.
  */
-public final class BftSmartMaster extends DefaultSingleRecoverable {
-    private static final byte[] NOTHING = new byte[0];
+public final class BftSmartMaster {
     private static final long REPORT_INTERVAL_MS = 50;
-    private int leader = -1;
-    private int instance = -1;
-    private long requests;
-    private long tookNs;
+    /** After so many requests the server prints its own averages. */
+    private static final int SAMPLES = 1_000;
+    private static final long STARTED_NS = System.nanoTime();
 
-    @Override
-    public synchronized byte[] appExecuteOrdered(byte[] request, MessageContext context) {
-        leader = context.getLeader();
-        instance = context.getConsensusId();
-        // The "consensus latency" of its ThroughputLatencyServer. What came with a state or a change of leader has no times.
-        TOMMessage first = context.getFirstInBatch();
-        if (first != null && first.consensusStartTime != 0 && first.decisionTime > first.consensusStartTime) {
-            requests++;
-            tookNs += first.decisionTime - first.consensusStartTime;
+    /** Stands where the server notes the "consensus latency" of each request, and adds these up. */
+    private static final class Latencies extends Storage {
+        private long requests;
+        private long tookNs;
+
+        Latencies() {
+            super(SAMPLES);
         }
-        return NOTHING;
+
+        @Override
+        public synchronized void store(long latencyNs) {
+            super.store(latencyNs);
+            // What came with a state or a change of leader has no time, or one that counts from the clock's zero.
+            if (latencyNs <= 0 || latencyNs > System.nanoTime() - STARTED_NS) return;
+            requests++;
+            tookNs += latencyNs;
+        }
+
+        synchronized String sums() {
+            return requests + " " + tookNs / 1e6;
+        }
     }
 
-    private synchronized String report() {
-        return "counts " + leader + " " + instance + " " + requests + " " + tookNs / 1e6;
+    private static Field field(Object of, String name) throws NoSuchFieldException {
+        Field field = of.getClass().getDeclaredField(name);
+        field.setAccessible(true);
+        return field;
     }
 
-    @Override
-    public byte[] appExecuteUnordered(byte[] request, MessageContext context) {
-        return NOTHING;
-    }
-
-    @Override
-    public byte[] getSnapshot() {
-        return NOTHING;
-    }
-
-    @Override
-    public void installSnapshot(byte[] state) {}
-
-    public static void main(String[] parameters) throws InterruptedException {
-        BftSmartMaster master = new BftSmartMaster();
-        new ServiceReplica(
-                Integer.parseInt(parameters[0]), parameters[1], master, master, null, new DefaultReplier(), null);
+    public static void main(String[] parameters) throws InterruptedException, ReflectiveOperationException {
+        // No reply, no state, no signatures of clients, nothing written to a disk.
+        Object server = new ThroughputLatencyServer(Integer.parseInt(parameters[0]), SAMPLES, 0, 0, false, 0, 0);
+        Latencies latencies = new Latencies();
+        field(server, "consensusLatency").set(server, latencies);
+        Object replica = field(server, "replica").get(server);
+        TOMLayer layer = (TOMLayer) field(replica, "tomLayer").get(replica);
         while (!System.out.checkError()) {
-            System.out.println(master.report());
+            System.out.println(
+                    "counts " + layer.execManager.getCurrentLeader() + " " + layer.getLastExec() + " " + latencies.sums());
             Thread.sleep(REPORT_INTERVAL_MS);
         }
     }
