@@ -105,7 +105,8 @@ async function disturb(
     log: (line) => console.log(`                 ${line}`),
   });
   await nemesis.run(isOver);
-  if (nemesis.counts.size === 0) throw new KubernetesError("no master was in trouble");
+  if (nemesis.counts.size === 0)
+    throw new KubernetesError("no master was in trouble, or the liar has told no lie");
 }
 
 async function main(): Promise<number> {

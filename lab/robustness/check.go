@@ -7,15 +7,18 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// check finds out what became of requests without an answer, and whether all answers fit one order.
-func check(workers []*worker, watchers []*watcher, last int64) report {
+// check finds out what became of requests without an answer, and whether all answers fit one order. The workers stopped at endedAt.
+func check(workers []*worker, watchers []*watcher, last, endedAt int64) report {
 	wrong := complaints{}
 	h := readHistory(watchers, last, &wrong)
 	result := report{Revisions: last}
 	owners := map[int64]bool{}
 	var operations []porcupine.Operation
-	var acknowledged []int64
+	acknowledged := []int64{endedAt}
 	for _, w := range workers {
+		for _, ended := range w.ended {
+			checkRevocation(h, ended, &wrong)
+		}
 		for _, op := range w.done {
 			result.Asked++
 			if w.roams {
@@ -31,6 +34,9 @@ func check(workers []*worker, watchers []*watcher, last int64) report {
 				continue
 			case op.wrote:
 				acknowledged = append(acknowledged, op.back)
+			case op.refused && written:
+				wrong.add("the write %s was refused and is at revision %d", op.name, revision)
+				continue
 			case op.name != "" && written:
 				// Without an answer, and done: at the latest when somebody saw it.
 				result.Unknown++
@@ -46,7 +52,9 @@ func check(workers []*worker, watchers []*watcher, last int64) report {
 			}
 			if op.wrote {
 				owners[revision] = true
+				checkEffects(h, op, &wrong)
 			}
+			checkCompare(h, op, &wrong)
 			operations = append(operations, porcupine.Operation{
 				ClientId: op.client, Input: op, Call: op.call, Output: op, Return: max(op.back, op.call)})
 		}
@@ -64,14 +72,12 @@ func check(workers []*worker, watchers []*watcher, last int64) report {
 // behind the end.
 func unowned(h *history, owners map[int64]bool, result *report, wrong *complaints) []porcupine.Operation {
 	var operations []porcupine.Operation
-	seen := int64(0)
 	for revision := h.first; revision <= h.last; revision++ {
-		seen = max(seen, h.seenAt[revision])
 		if owners[revision] {
 			continue
 		}
 		isEnd := h.at(marker, revision) != nil && h.at(marker, revision).ModRevision == revision
-		if h.byItself[revision] {
+		if endsLease(h, revision) {
 			result.Expired++
 		} else if !isEnd && !h.foreign[revision] {
 			wrong.add("nobody has asked for the change at revision %d", revision)

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"sort"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -18,8 +19,8 @@ type history struct {
 	seenAt map[int64]int64
 	// revisions by the names of what was written there.
 	names map[string]int64
-	// byItself: revisions at which keys went with their lease.
-	byItself map[int64]bool
+	// changes of each revision.
+	changes map[int64][]*clientv3.Event
 	// foreign: revisions at which somebody else wrote keys that are not ours.
 	foreign map[int64]bool
 }
@@ -36,7 +37,7 @@ func (c *complaints) add(format string, values ...any) {
 // readHistory takes the events of one watcher apart, and compares all others with them.
 func readHistory(watchers []*watcher, last int64, wrong *complaints) *history {
 	h := &history{first: 2, last: last, versions: map[string][]*mvccpb.KeyValue{}, seenAt: map[int64]int64{},
-		names: map[string]int64{}, byItself: map[int64]bool{}, foreign: map[int64]bool{}}
+		names: map[string]int64{}, changes: map[int64][]*clientv3.Event{}, foreign: map[int64]bool{}}
 	reference := watchers[0]
 	for _, w := range watchers {
 		checkOrder(w, last, wrong)
@@ -109,8 +110,6 @@ func (h *history) add(event *clientv3.Event, wrong *complaints) {
 	if event.Type == clientv3.EventTypeDelete {
 		if before == nil {
 			wrong.add("%s was deleted at %d and was not there", key, kv.ModRevision)
-		} else if before.Lease != 0 {
-			h.byItself[kv.ModRevision] = true
 		}
 	} else {
 		version, created := int64(1), kv.ModRevision
@@ -130,18 +129,15 @@ func (h *history) add(event *clientv3.Event, wrong *complaints) {
 		}
 	}
 	h.versions[key] = append(h.versions[key], kv)
+	h.changes[kv.ModRevision] = append(h.changes[kv.ModRevision], event)
 }
 
 // at is the key as it was at a revision, or nil.
 func (h *history) at(key string, revision int64) *mvccpb.KeyValue {
 	versions := h.versions[key]
-	for i := len(versions) - 1; i >= 0; i-- {
-		if versions[i].ModRevision <= revision {
-			if versions[i].Version == 0 {
-				return nil
-			}
-			return versions[i]
-		}
+	after := sort.Search(len(versions), func(i int) bool { return versions[i].ModRevision > revision })
+	if after == 0 || versions[after-1].Version == 0 {
+		return nil
 	}
-	return nil
+	return versions[after-1]
 }

@@ -1,7 +1,7 @@
 // Command robustness drives a cluster with etcd's own client while others disturb it, and then checks all that it saw.
 //
 // Clients put, get, delete, compare and write, and use leases, each through one member; watchers follow all changes, one on
-// each member. At the end every acknowledged write must be there, all answers must fit one order that keeps to real time
+// each member. At the end every acknowledged write must be there and have done what it asked, all answers must fit one order that keeps to real time
 // (porcupine), and all watchers must have seen the same changes, each once, in order, with what was there before.
 package main
 
@@ -129,6 +129,7 @@ func run(s settings) {
 	fmt.Fprintln(os.Stderr, "working")
 	io.Copy(io.Discard, os.Stdin)
 	stopWorking()
+	endedAt := now()
 	done.Wait()
 	last, err := settle(s)
 	if err != nil {
@@ -139,7 +140,7 @@ func run(s settings) {
 	}
 	stopWatching()
 	watched.Wait()
-	result := check(workers, watchers, last)
+	result := check(workers, watchers, last, endedAt)
 	result.Violations = append(result.Violations, compareHashes(s, last)...)
 	result.Violations = append(result.Violations, slices.Concat(ofLeases...)...)
 	result.Violations = append(result.Violations, leasesStillEnd(connect(s, s.endpoints...))...)

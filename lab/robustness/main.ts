@@ -2,25 +2,30 @@
  * `npm run robustness`: etcd's own client in Go puts, gets, deletes, compares, uses leases and watches, while members are
  * killed, paused, cut off, have full disks and wrong clocks, and lie;
  * then all that it saw is checked for one order that fits (porcupine, as in etcd's own robustness tests).
- * Exits with 1 when something does not fit, 2 when this machine lacks something for a trouble.
+ * Exits with 1 when something does not fit, 2 when the troubles cannot be had, 3 when one never came or writes waited too long.
  */
 import { json } from "node:stream/consumers";
 import { Command, Option } from "commander";
 import { z } from "zod";
 import { faultsTolerated } from "../../src/consensus/membership.ts";
+import { LIE_NAMES, type LieName } from "../../src/lies/lies.ts";
 import type { Cluster } from "../clusters/cluster.ts";
 import { keepFolder, spawnBound, temporaryFolder } from "../clusters/processes.ts";
 import { startCluster } from "../clusters/start.ts";
 import { enterOwnNetwork } from "../experiments/network.ts";
 import { buildClient } from "./build.ts";
 import { Machines, missingForMachines } from "./machines.ts";
-import { MACHINE_TROUBLES, Nemesis, TROUBLES, type Trouble } from "./nemesis.ts";
+import { LASTING_LIE, MACHINE_TROUBLES, Nemesis, TROUBLES, type Trouble } from "./nemesis.ts";
+
+/** For each master in trouble, since each may be the next to lead: what one faulty leader may cost (docs/attacks.md). */
+const WAIT_MAX_MS = 3_000;
 
 interface Options {
   readonly seconds: number;
   readonly members: number;
   readonly seed?: number;
   readonly trouble: readonly Trouble[];
+  readonly lie: LieName;
   readonly store: "kmmr" | "etcd";
   readonly keep?: true;
   readonly output: "table" | "json";
@@ -85,7 +90,7 @@ async function run(options: Options): Promise<number> {
     folder,
     ...(machines && {
       hosts: machines.hosts,
-      nodeFlags: [`--import=${new URL("./ear.ts", import.meta.url)}`],
+      nodeFlags: [`--import=${new URL(`./ear.ts?${options.lie}`, import.meta.url)}`],
     }),
   });
   const startedMs = performance.now();
@@ -95,6 +100,7 @@ async function run(options: Options): Promise<number> {
     folder,
     machines,
     troubles: options.trouble,
+    lie: options.lie,
     faults,
     seed,
     log: (line) => log(`${((performance.now() - startedMs) / 1000).toFixed(1).padStart(6)} s  ${line}`),
@@ -111,21 +117,30 @@ async function run(options: Options): Promise<number> {
       throw error;
     });
   const troubles = Object.fromEntries(nemesis.counts);
+  const missed = options.trouble.filter((kind) => !(kind in troubles)).map((kind) => `${kind} never came`);
+  if (options.store === "kmmr" && report.longestWithoutWriteMs > faults * WAIT_MAX_MS)
+    missed.push(`writes waited for more than ${faults * WAIT_MAX_MS} ms`);
   if (isJson)
-    process.stdout.write(`${JSON.stringify({ store: options.store, members, seed, troubles, ...report })}\n`);
-  else print(report);
+    process.stdout.write(
+      `${JSON.stringify({ store: options.store, members, seed, troubles, ...report, missed })}\n`,
+    );
+  else print(report, missed);
   const isRight = report.violations.length === 0;
   if (options.keep || !isRight) keep();
-  return isRight ? 0 : 1;
+  return !isRight ? 1 : missed.length > 0 ? 3 : 0;
 }
 
-function missingForStore({ store, trouble }: Options): string | undefined {
-  if (store === "kmmr") return undefined;
+function missingForStore({ store, trouble, members }: Options): string | undefined {
+  const isMixed = trouble.includes("lie") && trouble.some((kind) => kind !== "lie");
+  if (store === "kmmr")
+    return isMixed && faultsTolerated(members) < 2
+      ? "the liar is all that so few members bear: give --members 7, or lie as the only trouble"
+      : undefined;
   if (trouble.includes("clock")) return "libfaketime does not reach programs in Go: leave out clock for etcd";
   return trouble.includes("lie") ? "only KmMR can be told to lie: leave out lie for etcd" : undefined;
 }
 
-function print(report: Report): void {
+function print(report: Report, missed: readonly string[]): void {
   const { asked, failed, unknownDone, revisions, expired, longestWithoutWriteMs, violations } = report;
   const { roamingFailed, roamingLongestMs } = report;
   process.stdout.write(
@@ -133,6 +148,7 @@ function print(report: Report): void {
       `end of leases; longest time without an acknowledged write: ${longestWithoutWriteMs} ms\n` +
       `of clients that know all members ${roamingFailed} requests failed; the longest took ${roamingLongestMs} ms\n`,
   );
+  for (const miss of missed) process.stdout.write(`missed: ${miss}\n`);
   for (const violation of violations) process.stdout.write(`WRONG: ${violation}\n`);
   if (violations.length === 0) process.stdout.write("all answers and watches fit one order\n");
 }
@@ -157,6 +173,7 @@ const command = new Command("robustness")
       .choices(TROUBLES)
       .default(["kill", "pause"]),
   )
+  .addOption(new Option("--lie <how>", "for the trouble lie").choices(LIE_NAMES).default(LASTING_LIE))
   .addOption(
     new Option("--store <name>", "etcd to see that the checks fit it, too")
       .choices(["kmmr", "etcd"])

@@ -1,6 +1,9 @@
 /** What disturbs the members while clients work: never more of them at a time than the cluster bears. */
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
+import type { LieName } from "../../src/lies/lies.ts";
 import type { Cluster, ClusterMember } from "../clusters/cluster.ts";
 import { runKmmr } from "../clusters/command.ts";
 import { leaderOf } from "../clusters/leader.ts";
@@ -13,6 +16,8 @@ export const MACHINE_TROUBLES = ["cut", "disk", "clock"] as const;
 /** "lead": whoever leads is paused, so that another one does. "restart": told to end and started again, as for an upgrade. */
 export const TROUBLES = ["kill", "pause", "restart", "lead", "lie", ...MACHINE_TROUBLES] as const;
 export type Trouble = (typeof TROUBLES)[number];
+/** Nobody can prove it, so that it lasts, and it aims at what is checked: a lie that is signed is over within a second. */
+export const LASTING_LIE: LieName = "stale-reads";
 
 /** Between two troubles, and for how long each lasts: seconds. */
 const CALM_SECONDS = [1, 4] as const;
@@ -33,6 +38,8 @@ export interface NemesisOptions {
   /** Where the members run, if not in a demo; with ear.ts loaded, if one is to lie. */
   readonly machines?: Machines | undefined;
   readonly troubles: readonly Trouble[];
+  /** For the trouble "lie"; LASTING_LIE without it. */
+  readonly lie?: LieName;
   /** Members that may be in trouble at a time. */
   readonly faults: number;
   readonly seed: number;
@@ -42,8 +49,9 @@ export interface NemesisOptions {
 export class Nemesis {
   readonly #options: NemesisOptions;
   readonly #prng: Prng;
+  /** How often each trouble came. A lie counts when the run is over, and only if it was told. */
   readonly counts = new Map<Trouble, number>();
-  /** Lies from the beginning to the end: its own clients cannot trust it. */
+  /** Is told to lie at the beginning: its own clients cannot trust it. */
   readonly liar: ClusterMember | undefined;
 
   constructor(options: NemesisOptions) {
@@ -55,21 +63,35 @@ export class Nemesis {
 
   /** Disturbs until it is over; then all members run again, but for the liar. */
   async run(isOver: () => boolean): Promise<void> {
+    const { cluster, folder, machines, log, lie = LASTING_LIE } = this.#options;
+    const { liar } = this;
+    if (liar === undefined) return this.#disturbOthers(isOver);
+    log(`lie ${liar.name} ${lie}`);
+    if (machines !== undefined) process.kill(liar.pid!, "SIGUSR2");
+    else await runKmmr(folder, "demo", "lie", liar.name, lie);
+    await this.#disturbOthers(isOver);
+    const hasLied =
+      machines !== undefined
+        ? existsSync(`${liar.dataDir}.lied`)
+        : cluster.events?.some((event) => event.startsWith(`${liar.name} lies: `));
+    if (hasLied) this.counts.set("lie", 1);
+  }
+
+  async #disturbOthers(isOver: () => boolean): Promise<void> {
     const { faults, troubles } = this.#options;
-    if (this.liar !== undefined) {
-      this.#note("lie", this.liar.name);
-      if (this.#options.machines !== undefined) process.kill(this.liar.pid!, "SIGUSR2");
-      else await runKmmr(this.#options.folder, "demo", "lie", this.liar.name);
-    }
     const others = faults - (this.liar === undefined ? 0 : 1);
     const kinds = troubles.filter((trouble) => trouble !== "lie");
-    if (kinds.length === 0 || others === 0) {
+    if (kinds.length === 0) {
       while (!isOver()) await sleep(100);
       return;
     }
+    assert(others > 0, "beside the liar another member may fail");
+    // Each kind comes once before any comes again.
+    const left: typeof kinds = [];
     while (!isOver()) {
       await this.#wait(CALM_SECONDS);
-      const kind = kinds[this.#prng.below(kinds.length)]!;
+      if (left.length === 0) left.push(...kinds);
+      const kind = left.splice(this.#prng.below(left.length), 1)[0]!;
       const victims = kind === "lead" ? await this.#leader() : this.#choose(others);
       await Promise.all(victims.map((victim) => this.#disturb(kind, victim)));
     }

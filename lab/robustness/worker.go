@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-
 	"math/rand"
 	"time"
 
@@ -30,6 +29,12 @@ type operation struct {
 	back   int64
 	// name is in the history once the operation has written; empty for what does not write.
 	name string
+	// puts are the keys that get the name, with this lease; deletes is a key that goes.
+	puts    []string
+	lease   int64
+	deletes string
+	// compared: it is to write if and only if its key has this mod revision; nil where it writes in any case.
+	compared *int64
 	// key and found: what a read saw; found is nil where there was nothing.
 	key   string
 	found *mvccpb.KeyValue
@@ -40,6 +45,9 @@ type operation struct {
 	// refused: the answer was that its lease has ended, as leases do.
 	refused bool
 }
+
+// revocation is a lease that was ended, with the revision of the answer.
+type revocation struct{ lease, revision int64 }
 
 type worker struct {
 	id     int
@@ -53,6 +61,7 @@ type worker struct {
 	seen   map[string]int64
 	lease  clientv3.LeaseID
 	done   []operation
+	ended  []revocation
 }
 
 func newWorker(id int, client *clientv3.Client, now func() int64, s settings) *worker {
@@ -84,7 +93,7 @@ func (w *worker) one() {
 		w.read(ctx, key)
 	case choice < 60:
 		name := w.newName()
-		w.write(name, func() (int64, error) {
+		w.write(operation{name: name, puts: []string{key}}, func() (int64, error) {
 			response, err := w.client.Put(ctx, key, name)
 			return revisionOf(response, err), err
 		})
@@ -92,14 +101,14 @@ func (w *worker) one() {
 		w.compareAndPut(ctx, key)
 	case choice < 85:
 		name := w.newName()
-		w.write(name, func() (int64, error) {
+		w.write(operation{name: name, puts: []string{marker}, deletes: key}, func() (int64, error) {
 			txn := w.client.Txn(ctx).Then(clientv3.OpDelete(key), clientv3.OpPut(marker, name))
 			response, err := txn.Commit()
 			return revisionOf(response, err), err
 		})
 	case choice < 92:
 		name, other := w.newName(), key+"/other"
-		w.write(name, func() (int64, error) {
+		w.write(operation{name: name, puts: []string{key, other}}, func() (int64, error) {
 			txn := w.client.Txn(ctx).Then(clientv3.OpPut(key, name), clientv3.OpPut(other, name))
 			response, err := txn.Commit()
 			return revisionOf(response, err), err
@@ -122,8 +131,8 @@ func revisionOf(response any, err error) int64 {
 	panic("no response of a write")
 }
 
-func (w *worker) write(name string, ask func() (int64, error)) {
-	op := operation{client: w.id, call: w.now(), name: name}
+func (w *worker) write(op operation, ask func() (int64, error)) {
+	op.client, op.call = w.id, w.now()
 	revision, err := ask()
 	op.back = w.now()
 	op.revision = revision
@@ -153,9 +162,10 @@ func (w *worker) see(op *operation, kvs []*mvccpb.KeyValue) {
 
 // compareAndPut writes if the key is as this client saw it last, and else reads it.
 func (w *worker) compareAndPut(ctx context.Context, key string) {
-	op := operation{client: w.id, call: w.now(), name: w.newName(), key: key}
+	seen := w.seen[key]
+	op := operation{client: w.id, call: w.now(), name: w.newName(), key: key, puts: []string{key}, compared: &seen}
 	response, err := w.client.Txn(ctx).
-		If(clientv3.Compare(clientv3.ModRevision(key), "=", w.seen[key])).
+		If(clientv3.Compare(clientv3.ModRevision(key), "=", seen)).
 		Then(clientv3.OpPut(key, op.name)).
 		Else(clientv3.OpGet(key)).
 		Commit()
@@ -181,7 +191,9 @@ func (w *worker) leased(ctx context.Context) {
 			w.lease = grant.ID
 		}
 	case w.random.Intn(3) == 0:
-		w.client.Revoke(ctx, w.lease)
+		if response, err := w.client.Revoke(ctx, w.lease); err == nil {
+			w.ended = append(w.ended, revocation{int64(w.lease), response.Header.Revision})
+		}
 		w.lease = 0
 	case w.random.Intn(2) == 0:
 		if _, err := w.client.KeepAliveOnce(ctx, w.lease); err != nil {
@@ -189,7 +201,7 @@ func (w *worker) leased(ctx context.Context) {
 		}
 	default:
 		name, key, lease := w.newName(), w.key()+"/leased", w.lease
-		w.write(name, func() (int64, error) {
+		w.write(operation{name: name, puts: []string{key}, lease: int64(lease)}, func() (int64, error) {
 			response, err := w.client.Put(ctx, key, name, clientv3.WithLease(lease))
 			if err != nil {
 				w.lease = 0

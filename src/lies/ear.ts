@@ -11,7 +11,9 @@ process.on("message", (order) => {
   const checked = orderSchema.safeParse(order);
   if (!checked.success) return;
   const { lie: name, configFile } = checked.data;
-  void import("./liar.ts").then(({ lie }) => lie(name, configFile));
+  void import("./liar.ts").then(({ lie }) =>
+    lie(name, configFile, (confession) => process.send?.(confession)),
+  );
 });
 // It alone keeps no process running.
 process.channel?.unref();

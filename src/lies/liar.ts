@@ -46,11 +46,11 @@ export interface Confession {
 }
 
 /** Hears of each lie, with the number of those to whom something was told in words; confesses once. */
-function confessor({ members, n }: Membership) {
+function confessor({ members, n }: Membership, onConfession: (confession: Confession) => void) {
   const told = new Map<string, string>();
   let done = false;
   const confess = () => {
-    if (!done) process.send?.({ told: Object.fromEntries(told) } satisfies Confession);
+    if (!done) onConfession({ told: Object.fromEntries(told) });
     done = true;
   };
   return {
@@ -68,7 +68,7 @@ function confessor({ members, n }: Membership) {
 }
 
 /** From now on the replica of this process lies in this way, in place of the one before. */
-export function lie(name: LieName, configFile: string): void {
+export function lie(name: LieName, configFile: string, onConfession: (confession: Confession) => void): void {
   const hasher = new NodeHasher();
   const { signer } = readMemberFiles(loadConfig(configFile), hasher);
   // Each view has a replica of its own, and the lie goes on in all of them.
@@ -77,7 +77,7 @@ export function lie(name: LieName, configFile: string): void {
     let liar = liars.get(replica);
     if (liar === undefined) {
       const { membership, self } = replica.seat;
-      const { onTold, onLie } = confessor(membership);
+      const { onTold, onLie } = confessor(membership, onConfession);
       liar = { bend: LIES[name].make({ membership, self, signer, hasher, onTold }), onLie };
       liars.set(replica, liar);
     }
