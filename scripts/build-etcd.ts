@@ -1,5 +1,5 @@
 /**
- * Builds etcd, etcdctl and etcdutl 3.7, and etcdctl 3.4 for compatibility runs, from their Go modules into .cache/etcd/.
+ * Builds etcd, etcdctl and etcdutl 3.7 from their Go modules into .cache/etcd/.
  * Needs Go; what is there and newer than its module file is left alone. Takes about two minutes on two cores.
  */
 import { spawn, spawnSync } from "node:child_process";
@@ -23,7 +23,6 @@ const programs: readonly Program[] = [
   { name: "etcd", moduleFolder, package: "go.etcd.io/etcd/server/v3" },
   { name: "etcdctl", moduleFolder, package: "go.etcd.io/etcd/etcdctl/v3" },
   { name: "etcdutl", moduleFolder, package: "go.etcd.io/etcd/etcdutl/v3" },
-  { name: "etcdctl-3.4", moduleFolder: join(moduleFolder, "version-3.4"), package: "." },
 ];
 
 /** Builds what is missing. Returns the paths of all programs; throws an Error with the compiler's last lines. */
@@ -39,6 +38,21 @@ export async function buildEtcd(log: (line: string) => void): Promise<readonly s
     else await buildProgram(program, log);
   }
   return programs.map(pathOf);
+}
+
+/** Builds the etcdctl of an older line where it is missing, and gives its path. Throws as buildEtcd does. */
+export async function buildOldEtcdctl(
+  line: "3.4" | "3.5" | "3.6",
+  log: (line: string) => void,
+): Promise<string> {
+  const program = {
+    name: `etcdctl-${line}`,
+    moduleFolder: join(moduleFolder, `version-${line}`),
+    package: line === "3.4" ? "." : "go.etcd.io/etcd/etcdctl/v3",
+  };
+  mkdirSync(etcdCacheFolder, { recursive: true });
+  if (!isCurrent(program)) await buildProgram(program, log);
+  return pathOf(program);
 }
 
 function pathOf(program: Program): string {
@@ -77,9 +91,7 @@ async function buildProgram(program: Program, log: (line: string) => void): Prom
 
 async function main(): Promise<number> {
   if (process.argv.slice(2).some((argument) => argument === "--help" || argument === "-h")) {
-    console.log(
-      "npm run build:etcd\n\nBuilds etcd, etcdctl and etcdutl (3.7), and etcdctl-3.4, into .cache/etcd/. Needs Go.",
-    );
+    console.log("npm run build:etcd\n\nBuilds etcd, etcdctl and etcdutl (3.7) into .cache/etcd/. Needs Go.");
     return 0;
   }
   try {

@@ -15,8 +15,8 @@ export interface OtherClient {
   install(folder: string): Promise<void>;
   /** Works on the cluster; what it complains of, each thing in a line that is always the same. */
   complaints(place: Place): Promise<readonly string[]>;
-  /** Complaints about KmMR alone that are known, with the reason. */
-  readonly known: readonly (readonly [RegExp, string])[];
+  /** Whether it complains of a real etcd, too, of each thing by name: those are excused. Any other client has to be content. */
+  readonly isOutOfDate?: true;
 }
 
 export interface Place {

@@ -59,7 +59,6 @@ export const coreDns: OtherClient = {
     await runStep("go", ["test", "-tags=etcd", "-c", "-o", join(folder, "tests"), "./plugin/etcd"], source);
   },
   complaints: async (place) => [...(await ownTests(place)), ...(await serve(place))],
-  known: [],
 };
 
 async function ownTests({ folder, cluster }: Place): Promise<readonly string[]> {

@@ -38,5 +38,4 @@ export const jetcd: OtherClient = {
     const first = lines.findIndex((line) => line.startsWith("Exception"));
     return [first < 0 ? `exit code ${code}` : lines.slice(first, first + 3).join(" ")];
   },
-  known: [],
 };

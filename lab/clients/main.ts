@@ -1,6 +1,6 @@
 /**
- * `npm run clients`: programs that others wrote for etcd, on KmMR and on a real etcd. Exits with 1 when one complains of
- * KmMR alone, 2 for bad arguments.
+ * `npm run clients`: programs that others wrote for etcd, on KmMR. Exits with 1 when one complains, 2 for bad arguments or
+ * where one cannot run on this machine.
  */
 import { chmodSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -10,12 +10,13 @@ import { temporaryFolder } from "../clusters/processes.ts";
 import { type ClusterKind, startCluster } from "../clusters/start.ts";
 import { installed, type OtherClient } from "./client.ts";
 import { coreDns } from "./coredns.ts";
+import { goRecipes } from "./go-recipes.ts";
 import { jetcd } from "./jetcd.ts";
 import { nodeEtcd3 } from "./node-etcd3.ts";
 import { patroni } from "./patroni.ts";
 import { pythonEtcd3 } from "./python-etcd3.ts";
 
-const CLIENTS: readonly OtherClient[] = [nodeEtcd3, pythonEtcd3, patroni, coreDns, jetcd];
+const CLIENTS: readonly OtherClient[] = [goRecipes, nodeEtcd3, pythonEtcd3, patroni, coreDns, jetcd];
 
 async function complaintsOn(
   kind: ClusterKind,
@@ -52,16 +53,16 @@ async function run(names: readonly string[]): Promise<number> {
     const missing = client.missing();
     if (missing !== undefined) {
       process.stdout.write(`${client.name}: left out: ${missing}\n`);
+      exitCode ||= 2;
       continue;
     }
     const onKmmr = await complaintsOn("kmmr", client, folder);
-    // What etcd cannot do either is nobody's fault here.
     const onEtcd =
       onKmmr.length > 0 && etcdBinaries().etcd !== undefined
         ? await complaintsOn("etcd", client, folder)
         : [];
-    const own = onKmmr.filter((text) => !onEtcd.includes(text));
-    const unexplained = own.filter((text) => !client.known.some(([pattern]) => pattern.test(text)));
+    // A program that dies alike on both stores has shown nothing.
+    const unexplained = client.isOutOfDate ? onKmmr.filter((text) => !onEtcd.includes(text)) : onKmmr;
     if (unexplained.length > 0) exitCode = 1;
     process.stdout.write(
       `${client.name}: ${unexplained.length === 0 ? "content" : `COMPLAINS: ${unexplained.join("; ")}`}` +

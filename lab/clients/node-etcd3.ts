@@ -33,5 +33,4 @@ export const nodeEtcd3: OtherClient = {
             .find((line) => line.includes("Error")) ?? `exit code ${code}`,
         ];
   },
-  known: [],
 };

@@ -43,7 +43,6 @@ export const patroni: OtherClient = {
       await Promise.all(databases.map(({ child }) => stopChild(child, 20_000)));
     }
   },
-  known: [],
 };
 
 /** A Patroni with its PostgreSQL. */

@@ -20,6 +20,7 @@ const PACKAGES = [
 export const pythonEtcd3: OtherClient = {
   name: "PyPI etcd3",
   clientTls: false,
+  isOutOfDate: true,
   missing: pythonProblem,
   install: async (folder) => {
     await createPython(folder, PACKAGES);
@@ -53,5 +54,4 @@ export const pythonEtcd3: OtherClient = {
     if (!/\d+ passed/.test(output)) throw new Error(`its tests did not run:\n${output.slice(-2_000)}`);
     return [...output.matchAll(/^(?:FAILED|ERROR) \S+::(\w+)/gm)].map(([, test]) => test!);
   },
-  known: [],
 };

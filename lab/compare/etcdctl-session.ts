@@ -10,7 +10,7 @@ export interface SessionStep {
   /** A command that goes on: it is ended once it printed that many lines, or nothing for a second. */
   readonly untilLines?: number;
   /** Only one line of etcdctl has this command or option, or shows it in a stable form. */
-  readonly only?: "3.4" | "3.7";
+  readonly only?: "3.7";
   /** Lines whose order is the server's business. */
   readonly unordered?: true;
   /** Asks the first member alone. */

@@ -1,11 +1,12 @@
 /**
- * Runs one session of etcdctl, of the 3.4 and of the 3.7 line, on a real etcd and on KmMR, and compares what it
+ * Runs one session of etcdctl, of each line from 3.4 to 3.7, on a real etcd and on KmMR, and compares what it
  * prints, line by line, and its exit codes. Ids, sizes, versions, addresses and times are taken out before.
  * Run: `npm run compare:etcdctl`.
  */
 import { spawn } from "node:child_process";
 import { join } from "node:path";
-import { Command } from "commander";
+import { Command, Option } from "commander";
+import { buildOldEtcdctl } from "../../scripts/build-etcd.ts";
 import { etcdBinaries, etcdMissingHint } from "../../src/cli/etcd-binaries.ts";
 import type { Cluster } from "../clusters/cluster.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
@@ -13,7 +14,11 @@ import { startCluster } from "../clusters/start.ts";
 import { OutputNormalizer, type ProgramOutput } from "./etcdctl-output.ts";
 import { type SessionStep, session } from "./etcdctl-session.ts";
 
+const LINES = ["3.4", "3.5", "3.6", "3.7"] as const;
+type Line = (typeof LINES)[number];
+
 interface Options {
+  readonly lines: readonly Line[];
   readonly right: "etcd" | "kmmr";
   readonly masters: number;
   readonly clientTls: "on" | "off";
@@ -22,6 +27,9 @@ interface Options {
 
 const command = new Command("compare:etcdctl")
   .description("Compares what etcdctl prints on KmMR with what it prints on a real etcd of as many members.")
+  .addOption(
+    new Option("--lines <line...>", "of etcdctl; Go builds the older ones").choices(LINES).default(LINES),
+  )
   .option("--right <etcd|kmmr>", "the store under test", "kmmr")
   .option("--masters <n>", "members of both stores", Number, 4)
   .option("--client-tls <on|off>", "client certificates between etcdctl and KmMR", "on")
@@ -117,7 +125,7 @@ function printDifference(name: string, left: readonly string[], right: readonly 
 
 /** @returns the number of commands that differ */
 async function compareSession(
-  version: "3.4" | "3.7",
+  version: Line,
   program: string,
   clusters: readonly [Cluster, Cluster],
   verbose: boolean,
@@ -146,11 +154,14 @@ async function compareSession(
 
 async function main(): Promise<number> {
   const options = command.parse(process.argv).opts<Options>();
-  const { etcdctl, etcdctlOld } = etcdBinaries();
-  if (etcdctl === undefined || etcdctlOld === undefined) {
+  const { etcdctl } = etcdBinaries();
+  if (etcdctl === undefined) {
     console.error(etcdMissingHint);
     return 1;
   }
+  const programs = new Map<Line, string>();
+  for (const line of options.lines)
+    programs.set(line, line === "3.7" ? etcdctl : await buildOldEtcdctl(line, console.error));
   const folder = temporaryFolder();
   const start = (kind: "etcd" | "kmmr", name: string) =>
     startCluster(kind, {
@@ -162,8 +173,8 @@ async function main(): Promise<number> {
   const clusters = await Promise.all([start("etcd", "left"), start(options.right, "right")]);
   try {
     let different = 0;
-    different += await compareSession("3.4", etcdctlOld, clusters, options.verbose);
-    different += await compareSession("3.7", etcdctl, clusters, options.verbose);
+    for (const [line, program] of programs)
+      different += await compareSession(line, program, clusters, options.verbose);
     console.log(different === 0 ? "no difference" : `${different} commands differ`);
     return different === 0 ? 0 : 1;
   } finally {

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 
-const PACKAGES = { robustness: ".", steady: "./steady" } as const;
+const PACKAGES = { robustness: ".", steady: "./steady", recipes: "./recipes" } as const;
 
 /** Builds one, and gives its path; a second or two where nothing has changed. */
 export function buildClient(name: keyof typeof PACKAGES): string {

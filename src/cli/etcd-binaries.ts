@@ -1,6 +1,6 @@
 /**
- * Where etcd's programs are on this machine. Looked for in this order: the environment (ETCD_BIN, ETCDCTL_BIN,
- * ETCDCTL_34_BIN), what `npm run build:etcd` built into the checkout, PATH.
+ * Where etcd's programs are on this machine. Looked for in this order: the environment (ETCD_BIN, ETCDCTL_BIN),
+ * what `npm run build:etcd` built into the checkout, PATH.
  */
 import { accessSync, constants, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -15,8 +15,6 @@ export interface EtcdBinaries {
   readonly etcd: string | undefined;
   /** Its command line client. */
   readonly etcdctl: string | undefined;
-  /** The command line client of the 3.4 line. */
-  readonly etcdctlOld: string | undefined;
 }
 
 /** What to tell somebody who has no etcd. */
@@ -25,20 +23,16 @@ export const etcdMissingHint: string =
 
 /** The programs that this machine has. Reads the environment and looks at files; starts nothing. */
 export function etcdBinaries(environment: NodeJS.ProcessEnv = process.env): EtcdBinaries {
-  const find = (variable: string, name: string, onPath: boolean): string | undefined => {
+  const find = (variable: string, name: string): string | undefined => {
     const named = environment[variable];
     if (named !== undefined && named !== "") {
       if (!isProgram(named)) throw new Error(`${variable}=${named} is not a program; correct or unset it`);
       return named;
     }
-    const folders = [etcdCacheFolder, ...(onPath ? (environment.PATH ?? "").split(delimiter) : [])];
+    const folders = [etcdCacheFolder, ...(environment.PATH ?? "").split(delimiter)];
     return folders.map((folder) => join(folder, name)).find(isProgram);
   };
-  return {
-    etcd: find("ETCD_BIN", "etcd", true),
-    etcdctl: find("ETCDCTL_BIN", "etcdctl", true),
-    etcdctlOld: find("ETCDCTL_34_BIN", "etcdctl-3.4", false),
-  };
+  return { etcd: find("ETCD_BIN", "etcd"), etcdctl: find("ETCDCTL_BIN", "etcdctl") };
 }
 
 function isProgram(path: string): boolean {
