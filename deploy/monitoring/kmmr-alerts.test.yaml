@@ -36,6 +36,35 @@ tests:
               summary: One more master that fails stops all writes
               description: Bring back the masters that are away, or replace them.
       - { eval_time: 9m, alertname: KmmrNoWrites, exp_alerts: [] }
+  - name: one of seven masters is cut off and still scraped, and then another one is away
+    interval: 15s
+    input_series:
+      - { series: 'kmmr_faults_tolerated{job="kmmr", instance="a"}', values: "2x40" }
+      - { series: 'kmmr_convicted{job="kmmr", instance="a", member="c"}', values: "0x40" }
+      - { series: 'kmmr_link_up{job="kmmr", instance="a", member="c"}', values: "0x40" }
+      - { series: 'kmmr_convicted{job="kmmr", instance="a", member="d"}', values: "0x40" }
+      - { series: 'kmmr_link_up{job="kmmr", instance="a", member="d"}', values: "1x20 0x20" }
+      - { series: 'kmmr_faults_tolerated{job="kmmr", instance="b"}', values: "2x40" }
+      - { series: 'kmmr_convicted{job="kmmr", instance="b", member="c"}', values: "0x40" }
+      - { series: 'kmmr_link_up{job="kmmr", instance="b", member="c"}', values: "0x40" }
+      - { series: 'kmmr_convicted{job="kmmr", instance="b", member="d"}', values: "0x40" }
+      - { series: 'kmmr_link_up{job="kmmr", instance="b", member="d"}', values: "1x20 0x20" }
+      - { series: 'kmmr_faults_tolerated{job="kmmr", instance="c"}', values: "2x40" }
+      - { series: 'kmmr_convicted{job="kmmr", instance="c", member="a"}', values: "0x40" }
+      - { series: 'kmmr_link_up{job="kmmr", instance="c", member="a"}', values: "0x40" }
+      - { series: 'kmmr_convicted{job="kmmr", instance="c", member="b"}', values: "0x40" }
+      - { series: 'kmmr_link_up{job="kmmr", instance="c", member="b"}', values: "0x40" }
+      - { series: 'kmmr_convicted{job="kmmr", instance="c", member="d"}', values: "0x40" }
+      - { series: 'kmmr_link_up{job="kmmr", instance="c", member="d"}', values: "0x40" }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: KmmrNoFaultTolerated, exp_alerts: [] }
+      - eval_time: 9m
+        alertname: KmmrNoFaultTolerated
+        exp_alerts:
+          - exp_labels: { severity: critical, job: kmmr }
+            exp_annotations:
+              summary: One more master that fails stops all writes
+              description: Bring back the masters that are away, or replace them.
   - name: a learner is off, and another one cut off from all
     interval: 15s
     input_series:

@@ -26,10 +26,10 @@ groups:
           description: "More masters are away than may be. Bring masters back: one is often enough."
 
       # What each master sees: it counts for itself those that it cannot reach and that were not caught. Learners are in no quorum,
-      # and have no series of kmmr_convicted.
+      # and have no series of kmmr_convicted. The median of these views counts: one that is cut off, or lies, reaches nobody.
       - alert: KmmrNoFaultTolerated
         expr: |
-          min by (job) (
+          quantile by (job) (0.5,
             (kmmr_faults_tolerated unless on (job, instance) (etcd_server_is_learner == 1))
               - on (job, instance)
             (
