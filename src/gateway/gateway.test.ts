@@ -89,6 +89,8 @@ test("the HTTP paths answer on the port of gRPC, over HTTP/1.1 and HTTP/2", asyn
   assert.equal(status, 200);
   const handled = 'grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="Put",grpc_code="OK"} 1';
   assert.ok(metrics.includes(`grpc_server_handled_total{${handled}`));
+  assert.match(metrics, /grpc_type="bidi_stream",grpc_service="etcdserverpb.Watch"/);
+  assert.match(metrics, /grpc_type="server_stream",grpc_service="etcdserverpb.KV"/);
   assert.ok(
     metrics.includes('grpc_method="Put",grpc_code="DataLoss"} 0'),
     "or the first error is no increase",

@@ -50,9 +50,19 @@ export function registerGatewayMetrics(registry: Registry, sources: GatewayMetri
   registerConnections(registry, sources);
 }
 
+/** The methods to which a client sends more than one request. */
+const TWO_WAYS: ReadonlySet<string> = new Set([
+  "etcdserverpb.Watch/Watch",
+  "etcdserverpb.Lease/LeaseKeepAlive",
+]);
+
+function typeOf({ kind, service, method }: Method["stats"]): string {
+  return kind === "unary" ? kind : TWO_WAYS.has(`${service}/${method}`) ? "bidi_stream" : "server_stream";
+}
+
 function registerGrpc(registry: Registry, methods: readonly Method[]): void {
   const labels = ({ stats }: Method): Record<string, string> => ({
-    grpc_type: stats.kind === "unary" ? "unary" : "bidi_stream",
+    grpc_type: typeOf(stats),
     grpc_service: stats.service,
     grpc_method: stats.method,
   });
