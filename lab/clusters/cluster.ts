@@ -77,7 +77,9 @@ export interface ClusterOptions {
   readonly sync?: boolean;
   /** Only etcd: how much it stores (8 GiB). */
   readonly quotaBytes?: number;
-  /** Only etcd: how often watches without events are told the revision (5,000). */
+  /** Only etcd: a file of `etcdctl snapshot save` to begin with. */
+  readonly snapshot?: string;
+  /** How often watches without events are told the revision (5,000). */
   readonly progressNotifyMs?: number;
 }
 

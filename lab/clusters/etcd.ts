@@ -1,9 +1,9 @@
 /**
  * An etcd cluster on this machine: mutual TLS between the members, flags as kubeadm sets them.
  */
-import { type ChildProcess, spawnSync } from "node:child_process";
+import { type ChildProcess, execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { etcdBinaries, etcdMissingHint } from "../../src/cli/etcd-binaries.ts";
 import { freePorts } from "../../src/cli/free-ports.ts";
 import {
@@ -101,7 +101,10 @@ export async function startEtcd(options: ClusterOptions): Promise<Cluster> {
   const stop = async (): Promise<void> => {
     await Promise.all([...children.values()].map((child) => stopChild(child, STOP_PATIENCE_MS)));
   };
-  for (const { name } of planned) start(name);
+  for (const member of planned) {
+    if (options.snapshot !== undefined) restore(program, options.snapshot, member, cluster);
+    start(member.name);
+  }
   try {
     await Promise.all(planned.map((member) => served(member, tls, children.get(member.name)!)));
   } catch (error) {
@@ -129,6 +132,15 @@ function writePair(folder: string, name: string, pair: KeyAndCertificate): TlsFi
   writeFileSync(files.cert, pair.cert);
   writePrivateFile(files.key, pair.key);
   return files;
+}
+
+/** By the etcdutl that lies beside the server. */
+function restore(program: string, snapshot: string, member: Member, cluster: string): void {
+  const parameters = [
+    ...["snapshot", "restore", snapshot, `--name=${member.name}`, `--data-dir=${member.dataDir}`],
+    ...[`--initial-cluster=${cluster}`, `--initial-advertise-peer-urls=${member.peerUrl}`],
+  ];
+  execFileSync(join(dirname(program), "etcdutl"), parameters, { stdio: "pipe" });
 }
 
 function startMember(

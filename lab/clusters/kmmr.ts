@@ -50,6 +50,9 @@ export async function startKmmr(options: ClusterOptions): Promise<Cluster & { re
     `--client-tls=${options.clientTls ? "on" : "off"}`,
     "--output=json",
     ...(options.bcryptCost === undefined ? [] : [`--set=bcryptCost=${options.bcryptCost}`]),
+    ...(options.progressNotifyMs === undefined
+      ? []
+      : [`--set=limits.progressNotifyIntervalMs=${options.progressNotifyMs}`]),
   ];
   const log = openSync(logPath, "w");
   const child = spawnBound(process.execPath, parameters, { stdio: ["pipe", "pipe", log], env: environment });

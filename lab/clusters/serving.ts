@@ -25,6 +25,8 @@ export async function untilServing(
       await client.call(rpcs.range, { key: "health" });
       return;
     } catch (error) {
+      // Who asks for a user serves, too.
+      if (String(error).includes("user name is empty")) return;
       reason = error;
     } finally {
       client.close();

@@ -65,6 +65,7 @@ export class MemberClient {
     if (name === "leaseKeepAlive") return this.#keepAlive(request, token);
     const metadata = metadataOf(token);
     if (name === "rangeStream") return this.#rangeStream(request, metadata);
+    if (name === "observe") return this.#observe(request, token);
     // grpc-js takes a stack for every call, in case it fails.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
@@ -83,6 +84,13 @@ export class MemberClient {
       kvs.push(...((part.kvs ?? []) as Message[]));
     }
     return kvs.length === 0 ? whole : { ...whole, kvs };
+  }
+
+  /** Its first message. Where nobody leads it would wait: Leader is asked first, and its error is the answer then. */
+  async #observe(request: Message, token: string | undefined): Promise<Message> {
+    await this.#answer("leader", request, token);
+    const conversation = this.#client.serverStream(allRpcs.observe.path, request, metadataOf(token));
+    return conversation.next(CALL_TIMEOUT_MS).finally(() => conversation.cancel());
   }
 
   /** Keep-alives share one stream, as clients do; the answers come in the order of the requests. */

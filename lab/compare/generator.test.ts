@@ -27,8 +27,9 @@ test("generator: a long list has every kind of operation", () => {
     ...["range", "rangeStream", "put", "deleteRange", "txn", "compact", "alarm", "hashKv"],
     ...["leaseGrant", "leaseRevoke", "leaseKeepAlive", "leaseTimeToLive", "leaseLeases"],
     ...Object.keys(authRpcs),
-    ...["lock", "unlock", "campaign", "proclaim", "leader", "resign"],
-    ...["status", "hash", "defragment", "memberList", "memberRemove", "memberUpdate", "memberPromote"],
+    ...["lock", "unlock", "campaign", "proclaim", "leader", "observe", "resign"],
+    ...["status", "hash", "defragment", "memberList"],
+    ...["memberAdd", "memberRemove", "memberUpdate", "memberPromote"],
     ...["watch", "watchCancel", "watchProgress", "watchClose"],
   ];
   assert.deepEqual([...kinds].toSorted(), expected.toSorted());

@@ -3,8 +3,14 @@
  * operation are left out and the others weighted at random, over a small set of keys of their own; so that runs
  * get far into corners (many deletes, only leases, huge transactions) that an even mix never reaches.
  */
-import { CALLERS, drawAuthCall } from "./auth-generator.ts";
-import type { Operation, RevisionReference, SymbolicMessage, SymbolicValue } from "./operation.ts";
+import { AuthGenerator, CALLERS } from "./auth-generator.ts";
+import type {
+  LeaseReference,
+  Operation,
+  RevisionReference,
+  SymbolicMessage,
+  SymbolicValue,
+} from "./operation.ts";
 import { QueueGenerator } from "./queue-generator.ts";
 import { RequestGenerator } from "./request-generator.ts";
 import { OWN_ANSWERS } from "./rpcs.ts";
@@ -21,7 +27,7 @@ const makers: { readonly [name: string]: readonly [number, Maker] } = {
   kubernetes: [6, (g) => g.call("txn", g.kubernetesTxn())],
   hugeTxn: [0.3, (g) => g.call("txn", g.hugeTxn())],
   compact: [0.5, (g) => g.call("compact", g.compact())],
-  leaseGrant: [1.5, (g) => g.call("leaseGrant", g.leaseGrant())],
+  leaseGrant: [1.5, (g) => g.grant()],
   leaseRevoke: [1, (g) => g.call("leaseRevoke", { ID: g.lease() })],
   leaseKeepAlive: [1, (g) => g.call("leaseKeepAlive", { ID: g.lease() })],
   leaseTimeToLive: [2, (g) => g.call("leaseTimeToLive", { ID: g.lease(), keys: g.random.chance(0.6) })],
@@ -33,6 +39,10 @@ const makers: { readonly [name: string]: readonly [number, Maker] } = {
   ownAnswer: [0.2, (g) => g.call(g.random.pick(OWN_ANSWERS), {})],
   noMember: [0.1, (g) => g.call(g.random.pick(["memberRemove", "memberPromote"] as const), { ID: 7 })],
   noMemberUpdate: [0.05, (g) => g.call("memberUpdate", { ID: 7, peerURLs: ["https://127.0.0.1:1"] })],
+  noMemberAdd: [
+    0.05,
+    (g) => g.call("memberAdd", { peerURLs: g.random.pick([[], ["no url"], ["ftp://a:1"]]) }),
+  ],
   big: [0.2, (g) => g.big()],
   watch: [2, (g) => g.watch()],
   watchCancel: [0.8, (g) => g.watchCancel()],
@@ -42,16 +52,21 @@ const makers: { readonly [name: string]: readonly [number, Maker] } = {
 
 const STREAM_COUNT = 6;
 const EPOCH_OPERATIONS = 1500;
+/** For so long no store chooses the id of a lease: ids are in what HashKV covers, whose hashes differ from then on. */
+const HASHED_OPERATIONS = 8000;
 
 export class Generator extends RequestGenerator {
   #weights: readonly (readonly [number, Maker])[] = [];
   #weightSum = 0;
   #left = 0;
+  #drawn = 0;
+  readonly #auth = new AuthGenerator();
   readonly #queues = new QueueGenerator();
 
   next(): Operation {
     if (this.#left === 0) this.#startEpoch();
     this.#left -= 1;
+    this.#drawn += 1;
     let point = (this.random.u32() / 0x100000000) * this.#weightSum;
     for (const [weight, maker] of this.#weights) {
       point -= weight;
@@ -79,8 +94,15 @@ export class Generator extends RequestGenerator {
     return { kind: "call", rpc, member: random.below(16), request, ...(endsBeforeKey(request) ? {} : as) };
   }
 
+  grant(): Operation {
+    const request = this.leaseGrant();
+    const id = request.ID as LeaseReference | undefined;
+    const isChosen = id === undefined || (id.$lease === "id" && id.number === 0);
+    return isChosen && this.#drawn <= HASHED_OPERATIONS ? this.grant() : this.call("leaseGrant", request);
+  }
+
   auth(): Operation {
-    const { rpc, request } = drawAuthCall(this.random, this.key());
+    const { rpc, request } = this.#auth.next(this.random, this.key());
     return this.call(rpc, request);
   }
 

@@ -66,6 +66,7 @@ function firstKv(message: Message): Message | undefined {
 export const plants: { readonly [name: string]: () => Plant } = {
   "put without prev_kv": () => everyNth(["put"], 20, (m) => remove(m, "prev_kv")),
   "wrong count": () => everyNth(["range"], 40, (m) => add(m, "count")),
+  "wrong hash": () => everyNth(["hashKv"], 5, (m) => add(m, "hash")),
   "wrong more": () => everyNth(["range"], 10, (m) => remove(m, "more")),
   "wrong version": () => everyNth(["range"], 40, (m) => remove(firstKv(m), "version")),
   "lease lost": () => everyNth(["range"], 5, (m) => remove(firstKv(m), "lease")),

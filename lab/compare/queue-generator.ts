@@ -28,6 +28,7 @@ export class QueueGenerator {
       [random.chance(0.2) ? "leaseRevoke" : "leaseKeepAlive", { ID: lease }],
       ["unlock", { key }],
       ["leader", { name }],
+      ["observe", { name }],
       ["proclaim", { leader, value }],
       ["resign", { leader }],
     ]);

@@ -174,8 +174,13 @@ export class RequestGenerator {
   /** Never the compacted revision: for that one etcd has the hash from before the compaction. */
   hashKv(): SymbolicMessage {
     const random = this.random;
-    if (random.chance(0.8)) return {};
-    return { revision: { $revision: "head", delta: random.between(1, 3) } };
+    if (random.chance(0.5)) return {};
+    const revision = random.pick<RevisionReference>([
+      { $revision: "head", delta: random.between(1, 3) },
+      { $revision: "compact", delta: random.between(1, 10) },
+      { $revision: "compact", delta: random.between(1, 300) },
+    ]);
+    return { revision };
   }
 
   put(): SymbolicMessage {

@@ -27,7 +27,7 @@ function run(endpoint: string, line: string, cwd: string): string {
     {
       cwd,
       encoding: "utf8",
-      stdio: ["ignore", "pipe", "ignore"],
+      stdio: ["ignore", "pipe", "pipe"],
     },
   );
 }
@@ -49,6 +49,8 @@ async function fill(client: EtcdClient, endpoint: string, folder: string): Promi
     "user add alice:secret",
     "user add bob --no-password",
     "user grant-role alice reader",
+    "user add root:r00t",
+    "user grant-role root root",
   ]) {
     run(endpoint, line, folder);
   }
@@ -95,6 +97,50 @@ async function goOn(folder: string, file: string, expected: Contents, saved: str
   }
 }
 
+/** Where users are asked for: passwords and permissions are those that `fill` has set. */
+function assertUsers(endpoint: string, folder: string): void {
+  const as = (user: string, line: string) => () => run(endpoint, `--user=${user} ${line}`, folder);
+  assert.match(as("alice:secret", "get /registry/ --prefix --keys-only")(), /^\/registry\/pods\//);
+  assert.throws(as("alice:secret", "put /registry/a 1"), /permission denied/);
+  assert.throws(as("alice:wrong", "get /registry/a"), /authentication failed/);
+  assert.throws(() => run(endpoint, "get /registry/a", folder), /user name is empty/);
+}
+
+/** Has a real etcd begin with a snapshot. */
+async function inEtcd(
+  snapshot: string,
+  use: (client: EtcdClient, endpoint: string) => Promise<void>,
+): Promise<void> {
+  const cluster = await startEtcd({
+    members: 1,
+    clientTls: false,
+    folder: `${snapshot}.etcd`,
+    sync: false,
+    snapshot,
+  });
+  const { clientUrl } = cluster.members[0]!;
+  const client = new EtcdClient(clientUrl, {}, TIMEOUT_MS);
+  try {
+    await use(client, clientUrl);
+  } finally {
+    client.close();
+    await cluster.stop();
+  }
+}
+
+/** From a store that asks for users to a KmMR, and from that to an etcd. */
+async function goOnLocked(folder: string, file: string, saved: string): Promise<void> {
+  const { child, line } = await startDemo("--ephemeral", "--client-tls=off", "--restore", join(folder, file));
+  try {
+    assertUsers(line.endpoints[0]!, folder);
+    run(line.endpoints[1]!, `--user=root:r00t snapshot save ${saved}`, folder);
+  } finally {
+    child.stdin!.end();
+    await ended(child);
+  }
+  await inEtcd(join(folder, saved), async (_, endpoint) => assertUsers(endpoint, folder));
+}
+
 test("a KmMR that begins with the snapshot of an etcd answers as that did, and its own snapshot has the same state", {
   skip,
 }, async () => {
@@ -123,6 +169,13 @@ test("a KmMR that begins with the snapshot of an etcd answers as that did, and i
     encoding: "utf8",
   });
   assert.equal(JSON.parse(status).revision, expected.revision);
+  await inEtcd(join(folder, "second.db"), async (restored, endpoint) => {
+    assert.deepEqual(await contents(restored), expected);
+    run(endpoint, "auth enable", folder);
+    assertUsers(endpoint, folder);
+    run(endpoint, "--user=root:r00t snapshot save locked.db", folder);
+  });
+  await goOnLocked(folder, "locked.db", "locked-again.db");
 
   // As the document has it, on the host of each master.
   const masters = [1, 2, 3, 4].map((i) => ({

@@ -1,10 +1,18 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
+import { connect, type SecureVersion } from "node:tls";
 import { EtcdClient } from "../client/etcd-client.ts";
+import { authRpcs } from "../gateway/messages/auth-api.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { FrameType } from "../grpc/http2/constants.ts";
 import { RawClient } from "../grpc/testing/raw-client.ts";
-import { ended, startDemo } from "./testing/demo.ts";
+import { loadConfig } from "../node/config.ts";
+import { CONFIG_FILE } from "../node/deployment.ts";
+import { ended, startDemo, tlsOf } from "./testing/demo.ts";
 
 test("a demo begins with those of etcd's settings that it is given", async (context) => {
   const settings = [
@@ -12,6 +20,7 @@ test("a demo begins with those of etcd's settings that it is given", async (cont
     "max-txn-ops=200",
     "limits.maxRequestBytes=5000",
     "limits.keepAliveIntervalMs=1000",
+    "limits.keepAliveTimeoutMs=500",
   ];
   const { child, line } = await startDemo(
     "--ephemeral",
@@ -38,4 +47,49 @@ test("a demo begins with those of etcd's settings that it is given", async (cont
   await assert.rejects(put(5_000), /request is too large/);
   await assert.rejects(put(600_000), /larger than max \(\d+ vs\. 529288\)/);
   await silent.find(({ type }) => type === FrameType.ping, 10_000);
+  // Without the setting it would be 20 s.
+  if (!silent.closed) await once(silent.socket, "close", { signal: AbortSignal.timeout(10_000) });
+});
+
+test("a demo takes the kind of tokens and the ciphers that it is given, and has kubeadm's interval for progress", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-jwt-"));
+  writeFileSync(join(folder, "secret"), "s".repeat(32));
+  const cipher = "TLS_CHACHA20_POLY1305_SHA256";
+  const settings = [
+    ...["jwt.method=HS256", `jwt.privateKeyFile=${join(folder, "secret")}`, "jwt.lifeSeconds=777"],
+    ...["client.tlsMinVersion=TLSv1.3", `client.tlsCiphers=${cipher}:ECDHE-ECDSA-AES256-GCM-SHA384`],
+  ];
+  const { child, line } = await startDemo(
+    "--ephemeral",
+    "--no-load",
+    ...settings.map((one) => `--set=${one}`),
+  );
+  const client = new EtcdClient(line.endpoints[0]!, tlsOf(line), 20_000);
+  context.after(async () => {
+    client.close();
+    child.stdin!.end();
+    await ended(child);
+    rmSync(folder, { recursive: true });
+  });
+  const cipherBy = async (maxVersion: SecureVersion) => {
+    const port = Number(new URL(line.endpoints[0]!).port);
+    const socket = connect({ host: "127.0.0.1", port, ...tlsOf(line), maxVersion });
+    return once(socket, "secureConnect")
+      .then(() => socket.getCipher().name)
+      .finally(() => socket.destroy());
+  };
+  assert.equal(await cipherBy("TLSv1.3"), cipher);
+  await assert.rejects(cipherBy("TLSv1.2"));
+
+  await client.call(authRpcs.userAdd, { name: "root", password: "r00t" });
+  await client.call(authRpcs.userGrantRole, { user: "root", role: "root" });
+  await client.call(authRpcs.authEnable, {});
+  const { token = "" } = await client.call(authRpcs.authenticate, { name: "root", password: "r00t" });
+  const { username, exp } = JSON.parse(Buffer.from(token.split(".")[1]!, "base64url").toString());
+  assert.equal(username, "root");
+  assert.ok(Math.abs(exp - Date.now() / 1000 - 777) < 100, `it ends at ${exp}`);
+  assert.equal(
+    loadConfig(join(line.masters[0]!.dataDir, "..", CONFIG_FILE)).limits.progressNotifyIntervalMs,
+    5_000,
+  );
 });
