@@ -90,7 +90,7 @@ async function run(options: Options): Promise<number> {
     folder,
     ...(machines && {
       hosts: machines.hosts,
-      nodeFlags: [`--import=${new URL(`./ear.ts?${options.lie}`, import.meta.url)}`],
+      nodeFlags: [`--import=${new URL("./ear.ts", import.meta.url)}?${options.lie}`],
     }),
   });
   const startedMs = performance.now();
