@@ -36,7 +36,7 @@ export class Bench {
   async #twice<T>(scenario: Scenario, use: (stage: Stage) => Promise<T>): Promise<T> {
     for (let isLast = false; ; isLast = true) {
       try {
-        return await use(await this.ready(scenario));
+        return await use(await this.#ready(scenario));
       } catch (error) {
         await this.stop();
         if (isLast) throw error;
@@ -59,7 +59,11 @@ export class Bench {
   }
 
   /** Starts it where need be, and goes on to the scenario. */
-  async ready(scenario: Scenario): Promise<Stage> {
+  ready(scenario: Scenario): Promise<Stage> {
+    return this.#twice(scenario, async (stage) => stage);
+  }
+
+  async #ready(scenario: Scenario): Promise<Stage> {
     if (this.#stage !== undefined && this.#stage.scenario > scenario) await this.stop();
     this.#stage ??= await this.#start();
     if (this.#isPaused) {

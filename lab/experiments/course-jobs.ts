@@ -4,7 +4,7 @@ import { type CoursePlan, followCourse, measureCalm } from "./course.ts";
 import { appliesTo, DATAGRAMS } from "./floods.ts";
 import { castOf, courseMs, FULL_LINKS, type Job, jobOf } from "./job.ts";
 import type { ExperimentOptions } from "./options.ts";
-import { type Cast, Stage } from "./stage.ts";
+import type { Cast } from "./stage.ts";
 import type { System } from "./subject.ts";
 
 /** Datagrams that fill a follower's link, with what is left of that. */
@@ -15,19 +15,21 @@ export function datagramsCourse({ courseSeconds, linkMbit }: ExperimentOptions):
 /** Calm with hosts side by side, calm with hosts apart, and then a flood. */
 export function steps(options: ExperimentOptions, cast: Cast): Job {
   const { windowMs, repeat, courseSeconds } = options;
-  const cost = { onceMs: (repeat + 1) * windowMs + courseMs(courseSeconds), moreMs: 0 };
+  const cost = { onceMs: 2 * repeat * windowMs + courseMs(courseSeconds), moreMs: 0 };
   return jobOf(options, "steps", cast, cost, async ({ site, own }) => {
     const { wires, isDelayed } = site;
     // Where trips are counted, a request is not to wait for another one's instance.
-    const stage = await Stage.start({ ...site, workNodes: site.workNodes.slice(0, 1) }, cast);
+    const stage = await new Bench({ ...site, workNodes: site.workNodes.slice(0, 1) }, cast).ready(1);
     try {
       if (wires !== undefined && !isDelayed) {
-        own.calms.push(await measureCalm(stage, windowMs, 0));
+        for (let i = 0; i < repeat; i++) own.calms.push(await measureCalm(stage, windowMs, 0));
         await stage.setApart();
         await stage.mustSettle();
       }
       for (let i = 0; i < repeat; i++)
         own.calms.push(await measureCalm(stage, windowMs, wires?.delayMs ?? 0));
+      // Another one may lead by now, and the victim is to be a follower.
+      await stage.mustSettle();
       own.courses.push(await followCourse(stage, { ...datagramsCourse(options), triesBandwidth: false }));
     } finally {
       await stage.stop();

@@ -39,6 +39,19 @@ export const DEFENCES: readonly Defence[] = [
     ],
   },
   {
+    name: "rations",
+    rule: "another master is read only as far as its share of bytes and time goes",
+    flood: "taken-over-heartbeats",
+    scenario: 1,
+    patches: [
+      {
+        file: "src/transport/connection.ts",
+        find: "return quota.isSpent(nowMs) || ration.isSpent(nowMs) || time.isSpent(nowMs);",
+        replace: "return false;",
+      },
+    ],
+  },
+  {
     name: "handshakes-in-turns",
     rule: "handshakes of clients are made a few at a time, between votes",
     flood: "handshakes",

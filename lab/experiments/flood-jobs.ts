@@ -57,8 +57,8 @@ function inScenarios(
           return bench.measure(scenario, step, onPoint);
         };
         await bench.ready(scenario);
-        const spareMs = untilMs - sharedNowMs() - stepsMs(left.flatMap(stepsOf));
-        const ownUntilMs = sharedNowMs() + stepsMs(steps) + spareMs / left.length;
+        const spareMs = untilMs - sharedNowMs() - stepsMs(left.flatMap(stepsOf), options);
+        const ownUntilMs = sharedNowMs() + stepsMs(steps, options) + spareMs / left.length;
         await inRounds(rounds, ownUntilMs, sharedNowMs, async () => {
           for (const step of shuffled(steps, prng)) await measure(step);
         });
@@ -68,7 +68,7 @@ function inScenarios(
             (row) => row.masters === cast.masters && row.scenario === scenario,
           );
           const step = nextNearLimit(steps, rows, options.repeat);
-          if (step === undefined || sharedNowMs() + stepsMs([step]) > ownUntilMs) break;
+          if (step === undefined || sharedNowMs() + stepsMs([step], options) > ownUntilMs) break;
           await measure(step);
         }
       }
@@ -77,7 +77,7 @@ function inScenarios(
       await bench.stop();
     }
   };
-  const roundMs = stepsMs(scenarios.flatMap(stepsOf));
+  const roundMs = stepsMs(scenarios.flatMap(stepsOf), options);
   const nearShare = cast.system !== "kmmr" ? 0 : part === "floods" ? NEAR_SHARE.others : NEAR_SHARE.datagrams;
   const cost = {
     onceMs: roundMs + (hasCourse ? courseMs(options.courseSeconds) : 0),

@@ -64,7 +64,16 @@ export const FLOODS: readonly Flood[] = [
   byProcess("peer-handshakes", "the same at the port for the other masters", "stranger"),
   byProcess("resets", "HTTP/2: calls that are begun and reset at once", "client"),
   byProcess("settings", "HTTP/2: settings that change the windows of 1,000 streams", "client"),
-  byProcess("many-deletes", "transactions of 120,000 deletes, one at a time and 100 ms apart", "client"),
+  byProcess(
+    "many-deletes",
+    "transactions of 120,000 deletes, one at a time and 100 ms apart; they are read and refused",
+    "client",
+  ),
+  byProcess(
+    "many-puts",
+    "transactions of as many puts as one may have, twelve at a time; all masters execute them",
+    "client",
+  ),
   byMaster("heartbeats", "the victim is taken over, and sends all others the smallest valid messages"),
   byMaster("votes", "the victim is taken over, and sends all others votes that it has signed"),
 ];

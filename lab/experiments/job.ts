@@ -35,6 +35,8 @@ const WARM_UP_MS: Readonly<Record<System, number>> = { kmmr: 18_000, etcd: 3_000
 /** The same: what a flood takes beside its window, and what iperf3 takes. */
 const AROUND_FLOOD_MS = 1_300;
 const BANDWIDTH_MS = 2_000;
+/** The same: until a master that was taken over is back. */
+const RESTART_MS = 5_000;
 
 export function castOf(system: System, masters: number, without: string | null = null): Cast {
   return { system, masters, without };
@@ -53,15 +55,19 @@ export function jobOf(
   return { part, system, title, ...cost, onceMs: startMs(cast, options) + cost.onceMs, run };
 }
 
-export function startMs({ system, masters }: Cast, { warmUpMaxMs }: ExperimentOptions): number {
+export function startMs({ system, masters }: Cast, options: ExperimentOptions): number {
   const warmUpMs = WARM_UP_MS[system] * (masters / 4) ** 2;
-  return START_MS[system] + Math.min(warmUpMs, warmUpLimitMs(system, masters, warmUpMaxMs));
+  return START_MS[system] + Math.min(warmUpMs, warmUpLimitMs(system, masters, options));
 }
 
-export function stepsMs(steps: readonly Step[]): number {
+export function stepsMs(steps: readonly Step[], { isThorough }: ExperimentOptions): number {
+  const backMs = RESTART_MS + (isThorough ? WARM_UP_MS.kmmr : 0);
   const each = steps.map(
     ({ windowMs, flood, triesBandwidth }) =>
-      windowMs + (flood === undefined ? 0 : AROUND_FLOOD_MS) + (triesBandwidth === true ? BANDWIDTH_MS : 0),
+      windowMs +
+      (flood === undefined ? 0 : AROUND_FLOOD_MS) +
+      (flood?.by === "master" ? backMs : 0) +
+      (triesBandwidth === true ? BANDWIDTH_MS : 0),
   );
   return each.reduce((sum, ms) => sum + ms, 0);
 }

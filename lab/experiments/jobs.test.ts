@@ -62,3 +62,18 @@ test("where etcd loses its leader only in the long flood, it gets the next rate,
     ["etcd 100", "etcd 70", "kmmr 70"],
   );
 });
+
+test("a thorough run has five rounds, long floods at the paper's sizes, and fits its time", async (t) => {
+  const points = await pointsOfJobs(
+    t,
+    "--thorough --parts long,sizes --only kmmr --scenarios 2 --rates 100",
+    () => ({
+      meanMs: 4,
+    }),
+  );
+  const lasting = (ms: number) => points.filter(({ flood, windowMs }) => flood !== null && windowMs === ms);
+  assert.deepEqual([lasting(2_000).length, lasting(15_000).length], [2 * 2 * 5, 1 + 2 * 2]);
+  const options = parseOptions(["--thorough"]);
+  const plannedMs = jobsOf(options).reduce((sum, { onceMs, moreMs }) => sum + onceMs + moreMs, 0);
+  assert.ok(plannedMs < options.budgetMs, `${plannedMs / 60_000} minutes`);
+});

@@ -2,11 +2,12 @@
 import { Bench } from "./bench.ts";
 import { inRounds } from "./budget.ts";
 import { steps, victim } from "./course-jobs.ts";
-import { TWO_STEPS } from "./defences.ts";
+import { type Defence, TWO_STEPS } from "./defences.ts";
 import { bftSmart, floods, sweep } from "./flood-jobs.ts";
 import { DATAGRAMS, FLOODS } from "./floods.ts";
 import { castOf, FULL_LINKS, type Job, type Run, startMs, stepsMs } from "./job.ts";
-import { long } from "./long-job.ts";
+import { long, longAtSize } from "./long-job.ts";
+import type { Step } from "./measure.ts";
 import type { ExperimentOptions } from "./options.ts";
 import type { PartName } from "./results.ts";
 import { sharedNowMs } from "./work-node.ts";
@@ -16,19 +17,26 @@ function defences(options: ExperimentOptions): Job[] {
   const { windowMs, linkMbit, repeatDefences: rounds } = options;
   const masters = options.masters[0]!;
   const tried = options.defences.toSorted((a, b) => a.scenario - b.scenario);
+  const stepOf = (defence: Defence): Step => {
+    const flood = FLOODS.find(({ name }) => name === defence.flood)!;
+    const mbit = flood === DATAGRAMS ? FULL_LINKS * linkMbit : Math.max(...options.ratesMbit);
+    return { victim: "leader", flood, mbit, windowMs };
+  };
   const run = async ({ site, untilMs, onPoint }: Run) => {
     const whole = new Bench(site, castOf("kmmr", masters));
     try {
-      for (const [index, { name, scenario, flood: against }] of tried.entries()) {
-        const flood = FLOODS.find((candidate) => candidate.name === against)!;
-        const mbit = flood === DATAGRAMS ? FULL_LINKS * linkMbit : Math.max(...options.ratesMbit);
+      for (const [index, defence] of tried.entries()) {
+        const { name, scenario } = defence;
+        // Before the time is shared out: a start within the first round would make all rounds seem as long.
+        await whole.ready(scenario);
+        whole.pause();
         const lacking = new Bench(site, castOf("kmmr", masters, name), masters);
         const ownUntilMs = sharedNowMs() + (untilMs - sharedNowMs()) / (tried.length - index);
         try {
           await lacking.ready(scenario);
           await inRounds(rounds, ownUntilMs, sharedNowMs, async () => {
             for (const bench of [lacking, whole]) {
-              await bench.measure(scenario, { victim: "leader", flood, mbit, windowMs }, onPoint);
+              await bench.measure(scenario, stepOf(defence), onPoint);
               bench.pause();
             }
           });
@@ -40,8 +48,7 @@ function defences(options: ExperimentOptions): Job[] {
       await whole.stop();
     }
   };
-  const roundMs =
-    tried.length * 2 * stepsMs([{ victim: "leader", flood: DATAGRAMS, mbit: linkMbit, windowMs }]);
+  const roundMs = 2 * stepsMs(tried.map(stepOf), options);
   const onceMs = (tried.length + 1) * startMs(castOf("kmmr", masters), options) + roundMs;
   return [{ part: "defences", system: "kmmr", title: "KmMR", onceMs, moreMs: (rounds - 1) * roundMs, run }];
 }
@@ -62,7 +69,10 @@ export function jobsOf(options: ExperimentOptions): Job[] {
     ),
     "bft-smart": bftSmart(options),
     sweep: pair.flatMap((system) => sweep(options, "sweep", castOf(system, first), repeat)),
-    long: pair.map((system) => long(options, system)),
+    long: [
+      ...pair.map((system) => long(options, system)),
+      ...others.flatMap((n) => pair.flatMap((system) => longAtSize(options, castOf(system, n)))),
+    ],
   };
   return options.parts.flatMap((part) => jobs[part]).filter(({ system }) => systems.includes(system));
 }

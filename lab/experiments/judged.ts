@@ -34,9 +34,15 @@ export function sweepsOf(results: Results, system: System): Row[][] {
   ];
 }
 
+/** A window cuts all times off: where calm is slow, a cluster that answers nothing would else not count. */
+export function standsStill({ cells, windowMs }: Row, system: System): boolean {
+  const { growth, meanMs } = cells[system]!;
+  return growth >= STANDSTILL || meanMs >= windowMs / 2;
+}
+
 /** The lowest rate from which on a system stands still, as long as rates rise. */
 export function standstillText(sweep: readonly Row[], system: System): string {
-  const still = sweep.map(({ cells }) => cells[system]!.growth >= STANDSTILL);
+  const still = sweep.map((row) => standsStill(row, system));
   const from = still.indexOf(true);
   if (from < 0) return "no standstill at any rate";
   const moving = sweep.slice(from).filter((_, at) => !still[from + at]);

@@ -4,7 +4,8 @@ import { DATAGRAMS } from "./floods.ts";
 import { castOf, FULL_LINKS, type Job, jobOf, stepsMs } from "./job.ts";
 import type { Step } from "./measure.ts";
 import type { ExperimentOptions } from "./options.ts";
-import type { Point } from "./results.ts";
+import type { Point, Role } from "./results.ts";
+import type { Cast } from "./stage.ts";
 import type { System } from "./subject.ts";
 
 /** etcd's leader is tried with so many times what its link carries, each for this share of a long flood. */
@@ -26,9 +27,29 @@ export function slowestKeptMbit(points: readonly Point[]): number | undefined {
     .sort((a, b) => b.times.meanMs - a.times.meanMs)[0]?.allowedMbit;
 }
 
+function secondStep({ ratesMbit, longMs }: ExperimentOptions, victim: Role): Step {
+  return { victim, flood: DATAGRAMS, mbit: Math.max(...ratesMbit), windowMs: SECOND_SCENARIO_SHARE * longMs };
+}
+
+/** Scenario 2 at the paper's own sizes, where a run has the time. */
+export function longAtSize(options: ExperimentOptions, cast: Cast): Job[] {
+  if (!options.isThorough || !options.scenarios.includes(2)) return [];
+  const steps = options.victims.map((victim) => secondStep(options, victim));
+  const cost = { onceMs: (1 + BACK_SHARE) * stepsMs(steps, options), moreMs: 0 };
+  const job = jobOf(options, "long", cast, cost, async ({ site, onPoint }) => {
+    const bench = new Bench(site, cast);
+    try {
+      for (const step of steps) await bench.measure(2, step, onPoint);
+    } finally {
+      await bench.stop();
+    }
+  });
+  return [job];
+}
+
 /** etcd's job comes first: it finds the rate of scenario 1, and KmMR gets the same. */
 export function long(options: ExperimentOptions, system: System): Job {
-  const { scenarios, longMs, linkMbit, ratesMbit } = options;
+  const { scenarios, longMs, linkMbit } = options;
   const cast = castOf(system, options.masters[0]!);
   const atLeader = (mbit: number, windowMs = longMs): Step => ({
     victim: "leader",
@@ -41,14 +62,11 @@ export function long(options: ExperimentOptions, system: System): Job {
       ? TRIED_LINKS.map((links) => atLeader(Math.round(links * linkMbit), TRY_SHARE * longMs))
       : [];
   const usualMbit = FULL_LINKS * linkMbit;
-  const second: Step = {
-    ...atLeader(Math.max(...ratesMbit), SECOND_SCENARIO_SHARE * longMs),
-    victim: "follower",
-  };
+  const second = secondStep(options, "follower");
   const planned = scenarios.flatMap((scenario) =>
     scenario === 1 ? [...tries, atLeader(usualMbit)] : [second],
   );
-  const cost = { onceMs: (1 + BACK_SHARE) * stepsMs(planned), moreMs: 0 };
+  const cost = { onceMs: (1 + BACK_SHARE) * stepsMs(planned, options), moreMs: 0 };
   return jobOf(options, "long", cast, cost, async ({ site, own, onPoint, check }) => {
     const bench = new Bench(site, cast);
     try {

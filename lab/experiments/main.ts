@@ -70,6 +70,7 @@ async function makeSite(options: ExperimentOptions): Promise<Site & { readonly h
     wires: means && new Wires(means, options.delayMs || STEPS_DELAY_MS, folder),
     isDelayed: options.delayMs > 0,
     warmUpMaxMs: options.warmUpMaxMs,
+    isThorough: options.isThorough,
     described: new Set(),
   };
 }

@@ -36,6 +36,10 @@ const NEW_LEADER_MAX_MS = 1_500;
 
 /** The mean of a quiet stretch; null where a master is cold, whose slowness would make floods look harmless. */
 async function quietStretch(stage: Stage): Promise<number | null> {
+  if (stage.hasColdMaster && stage.site.isThorough) {
+    stage.hasColdMaster = !(await stage.warmUp());
+    await stage.mustSettle();
+  }
   const fromMs = sharedNowMs();
   // A cold master gets a while to warm up instead.
   await sleep(stage.hasCalm && !stage.hasColdMaster ? CALM_MS : FIRST_CALM_MS);

@@ -26,8 +26,9 @@ const USUAL = {
   seconds: "2",
   "long-seconds": "30",
   repeat: "5",
-  minutes: "50",
+  minutes: "56",
 };
+const THOROUGH: typeof USUAL = { ...USUAL, minutes: "150" };
 const SHORT: typeof USUAL = {
   masters: "4,5",
   floods: "syn,taken-over-heartbeats",
@@ -49,6 +50,7 @@ BFT-SMaRt itself takes part where BFT_SMART_HOME names the folder that its own b
 Writes README.md, index.html, results.json and pictures, and again after every cluster.
 
   --short             a little of every part, in at most five minutes; writes nothing unless --out says where
+  --thorough          five runs of each short flood, longer warming up, and long floods for all sizes; at most ${THOROUGH.minutes} minutes
   --parts LIST        what to measure (all; none with --from):
                         sweep      datagrams at every rate, for the first size
                         long       a long flood in each scenario; in the first where etcd keeps its leader and is slowest
@@ -70,7 +72,7 @@ Writes README.md, index.html, results.json and pictures, and again after every c
   --long-seconds N    the same in the part "long" (${USUAL["long-seconds"]})
   --repeat N          how often the parts "sweep" and "steps" measure each point, and at most how often
                       "sizes" and "floods" measure one of KmMR that is near its limit (${USUAL.repeat})
-  --repeat-others N   the same for floods, sizes, bft-smart (1) and defences (2); for 5 give --minutes 150
+  --repeat-others N   the same for floods, sizes, bft-smart (1) and defences (2)
   --minutes N         repetitions are left out so as to end a minute earlier; what is not done by then is cut off (${USUAL.minutes})
   --scenarios LIST    1: nobody is down; 2: as many are as may be (1,2)
   --victims LIST      (${USUAL.victims})
@@ -99,6 +101,7 @@ export interface ExperimentOptions {
   /** For all floods but datagrams. */
   readonly shortCourseSeconds: Stretches;
   readonly warmUpMaxMs: number;
+  readonly isThorough: boolean;
   readonly budgetMs: number;
   readonly repeat: number;
   readonly repeatOthers: number;
@@ -117,7 +120,9 @@ export interface ExperimentOptions {
 export function parseOptions(argv: readonly string[]): ExperimentOptions {
   const given = parse(argv).values;
   const short = given.short ?? false;
-  const values = { ...(short ? SHORT : USUAL), ...given };
+  const isThorough = given.thorough ?? false;
+  if (short && isThorough) throw new UsageError("give --short or --thorough, not both");
+  const values = { ...(short ? SHORT : isThorough ? THOROUGH : USUAL), ...given };
   /** In the order of `all`. */
   const among = <T extends string>(name: string, text: string, all: readonly T[]) => {
     const chosen = text.split(",").map((part) => choice(name, part, all));
@@ -126,7 +131,7 @@ export function parseOptions(argv: readonly string[]): ExperimentOptions {
   const named = <T extends { readonly name: string }>(name: string, text: string, all: readonly T[]) =>
     all.filter((each) => among(name, text, namesOf(all)).includes(each.name));
   const others = (usual: string) =>
-    integerOption("--repeat-others", values["repeat-others"] ?? usual, 1, 100);
+    integerOption("--repeat-others", values["repeat-others"] ?? (isThorough ? values.repeat : usual), 1, 100);
   const usualParts = values.from === undefined ? PART_NAMES : [];
   return {
     parts: values.parts === undefined ? usualParts : among("--parts", values.parts, PART_NAMES),
@@ -144,6 +149,7 @@ export function parseOptions(argv: readonly string[]): ExperimentOptions {
     courseSeconds: short ? { before: 1, flooded: 1, after: 1 } : { before: 3, flooded: 6, after: 7 },
     shortCourseSeconds: { before: 1, flooded: short ? 1 : 3, after: 1 },
     warmUpMaxMs: short ? 500 : Number.POSITIVE_INFINITY,
+    isThorough,
     budgetMs: integerOption("--minutes", values.minutes, 1, 10_000) * 60_000,
     repeat: integerOption("--repeat", values.repeat, 1, 100),
     repeatOthers: others("1"),
@@ -167,6 +173,7 @@ function parse(argv: readonly string[]) {
       args: [...argv],
       options: {
         short: { type: "boolean" },
+        thorough: { type: "boolean" },
         parts: text,
         from: text,
         masters: text,

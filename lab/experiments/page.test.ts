@@ -102,6 +102,13 @@ test("verdict: in scenario 2 only what a link drops excuses a cell, and a lane h
   assert.equal(judged(point("kmmr", 2, 200, 40, { flood: "syn", loss: 0.6 })).outcome, "reached");
 });
 
+test("verdict: a cluster that answers next to nothing stands still, however slow it is in calm", () => {
+  const points = [0, 200].map((mbit) =>
+    point("etcd", 2, mbit, mbit === 0 ? 50 : 1_500, { quietMs: 50, windowMs: 2_000 }),
+  );
+  has(verdictOf(resultsOf({ sweep: { points } }))[2]!.findings.join("\n"), "a standstill from 200 Mbit/s on");
+});
+
 test("verdict: a long flood speaks for its scenario, and the other scenario counts, too", () => {
   const long = { points: [point("etcd", 1, 200, 30_000), point("kmmr", 1, 200, 5)] };
   const sweep = { points: SWEEP.filter(({ scenario }) => scenario === 1) };

@@ -65,7 +65,7 @@ function verdictSection(results: Results): Block[] {
   return [
     { heading: "Verdict", level: 2 },
     {
-      text: `Computed from the tables below. In scenario 1 nobody else is down, so the others can do without the victim; in scenario 2 as many are down as may be, so nothing goes without it. Calm is the time without a flood; a standstill is ${STANDSTILL}x that or more. A cell is one flood at one rate on one cluster; ${once} of KmMR's ${cells.length} were measured only once, and one near ${HOLDS}x may fall on the other side in another run. "Lost" is the share of all packets for the victim that its link dropped, by the kernel's count. A lane is a part of the victim's link that is kept for the other masters. †: another master led afterwards.`,
+      text: `Computed from the tables below. In scenario 1 nobody else is down, so the others can do without the victim; in scenario 2 as many are down as may be, so nothing goes without it. Calm is the time without a flood; a standstill is ${STANDSTILL}x that, or half the time of the flood. A cell is one flood at one rate on one cluster; ${once} of KmMR's ${cells.length} were measured only once, and one near ${HOLDS}x may fall on the other side in another run. "Lost" is the share of all packets for the victim that its link dropped, by the kernel's count. A lane is a part of the victim's link that is kept for the other masters. †: another master led afterwards.`,
     },
     ...verdictOf(results).flatMap(({ goal, outcome, findings }): Block[] => [
       { text: `${goal}: **${outcome}**.` },
@@ -86,7 +86,7 @@ function method(results: Results): Block[] {
       ? "**Processors** are shared equally between the hosts that want them: each has a control group of the same weight."
       : "**Processors** go to whichever thread wants them, to the attacker's last: this machine has no control groups to share them by.",
     `**Two work nodes** send a request with an empty value to all masters and go on when it is answered: by one of etcd's, by f+1 alike of the others'. etcd knows no names of requests: it agrees on each copy, and a condition lets only the first one write. **Consensus time** is how long that takes, the mean over ${window} from just after the start of a flood. Tables have the median of the runs, with the least and the greatest; "over" says that somebody still waited at the end.`,
-    `**Of calm** compares with the median of all quiet stretches of the same cluster in the same scenario, one of at least ${CALM_MS} ms before every flood. Each cluster is warmed up first, until its times have stopped falling. Stretches after a master was taken over and started anew do not count, for it is cold; the floods after it do. The speed of a machine drifts, which the rows without an attack show.`,
+    `**Of calm** compares with the median of all quiet stretches of the same cluster in the same scenario, one of at least ${CALM_MS} ms before every flood. Each cluster is warmed up first, until its times have stopped falling or the time for that is over. A master that was taken over and started anew is cold: \`--thorough\` warms it up, too. Else the stretches after that do not count; the floods do. The speed of a machine drifts, which the rows without an attack show.`,
     '**At a master** is the mean in ms by the clock of a master that is not the victim, from the arrival of a call until its end, out of its `/metrics`; "none" where none ended. Calls that were given up count too, and those that still wait do not, so it is left out beside "over". That master is a follower wherever there is one beside the victim. In etcd a follower hands the request to the leader and hears of the decision last, while the work node takes the first answer: so this figure can be above the consensus time, and does not compare the systems.',
     "**The victim** is a follower or the leader at that moment. Floods come in an order of chance. The next begins when all masters answer again, name the same leader and have caught up, and a new leader of KmMR has led for a while. That is KmMR's best case: it is more patient with a leader that is new, and an attacker who follows the leader is not measured.",
   ];
@@ -112,7 +112,7 @@ function ending({ machine, parts }: Results): Block[] {
   return [
     { heading: "Where the figures are from", level: 2 },
     {
-      text: `${machine.processors} processors (${machine.processorModel}) and ${formatSize(machine.memoryBytes)} of memory, Linux ${machine.kernel}, Node ${machine.node}, which all hosts shared, the attacker's too. [results.json](results.json) has every point. \`--repeat-others 5 --minutes 150\` gives every cell five runs.`,
+      text: `${machine.processors} processors (${machine.processorModel}) and ${formatSize(machine.memoryBytes)} of memory, Linux ${machine.kernel}, Node ${machine.node}, which all hosts shared, the attacker's too. [results.json](results.json) has every point. \`--thorough\` gives each short flood five runs.`,
     },
     { table: [["part", "day", "command", "commit", "seed", "minutes"], ...rows], wordColumns: 4 },
     ...(problems.length === 0 ? [] : [{ text: "What went wrong:" }, { list: problems }]),

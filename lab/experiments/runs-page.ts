@@ -3,7 +3,7 @@ import { formatMs } from "../bench/report.ts";
 import type { Block } from "./document.ts";
 import { floodedRows } from "./judged.ts";
 import { NEAR } from "./limits.ts";
-import { type PartName, type Results, type Row, rowsOf, SYSTEMS, TITLES } from "./results.ts";
+import { membersOf, type PartName, type Results, type Row, rowsOf, SYSTEMS, TITLES } from "./results.ts";
 import type { System } from "./subject.ts";
 import { floodText, timesText } from "./words.ts";
 
@@ -31,11 +31,11 @@ export function runsBlocks(results: Results): Block[] {
   const cold = Object.entries(results.parts).flatMap(([name, { points }]) =>
     points
       .filter(({ isWarm }) => !isWarm)
-      .map(({ system, masters }) => `${TITLES[system]} with n = ${masters} in "${name}"`),
+      .map(({ system, masters }) => `${TITLES[system]} with n = ${membersOf(system, masters)} in "${name}"`),
   );
   return [
     {
-      text: `An hour is too short to measure every cell five times. What time is left goes to KmMR's cells between ${NEAR.from}x and ${NEAR.to}x of calm, those with fewest runs first; every run counts. So often each was measured:`,
+      text: `Unless a run is \`--thorough\`, not every cell is measured five times. What time is left goes to KmMR's cells between ${NEAR.from}x and ${NEAR.to}x of calm, those with fewest runs first; every run counts. So often each was measured:`,
     },
     {
       table: [["what", ...SYSTEMS.map((system) => TITLES[system])], ...lines],

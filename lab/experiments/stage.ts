@@ -10,11 +10,11 @@ import type { Flood } from "./floods.ts";
 import { type Network, type NetworkHost, startOn } from "./network.ts";
 import { membersOf, type Role, type Scenario } from "./results.ts";
 import { type Subject, type System, startSubject, tolerated } from "./subject.ts";
-import { warmUp, warmUpLimitMs } from "./warm-up.ts";
+import { type WarmUpTerms, warmUp, warmUpLimitMs } from "./warm-up.ts";
 import { WorkNodes } from "./work.ts";
 import { sharedNowMs } from "./work-node.ts";
 
-export interface Site {
+export interface Site extends WarmUpTerms {
   readonly network: Network;
   readonly masters: readonly NetworkHost[];
   readonly workNodes: readonly NetworkHost[];
@@ -25,7 +25,6 @@ export interface Site {
   readonly wires: Wires | undefined;
   /** Whether hosts are apart in all experiments. */
   readonly isDelayed: boolean;
-  readonly warmUpMaxMs: number;
   /** What the clusters so far said of themselves. */
   readonly described: Set<string>;
 }
@@ -103,7 +102,7 @@ export class Stage {
     const stage = new Stage(site, cast, subject, hosts, folder);
     try {
       await stage.work.untilAnswered(1, START_MAX_MS);
-      stage.isWarm = await warmUp(stage.work, system, warmUpLimitMs(system, cast.masters, site.warmUpMaxMs));
+      stage.isWarm = await stage.warmUp();
       if (site.isDelayed) await stage.setApart();
       await stage.mustSettle();
       return stage;
@@ -111,6 +110,12 @@ export class Stage {
       await stage.stop();
       throw error;
     }
+  }
+
+  /** Whether its times have stopped falling in the time that there is for it. */
+  warmUp(): Promise<boolean> {
+    const { system, masters } = this.cast;
+    return warmUp(this.work, system, warmUpLimitMs(system, masters, this.site));
   }
 
   /** Tells it from all other clusters. */

@@ -1,7 +1,6 @@
 /** The paper's figure: KmMR beside an etcd that stands still. */
 import { formatMs } from "../bench/report.ts";
-import { floodedRows, type Judged, outcomeOf, standstillText, sweepsOf } from "./judged.ts";
-import { STANDSTILL } from "./limits.ts";
+import { floodedRows, type Judged, outcomeOf, standsStill, standstillText, sweepsOf } from "./judged.ts";
 import { membersOf, type Results, type Row, rowsOf } from "./results.ts";
 import { meanText, placeText, rateText, timesText } from "./words.ts";
 
@@ -22,15 +21,17 @@ function ceiling(results: Results): string[] {
       `${rateText(allowedMbit)} for ${windowMs / 1_000} s: ${meanText(cells.etcd!)} ms${cells.etcd!.hasNewLeader ? " †" : ""}`,
   );
   const findings = [`etcd's leader under longer floods in scenario 1: ${each.join("; ")}.`];
-  const kept = ofEtcd.filter(({ cells }) => !cells.etcd!.hasNewLeader);
+  const lostRows = ofEtcd.filter(({ cells }) => cells.etcd!.hasNewLeader);
+  // A rate does not last if a longer flood of it cost the leader.
+  const kept = ofEtcd.filter((row) => !lostRows.some(({ allowedMbit }) => allowedMbit === row.allowedMbit));
   const slowest = kept.toSorted((a, b) => b.cells.etcd!.meanMs - a.cells.etcd!.meanMs)[0];
-  if (slowest === undefined) return [...findings, "It kept its leader in none of them."];
+  if (slowest === undefined) return [...findings, "At none of these rates did it always keep its leader."];
   const calmMs = rows.find(({ cells }) => cells.kmmr !== undefined)?.cells.kmmr?.calmMs;
   if (calmMs === undefined) return findings;
   const { meanMs, isAtLeast } = slowest.cells.etcd!;
   const most = `The ceiling of what lasts: under a leader that stayed etcd was slowest at ${rateText(slowest.allowedMbit)} for ${slowest.windowMs / 1_000} s, ${isAtLeast ? "over " : ""}${timesText(meanMs / calmMs)} KmMR's calm of ${formatMs(calmMs)} ms.`;
   if (meanMs / calmMs >= GAIN) return [...findings, most];
-  const lost = ofEtcd.length - kept.length;
+  const lost = lostRows.length;
   const stronger =
     lost === 0
       ? "It did so in none of these floods."
@@ -53,7 +54,7 @@ export function besideEtcd(results: Results): Judged {
     ([who, own]) => `${who}: ${own.map(({ text }) => text).join("; ")}.`,
   );
   const hasBoth = ({ cells }: Row) => cells.etcd !== undefined && cells.kmmr !== undefined;
-  const isStill = ({ cells }: Row) => cells.etcd!.growth >= STANDSTILL;
+  const isStill = (row: Row) => standsStill(row, "etcd");
   const still = floodedRows(results, "etcd").filter(hasBoth).filter(isStill);
   for (const [scenario, own] of Map.groupBy(still, (row) => row.scenario)) {
     const gains = own.map(gainOf);

@@ -101,7 +101,8 @@ function duration({ parts, machine }: Results): Judged {
     PART_NAMES.every((name) => name === "bft-smart" || parts[name] !== undefined) &&
     !Object.values(parts).some(
       ({ command, problems }) =>
-        command.includes("--short") || problems.some((text) => text.includes(UNFINISHED)),
+        /--(short|thorough|repeat)/.test(command) ||
+        problems.some((text) => text.includes(UNFINISHED)),
     );
   return {
     goal: `A run of all takes at most ${RUN_MAX_MINUTES} minutes`,

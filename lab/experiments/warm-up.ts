@@ -8,6 +8,7 @@ import { sharedNowMs } from "./work-node.ts";
 const REQUESTS_MIN: Readonly<Record<System, number>> = { kmmr: 3_000, "bft-smart": 10_000, etcd: 300 };
 /** For each master: on a busy machine many warm-ups are not to take the time of the last parts. */
 const MAX_MS: Readonly<Record<System, number>> = { kmmr: 7_000, "bft-smart": 25_000, etcd: 1_500 };
+const THOROUGH_TIMES = 3;
 const STRETCH_MS = 500;
 /** So many of the last stretches are held against all before them. */
 const LAST_STRETCHES = 4;
@@ -21,9 +22,20 @@ export function hasStoppedFalling(timesMs: readonly number[]): boolean {
   return Math.min(...last) >= (1 - FALL) * Math.min(...earlier);
 }
 
+/** What a run allows for it. */
+export interface WarmUpTerms {
+  readonly warmUpMaxMs: number;
+  /** Then there is more time, and a master that was started anew is warmed up, too. */
+  readonly isThorough: boolean;
+}
+
 /** So long a cluster of that size may warm up. */
-export function warmUpLimitMs(system: System, masters: number, maxMs: number): number {
-  return Math.min(maxMs, MAX_MS[system] * masters);
+export function warmUpLimitMs(
+  system: System,
+  masters: number,
+  { warmUpMaxMs, isThorough }: WarmUpTerms,
+): number {
+  return Math.min(warmUpMaxMs, MAX_MS[system] * masters * (isThorough ? THOROUGH_TIMES : 1));
 }
 
 /** Lets work nodes ask until their times have stopped falling; false where the time was over before. */

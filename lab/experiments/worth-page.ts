@@ -51,7 +51,7 @@ export function defencesSection({ parts }: Results): Block[] {
   return [
     { heading: "What each defence is worth", level: 2 },
     {
-      text: "The leader is flooded. Two clusters take turns, one with all defences and one with all but this one. Worth is the time without it over the time with it. Near 1x, the defence saves no time against this one attacker; it may still save the victim's processors.",
+      text: "The leader is flooded. Two clusters take turns, one with all defences and one with all but this one. Worth is the time without it over the time with it. Near 1x, the defence saves no time against this one attacker; it may still save the victim's processors. The bounds on silent connections and on the work of one request are not left out here.",
     },
     { table: [["defence", "flood", "scenario", ...header, "worth", "runs"], ...rows], wordColumns: 2 },
   ];
