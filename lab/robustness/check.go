@@ -14,7 +14,7 @@ func check(workers []*worker, watchers []*watcher, last, endedAt int64) report {
 	result := report{Revisions: last}
 	owners := map[int64]bool{}
 	var operations []porcupine.Operation
-	acknowledged := []int64{endedAt}
+	var acknowledged []int64
 	for _, w := range workers {
 		for _, ended := range w.ended {
 			checkRevocation(h, ended, &wrong)
@@ -63,7 +63,10 @@ func check(workers []*worker, watchers []*watcher, last, endedAt int64) report {
 	if answer := porcupine.CheckOperationsTimeout(modelOf(h), operations, 5*time.Minute); answer != porcupine.Ok {
 		wrong.add("the answers fit no order of the requests (porcupine: %s)", answer)
 	}
-	result.LongestMs = longestGap(acknowledged)
+	if len(acknowledged) == 0 {
+		wrong.add("no write was acknowledged")
+	}
+	result.LongestMs = longestGap(append(acknowledged, 0, endedAt))
 	result.Violations = wrong
 	return result
 }

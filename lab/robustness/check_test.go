@@ -82,6 +82,23 @@ func TestRightHistoryPasses(t *testing.T) {
 	}
 }
 
+func TestWhatComesAfterTheEndDoesNotCount(t *testing.T) {
+	s := &story{keys: map[string]*mvccpb.KeyValue{}, revision: 1}
+	s.ask(operation{name: "0", puts: []string{a}}, change{a, "0", 0})
+	slow := &watcher{events: s.watcher.events, at: s.watcher.at}
+	s.store(change{"of a liar", "1", 0})
+	if result := check([]*worker{&s.worker}, []*watcher{&s.watcher, slow}, 2, s.now); len(result.Violations) > 0 {
+		t.Fatal(result.Violations)
+	}
+}
+
+func TestAStoreThatNeverAnswersFails(t *testing.T) {
+	result := check(nil, []*watcher{{}}, 1, int64(25*time.Second))
+	if len(result.Violations) != 1 || result.LongestMs != 25_000 {
+		t.Fatalf("%+v", result)
+	}
+}
+
 func TestEachMistakeIsFound(t *testing.T) {
 	put := operation{name: "1", key: a, puts: []string{a}}
 	for name, mistake := range map[string]struct {

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 
@@ -38,6 +39,12 @@ func (c *complaints) add(format string, values ...any) {
 func readHistory(watchers []*watcher, last int64, wrong *complaints) *history {
 	h := &history{first: 2, last: last, versions: map[string][]*mvccpb.KeyValue{}, seenAt: map[int64]int64{},
 		names: map[string]int64{}, changes: map[int64][]*clientv3.Event{}, foreign: map[int64]bool{}}
+	// Leases end and a liar writes after the end, too, and not every watcher has waited for that.
+	for _, w := range watchers {
+		if beyond := slices.IndexFunc(w.events, func(e *clientv3.Event) bool { return e.Kv.ModRevision > last }); beyond >= 0 {
+			w.events = w.events[:beyond]
+		}
+	}
 	reference := watchers[0]
 	for _, w := range watchers {
 		checkOrder(w, last, wrong)

@@ -2,7 +2,8 @@
  * `npm run robustness`: etcd's own client in Go puts, gets, deletes, compares, uses leases and watches, while members are
  * killed, paused, cut off, have full disks and wrong clocks, and lie;
  * then all that it saw is checked for one order that fits (porcupine, as in etcd's own robustness tests).
- * Exits with 1 when something does not fit, 2 when the troubles cannot be had, 3 when one never came or writes waited too long.
+ * Exits with 1 when something does not fit or the liar told no lie, 2 when the troubles cannot be had, 3 when another
+ * one never came or writes waited too long.
  */
 import { json } from "node:stream/consumers";
 import { Command, Option } from "commander";
@@ -127,7 +128,9 @@ async function run(options: Options): Promise<number> {
   else print(report, missed);
   const isRight = report.violations.length === 0;
   if (options.keep || !isRight) keep();
-  return !isRight ? 1 : missed.length > 0 ? 3 : 0;
+  // Other troubles may not fit into a short run. A lie that was not told is a broken test.
+  const isUntold = options.trouble.includes("lie") && !("lie" in troubles);
+  return !isRight || isUntold ? 1 : missed.length > 0 ? 3 : 0;
 }
 
 function missingForStore({ store, trouble, members }: Options): string | undefined {

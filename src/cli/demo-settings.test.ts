@@ -20,7 +20,7 @@ test("a demo begins with those of etcd's settings that it is given", async (cont
     "max-txn-ops=200",
     "limits.maxRequestBytes=5000",
     "limits.keepAliveIntervalMs=1000",
-    "limits.keepAliveTimeoutMs=500",
+    "limits.keepAliveTimeoutMs=3000",
   ];
   const { child, line } = await startDemo(
     "--ephemeral",

@@ -129,6 +129,7 @@ func readersAndWriters(_ context.Context, all sessions) error {
 		if err := errors.Join(writers.hold(m.Lock, m.Unlock), m.RLock()); err != nil {
 			return err
 		}
+		time.Sleep(held)
 		if writers.inside.Load() > 0 {
 			return errors.New("a reader is beside a writer")
 		}
@@ -195,12 +196,16 @@ func main() {
 		"Mutex": mutex, "Mutex of a session that ends": abandonedMutex, "Election": election, "STM": stm,
 		"RWMutex": readersAndWriters, "Queue": queue, "DoubleBarrier": barrier,
 	} {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		if err := use(ctx, all); err != nil {
+		// Not by a context: etcd's recipes take none.
+		watchdog := time.AfterFunc(patience, func() {
+			fmt.Printf("%s: not done within %v\n", name, patience)
+			os.Exit(1)
+		})
+		if err := use(context.Background(), all); err != nil {
 			fmt.Printf("%s: %v\n", name, err)
 			exit = 1
 		}
-		cancel()
+		watchdog.Stop()
 	}
 	os.Exit(exit)
 }
