@@ -101,8 +101,7 @@ function duration({ parts, machine }: Results): Judged {
     PART_NAMES.every((name) => name === "bft-smart" || parts[name] !== undefined) &&
     !Object.values(parts).some(
       ({ command, problems }) =>
-        /--(short|thorough|repeat)/.test(command) ||
-        problems.some((text) => text.includes(UNFINISHED)),
+        /--(short|thorough|repeat)/.test(command) || problems.some((text) => text.includes(UNFINISHED)),
     );
   return {
     goal: `A run of all takes at most ${RUN_MAX_MINUTES} minutes`,
