@@ -4,12 +4,12 @@
  * get far into corners (many deletes, only leases, huge transactions) that an even mix never reaches.
  */
 import { AuthGenerator, CALLERS } from "./auth-generator.ts";
-import type {
-  LeaseReference,
-  Operation,
-  RevisionReference,
-  SymbolicMessage,
-  SymbolicValue,
+import {
+  leavesIdToStore,
+  type Operation,
+  type RevisionReference,
+  type SymbolicMessage,
+  type SymbolicValue,
 } from "./operation.ts";
 import { QueueGenerator } from "./queue-generator.ts";
 import { RequestGenerator } from "./request-generator.ts";
@@ -96,9 +96,9 @@ export class Generator extends RequestGenerator {
 
   grant(): Operation {
     const request = this.leaseGrant();
-    const id = request.ID as LeaseReference | undefined;
-    const isChosen = id === undefined || (id.$lease === "id" && id.number === 0);
-    return isChosen && this.#drawn <= HASHED_OPERATIONS ? this.grant() : this.call("leaseGrant", request);
+    return leavesIdToStore(request) && this.#drawn <= HASHED_OPERATIONS
+      ? this.grant()
+      : this.call("leaseGrant", request);
   }
 
   auth(): Operation {

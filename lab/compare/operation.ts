@@ -62,6 +62,12 @@ export type Operation =
   | { readonly kind: "watchProgress"; readonly stream: number }
   | { readonly kind: "watchClose"; readonly stream: number };
 
+/** Whether a request of LeaseGrant leaves the id to the store. */
+export function leavesIdToStore(request: SymbolicMessage): boolean {
+  const id = request.ID as LeaseReference | undefined;
+  return id === undefined || (id.$lease === "id" && id.number === 0);
+}
+
 /** Whether the operation changes nothing, so that several of them can be under way at once. */
 export function isRead(operation: Operation): boolean {
   if (operation.kind !== "call") return false;

@@ -106,22 +106,16 @@ function assertUsers(endpoint: string, folder: string): void {
   assert.throws(() => run(endpoint, "get /registry/a", folder), /user name is empty/);
 }
 
-/** Has a real etcd begin with a snapshot. */
-async function inEtcd(
-  snapshot: string,
-  use: (client: EtcdClient, endpoint: string) => Promise<void>,
-): Promise<void> {
-  const cluster = await startEtcd({
-    members: 1,
-    clientTls: false,
-    folder: `${snapshot}.etcd`,
-    sync: false,
-    snapshot,
-  });
+/** Uses a real etcd with its data in this folder, empty or begun with a snapshot. */
+async function inEtcd<T>(
+  start: { readonly folder: string; readonly snapshot?: string },
+  use: (client: EtcdClient, endpoint: string) => Promise<T>,
+): Promise<T> {
+  const cluster = await startEtcd({ members: 1, clientTls: false, sync: false, ...start });
   const { clientUrl } = cluster.members[0]!;
   const client = new EtcdClient(clientUrl, {}, TIMEOUT_MS);
   try {
-    await use(client, clientUrl);
+    return await use(client, clientUrl);
   } finally {
     client.close();
     await cluster.stop();
@@ -138,30 +132,21 @@ async function goOnLocked(folder: string, file: string, saved: string): Promise<
     child.stdin!.end();
     await ended(child);
   }
-  await inEtcd(join(folder, saved), async (_, endpoint) => assertUsers(endpoint, folder));
+  await inEtcd({ folder: join(folder, "etcd-locked"), snapshot: join(folder, saved) }, async (_, endpoint) =>
+    assertUsers(endpoint, folder),
+  );
 }
 
 test("a KmMR that begins with the snapshot of an etcd answers as that did, and its own snapshot has the same state", {
   skip,
 }, async () => {
   const folder = temporaryFolder();
-  const cluster = await startEtcd({
-    members: 1,
-    clientTls: false,
-    folder: join(folder, "etcd"),
-    sync: false,
+  const expected = await inEtcd({ folder: join(folder, "etcd") }, async (client, endpoint) => {
+    await fill(client, endpoint, folder);
+    const held = await contents(client);
+    run(endpoint, "snapshot save first.db", folder);
+    return held;
   });
-  const { clientUrl } = cluster.members[0]!;
-  const client = new EtcdClient(clientUrl, {}, TIMEOUT_MS);
-  let expected: Contents;
-  try {
-    await fill(client, clientUrl, folder);
-    expected = await contents(client);
-    run(clientUrl, "snapshot save first.db", folder);
-  } finally {
-    client.close();
-    await cluster.stop();
-  }
   await goOn(folder, "first.db", expected, "second.db");
   const etcdutl = join(dirname(etcd!), "etcdutl");
   const status = execFileSync(etcdutl, ["snapshot", "status", "second.db", "-w", "json"], {
@@ -169,12 +154,15 @@ test("a KmMR that begins with the snapshot of an etcd answers as that did, and i
     encoding: "utf8",
   });
   assert.equal(JSON.parse(status).revision, expected.revision);
-  await inEtcd(join(folder, "second.db"), async (restored, endpoint) => {
-    assert.deepEqual(await contents(restored), expected);
-    run(endpoint, "auth enable", folder);
-    assertUsers(endpoint, folder);
-    run(endpoint, "--user=root:r00t snapshot save locked.db", folder);
-  });
+  await inEtcd(
+    { folder: join(folder, "etcd-second"), snapshot: join(folder, "second.db") },
+    async (restored, endpoint) => {
+      assert.deepEqual(await contents(restored), expected);
+      run(endpoint, "auth enable", folder);
+      assertUsers(endpoint, folder);
+      run(endpoint, "--user=root:r00t snapshot save locked.db", folder);
+    },
+  );
   await goOnLocked(folder, "locked.db", "locked-again.db");
 
   // As the document has it, on the host of each master.

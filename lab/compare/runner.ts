@@ -6,7 +6,7 @@ import type { Answer } from "./client.ts";
 import { Coverage } from "./coverage.ts";
 import type { Message, Value } from "./message.ts";
 import { type Divergence, describe, firstDivergence, normalizeResponse } from "./normalize.ts";
-import { isLocal, isRead, type LeaseReference, type Operation, type SymbolicMessage } from "./operation.ts";
+import { isLocal, isRead, leavesIdToStore, type Operation, type SymbolicMessage } from "./operation.ts";
 import { type CallName, OWN_ANSWERS } from "./rpcs.ts";
 import type { Progress, Side } from "./side.ts";
 import { StreamPair } from "./watching.ts";
@@ -179,8 +179,7 @@ export class Runner {
     right: Extract<Answer, { ok: true }>,
   ): Promise<void> {
     const ids = [left, right].map((answer) => answer.message.ID as bigint | undefined);
-    const asked = request.ID as LeaseReference | undefined;
-    const chosen = asked === undefined || (asked.$lease === "id" && asked.number === 0);
+    const chosen = leavesIdToStore(request);
     for (const [i, id] of ids.entries()) {
       if (id === undefined) continue;
       if (chosen) this.#sides[i]!.addChosenLease(id);
