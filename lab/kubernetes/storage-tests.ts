@@ -76,9 +76,14 @@ function runTests(name: string, only: string): boolean {
   const stdout = readFileSync(logFile, "utf8");
   const outcomes = stdout.match(/^--- (PASS|FAIL|SKIP): .*$/gm) ?? [];
   const failed = outcomes.filter((line) => line.startsWith("--- FAIL"));
-  process.stdout.write(`${outcomes.length} tests, ${failed.length} failed\n`);
+  // Also the parts of tests: one whose parts were all skipped is said to pass.
+  const skipped = stdout.match(/--- SKIP: .*$/gm) ?? [];
+  process.stdout.write(
+    `${outcomes.length} tests, ${failed.length} failed; ${skipped.length} tests or parts skipped\n`,
+  );
+  for (const line of skipped) process.stdout.write(`${line}\n`);
   if (status !== 0) process.stdout.write(`${failed.join("\n") || stdout.slice(-10_000)}\n`);
-  return status === 0 && outcomes.length > 0;
+  return status === 0 && outcomes.some((line) => line.startsWith("--- PASS"));
 }
 
 const command = new Command("storage-tests")

@@ -110,9 +110,9 @@ test("every series is there before anything has happened, and shows what the lin
       {
         index: 1,
         isUp: true,
-        malformedMessages: 0,
-        vote: { ...LANE, sentBytes: 2 },
-        bulk: { ...LANE, sentBytes: 40, throttled: 1 },
+        malformedMessages: 7,
+        vote: { ...LANE, sentBytes: 2, droppedMessages: 1 },
+        bulk: { ...LANE, sentBytes: 40, droppedMessages: 8, throttled: 1 },
       },
     ],
   };
@@ -127,5 +127,7 @@ test("every series is there before anything has happened, and shows what the lin
   assert.match(text, /^kmmr_peer_malformed_frames_total 6$/m);
   assert.match(text, /^kmmr_link_throttled_total\{member="m2",lane="bulk"\} 1$/m);
   assert.match(text, /^etcd_network_peer_sent_bytes_total\{To="m2"\} 42$/m);
+  assert.match(text, /^etcd_network_peer_sent_failures_total\{To="m2"\} 9$/m);
+  assert.match(text, /^etcd_network_peer_received_failures_total\{From="m2"\} 7$/m);
   assert.match(text, /^kmmr_link_up\{member="m2"\} 1$/m);
 });
