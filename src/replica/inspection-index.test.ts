@@ -256,3 +256,29 @@ test("masters that start one after the other do not ask for checkpoints that wou
   assert.ok(cluster.nodes[0]!.replica.lastDecided < 10);
   for (const { replica } of cluster.nodes) assert.ok(replica.inspection.report.passes > 0);
 });
+
+for (const [what, key, claimed] of [
+  ["that it lies behind them", recordKey(70, 0), 127],
+  ["that it lies before them", recordKey(70, 0), 65],
+  ["nothing else, but has too short a key", recordKey(70, 0).subarray(0, 9), 70],
+] as const) {
+  test(`a record among revisions that a compaction has emptied is mended, also where it says ${what}`, () => {
+    const cluster = new TestCluster(4, { checkpointInstances: 8 });
+    for (let i = 0; i < 200; i++) write(cluster, "role");
+    cluster.submit(0, op.compact(cluster.nodes[0]!.replica.store.revision));
+    for (let i = 0; i < 20; i++) write(cluster, "role");
+    const entry = restart(cluster).index.get("role")!;
+    cluster.run(5_000);
+    const fields = { ...entry, put: true, modRevision: claimed, prevRevision: 0, prevSub: 0 };
+    const bytes = new RecordEncoder().encode(
+      fields,
+      { author: entry.author, timeMs: 5 },
+      fromByteString("admin"),
+    );
+    const { engine } = cluster.nodes[VICTIM]!;
+    engine.put(Table.record, key, bytes);
+    cluster.run(15_000);
+    assertMended(cluster);
+    assert.equal(engine.get(Table.record, key), undefined);
+  });
+}

@@ -1,11 +1,11 @@
 /** The records of a chunk in bounded steps, from memory when they are recent, with what a compaction left over. */
 
-import { compareBytes } from "../base/bytes.ts";
+import { compareBytes, readU32, readU53 } from "../base/bytes.ts";
 import { Reader } from "../base/codec.ts";
 import { CHUNK_READ_MAX_BYTES } from "../base/limits.ts";
 import { type Engine, type EngineEntry, Table } from "./engine.ts";
 import type { Keyspace } from "./keyspace.ts";
-import { readPlace, recordKey } from "./record.ts";
+import { RECORD_KEY_SIZE_BYTES, recordKey } from "./record.ts";
 import {
   contains,
   firstRevisionOf,
@@ -67,11 +67,18 @@ export function* storedParts(
   for (;;) {
     const [entry] = engine.range(Table.record, from, to, 1);
     if (entry === undefined) return;
-    const { revision, sub } = readPlace(entry.value);
-    const part = partOf(revision, sub);
+    const part = partOfKey(entry.key);
     yield { chunk: part, readBytes: entry.value.length };
     from = spanOf(part).to;
   }
+}
+
+/** The part whose span has this key, of whatever length. What a record says of its own place may be damaged. */
+function partOfKey(key: Uint8Array): number {
+  const whole = new Uint8Array(RECORD_KEY_SIZE_BYTES);
+  whole.set(key.subarray(0, RECORD_KEY_SIZE_BYTES));
+  const part = partOf(readU53(whole, 0), readU32(whole, 8));
+  return contains(spanOf(part), key) ? part : part - 1;
 }
 
 /** What the engine has of the records from a key on and before another, in order, some at a time. */

@@ -180,3 +180,20 @@ test("a pass over an index that was built from the records does not chase a writ
   });
   assert.equal(damage, undefined);
 });
+
+test("what a compaction has taken away since a pass began is not gone through in one step", () => {
+  const store = open(new MemoryEngine());
+  const puts = Array.from({ length: 17 }, (_, i) => op.put(`k${i}`, ""));
+  for (let i = 0; i < 400; i++) execute(store, 1, [op.txn({ success: puts })]);
+  keepNow(store, 1);
+  let steps = 0;
+  const damage = check(store, (step) => {
+    steps = step;
+    if (step > 0) return;
+    execute(store, 1, [op.compact(store.revision)]);
+    keepNow(store, 2);
+  });
+  assert.equal(damage, undefined);
+  // Four revisions of groups that are split make a node of the tree.
+  assert.ok(steps >= 400 / 4, `${steps} steps`);
+});

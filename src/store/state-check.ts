@@ -97,6 +97,8 @@ export class StateCheck {
         const wrong = yield* this.#chunk(chunk);
         if (wrong !== undefined) return wrong;
       }
+      // Also where a compaction has left nothing of it.
+      yield ROW_COST_BYTES;
     }
     return (yield* this.#strangers()) ?? (yield* this.#recent()) ?? (yield* this.#entries());
   }
