@@ -169,6 +169,8 @@ export class Nemesis {
   async #jump(member: ClusterMember): Promise<void> {
     const { machines } = this.#options;
     const seconds = this.#prng.pick([-1, 1]) * this.#prng.pick(JUMP_SECONDS);
+    // One that starts by a clock far behind ends once, and here is no service manager (src/node/incarnation.ts).
+    await this.#untilServing(member);
     this.#note("clock", `${member.name} by ${seconds} s`);
     machines!.setClock(member, seconds);
     await this.#wait(JUMPED_SECONDS);
