@@ -10,6 +10,7 @@ import { KeyIndex } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { LeaseBook } from "./lease-book.ts";
 import { RecentRecords } from "./recent-records.ts";
+import { dropStaged, installStaged, stageChunk, switchOver } from "./staging.ts";
 import { StateInstaller } from "./state-transfer.ts";
 import { Store } from "./store.ts";
 import { askedOfMaps, fetchAll, op, rangeOf } from "./test-kit.ts";
@@ -254,3 +255,34 @@ test("a checkpoint finds few new groups at a time, also where it has their hashe
 function* workOf(store: Store): Generator<void, void> {
   while (store.work(256)) yield;
 }
+
+test("a compaction that changes many parts has few nodes hashed at a step, and few rows written when it is kept", (context) => {
+  const engine = new MemoryEngine();
+  const hasher = new NodeHasher();
+  const store = new Store({ engine, hasher, groupSizeMaxBytes: 100 });
+  const REVISIONS = 4000;
+  for (let i = 0; i < REVISIONS; i++) {
+    run(store, op.txn({ success: [op.put("again", ""), op.put(`once${i}`, "")] }));
+  }
+  keep(store, 1);
+  run(store, op.compact(store.revision));
+  store.captureCheckpoint(2, NOTHING);
+  const hashes = context.mock.method(hasher, "hash").mock;
+  while (store.computedCheckpoint(2) === undefined) {
+    hashes.resetCalls();
+    store.work(256);
+    assert.ok(hashes.callCount() < 300, `${hashes.callCount()} hashes`);
+  }
+  const puts = context.mock.method(engine, "put").mock;
+  assert.ok(store.keepCheckpoint(2, NOTHING));
+  assert.ok(puts.callCount() < REVISIONS / 100, `${puts.callCount()} rows`);
+  assert.deepEqual(open(engine).checkpoint()?.root, store.checkpoint()!.root);
+});
+
+test("staged chunks are gone through some at a time, also where they are empty", () => {
+  const engine = new MemoryEngine();
+  for (let i = 0; i < 10_000; i++) stageChunk(engine, i, NOTHING);
+  assert.ok([...dropStaged(engine, () => true)].length >= 1);
+  switchOver(engine);
+  assert.ok([...installStaged(engine)].length >= 5);
+});

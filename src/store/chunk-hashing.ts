@@ -6,13 +6,13 @@ import { isIndexed } from "./compaction.ts";
 import { changedParts, type Job, type OpenGroup, putGroup, putRows } from "./digest-job.ts";
 import type { Engine } from "./engine.ts";
 import { GroupLeaves } from "./group-leaves.ts";
+import type { HashTree } from "./hash-tree.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { NewLeaves } from "./new-leaves.ts";
 import { decodeRecord } from "./record.ts";
 import { keyOfRecord } from "./record-chunks.ts";
 import { isRowChunk, type Rows } from "./rows.ts";
 import { CHUNK_ROWS } from "./state-tree.ts";
-import type { Layer } from "./tree-layers.ts";
 
 /** So many bytes are as much work as a record. */
 export const BYTES_PER_RECORD = 4096;
@@ -29,7 +29,7 @@ export interface ChunkHashingParts {
   /** Groups of records that have more than one chunk in the newest computed checkpoint. */
   readonly split: Set<number>;
   /** The hashes of that one. */
-  readonly layers: () => Layer[];
+  readonly tree: () => HashTree;
   /** The largest group that is one chunk. */
   readonly groupSizeMaxBytes: number;
 }
@@ -45,7 +45,7 @@ export class ChunkHashing {
   examineChunk(job: Job, chunk: number): number {
     if (job.search !== undefined) return this.#searchParts(job, chunk);
     if (isRowChunk(chunk)) {
-      putRows(job, chunk, this.#parts.rows.take(job.fixed, chunk), this.#parts.hasher, this.#parts.layers());
+      putRows(job, chunk, this.#parts.rows.take(job.fixed, chunk), this.#parts.hasher, this.#parts.tree());
       return CHUNK_ROWS;
     }
     const leaves =
@@ -98,7 +98,7 @@ export class ChunkHashing {
         job,
         open,
         this.#parts.split,
-        this.#parts.layers(),
+        this.#parts.tree(),
         this.#parts.groupSizeMaxBytes,
       );
       if (!isWhole) this.#open(job, open.group, undefined, true);

@@ -6,17 +6,16 @@ import type { GarbageCollector } from "./compaction.ts";
 import type { Engine } from "./engine.ts";
 import type { ChunkGarbage } from "./garbage-removal.ts";
 import type { GroupLeaves } from "./group-leaves.ts";
+import { findIn, type HashTree, leavesBelow } from "./hash-tree.ts";
 import type { Checkpoint } from "./kept-checkpoint.ts";
-import { isOneChunk, lastRevisionOf, partsOf } from "./record-chunks.ts";
+import { isOneChunk, lastRevisionOf, nodesOfParts } from "./record-chunks.ts";
 import type { FixedRows } from "./rows.ts";
 import { type Child, leafOf } from "./state-tree.ts";
-import { findIn, type Layer } from "./tree-layers.ts";
 
 export interface ComputedCheckpoint extends Checkpoint {
   readonly compactRevision: number;
   readonly manifest: Uint8Array;
-  /** What differs from the checkpoint before. */
-  readonly tree: Layer;
+  readonly tree: HashTree;
   /** Bytes of the chunks of rows that differ: the rows themselves go on to change. */
   readonly rows: Map<number, Uint8Array>;
   readonly garbage: ChunkGarbage[];
@@ -57,6 +56,8 @@ export interface Job extends Capture {
   search: Iterator<number, number[]> | undefined;
   open: OpenGroup | undefined;
   readonly leaves: Map<number, Child | undefined>;
+  /** Once all leaves are there: the steps that hash the nodes above them. */
+  nodes: Iterator<number, HashTree> | undefined;
   readonly rows: Map<number, Uint8Array>;
   readonly garbage: ChunkGarbage[];
 }
@@ -73,6 +74,7 @@ export function newJob(type: Job["type"], of: Capture, collector: GarbageCollect
     search: undefined,
     open: undefined,
     leaves: new Map(),
+    nodes: undefined,
     rows: new Map(),
     garbage: [],
   };
@@ -96,48 +98,40 @@ export function* changedParts(engine: Engine, job: Job, group: number): Generato
 }
 
 /**
- * Takes the leaves of what was read of a group, in place of those in `layers`; `split` has the groups of several chunks. False
+ * Takes the leaves of what was read of a group, in place of those in `tree`; `split` has the groups of several chunks. False
  * where what is left of one fits into one chunk: then all of it has to be read.
  */
 export function putGroup(
   job: Job,
   { group, parts, leaves }: OpenGroup,
   split: Set<number>,
-  layers: readonly Layer[],
+  tree: HashTree,
   sizeMaxBytes: number,
 ): boolean {
-  const found = (chunk: number) => (job.leaves.has(chunk) ? job.leaves.get(chunk) : findIn(layers, 0, chunk));
-  for (const chunk of parts ?? [group, ...(split.has(group) ? partsOf(group) : [])]) {
-    if (found(chunk) !== undefined) job.leaves.set(chunk, undefined);
-  }
-  for (const leaf of leaves.finish()) job.leaves.set(leaf.number, leaf);
-  if (parts === undefined) {
-    if (leaves.isSplit) split.add(group);
-    else split.delete(group);
-    return true;
-  }
+  const before = split.has(group)
+    ? leavesBelow(tree, ...nodesOfParts(group))
+    : [findIn(tree, 0, group)].filter((leaf) => leaf !== undefined);
+  const read = parts && new Set(parts);
+  const isRead = ({ number }: Child) => read?.has(number) ?? true;
+  const found = [...leaves.finish()];
   let sizeBytes = 0;
   let count = 0;
-  for (const part of partsOf(group)) {
-    const leaf = found(part);
-    if (leaf === undefined) continue;
+  for (const leaf of [...before.filter((each) => !isRead(each)), ...found]) {
     sizeBytes += leaf.sizeBytes;
     count += leaf.rowCount;
-    if (!isOneChunk(sizeBytes, count, sizeMaxBytes)) return true;
   }
-  return false;
+  if (parts !== undefined && count > 0 && isOneChunk(sizeBytes, count, sizeMaxBytes)) return false;
+  for (const { number } of before.filter(isRead)) job.leaves.set(number, undefined);
+  for (const leaf of found) job.leaves.set(leaf.number, leaf);
+  if (leaves.isSplit && count > 0) split.add(group);
+  else split.delete(group);
+  return true;
 }
 
 /** Takes the bytes of a chunk of rows. After a start all chunks are looked at, and few of them have changed. */
-export function putRows(
-  job: Job,
-  chunk: number,
-  bytes: Uint8Array,
-  hasher: Hasher,
-  layers: readonly Layer[],
-): void {
+export function putRows(job: Job, chunk: number, bytes: Uint8Array, hasher: Hasher, tree: HashTree): void {
   const leaf = bytes.length === 0 ? undefined : leafOf(hasher, chunk, bytes);
-  const before = findIn(layers, 0, chunk);
+  const before = findIn(tree, 0, chunk);
   const isSame =
     leaf === undefined || before === undefined ? leaf === before : equalBytes(leaf.hash, before.hash);
   if (isSame) return;

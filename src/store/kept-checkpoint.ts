@@ -1,5 +1,5 @@
 /**
- * The checkpoint that a member keeps for others, as rows of the meta table: one for each group's leaves, and one
+ * The checkpoint that a member keeps for others, as rows of the meta table: one for each run of leaves, and one
  * that says which checkpoint they are of. Written in one unit, so that a crash leaves this checkpoint or the one
  * before. Everything is checked against the root when it is read; what does not fit is as if it were not there,
  * and the next checkpoint is then computed from nothing.
@@ -8,7 +8,9 @@ import { concatBytes, equalBytes, fromByteString } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { DIGEST_SIZE_BYTES, type Hasher } from "../base/crypto.ts";
 import { type Engine, EngineCorruptError, Table } from "./engine.ts";
+import { forEachChanged, type HashTree, leavesBelow, topOf, treeOf } from "./hash-tree.ts";
 import { metaKey, numberedMeta, numberedMetaKey } from "./meta-keys.ts";
+import { isPart, PARTS_PER_REVISION } from "./record-chunks.ts";
 import {
   type Child,
   decodeManifest,
@@ -18,7 +20,6 @@ import {
   NODE_CHILDREN,
   rootHash,
 } from "./state-tree.ts";
-import { hashNodes, type Layer, newLayer, topOf } from "./tree-layers.ts";
 
 const HEAD_KEY: Uint8Array = metaKey("store/checkpoint");
 const CLEAN_KEY: Uint8Array = metaKey("store/clean");
@@ -45,7 +46,7 @@ export interface KeptCheckpoint extends Checkpoint {
 export interface LoadedCheckpoint {
   readonly kept: KeptCheckpoint;
   readonly compactRevision: number;
-  readonly tree: Layer;
+  readonly tree: HashTree;
 }
 
 /** A row together with its hash: only an engine with checksums finds damage by itself. */
@@ -62,8 +63,28 @@ function unsealed(hasher: Hasher, row: Uint8Array): Reader {
   return new Reader(content);
 }
 
-/** Puts the leaves below a node of the first level into the open unit; a node without leaves has no row. */
-export function putLeaves(engine: Engine, number: number, leaves: readonly Child[]): void {
+/**
+ * How many nodes of the first level have their leaves in one row. A node of parts often has but four, and one compaction
+ * would change some hundred thousand rows in one unit.
+ */
+function nodesPerRow(node: number): number {
+  return isPart(node * NODE_CHILDREN) ? PARTS_PER_REVISION : 1;
+}
+
+/** The first node in the row of this one. */
+function rowOf(node: number): number {
+  return node - (node % nodesPerRow(node));
+}
+
+/** Puts into the open unit what differs between the tree whose leaves are there and one that was made from it. */
+export function putChangedLeaves(engine: Engine, before: HashTree, after: HashTree): void {
+  const rows = new Set<number>();
+  forEachChanged(before, after, (node) => rows.add(rowOf(node)));
+  for (const row of rows) putLeaves(engine, row, leavesBelow(after, row, row + nodesPerRow(row)));
+}
+
+/** Where there are none there is no row. */
+function putLeaves(engine: Engine, number: number, leaves: readonly Child[]): void {
   const key = numberedMetaKey(LEAVES_PREFIX, number);
   if (leaves.length === 0) engine.delete(Table.meta, key);
   else engine.put(Table.meta, key, encodeNode(1, number, leaves));
@@ -73,7 +94,7 @@ export function putLeaves(engine: Engine, number: number, leaves: readonly Child
 export function replaceLeaves(engine: Engine, leaves: readonly Child[]): void {
   const nodes = new Map<number, Child[]>();
   for (const leaf of leaves) {
-    const number = Math.floor(leaf.number / NODE_CHILDREN);
+    const number = rowOf(Math.floor(leaf.number / NODE_CHILDREN));
     const others = nodes.get(number);
     if (others === undefined) nodes.set(number, [leaf]);
     else others.push(leaf);
@@ -135,13 +156,12 @@ function readKept(engine: Engine, hasher: Hasher, revisionMax: number): LoadedCh
   const manifest = decodeManifest(encoded);
   const { revision, compactRevision } = decodeMisc(manifest.misc);
   if (revision > revisionMax) return undefined;
-  const leaves = new Map<number, Child | undefined>();
+  const leaves: Child[] = [];
   for (const { number, row } of numberedMeta(engine, LEAVES_PREFIX)) {
-    for (const leaf of decodeNode(1, number, row.value)) leaves.set(leaf.number, leaf);
+    for (const leaf of decodeNode(1, number, row.value, nodesPerRow(number))) leaves.push(leaf);
   }
-  const tree = newLayer(leaves);
-  hashNodes(hasher, [tree]);
-  const found = rootHash(hasher, { misc: manifest.misc, top: topOf([tree]) });
+  const tree = treeOf(hasher, leaves);
+  const found = rootHash(hasher, { misc: manifest.misc, top: topOf(tree) });
   if (!equalBytes(found, root)) return undefined;
   return { kept: { cid, revision, root, manifest: encoded, proof }, compactRevision, tree };
 }

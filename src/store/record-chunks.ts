@@ -8,11 +8,11 @@
 import { compareBytes } from "../base/bytes.ts";
 import { CHANGES_PER_REVISION_MAX } from "../base/limits.ts";
 import { recordKey } from "./record.ts";
-import { CHUNK_ROWS } from "./state-tree.ts";
+import { CHUNK_ROWS, NODE_CHILDREN } from "./state-tree.ts";
 
 const CHUNK_RECORDS_MAX = 1024;
 /** Further changes would all be in the last part. */
-const PARTS_PER_REVISION = CHANGES_PER_REVISION_MAX / CHUNK_RECORDS_MAX;
+export const PARTS_PER_REVISION: number = CHANGES_PER_REVISION_MAX / CHUNK_RECORDS_MAX;
 /** Numbers of parts are above those of all other chunks. */
 export const FIRST_PART: number = 2 ** 52;
 /** The largest group that is one chunk. */
@@ -49,10 +49,10 @@ export function revisionsOf(group: number): [first: number, last: number] {
   return [group * CHUNK_ROWS, (group + 1) * CHUNK_ROWS - 1];
 }
 
-/** All parts that a group can have. */
-export function* partsOf(group: number): Generator<number, void> {
-  const first = partOf(group * CHUNK_ROWS, 0);
-  for (let i = 0; i < CHUNK_ROWS * PARTS_PER_REVISION; i++) yield first + i;
+/** The nodes above the parts that a group can have, which have no others: the first one, and that of the next group. */
+export function nodesOfParts(group: number): [first: number, end: number] {
+  const firstOf = (of: number) => partOf(of * CHUNK_ROWS, 0) / NODE_CHILDREN;
+  return [firstOf(group), firstOf(group + 1)];
 }
 
 export function firstRevisionOf(chunk: number): number {

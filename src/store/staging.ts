@@ -23,6 +23,8 @@ const UNIT_SIZE_BYTES = 4 * 1024 * 1024;
 /** To remove a record takes as long as to move so many bytes. */
 const REMOVAL_SIZE_BYTES = 512;
 const REMOVED_AT_ONCE = 1024;
+/** Each chunk counts for so many bytes more, be it empty: there may be some hundred thousand. */
+const CHUNK_COST_BYTES = 4096;
 /** To read is quicker than to move. */
 const READ_AT_ONCE_BYTES = 8 * UNIT_SIZE_BYTES;
 
@@ -49,7 +51,7 @@ export function* dropStaged(engine: Engine, isWanted: (chunk: number) => boolean
   let readBytes = 0;
   for (const { number, row } of stagedRows(engine)) {
     if (!isWanted(number)) engine.delete(Table.meta, row.key);
-    readBytes += row.value.length;
+    readBytes += row.value.length + CHUNK_COST_BYTES;
     if (readBytes < READ_AT_ONCE_BYTES) continue;
     engine.commit();
     readBytes = 0;
@@ -82,7 +84,7 @@ export function* installStaged(engine: Engine): Generator<void, void> {
     if (isRowChunk(number)) putRows(engine, number, row.value);
     else putRecords(engine, row.value);
     engine.delete(Table.meta, row.key);
-    sizeBytes += row.value.length;
+    sizeBytes += row.value.length + CHUNK_COST_BYTES;
     if (sizeBytes < UNIT_SIZE_BYTES) continue;
     engine.commit();
     sizeBytes = 0;

@@ -10,6 +10,7 @@ import type { Hasher } from "../base/crypto.ts";
 import { type ChunkReader, storedChunks, storedParts } from "./chunk-reader.ts";
 import { type Difference, marksOf } from "./differences.ts";
 import { type Engine, EngineCorruptError, Table } from "./engine.ts";
+import { childrenOf, findIn, type HashTree, levelOf } from "./hash-tree.ts";
 import { fitsIndex } from "./index-check.ts";
 import { type KeptCheckpoint, keptRows } from "./kept-checkpoint.ts";
 import type { Keyspace } from "./keyspace.ts";
@@ -17,8 +18,7 @@ import { fitsLease, type LeaseBook } from "./lease-book.ts";
 import { decodeRecord, recordKey } from "./record.ts";
 import { revisionsOf } from "./record-chunks.ts";
 import { isRowChunk, type Rows, RowTable } from "./rows.ts";
-import { type Child, leafOf, leafOfRows, NODE_CHILDREN } from "./state-tree.ts";
-import { type Layer, newLayer } from "./tree-layers.ts";
+import { type Child, leafOf, leafOfRows } from "./state-tree.ts";
 
 /** To look at a row takes as long as to read so many bytes. */
 const ROW_COST_BYTES = 1024;
@@ -29,7 +29,7 @@ const ENTRIES_STEP_BYTES = 64 * ROW_COST_BYTES;
 export interface CertifiedState {
   readonly kept: KeptCheckpoint;
   readonly compactRevision: number;
-  readonly tree: Layer;
+  readonly tree: HashTree;
 }
 
 export interface StateCheckParts {
@@ -90,10 +90,9 @@ export class StateCheck {
   *#everything(): Generator<number, Damage | string | undefined> {
     this.#checkedBytes = 0;
     this.#totalBytes = 0;
-    const [, nodes, ...above] = (yield* this.#certified())?.tree ?? newLayer();
-    for (const node of above.at(-1)!.values()) this.#totalBytes += node?.sizeBytes ?? 0;
-    for (const node of [...nodes!.keys()].sort((a, b) => a - b)) {
-      for (let chunk = node * NODE_CHILDREN; chunk < (node + 1) * NODE_CHILDREN; chunk++) {
+    for (const node of yield* this.#beginNodes()) {
+      const tree = (yield* this.#certified())?.tree ?? [];
+      for (const chunk of childrenOf(tree, 1, node).map(({ number }) => number)) {
         const wrong = yield* this.#chunk(chunk);
         if (wrong !== undefined) return wrong;
       }
@@ -101,6 +100,13 @@ export class StateCheck {
       yield ROW_COST_BYTES;
     }
     return (yield* this.#strangers()) ?? (yield* this.#recent()) ?? (yield* this.#entries());
+  }
+
+  /** Notes how much there is; gives only the numbers of the first level, or a pass of hours would keep a whole tree in memory. */
+  *#beginNodes(): Generator<number, number[]> {
+    const tree = (yield* this.#certified())?.tree ?? [];
+    for (const { sizeBytes } of tree) this.#totalBytes += sizeBytes;
+    return levelOf(tree, 1).map(({ number }) => number);
   }
 
   /** Waits until something can be said; undefined only where there is no checkpoint. */
@@ -118,11 +124,11 @@ export class StateCheck {
         yield 0;
         continue;
       }
-      const leaf = certified.tree[0]!.get(chunk);
+      const leaf = findIn(certified.tree, 0, chunk);
       if (leaf === undefined) return undefined;
       // Not with each new checkpoint: where those come faster than a chunk is read, no pass would ever end.
       const isAnother = () => {
-        const now = this.#parts.certified()?.tree[0]?.get(chunk);
+        const now = findIn(this.#parts.certified()?.tree ?? [], 0, chunk);
         return now === undefined || !equalBytes(now.hash, leaf.hash);
       };
       const result = yield* isRowChunk(chunk)
@@ -219,8 +225,8 @@ export class StateCheck {
   *#strangers(): Generator<number, string | undefined> {
     const { engine, reader, certified } = this.#parts;
     const isFree = (...chunks: number[]) => {
-      const [leaves] = certified()?.tree ?? [];
-      return leaves !== undefined && chunks.every((chunk) => !leaves.has(chunk));
+      const tree = certified()?.tree;
+      return tree !== undefined && chunks.every((chunk) => findIn(tree, 0, chunk) === undefined);
     };
     // What is written meanwhile is for the next pass, or a quick writer would keep this one from ending.
     const lastRevision = (yield* this.#certified())?.kept.revision ?? 0;

@@ -5,7 +5,7 @@
  * A checkpoint fixes the state as of one batch. Records up to its revision never change afterwards; what its compaction removes
  * is left out of the digest first, and removed from the engine only once the checkpoint is kept. So the kept one can be served
  * until a later one takes its place, and over restarts: it lies in the engine with its leaves (kept-checkpoint.ts). Computed
- * checkpoints that are not kept (yet) lie in memory only, each as what differs from the one before it.
+ * checkpoints that are not kept (yet) lie in memory only.
  */
 import { assert } from "../base/assert.ts";
 import type { Hasher } from "../base/crypto.ts";
@@ -22,15 +22,16 @@ import {
 } from "./digest-job.ts";
 import { type Engine, Table } from "./engine.ts";
 import { GarbageRemoval } from "./garbage-removal.ts";
+import { changeTree, childrenOf, findIn, type HashTree, levelOf, topOf } from "./hash-tree.ts";
 import {
   type Checkpoint,
   type KeptCheckpoint,
   loadCleanRevision,
   loadKept,
+  putChangedLeaves,
   putCleanRevision,
   putKept,
   putKeptRows,
-  putLeaves,
   replaceLeaves,
 } from "./kept-checkpoint.ts";
 import type { Keyspace } from "./keyspace.ts";
@@ -39,17 +40,7 @@ import { groupOf, isPart } from "./record-chunks.ts";
 import { isRowChunk, type Rows } from "./rows.ts";
 import { ServedChunks } from "./served-chunks.ts";
 import type { CertifiedState } from "./state-check.ts";
-import { CHUNK_ROWS, chunkBytes, encodeManifest, encodeNode, rootHash } from "./state-tree.ts";
-import {
-  childrenOf,
-  hashNodes,
-  type Layer,
-  leavesIn,
-  mergeInto,
-  newLayer,
-  parentsOf,
-  topOf,
-} from "./tree-layers.ts";
+import { CHUNK_ROWS, chunkBytes, encodeManifest, encodeNode, rootHash, TOP_LEVEL } from "./state-tree.ts";
 
 /** Computed checkpoints that wait to be kept; beyond it the oldest is given up. */
 export const COMPUTED_MAX = 4;
@@ -64,7 +55,7 @@ export class StateDigest {
   #kept: KeptCheckpoint | undefined;
   #keptCompactRevision = -1;
   /** Hashes of the kept checkpoint. */
-  #tree: Layer = newLayer();
+  #tree: HashTree = [];
   /** Computed after the kept one, oldest first. */
   #computed: ComputedCheckpoint[] = [];
   #job: Job | undefined;
@@ -95,7 +86,7 @@ export class StateDigest {
       reader: this.reader,
       newLeaves: this.#newLeaves,
       split: this.#split,
-      layers: () => this.#layers(),
+      tree: () => this.#newestTree(),
       groupSizeMaxBytes,
     });
   }
@@ -191,14 +182,22 @@ export class StateDigest {
       left -= (found?.readBytes ?? 0) / BYTES_PER_RECORD;
       const chunk = found?.chunk ?? job.chunks.pop();
       if (chunk !== undefined) left -= this.#hashing.examineChunk(job, chunk);
-      else {
-        if (job.type === "checkpoint") this.#finish(job);
-        else this.#finishCleaning(job);
-        const next = this.#next;
-        this.#next = undefined;
-        if (next !== undefined) this.#begin("checkpoint", next);
-      }
+      else left -= this.#conclude(job);
     }
+  }
+
+  /** All leaves are there: hashes some nodes above those that changed, or ends the job. Gives how much work that was. */
+  #conclude(job: Job): number {
+    if (job.type === "checkpoint") {
+      job.nodes ??= changeTree(this.#hasher, this.#newestTree(), job.leaves);
+      const step = job.nodes.next();
+      if (step.done !== true) return step.value;
+      this.#finish(job, step.value);
+    } else this.#finishCleaning(job);
+    const next = this.#next;
+    this.#next = undefined;
+    if (next !== undefined) this.#begin("checkpoint", next);
+    return 0;
   }
 
   #beginHashing(job: Job): void {
@@ -218,18 +217,15 @@ export class StateDigest {
   }
 
   /** The hashes of the newest computed checkpoint. */
-  #layers(): Layer[] {
-    return [this.#tree, ...this.#computed.map((each) => each.tree)];
+  #newestTree(): HashTree {
+    return this.#computed.at(-1)?.tree ?? this.#tree;
   }
 
-  /** All leaves are there: the nodes above those that changed, then the root. */
-  #finish(job: Job): void {
+  /** All nodes are there: the root. */
+  #finish(job: Job, tree: HashTree): void {
     this.#job = undefined;
     this.#newLeaves.hashed(job.revision);
-    const tree = newLayer(job.leaves);
-    const layers = [...this.#layers(), tree];
-    hashNodes(this.#hasher, layers);
-    const manifest = { misc: job.misc, top: topOf(layers) };
+    const manifest = { misc: job.misc, top: topOf(tree) };
     const { cid, revision, compactRevision, rows, garbage } = job;
     this.#computed.push({
       cid,
@@ -248,10 +244,8 @@ export class StateDigest {
   #giveUpOldest(): void {
     const [oldest, next, ...others] = this.#computed;
     assert(oldest !== undefined && next !== undefined, "there are two");
-    const { tree } = oldest;
-    mergeInto(tree, next.tree, false);
     const rows = new Map([...oldest.rows, ...next.rows]);
-    this.#computed = [{ ...next, tree, rows, garbage: [...oldest.garbage, ...next.garbage] }, ...others];
+    this.#computed = [{ ...next, rows, garbage: [...oldest.garbage, ...next.garbage] }, ...others];
   }
 
   // Keeping
@@ -264,20 +258,18 @@ export class StateDigest {
     const at = this.#computed.findIndex((each) => each.cid === cid);
     const next = this.#computed[at];
     if (next === undefined) return false;
-    const changed = new Set<number>();
-    for (const { tree, rows, garbage } of this.#computed.splice(0, at + 1)) {
-      mergeInto(this.#tree, tree, true);
-      for (const node of parentsOf(tree[0]!.keys())) changed.add(node);
+    for (const { rows, garbage } of this.#computed.splice(0, at + 1)) {
       for (const [chunk, bytes] of rows) putKeptRows(this.#engine, chunk, bytes);
       this.removal.add(garbage);
     }
     // Of one that was there before a start and could not be read nothing may stay.
-    if (this.#kept === undefined) replaceLeaves(this.#engine, leavesIn(this.#tree));
+    if (this.#kept === undefined) replaceLeaves(this.#engine, levelOf(next.tree, 0));
+    else putChangedLeaves(this.#engine, this.#tree, next.tree);
+    this.#tree = next.tree;
     const { revision, root, manifest } = next;
     this.#kept = { cid, revision, root, manifest, proof };
     this.#keptCompactRevision = next.compactRevision;
     this.#served.clear();
-    for (const node of changed) putLeaves(this.#engine, node, childrenOf([this.#tree], 1, node));
     putKept(this.#engine, this.#hasher, this.#kept);
     if (this.removal.isEmpty) this.#noteClean();
     this.#engine.commit();
@@ -304,12 +296,13 @@ export class StateDigest {
     const loaded = loadKept(this.#engine, this.#hasher, this.#space.revision);
     this.#kept = loaded?.kept;
     this.#keptCompactRevision = loaded?.compactRevision ?? -1;
-    this.#tree = loaded?.tree ?? newLayer();
+    this.#tree = loaded?.tree ?? [];
     this.#split.clear();
-    for (const chunk of this.#tree[0]!.keys()) if (isPart(chunk)) this.#split.add(groupOf(chunk));
+    const chunks = levelOf(this.#tree, 0).map(({ number }) => number);
+    for (const chunk of chunks) if (isPart(chunk)) this.#split.add(groupOf(chunk));
     this.reader.collectedRevision = loadCleanRevision(this.#engine, this.#hasher);
     const rowChunks = new Set(Array.from(storedChunks(this.#engine, Table.row), ({ chunk }) => chunk));
-    for (const chunk of this.#tree[0]!.keys()) if (isRowChunk(chunk)) rowChunks.add(chunk);
+    for (const chunk of chunks) if (isRowChunk(chunk)) rowChunks.add(chunk);
     this.#rows.reset(rowChunks);
     if (loaded === undefined) return;
     const { cid, revision } = loaded.kept;
@@ -351,13 +344,13 @@ export class StateDigest {
 
   /** A node of the kept checkpoint, encoded; undefined when it has none with this number. */
   node(level: number, number: number): Uint8Array | undefined {
-    if (this.#tree[level]?.get(number) === undefined || level === 0) return undefined;
-    return encodeNode(level, number, childrenOf([this.#tree], level, number));
+    const children = level >= 1 && level <= TOP_LEVEL ? childrenOf(this.#tree, level, number) : [];
+    return children.length === 0 ? undefined : encodeNode(level, number, children);
   }
 
   /** At most `sizeMaxBytes` of a chunk's bytes from an offset on, or undefined when there are none (yet). */
   chunkPart(chunk: number, offsetBytes: number, sizeMaxBytes: number): Uint8Array | undefined {
-    const leaf = this.#tree[0]!.get(chunk);
+    const leaf = findIn(this.#tree, 0, chunk);
     if (this.#kept === undefined || leaf === undefined) return undefined;
     const bytes = this.#served.get(leaf, this.#kept.revision);
     if (bytes === undefined || offsetBytes >= bytes.length) return undefined;

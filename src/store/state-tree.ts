@@ -121,15 +121,18 @@ export function encodeNode(level: number, number: number, children: readonly Chi
   return writeChildren(writer, children).finish();
 }
 
-/** Reads the children of a node. Throws DecodeError when they are not of that node or not in order. */
-export function decodeNode(level: number, number: number, bytes: Uint8Array): Child[] {
+/**
+ * Reads the children of a node, or of `count` nodes from that one on. Throws DecodeError when they are not of those or not in
+ * order.
+ */
+export function decodeNode(level: number, number: number, bytes: Uint8Array, count = 1): Child[] {
   const reader = new Reader(bytes);
   expectDomain(reader, NODE_DOMAIN);
   if (reader.u8() !== level || reader.u53() !== number) throw new DecodeError("another node");
-  const children = readChildren(reader, NODE_CHILDREN, number * NODE_CHILDREN);
+  const children = readChildren(reader, count * NODE_CHILDREN, number * NODE_CHILDREN);
   reader.end();
   const last = children.at(-1);
-  if (last === undefined || last.number >= (number + 1) * NODE_CHILDREN)
+  if (last === undefined || last.number >= (number + count) * NODE_CHILDREN)
     throw new DecodeError("a node without children, or with foreign ones");
   return children;
 }

@@ -14,8 +14,8 @@ import type { Membership } from "../../consensus/membership.ts";
 import { type CheckpointCertificate, decodeMessage } from "../../consensus/messages.ts";
 import type { BoltSource } from "../../gateway/snapshot/bolt-reader.ts";
 import type { WitnessedChange } from "../../replica/witnesses.ts";
+import { topOf, treeOf } from "../../store/hash-tree.ts";
 import { type Child, decodeMisc, leafOf, rootHash } from "../../store/state-tree.ts";
-import { hashNodes, newLayer, topOf } from "../../store/tree-layers.ts";
 import { NodeHasher, NodeVerifier } from "../crypto.ts";
 import { formatId, type Genesis, GenesisError, parseGenesis } from "../genesis.ts";
 import { proveViews } from "../view-chain.ts";
@@ -97,9 +97,7 @@ export function signedCheckpoint(encoded: Uint8Array, membership: Membership): C
 
 /** The root over these chunks, and what is beside them. */
 export function rootOf(misc: Uint8Array, chunks: readonly Child[]): Uint8Array {
-  const tree = newLayer(new Map(chunks.map((chunk) => [chunk.number, chunk])));
-  hashNodes(hasher, [tree]);
-  return rootHash(hasher, { misc, top: topOf([tree]) });
+  return rootHash(hasher, { misc, top: topOf(treeOf(hasher, chunks)) });
 }
 
 export function isChunk({ number, hash }: Child, bytes: Uint8Array): boolean {

@@ -1,0 +1,137 @@
+/**
+ * The tree of hashes (state-tree.ts) in memory. It never changes: a later one shares with it what has stayed the same, so that
+ * several checkpoints cost little more than one, and one takes the place of another in no time.
+ */
+import type { Hasher } from "../base/crypto.ts";
+import { type Child, encodeNode, NODE_CHILDREN, nodeOf, TOP_LEVEL, type Top } from "./state-tree.ts";
+
+/** A leaf, or a node with its children, ascending. */
+export interface Branch extends Child {
+  readonly children?: readonly Branch[];
+}
+
+/** The nodes of the highest level, ascending. */
+export type HashTree = readonly Branch[];
+
+/** To sort or encode so many children is as much work as to hash a record. */
+const CHILDREN_PER_RECORD = 16;
+/** How many there may be below one, by the levels in between. */
+const SPANS = Array.from({ length: TOP_LEVEL + 1 }, (_, levels) => NODE_CHILDREN ** levels);
+
+/** The node, or at level 0 the leaf, with this number. */
+export function findIn(tree: HashTree, level: number, number: number): Branch | undefined {
+  let found = search(tree, Math.floor(number / SPANS[TOP_LEVEL - level]!));
+  for (let above = TOP_LEVEL - level - 1; above >= 0 && found !== undefined; above--) {
+    found = search(found.children!, Math.floor(number / SPANS[above]!));
+  }
+  return found;
+}
+
+function search(branches: readonly Branch[], number: number): Branch | undefined {
+  let [low, high] = [0, branches.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (branches[middle]!.number < number) low = middle + 1;
+    else high = middle;
+  }
+  return branches[low]?.number === number ? branches[low] : undefined;
+}
+
+/** None where there is no such node. */
+export function childrenOf(tree: HashTree, level: number, number: number): readonly Branch[] {
+  return findIn(tree, level, number)?.children ?? [];
+}
+
+/** The leaves below the nodes of the first level from `first` on and before `end`. */
+export function leavesBelow(tree: HashTree, first: number, end: number): Child[] {
+  const leaves: Child[] = [];
+  for (let node = first; node < end; node++) leaves.push(...childrenOf(tree, 1, node));
+  return leaves;
+}
+
+/** All nodes of a level, or all leaves, ascending. */
+export function levelOf(tree: HashTree, level: number): readonly Branch[] {
+  let branches = tree;
+  for (let at = TOP_LEVEL; at > level; at--) branches = branches.flatMap(({ children }) => children!);
+  return branches;
+}
+
+/** The lowest level that has no more nodes than one node may have children, and those: a manifest of a few KiB. */
+export function topOf(tree: HashTree): Top {
+  let nodes = tree;
+  for (let level = TOP_LEVEL; level > 0; level--) {
+    const count = nodes.reduce((sum, { children }) => sum + children!.length, 0);
+    if (count > NODE_CHILDREN) return { level, nodes };
+    nodes = nodes.flatMap(({ children }) => children!);
+  }
+  return { level: 0, nodes };
+}
+
+/** The tree over these leaves, in any order. */
+export function treeOf(hasher: Hasher, leaves: readonly Child[]): HashTree {
+  const steps = changeTree(hasher, [], new Map(leaves.map((leaf) => [leaf.number, leaf])));
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+  }
+}
+
+/** The tree with other leaves, by their numbers; undefined takes one away. Each step yields its work, in records. */
+export function* changeTree(
+  hasher: Hasher,
+  tree: HashTree,
+  leaves: ReadonlyMap<number, Child | undefined>,
+): Generator<number, HashTree> {
+  let changes: ReadonlyMap<number, Branch | undefined> = leaves;
+  for (let level = 1; level <= TOP_LEVEL; level++) {
+    const added = new Map<number, Branch[]>();
+    let count = 0;
+    for (const [number, child] of changes) {
+      const parent = Math.floor(number / NODE_CHILDREN);
+      if (!added.has(parent)) added.set(parent, []);
+      if (child !== undefined) added.get(parent)!.push(child);
+      if (++count % CHILDREN_PER_RECORD === 0) yield 1;
+    }
+    const nodes = new Map<number, Branch | undefined>();
+    for (const [number, others] of added) {
+      const before = childrenOf(tree, level, number);
+      nodes.set(number, branchOf(hasher, level, number, merged(before, changes, others)));
+      yield 1 + (before.length + others.length) / CHILDREN_PER_RECORD;
+    }
+    changes = nodes;
+  }
+  return merged(
+    tree,
+    changes,
+    [...changes.values()].filter((node) => node !== undefined),
+  );
+}
+
+function merged(before: readonly Branch[], changes: ReadonlyMap<number, unknown>, added: Branch[]): Branch[] {
+  const same = before.filter(({ number }) => !changes.has(number));
+  return same.concat(added).sort((a, b) => a.number - b.number);
+}
+
+function branchOf(hasher: Hasher, level: number, number: number, children: Branch[]): Branch | undefined {
+  if (children.length === 0) return undefined;
+  const { sizeBytes, rowCount, hash } = nodeOf(hasher, number, children, encodeNode(level, number, children));
+  return { number, sizeBytes, rowCount, hash, children };
+}
+
+/** Tells the number of each node of the first level that is not the same in a tree and in one that was made from it. */
+export function forEachChanged(
+  before: readonly Branch[],
+  after: readonly Branch[],
+  tell: (node: number) => void,
+  level: number = TOP_LEVEL,
+): void {
+  const differ = (number: number, old: Branch | undefined, now: Branch | undefined): void => {
+    if (level === 1) tell(number);
+    else forEachChanged(old?.children ?? [], now?.children ?? [], tell, level - 1);
+  };
+  for (const old of before) if (search(after, old.number) === undefined) differ(old.number, old, undefined);
+  for (const now of after) {
+    const old = search(before, now.number);
+    if (old !== now) differ(now.number, old, now);
+  }
+}
