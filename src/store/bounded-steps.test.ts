@@ -1,14 +1,15 @@
 /** Keys and values may be as long as a request: a step that is bounded by their number alone is not bounded. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HASHED_LENGTH_MAX } from "../base/bytes.ts";
+import { HASHED_LENGTH_MAX, toByteString } from "../base/bytes.ts";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { ChunkReader } from "./chunk-reader.ts";
-import type { Engine, EngineEntry } from "./engine.ts";
+import { type Engine, type EngineEntry, Table } from "./engine.ts";
 import { KeyIndex } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { LeaseBook } from "./lease-book.ts";
+import { numberedMeta, numberedMetaKey } from "./meta-keys.ts";
 import { RecentRecords } from "./recent-records.ts";
 import { dropStaged, installStaged, stageChunk, switchOver } from "./staging.ts";
 import { StateInstaller } from "./state-transfer.ts";
@@ -275,8 +276,30 @@ test("a compaction that changes many parts has few nodes hashed at a step, and f
   }
   const puts = context.mock.method(engine, "put").mock;
   assert.ok(store.keepCheckpoint(2, NOTHING));
-  assert.ok(puts.callCount() < REVISIONS / 100, `${puts.callCount()} rows`);
+  assert.ok(puts.callCount() < REVISIONS / 25, `${puts.callCount()} rows`);
   assert.deepEqual(open(engine).checkpoint()?.root, store.checkpoint()!.root);
+
+  run(store, op.put("once2000", ""));
+  run(store, op.compact(store.revision));
+  puts.resetCalls();
+  keep(store, 3);
+  const rows = puts.calls.filter(({ arguments: [, key] }) => toByteString(key).includes("store/leaves/"));
+  assert.ok(
+    rows.length > 0 && rows.every(({ arguments: [, , value] }) => value.length < 2048),
+    "for one key",
+  );
+});
+
+test("leaves in a row of their own that should share one are not taken for the kept checkpoint", () => {
+  const engine = new MemoryEngine();
+  const store = new Store({ engine, hasher: new NodeHasher(), groupSizeMaxBytes: 100 });
+  for (let i = 0; i < 8; i++) run(store, op.put("k", "v"));
+  keep(store, 1);
+  const [first] = numberedMeta(engine, "store/leaves/");
+  const second = first!.number + 1;
+  engine.put(Table.meta, numberedMetaKey("store/leaves/", second), store.node(1, second)!);
+  engine.commit();
+  assert.equal(open(engine).checkpoint(), undefined);
 });
 
 test("staged chunks are gone through some at a time, also where they are empty", () => {

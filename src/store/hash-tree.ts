@@ -45,7 +45,9 @@ export function childrenOf(tree: HashTree, level: number, number: number): reado
 /** The leaves below the nodes of the first level from `first` on and before `end`. */
 export function leavesBelow(tree: HashTree, first: number, end: number): Child[] {
   const leaves: Child[] = [];
-  for (let node = first; node < end; node++) leaves.push(...childrenOf(tree, 1, node));
+  for (let node = first; node < end; node++) {
+    for (const leaf of childrenOf(tree, 1, node)) leaves.push(leaf);
+  }
   return leaves;
 }
 

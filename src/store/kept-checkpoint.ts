@@ -10,7 +10,7 @@ import { DIGEST_SIZE_BYTES, type Hasher } from "../base/crypto.ts";
 import { type Engine, EngineCorruptError, Table } from "./engine.ts";
 import { forEachChanged, type HashTree, leavesBelow, topOf, treeOf } from "./hash-tree.ts";
 import { metaKey, numberedMeta, numberedMetaKey } from "./meta-keys.ts";
-import { isPart, PARTS_PER_REVISION } from "./record-chunks.ts";
+import { isPart } from "./record-chunks.ts";
 import {
   type Child,
   decodeManifest,
@@ -64,11 +64,14 @@ function unsealed(hasher: Hasher, row: Uint8Array): Reader {
 }
 
 /**
- * How many nodes of the first level have their leaves in one row. A node of parts often has but four, and one compaction
- * would change some hundred thousand rows in one unit.
+ * A node of parts often has but four leaves, so several share a row. With fewer, one compaction changes too many rows in one
+ * unit; with more, a client has all leaves written again for too few keys that it changes.
  */
+const NODES_OF_PARTS_PER_ROW = 8;
+
+/** How many nodes of the first level have their leaves in one row with this one. */
 function nodesPerRow(node: number): number {
-  return isPart(node * NODE_CHILDREN) ? PARTS_PER_REVISION : 1;
+  return isPart(node * NODE_CHILDREN) ? NODES_OF_PARTS_PER_ROW : 1;
 }
 
 /** The first node in the row of this one. */
@@ -158,6 +161,8 @@ function readKept(engine: Engine, hasher: Hasher, revisionMax: number): LoadedCh
   if (revision > revisionMax) return undefined;
   const leaves: Child[] = [];
   for (const { number, row } of numberedMeta(engine, LEAVES_PREFIX)) {
+    // No later checkpoint would ever change it.
+    if (rowOf(number) !== number) return undefined;
     for (const leaf of decodeNode(1, number, row.value, nodesPerRow(number))) leaves.push(leaf);
   }
   const tree = treeOf(hasher, leaves);

@@ -12,7 +12,7 @@ import { CHUNK_ROWS, NODE_CHILDREN } from "./state-tree.ts";
 
 const CHUNK_RECORDS_MAX = 1024;
 /** Further changes would all be in the last part. */
-export const PARTS_PER_REVISION: number = CHANGES_PER_REVISION_MAX / CHUNK_RECORDS_MAX;
+const PARTS_PER_REVISION = CHANGES_PER_REVISION_MAX / CHUNK_RECORDS_MAX;
 /** Numbers of parts are above those of all other chunks. */
 export const FIRST_PART: number = 2 ** 52;
 /** The largest group that is one chunk. */
