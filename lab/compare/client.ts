@@ -66,6 +66,7 @@ export class MemberClient {
     const metadata = metadataOf(token);
     if (name === "rangeStream") return this.#rangeStream(request, metadata);
     if (name === "observe") return this.#observe(request, token);
+    if (name === "snapshot") return this.#firstOf(name, request, token);
     // grpc-js takes a stack for every call, in case it fails.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
@@ -89,7 +90,11 @@ export class MemberClient {
   /** Its first message. Where nobody leads it would wait: Leader is asked first, and its error is the answer then. */
   async #observe(request: Message, token: string | undefined): Promise<Message> {
     await this.#answer("leader", request, token);
-    const conversation = this.#client.serverStream(allRpcs.observe.path, request, metadataOf(token));
+    return this.#firstOf("observe", request, token);
+  }
+
+  #firstOf(name: CallName, request: Message, token: string | undefined): Promise<Message> {
+    const conversation = this.#client.serverStream(allRpcs[name].path, request, metadataOf(token));
     return conversation.next(CALL_TIMEOUT_MS).finally(() => conversation.cancel());
   }
 

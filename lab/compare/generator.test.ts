@@ -28,7 +28,7 @@ test("generator: a long list has every kind of operation", () => {
     ...["leaseGrant", "leaseRevoke", "leaseKeepAlive", "leaseTimeToLive", "leaseLeases"],
     ...Object.keys(authRpcs),
     ...["lock", "unlock", "campaign", "proclaim", "leader", "observe", "resign"],
-    ...["status", "hash", "defragment", "memberList"],
+    ...["status", "hash", "defragment", "snapshot", "memberList"],
     ...["memberAdd", "memberRemove", "memberUpdate", "memberPromote"],
     ...["watch", "watchCancel", "watchProgress", "watchClose"],
   ];

@@ -7,4 +7,4 @@ export const allRpcs = { ...rpcs, ...authRpcs, ...lockRpcs, ...electionRpcs };
 export type CallName = keyof typeof allRpcs;
 
 /** What they answer is each store's own: only who gets an answer is compared, and the errors. */
-export const OWN_ANSWERS: readonly CallName[] = ["status", "memberList", "hash", "defragment"];
+export const OWN_ANSWERS: readonly CallName[] = ["status", "memberList", "hash", "defragment", "snapshot"];
