@@ -81,11 +81,16 @@ async function watchList({ apis: [a, b, c], path }: Stage): Promise<void> {
   assert.deepEqual(seen, ["ADDED 1", "end of the list", "MODIFIED 2", "DELETED 2"]);
 }
 
-async function rangeStream({ apis }: Stage): Promise<void> {
+async function rangeStream({ apis, path }: Stage): Promise<void> {
+  const labels = ['operation="listStream"', 'resource="secrets"'];
+  await apis[0].apply(path("secrets"), core("Secret", "one"));
   for (const api of apis) {
-    const label = 'operation="listStream"';
-    const failed = await api.metric("etcd_request_errors_total", label);
-    assert.ok((await api.metric("etcd_request_duration_seconds_count", label)) > failed, "none succeeded");
+    const succeeded = async () =>
+      (await api.metric("etcd_request_duration_seconds_count", ...labels)) -
+      (await api.metric("etcd_request_errors_total", ...labels));
+    const before = await succeeded();
+    assert.deepEqual((await api.get(path("secrets"))).items.map(nameOf), ["one"]);
+    assert.ok((await succeeded()) > before, `${api.server.name} has read it in another way`);
   }
 }
 

@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { countErrors, kindsBetween } from "./storage-errors.ts";
+
+const TIMED_OUT = 'E1229 err="rpc error: code = Unavailable desc = etcdserver: request timed out"\n';
+const failures = (operation: string, count: number) =>
+  `etcd_request_errors_total{group="",operation="${operation}",resource="pods"} ${count}\n`;
+
+test("an error counts for each round in which it comes, and for no other", () => {
+  const first = countErrors(TIMED_OUT, failures("get", 2) + failures("list", 0));
+  assert.deepEqual(kindsBetween(new Map(), first), [
+    "etcdserver: request timed out",
+    "etcd_request_errors_total get",
+  ]);
+  assert.deepEqual(kindsBetween(first, first), []);
+  const second = countErrors(TIMED_OUT.repeat(2), failures("get", 2) + failures("list", 1));
+  assert.deepEqual(kindsBetween(first, second), [
+    "etcdserver: request timed out",
+    "etcd_request_errors_total list",
+  ]);
+});
+
+test("numbers make no kind of their own, and what the apiserver canceled is none", () => {
+  const log = [
+    "kmmr: master 3 is behind",
+    "kmmr: master 14 is behind",
+    "rpc error: code = Canceled desc = gone",
+  ];
+  assert.deepEqual([...countErrors(log.join("\n"), "")], [["kmmr: master N is behind", 2]]);
+});

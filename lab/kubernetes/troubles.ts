@@ -1,0 +1,110 @@
+/** What befalls the store below a control plane while flows run. */
+import assert from "node:assert/strict";
+import { readTlsFiles } from "../../src/cli/tls-files.ts";
+import { EtcdClient } from "../../src/client/etcd-client.ts";
+import { runKmmr } from "../clusters/command.ts";
+import { LASTING_LIE, Nemesis } from "../robustness/nemesis.ts";
+import { type Api, ApiError } from "./api.ts";
+import { until } from "./flow.ts";
+import { configMap } from "./objects.ts";
+import type { Session } from "./session.ts";
+
+/** Begins a trouble, and gives what ends it. `apis` has one for each master. */
+type Trouble = (session: Session, apis: readonly Api[]) => Promise<() => Promise<unknown>>;
+
+const STATUS_MS = 60_000;
+const calmInstead = async () => console.log("etcd cannot be told to lie: that was calm");
+
+/** They befall the last master, whose apiserver no flow asks, or whoever leads. Lies come last: a liar stays one. */
+export const TROUBLES: Readonly<Record<string, Trouble>> = {
+  none: async () => async () => {},
+  async kill({ store }, apis) {
+    const { name } = store.members.at(-1)!;
+    store.kill(name);
+    await untilUnready(apis.at(-1)!);
+    return () => store.restart(name);
+  },
+  async pause({ store }, apis) {
+    const pid = store.members.at(-1)!.pid!;
+    process.kill(pid, "SIGSTOP");
+    await untilUnready(apis.at(-1)!);
+    return async () => process.kill(pid, "SIGCONT");
+  },
+  async lead({ store: cluster, folder }) {
+    const leaders = new Set<string>();
+    let isOver = false;
+    const log = (line: string) => leaders.add(line);
+    const nemesis = new Nemesis({ cluster, folder, troubles: ["lead"], faults: 1, seed: 1, log });
+    const running = nemesis.run(() => isOver);
+    await until("a leader is paused", async () => leaders.size > 0);
+    return async () => {
+      isOver = true;
+      await running;
+      assert.ok(leaders.size > 1, "the leader has not moved");
+    };
+  },
+  async lie(session) {
+    const { store, folder } = session;
+    if (store.name === "etcd") return calmInstead;
+    const { name } = store.members.at(-1)!;
+    await runKmmr(folder, "demo", "lie", name, LASTING_LIE);
+    await until(`${name} lies`, async () => store.events!.some((told) => told.startsWith(`${name} lies: `)));
+    return async () => assert.ok(!(await isLastShutOut(session)), "the lie has not lasted");
+  },
+  async caught(session) {
+    const { store, folder } = session;
+    if (store.name === "etcd") return calmInstead;
+    const { name } = store.members.at(-1)!;
+    await runKmmr(folder, "demo", "lie", name);
+    return () => until(`${name} has lied and is shut out`, () => isLastShutOut(session));
+  },
+};
+
+/**
+ * Half of the masters die, which neither store bears, and come back. No controller may run yet: it would end for
+ * the loss of its lease. Rejects unless apiservers say that they are not ready, answer from their caches only, and lose nothing.
+ */
+export async function withoutQuorum({ store }: Session, apis: readonly Api[]): Promise<void> {
+  const api = apis[0]!;
+  const maps = "/api/v1/namespaces/default/configmaps";
+  const cached = async () => JSON.parse(await api.once("GET", `${maps}/kept?resourceVersion=0`)).data.value;
+  await until("the first namespace is there", async () =>
+    Boolean(await api.apply(maps, configMap("kept", "1"))),
+  );
+  await until("the cache has it", async () => (await cached()) === "1");
+  const dead = store.members.slice(Math.floor(store.members.length / 2));
+  for (const { name } of dead) store.kill(name);
+  // Where its time is up while it writes the answer, an apiserver drops the connection.
+  const isOutage = (error: NodeJS.ErrnoException) =>
+    error instanceof ApiError ? error.status >= 500 : error.code === "ECONNRESET";
+  await Promise.all([
+    ...apis.map(untilUnready),
+    assert.rejects(api.once("POST", `${maps}?timeout=3s`, configMap("refused", "1")), isOutage),
+    assert.rejects(api.once("GET", `${maps}/kept?timeout=3s`), isOutage),
+  ]);
+  assert.equal(await cached(), "1");
+  await Promise.all(dead.map(({ name }) => store.restart(name)));
+  await untilReady(apis);
+  for (const each of apis) assert.equal((await each.get(`${maps}/kept`)).data.value, "1");
+}
+
+/** Waits until `/readyz` of each says so. */
+export async function untilReady(apis: readonly Api[]): Promise<void> {
+  for (const api of apis) {
+    await until(`${api.server.name} is ready`, async () => (await api.once("GET", "/readyz")) === "ok");
+  }
+}
+
+/** What a load balancer goes by. */
+function untilUnready(api: Api): Promise<void> {
+  const blamesStore = (error: unknown) => error instanceof ApiError && /\[-\]etcd/.test(error.message);
+  return until(`${api.server.name} says that its store is not ready`, () =>
+    api.once("GET", "/readyz").then(() => false, blamesStore),
+  );
+}
+
+async function isLastShutOut({ store }: Session): Promise<boolean> {
+  const client = new EtcdClient(store.members.at(-1)!.clientUrl, readTlsFiles(store.tls ?? {}), STATUS_MS);
+  const { errors } = await client.status().finally(() => client.close());
+  return errors.some((error) => error.startsWith("shut out"));
+}
