@@ -208,6 +208,24 @@ describe("the page in a browser", () => {
     await headline(page, "All four masters agree.");
   });
 
+  test("the leader's page says who is slow to vote", async () => {
+    const leader = (await leaderOf(cluster))!;
+    const { name } = cluster.members.find((member) => member !== leader)!;
+    await page.getByLabel("as seen by").selectOption(leader.name);
+    await button(name, "Ways to lie").click();
+    await page.locator(`#${name}-lie`).getByRole("button", { name: "late-votes" }).click();
+    await said(`${name} lies from now on`);
+    await page.keyboard.press("Escape");
+    await card(name)
+      .getByText("slow to vote")
+      .waitFor({ timeout: 2 * PATIENCE_MS });
+    assert.equal(await page.locator("#masters").getByText("slow to vote").count(), 1);
+    if (options.pictures !== undefined) await page.screenshot({ path: join(options.pictures, "slow.png") });
+    await button(name, "Heal").click();
+    await said(`${name} serves after`);
+    await headline(page, "All four masters agree.");
+  });
+
   test("a master whose signatures are bad is suspected, and the page says why", async () => {
     await page.getByLabel("as seen by").selectOption("m4");
     await button("m1", "Ways to lie").click();
