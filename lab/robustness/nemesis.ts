@@ -110,18 +110,18 @@ export class Nemesis {
     const { cluster } = this.#options;
     const { name, pid } = member;
     this.#note(kind, name);
-    if (kind === "restart") {
-      cluster.kill(name, "SIGTERM");
-      await cluster.restart(name);
-      await this.#untilServing(member);
+    if (kind === "pause" || kind === "lead") {
+      process.kill(pid!, "SIGSTOP");
+      await this.#wait(TROUBLE_SECONDS);
+      // Others may have killed it meanwhile.
+      if (member.pid === pid) process.kill(pid!, "SIGCONT");
       return;
     }
-    if (kind === "kill") cluster.kill(name);
-    else process.kill(pid!, "SIGSTOP");
-    await this.#wait(TROUBLE_SECONDS);
-    if (kind === "kill") await cluster.restart(name);
-    // Others may have killed it meanwhile.
-    else if (member.pid === pid) process.kill(pid!, "SIGCONT");
+    cluster.kill(name, kind === "kill" ? "SIGKILL" : "SIGTERM");
+    if (kind === "kill") await this.#wait(TROUBLE_SECONDS);
+    await cluster.restart(name);
+    // Until then it is in trouble, and the next one would be one too many.
+    await this.#untilServing(member);
   }
 
   /** From all others or from some; both ways or one. */
@@ -169,8 +169,6 @@ export class Nemesis {
   async #jump(member: ClusterMember): Promise<void> {
     const { machines } = this.#options;
     const seconds = this.#prng.pick([-1, 1]) * this.#prng.pick(JUMP_SECONDS);
-    // One that starts by a clock far behind ends once, and here is no service manager (src/node/incarnation.ts).
-    await this.#untilServing(member);
     this.#note("clock", `${member.name} by ${seconds} s`);
     machines!.setClock(member, seconds);
     await this.#wait(JUMPED_SECONDS);
