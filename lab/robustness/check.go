@@ -60,7 +60,7 @@ func check(workers []*worker, watchers []*watcher, last, endedAt int64) report {
 		}
 	}
 	operations = append(operations, unowned(h, owners, &result, &wrong)...)
-	if answer := porcupine.CheckOperationsTimeout(modelOf(h), operations, 5*time.Minute); answer != porcupine.Ok {
+	if answer := porcupine.CheckOperationsTimeout(modelOf(h, operations), operations, 5*time.Minute); answer != porcupine.Ok {
 		wrong.add("the answers fit no order of the requests (porcupine: %s)", answer)
 	}
 	if len(acknowledged) == 0 {
@@ -92,16 +92,29 @@ func unowned(h *history, owners map[int64]bool, result *report, wrong *complaint
 	return operations
 }
 
-// modelOf has the revision of the store as its state: what is in it then, the watchers have told.
-func modelOf(h *history) porcupine.Model {
+// place is the state of the model: the revision of the store, and how many have read it. What is in it then, the watchers have told.
+type place struct {
+	revision int64
+	reads    int
+}
+
+// modelOf lets a write come only when all reads of the revision before are done, as they are in any order that fits. Else porcupine
+// tries the write first, and all orders of what follows before it takes that back: with 24 clients that took more than 22 GB.
+func modelOf(h *history, operations []porcupine.Operation) porcupine.Model {
+	reads := map[int64]int{}
+	for _, each := range operations {
+		if op := each.Input.(operation); !op.wrote {
+			reads[op.revision]++
+		}
+	}
 	return porcupine.Model{
-		Init: func() any { return h.first - 1 },
+		Init: func() any { return place{revision: h.first - 1} },
 		Step: func(state, input, _ any) (bool, any) {
-			revision, op := state.(int64), input.(operation)
+			at, op := state.(place), input.(operation)
 			if op.wrote {
-				return op.revision == revision+1, op.revision
+				return op.revision == at.revision+1 && at.reads == reads[at.revision], place{revision: op.revision}
 			}
-			return op.revision == revision && sameKv(op.found, h.at(op.key, revision)), revision
+			return op.revision == at.revision && sameKv(op.found, h.at(op.key, at.revision)), place{at.revision, at.reads + 1}
 		},
 	}
 }

@@ -92,6 +92,23 @@ func TestWhatComesAfterTheEndDoesNotCount(t *testing.T) {
 	}
 }
 
+func TestManyRequestsAtOnceAreJudgedSoon(t *testing.T) {
+	result := judge(func(s *story) {
+		old := s.keys[a]
+		s.ask(operation{name: "1", key: a, puts: []string{a}}, change{a, "1", 0})
+		for range 40 {
+			s.ask(operation{key: a, found: s.keys[a]})
+		}
+		s.ask(operation{key: a, found: old, revision: 2})
+		for i := range s.worker.done {
+			s.worker.done[i].back = s.now
+		}
+	})
+	if len(result.Violations) > 0 {
+		t.Fatal(result.Violations)
+	}
+}
+
 func TestAStoreThatNeverAnswersFails(t *testing.T) {
 	result := check(nil, []*watcher{{}}, 1, int64(25*time.Second))
 	if len(result.Violations) != 1 || result.LongestMs != 25_000 {
