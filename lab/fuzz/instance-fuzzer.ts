@@ -96,8 +96,7 @@ type Instance = Pick<DecidedEntry, "cid" | "digest" | "value" | "bundles">;
 const NO_CHECKPOINTS = {
   count: () => false,
   bringForward() {},
-  writeCounters: (writer) => void writer.u53(0).u53(0),
-  readCounters: (reader) => void [reader.u53(), reader.u53()],
+  since: { instances: 0, sizeBytes: 0 },
 } satisfies Partial<Checkpoints> as unknown as Checkpoints;
 
 /** The parts of a replica that execute, without agreement before them. */

@@ -46,6 +46,8 @@ export const MAX_OPERATIONS_PER_BUNDLE = 256;
 export const OPERATION_LOAD_BYTES: number = 4 * KIB;
 /** Bytes of operations that a member puts into one bundle; a single larger one still travels alone. */
 export const BUNDLE_SIZE_BYTES: number = MIB;
+/** Seqs of an origin ahead of its last decided one whose bundles are kept. */
+export const SEQS_AHEAD_MAX = 4096;
 /** Bundles that one value may name. */
 export const MAX_BUNDLES_PER_VALUE = 512;
 /** Bytes of a value that names no bundle. */
@@ -67,6 +69,8 @@ export const OPERATION_READ_MAX_BYTES: number = 64 * MIB;
  * keys. A chunk of the state digest is hashed and sent as a whole, and has the records of 64 revisions.
  */
 export const OPERATION_WRITTEN_MAX_BYTES: number = 6 * MIB;
+/** Default of etcd's --max-txn-ops: compares, or operations of one branch, nested ones added level by level. */
+export const TXN_OPS_MAX = 128;
 /**
  * Operations and compares of a transaction in all branches and levels together. etcd counts level by level alone,
  * so that one request of 1.5 MB can hold a hundred thousand; every master would stand while it executes them.
@@ -89,6 +93,9 @@ export const RECORD_HEADER_SIZE_BYTES = 69;
  */
 export const REVISION_SIZE_MAX_BYTES: number =
   OPERATION_WRITTEN_MAX_BYTES + 2 * (MAX_OPERATION_SIZE_BYTES + TXN_OPS_TOTAL_MAX * RECORD_HEADER_SIZE_BYTES);
+/** The largest group of records that is one chunk of the state digest, and the most records. Part of its format. */
+export const GROUP_SIZE_MAX_BYTES: number = MIB;
+export const CHUNK_RECORDS_MAX = 1024;
 /** What is read of a chunk at most, with what is garbage. */
 export const CHUNK_READ_MAX_BYTES: number = 16 * MIB;
 /**
@@ -116,12 +123,20 @@ export const RULES_SIZE_MAX_BYTES: number = 32 * KIB;
 export const CHANGE_SIZE_MAX_BYTES: number = KIB;
 /** One statement in evidence; most are short. */
 export const STATEMENT_SIZE_MAX_BYTES: number = 256 * KIB;
+/** The name of its kind. */
+export const KIND_SIZE_MAX_BYTES = 32;
+/** A vote or a root that is held against that of a quorum. */
+export const RESULT_SIZE_MAX_BYTES = 256;
 /** The most keys that a cluster has for its operators. */
 export const OPERATORS_MAX: number = MAX_MEMBERS;
 /** The most bytes that the signatures of one change have: all operators may be replaced by others. */
 export const JOINT_SIGNATURE_MAX_BYTES: number = 2 * OPERATORS_MAX * SIGNATURE_SIZE_BYTES;
 /** The most bytes that a change of members has. */
 export const VIEW_CHANGE_SIZE_MAX_BYTES: number = 64 * KIB;
+/** A name or an address in it. */
+export const MEMBER_TEXT_SIZE_MAX_BYTES = 256;
+/** Of one member. */
+export const CLIENT_URLS_MAX = 16;
 /** Views that an announcement leads through: who was away for more is replaced. */
 export const ANNOUNCED_VIEWS_MAX = 64;
 
@@ -138,11 +153,17 @@ export const MAX_DECISIONS_PER_MESSAGE = 4096;
 export const DECISIONS_SIZE_BYTES: number = MIB;
 /** Bundles asked for in one message. */
 export const MAX_BUNDLES_ASKED = MAX_BUNDLES_PER_VALUE;
+/** Messages in one reminder: an ACCEPT, a logged WRITE, a STOPDATA, and a plain WRITE. */
+export const MAX_REMINDED = 4;
+/** Votes that are shown in one message: the leader's, and the one that is for another value. */
+export const MAX_SHOWN = 2;
 /** Bytes of state in one reply of a state transfer. */
 export const STATE_PART_SIZE_BYTES: number = 256 * KIB;
 
 // ---- lanes: two connections to each peer, so that no bulk delays a vote
 
+/** What may come up to the hello. Ours send some two thousand, a client with three large certificates eight. */
+export const GREETING_SIZE_BYTES_MAX: number = 16 * KIB;
 /** Larger messages are neither sent nor taken. */
 export const FRAME_SIZE_BYTES_MAX = { vote: MIB, bulk: 8 * MIB } as const;
 /** What may wait for a slow peer before the oldest messages are dropped. */
@@ -165,6 +186,8 @@ export const SYNC_AMONG_VOTES_SIZE_BYTES: number = 256 * KIB;
 
 /** Size of a segment file; a record lies in one segment. */
 export const SEGMENT_SIZE_BYTES: number = 16 * MIB;
+/** What names the member in the header of a segment. */
+export const MAX_OWNER_SIZE_BYTES = 64;
 /** The mark of each sector, headers, padding: what a record never gets of a segment. */
 const SEGMENT_OVERHEAD_BYTES = SEGMENT_SIZE_BYTES / 128 + 4 * KIB;
 export const RECORD_SIZE_BYTES_MAX: number = SEGMENT_SIZE_BYTES - SEGMENT_OVERHEAD_BYTES;
@@ -256,6 +279,19 @@ const FITS: readonly (readonly [number, number, string])[] = [
     "all that an operation deletes and puts fits a revision",
   ],
   [TXN_OPS_TOTAL_MAX, LEASE_KEYS_MAX, "a lease has room for all keys of a transaction"],
+  [TXN_OPS_MAX, TXN_OPS_TOTAL_MAX, "a branch has no more operations than a transaction"],
+  [GROUP_SIZE_MAX_BYTES, CHUNK_READ_MAX_BYTES, "the largest group can be read as a chunk"],
+  [
+    RESULT_SIZE_MAX_BYTES + VOTES_SIZE_BYTES,
+    STATEMENT_SIZE_MAX_BYTES,
+    "what a quorum has signed can be evidence",
+  ],
+  [MAX_BUNDLES_PER_VALUE, SEQS_AHEAD_MAX, "the bundles of a value that are all of one origin are kept"],
+  [
+    STOP_DATA_SIZE_BYTES + MAX_REMINDED * ENVELOPE_BYTES,
+    FRAME_SIZE_BYTES_MAX.vote,
+    "a reminder fits the lane of votes",
+  ],
   [REVISION_SIZE_MAX_BYTES, CHUNK_READ_MAX_BYTES, "the largest revision can be read as a chunk"],
   [MAX_OPERATION_SIZE_BYTES, OPERATION_WRITTEN_MAX_BYTES, "any one key can be deleted, or its value kept"],
   [OPERATION_WRITTEN_MAX_BYTES, OPERATION_READ_MAX_BYTES, "values that an operation may keep it may read"],

@@ -3,6 +3,7 @@
  */
 
 import { equalBytes, toByteString } from "../base/bytes.ts";
+import { SEQS_AHEAD_MAX } from "../base/limits.ts";
 import { TransientMap } from "../base/transient-map.ts";
 import { type Bundle, loadBytesOf } from "./bundle.ts";
 import type { HeldRun } from "./messages.ts";
@@ -31,8 +32,6 @@ interface OriginPool {
   highestSeq: number;
 }
 
-/** Seqs ahead of the last decided one that are kept. */
-const SEQS_AHEAD_MAX = 4096;
 /** What a bundle counts for at least where origins share a value, and what each round gives every origin. */
 const SHARE_SIZE_BYTES = 4 << 10;
 const NOWHERE = { regency: 0, sinceMs: 0 };

@@ -8,7 +8,13 @@
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { type Hasher, SIGNATURE_SIZE_BYTES, type Verifier } from "../base/crypto.ts";
-import { MAX_CLAIMS, MAX_MEMBERS, STATEMENT_SIZE_MAX_BYTES } from "../base/limits.ts";
+import {
+  KIND_SIZE_MAX_BYTES,
+  MAX_CLAIMS,
+  MAX_MEMBERS,
+  RESULT_SIZE_MAX_BYTES,
+  STATEMENT_SIZE_MAX_BYTES,
+} from "../base/limits.ts";
 import { CertificateChecker } from "./certificates.ts";
 import type { SignedStatement } from "./fault.ts";
 import { flawOfValue, isFalsePart, nameOfPart } from "./flaws.ts";
@@ -17,7 +23,6 @@ import { decodeStopDataBody, type StopDataBody } from "./messages.ts";
 import { valueDigest } from "./value.ts";
 
 const DIGEST_SIZE_BYTES = 32;
-const KIND_SIZE_MAX_BYTES = 32;
 /** Kinds of statements that end with how far their signer had executed. */
 const NAME_EXECUTIONS: readonly string[] = ["kmmr/logged/1", "kmmr/accept/1", "kmmr/decided/1"];
 
@@ -63,8 +68,6 @@ export function exhibitOf({ second: { statement } }: Evidence): Uint8Array | und
 
 /** What a quorum has signed begins with this. Versions that do not know it refuse it, as they do an exhibit. */
 const QUORUM = new Writer().byteString("kmmr/quorum/1").finish();
-/** Of a vote or a root. */
-const RESULT_SIZE_MAX_BYTES = 256;
 
 /** Evidence that a member has signed another result than these. */
 export function againstQuorum(

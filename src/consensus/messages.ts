@@ -3,6 +3,7 @@
  * end of the mutually authenticated link; a message that must convince beyond the link carries signatures
  * over the statements of statements.ts.
  */
+
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { DIGEST_SIZE_BYTES, SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
 import {
@@ -12,13 +13,11 @@ import {
   MAX_CLAIMS,
   MAX_DECISIONS_PER_MESSAGE,
   MAX_MEMBERS,
+  MAX_REMINDED,
+  MAX_SHOWN,
   MAX_VALUE_SIZE_BYTES,
 } from "../base/limits.ts";
 
-/** Messages in one reminder: an ACCEPT, a logged WRITE, a STOPDATA, and a plain WRITE. */
-const MAX_REMINDED = 4;
-/** The leader's vote, and the one that is for another value. */
-const MAX_SHOWN = 2;
 /** A bundle without operations. */
 const BUNDLE_SIZE_MIN_BYTES = 85;
 

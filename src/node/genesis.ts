@@ -8,11 +8,10 @@ import { parse } from "yaml";
 import { z } from "zod";
 import { fromHex, toHex } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
-import { OPERATORS_MAX } from "../base/limits.ts";
+import { CLIENT_URLS_MAX, OPERATORS_MAX } from "../base/limits.ts";
 import { Membership, MembershipError } from "../consensus/membership.ts";
 import { INITIAL_SETTINGS } from "../replica/settings.ts";
 import type { Operators } from "../replica/signed-change.ts";
-import { CLIENT_URLS_MAX } from "../replica/view-change.ts";
 
 /** A genesis that cannot be used: `problems` holds one line for each thing to correct. */
 export class GenesisError extends Error {

@@ -3,7 +3,6 @@
  * roots makes the checkpoint stable and lets the log be cut.
  */
 import { equalBytes, toByteString } from "../base/bytes.ts";
-import type { Reader, Writer } from "../base/codec.ts";
 import { HISTORY_SIZE_BYTES_MAX } from "../base/limits.ts";
 import type { Core } from "../consensus/core.ts";
 import { compareRoot } from "../consensus/dissent.ts";
@@ -17,6 +16,7 @@ import { checkpointStatement } from "../consensus/statements.ts";
 import { signDecided } from "../consensus/votes.ts";
 import type { Store } from "../store/store.ts";
 import { encodeCertified, showCheckpoint } from "./checkpoint-proof.ts";
+import type { SinceCheckpoint } from "./position-row.ts";
 import { isDisputed, type Signed } from "./signed-roots.ts";
 import { encodeRequest } from "./state-requests.ts";
 
@@ -102,15 +102,14 @@ export class Checkpoints {
     this.#sinceInstances = this.#host.core.options.checkpointInstances;
   }
 
-  /** The counters, which are part of the state: a member that starts must count on from the same point. */
-  writeCounters(w: Writer): void {
-    w.u53(this.#sinceInstances).u53(this.#sinceBytes);
+  /** Part of the state. */
+  get since(): SinceCheckpoint {
+    return { instances: this.#sinceInstances, sizeBytes: this.#sinceBytes };
   }
 
-  /** Throws DecodeError. */
-  readCounters(r: Reader): void {
-    this.#sinceInstances = r.u53();
-    this.#sinceBytes = r.u53();
+  set since({ instances, sizeBytes }: SinceCheckpoint) {
+    this.#sinceInstances = instances;
+    this.#sinceBytes = sizeBytes;
   }
 
   /** Fixes the state as of now; the root is computed in slices by `work`. */

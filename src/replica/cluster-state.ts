@@ -1,6 +1,6 @@
 /**
  * What the members have agreed on beside the data: the settings in force, whose signature changes them, and the number of
- * the rules by which all execute. One small row of the replicated state.
+ * the rules by which all execute. The one row of a table of the replicated state (position-row.ts).
  */
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import type { Hasher, Verifier } from "../base/crypto.ts";
@@ -40,7 +40,7 @@ import { type WitnessedChange, Witnesses } from "./witnesses.ts";
  * The newest rules of execution that this program knows. Whoever changes what an operation does, or which are refused,
  * adds one, and leaves what was before in place for `ClusterState.rules` below it: masters are upgraded one by one.
  */
-export const EXECUTION_RULES = 13;
+export const EXECUTION_RULES = 14;
 /** The first rules with users and roles. */
 const AUTH_RULES = 2;
 /** The first rules by which a lease ends a moment after its time. */

@@ -1,6 +1,6 @@
 /**
  * Executes what is decided, in order, on the store: the same on every member. What decides an execution beside the
- * operations is part of the state, and stands in one row with how far it goes.
+ * operations is part of the state, as is how far it goes (position-row.ts).
  */
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
@@ -10,11 +10,10 @@ import type { DecidedEntry } from "../consensus/decision-history.ts";
 import { isDissent } from "../consensus/evidence.ts";
 import type { ExecutionReport } from "../consensus/messages.ts";
 import { OriginTable } from "../consensus/origin-table.ts";
-import { type AppliedPosition, decodeAppliedPosition, encodeAppliedPosition } from "../consensus/recovery.ts";
+import type { AppliedPosition } from "../consensus/recovery.ts";
 import { shutOut } from "../consensus/shut-out.ts";
 import { takeMove } from "../consensus/turns.ts";
 import { decodeValue } from "../consensus/value.ts";
-import { beginningOf } from "../store/beginning.ts";
 import type { Store } from "../store/store.ts";
 import type { OperationResult } from "../store/types.ts";
 import { isBroadcast } from "./broadcast-request.ts";
@@ -33,10 +32,19 @@ import type { ExecutionChoice } from "./execution-choice.ts";
 import { namesOf } from "./operation-names.ts";
 import type { Outputs } from "./outputs.ts";
 import { PartsAllowance } from "./parts-allowance.ts";
+import {
+  emptyTable,
+  encodeForManifest,
+  encodeStanding,
+  putTables,
+  ROW_NAME,
+  readingRows,
+  readStanding,
+  type Standing,
+  standingAtFirst,
+} from "./position-row.ts";
 import type { WriteTrail } from "./write-trail.ts";
 
-/** Where that row stands in the store. */
-export const ROW_NAME = "replica/position";
 /** Bytes executed in one go, and instances: a member that has much to execute hears others in between. */
 const SLICE_SIZE_BYTES = 1 << 20;
 const SLICE_INSTANCES = 256;
@@ -71,16 +79,10 @@ interface Executable {
   readonly proposedAtMs: number;
 }
 
-function emptyTable(n: number): Uint8Array {
-  const table = new Writer(64);
-  new OriginTable(n).write(table);
-  return table.finish();
-}
-
 export class Execution {
   readonly #host: ExecutionHost;
-  /** The row of a cluster that has decided nothing. */
-  readonly #beginning: Uint8Array;
+  /** Of a cluster that has decided nothing. */
+  readonly #beginning: Standing;
   /** Decided and not executed, in order. */
   #decided: Executable[] = [];
   #last = 0;
@@ -94,18 +96,7 @@ export class Execution {
 
   constructor(host: ExecutionHost) {
     this.#host = host;
-    this.#beginning = this.#encodeBeginning();
-  }
-
-  /** What a cluster begins with is in the hash of its execution: where members differ, they see it before the first instance. */
-  #encodeBeginning(): Uint8Array {
-    const { core, store, hasher, cluster } = this.#host;
-    const { n, digest } = core.membership;
-    const root = beginningOf(store);
-    const executionHash = hasher.hash(cluster.encoded, ...(root === undefined ? [] : [root]));
-    const position = { cid: 0, digest, timestampMs: 0, table: emptyTable(n), executionHash };
-    const row = new Writer(256).bytes(encodeAppliedPosition(position)).u53(0).u53(0);
-    return row.bytes(cluster.encoded).finish();
+    this.#beginning = standingAtFirst(host.core.membership, host.store, host.hasher, host.cluster.encoded);
   }
 
   /** What was to be done in a decided instance, while that is in memory. */
@@ -190,20 +181,20 @@ export class Execution {
     const { nextView } = cluster;
     if (cid === core.lastDecided) core.isEnding = nextView !== undefined;
     sizeBytes = Math.max(sizeBytes, store.changedSizeBytes);
-    const executionHash = hasher.hash(this.#hash, digest, store.takeBatchDigest(), cluster.encoded);
-    this.#hash = executionHash;
-    const due = checkpoints.count(cid, sizeBytes);
-    // The members of the next view sign this state first of all (captureStart), and another one soon.
-    if (nextView !== undefined) checkpoints.bringForward();
-    const { timestampMs } = value;
     // Bundles are signed for one view, and are counted anew in the next.
     const origins = nextView === undefined ? table : emptyTable(nextView.membership.n);
-    scratch.bytes(encodeAppliedPosition({ cid, digest, timestampMs, table: origins, executionHash }));
-    checkpoints.writeCounters(scratch);
-    const row = scratch.bytes(cluster.encoded).finishShared();
-    store.setMeta(ROW_NAME, row);
+    const { encoded: settings, rules } = cluster;
+    const due = checkpoints.count(cid, sizeBytes);
+    if (due || nextView !== undefined) putTables(store, origins, settings, rules);
+    const executionHash = hasher.hash(this.#hash, digest, store.takeBatchDigest(), settings);
+    this.#hash = executionHash;
+    // The members of the next view sign this state first of all (captureStart), and another one soon.
+    if (nextView !== undefined) checkpoints.bringForward();
+    const position = { cid, digest, timestampMs: value.timestampMs, table: origins, executionHash };
+    const standing = { position, since: checkpoints.since, settings };
+    store.setMeta(ROW_NAME, encodeStanding(standing));
     store.endBatch();
-    if (due && nextView === undefined) checkpoints.capture(cid, row);
+    if (due && nextView === undefined) checkpoints.capture(cid, encodeForManifest(standing, rules));
     outputs.trace({ kind: "executed", cid, revision: store.revision, executionHash });
     this.#host.executed(cid, executionHash, proposedAtMs > 0 ? core.monotonicMs - proposedAtMs : undefined);
     return sizeBytes + store.readSizeBytes;
@@ -322,19 +313,23 @@ export class Execution {
 
   // ---- start, and states that take the place of another
 
-  /** Takes up the row beside the state as it is in the store; gives how far that state goes. */
+  /** Takes up the row beside the state as it is in the store; gives how far that state goes. Throws EngineCorruptError. */
   load(): AppliedPosition {
+    return readingRows(() => this.#load());
+  }
+
+  #load(): AppliedPosition {
     const { core, store, cluster, checkpoints } = this.#host;
     cluster.views.load();
     const { membership, startCid } = cluster.views.current;
     // A state of an earlier view is none to go on from: this member takes one of its own view.
     const isOfView = membership.viewId === core.membership.viewId;
     core.viewStart = isOfView ? startCid : Number.POSITIVE_INFINITY;
-    const r = new Reader((isOfView ? store.getMeta(ROW_NAME) : undefined) ?? this.#beginning);
-    const position = decodeAppliedPosition(r.bytes());
-    checkpoints.readCounters(r);
-    cluster.load(r.bytes());
-    r.end();
+    const row = isOfView ? store.getMeta(ROW_NAME) : undefined;
+    const { position, since, settings } = row === undefined ? this.#beginning : readStanding(store, row);
+    new OriginTable(core.membership.n).read(new Reader(position.table));
+    checkpoints.since = since;
+    cluster.load(settings);
     this.#host.broadcasts.load();
     this.#shutOut();
     this.#last = position.cid;
@@ -344,9 +339,10 @@ export class Execution {
 
   /** The first checkpoint of a view that has just begun: its members sign the state that the one before has left. */
   captureStart(): void {
-    const { core, store, checkpoints } = this.#host;
+    const { core, store, cluster, checkpoints } = this.#host;
     if (core.viewStart === 0 || this.#last !== core.viewStart || core.offered !== undefined) return;
-    checkpoints.capture(this.#last, store.getMeta(ROW_NAME)!);
+    const standing = readStanding(store, store.getMeta(ROW_NAME)!);
+    checkpoints.capture(this.#last, encodeForManifest(standing, cluster.rules));
   }
 
   /** Into the open unit: the row of a state that comes from others, as it stands in the checkpoint. */
@@ -357,8 +353,8 @@ export class Execution {
   /** Makes the state empty; gives how far it goes: nowhere. */
   reset(): AppliedPosition {
     this.#host.store.reset();
-    this.#host.store.setMetaNow(ROW_NAME, this.#beginning);
-    return decodeAppliedPosition(new Reader(this.#beginning).bytes());
+    this.#host.store.setMetaNow(ROW_NAME, encodeStanding(this.#beginning));
+    return this.#beginning.position;
   }
 
   /**

@@ -89,7 +89,9 @@ export class OwnOperations {
   #askLackingCheckpoint(): void {
     const { core, checkpoints } = this.#host;
     // A crash may take the first checkpoints of a view before they are stable, and new members have nothing to begin with.
-    const lacksFirst = core.viewStart > 0 && core.offered === undefined && checkpoints.lastCaptured === 0;
+    // The one that was kept may be lost, too.
+    const hasHadOne = core.viewStart > 0 || core.checkpoint !== undefined;
+    const lacksFirst = hasHadOne && core.offered === undefined && checkpoints.lastCaptured === 0;
     // A probation ends with a further instance, which an idle cluster would not have.
     const waitsForInstance = (core.promises.probation?.limit?.cid ?? 0) > core.lastDecided;
     if (!this.#lacksForCheck() && !lacksFirst && !waitsForInstance && !checkpoints.isWantedForWrites) return;

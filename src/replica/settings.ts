@@ -4,8 +4,7 @@
  */
 
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
-import { TXN_OPS_TOTAL_MAX } from "../base/limits.ts";
-import { TXN_OPS_MAX } from "../store/request-checks.ts";
+import { TXN_OPS_MAX, TXN_OPS_TOTAL_MAX } from "../base/limits.ts";
 import { QUOTA_DEFAULT_BYTES } from "../store/store.ts";
 
 /** The settings in the order in which they are written, each with the bounds of its value. */

@@ -10,13 +10,14 @@ import type { Core } from "../consensus/core.ts";
 import { expectState, replayFuture } from "../consensus/incoming.ts";
 import type { CheckpointCertificate, DecisionCertificate, Message } from "../consensus/messages.ts";
 import { transferMs } from "../consensus/outbox.ts";
-import { type AppliedPosition, decodeAppliedPosition } from "../consensus/recovery.ts";
+import type { AppliedPosition } from "../consensus/recovery.ts";
 import type { Difference } from "../store/differences.ts";
 import { StateInstaller, TransferError, type TransferRequest } from "../store/state-transfer.ts";
 import type { Store } from "../store/store.ts";
 import { CheckpointOffers, type Choice, isSame, isSound, type Offer } from "./checkpoint-offers.ts";
 import { encodeCertified } from "./checkpoint-proof.ts";
 import { passOnNewer, passOnToSigner } from "./passing-on.ts";
+import { readStanding } from "./position-row.ts";
 import {
   decodeRequest,
   encodeRequest,
@@ -349,9 +350,9 @@ export class StateSync {
   }
 
   #finish({ certificate, decision, installer }: Transfer, extra: Uint8Array): void {
-    const { core } = this.#host;
-    const position = decodeAppliedPosition(new Reader(extra).bytes());
+    const { core, store } = this.#host;
     this.#transfer = undefined;
+    const { position } = readStanding(store, extra);
     this.#repairFrom = 0;
     this.#offers.trustAll();
     // The log may be cut behind a newer one, which alone stands for the votes that went with it.

@@ -2,9 +2,10 @@
  * A change of members or of operators, as the operators sign it: the view that it replaces, and all that the next one says. Whoever
  * holds one knows all that is needed to reach and to believe the members of that view.
  */
+
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { DIGEST_SIZE_BYTES, type Hasher } from "../base/crypto.ts";
-import { MAX_MEMBERS } from "../base/limits.ts";
+import { CLIENT_URLS_MAX, MAX_MEMBERS, MEMBER_TEXT_SIZE_MAX_BYTES } from "../base/limits.ts";
 import { type Member, Membership } from "../consensus/membership.ts";
 import {
   type Operators,
@@ -44,8 +45,6 @@ const DOMAIN = "kmmr/view/1";
 /** No running master signs what begins like this: only its owner does, with its key. */
 const RESCUE_DOMAIN = "kmmr/rescue/1";
 const PUBLIC_KEY_SIZE_BYTES = 32;
-const TEXT_SIZE_MAX_BYTES = 256;
-export const CLIENT_URLS_MAX = 16;
 
 /** The bytes to sign. */
 export function encodeViewChange({
@@ -77,7 +76,7 @@ export function decodeViewChange(bytes: Uint8Array): ViewChange {
   const r = new Reader(bytes);
   const domain = r.byteString(RESCUE_DOMAIN.length);
   if (domain !== DOMAIN && domain !== RESCUE_DOMAIN) throw new DecodeError("no change of members");
-  const text = () => r.byteString(TEXT_SIZE_MAX_BYTES);
+  const text = () => r.byteString(MEMBER_TEXT_SIZE_MAX_BYTES);
   const change = {
     clusterId: r.i64(),
     viewId: r.u53(),

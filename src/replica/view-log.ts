@@ -4,9 +4,9 @@ import { probationIn } from "../consensus/log-records.ts";
 import type { Store } from "../store/store.ts";
 import type { LogRecord, ReplicaConfig } from "./contract.ts";
 import { certifiedEnd, unsignedEnd, unwrap, wrapEnding } from "./envelope.ts";
-import { ROW_NAME } from "./execution.ts";
 import { PastDecisions } from "./past-decisions.ts";
 import { PastView } from "./past-view.ts";
+import { ROW_NAME } from "./position-row.ts";
 import type { Views } from "./views.ts";
 
 type LogConfig = Pick<ReplicaConfig, "hasher" | "verifier" | "recovery">;

@@ -41,9 +41,11 @@ export class CheckedRows {
     return undefined;
   }
 
-  /** Deletes them, in the open unit of their engine. */
-  drop(engine: Pick<Engine, "delete">): void {
-    for (const { table, key } of this.#damaged.values()) engine.delete(table, key);
+  /** Deletes them, in the open unit of their engine; not those that were put anew since. */
+  drop(engine: Pick<Engine, "get" | "delete">): void {
+    for (const { table, key } of this.#damaged.values()) {
+      if (engine.get(table, key) === undefined) engine.delete(table, key);
+    }
     this.#damaged.clear();
   }
 }

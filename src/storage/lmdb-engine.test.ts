@@ -45,11 +45,10 @@ test("lmdb engine: a damaged value is recognised, counted and not served", async
     assert.deepEqual([[...other!.key], other!.value.length, more.length], [[2], "another value".length, 0]);
     assert.equal(again.damagedCount, 1, "it counts once");
   }
+  again.put(Table.record, Uint8Array.of(1), Uint8Array.of(7));
   again.dropDamaged();
   again.commit();
-  again.put(Table.record, Uint8Array.of(1), Uint8Array.of(7));
-  again.commit();
-  assert.equal(again.get(Table.record, Uint8Array.of(1))?.length, 1);
+  assert.equal(again.get(Table.record, Uint8Array.of(1))?.length, 1, "what was put anew stays");
   await again.close();
 });
 

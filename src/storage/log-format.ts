@@ -17,15 +17,16 @@
  *   zeros. If a sector of a batch is such a one, it was never written: the write was torn and nobody was told that it is
  *   durable. (Sectors are taken to be written whole.)
  */
+
 import { crc32 } from "node:zlib";
 import { readU32, readU53, writeU53 } from "../base/bytes.ts";
+import { MAX_OWNER_SIZE_BYTES } from "../base/limits.ts";
 
 /** The unit that a disk writes whole or not at all. */
 export const SECTOR_SIZE_BYTES = 512;
 export const BATCH_HEADER_SIZE_BYTES = 64;
 export const RECORD_HEADER_SIZE_BYTES = 4;
 export const LOG_FORMAT_VERSION = 2;
-export const MAX_OWNER_SIZE_BYTES = 64;
 export const LOG_ID_SIZE_BYTES = 16;
 export const NONCE_SIZE_BYTES = 8;
 /** Chain value before the first batch of a log. */

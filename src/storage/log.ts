@@ -3,13 +3,14 @@
  * forgotten. See log-format.ts for the bytes, log-recovery.ts for what the end of a log means, log-writer.ts
  * for how records become durable.
  */
+
 import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { assert } from "../base/assert.ts";
-import { SEGMENT_SIZE_BYTES } from "../base/limits.ts";
+import { MAX_OWNER_SIZE_BYTES, SEGMENT_SIZE_BYTES } from "../base/limits.ts";
 import type { LogRecovery } from "../replica/contract.ts";
 import { LogForeignError } from "./log-errors.ts";
-import { LOG_ID_SIZE_BYTES, MAX_OWNER_SIZE_BYTES, SECTOR_SIZE_BYTES } from "./log-format.ts";
+import { LOG_ID_SIZE_BYTES, SECTOR_SIZE_BYTES } from "./log-format.ts";
 import { LogMarks, markFresh } from "./log-marks.ts";
 import { type RecoveredLog, type RecoveredSegment, readRecords, recoverLog } from "./log-recovery.ts";
 import {

@@ -1,5 +1,5 @@
 /** The state with which a cluster begins, where that has keys already (state-writer.ts): each replica knows its root. */
-import { BYTES_PER_RECORD } from "./chunk-hashing.ts";
+import { BYTES_PER_RECORD } from "./state-tree.ts";
 import type { Store } from "./store.ts";
 
 const ROOT_NAME = "store/beginning";

@@ -1,15 +1,14 @@
 /** Keys and values may be as long as a request: a step that is bounded by their number alone is not bounded. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { HASHED_LENGTH_MAX, toByteString } from "../base/bytes.ts";
+import { type TestContext, test } from "node:test";
+import { HASHED_LENGTH_MAX } from "../base/bytes.ts";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { ChunkReader } from "./chunk-reader.ts";
-import { type Engine, type EngineEntry, Table } from "./engine.ts";
+import type { Engine, EngineEntry } from "./engine.ts";
 import { KeyIndex } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { LeaseBook } from "./lease-book.ts";
-import { numberedMeta, numberedMetaKey } from "./meta-keys.ts";
 import { RecentRecords } from "./recent-records.ts";
 import { dropStaged, installStaged, stageChunk, switchOver } from "./staging.ts";
 import { StateInstaller } from "./state-transfer.ts";
@@ -257,49 +256,57 @@ function* workOf(store: Store): Generator<void, void> {
   while (store.work(256)) yield;
 }
 
-test("a compaction that changes many parts has few nodes hashed at a step, and few rows written when it is kept", (context) => {
-  const engine = new MemoryEngine();
-  const hasher = new NodeHasher();
-  const store = new Store({ engine, hasher, groupSizeMaxBytes: 100 });
-  const REVISIONS = 4000;
-  for (let i = 0; i < REVISIONS; i++) {
-    run(store, op.txn({ success: [op.put("again", ""), op.put(`once${i}`, "")] }));
-  }
-  keep(store, 1);
-  run(store, op.compact(store.revision));
-  store.captureCheckpoint(2, NOTHING);
-  const hashes = context.mock.method(hasher, "hash").mock;
-  while (store.computedCheckpoint(2) === undefined) {
-    hashes.resetCalls();
-    store.work(256);
-    assert.ok(hashes.callCount() < 300, `${hashes.callCount()} hashes`);
-  }
-  const puts = context.mock.method(engine, "put").mock;
-  assert.ok(store.keepCheckpoint(2, NOTHING));
-  assert.ok(puts.callCount() < REVISIONS / 25, `${puts.callCount()} rows`);
-  assert.deepEqual(open(engine).checkpoint()?.root, store.checkpoint()!.root);
+/** Makes each step say how many hashes it took, and how many bytes it put. */
+function metered(context: TestContext) {
+  const [engine, hasher] = [new MemoryEngine(), new NodeHasher()];
+  const [hashes, puts] = [context.mock.method(hasher, "hash").mock, context.mock.method(engine, "put").mock];
+  const take = () => {
+    const putBytes = puts.calls.reduce((sum, { arguments: [, , value] }) => sum + value.length, 0);
+    const cost = { hashes: hashes.callCount(), putBytes };
+    for (const mock of [hashes, puts]) mock.resetCalls();
+    return cost;
+  };
+  return { store: new Store({ engine, hasher, groupSizeMaxBytes: 100 }), engine, take };
+}
 
-  run(store, op.put("once2000", ""));
-  run(store, op.compact(store.revision));
-  puts.resetCalls();
-  keep(store, 3);
-  const rows = puts.calls.filter(({ arguments: [, key] }) => toByteString(key).includes("store/leaves/"));
-  assert.ok(
-    rows.length > 0 && rows.every(({ arguments: [, , value] }) => value.length < 2048),
-    "for one key",
-  );
+test("a compaction that changes many parts has few nodes hashed and written at a step, and none when it is kept", (context) => {
+  const { store, engine, take } = metered(context);
+  for (let i = 0; i < 4000; i++) {
+    run(store, op.txn({ success: [op.put("again", ""), op.put(`once${i}`, "")] }));
+    run(store, op.grant(BigInt(i + 1), 60));
+  }
+  for (const cid of [1, 2]) {
+    store.captureCheckpoint(cid, NOTHING);
+    take();
+    while (store.computedCheckpoint(cid) === undefined) {
+      store.work(256);
+      const { hashes, putBytes } = take();
+      assert.ok(hashes < 300 && putBytes < 65_536, `${hashes} hashes, ${putBytes} bytes`);
+    }
+    assert.ok(store.keepCheckpoint(cid, NOTHING));
+    const { putBytes } = take();
+    assert.ok(putBytes < 1024, `${putBytes} bytes`);
+    assert.deepEqual(open(engine).checkpoint()?.root, store.checkpoint()!.root);
+    run(store, op.compact(store.revision));
+    for (let id = 1; id < 4000; id += 64) run(store, op.revoke(BigInt(id)));
+  }
 });
 
-test("leaves in a row of their own that should share one are not taken for the kept checkpoint", () => {
-  const engine = new MemoryEngine();
-  const store = new Store({ engine, hasher: new NodeHasher(), groupSizeMaxBytes: 100 });
-  for (let i = 0; i < 8; i++) run(store, op.put("k", "v"));
-  keep(store, 1);
-  const [first] = numberedMeta(engine, "store/leaves/");
-  const second = first!.number + 1;
-  engine.put(Table.meta, numberedMetaKey("store/leaves/", second), store.node(1, second)!);
-  engine.commit();
-  assert.equal(open(engine).checkpoint(), undefined);
+test("a master that takes a state of many parts hashes, writes and reads few nodes at a step", (context) => {
+  const peer = new Store({ engine: new MemoryEngine(), hasher: new NodeHasher(), groupSizeMaxBytes: 100 });
+  for (let i = 0; i < 20_000; i++) run(peer, op.put("k", ""));
+  keep(peer, 1);
+  const { store, take } = metered(context);
+  const installer = new StateInstaller(store, peer.checkpoint()!.root);
+  fetchAll(installer, peer, MIB);
+  const steps = installer.finish(1, NOTHING);
+  take();
+  for (let isDone = false; !isDone; ) {
+    isDone = steps.next().done === true;
+    const { hashes, putBytes } = take();
+    assert.ok(hashes < 2500 && putBytes < 0.75 * MIB, `${hashes} hashes, ${putBytes} bytes`);
+  }
+  assert.deepEqual(store.checkpoint()?.root, peer.checkpoint()!.root);
 });
 
 test("staged chunks are gone through some at a time, also where they are empty", () => {

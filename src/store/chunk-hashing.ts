@@ -12,10 +12,7 @@ import type { NewLeaves } from "./new-leaves.ts";
 import { decodeRecord } from "./record.ts";
 import { keyOfRecord } from "./record-chunks.ts";
 import { isRowChunk, type Rows } from "./rows.ts";
-import { CHUNK_ROWS } from "./state-tree.ts";
-
-/** So many bytes are as much work as a record. */
-export const BYTES_PER_RECORD = 4096;
+import { BYTES_PER_RECORD, CHUNK_ROWS } from "./state-tree.ts";
 
 const NO_STEPS: Iterator<readonly Uint8Array[], void> = [][Symbol.iterator]();
 
@@ -45,8 +42,9 @@ export class ChunkHashing {
   examineChunk(job: Job, chunk: number): number {
     if (job.search !== undefined) return this.#searchParts(job, chunk);
     if (isRowChunk(chunk)) {
-      putRows(job, chunk, this.#parts.rows.take(job.fixed, chunk), this.#parts.hasher, this.#parts.tree());
-      return CHUNK_ROWS;
+      const bytes = this.#parts.rows.take(job.fixed, chunk);
+      putRows(job, chunk, bytes, this.#parts, this.#parts.tree());
+      return CHUNK_ROWS + bytes.length / BYTES_PER_RECORD;
     }
     const leaves =
       job.type === "checkpoint" ? this.#parts.newLeaves.group(chunk)?.asOf(job.revision) : undefined;

@@ -6,8 +6,9 @@ import type { GarbageCollector } from "./compaction.ts";
 import type { Engine } from "./engine.ts";
 import type { ChunkGarbage } from "./garbage-removal.ts";
 import type { GroupLeaves } from "./group-leaves.ts";
-import { findIn, type HashTree, leavesBelow } from "./hash-tree.ts";
+import { changeTree, findIn, type HashTree, leavesBelow } from "./hash-tree.ts";
 import type { Checkpoint } from "./kept-checkpoint.ts";
+import { hasPart, type PartName, putKeptRows, putNodes } from "./kept-parts.ts";
 import { isOneChunk, lastRevisionOf, nodesOfParts } from "./record-chunks.ts";
 import type { FixedRows } from "./rows.ts";
 import { type Child, leafOf } from "./state-tree.ts";
@@ -16,8 +17,6 @@ export interface ComputedCheckpoint extends Checkpoint {
   readonly compactRevision: number;
   readonly manifest: Uint8Array;
   readonly tree: HashTree;
-  /** Bytes of the chunks of rows that differ: the rows themselves go on to change. */
-  readonly rows: Map<number, Uint8Array>;
   readonly garbage: ChunkGarbage[];
 }
 
@@ -56,9 +55,10 @@ export interface Job extends Capture {
   search: Iterator<number, number[]> | undefined;
   open: OpenGroup | undefined;
   readonly leaves: Map<number, Child | undefined>;
-  /** Once all leaves are there: the steps that hash the nodes above them. */
+  /** Once all leaves are there: the steps that hash the nodes above them, and write those. */
   nodes: Iterator<number, HashTree> | undefined;
-  readonly rows: Map<number, Uint8Array>;
+  /** Once they are hashed. */
+  tree: HashTree | undefined;
   readonly garbage: ChunkGarbage[];
 }
 
@@ -75,7 +75,7 @@ export function newJob(type: Job["type"], of: Capture, collector: GarbageCollect
     open: undefined,
     leaves: new Map(),
     nodes: undefined,
-    rows: new Map(),
+    tree: undefined,
     garbage: [],
   };
 }
@@ -128,15 +128,42 @@ export function putGroup(
   return true;
 }
 
-/** Takes the bytes of a chunk of rows. After a start all chunks are looked at, and few of them have changed. */
-export function putRows(job: Job, chunk: number, bytes: Uint8Array, hasher: Hasher, tree: HashTree): void {
+/**
+ * Takes the bytes of a chunk of rows, and keeps them in the open unit: the rows themselves go on to change. After a start all chunks
+ * are looked at, and few of them have changed.
+ */
+export function putRows(
+  job: Job,
+  chunk: number,
+  bytes: Uint8Array,
+  { engine, hasher }: { readonly engine: Engine; readonly hasher: Hasher },
+  tree: HashTree,
+): void {
   const leaf = bytes.length === 0 ? undefined : leafOf(hasher, chunk, bytes);
   const before = findIn(tree, 0, chunk);
   const isSame =
     leaf === undefined || before === undefined ? leaf === before : equalBytes(leaf.hash, before.hash);
   if (isSame) return;
   job.leaves.set(chunk, leaf);
-  job.rows.set(chunk, bytes);
+  if (leaf !== undefined) putKeptRows(engine, leaf, bytes);
+}
+
+/** Once all leaves are there: hashes the nodes above them, and puts those into the engine. Yields its work, in records. */
+export function* makeNodes(
+  job: Job,
+  engine: Engine,
+  hasher: Hasher,
+  before: HashTree,
+): Generator<number, HashTree> {
+  job.tree = yield* changeTree(hasher, before, job.leaves);
+  yield* putNodes(engine, job.tree, before);
+  return job.tree;
+}
+
+/** Whether it may have put this part into the engine already. */
+export function needs(job: Job, level: number, part: PartName): boolean {
+  const leaf = level === 0 ? job.leaves.get(part.number) : undefined;
+  return leaf === undefined ? hasPart(job.tree ?? [], level, part) : equalBytes(leaf.hash, part.hash);
 }
 
 /** Of any two checkpoints the same one is ranked higher everywhere, and of many in a row each as likely as the others. */

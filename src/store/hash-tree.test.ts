@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { atOnce } from "../base/steps.ts";
 import { NodeHasher } from "../node/crypto.ts";
-import { changeTree, findIn, forEachChanged, type HashTree, levelOf, topOf, treeOf } from "./hash-tree.ts";
+import { branchesNotIn, changeTree, findIn, type HashTree, levelOf, topOf, treeOf } from "./hash-tree.ts";
 import { FIRST_PART } from "./record-chunks.ts";
 import { type Child, leafOf, NODE_CHILDREN, TOP_LEVEL } from "./state-tree.ts";
 
@@ -12,13 +13,6 @@ const number = fc
   .tuple(fc.constantFrom(4, 2 ** 8, 2 ** 16, 2 ** 24, 2 ** 32, FIRST_PART), fc.integer({ min: -4, max: 4 }))
   .map(([border, distance]) => border + distance);
 const change = fc.tuple(number, fc.option(fc.uint8Array({ minLength: 1, maxLength: 2 }), { freq: 2 }));
-
-function changed(tree: HashTree, leaves: ReadonlyMap<number, Child | undefined>): HashTree {
-  const steps = changeTree(hasher, tree, leaves);
-  let step = steps.next();
-  while (step.done !== true) step = steps.next();
-  return step.value;
-}
 
 test("a tree that was changed is that of its leaves, the one before stays, and what differs is told", () => {
   fc.assert(
@@ -30,7 +24,7 @@ test("a tree that was changed is that of its leaves, the one before stays, and w
           round.map(([at, bytes]) => [at, bytes ? leafOf(hasher, at, bytes) : undefined]),
         );
         const [before, copy] = [tree, JSON.stringify(tree)];
-        tree = changed(before, leaves);
+        tree = atOnce(changeTree(hasher, before, leaves));
         assert.equal(JSON.stringify(before), copy);
         for (const [at, leaf] of leaves) model.set(at, leaf);
         for (const [at, leaf] of model) assert.equal(findIn(tree, 0, at), leaf);
@@ -40,8 +34,8 @@ test("a tree that was changed is that of its leaves, the one before stays, and w
           levelOf(tree, 0),
           all.toSorted((a, b) => a.number - b.number),
         );
-        const told = new Set<number>();
-        forEachChanged(before, tree, (node) => told.add(node));
+        const differing = [...branchesNotIn(before, tree), ...branchesNotIn(tree, before)];
+        const told = new Set(differing.filter(([level]) => level === 1).map(([, node]) => node.number));
         const touched = [...leaves.keys()].map((at) => Math.floor(at / NODE_CHILDREN));
         const isOrWas = (node: number) => [before, tree].some((each) => findIn(each, 1, node) !== undefined);
         assert.deepEqual(told, new Set(touched.filter(isOrWas)));

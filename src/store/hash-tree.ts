@@ -3,6 +3,7 @@
  * several checkpoints cost little more than one, and one takes the place of another in no time.
  */
 import type { Hasher } from "../base/crypto.ts";
+import { atOnce } from "../base/steps.ts";
 import { type Child, encodeNode, NODE_CHILDREN, nodeOf, TOP_LEVEL, type Top } from "./state-tree.ts";
 
 /** A leaf, or a node with its children, ascending. */
@@ -14,7 +15,7 @@ export interface Branch extends Child {
 export type HashTree = readonly Branch[];
 
 /** To sort or encode so many children is as much work as to hash a record. */
-const CHILDREN_PER_RECORD = 16;
+export const CHILDREN_PER_RECORD = 16;
 /** How many there may be below one, by the levels in between. */
 const SPANS = Array.from({ length: TOP_LEVEL + 1 }, (_, levels) => NODE_CHILDREN ** levels);
 
@@ -71,11 +72,7 @@ export function topOf(tree: HashTree): Top {
 
 /** The tree over these leaves, in any order. */
 export function treeOf(hasher: Hasher, leaves: readonly Child[]): HashTree {
-  const steps = changeTree(hasher, [], new Map(leaves.map((leaf) => [leaf.number, leaf])));
-  for (;;) {
-    const step = steps.next();
-    if (step.done === true) return step.value;
-  }
+  return atOnce(changeTree(hasher, [], new Map(leaves.map((leaf) => [leaf.number, leaf]))));
 }
 
 /** The tree with other leaves, by their numbers; undefined takes one away. Each step yields its work, in records. */
@@ -120,20 +117,19 @@ function branchOf(hasher: Hasher, level: number, number: number, children: Branc
   return { number, sizeBytes, rowCount, hash, children };
 }
 
-/** Tells the number of each node of the first level that is not the same in a tree and in one that was made from it. */
-export function forEachChanged(
-  before: readonly Branch[],
-  after: readonly Branch[],
-  tell: (node: number) => void,
+/**
+ * The nodes and leaves of a tree, each behind its level, that it does not share with another one that it was made from, or into.
+ * A node comes before what is below it.
+ */
+export function* branchesNotIn(
+  tree: readonly Branch[],
+  other: readonly Branch[],
   level: number = TOP_LEVEL,
-): void {
-  const differ = (number: number, old: Branch | undefined, now: Branch | undefined): void => {
-    if (level === 1) tell(number);
-    else forEachChanged(old?.children ?? [], now?.children ?? [], tell, level - 1);
-  };
-  for (const old of before) if (search(after, old.number) === undefined) differ(old.number, old, undefined);
-  for (const now of after) {
-    const old = search(before, now.number);
-    if (old !== now) differ(now.number, old, now);
+): Generator<readonly [level: number, branch: Branch], void> {
+  for (const branch of tree) {
+    const counterpart = search(other, branch.number);
+    if (counterpart === branch) continue;
+    yield [level, branch];
+    if (level > 0) yield* branchesNotIn(branch.children!, counterpart?.children ?? [], level - 1);
   }
 }

@@ -76,6 +76,8 @@ test("an index that is damaged, or of another state, is not taken", () => {
     (engine) => engine.delete(Table.meta, row),
     (engine) => engine.put(Table.meta, row, engine.get(Table.meta, row)!.slice(0, -1)),
     (engine) => engine.put(Table.meta, metaKey("store/index"), new Uint8Array(3)),
+    // The revision of the first entry, behind its key and that of its creation, is one to come.
+    (engine) => engine.put(Table.meta, row, engine.get(Table.meta, row)!.with(4 + "key 0".length + 8 + 4, 1)),
     // An older version of this program does not know of it, and leaves it there.
     (engine) => {
       const head = engine.get(Table.meta, metaKey("store/index"))!;

@@ -16,7 +16,7 @@ const ROWS_PREFIX = "store/index/";
 const ROW_SIZE_BYTES = 1 << 20;
 const VERSIONS_MAX = 0xffffffff;
 
-type IndexedSpace = Pick<Keyspace, "index" | "sizes">;
+type IndexedSpace = Pick<Keyspace, "index" | "sizes" | "revision">;
 
 function writeEntry(writer: Writer, entry: KeyEntry): void {
   writer.byteString(entry.key).u53(entry.createRevision).u53(entry.modRevision).u32(entry.sub);
@@ -100,7 +100,7 @@ export function* takeIndex(
 
 function* readIndex(
   engine: Engine,
-  { index, sizes }: IndexedSpace,
+  { index, sizes, revision }: IndexedSpace,
   head: Reader,
   state: Uint8Array,
 ): Generator<void, boolean> {
@@ -112,7 +112,12 @@ function* readIndex(
     const row = engine.get(Table.meta, numberedMetaKey(ROWS_PREFIX, number));
     if (row === undefined) return false;
     const reader = new Reader(row);
-    while (reader.remaining > 0) index.set(readEntry(reader), undefined);
+    while (reader.remaining > 0) {
+      const entry = readEntry(reader);
+      // The check would take it for one that an execution has made.
+      if (entry.modRevision > revision) return false;
+      index.set(entry, undefined);
+    }
     yield;
   }
   return true;

@@ -59,8 +59,8 @@ export class Keyspace implements PreviousSource {
   readonly origin: ChangeOrigin = { author: 0, timeMs: 0 };
   /** How often a state was opened: what was read of the one before does not hold for the next. */
   loadCount = 0;
-  /** Whether the index is one that was kept on the disk, and nobody has held its entries against the records yet. */
-  isIndexUnchecked = false;
+  /** Entries of the index up to this revision were kept on the disk, and nobody has held them against the records yet; 0 for none. */
+  uncheckedRevision = 0;
   #revision = 1;
   #compactRevision = -1;
   #changes: Uint8Array[] = [];
@@ -288,8 +288,9 @@ export class Keyspace implements PreviousSource {
     this.#revision = revision;
     this.#compactRevision = compactRevision;
     this.sizes.reset(compactRevision);
-    this.isIndexUnchecked = yield* takeIndex(this.#engine, this, state);
-    if (!this.isIndexUnchecked) {
+    const isTaken = yield* takeIndex(this.#engine, this, state);
+    this.uncheckedRevision = isTaken ? revision : 0;
+    if (!isTaken) {
       this.index.clear();
       this.sizes.reset(compactRevision);
       yield* this.#readRecords();

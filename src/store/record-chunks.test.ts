@@ -3,11 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../base/prng.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
-import { numberedMeta } from "./meta-keys.ts";
 import { encodeOperation } from "./operation.ts";
 import { StateInstaller } from "./state-transfer.ts";
 import { Store } from "./store.ts";
-import { answer, fetchAll, finishAll, give, op, weakHasher } from "./test-kit.ts";
+import { answer, fetchAll, finishAll, give, op, storedPartsOf, weakHasher } from "./test-kit.ts";
 import type { Operation } from "./types.ts";
 
 const NO_EXTRA = new Uint8Array(0);
@@ -62,8 +61,7 @@ test("groups of revisions that are too large for one chunk come in parts, over w
     assert.equal(target.quotaUsedBytes, source.quotaUsedBytes);
     for (const store of [source, target]) growUnevenly(store, seed + 200, 100);
     assert.deepEqual(checkpointOf(target, 2), checkpointOf(source, 2));
-    const engine = target.installTarget().engine;
-    for (const row of numberedMeta(engine, "store/leaves/")) if (row.number >= 2 ** 44) parts++;
+    parts += storedPartsOf(target).filter(([level, number]) => level === 1 && number >= 2 ** 44).length;
   }
   assert.ok(parts > 12, `${parts}`);
 });

@@ -6,17 +6,14 @@
  */
 
 import { compareBytes } from "../base/bytes.ts";
-import { CHANGES_PER_REVISION_MAX } from "../base/limits.ts";
+import { CHANGES_PER_REVISION_MAX, CHUNK_RECORDS_MAX } from "../base/limits.ts";
 import { recordKey } from "./record.ts";
 import { CHUNK_ROWS, NODE_CHILDREN } from "./state-tree.ts";
 
-const CHUNK_RECORDS_MAX = 1024;
 /** Further changes would all be in the last part. */
 const PARTS_PER_REVISION = CHANGES_PER_REVISION_MAX / CHUNK_RECORDS_MAX;
 /** Numbers of parts are above those of all other chunks. */
 export const FIRST_PART: number = 2 ** 52;
-/** The largest group that is one chunk. */
-export const GROUP_SIZE_MAX_BYTES: number = 1024 * 1024;
 
 /** Whether the records of a group are one chunk. `sizeMaxBytes` is GROUP_SIZE_MAX_BYTES, or less in tests. */
 export function isOneChunk(sizeBytes: number, count: number, sizeMaxBytes: number): boolean {

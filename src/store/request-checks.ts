@@ -2,7 +2,7 @@
  * What can be said of a request without the state: etcd's static checks, in its order. The door runs them
  * before an operation is ordered, every replica runs them again when it executes one.
  */
-import { TXN_OPS_TOTAL_MAX } from "../base/limits.ts";
+import { TXN_OPS_MAX, TXN_OPS_TOTAL_MAX } from "../base/limits.ts";
 import { hasDuplicateKeys } from "./duplicate-keys.ts";
 import {
   CompareResult,
@@ -16,9 +16,6 @@ import {
   StoreErrorCode,
   type TxnRequest,
 } from "./types.ts";
-
-/** Default of etcd's --max-txn-ops: compares, or operations of one branch, nested ones added level by level. */
-export const TXN_OPS_MAX = 128;
 
 export function checkRange(request: RangeRequest): StoreErrorCode | undefined {
   if (request.key === "") return StoreErrorCode.emptyKey;

@@ -17,7 +17,7 @@ import { CHUNK_ROWS, chunkBytes } from "./state-tree.ts";
 /** Numbers of one table. Those of table 0 are the revisions, whose records are the keys' (record.ts). */
 const SPAN = 2 ** 48;
 const FIRST_CHUNK: number = SPAN / CHUNK_ROWS;
-/** Tables of rows. A further kind of replicated state (settings, members, users) takes the next number. */
+/** Tables of rows. A further kind of replicated state takes the next number. */
 export const RowTable = {
   lease: 1,
   author: 2,
@@ -26,12 +26,19 @@ export const RowTable = {
   auth: 5,
   witness: 6,
   broadcast: 7,
+  origins: 8,
+  settings: 9,
 } as const;
 export type RowTable = (typeof RowTable)[keyof typeof RowTable];
 
 /** Whether a chunk of the state digest holds rows of this kind, and not records. */
 export function isRowChunk(chunk: number): boolean {
   return chunk >= FIRST_CHUNK && chunk < FIRST_PART;
+}
+
+/** The number of the row in a table that has but one. */
+export function onlyRowOf(table: RowTable): number {
+  return table * SPAN;
 }
 
 /** Key of a row in the engine. */

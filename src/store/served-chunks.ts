@@ -4,7 +4,7 @@ import type { Hasher } from "../base/crypto.ts";
 import { ALL_COUNT_MAX, type ChunkReader } from "./chunk-reader.ts";
 import type { Engine } from "./engine.ts";
 import type { GarbageRemoval } from "./garbage-removal.ts";
-import { keptRows } from "./kept-checkpoint.ts";
+import { keptRows } from "./kept-parts.ts";
 import { keyOfRecord } from "./record-chunks.ts";
 import { isRowChunk } from "./rows.ts";
 import { CHUNK_ROWS, type Child, chunkBytes, leafOf } from "./state-tree.ts";
@@ -55,9 +55,10 @@ export class ServedChunks {
     return bytes;
   }
 
-  #read({ number: chunk, sizeBytes }: Child, revision: number): Uint8Array | undefined {
+  #read(leaf: Child, revision: number): Uint8Array | undefined {
+    const { number: chunk, sizeBytes } = leaf;
     this.#work += CHUNK_ROWS + sizeBytes / BYTES_PER_RECORD;
-    if (isRowChunk(chunk)) return keptRows(this.#engine, chunk);
+    if (isRowChunk(chunk)) return keptRows(this.#engine, leaf);
     const records = this.#reader.all(chunk, this.#reader.steps(chunk, revision));
     this.#work += records?.length ?? ALL_COUNT_MAX;
     if (records === undefined) return undefined;

@@ -9,7 +9,6 @@
  */
 import { storedEntries } from "./chunk-reader.ts";
 import { type Engine, Table } from "./engine.ts";
-import { putKeptRows } from "./kept-checkpoint.ts";
 import { metaKey, numberedMeta, numberedMetaKey } from "./meta-keys.ts";
 import { keyOfRecord, spanOf } from "./record-chunks.ts";
 import { isRowChunk, rowKey } from "./rows.ts";
@@ -81,7 +80,7 @@ export function* installStaged(engine: Engine): Generator<void, void> {
       sizeBytes = 0;
       yield;
     }
-    if (isRowChunk(number)) putRows(engine, number, row.value);
+    if (isRowChunk(number)) putRows(engine, row.value);
     else putRecords(engine, row.value);
     engine.delete(Table.meta, row.key);
     sizeBytes += row.value.length + CHUNK_COST_BYTES;
@@ -98,10 +97,8 @@ function putRecords(engine: Engine, bytes: Uint8Array): void {
   for (const record of rowsOfChunk(bytes)) engine.put(Table.record, keyOfRecord(record).slice(), record);
 }
 
-/** They go on to change; the checkpoint that they came with keeps them as they are. */
-function putRows(engine: Engine, chunk: number, bytes: Uint8Array): void {
+function putRows(engine: Engine, bytes: Uint8Array): void {
   for (const row of rowsOfChunk(bytes)) engine.put(Table.row, row.slice(0, 8), row.slice(8));
-  putKeptRows(engine, chunk, bytes);
 }
 
 /** Removes what a chunk has now, some of it at each step, which gives what it cost, in bytes. */

@@ -161,24 +161,27 @@ test("snapshots that overlap keep no more than a quota of garbage on the disk", 
   assert.ok(broken > 0 && broken < 50);
 });
 
-test("a pass over an index that was built from the records does not chase a writer of ever new keys", () => {
-  const engine = new MemoryEngine();
-  let written = 0;
-  const writeMore = (store: Store) =>
-    execute(
-      store,
-      1,
-      Array.from({ length: 100 }, () => op.put(`k${1e6 + written++}`, "")),
-    );
-  const before = new Store({ engine, hasher: weakHasher });
-  writeMore(before);
-  keepNow(before, 1);
-  const store = new Store({ engine, hasher: weakHasher });
-  const damage = check(store, (step) => {
-    assert.ok(step < 1_500, "it does not end");
-    writeMore(store);
-  });
-  assert.equal(damage, undefined);
+test("a pass does not chase a writer of ever new keys, whether the index was kept or built from the records", () => {
+  for (const isKept of [false, true]) {
+    const engine = new MemoryEngine();
+    let written = 0;
+    const writeMore = (store: Store) =>
+      execute(
+        store,
+        1,
+        Array.from({ length: 100 }, () => op.put(`k${1e6 + written++}`, "")),
+      );
+    const before = new Store({ engine, hasher: weakHasher });
+    writeMore(before);
+    keepNow(before, 1);
+    if (isKept) for (const _ of before.keepIndex());
+    const store = new Store({ engine, hasher: weakHasher });
+    const damage = check(store, (step) => {
+      assert.ok(step < 1_500, "it does not end");
+      writeMore(store);
+    });
+    assert.equal(damage, undefined);
+  }
 });
 
 test("what a compaction has taken away since a pass began is not gone through in one step", () => {

@@ -12,7 +12,9 @@ import { type Difference, marksOf } from "./differences.ts";
 import { type Engine, EngineCorruptError, Table } from "./engine.ts";
 import { childrenOf, findIn, type HashTree, levelOf } from "./hash-tree.ts";
 import { fitsIndex } from "./index-check.ts";
-import { type KeptCheckpoint, keptRows } from "./kept-checkpoint.ts";
+import type { KeptCheckpoint } from "./kept-checkpoint.ts";
+import { keptRows } from "./kept-parts.ts";
+import { weightOf } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { fitsLease, type LeaseBook } from "./lease-book.ts";
 import { decodeRecord, recordKey } from "./record.ts";
@@ -24,6 +26,8 @@ import { type Child, leafOf, leafOfRows } from "./state-tree.ts";
 const ROW_COST_BYTES = 1024;
 /** Entries of the index are held against their records up to so many bytes at a step. */
 const ENTRIES_STEP_BYTES = 64 * ROW_COST_BYTES;
+/** To pass an ordinary key takes as long as to read so many bytes. */
+const PASSED_COST_BYTES = 16;
 
 /** What the state is held against, while the engine has nothing older than that any more. */
 export interface CertifiedState {
@@ -175,7 +179,7 @@ export class StateCheck {
   /** The other way round, once: an index that was kept on the disk may have entries that no record has made. */
   *#entries(): Generator<number, string | undefined> {
     const { engine, space } = this.#parts;
-    let from: string | undefined = space.isIndexUnchecked ? "" : undefined;
+    let from: string | undefined = space.uncheckedRevision > 0 ? "" : undefined;
     while (from !== undefined) {
       const first: string = from;
       let costBytes = ROW_COST_BYTES;
@@ -186,10 +190,14 @@ export class StateCheck {
           from = entry.key;
           return false;
         }
+        // An execution has made it since. To look at those, too, would be to chase a quick writer.
+        if (entry.modRevision > space.uncheckedRevision) {
+          costBytes += weightOf(entry.key) * PASSED_COST_BYTES;
+          return true;
+        }
         const stored = engine.get(Table.record, recordKey(entry.modRevision, entry.sub));
         const record = stored && decodeRecord(stored, space);
-        const isReal = record?.key === entry.key && entry.modRevision <= space.revision;
-        if (!isReal || !fitsIndex(space, record)) wrong = misleads(entry);
+        if (record?.key !== entry.key || !fitsIndex(space, record)) wrong = misleads(entry);
         costBytes += entry.sizeBytes + ROW_COST_BYTES;
         this.#checkedBytes += entry.sizeBytes;
         return wrong === undefined;
@@ -197,13 +205,13 @@ export class StateCheck {
       if (wrong !== undefined) return wrong;
       yield costBytes;
     }
-    space.isIndexUnchecked = false;
+    space.uncheckedRevision = 0;
     return undefined;
   }
 
   *#rowChunk(leaf: Child): Generator<number, string | undefined> {
     const { engine, hasher } = this.#parts;
-    const kept = keptRows(engine, leaf.number);
+    const kept = keptRows(engine, leaf);
     const isKept = kept !== undefined && equalBytes(leafOf(hasher, leaf.number, kept).hash, leaf.hash);
     if (!isKept) return differs(leaf.number);
     const wrong = this.#rowsNow(leaf.number, kept);

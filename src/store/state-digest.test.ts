@@ -346,7 +346,8 @@ test("damaged rows of the kept checkpoint are recognised, not served, and replac
   const rowsOf = (engine: Engine) =>
     engine
       .range(Table.meta, new Uint8Array(0), new Uint8Array(40).fill(255), 1000)
-      .filter(({ key }) => /store\/(checkpoint|leaves\/|clean)/.test(toByteString(key)));
+      // Chunks of rows, of level 0, are not read at a start.
+      .filter(({ key }) => /store\/(kept|part\/[^\0]|clean)/.test(toByteString(key)));
   const reference = open(pristine());
   reference.captureCheckpoint(81, NO_EXTRA);
   while (reference.work(1000));

@@ -4,43 +4,52 @@
  *
  * A checkpoint fixes the state as of one batch. Records up to its revision never change afterwards; what its compaction removes
  * is left out of the digest first, and removed from the engine only once the checkpoint is kept. So the kept one can be served
- * until a later one takes its place, and over restarts: it lies in the engine with its leaves (kept-checkpoint.ts). Computed
- * checkpoints that are not kept (yet) lie in memory only.
+ * until a later one takes its place, and over restarts: it lies in the engine with its hashes (kept-checkpoint.ts). Those are
+ * written while it is computed, so that to keep it takes one row.
  */
 import { assert } from "../base/assert.ts";
 import type { Hasher } from "../base/crypto.ts";
-import { BYTES_PER_RECORD, ChunkHashing } from "./chunk-hashing.ts";
+import { ChunkHashing } from "./chunk-hashing.ts";
 import { ChunkReader, storedChunks } from "./chunk-reader.ts";
 import { GarbageCollector } from "./compaction.ts";
 import {
   type Capture,
   type ComputedCheckpoint,
   type Job,
+  makeNodes,
   mayLeaveGarbage,
+  needs,
   newJob,
   rankOf,
 } from "./digest-job.ts";
+import { convertEarlier } from "./earlier-checkpoint.ts";
 import { type Engine, Table } from "./engine.ts";
 import { GarbageRemoval } from "./garbage-removal.ts";
-import { changeTree, childrenOf, findIn, type HashTree, levelOf, topOf } from "./hash-tree.ts";
+import { childrenOf, findIn, type HashTree, topOf } from "./hash-tree.ts";
 import {
   type Checkpoint,
   type KeptCheckpoint,
+  loadChunks,
   loadCleanRevision,
   loadKept,
-  putChangedLeaves,
   putCleanRevision,
   putKept,
-  putKeptRows,
-  replaceLeaves,
 } from "./kept-checkpoint.ts";
+import { hasPart, type PartName, PartRemoval, sweepParts } from "./kept-parts.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { NewLeaves } from "./new-leaves.ts";
-import { groupOf, isPart } from "./record-chunks.ts";
 import { isRowChunk, type Rows } from "./rows.ts";
 import { ServedChunks } from "./served-chunks.ts";
 import type { CertifiedState } from "./state-check.ts";
-import { CHUNK_ROWS, chunkBytes, encodeManifest, encodeNode, rootHash, TOP_LEVEL } from "./state-tree.ts";
+import {
+  BYTES_PER_RECORD,
+  CHUNK_ROWS,
+  chunkBytes,
+  encodeManifest,
+  encodeNode,
+  rootHash,
+  TOP_LEVEL,
+} from "./state-tree.ts";
 
 /** Computed checkpoints that wait to be kept; beyond it the oldest is given up. */
 export const COMPUTED_MAX = 4;
@@ -61,6 +70,7 @@ export class StateDigest {
   #job: Job | undefined;
   /** A state that waits until the job is done. */
   #next: Capture | undefined;
+  readonly #parts: PartRemoval;
   /** Groups of records that have more than one chunk in the newest computed checkpoint. */
   readonly #split = new Set<number>();
   /** While a state is transferred nothing may leave the engine. */
@@ -76,6 +86,7 @@ export class StateDigest {
     this.#hasher = hasher;
     this.reader = new ChunkReader(space, engine);
     this.removal = new GarbageRemoval(engine);
+    this.#parts = new PartRemoval(engine, (level, part) => this.#isNeeded(level, part));
     this.#served = new ServedChunks(engine, hasher, this.reader, this.removal);
     this.#newLeaves = new NewLeaves(hasher, groupSizeMaxBytes);
     this.#hashing = new ChunkHashing({
@@ -108,7 +119,7 @@ export class StateDigest {
   }
 
   get hasWork(): boolean {
-    return !this.#paused && (this.#job !== undefined || this.removal.isDue);
+    return !this.#paused && (this.#job !== undefined || this.#parts.isDue || this.removal.isDue);
   }
 
   // Computing
@@ -146,10 +157,13 @@ export class StateDigest {
   work(budget: number): boolean {
     if (this.#paused) return false;
     let left = budget;
-    if (this.#job !== undefined) {
+    if (this.#job !== undefined || this.#parts.isDue) {
       // Half for the removal: a checkpoint behind each other must not let garbage pile up.
       left = budget / 2;
-      this.#workOnJob(this.#job, left);
+      // Before the job, so that checkpoints that are given up do not pile up.
+      const leftForJob = this.#parts.work(left);
+      if (this.#job !== undefined) this.#workOnJob(this.#job, leftForJob);
+      this.#engine.commit();
     }
     while (left > 0 && this.removal.isDue) {
       left -= Math.max(this.removal.removeSome(), 1);
@@ -157,6 +171,12 @@ export class StateDigest {
       this.#engine.commit();
     }
     return this.hasWork;
+  }
+
+  /** What a checkpoint had may be in a later one again. */
+  #isNeeded(level: number, part: PartName): boolean {
+    if (this.#job !== undefined && needs(this.#job, level, part)) return true;
+    return hasPart(this.#tree, level, part) || this.#computed.some(({ tree }) => hasPart(tree, level, part));
   }
 
   /** Into the open unit: all garbage of the kept checkpoint is gone. */
@@ -189,7 +209,7 @@ export class StateDigest {
   /** All leaves are there: hashes some nodes above those that changed, or ends the job. Gives how much work that was. */
   #conclude(job: Job): number {
     if (job.type === "checkpoint") {
-      job.nodes ??= changeTree(this.#hasher, this.#newestTree(), job.leaves);
+      job.nodes ??= makeNodes(job, this.#engine, this.#hasher, this.#newestTree());
       const step = job.nodes.next();
       if (step.done !== true) return step.value;
       this.#finish(job, step.value);
@@ -226,7 +246,7 @@ export class StateDigest {
     this.#job = undefined;
     this.#newLeaves.hashed(job.revision);
     const manifest = { misc: job.misc, top: topOf(tree) };
-    const { cid, revision, compactRevision, rows, garbage } = job;
+    const { cid, revision, compactRevision, garbage } = job;
     this.#computed.push({
       cid,
       revision,
@@ -234,7 +254,6 @@ export class StateDigest {
       root: rootHash(this.#hasher, manifest),
       manifest: encodeManifest(manifest),
       tree,
-      rows,
       garbage,
     });
     if (this.#computed.length > COMPUTED_MAX) this.#giveUpOldest();
@@ -244,8 +263,8 @@ export class StateDigest {
   #giveUpOldest(): void {
     const [oldest, next, ...others] = this.#computed;
     assert(oldest !== undefined && next !== undefined, "there are two");
-    const rows = new Map([...oldest.rows, ...next.rows]);
-    this.#computed = [{ ...next, rows, garbage: [...oldest.garbage, ...next.garbage] }, ...others];
+    this.#computed = [{ ...next, garbage: [...oldest.garbage, ...next.garbage] }, ...others];
+    this.#parts.add(oldest.tree, next.tree);
   }
 
   // Keeping
@@ -258,19 +277,16 @@ export class StateDigest {
     const at = this.#computed.findIndex((each) => each.cid === cid);
     const next = this.#computed[at];
     if (next === undefined) return false;
-    for (const { rows, garbage } of this.#computed.splice(0, at + 1)) {
-      for (const [chunk, bytes] of rows) putKeptRows(this.#engine, chunk, bytes);
+    for (const { tree, garbage } of this.#computed.splice(0, at + 1)) {
+      this.#parts.add(this.#tree, tree);
+      this.#tree = tree;
       this.removal.add(garbage);
     }
-    // Of one that was there before a start and could not be read nothing may stay.
-    if (this.#kept === undefined) replaceLeaves(this.#engine, levelOf(next.tree, 0));
-    else putChangedLeaves(this.#engine, this.#tree, next.tree);
-    this.#tree = next.tree;
     const { revision, root, manifest } = next;
     this.#kept = { cid, revision, root, manifest, proof };
     this.#keptCompactRevision = next.compactRevision;
     this.#served.clear();
-    putKept(this.#engine, this.#hasher, this.#kept);
+    putKept(this.#engine, this.#hasher, this.#kept, this.#tree);
     if (this.removal.isEmpty) this.#noteClean();
     this.#engine.commit();
     return true;
@@ -284,8 +300,14 @@ export class StateDigest {
     this.#engine.commit();
   }
 
-  /** Begins with the checkpoint that the engine holds, if it does; the records are loaded already. */
-  load(): void {
+  /** Begins with the checkpoint that the engine holds, if it does; the records are loaded already. Yields its work, in records, and ends no unit. */
+  *load(): Generator<number, void> {
+    yield* convertEarlier(this.#engine, this.#hasher);
+    const loaded = yield* loadKept(this.#engine, this.#hasher, this.#space.revision);
+    const tree = loaded?.tree ?? [];
+    yield* sweepParts(this.#engine, (level, part) => hasPart(tree, level, part));
+    const rowChunks = yield* loadChunks(this.#engine, tree, this.#split);
+    this.#parts.clear();
     this.#computed = [];
     this.#job = undefined;
     this.#next = undefined;
@@ -293,16 +315,10 @@ export class StateDigest {
     this.#served.clear();
     this.#newLeaves.reset(this.#space.revision);
     this.#paused = false;
-    const loaded = loadKept(this.#engine, this.#hasher, this.#space.revision);
     this.#kept = loaded?.kept;
     this.#keptCompactRevision = loaded?.compactRevision ?? -1;
-    this.#tree = loaded?.tree ?? [];
-    this.#split.clear();
-    const chunks = levelOf(this.#tree, 0).map(({ number }) => number);
-    for (const chunk of chunks) if (isPart(chunk)) this.#split.add(groupOf(chunk));
+    this.#tree = tree;
     this.reader.collectedRevision = loadCleanRevision(this.#engine, this.#hasher);
-    const rowChunks = new Set(Array.from(storedChunks(this.#engine, Table.row), ({ chunk }) => chunk));
-    for (const chunk of chunks) if (isRowChunk(chunk)) rowChunks.add(chunk);
     this.#rows.reset(rowChunks);
     if (loaded === undefined) return;
     const { cid, revision } = loaded.kept;
@@ -331,8 +347,8 @@ export class StateDigest {
 
   /** Whether rows of this chunk may be others than in the kept checkpoint. */
   hasChanged(chunk: number): boolean {
-    if (this.#rows.hasChanged(chunk) || this.#job?.rows.has(chunk) === true) return true;
-    return this.#computed.some(({ rows }) => rows.has(chunk));
+    if (this.#rows.hasChanged(chunk) || this.#job?.leaves.has(chunk) === true) return true;
+    return findIn(this.#newestTree(), 0, chunk) !== findIn(this.#tree, 0, chunk);
   }
 
   // Serving

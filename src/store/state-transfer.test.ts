@@ -256,7 +256,10 @@ test("an installation goes in bounded units, and a crash between any two of them
     fetchAll(installer, source);
     engine.flush();
     const steps = installer.finish(9, PROOF);
-    let done = false;
+    // The first step writes parts of the checkpoint, and changes nothing.
+    let done = steps.next().done === true;
+    engine.flush();
+    if (stopAfter === 1) assert.equal(open(engine.crash()).checkpoint()?.cid, 3);
     for (let i = 0; i < stopAfter && !done; i++) {
       const before = engine.unflushedUnits;
       done = steps.next().done === true;

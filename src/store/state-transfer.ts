@@ -10,13 +10,17 @@ import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
+import { inSlices } from "../base/steps.ts";
 import { type FoundChunk, storedChunks, storedParts } from "./chunk-reader.ts";
 import type { Difference, Differences } from "./differences.ts";
 import { type Engine, Table } from "./engine.ts";
-import { firstRevisionOf, groupOf, isPart, revisionsOf } from "./record-chunks.ts";
+import { changeTree, type HashTree, leavesBelow } from "./hash-tree.ts";
+import { putKeptRows, putNodes } from "./kept-parts.ts";
+import { firstRevisionOf, nodesOfParts, revisionsOf } from "./record-chunks.ts";
 import { isRowChunk } from "./rows.ts";
 import { dropStaged, installStaged, stageChunk, stagedChunk, switchOver } from "./staging.ts";
 import {
+  CHUNK_ROWS,
   type Child,
   decodeManifest,
   decodeMisc,
@@ -54,6 +58,8 @@ const WANTED_SIZE_MAX_BYTES = 64 * 1024 * 1024;
 
 /** Chunks of the local state that are held against the list of the new one's in one step. */
 const CHUNKS_AT_ONCE = 1024;
+/** Work, in records, that one step does on the hashes of the new state. */
+const RECORDS_AT_ONCE = 4096;
 /** For so many bytes that are read to find it, a chunk counts once more. */
 const BYTES_PER_CHUNK = 4096;
 /** Chunks of which some parts are here that are kept for the next transfer. */
@@ -87,7 +93,7 @@ export class StateInstaller {
   #misc: StateMisc | undefined;
   /** Nodes to fetch, by level, then by number. */
   readonly #nodes: readonly Map<number, Child>[] = Array.from({ length: TOP_LEVEL + 1 }, () => new Map());
-  readonly #leaves: Child[] = [];
+  readonly #leaves = new Map<number, Child>();
   /** Leaves not yet held against the local state. */
   #unexamined: Child[] = [];
   /** Chunks to fetch, with what there is of them. */
@@ -177,7 +183,7 @@ export class StateInstaller {
   #expect(level: number, children: readonly Child[]): void {
     for (const child of children) {
       if (level === 0) {
-        this.#leaves.push(child);
+        this.#leaves.set(child.number, child);
         const here = this.#gathered.chunks.get(child.number);
         if (here === undefined || !equalBytes(here.hash, child.hash)) this.#unexamined.push(child);
         else if (here.isStaged) this.#staged.add(child.number);
@@ -308,49 +314,70 @@ export class StateInstaller {
     assert(this.#target.revision() === this.#localRevision, "nothing was executed during the transfer");
     const misc = this.#misc;
     const manifest = encodeManifest(this.#manifest);
-    for (const _ of this.#stageRemovals()) yield false;
+    const making = inSlices(this.#putParts(), RECORDS_AT_ONCE);
+    let made = making.next();
+    for (; made.done !== true; made = making.next()) yield* this.#letWrite();
+    const tree = made.value;
+    yield* this.#letWrite();
+    for (const _ of this.#stageRemovals(tree)) yield false;
     for (const _ of dropStaged(this.#engine, (chunk) => this.#staged.has(chunk))) yield false;
     this.#engine.commit();
     this.#engine.dropDamaged();
     switchOver(this.#engine);
     const { revision } = misc;
-    this.#target.putState(misc, { cid, revision, root: this.#root, manifest, proof }, this.#leaves);
+    this.#target.putState(misc, { cid, revision, root: this.#root, manifest, proof }, tree);
     putMeta(this.#store);
     this.#engine.commit();
     yield false;
-    for (const _ of installStaged(this.#engine)) {
-      do yield this.#engine.isBehind;
-      while (this.#engine.isBehind);
-    }
+    for (const _ of installStaged(this.#engine)) yield* this.#letWrite();
     for (const _ of this.#target.reload()) yield false;
     return misc.extra;
   }
 
+  /** Ends the unit, and the step; the next one waits until the engine is not behind. */
+  *#letWrite(): Generator<boolean, void> {
+    this.#engine.commit();
+    do yield this.#engine.isBehind;
+    while (this.#engine.isBehind);
+  }
+
+  /** Writes what the kept checkpoint needs beside the state, which changes nothing yet. Yields its work, in records. */
+  *#putParts(): Generator<number, HashTree> {
+    const tree = yield* changeTree(this.#hasher, [], this.#leaves);
+    yield* putNodes(this.#engine, tree, []);
+    for (const chunk of this.#staged) {
+      const leaf = isRowChunk(chunk) ? this.#leaves.get(chunk) : undefined;
+      const bytes = leaf && stagedChunk(this.#engine, chunk);
+      yield leaf === undefined || bytes === undefined
+        ? 1 / CHUNK_ROWS
+        : putKeptRows(this.#engine, leaf, bytes);
+    }
+    return tree;
+  }
+
   /** Chunks that the local state has and the new one has not become empty. */
-  *#stageRemovals(): Generator<void, void> {
-    const present = new Set(this.#leaves.map((leaf) => leaf.number));
-    const split = new Set(
-      this.#leaves.filter(({ number }) => isPart(number)).map(({ number }) => groupOf(number)),
-    );
+  *#stageRemovals(tree: HashTree): Generator<void, void> {
     let looked = 0;
-    for (const { chunk, readBytes } of this.#storedChunks(split)) {
+    for (const { chunk, readBytes } of this.#storedChunks(tree)) {
       looked += 1 + Math.floor(readBytes / BYTES_PER_CHUNK);
       if (looked >= CHUNKS_AT_ONCE) {
         looked = 0;
         this.#engine.commit();
         yield;
       }
-      if (present.has(chunk)) continue;
+      if (this.#leaves.has(chunk)) continue;
       stageChunk(this.#engine, chunk, new Uint8Array(0));
       this.#staged.add(chunk);
     }
   }
 
   /** Chunks of the local state, with groups in parts where the new one has them so. */
-  *#storedChunks(split: ReadonlySet<number>): Generator<FoundChunk, void> {
+  *#storedChunks(tree: HashTree): Generator<FoundChunk, void> {
     yield* storedChunks(this.#engine, Table.row);
     for (const group of storedChunks(this.#engine, Table.record)) {
-      if (split.has(group.chunk)) yield* storedParts(this.#engine, ...revisionsOf(group.chunk));
+      const isSplit =
+        !this.#leaves.has(group.chunk) && leavesBelow(tree, ...nodesOfParts(group.chunk)).length > 0;
+      if (isSplit) yield* storedParts(this.#engine, ...revisionsOf(group.chunk));
       else yield group;
     }
   }

@@ -18,6 +18,8 @@ export const CHUNK_ROWS = 64;
 export const NODE_CHILDREN = 256;
 /** The highest level of nodes; leaves are level 0. */
 export const TOP_LEVEL = 4;
+/** Work on the digest is counted in records: so many bytes are as much as one. */
+export const BYTES_PER_RECORD = 4096;
 
 const LEAF_DOMAIN = fromByteString("kmmr/state/leaf/2");
 const NODE_DOMAIN = fromByteString("kmmr/state/node/2");

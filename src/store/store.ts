@@ -4,9 +4,12 @@
  *
  * A batch is one unit of the engine: after a crash the store opens at the end of some batch.
  */
+
 import { assert } from "../base/assert.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
+import { GROUP_SIZE_MAX_BYTES, TXN_OPS_MAX } from "../base/limits.ts";
+import { atOnce, inSlices } from "../base/steps.ts";
 import { recordsToRead } from "./answer-load.ts";
 import { AuthBook } from "./auth-book.ts";
 import type { AuthChange } from "./auth-change.ts";
@@ -16,14 +19,9 @@ import { ChangeDigest } from "./change-digest.ts";
 import { Differences } from "./differences.ts";
 import { type Engine, EngineCorruptError, Table } from "./engine.ts";
 import { type EventBounds, NO_BOUNDS, readEvents } from "./event-reader.ts";
+import type { HashTree } from "./hash-tree.ts";
 import { FixedHistory, hashedHistory } from "./history.ts";
-import {
-  type Checkpoint,
-  type KeptCheckpoint,
-  putCleanRevision,
-  putKept,
-  replaceLeaves,
-} from "./kept-checkpoint.ts";
+import { type Checkpoint, type KeptCheckpoint, putCleanRevision, putKept } from "./kept-checkpoint.ts";
 import { putIndex } from "./kept-index.ts";
 import { versionsOf } from "./key-versions.ts";
 import { Keyspace } from "./keyspace.ts";
@@ -35,16 +33,15 @@ import type { Permits } from "./permits.ts";
 import { readRange } from "./range.ts";
 import { type PartLimits, type RangePart, readRangeInParts } from "./range-parts.ts";
 import type { StoredRecord } from "./record.ts";
-import { GROUP_SIZE_MAX_BYTES } from "./record-chunks.ts";
 import { attachKeys, repeatChanges } from "./repetition.ts";
-import { checkDeleteRange, checkPut, checkRange, checkTxn, partsOf, TXN_OPS_MAX } from "./request-checks.ts";
+import { checkDeleteRange, checkPut, checkRange, checkTxn, partsOf } from "./request-checks.ts";
 import { type RestoredChange, UnfitStateError } from "./restored-state.ts";
-import { Rows, RowTable } from "./rows.ts";
+import { onlyRowOf, Rows, RowTable, rowKey } from "./rows.ts";
 import { LEASE_COST_BYTES } from "./size-book.ts";
 import { installStaged } from "./staging.ts";
 import { type CheckProgress, type Damage, StateCheck } from "./state-check.ts";
 import { StateDigest } from "./state-digest.ts";
-import { type Child, encodeMisc, type StateMisc } from "./state-tree.ts";
+import { encodeMisc, type StateMisc } from "./state-tree.ts";
 import {
   applyDeleteRange,
   applyPut,
@@ -82,7 +79,7 @@ const PAUSE_MIN_MS = 10_000;
 const PAUSE_CLOCK_BOUND_MS = 2000;
 /** A change of users takes the time of so many records: one for so much of them all. */
 const AUTH_BYTES_PER_RECORD = 512;
-/** Leases read in one step of opening the state. */
+/** Leases read in one step of opening the state, or as much other work in records. */
 const LOAD_COUNT = 4096;
 /** Has a share of the time for answers of its own, so that what nobody has asked for takes nothing from others. */
 const ASKED_LATER = -1;
@@ -91,6 +88,8 @@ const STATE_KEY: Uint8Array = metaKey(STATE_NAME);
 
 /** Tables of which the store only knows that they are part of the state. */
 type ReplicaTable = "evidence" | "view" | "witness" | "broadcast";
+/** The same, with one row each. */
+type OneRowTable = "origins" | "settings";
 
 export interface StoreOptions {
   readonly engine: Engine;
@@ -496,11 +495,7 @@ export class Store {
 
   /** Ids of all leases, the next to expire first, as etcd lists them; of those due together the lowest. */
   leases(): bigint[] {
-    const parts = this.leasesInParts();
-    for (;;) {
-      const { done, value } = parts.next();
-      if (done === true) return value.map((lease) => lease.id);
-    }
+    return atOnce(this.leasesInParts()).map((lease) => lease.id);
   }
 
   /** The same for callers that have other things to do between the parts; all leases as of the first one. */
@@ -725,11 +720,10 @@ export class Store {
       revision: () => this.revision,
       chunkNow: (chunk) => this.#digest.chunkNow(chunk),
       differences: new Differences(this.#space, this.#hasher),
-      putState: (misc, checkpoint, leaves) => {
+      putState: (misc, checkpoint, tree) => {
         this.#replacedCount = this.#damagedCount;
         putStateRow(this.#engine, misc);
-        replaceLeaves(this.#engine, leaves);
-        putKept(this.#engine, this.#hasher, checkpoint);
+        putKept(this.#engine, this.#hasher, checkpoint, tree);
         putCleanRevision(this.#engine, this.#hasher, misc.compactRevision);
         this.#digest.forgetComputed();
         this.#hasUncertifiedLoad = false;
@@ -799,6 +793,16 @@ export class Store {
     const number = this.#rows.nextNumber(RowTable[table]);
     this.#rows.put(number, row);
     return number;
+  }
+
+  /** Puts the only row of such a table. */
+  putOnlyRow(table: OneRowTable, row: Uint8Array): void {
+    assert(this.#inBatch, "the state changes in a batch");
+    this.#rows.put(onlyRowOf(RowTable[table]), row);
+  }
+
+  onlyRow(table: OneRowTable): Uint8Array | undefined {
+    return this.#engine.get(Table.row, rowKey(onlyRowOf(RowTable[table])));
   }
 
   removeRow(number: number): void {
@@ -871,7 +875,11 @@ export class Store {
     }
     yield* this.#space.load(revision, compactRevision, state);
     this.permits.load();
-    this.#digest.load();
+    for (const _ of inSlices(this.#digest.load(), LOAD_COUNT)) {
+      this.#engine.commit();
+      yield;
+    }
+    this.#engine.commit();
   }
 
   *#loadLeases(): Generator<void, void> {
@@ -896,14 +904,9 @@ export interface InstallTarget {
   /** What was wrong in the state that is replaced, as far as it is compared. */
   readonly differences: Differences;
   /** Puts the store's own rows for the state that is installed, which is the kept checkpoint from then on. */
-  putState(misc: StateMisc, checkpoint: KeptCheckpoint, leaves: readonly Child[]): void;
+  putState(misc: StateMisc, checkpoint: KeptCheckpoint, tree: HashTree): void;
   /** Opens the installed state, some records at each step. */
   reload(): Generator<void, void>;
-}
-
-/** Runs all steps of something in one go. */
-function atOnce(steps: Generator<void, void>): void {
-  while (steps.next().done !== true);
 }
 
 /** Writes how far a state is, into the open unit. */

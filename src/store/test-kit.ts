@@ -2,8 +2,9 @@
  * Short ways to write requests, and a hash of no cryptographic worth: for tests of the store and of what
  * stands on it.
  */
-import { fromByteString } from "../base/bytes.ts";
+import { fromByteString, readU53, toByteString } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
+import { Table } from "./engine.ts";
 import { rangeOf } from "./range-request.ts";
 import type { StateInstaller, TransferRequest } from "./state-transfer.ts";
 import type { Store } from "./store.ts";
@@ -145,4 +146,15 @@ export function noteCompared(store: Store): number[] {
     return { ...target, chunkNow };
   };
   return compared;
+}
+
+/** Level and number of each part of a checkpoint that lies in the engine (kept-parts.ts). */
+export function storedPartsOf(store: Store): (readonly [level: number, number: number])[] {
+  const { engine } = store.installTarget();
+  store.giveUpInstall();
+  const NAME = "store/part/";
+  const rows = engine.range(Table.meta, new Uint8Array(1), Uint8Array.of(255), Number.POSITIVE_INFINITY);
+  return rows
+    .filter(({ key }) => toByteString(key).startsWith(NAME, 4))
+    .map(({ key }) => [key[4 + NAME.length]!, readU53(key, 5 + NAME.length)]);
 }

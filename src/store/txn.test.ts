@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { TXN_OPS_MAX } from "../base/limits.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
-import { checkTxn, TXN_OPS_MAX } from "./request-checks.ts";
+import { checkTxn } from "./request-checks.ts";
 import { Store } from "./store.ts";
 import { compareOf, op, rangeOf, txnOf, weakHasher } from "./test-kit.ts";
 import { isReadOnlyTxn } from "./txn.ts";

@@ -4,12 +4,11 @@
  * that, and does not say what it reads for TLS. So until the hello the connection is read here, and TLS is handed what came.
  * After it nothing of this is in the way.
  */
+
 import { readSync } from "node:fs";
 import type { TLSSocket } from "node:tls";
+import { GREETING_SIZE_BYTES_MAX } from "../base/limits.ts";
 import type { Quota } from "./quota.ts";
-
-/** What may come up to the hello. Ours send some two thousand, a client with three large certificates eight. */
-export const GREETING_SIZE_BYTES_MAX: number = 16 * 1024;
 
 /** Node tells nobody that a connection can be read. One that is silent is tried less and less often. */
 const POLL_MS_MAX = { few: 50, many: 250 };
