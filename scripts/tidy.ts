@@ -31,8 +31,8 @@ export const LAYERS: Readonly<Record<string, number>> = {
 const BESIDE = /^lab\//;
 
 const PURE = /^src\/(base|store|consensus|replica)\/|^src\/storage\/memory-engine\.ts$/;
-/** Tests and small benchmarks, and what only those import: case suites and models to compare with. */
-const TEST = /\.(test|bench)\.ts$|-cases\.ts$|\/testing\//;
+/** Tests, and what only those import: case suites and models to compare with. */
+const TEST = /\.test\.ts$|-cases\.ts$|\/testing\//;
 
 /** Longest file that needs no reason. */
 export const LINES_MAX = 400;

@@ -21,8 +21,8 @@ export interface Arena {
 
 export interface Attack {
   readonly name: string;
-  /** What whoever attacks has: one client's certificate, or all that a master has. */
-  readonly by: "client" | "master";
+  /** What whoever attacks has: one client's certificate, or all that a master has, or a hand on its machine. */
+  readonly by: "client" | "master" | "operator";
   /** In a few words. */
   readonly what: string;
   /** Whether the same can be done to etcd. */

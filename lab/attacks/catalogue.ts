@@ -5,6 +5,7 @@ import type { Arena, Attack } from "./attack.ts";
 import { CLIENT_ATTACKS, type ClientAttack, type Door } from "./client-attacks.ts";
 import { KEY_ATTACKS } from "./key-attacks.ts";
 import { swingingTime } from "./leases.ts";
+import { MISHAPS } from "./mishaps.ts";
 import { heavyState, slowParts, withheldCheckpoints } from "./states.ts";
 import { PORT_ATTACKS } from "./strangers.ts";
 import { demoLie, leaderStays, lyingMaster, peerFlood, restartLast } from "./taken-over.ts";
@@ -54,6 +55,7 @@ export const ATTACKS: readonly Attack[] = [
   ...KEY_ATTACKS.map(byClient),
   ...PORT_ATTACKS,
   heavyState,
+  ...MISHAPS,
   lyingMaster("slowKnower", "a leader lets one master alone know a decision"),
   lyingMaster("oldStops", "a wish for another leader, added to one that a master had seconds ago", {
     cutsLinks: true,

@@ -127,7 +127,7 @@ async function main(): Promise<number> {
     return 2;
   }
   if (args.list) {
-    for (const { name, by, what } of ATTACKS) process.stdout.write(`${name.padEnd(20)} a ${by}: ${what}\n`);
+    for (const { name, by, what } of ATTACKS) process.stdout.write(`${name.padEnd(20)} ${by}: ${what}\n`);
     return 0;
   }
   const folder = temporaryFolder();

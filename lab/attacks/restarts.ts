@@ -25,12 +25,23 @@ export class Restarts {
     return (this.#downSinceMs ?? performance.now()) - this.#downMs;
   }
 
-  /** One at a time. Throws ClusterStartError. */
-  async restart(cluster: Cluster, { name, clientUrl }: ClusterMember, afterMs: number): Promise<void> {
+  /**
+   * One at a time. Throws ClusterStartError.
+   *
+   * @param meanwhile is done before the master is started
+   */
+  async restart(
+    cluster: Cluster,
+    { name, clientUrl }: ClusterMember,
+    afterMs: number,
+    meanwhile?: () => void | Promise<void>,
+    signal?: NodeJS.Signals,
+  ): Promise<void> {
     this.names.add(name);
     this.#downSinceMs = performance.now();
-    cluster.kill(name);
+    cluster.kill(name, signal);
     await sleep(afterMs);
+    await meanwhile?.();
     const started = cluster.restart(name);
     const client = new EtcdClient(clientUrl, readTlsFiles(cluster.tls ?? {}), CALL_TIMEOUT_MS);
     const isUp = () =>

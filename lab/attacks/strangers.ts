@@ -82,6 +82,7 @@ const peerPlaces: Attack = {
   ...BY_CLIENT,
   name: "silent-at-peer-ports",
   what: "strangers that say nothing at all peer ports, while a master restarts",
+  onEtcd: true,
   async run({ cluster, restarts, going, delays }) {
     const holding = cluster.members.flatMap(({ peerUrl }) =>
       // Each has a bound of its own; together they are over that of all strangers.

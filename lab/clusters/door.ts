@@ -6,7 +6,7 @@ import { type Cluster, type ClusterOptions, ClusterStartError } from "./cluster.
 import { logTail, spawnLogged, stopChild } from "./processes.ts";
 import { untilServing } from "./serving.ts";
 
-const PROGRAM = fileURLToPath(new URL("../../src/gateway/testing/try-gateway.ts", import.meta.url));
+const PROGRAM = fileURLToPath(new URL("door-program.ts", import.meta.url));
 const START_TIMEOUT_MS = 60_000;
 const STOP_PATIENCE_MS = 5_000;
 

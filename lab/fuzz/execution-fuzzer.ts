@@ -14,6 +14,7 @@ import { encodeOperation } from "../../src/store/operation.ts";
 import { Store } from "../../src/store/store.ts";
 import type { OperationResult } from "../../src/store/types.ts";
 import { CROWD, Operations } from "./operations.ts";
+import { giveParties, operationsUnderRules } from "./under-rules.ts";
 import { MeteredEngine } from "./work-meter.ts";
 
 /** Some more than one operation may touch. */
@@ -28,33 +29,49 @@ export interface ExecutionFault {
   readonly batch: readonly string[];
 }
 
-/** Executes so many operations; gives the first fault. */
-export function fuzzExecution(seed: number, count: number): ExecutionFault | undefined {
-  return new Pair(seed).run(count);
+/**
+ * Executes so many operations; gives the first fault. With every second seed parties vote for write rules.
+ *
+ * @param ended is told the store that answers
+ */
+export function fuzzExecution(
+  seed: number,
+  count: number,
+  ended = (_: Store) => {},
+): ExecutionFault | undefined {
+  const pair = new Pair(seed);
+  const fault = pair.run(count);
+  ended(pair.answering);
+  return fault;
 }
 
 class Pair {
   readonly #prng: Prng;
   readonly #operations: Operations;
-  readonly #answering: Store;
+  readonly answering: Store;
   readonly #engine = new MeteredEngine();
   #silent: Store;
+  readonly #hasParties: boolean;
   #batches = 0;
 
   constructor(seed: number) {
     this.#prng = new Prng(seed);
     this.#operations = new Operations(this.#prng);
-    this.#answering = new Store({
+    this.answering = new Store({
       engine: new MemoryEngine(),
       hasher: new NodeHasher(),
       quotaBytes: QUOTA_BYTES,
     });
+    this.#hasParties = seed % 2 === 0;
+    if (this.#hasParties) giveParties(this.answering);
     this.#silent = this.#open();
   }
 
   #open(): Store {
     const options = { hasher: new NodeHasher(), quotaBytes: QUOTA_BYTES, recentSizeBytes: 0 };
-    return new Store({ engine: this.#engine, ...options });
+    const store = new Store({ engine: this.#engine, ...options });
+    if (this.#hasParties) giveParties(store);
+    return store;
   }
 
   run(count: number): ExecutionFault | undefined {
@@ -72,14 +89,15 @@ class Pair {
         return { what: (error as Error).stack ?? String(error), batch: batch.map(toHex) };
       }
       if (done >= count) return undefined;
-      this.#operations.revision = this.#answering.revision;
+      this.#operations.revision = this.answering.revision;
       batch = Array.from({ length: 1 + this.#prng.below(BATCH_MAX) }, () => this.#operations.next());
+      if (this.#hasParties) batch.push(...operationsUnderRules(this.#prng, this.#batches));
     }
   }
 
   #execute(batch: readonly Uint8Array[]): string | undefined {
-    const timeMs = this.#answering.timeMs + this.#prng.pick([0, 1, 500, 3000]);
-    const kinds = [this.#answering, this.#silent].map((store, i) => {
+    const timeMs = this.answering.timeMs + this.#prng.pick([0, 1, 500, 3000]);
+    const kinds = [this.answering, this.#silent].map((store, i) => {
       store.beginBatch(timeMs);
       store.setAuthor(BigInt(this.#batches % 4));
       const results = batch.map((bytes) =>
@@ -90,7 +108,7 @@ class Pair {
       return results.map((result) => (result.type !== "error" ? "done" : result.error)).join();
     });
     if (kinds[0]!.replaceAll("answerTooLarge", "done") !== kinds[1]) return `results: ${kinds.join(" and ")}`;
-    const digests = [this.#answering, this.#silent].map((store) => toHex(store.takeBatchDigest()));
+    const digests = [this.answering, this.#silent].map((store) => toHex(store.takeBatchDigest()));
     if (digests[0] !== digests[1]) return "the same operations changed different things";
     return ++this.#batches % CHECKPOINT_BATCHES === 0 ? this.#checkpoint() : undefined;
   }
@@ -108,7 +126,7 @@ class Pair {
 
   /** Both have the same root, though one clears away what compactions left and the other hardly does. */
   #checkpoint(): string | undefined {
-    const stores = [this.#answering, this.#silent];
+    const stores = [this.answering, this.#silent];
     for (const store of stores) {
       store.captureCheckpoint(this.#batches, new Uint8Array(0));
       while (store.computedCheckpoint(this.#batches) === undefined) store.work(1000);

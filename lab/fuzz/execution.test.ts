@@ -4,7 +4,14 @@ import { fuzzExecution } from "./execution-fuzzer.ts";
 import { fuzzInstances } from "./instance-fuzzer.ts";
 
 test("any bytes can be executed, and two members that execute them agree", () => {
-  for (const seed of [1, 2]) assert.equal(fuzzExecution(seed, 10_000), undefined);
+  assert.equal(fuzzExecution(1, 10_000), undefined);
+});
+
+test("also under write rules", () => {
+  assert.equal(
+    fuzzExecution(2, 11_000, ({ permits }) => assert.notEqual(permits.rules, undefined)),
+    undefined,
+  );
 });
 
 test("so can whole instances, in which each kind of operation of the cluster gets through", () => {

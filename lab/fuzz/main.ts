@@ -10,13 +10,14 @@ import { fuzzTexts } from "../../src/gateway/testing/fuzz-text.ts";
 import { LocalBackend } from "../../src/gateway/testing/local-backend.ts";
 import { fuzzFiles } from "./files.ts";
 import { fuzzFrames } from "./frames.ts";
+import { fuzzObjects } from "./objects.ts";
 import { fuzzPeerParsers } from "./peer-parsers.ts";
 import { fuzzRulesTexts } from "./rules-texts.ts";
 
 const USAGE = `usage: npm run fuzz -- [options]
   --seconds N    how long (60)
   --seed N       the first seed, the others follow (1)`;
-const FUZZERS = [fuzzParsers, fuzzPeerParsers, fuzzTexts, fuzzFrames, fuzzRulesTexts, fuzzFiles];
+const FUZZERS = [fuzzParsers, fuzzPeerParsers, fuzzTexts, fuzzFrames, fuzzRulesTexts, fuzzObjects, fuzzFiles];
 const PARSER_ROUNDS = 5_000;
 const CONNECTIONS = 50;
 

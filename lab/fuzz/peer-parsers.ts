@@ -8,6 +8,7 @@ import { DecodeError } from "../../src/base/codec.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import { encodeBundleBody, readBundle } from "../../src/consensus/bundle.ts";
 import { decodeEvidence, encodeEvidence } from "../../src/consensus/evidence.ts";
+import { decodeLogEntry, encodeLogEntry } from "../../src/consensus/log-records.ts";
 import {
   decodeMessage,
   decodeStopDataBody,
@@ -28,6 +29,7 @@ import { put, testMembership } from "../../src/replica/testing/cluster.ts";
 import { operatorsOf, viewChange } from "../../src/replica/testing/operator.ts";
 import { decodeViewChange, encodeViewChange } from "../../src/replica/view-change.ts";
 import {
+  chunkBytes,
   decodeManifest,
   decodeMisc,
   decodeNode,
@@ -36,6 +38,7 @@ import {
   encodeNode,
   type Manifest,
   NODE_CHILDREN,
+  rowsOfChunk,
 } from "../../src/store/state-tree.ts";
 import { encodeHello, parseHello } from "../../src/transport/identity.ts";
 
@@ -173,6 +176,12 @@ const PARSERS: Readonly<Record<string, Parser>> = {
   "request for a state": parser(decodeRequest, encodeRequest),
   manifest: parser(decodeManifest, encodeManifest, manifest),
   "rest of a state": parser(decodeMisc, encodeMisc, misc),
+  "chunk of a state": parser(rowsOfChunk, chunkBytes, fc.array(fc.uint8Array())),
+  "record of the log": parser(
+    decodeLogEntry,
+    encodeLogEntry,
+    fc.oneof(...Object.values(arbitrary.logEntryOfType)),
+  ),
   hello: parser(parseHello, encodeHello, fc.constantFrom("vote" as const, "bulk" as const)),
   "node of a state": parser(
     (bytes) => decodeNode(1, 1, bytes),

@@ -46,6 +46,8 @@ export const MAX_OPERATIONS_PER_BUNDLE = 256;
 export const OPERATION_LOAD_BYTES: number = 4 * KIB;
 /** Bytes of operations that a member puts into one bundle; a single larger one still travels alone. */
 export const BUNDLE_SIZE_BYTES: number = MIB;
+/** Own bundles that wait for their decision; beyond it the door is told to refuse. */
+export const OUTBOX_MAX = 1024;
 /** Seqs of an origin ahead of its last decided one whose bundles are kept. */
 export const SEQS_AHEAD_MAX = 4096;
 /** Bundles that one value may name. */
@@ -69,6 +71,11 @@ export const OPERATION_READ_MAX_BYTES: number = 64 * MIB;
  * keys. A chunk of the state digest is hashed and sent as a whole, and has the records of 64 revisions.
  */
 export const OPERATION_WRITTEN_MAX_BYTES: number = 6 * MIB;
+/**
+ * So many of the largest operations of one master's clients fit into a batch; further ones are refused until the next.
+ * Each master has its own share, so that nobody at one of them can have the requests at the others refused.
+ */
+export const LARGEST_PER_BATCH = 2;
 /** Default of etcd's --max-txn-ops: compares, or operations of one branch, nested ones added level by level. */
 export const TXN_OPS_MAX = 128;
 /**
@@ -83,6 +90,8 @@ export const TXN_OPS_TOTAL_MAX = 16_384;
 export const LEASE_KEYS_MAX: number = OPERATION_RECORDS_MAX - TXN_OPS_TOTAL_MAX;
 /** The same for what their deletions write. */
 export const LEASE_KEYS_SIZE_MAX_BYTES: number = OPERATION_WRITTEN_MAX_BYTES / 2;
+/** Requests to all masters that are known to be done at a time, which takes some 50 MiB. */
+export const DONE_REQUESTS_MAX: number = 1 << 18;
 /** Changes that one revision has room for in the state digest (store/record-chunks.ts). Part of its format. */
 export const CHANGES_PER_REVISION_MAX = 65_536;
 /** What a record has beside its key and value (store/record.ts). */
@@ -168,6 +177,9 @@ export const GREETING_SIZE_BYTES_MAX: number = 16 * KIB;
 export const FRAME_SIZE_BYTES_MAX = { vote: MIB, bulk: 8 * MIB } as const;
 /** What may wait for a slow peer before the oldest messages are dropped. */
 export const QUEUE_SIZE_BYTES_MAX = { vote: 4 * MIB, bulk: 16 * MIB } as const;
+/** What is read of a peer, and for how much each message counts at least (transport/links.ts). */
+export const RECEIVED_BYTES_PER_SECOND_MAX = { vote: 64 * MIB, bulk: 256 * MIB } as const;
+export const MESSAGE_COST_BYTES = { vote: 2 * KIB, bulk: 16 * KIB } as const;
 /** Larger messages count against their sender's ration (consensus/rations.ts); of smaller ones, such as votes, the number is bounded. */
 export const RATIONED_SIZE_BYTES = 256;
 /** What a peer's ration grows by on each lane where nothing is decided. */
@@ -286,6 +298,13 @@ const FITS: readonly (readonly [number, number, string])[] = [
     STATEMENT_SIZE_MAX_BYTES,
     "what a quorum has signed can be evidence",
   ],
+  [OUTBOX_MAX, SEQS_AHEAD_MAX, "all bundles that a correct origin has on their way are kept"],
+  [
+    FRAME_SIZE_BYTES_MAX.bulk,
+    RECEIVED_BYTES_PER_SECOND_MAX.bulk,
+    "the largest message is taken within a second",
+  ],
+  [FRAME_SIZE_BYTES_MAX.vote, RECEIVED_BYTES_PER_SECOND_MAX.vote, "so is the largest vote"],
   [MAX_BUNDLES_PER_VALUE, SEQS_AHEAD_MAX, "the bundles of a value that are all of one origin are kept"],
   [
     STOP_DATA_SIZE_BYTES + MAX_REMINDED * ENVELOPE_BYTES,

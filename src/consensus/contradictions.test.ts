@@ -1,8 +1,9 @@
 /** Two statements under one name: both are in the fault, and whoever has the members' keys can check them. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DecodeError } from "../base/codec.ts";
-import { TestCluster, testVerifier } from "../replica/testing/cluster.ts";
+import { TestCluster, testHasher, testVerifier } from "../replica/testing/cluster.ts";
 import { Solo } from "../replica/testing/solo.ts";
 import { readEvidence } from "./evidence.ts";
 import type { Fault, SignedStatement } from "./fault.ts";
@@ -231,6 +232,8 @@ test("SYNCs for other turns neither have one forgotten, nor are they all passed 
   // Not all are kept.
   const [far] = faultsOf(solo, () => solo.receive(1, syncOf(solo, 2 + 4 * 30, [0])));
   assert.equal(far?.fault, "unsound");
+  const signedHash = far.proof[0]!.statement.subarray(-32);
+  assert.deepEqual(testHasher.hash(far.exhibit!), signedHash, "it has what the leader signed the hash of");
 });
 
 test("a SYNC again, and one that its leader did not sign, are nothing against the leader", () => {

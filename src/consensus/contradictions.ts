@@ -235,14 +235,16 @@ export function falseProposal(core: Core, proposed: Proposed): void {
 /** Tells of a PROPOSE that convicts nobody, with its statement where that is signed. */
 export function unsoundProposal(core: Core, member: number, what: string, proposed: Proposed): void {
   const signed = signedProposal(core, member, proposed);
-  core.report("unsound", member, what, signed !== undefined && core.signedAtOwnCost(signed) ? [signed] : []);
+  if (signed === undefined || !core.signedAtOwnCost(signed)) core.report("unsound", member, what);
+  else core.report("unsound", member, what, [signed], proposed.value);
 }
 
 /** The same for a SYNC whose signature was checked. */
 export function unsoundSync(core: Core, what: string, sync: SyncBody): void {
   const member = core.membership.leaderOf(sync.authority.regency);
   const statement = syncStatementOf(core, sync).slice();
-  core.report("unsound", member, what, [{ member, statement, signature: sync.signature }]);
+  const content = encodeSyncContent(sync).slice();
+  core.report("unsound", member, what, [{ member, statement, signature: sync.signature }], content);
 }
 
 function caughtAt(core: Core, what: string, signed: SignedStatement, exhibit: Uint8Array): void {

@@ -378,8 +378,15 @@ export class Core {
   }
 
   /** Tells what a member did that no correct one does. */
-  report(kind: FaultKind, member: number, what: string, proof: readonly SignedStatement[] = []): void {
-    this.effects.push({ type: "trace", event: { kind: "misbehaviour", member, what, proof, fault: kind } });
+  report(
+    kind: FaultKind,
+    member: number,
+    what: string,
+    proof: readonly SignedStatement[] = [],
+    exhibit?: Uint8Array,
+  ): void {
+    const fault = { member, what, proof, fault: kind, ...(exhibit && { exhibit }) };
+    this.effects.push({ type: "trace", event: { kind: "misbehaviour", ...fault } });
   }
 
   /** For people and metrics alone: it proves nothing. */

@@ -11,10 +11,14 @@ export interface SignedStatement {
 /** Bytes of a statement that are in a log; only reports for leader changes are longer, and `kmmr evidence` has them whole. */
 const SHOWN_SIZE_BYTES = 512;
 
+/** For logs. */
+export function exhibitInHex(bytes: Uint8Array): string {
+  return `${toHex(bytes.subarray(0, SHOWN_SIZE_BYTES))}${bytes.length > SHOWN_SIZE_BYTES ? "..." : ""}`;
+}
+
 /** For logs: it is what convicts its signer. */
 export function proofInHex({ statement, signature }: SignedStatement): string {
-  const rest = statement.length > SHOWN_SIZE_BYTES ? "..." : "";
-  return `${toHex(statement.subarray(0, SHOWN_SIZE_BYTES))}${rest} signed ${toHex(signature)}`;
+  return `${exhibitInHex(statement)} signed ${toHex(signature)}`;
 }
 
 export const FAULT_KINDS = [
@@ -43,6 +47,8 @@ export interface Fault {
   readonly what: string;
   /** What shows it to others; empty where only this member can know. */
   readonly proof: readonly SignedStatement[];
+  /** Where a statement has only the hash of what is wrong: that value, or the content of that SYNC. */
+  readonly exhibit?: Uint8Array;
   /** Where its one statement is wrong in itself, and so convicts (flaws.ts). */
   readonly isFlaw?: true;
 }

@@ -9,8 +9,6 @@ import { VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
 import { TransientMap } from "../base/transient-map.ts";
 import type { HeldRun } from "./messages.ts";
 
-/** Own bundles that wait for their decision; beyond it the door is told to refuse. */
-export const OUTBOX_MAX = 1024;
 /** The slowest link between masters that is reckoned with: 8 Mbit/s. */
 const SLOWEST_BYTES_PER_MS = 1024;
 /** Longest pause between two sendings to a member that takes nothing. */

@@ -328,6 +328,55 @@ test("a request that is not finished and an answer that is not read are ended af
   assert.equal((await client.unary(`${KV}/Range`, { key: "large" })).count, "1");
 });
 
+test("so are calls without a request, and streams that nobody reads; not those that are quiet, or read slowly", async (context) => {
+  const { port, client, backend } = await startGateway(context, {
+    limits: { progressTimeoutMs: 200, unreadTimeoutMs: 300 },
+  });
+  const quiet = client.duplex(WATCH);
+  quiet.send({ create_request: { key: "quiet" } });
+  await quiet.next();
+  put(backend, "large", "v".repeat(1_000_000));
+  const sessionWith = (initialWindowSize: number) => {
+    const session = http2.connect(`http://127.0.0.1:${port}`, { settings: { initialWindowSize } });
+    context.after(() => session.destroy());
+    return session;
+  };
+  const framed = (type: string, request: object) => {
+    const message = encodeMessage(`etcdserverpb.${type}`, request);
+    return Buffer.concat([Buffer.from([0, 0, 0, 0, message.length]), message]);
+  };
+  const range = framed("RangeRequest", { key: "large" });
+  const watch = framed("WatchRequest", { create_request: { key: "large", start_revision: 1 } });
+  const silent = sessionWith(0);
+  const open = (headers: http2.OutgoingHttpHeaders, bytes?: Buffer | string, isAll = false) => {
+    const stream = silent.request(headers).on("error", () => {});
+    if (bytes !== undefined) stream.write(bytes);
+    if (isAll) stream.end();
+    return stream.resume();
+  };
+  const streams = [
+    open(grpcHeaders(`${KV}/Put`)),
+    open(grpcHeaders(`${KV}/RangeStream`), range),
+    open(grpcHeaders(`${KV}/RangeStream`), range, true),
+    open(grpcHeaders(WATCH), watch),
+    open({ ":path": "/metrics" }),
+    open({ ":method": "POST", ":path": "/v3/election/observe" }),
+    open(
+      { ":method": "POST", ":path": "/v3/watch" },
+      '{"create_request":{"key":"bGFyZ2U=","start_revision":1}}',
+    ),
+  ];
+  const slow = sessionWith(1_000).request(grpcHeaders(WATCH));
+  slow.write(watch);
+  const reading = setInterval(() => slow.read(), 20);
+  context.after(() => clearInterval(reading));
+  await until(() => streams.every(({ closed }) => closed));
+  await new Promise((resolve) => setTimeout(resolve, 900));
+  assert.ok(!slow.closed && !silent.destroyed);
+  put(backend, "quiet", "v");
+  assert.equal((await quiet.next()).events.length, 1);
+});
+
 test("closing ends watches with Unavailable and leaves nothing open", async (context) => {
   const { client, gateway } = await startGateway(context);
   const watch = client.duplex(WATCH);

@@ -19,6 +19,8 @@ export interface GatewayLimits {
   readonly clientMemorySizeBytesMax: number;
   /** A message that was begun has so long to be complete, and a client so long to read on in its answer. */
   readonly progressTimeoutMs: number;
+  /** The same for all else that waits to be read over HTTP/2. Long, for clients say by the megabyte that they have read on. */
+  readonly unreadTimeoutMs: number;
   /** A connection may have this many streams reset at once, and so many a second after that. */
   readonly streamResetBurst: number;
   readonly streamResetRatePerSecond: number;
@@ -51,6 +53,7 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   pendingRequestsPerClientMax: 8192,
   clientMemorySizeBytesMax: 1024 * MIB,
   progressTimeoutMs: 30_000,
+  unreadTimeoutMs: 600_000,
   // kube-apiservers end watches by resetting them, thousands at once when they restart.
   streamResetBurst: 100_000,
   streamResetRatePerSecond: 20_000,

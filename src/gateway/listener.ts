@@ -320,6 +320,7 @@ export class Listener {
         resetBurst: limits.streamResetBurst,
         resetRatePerSecond: limits.streamResetRatePerSecond,
         handshakeTimeoutMs: limits.handshakeTimeoutMs,
+        unreadTimeoutMs: limits.unreadTimeoutMs,
         turns: this.#options.turns,
         waste: this.#waste,
         memory,

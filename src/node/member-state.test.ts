@@ -26,6 +26,7 @@ import { op, rangeOf } from "../store/test-kit.ts";
 import { NodeHasher } from "./crypto.ts";
 import type { Logger } from "./logger.ts";
 import { makesSuspect, markSuspect, openState } from "./member-state.ts";
+import { StateMark } from "./state-mark.ts";
 
 const base = mkdtempSync(join(tmpdir(), "kmmr-member-state-"));
 after(() => rmSync(base, { recursive: true, force: true }));
@@ -184,6 +185,15 @@ describe("the state of a member", () => {
     truncateSync(join(dataDir, "state", "data.mdb"), 3 * 4096);
     assert.equal(dieWithStateOpen(dataDir), "SIGBUS");
     await assertSetAside(dataDir, /the state is damaged/);
+  });
+
+  test("a death counts also where the process has lived long", async (context) => {
+    const dataDir = await written("long");
+    context.mock.timers.enable({ apis: ["setTimeout"] });
+    const mark = new StateMark(dataDir);
+    mark.opened();
+    context.mock.timers.tick(86_400_000);
+    assert.match(readFileSync(join(dataDir, "state-in-use"), "utf8"), /^1\n/);
   });
 
   test("deaths that the state is not to blame for: after four of them it is written anew, and loses nothing", async () => {

@@ -1,6 +1,6 @@
 /** What happens inside the replica, as lines of the log. */
 import { toHex } from "../base/bytes.ts";
-import { proofInHex, type SignedStatement } from "../consensus/fault.ts";
+import { exhibitInHex, proofInHex, type SignedStatement } from "../consensus/fault.ts";
 import type { TraceEvent } from "../replica/contract.ts";
 import type { Difference } from "../store/differences.ts";
 import type { Logger } from "./logger.ts";
@@ -107,7 +107,8 @@ export class TraceLog {
     const fields: Record<string, unknown> = {};
     for (const [name, value] of Object.entries(details)) {
       const isMember = name === "member" || name === "leader";
-      if (value instanceof Uint8Array) fields[name] = toHex(value.subarray(0, 8));
+      if (name === "exhibit") fields[name] = exhibitInHex(value as Uint8Array);
+      else if (value instanceof Uint8Array) fields[name] = toHex(value.subarray(0, 8));
       else if (name === "differences") fields[name] = (value as readonly Difference[]).map(shownDifference);
       else if (name === "proof") fields[name] = (value as readonly SignedStatement[]).map(proofInHex);
       else fields[name] = isMember ? this.#nameOf(Number(value)) : value;

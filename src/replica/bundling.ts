@@ -8,10 +8,10 @@ import {
   HISTORY_SIZE_BYTES_MAX,
   MAX_OPERATION_SIZE_BYTES,
   MAX_OPERATIONS_PER_BUNDLE,
+  OUTBOX_MAX,
 } from "../base/limits.ts";
 import { unshared } from "../base/slab.ts";
 import { TransientMap } from "../base/transient-map.ts";
-import { OUTBOX_MAX } from "../consensus/outbox.ts";
 import { clientOpsTotalMax } from "../store/request-checks.ts";
 import type { BackendErrorCode, Operation } from "../store/types.ts";
 import {

@@ -3,15 +3,15 @@
  * still be taken, by the time that its client has put into it and agreed time; so each is done once, whoever hands it in,
  * and whenever.
  */
+
 import { toByteString } from "../base/bytes.ts";
 import { Reader, Writer } from "../base/codec.ts";
 import { DIGEST_SIZE_BYTES } from "../base/crypto.ts";
+import { DONE_REQUESTS_MAX } from "../base/limits.ts";
 import type { Store } from "../store/store.ts";
 
 /** How far a request's time may be from the agreed one. */
 export const REQUEST_TIME_MS = 5_000;
-/** So many are known at a time, which takes some 50 MiB. */
-const REQUESTS_MAX = 1 << 18;
 /** Forgotten in one batch at most. */
 const FORGOTTEN_PER_BATCH = 1024;
 
@@ -32,7 +32,7 @@ export class DoneRequests {
 
   constructor(store: Store, masterCount: number) {
     this.#store = store;
-    this.shareMax = Math.floor(REQUESTS_MAX / masterCount);
+    this.shareMax = Math.floor(DONE_REQUESTS_MAX / masterCount);
   }
 
   has(identity: string): boolean {

@@ -10,6 +10,7 @@ import {
   decodeEvidence,
   type Evidence,
   encodeEvidence,
+  exhibitOf,
   isDissent,
 } from "../consensus/evidence.ts";
 import { encodeMessage } from "../consensus/messages.ts";
@@ -71,7 +72,13 @@ export class Proofs {
     } catch (error) {
       // It is made of what others sent: a liar that gets away is better than one that ends this member.
       if (!(error instanceof DecodeError)) throw error;
-      core.report("unsound", evidence.member, `what it signed makes no proof: ${error.message}`);
+      const { member, first, second } = evidence;
+      const exhibit = exhibitOf(evidence);
+      const proof = (exhibit === undefined ? [first, second] : [first]).map((signed) => ({
+        member,
+        ...signed,
+      }));
+      core.report("unsound", member, `what it signed makes no proof: ${error.message}`, proof, exhibit);
       return;
     }
     const encoded = encodeEvidence(evidence);

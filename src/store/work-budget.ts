@@ -5,17 +5,12 @@
  * left of deleted keys. So all refuse the same requests, before anything is changed.
  */
 import {
+  LARGEST_PER_BATCH,
   OPERATION_READ_MAX_BYTES,
   OPERATION_RECORDS_MAX,
   OPERATION_WRITTEN_MAX_BYTES,
 } from "../base/limits.ts";
 import { StoreErrorCode } from "./types.ts";
-
-/**
- * So many of the largest operations of one master's clients fit into a batch; further ones are refused until the next.
- * Each master has its own share, so that nobody at one of them can have the requests at the others refused.
- */
-const LARGEST_PER_BATCH = 2;
 
 /**
  * What each request may touch even where others of the batch have left nothing: two keys, as cheap as two puts. Else one

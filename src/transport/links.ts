@@ -5,8 +5,14 @@
  *
  * Nothing is promised about delivery: a message to a peer that is away or too slow is dropped and counted.
  */
+
 import { createSecureContext, type SecureContext } from "node:tls";
-import { FRAME_SIZE_BYTES_MAX, QUEUE_SIZE_BYTES_MAX } from "../base/limits.ts";
+import {
+  FRAME_SIZE_BYTES_MAX,
+  MESSAGE_COST_BYTES,
+  QUEUE_SIZE_BYTES_MAX,
+  RECEIVED_BYTES_PER_SECOND_MAX,
+} from "../base/limits.ts";
 import type { Ration } from "../consensus/rations.ts";
 import type { Lane, MemberIndex } from "../replica/contract.ts";
 import { Acceptor } from "./acceptor.ts";
@@ -25,8 +31,6 @@ export interface LinkPeer {
   /** SHA-256 over the SubjectPublicKeyInfo of its link key, hexadecimal. */
   readonly tlsKeyFingerprint: string;
 }
-
-const MIB = 1024 * 1024;
 
 /** Bounds and times of links. */
 export interface LinkLimits {
@@ -55,14 +59,14 @@ export const LINK_LIMITS: LinkLimits = {
   vote: {
     maxFrameBytes: FRAME_SIZE_BYTES_MAX.vote,
     maxQueueBytes: QUEUE_SIZE_BYTES_MAX.vote,
-    maxReceivedBytesPerSecond: 64 * MIB,
-    messageCostBytes: 2 * 1024,
+    maxReceivedBytesPerSecond: RECEIVED_BYTES_PER_SECOND_MAX.vote,
+    messageCostBytes: MESSAGE_COST_BYTES.vote,
   },
   bulk: {
     maxFrameBytes: FRAME_SIZE_BYTES_MAX.bulk,
     maxQueueBytes: QUEUE_SIZE_BYTES_MAX.bulk,
-    maxReceivedBytesPerSecond: 256 * MIB,
-    messageCostBytes: 16 * 1024,
+    maxReceivedBytesPerSecond: RECEIVED_BYTES_PER_SECOND_MAX.bulk,
+    messageCostBytes: MESSAGE_COST_BYTES.bulk,
   },
   admission: ADMISSION_LIMITS,
   noiseSizeBytesMax: 32 * 1024,

@@ -2,9 +2,13 @@
  * Looks now and then at what every correct member holds: its log, the decisions it keeps, bundles, and what is under way to
  * others. Whatever liars and faults do, all of it stays within what the product promises.
  */
-import { MAX_BODIES_SIZE_BYTES, MAX_CLAIMS, QUEUE_SIZE_BYTES_MAX } from "../../../src/base/limits.ts";
+import {
+  MAX_BODIES_SIZE_BYTES,
+  MAX_CLAIMS,
+  OUTBOX_MAX,
+  QUEUE_SIZE_BYTES_MAX,
+} from "../../../src/base/limits.ts";
 import type { ConsensusOptions } from "../../../src/consensus/options.ts";
-import { OUTBOX_MAX } from "../../../src/consensus/outbox.ts";
 import { OVERDUE } from "../../../src/replica/checkpoints.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
 import type { Holdings } from "../../../src/replica/holdings.ts";

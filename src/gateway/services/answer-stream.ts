@@ -17,6 +17,7 @@ export abstract class AnswerStream<Request> implements StreamHandler {
 
   constructor(call: StreamCall) {
     this.call = call;
+    call.expectRequest();
   }
 
   protected abstract read(message: Buffer): Request;
@@ -36,6 +37,7 @@ export abstract class AnswerStream<Request> implements StreamHandler {
   }
 
   halfClose(): void {
+    this.call.noteRequest();
     if (this.#request === undefined) this.call.fail(violation("no request message from"));
     else this.begin(this.#request.content);
   }

@@ -27,6 +27,8 @@ function callOf(client: string, write: (frame: Buffer) => void): StreamCall {
     keep: () => true,
     retain: () => true,
     release: nothing,
+    expectRequest: nothing,
+    noteRequest: nothing,
     write,
     bufferedBytes: 0,
     crowded: false,

@@ -17,6 +17,8 @@ export interface ConnectionOptions {
   readonly resetRatePerSecond: number;
   /** A new connection has so long to send its preface and settings. */
   readonly handshakeTimeoutMs: number;
+  /** A stream of which nothing is read for so long, or twice that, while something waits, is reset. */
+  readonly unreadTimeoutMs: number;
   /** Shared by all connections. */
   readonly turns: Turns;
   readonly waste: Waste;

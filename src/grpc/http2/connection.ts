@@ -37,6 +37,7 @@ export class Http2Connection {
   readonly lane: Lane;
   readonly #floods: FloodGuard;
   readonly #handshakeTimer: NodeJS.Timeout;
+  readonly #unreadTimer: NodeJS.Timeout;
 
   // Receiving
   readonly #reader = new FrameReader((type, flags, streamId, payload) => {
@@ -71,8 +72,9 @@ export class Http2Connection {
     this.#floods = new FloodGuard(limits);
     this.#receiveWindowBytes = limits.connectionWindowBytes;
     this.#headers = new HeaderBlocks(limits.headerListSizeBytesMax, (bytes) => this.memory.add(bytes));
-    this.#handshakeTimer = setTimeout(() => this.destroy(), limits.handshakeTimeoutMs);
-    this.#handshakeTimer.unref();
+    this.#handshakeTimer = setTimeout(() => this.destroy(), limits.handshakeTimeoutMs).unref();
+    const endUnread = () => this.#eachStream((stream) => stream.endIfUnread());
+    this.#unreadTimer = setInterval(endUnread, limits.unreadTimeoutMs).unref();
     socket.on("data", (chunk) => this.#receive(chunk as Buffer));
     socket.on("end", () => this.destroy());
     socket.on("close", () => this.#closed());
@@ -352,7 +354,7 @@ export class Http2Connection {
   #fail(code: ErrorCode): void {
     this.sender.goAway(this.#lastStreamId, code);
     this.#end();
-    this.#closeStreams();
+    this.#eachStream((stream) => this.forget(stream));
   }
 
   /** Sends what there is and closes. */
@@ -372,18 +374,17 @@ export class Http2Connection {
   }
 
   #closed(): void {
-    clearTimeout(this.#waitTimer);
-    clearTimeout(this.#handshakeTimer);
+    for (const timer of [this.#waitTimer, this.#handshakeTimer, this.#unreadTimer]) clearTimeout(timer);
     this.#dead = true;
-    this.#closeStreams();
+    this.#eachStream((stream) => this.forget(stream));
     this.memory.close();
     this.#events.closed();
   }
 
-  #closeStreams(): void {
+  #eachStream(act: (stream: Http2Stream) => void): void {
     for (const stream of [...this.#streams.values()]) {
       try {
-        this.forget(stream);
+        act(stream);
       } catch (error) {
         // The others are to be told, too.
         this.#events.fault(error);

@@ -60,6 +60,8 @@ export class Http2Stream {
   #queue: Buffer[] = [];
   #queueHead = 0;
   #queuedBytes = 0;
+  /** Something waited when `endIfUnread` looked last, and nothing has gone out since. */
+  #isUnread = false;
   /** Of the first piece, which is kept, and counts, as a whole until its last byte is taken. */
   #takenBytes = 0;
   /** Header block that ends the stream, once all payload went out. */
@@ -207,6 +209,7 @@ export class Http2Stream {
     const start = this.#takenBytes;
     const size = Math.min(sizeBytesMax, first.length - start, this.sendWindowBytes);
     this.#queuedBytes -= size;
+    this.#isUnread = false;
     this.sendWindowBytes -= size;
     if (start + size < first.length) {
       this.#takenBytes += size;
@@ -251,6 +254,12 @@ export class Http2Stream {
     // A client that still sends is told that nobody listens, as grpc-go does.
     if (!this.remoteEnded) this.#connection.sender.reset(this.id, ErrorCode.noError);
     this.#connection.forget(this);
+  }
+
+  /** Called now and then. The error is an internal one, for after that etcd's client takes a watch up again where it was. */
+  endIfUnread(): void {
+    if (this.#isUnread) this.reset(ErrorCode.internalError);
+    else this.#isUnread = this.#queuedBytes > 0;
   }
 
   /** Resets the stream. */

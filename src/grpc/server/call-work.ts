@@ -1,10 +1,14 @@
 /** What all calls have in common, wherever they come from: whose they are, their turns, their end. */
 import { fitted } from "../held-bytes.ts";
 import type { ClientShare } from "../memory.ts";
-import type { GrpcCode, GrpcStatus } from "../status.ts";
+import { GrpcCode, type GrpcStatus } from "../status.ts";
 import type { Turns } from "../turns.ts";
 import type { DeadlineQueue } from "./deadline.ts";
 import type { Call, CallSeat, Method, Origin } from "./method.ts";
+import { Patience } from "./patience.ts";
+
+export const TOO_SLOW: GrpcStatus = { code: GrpcCode.canceled, message: "the request did not come in time" };
+const NO_PROGRESS = () => 0;
 
 /** What all calls of a server share. */
 export interface CallContext {
@@ -43,6 +47,8 @@ export abstract class CallWork<M extends Method> implements Call {
   #retainers = 0;
   /** The call itself is one of them. */
   #isRetained = false;
+  /** Until its one request is there. */
+  #asking: Patience | undefined;
 
   constructor(method: M, context: CallContext, { seat, token, headSizeBytes }: Origin) {
     this.method = method;
@@ -64,6 +70,17 @@ export abstract class CallWork<M extends Method> implements Call {
   }
 
   abstract fail(status: GrpcStatus): void;
+
+  expectRequest(): void {
+    const { deadlines, progressTimeoutMs } = this.context;
+    if (this.finished) return;
+    this.#asking = new Patience(deadlines, progressTimeoutMs, NO_PROGRESS, 1, () => this.fail(TOO_SLOW));
+  }
+
+  noteRequest(): void {
+    this.#asking?.stop();
+    this.#asking = undefined;
+  }
 
   /** Counts the one request of a call until its end, and gives what is to be read; undefined when the call has failed. */
   protected admit(message: Buffer): Buffer | undefined {
@@ -139,6 +156,7 @@ export abstract class CallWork<M extends Method> implements Call {
   /** Books the end of the call, once. */
   protected settle(code: GrpcCode): void {
     this.finished = true;
+    this.noteRequest();
     this.method.stats.end(code, this.tookMs);
     this.letGo();
     this.whenOver?.();

@@ -5,7 +5,7 @@ import { ErrorCode } from "../http2/constants.ts";
 import { encodeHeaders } from "../http2/hpack.ts";
 import type { Http2Stream, StreamEvents } from "../http2/stream.ts";
 import { DEADLINE_EXCEEDED, encodeGrpcMessage, GrpcCode, type GrpcStatus, TOOK_TRAILER } from "../status.ts";
-import { type CallContext, CallWork } from "./call-work.ts";
+import { type CallContext, CallWork, TOO_SLOW } from "./call-work.ts";
 import type { Expiring } from "./deadline.ts";
 import { ACCEPTED_ENCODINGS, MessageAssembler, PREFIX_SIZE_BYTES } from "./message-assembler.ts";
 import type {
@@ -48,7 +48,6 @@ const MESSAGE_LENGTH_MAX = 4096;
 const CUT_SHORT = "unexpected EOF";
 const EMPTY_REQUEST: GrpcStatus = { code: GrpcCode.unknown, message: "EOF" };
 const HALF_REQUEST: GrpcStatus = { code: GrpcCode.unknown, message: CUT_SHORT };
-const TOO_SLOW: GrpcStatus = { code: GrpcCode.canceled, message: "the request did not come in time" };
 const HALF_MESSAGE: GrpcStatus = { code: GrpcCode.internal, message: CUT_SHORT };
 
 function statusFields(status: GrpcStatus): (readonly [string, string])[] {
@@ -180,6 +179,7 @@ export class UnaryHttp2Call extends Http2Call<UnaryMethod> implements UnaryCall 
   constructor(method: UnaryMethod, place: CallPlace) {
     super(method, place);
     this.requestName = place.requestName;
+    this.expectRequest();
   }
 
   data(chunk: Buffer): void {
@@ -203,6 +203,7 @@ export class UnaryHttp2Call extends Http2Call<UnaryMethod> implements UnaryCall 
   #dispatch(message: Buffer): void {
     if (this.#dispatched || this.finished) return;
     this.#dispatched = true;
+    this.noteRequest();
     const request = this.admit(message);
     if (request === undefined) return;
     try {

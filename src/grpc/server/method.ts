@@ -70,6 +70,9 @@ export interface StreamCall extends Call {
   count(sizeBytes: number): void;
   /** Ends the call, with OK when there is no status. */
   finish(status?: GrpcStatus): void;
+  /** It has one request, and fails unless `noteRequest` says in time that all of that has come. */
+  expectRequest(): void;
+  noteRequest(): void;
   /** Stops and restarts the reading of requests (back-pressure on the client). */
   pause(): void;
   resume(): void;

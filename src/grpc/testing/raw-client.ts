@@ -18,6 +18,7 @@ export const TEST_OPTIONS: Omit<ConnectionOptions, "memory"> = {
   resetBurst: 1_000,
   resetRatePerSecond: 100,
   handshakeTimeoutMs: 5_000,
+  unreadTimeoutMs: 600_000,
   turns: new Turns(),
   waste: new Waste(),
 };

@@ -1,19 +1,19 @@
 /**
- * What the store costs, alone: `node src/storage/store.bench.ts [memory|lmdb] [keys] [puts]`. Run by hand, on
+ * What the store costs, alone: `npm run bench:store -- [memory|lmdb] [keys] [puts]`. Run by hand, on
  * a quiet machine; not part of the tests.
  */
 import { hash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { concatBytes } from "../base/bytes.ts";
-import type { Hasher } from "../base/crypto.ts";
-import type { Engine } from "../store/engine.ts";
-import { encodeOperation } from "../store/operation.ts";
-import { Store } from "../store/store.ts";
-import { compareOf, op, rangeOf } from "../store/test-kit.ts";
-import { LmdbEngine } from "./lmdb-engine.ts";
-import { MemoryEngine } from "./memory-engine.ts";
+import { concatBytes } from "../../src/base/bytes.ts";
+import type { Hasher } from "../../src/base/crypto.ts";
+import { LmdbEngine } from "../../src/storage/lmdb-engine.ts";
+import { MemoryEngine } from "../../src/storage/memory-engine.ts";
+import type { Engine } from "../../src/store/engine.ts";
+import { encodeOperation } from "../../src/store/operation.ts";
+import { Store } from "../../src/store/store.ts";
+import { compareOf, op, rangeOf } from "../../src/store/test-kit.ts";
 
 const [kind = "lmdb", keysText = "100000", putsText = "200000"] = process.argv.slice(2);
 const keyCount = Number(keysText);

@@ -1,6 +1,6 @@
-/** Runs the door over a store in memory, for trying clients on it by hand: `node try-gateway.ts [port]`. */
-import { Gateway } from "../gateway.ts";
-import { LocalBackend } from "./local-backend.ts";
+/** Runs the door over a store in memory, for trying clients on it by hand: `npm run door -- [port]`. */
+import { Gateway } from "../../src/gateway/gateway.ts";
+import { LocalBackend } from "../../src/gateway/testing/local-backend.ts";
 
 const gateway = new Gateway({
   backend: new LocalBackend(),
