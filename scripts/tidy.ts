@@ -47,6 +47,8 @@ export const LONG_FILES: Readonly<Record<string, string>> = {
   "src/consensus/core.ts": "the state that all parts of the protocol share, most of it declarations",
   "src/consensus/messages.ts": "the whole vocabulary of the replicas and its bytes, to be read in one place",
   "src/gateway/messages/messages.test.ts": "one case for each field of each message",
+  "src/grpc/http2/connection.ts":
+    "one connection from its preface to its end: state that is not to be shared",
   "src/replica/replica.ts":
     "where all parts of a replica are put together: what they do is in files of their own",
   "src/storage/log.test.ts": "all that the log promises, over one set of helpers for real files",

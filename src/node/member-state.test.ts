@@ -187,13 +187,15 @@ describe("the state of a member", () => {
     await assertSetAside(dataDir, /the state is damaged/);
   });
 
-  test("a death counts also where the process has lived long", async (context) => {
+  test("a death counts also where the process has lived long, up to a day", async (context) => {
     const dataDir = await written("long");
     context.mock.timers.enable({ apis: ["setTimeout"] });
     const mark = new StateMark(dataDir);
     mark.opened();
-    context.mock.timers.tick(86_400_000);
+    context.mock.timers.tick(86_399_999);
     assert.match(readFileSync(join(dataDir, "state-in-use"), "utf8"), /^1\n/);
+    context.mock.timers.tick(1);
+    assert.deepEqual(readdirSync(dataDir), ["state"]);
   });
 
   test("deaths that the state is not to blame for: after four of them it is written anew, and loses nothing", async () => {

@@ -8,12 +8,18 @@ import { join } from "node:path";
 import { syncDirectory } from "../storage/log-segment.ts";
 
 const FILE_NAME = "state-in-use";
-/** Deaths in a row, however long each process lived: damage may be met late. One while the state is being opened counts for all of them. */
+/** Deaths in a row. One while the state is being opened counts for all of them. */
 const SUSPICIOUS_COUNT = 4;
+/**
+ * A process that lived so long after it had opened the state did not die of it. Damage may be met late; but cuts of power over the
+ * years must not add up, for a large state takes minutes to be looked at.
+ */
+const SETTLED_MS = 24 * 60 * 60 * 1000;
 
 export class StateMark {
   readonly #dataDir: string;
   #deaths: number;
+  #timer: NodeJS.Timeout | undefined;
 
   constructor(dataDir: string) {
     this.#dataDir = dataDir;
@@ -40,10 +46,12 @@ export class StateMark {
   /** All of it has been read once. */
   opened(): void {
     this.#write(this.#deaths + 1);
+    this.#timer = setTimeout(() => this.closed(), SETTLED_MS).unref();
   }
 
   /** After the state was closed in order. */
   closed(): void {
+    clearTimeout(this.#timer);
     rmSync(join(this.#dataDir, FILE_NAME), { force: true });
     syncDirectory(this.#dataDir);
   }

@@ -73,7 +73,7 @@ export class Http2Connection {
     this.#receiveWindowBytes = limits.connectionWindowBytes;
     this.#headers = new HeaderBlocks(limits.headerListSizeBytesMax, (bytes) => this.memory.add(bytes));
     this.#handshakeTimer = setTimeout(() => this.destroy(), limits.handshakeTimeoutMs).unref();
-    const endUnread = () => this.#eachStream((stream) => stream.endIfUnread());
+    const endUnread = () => this.#inTurn(() => this.#eachStream((stream) => stream.endIfUnread()));
     this.#unreadTimer = setInterval(endUnread, limits.unreadTimeoutMs).unref();
     socket.on("data", (chunk) => this.#receive(chunk as Buffer));
     socket.on("end", () => this.destroy());
@@ -376,9 +376,19 @@ export class Http2Connection {
   #closed(): void {
     for (const timer of [this.#waitTimer, this.#handshakeTimer, this.#unreadTimer]) clearTimeout(timer);
     this.#dead = true;
-    this.#eachStream((stream) => this.forget(stream));
-    this.memory.close();
-    this.#events.closed();
+    this.#inTurn(() => {
+      this.#eachStream((stream) => this.forget(stream));
+      this.memory.close();
+      this.#events.closed();
+    });
+  }
+
+  /** For work on all streams: a client may have that fall due on many connections at once. */
+  #inTurn(work: () => void): void {
+    this.#limits.turns.run(new Lane(this.memory.client), () => {
+      work();
+      return false;
+    });
   }
 
   #eachStream(act: (stream: Http2Stream) => void): void {

@@ -143,3 +143,24 @@ test("each client pays for its own waste with time, and never for long", () => {
   assert.deepEqual([waste.charge("b", 1_000, 0), waste.charge("a", 500, 1_000)], [0, 0]);
   assert.deepEqual([waste.charge("a", 1e9, 1_000), waste.charge("a", 1_000, 12_000)], [10_000, 0]);
 });
+
+test("connections that close together are cleared away in turns", async (context) => {
+  let [opened, closed] = [0, 0];
+  const server = await startRawServer((stream) => {
+    opened++;
+    const takeLong = () => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+      closed++;
+    };
+    stream.events = { data() {}, end() {}, drained() {}, closed: takeLong };
+  });
+  context.after(() => server.close());
+  for (let i = 0; i < 20; i++) new RawClient(server.port).begin(requestFrame(1, false));
+  await until(() => opened === 20);
+  for (const socket of server.sockets) socket.destroy();
+  while (closed < 20) {
+    const before = closed;
+    await new Promise((resolve) => setImmediate(resolve));
+    assert.ok(closed - before <= 4, `${closed - before} in one turn`);
+  }
+});

@@ -28,6 +28,8 @@ export function timeoutComplaint(text: string): string {
 
 /** How late an expiry may be noticed. */
 const SLOT_MS = 32;
+/** Calls are ended for so long, then all else has its turn: a client can have hundreds of thousands run out together. */
+const SWEEP_MS = 2;
 
 /** Anything that can run out of time. */
 export interface Expiring {
@@ -40,6 +42,7 @@ export class DeadlineQueue {
   readonly #slots = new TransientMap<number, Set<Expiring>>();
   #timer: NodeJS.Timeout | undefined;
   #swept = 0;
+  #isGoingOn = false;
 
   /** Calls `expire` once `timeoutMs` are over, unless it is removed before. */
   add(item: Expiring, timeoutMs: number): void {
@@ -69,14 +72,27 @@ export class DeadlineQueue {
       now - this.#swept > this.#slots.size
         ? [...this.#slots.keys()].filter((slot) => slot <= now)
         : Array.from({ length: now - this.#swept }, (_, i) => this.#swept + 1 + i);
-    this.#swept = now;
+    const untilMs = performance.now() + SWEEP_MS;
     for (const slot of due) {
-      const items = this.#slots.get(slot);
-      if (items === undefined) continue;
-      this.#slots.delete(slot);
-      for (const item of items) item.expire();
+      for (const item of this.#slots.get(slot) ?? []) {
+        this.remove(item);
+        item.expire();
+        if (performance.now() < untilMs) continue;
+        this.#goOnSoon();
+        return;
+      }
     }
+    this.#swept = now;
     if (this.#slots.size === 0) this.stop();
+  }
+
+  #goOnSoon(): void {
+    if (this.#isGoingOn) return;
+    this.#isGoingOn = true;
+    setImmediate(() => {
+      this.#isGoingOn = false;
+      if (this.#timer !== undefined) this.#sweep();
+    });
   }
 
   /** Stops the timer; calls that wait never expire. */
