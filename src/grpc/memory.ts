@@ -87,6 +87,7 @@ export class ConnectionMemory extends Account {
   readonly #memory: ClientMemory;
   readonly #end: () => void;
   #closed = false;
+  #whenEnded: (() => void) | undefined;
 
   constructor(memory: ClientMemory, client: Account, totalSizeBytes: number, end: () => void) {
     super(totalSizeBytes, CONNECTION_PART, client);
@@ -170,6 +171,13 @@ export class ConnectionMemory extends Account {
   override end(): void {
     this.close();
     this.#end();
+    this.#whenEnded?.();
+  }
+
+  /** Calls this once nothing is counted here any more because it held too much, or at once where that is so already. */
+  whenEnded(callback: () => void): void {
+    if (this.#closed) callback();
+    else this.#whenEnded = callback;
   }
 
   /** The connection is gone, and all it held. */

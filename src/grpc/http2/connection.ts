@@ -58,6 +58,7 @@ export class Http2Connection {
   #initialSendWindowBytes = WINDOW_DEFAULT_BYTES;
   #goingAway = false;
   #dead = false;
+  #isCleared = false;
 
   constructor(socket: Socket, limits: ConnectionOptions, events: ConnectionEvents) {
     this.#socket = socket;
@@ -376,11 +377,17 @@ export class Http2Connection {
   #closed(): void {
     for (const timer of [this.#waitTimer, this.#handshakeTimer, this.#unreadTimer]) clearTimeout(timer);
     this.#dead = true;
-    this.#inTurn(() => {
-      this.#eachStream((stream) => this.forget(stream));
-      this.memory.close();
-      this.#events.closed();
-    });
+    // What is counted no more must not wait for its turn. Not within whatever has passed the bound, either.
+    this.memory.whenEnded(() => queueMicrotask(() => this.#clear()));
+    this.#inTurn(() => this.#clear());
+  }
+
+  #clear(): void {
+    if (this.#isCleared) return;
+    this.#isCleared = true;
+    this.#eachStream((stream) => this.forget(stream));
+    this.memory.close();
+    this.#events.closed();
   }
 
   /** For work on all streams: a client may have that fall due on many connections at once. */

@@ -11,6 +11,7 @@ import {
   startRawServer,
   u32,
 } from "../testing/raw-client.ts";
+import { Turns } from "../turns.ts";
 import { ErrorCode, Flag, FrameType } from "./constants.ts";
 import { encodeHeaders } from "./hpack.ts";
 import { Waste } from "./waste.ts";
@@ -162,5 +163,30 @@ test("connections that close together are cleared away in turns", async (context
     const before = closed;
     await new Promise((resolve) => setImmediate(resolve));
     assert.ok(closed - before <= 4, `${closed - before} in one turn`);
+  }
+});
+
+test("one that is ended for what it holds is cleared away at once, also where it has closed and waits for its turn", async (context) => {
+  for (const isClosed of [false, true]) {
+    const turns = new Turns();
+    let events = "";
+    const server = await startRawServer(
+      (stream) => {
+        events = "open";
+        const closed = () => {
+          events = "closed";
+        };
+        stream.events = { data() {}, end() {}, drained() {}, closed };
+      },
+      { turns },
+    );
+    context.after(() => server.close());
+    new RawClient(server.port).begin(requestFrame(1, false));
+    await until(() => events === "open");
+    // Its turn never comes.
+    context.mock.method(turns, "run", () => {});
+    if (isClosed) await once(server.sockets[0]!.destroy(), "close");
+    server.connections[0]!.memory.add(2 ** 31);
+    await until(() => events === "closed");
   }
 });
