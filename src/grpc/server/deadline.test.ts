@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { TransientMap } from "../../base/transient-map.ts";
 import { DeadlineQueue } from "./deadline.ts";
 
 test("calls that run out together are ended some at a time, each once, and none that was removed meanwhile", async (context) => {
@@ -25,4 +26,27 @@ test("calls that run out together are ended some at a time, each once, and none 
   }
   await nextTurn();
   assert.deepEqual(ended, [...calls.keys()].slice(0, 99));
+});
+
+test("a sweep does not take longer the longer some call has always been overdue", async (context) => {
+  let nowMs = 1_000;
+  context.mock.method(performance, "now", () => nowMs);
+  const queue = new DeadlineQueue();
+  context.after(() => queue.stop());
+  for (let i = 0; i < 1_000; i++) queue.add({ deadlineSlot: -1, expire() {} }, 1e6 + 100 * i);
+  let endedCount = 0;
+  const again = () => {
+    const expire = () => {
+      again();
+      nowMs += 100;
+      endedCount++;
+    };
+    queue.add({ deadlineSlot: -1, expire }, 1);
+  };
+  again();
+  nowMs += 100;
+  while (endedCount < 100) await nextTurn();
+  const { mock } = context.mock.method(TransientMap.prototype, "get");
+  await nextTurn();
+  assert.ok(mock.callCount() < 20, `${mock.callCount()} slots`);
 });

@@ -42,6 +42,8 @@ export class DeadlineQueue {
   readonly #slots = new TransientMap<number, Set<Expiring>>();
   #timer: NodeJS.Timeout | undefined;
   #swept = 0;
+  /** Slots up to that one that may still have calls, the oldest first. */
+  readonly #due = new Set<number>();
   #isGoingOn = false;
 
   /** Calls `expire` once `timeoutMs` are over, unless it is removed before. */
@@ -72,8 +74,10 @@ export class DeadlineQueue {
       now - this.#swept > this.#slots.size
         ? [...this.#slots.keys()].filter((slot) => slot <= now)
         : Array.from({ length: now - this.#swept }, (_, i) => this.#swept + 1 + i);
+    this.#swept = now;
+    for (const slot of due) if (this.#slots.has(slot)) this.#due.add(slot);
     const untilMs = performance.now() + SWEEP_MS;
-    for (const slot of due) {
+    for (const slot of this.#due) {
       for (const item of this.#slots.get(slot) ?? []) {
         this.remove(item);
         item.expire();
@@ -81,8 +85,8 @@ export class DeadlineQueue {
         this.#goOnSoon();
         return;
       }
+      this.#due.delete(slot);
     }
-    this.#swept = now;
     if (this.#slots.size === 0) this.stop();
   }
 
