@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { TransientMap } from "../../base/transient-map.ts";
+import { askedOfMaps } from "../../store/test-kit.ts";
 import { DeadlineQueue } from "./deadline.ts";
 
 test("calls that run out together are ended some at a time, each once, and none that was removed meanwhile", async (context) => {
@@ -49,4 +50,15 @@ test("a sweep does not take longer the longer some call has always been overdue"
   const { mock } = context.mock.method(TransientMap.prototype, "get");
   await nextTurn();
   assert.ok(mock.callCount() < 20, `${mock.callCount()} slots`);
+});
+
+test("no number that a client chooses by its timeout is hashed", () => {
+  const queue = new DeadlineQueue();
+  const call = { deadlineSlot: -1, expire() {} };
+  const asked = askedOfMaps(() => {
+    queue.add(call, 1e9);
+    queue.remove(call);
+  });
+  queue.stop();
+  assert.ok(asked.length > 0 && !asked.includes(call.deadlineSlot));
 });

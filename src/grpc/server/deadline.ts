@@ -38,8 +38,13 @@ export interface Expiring {
   expire(): void;
 }
 
+/** Text, for V8 hashes numbers without a secret, and a client chooses its slots. */
+function keyOf(slot: number): string {
+  return `@${slot}`;
+}
+
 export class DeadlineQueue {
-  readonly #slots = new TransientMap<number, Set<Expiring>>();
+  readonly #slots = new TransientMap<string, Set<Expiring>>();
   #timer: NodeJS.Timeout | undefined;
   #swept = 0;
   /** Slots up to that one that may still have calls, the oldest first. */
@@ -48,23 +53,26 @@ export class DeadlineQueue {
 
   /** Calls `expire` once `timeoutMs` are over, unless it is removed before. */
   add(item: Expiring, timeoutMs: number): void {
-    const slot = Math.ceil((performance.now() + timeoutMs) / SLOT_MS);
-    let items = this.#slots.get(slot);
-    if (items === undefined) this.#slots.set(slot, (items = new Set()));
+    const nowMs = performance.now();
+    const slot = Math.ceil((nowMs + timeoutMs) / SLOT_MS);
+    const key = keyOf(slot);
+    let items = this.#slots.get(key);
+    if (items === undefined) this.#slots.set(key, (items = new Set()));
     items.add(item);
     item.deadlineSlot = slot;
     if (this.#timer === undefined) {
-      this.#swept = Math.floor(performance.now() / SLOT_MS);
+      this.#swept = Math.floor(nowMs / SLOT_MS);
       this.#timer = setInterval(() => this.#sweep(), SLOT_MS);
       this.#timer.unref();
     }
   }
 
   remove(item: Expiring): void {
-    const items = this.#slots.get(item.deadlineSlot);
+    const key = keyOf(item.deadlineSlot);
+    const items = this.#slots.get(key);
     if (items === undefined) return;
     items.delete(item);
-    if (items.size === 0) this.#slots.delete(item.deadlineSlot);
+    if (items.size === 0) this.#slots.delete(key);
   }
 
   #sweep(): void {
@@ -72,13 +80,13 @@ export class DeadlineQueue {
     // After a long pause of the process there are more slots in time than in use.
     const due =
       now - this.#swept > this.#slots.size
-        ? [...this.#slots.keys()].filter((slot) => slot <= now)
+        ? [...this.#slots.keys()].map((key) => Number(key.slice(1))).filter((slot) => slot <= now)
         : Array.from({ length: now - this.#swept }, (_, i) => this.#swept + 1 + i);
     this.#swept = now;
-    for (const slot of due) if (this.#slots.has(slot)) this.#due.add(slot);
+    for (const slot of due) if (this.#slots.has(keyOf(slot))) this.#due.add(slot);
     const untilMs = performance.now() + SWEEP_MS;
     for (const slot of this.#due) {
-      for (const item of this.#slots.get(slot) ?? []) {
+      for (const item of this.#slots.get(keyOf(slot)) ?? []) {
         this.remove(item);
         item.expire();
         if (performance.now() < untilMs) continue;
