@@ -129,7 +129,7 @@ test("a large state is installed without all of it in memory, also at a start be
     }
     const buffered: number[] = [];
     const steps = installer.finish(1, new Uint8Array(0));
-    for (let i = 0; (!stops || i < 3) && steps.next().done !== true; i++) {
+    for (let i = 0; (!stops || i < 6) && steps.next().done !== true; i++) {
       buffered.push(engine.bufferedSizeBytes);
       await nextTurn();
     }

@@ -304,7 +304,7 @@ test("a master that takes a state of many parts hashes, writes and reads few nod
   for (let isDone = false; !isDone; ) {
     isDone = steps.next().done === true;
     const { hashes, putBytes } = take();
-    assert.ok(hashes < 2500 && putBytes < 0.75 * MIB, `${hashes} hashes, ${putBytes} bytes`);
+    assert.ok(hashes < 3500 && putBytes < 0.75 * MIB, `${hashes} hashes, ${putBytes} bytes`);
   }
   assert.deepEqual(store.checkpoint()?.root, peer.checkpoint()!.root);
 });

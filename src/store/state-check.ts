@@ -191,13 +191,14 @@ export class StateCheck {
           return false;
         }
         // An execution has made it since. To look at those, too, would be to chase a quick writer.
-        if (entry.modRevision > space.uncheckedRevision) {
+        if (entry.modRevision > space.uncheckedRevision && entry.modRevision <= space.revision) {
           costBytes += weightOf(entry.key) * PASSED_COST_BYTES;
           return true;
         }
         const stored = engine.get(Table.record, recordKey(entry.modRevision, entry.sub));
         const record = stored && decodeRecord(stored, space);
-        if (record?.key !== entry.key || !fitsIndex(space, record)) wrong = misleads(entry);
+        const isReal = record?.key === entry.key && entry.modRevision <= space.revision;
+        if (!isReal || !fitsIndex(space, record)) wrong = misleads(entry);
         costBytes += entry.sizeBytes + ROW_COST_BYTES;
         this.#checkedBytes += entry.sizeBytes;
         return wrong === undefined;
