@@ -117,7 +117,11 @@ export class ClusterOperations {
   }
 
   #signed(change: Uint8Array, inForce: Operators, next: Operators = inForce): SignedChange {
-    const keys = [...inForce.publicKeys, ...next.publicKeys].map((key) => key[0]!);
+    // Operators may have signed a damaged change, with a key that nobody has.
+    const whole = [...inForce.publicKeys, ...next.publicKeys].filter((key) =>
+      key.every((byte) => byte === key[0]),
+    );
+    const keys = whole.map((key) => key[0]!);
     const signers = keys.filter(() => this.#prng.chance(0.9));
     return signWith(signers, this.#perhapsDamaged(change), inForce, next);
   }
