@@ -327,6 +327,7 @@ export class Execution {
     core.viewStart = isOfView ? startCid : Number.POSITIVE_INFINITY;
     const row = isOfView ? store.getMeta(ROW_NAME) : undefined;
     const { position, since, settings } = row === undefined ? this.#beginning : readStanding(store, row);
+    // Only to find out here, where that counts as damage, whether it can be read.
     new OriginTable(core.membership.n).read(new Reader(position.table));
     checkpoints.since = since;
     cluster.load(settings);

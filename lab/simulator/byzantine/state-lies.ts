@@ -3,7 +3,7 @@
  * with a state behind them, false parts of a true one, claims of decisions, certificates that lack a signer.
  */
 import { equalBytes, fromByteString, toByteString } from "../../../src/base/bytes.ts";
-import { DecodeError, Reader, Writer } from "../../../src/base/codec.ts";
+import { DecodeError, Reader } from "../../../src/base/codec.ts";
 import { STATE_PART_SIZE_BYTES } from "../../../src/base/limits.ts";
 import { bundleDigest } from "../../../src/consensus/bundle.ts";
 import type {
@@ -13,11 +13,10 @@ import type {
   MemberSignature,
   Message,
 } from "../../../src/consensus/messages.ts";
-import { OriginTable } from "../../../src/consensus/origin-table.ts";
-import { encodeAppliedPosition } from "../../../src/consensus/recovery.ts";
 import { acceptStatement, checkpointStatement, decidedStatement } from "../../../src/consensus/statements.ts";
 import { decodeValue, valueDigest } from "../../../src/consensus/value.ts";
 import { ClusterState } from "../../../src/replica/cluster-state.ts";
+import { emptyTable, encodeStanding } from "../../../src/replica/position-row.ts";
 import { soleOperator } from "../../../src/replica/signed-change.ts";
 import { Views } from "../../../src/replica/views.ts";
 import { MemoryEngine } from "../../../src/storage/memory-engine.ts";
@@ -111,15 +110,13 @@ function forgedState({ cid, digest }: DecisionCertificate, mind: ByzantineMind):
   const put = { key: "k/00", value, lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
   store.execute({ type: "put", put });
   store.endBatch();
-  const table = new Writer(64);
-  new OriginTable(mind.membership.n).write(table);
-  const position = encodeAppliedPosition({
+  const position = {
     cid,
     digest,
     timestampMs: mind.wallMs,
-    table: table.finish(),
+    table: emptyTable(mind.membership.n),
     executionHash: mind.randomBytes(32),
-  });
+  };
   const { membership } = mind;
   const beginning = { operators: soleOperator(new Uint8Array(32)), settings: {} };
   const verifier = { verify: () => false };
@@ -133,8 +130,8 @@ function forgedState({ cid, digest }: DecisionCertificate, mind: ByzantineMind):
     beginning,
     rules: 1,
   });
-  // The replica's own part of a state: its position, how far it has counted to the next checkpoint, the settings.
-  store.captureCheckpoint(cid, new Writer(256).bytes(position).u53(0).u53(0).bytes(cluster.encoded).finish());
+  const since = { instances: 0, sizeBytes: 0 };
+  store.captureCheckpoint(cid, encodeStanding({ position, since, settings: cluster.encoded }));
   while (store.work(256));
   store.keepCheckpoint(cid, new Uint8Array(0));
   return store;

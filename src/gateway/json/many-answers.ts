@@ -1,14 +1,16 @@
 /** A stream over the JSON gateway: any number of requests, one behind the other, and of answers, a line each. */
+
 import { BUFFER_SIZE_BYTES, fitted } from "../../grpc/held-bytes.ts";
 import type { StreamEvents } from "../../grpc/http2/stream.ts";
 import { jsonOf } from "../../grpc/protobuf/json-writer.ts";
+import { TOO_SLOW } from "../../grpc/server/call-work.ts";
 import type { InnerCalls, InnerReader, InnerStreamCall } from "../../grpc/server/inner-call.ts";
 import type { Patience } from "../../grpc/server/patience.ts";
 import type { GrpcStatus } from "../../grpc/status.ts";
 import { type Rpc, rpcs } from "../messages/etcd-api.ts";
 import type { Exchange } from "./exchange.ts";
 import { PacedText } from "./paced-text.ts";
-import { CUT_SHORT, httpStatusOf, statusOf, TOO_SLOW, tooLarge } from "./refusals.ts";
+import { CUT_SHORT, httpStatusOf, statusOf, tooLarge } from "./refusals.ts";
 import { messageOf } from "./request-text.ts";
 import { ValueSplitter } from "./value-splitter.ts";
 

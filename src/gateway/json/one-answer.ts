@@ -1,14 +1,16 @@
 /** A request and its answer over the JSON gateway. */
+
 import { HeldBytes } from "../../grpc/held-bytes.ts";
 import type { StreamEvents } from "../../grpc/http2/stream.ts";
 import { jsonOf } from "../../grpc/protobuf/json-writer.ts";
+import { TOO_SLOW } from "../../grpc/server/call-work.ts";
 import type { InnerCalls, InnerUnaryCall } from "../../grpc/server/inner-call.ts";
 import type { Patience } from "../../grpc/server/patience.ts";
 import type { GrpcStatus } from "../../grpc/status.ts";
 import type { Rpc } from "../messages/etcd-api.ts";
 import type { Exchange } from "./exchange.ts";
 import { PacedText } from "./paced-text.ts";
-import { refuse, statusOf, TOO_SLOW, tooLarge } from "./refusals.ts";
+import { refuse, statusOf, tooLarge } from "./refusals.ts";
 import { messageOf } from "./request-text.ts";
 
 /** What a client has to read of an answer in the time that it has to go on. */

@@ -5,7 +5,6 @@ import type { Exchange } from "./exchange.ts";
 import { NoObjectError } from "./value-splitter.ts";
 
 export const CUT_SHORT: GrpcStatus = { code: GrpcCode.invalidArgument, message: "unexpected EOF" };
-export const TOO_SLOW: GrpcStatus = { code: GrpcCode.canceled, message: "the request did not come in time" };
 
 /** The status of HTTP for each of gRPC's codes from 0 on, as the gateway's library has it. */
 const HTTP_STATUS = [
