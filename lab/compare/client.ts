@@ -66,7 +66,7 @@ export class MemberClient {
     const metadata = metadataOf(token);
     if (name === "rangeStream") return this.#rangeStream(request, metadata);
     if (name === "observe") return this.#observe(request, token);
-    if (name === "snapshot") return this.#firstOf(name, request, token);
+    if (name === "snapshot" || name === "healthWatch") return this.#firstOf(name, request, token);
     // grpc-js takes a stack for every call, in case it fails.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;

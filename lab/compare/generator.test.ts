@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
-import { authRpcs } from "../../src/gateway/messages/auth-api.ts";
 import { Generator } from "./generator.ts";
 import { formatOperation, type Operation, parseOperations } from "./operation.ts";
+import { allRpcs } from "./rpcs.ts";
 import { shrink } from "./shrink.ts";
 
 function draw(seed: number, count: number): Operation[] {
@@ -23,15 +23,7 @@ test("generator: a long list has every kind of operation", () => {
   const kinds = new Set(
     draw(1, 30_000).map((operation) => (operation.kind === "call" ? operation.rpc : operation.kind)),
   );
-  const expected = [
-    ...["range", "rangeStream", "put", "deleteRange", "txn", "compact", "alarm", "hashKv"],
-    ...["leaseGrant", "leaseRevoke", "leaseKeepAlive", "leaseTimeToLive", "leaseLeases"],
-    ...Object.keys(authRpcs),
-    ...["lock", "unlock", "campaign", "proclaim", "leader", "observe", "resign"],
-    ...["status", "hash", "defragment", "snapshot", "memberList"],
-    ...["memberAdd", "memberRemove", "memberUpdate", "memberPromote"],
-    ...["watch", "watchCancel", "watchProgress", "watchClose"],
-  ];
+  const expected = [...Object.keys(allRpcs), "watchCancel", "watchProgress", "watchClose"];
   assert.deepEqual([...kinds].toSorted(), expected.toSorted());
 });
 

@@ -43,6 +43,14 @@ const makers: { readonly [name: string]: readonly [number, Maker] } = {
     0.05,
     (g) => g.call("memberAdd", { peerURLs: g.random.pick([[], ["no url"], ["ftp://a:1"]]) }),
   ],
+  moveLeader: [0.1, (g) => g.call("moveLeader", g.random.chance(0.5) ? { targetID: 7 } : {})],
+  noDowngrade: [0.05, (g) => g.call("downgrade", { action: g.random.below(2), version: "none" })],
+  health: [
+    0.1,
+    (g) =>
+      g.call(g.random.pick(["healthCheck", "healthWatch"] as const), { service: g.random.pick(["", "a"]) }),
+  ],
+  healthList: [0.05, (g) => g.call("healthList", {})],
   big: [0.2, (g) => g.big()],
   watch: [2, (g) => g.watch()],
   watchCancel: [0.8, (g) => g.watchCancel()],

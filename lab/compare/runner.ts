@@ -150,6 +150,7 @@ export class Runner {
     )) as unknown as Pair<Answer>;
     this.coverage.call(operation, requests[0]!, left);
     if (left.ok && right.ok && OWN_ANSWERS.includes(rpc)) return;
+    if (rpc === "downgrade" && [left, right].every(refusesDowngrade)) return;
     if (left.ok && right.ok && rpc === "leaseGrant") await this.#granted(operation.request, left, right);
     // A request that was refused need not have gone further than the door: that member may lag behind the last write.
     if (!isRead(operation) && left.ok && right.ok) this.#writer = member;
@@ -169,7 +170,7 @@ export class Runner {
       );
       return;
     }
-    if (left.ok) this.#learn(rpc, requests[0]!, left.message);
+    if (left.ok && left.message.header !== undefined) this.#learn(rpc, requests[0]!, left.message);
   }
 
   /** Names leases whose ids the servers chose, and ends those that would expire while they are compared. */
@@ -315,6 +316,11 @@ export class Runner {
 function comparable(side: Side, request: Message, answer: Answer): Value {
   if (!answer.ok) return { error: answer.code, text: answer.text };
   return normalizeResponse(side, request, answer.message);
+}
+
+/** Each store has its own reason; who may not ask is told the same by both. */
+function refusesDowngrade(answer: Answer): boolean {
+  return !answer.ok && /target version|older format/.test(answer.text);
 }
 
 /** The remaining time to live may differ by the moment of the question. */

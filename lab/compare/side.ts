@@ -47,13 +47,25 @@ export class Side implements Perspective {
 
   /** Calls as a user who has a token; those of "nobody" have none. */
   async call(member: number, rpc: CallName, request: Message, user = "root"): Promise<Answer> {
-    const answer = await this.member(member).call(rpc, request, this.#tokens.get(user));
+    const token = this.#tokens.get(user);
+    if (rpc === "moveLeader") return this.#moveLeader(request, token);
+    const answer = await this.member(member).call(rpc, request, token);
     if (answer.ok && rpc === "authenticate") {
       this.#tokens.set(String(request.name), String(answer.message.token));
     }
     if (answer.ok && rpc === "authEnable")
       await this.#must("authenticate", { name: "root", password: PASSWORD });
     return this.plant?.answer === undefined ? answer : this.plant.answer(rpc, answer);
+  }
+
+  /** The leader is asked; without a target it is asked for itself, as the etcd has no other member. */
+  async #moveLeader(request: Message, token: string | undefined): Promise<Answer> {
+    for (const [member, client] of this.members.entries()) {
+      const { header, leader } = await this.#must("status", {}, member);
+      if ((header as Message).member_id === leader)
+        return client.call("moveLeader", { targetID: leader, ...request }, token);
+    }
+    throw new Error(`${this.name} has no leader`);
   }
 
   openWatch(member: number, listener: WatchListener): WatchCall {
@@ -112,8 +124,8 @@ export class Side implements Perspective {
     return Number((header as Message).revision);
   }
 
-  async #must(rpc: CallName, request: Message): Promise<Message> {
-    const answer = await this.call(0, rpc, request);
+  async #must(rpc: CallName, request: Message, member = 0): Promise<Message> {
+    const answer = await this.call(member, rpc, request);
     if (answer.ok) return answer.message;
     throw new Error(`${this.name} does not do what it must: ${rpc}: ${answer.code} ${answer.text}`);
   }
