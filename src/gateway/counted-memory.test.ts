@@ -13,7 +13,7 @@ import { Lane } from "../grpc/turns.ts";
 import { Passwords } from "./auth/passwords.ts";
 import { WebSocketExchange } from "./json/websocket-exchange.ts";
 import { startGateway, until } from "./testing/fixture.ts";
-import { FrameCaller, field, zipped } from "./testing/frame-caller.ts";
+import { ANY_PACKING, FrameCaller, field, zipped } from "./testing/frame-caller.ts";
 
 const CONNECTION_SIZE_BYTES = 64 * 1024;
 
@@ -23,7 +23,7 @@ async function start(context: TestContext) {
   context.after(() => {
     for (const socket of sockets) socket.destroy();
   });
-  const { port, gateway, backend } = await startGateway(context);
+  const { port, gateway, backend } = await startGateway(context, { limits: ANY_PACKING });
   const counts = async (least: number, most = Number.POSITIVE_INFINITY): Promise<number> => {
     for (const endMs = performance.now() + 5_000; ; await sleep(5)) {
       const line = await gateway.registry.getSingleMetricAsString("kmmr_gateway_client_memory_bytes");

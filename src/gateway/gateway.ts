@@ -1,5 +1,7 @@
 /** The door: etcd's API on one port, in front of a backend. */
+
 import { Registry } from "prom-client";
+import { Waste } from "../grpc/http2/waste.ts";
 import { ClientMemory } from "../grpc/memory.ts";
 import type { CallContext, Traffic } from "../grpc/server/call-work.ts";
 import { DeadlineQueue } from "../grpc/server/deadline.ts";
@@ -86,7 +88,7 @@ export class Gateway {
     this.#context = context;
     const turns = new Turns();
     this.#hubs = new WatchHubs(context, turns);
-    this.#health = new HealthService(context);
+    this.#health = new HealthService(context, turns);
     const etcdMethods: readonly Method[] = [
       ...new KvService(context).methods,
       ...new WatchService(context, this.#hubs).methods,
@@ -104,13 +106,14 @@ export class Gateway {
     ];
     const memory = (this.#memory = new ClientMemory(this.#limits.clientMemorySizeBytesMax));
     const traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
-    const { messageSizeBytesMax, progressTimeoutMs } = this.#limits;
+    const { messageSizeBytesMax, progressTimeoutMs, unpackedBytesPerSecondMax: perSecond } = this.#limits;
     const calls: CallContext = {
       messageSizeBytesMax,
       progressTimeoutMs,
       deadlines: this.#deadlines,
       traffic,
       turns,
+      unpacked: new Waste({ burst: messageSizeBytesMax + perSecond / 4, perSecond }),
       noRoom: BACKEND_STATUS.tooManyRequests,
       statusOfThrown: (error, method) => this.#statusOfThrown(error, method),
     };
@@ -171,7 +174,7 @@ export class Gateway {
   /** Ends all calls and connections, but none while `isAnswering` says that requests wait for agreement. */
   async close(isAnswering = (): boolean => false): Promise<void> {
     clearInterval(this.#monitor);
-    this.#hubs.abort("stopped", false);
+    this.#hubs.abort("stopped");
     this.#hubs.close();
     await this.#listener.close(CLOSE_GRACE_MS, isAnswering);
     this.#deadlines.stop();
@@ -193,11 +196,12 @@ export class Gateway {
     const timeoutMs = this.#limits.noLeaderStreamTimeoutMs;
     this.#leaderlessSinceMs = backend.hasLeader() ? undefined : (this.#leaderlessSinceMs ?? now);
     if (this.#leaderlessSinceMs !== undefined && now - this.#leaderlessSinceMs >= timeoutMs) {
-      this.#hubs.abort("noLeader", true);
+      this.#hubs.abortInTurns("noLeader", true);
     }
     const reason = backend.unavailable();
     this.#unavailableSinceMs = reason === undefined ? undefined : (this.#unavailableSinceMs ?? now);
-    if (reason !== undefined && now - this.#unavailableSinceMs! >= timeoutMs) this.#hubs.abort(reason, false);
+    if (reason !== undefined && now - this.#unavailableSinceMs! >= timeoutMs)
+      this.#hubs.abortInTurns(reason, false);
     if (reason === undefined) {
       this.#hubs.goOn();
     }

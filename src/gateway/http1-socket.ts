@@ -2,6 +2,7 @@
  * A connection as the HTTP/1.1 server gets it. What came in is handed over in small pieces, each in its client's turn: a
  * hundred requests fit one packet, and some thousand connections can have sent theirs at the same moment.
  */
+import type { ServerResponse } from "node:http";
 import type net from "node:net";
 import { Duplex } from "node:stream";
 import type { Lane, Turns } from "../grpc/turns.ts";
@@ -14,6 +15,7 @@ type Done = (error?: Error | null) => void;
 export class Http1Socket extends Duplex {
   readonly connection: net.Socket;
   readonly #turns: Turns;
+  readonly #whenClosed = new Set<() => void>();
   readonly #lane: Lane;
   #chunk: Buffer | undefined;
   #at = 0;
@@ -39,6 +41,18 @@ export class Http1Socket extends Duplex {
     });
     connection.on("timeout", () => this.emit("timeout"));
     connection.on("close", () => this.destroy());
+    this.once("close", () => {
+      for (const closed of this.#whenClosed) closed();
+    });
+  }
+
+  /** Calls this once, when the response closes or the connection does: behind an upgrade Node tells no response that waits. */
+  whenOver(response: ServerResponse, over: () => void): void {
+    const closed = (): void => {
+      if (this.#whenClosed.delete(closed)) over();
+    };
+    this.#whenClosed.add(closed);
+    response.on("close", closed);
   }
 
   setTimeout(timeoutMs: number): this {

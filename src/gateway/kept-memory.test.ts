@@ -1,4 +1,5 @@
 /** What a client makes the door keep is counted, or is not kept: each way to do it against the memory of this process. */
+
 import assert from "node:assert/strict";
 import net from "node:net";
 import test, { mock, type TestContext } from "node:test";
@@ -6,10 +7,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { encodeHeaders } from "../grpc/http2/hpack.ts";
+import { ConnectionMemory } from "../grpc/memory.ts";
+import { InnerStreamCall } from "../grpc/server/inner-call.ts";
 import { frameBytes } from "../grpc/testing/raw-client.ts";
+import { type Step, Turns } from "../grpc/turns.ts";
 import type { GatewayOptions } from "./gateway.ts";
+import { PacedText } from "./json/paced-text.ts";
+import { kmmrRpcs } from "./messages/kmmr-api.ts";
 import { KV, LEASE, startGateway, until, WATCH } from "./testing/fixture.ts";
-import { FrameCaller, field, headOf, plain, varint, zipped } from "./testing/frame-caller.ts";
+import { ANY_PACKING, FrameCaller, field, headOf, plain, varint, zipped } from "./testing/frame-caller.ts";
 
 setFlagsFromString("--expose-gc");
 const collect = runInNewContext("gc") as () => void;
@@ -45,7 +51,10 @@ async function startScene(context: TestContext, options: Partial<GatewayOptions>
     for (const socket of sockets) socket.destroy();
   };
   context.after(leave);
-  const { port, backend, gateway } = await startGateway(context, options);
+  const { port, backend, gateway } = await startGateway(context, {
+    ...options,
+    limits: { ...ANY_PACKING, ...options.limits },
+  });
   backend.execute({ type: "leaseGrant", id: 7n, ttlSeconds: 1_000 });
   const metric = async (name: string): Promise<number> =>
     Number(/ (\d+)$/.exec(await gateway.registry.getSingleMetricAsString(name))![1]);
@@ -302,4 +311,88 @@ test("thousands of requests that wait, some of a megabyte, are all taken at the 
   for (let i = 0; i < 64; i++) caller.call(`${KV}/Put`, long);
   await caller.read();
   assert.deepEqual([caller.refused, scene.backend.waiting], [0, 4_064]);
+});
+
+/** From now on frames are read, and no other turn comes. Gives the steps that wait. */
+function holdTurns(context: TestContext): Step[] {
+  const waiting: Step[] = [];
+  for (const name of ["run", "add"] as const) {
+    const real = Turns.prototype[name];
+    context.after(() => Object.assign(Turns.prototype, { [name]: real }));
+    Turns.prototype[name] = function (lane, step) {
+      if (step.name === "#readFrames") real.call(this, lane, step);
+      else waiting.push(step);
+    };
+  }
+  return waiting;
+}
+
+for (const [path, request] of [
+  [`${KV}/Range`, zipped(field(1, LONG), field(2, "b"), Buffer.of(0x38, 1))],
+  [`${ELECTION}/Leader`, zipped(field(1, LONG))],
+] as const) {
+  test(`nothing is kept of a read that is given up while it waits for its turn: ${path}`, async (context) => {
+    const scene = await startScene(context);
+    const waiting = holdTurns(context);
+    const caller = scene.caller();
+    for (let i = 0; i < COUNT; i++) {
+      const before = waiting.length;
+      const streamId = caller.call(path, request);
+      await until(() => waiting.length > before);
+      caller.reset(streamId);
+    }
+    await caller.read();
+    assert.ok(usedBytes() - scene.beforeBytes < UNCOUNTED_BYTES_MAX);
+  });
+}
+
+test("nothing is kept of an answer in JSON that is given up while its text waits for a turn", async (context) => {
+  const scene = await startScene(context);
+  scene.put("k", MB);
+  const { start } = PacedText.prototype;
+  const waiting: Step[] = [];
+  context.after(() => Object.assign(PacedText.prototype, { start }));
+  PacedText.prototype.start = function () {
+    const { run } = Turns.prototype;
+    Turns.prototype.run = (_, step) => void waiting.push(step);
+    start.call(this);
+    Turns.prototype.run = run;
+  };
+  const caller = scene.caller();
+  for (let i = 0; i < COUNT; i++) {
+    const streamId = caller.call("/v3/kv/range", Buffer.from('{"key":"aw=="}'));
+    await until(() => waiting.length > i);
+    caller.reset(streamId);
+  }
+  await caller.read();
+  assert.ok(usedBytes() - scene.beforeBytes < UNCOUNTED_BYTES_MAX);
+});
+
+test("calls that ask for a signed state count among the requests of their client that wait", async (context) => {
+  const scene = await startScene(context, { limits: { pendingRequestsPerClientMax: 5 } });
+  context.mock.method(scene.backend, "askCheckpoint", () => {});
+  const caller = await scene.repeat(8, async (each) => {
+    each.call(kmmrRpcs.signState.path, plain());
+    await sleep(10);
+  });
+  await until(() => caller.refused === 3);
+});
+
+test("watches that wait behind each other over HTTP/1.1 end with their connection, also after an upgrade", async (context) => {
+  const scene = await startScene(context);
+  const body = '{"create_request":{"key":"aw=="}}';
+  const watch = `POST /v3/watch HTTP/1.1\r\nHost: a\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
+  const socket = scene.socket().resume();
+  socket.write(watch.repeat(5));
+  await scene.watchers(5);
+  socket.write("CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\n");
+  await scene.watchers(0);
+});
+
+test("a stream in JSON that is over is no answer for which others wait", async (context) => {
+  const scene = await startScene(context);
+  const forget = context.mock.method(ConnectionMemory.prototype, "forget");
+  const caller = scene.caller();
+  caller.call("/v3/maintenance/snapshot", Buffer.from("{}"));
+  await until(() => forget.mock.calls.some(({ arguments: [answer] }) => answer instanceof InnerStreamCall));
 });

@@ -17,6 +17,8 @@ export interface GatewayLimits {
   readonly pendingRequestsPerClientMax: number;
   /** What all clients together may make this process hold (grpc/memory.ts); above it connections are ended. */
   readonly clientMemorySizeBytesMax: number;
+  /** Of one client, beyond what messages usually unpack to. At once it may have a quarter of that and a largest message. */
+  readonly unpackedBytesPerSecondMax: number;
   /** A message that was begun has so long to be complete, and a client so long to read on in its answer. */
   readonly progressTimeoutMs: number;
   /** The same for all else that waits to be read over HTTP/2. Long, for clients say by the megabyte that they have read on. */
@@ -52,6 +54,7 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   connectionsMax: 20_000,
   pendingRequestsPerClientMax: 8192,
   clientMemorySizeBytesMax: 1024 * MIB,
+  unpackedBytesPerSecondMax: 8 * MIB,
   progressTimeoutMs: 30_000,
   unreadTimeoutMs: 600_000,
   // kube-apiservers end watches by resetting them, thousands at once when they restart.

@@ -102,6 +102,16 @@ test("messages may be compressed with gzip, up to the limit of messages, and wit
   await assertAbsent(fixture, "broken", "flagged", "snappy");
 });
 
+test("a client whose messages are packed too densely, again and again, is refused", async (context) => {
+  const { call } = await start(context);
+  const gzip = { "grpc-encoding": "gzip" };
+  const dense = frame(gzipSync(putBytes("dense", "x".repeat(1_400_000))), 1);
+  const answers = await Promise.all(Array.from({ length: 40 }, () => call(`${KV}/Put`, dense, gzip)));
+  assert.equal(answers[0]!.grpc, "0");
+  assert.match(answers.at(-1)!.text, /too many densely compressed messages/);
+  assert.equal((await call(`${KV}/Put`, frame(gzipSync(putBytes("usual")), 1), gzip)).grpc, "0");
+});
+
 test("a compressed message on a stream is read, also in pieces", async (context) => {
   const { port } = await startGateway(context);
   const session = http2.connect(`http://127.0.0.1:${port}`);

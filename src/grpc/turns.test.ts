@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { Lane, Turns } from "./turns.ts";
+import { Errand, Lane, Turns } from "./turns.ts";
 
 /** Keeps the thread busy. */
 function work(forMs: number): void {
@@ -86,4 +86,56 @@ test("short work passes steps that are known to be long, also those of its own c
   turns.run(new Lane(client), parts("short", 1, 0, log));
   await finished(log, 11);
   assert.equal(log.indexOf("short"), before);
+});
+
+test("what comes first holds up all other work of its client, and none of others", async () => {
+  const turns = new Turns();
+  const log: string[] = [];
+  const client = {};
+  turns.add(new Lane(client), parts("waited", 1, 0, log));
+  for (let i = 0; i < 5; i++) turns.addFirst(client, parts("first", 1, 3, log));
+  turns.run(new Lane(client), parts("new", 1, 0, log));
+  turns.add(new Lane(), parts("other", 1, 0, log));
+  await finished(log, 8);
+  assert.deepEqual(log.slice(-2).toSorted(), ["new", "waited"]);
+  assert.ok(log.indexOf("other") < log.lastIndexOf("first"));
+});
+
+test("a turn ends by the clock, however short the steps of its lanes are", (context) => {
+  const turnsDue: (() => void)[] = [];
+  context.mock.method(globalThis, "setImmediate", (turn: () => void) => turnsDue.push(turn));
+  // A step takes no time, and the way to the next one a millisecond.
+  let [nowMs, done] = [0, 0];
+  context.mock.method(performance, "now", () => nowMs);
+  const turns = new Turns();
+  const client = {};
+  for (let i = 0; i < 100; i++) {
+    const lane = new Lane(client);
+    turns.add(lane, () => ++done < 0);
+    Object.defineProperty(lane, "queued", { set: () => nowMs++ });
+  }
+  turnsDue.shift()!();
+  assert.equal(done, 4);
+});
+
+test("work for each of many goes in turns, and is not begun again meanwhile", async () => {
+  const [turns, lane] = [new Turns(), new Lane()];
+  const log: string[] = [];
+  const slowly = (item: string) => void parts(item, 1, 3, log)();
+  turns.forEach(lane, () => [..."abcde"], slowly);
+  turns.forEach(lane, () => assert.fail("they are listed again"), slowly);
+  assert.equal(log.length, 1);
+  await finished(log, 5);
+  assert.deepEqual(log.toSorted(), [..."abcde"]);
+});
+
+test("steps that are called off leave their lane at its next turn", async () => {
+  const [turns, lane] = [new Turns(), new Lane()];
+  const log: string[] = [];
+  for (let i = 0; i < 9; i++) turns.add(lane, parts("slow", 1, 5, log));
+  const errand = new Errand(() => assert.fail("it was called off"));
+  turns.add(lane, errand.step);
+  errand.cancel();
+  await finished(log, 1);
+  assert.ok(lane.steps.length > 0 && !lane.steps.includes(errand.step));
 });

@@ -14,12 +14,34 @@ const LANE_MS = 1;
 const UNNOTICED_MS = 1;
 
 /** A part of some work; returns whether more is to come. Must not throw. */
-export type Step = () => boolean;
+export interface Step {
+  (): boolean;
+  /** Its lane forgets it. */
+  isCancelled?: boolean;
+}
+
+/** A step that can be called off. Then it keeps nothing of what it has held, however long its lane has to wait. */
+export class Errand {
+  #step: Step | undefined;
+
+  constructor(step: Step) {
+    this.#step = step;
+  }
+
+  readonly step: Step = () => this.#step?.() ?? false;
+
+  cancel(): void {
+    this.#step = undefined;
+    this.step.isCancelled = true;
+  }
+}
 
 /** The work of one connection that waits, in order. */
 export class Lane {
   steps: Step[] = [];
   queued = false;
+  /** The next lane of its client that waits. */
+  behind: Lane | undefined;
   /** Whose connection it is. */
   readonly client: object;
 
@@ -31,7 +53,8 @@ export class Lane {
 
 /** Lanes that wait, by their clients, whose turn is next first. */
 class LaneQueue {
-  readonly #clients = new TransientMap<object, Set<Lane>>();
+  /** Chains, for to take the first of a Set walks over all that were taken before. */
+  readonly #clients = new TransientMap<object, { first: Lane; last: Lane }>();
 
   get isEmpty(): boolean {
     return this.#clients.size === 0;
@@ -39,17 +62,23 @@ class LaneQueue {
 
   add(lane: Lane): void {
     const lanes = this.#clients.get(lane.client);
-    if (lanes === undefined) this.#clients.set(lane.client, new Set([lane]));
-    else lanes.add(lane);
+    if (lanes === undefined) this.#clients.set(lane.client, { first: lane, last: lane });
+    else {
+      lanes.last.behind = lane;
+      lanes.last = lane;
+    }
   }
 
   /** The lane whose turn it is; its client's others wait until all other clients had theirs. */
   take(): Lane | undefined {
     for (const [client, lanes] of this.#clients) {
-      const [lane] = lanes;
-      lanes.delete(lane!);
+      const lane = lanes.first;
       this.#clients.delete(client);
-      if (lanes.size > 0) this.#clients.set(client, lanes);
+      if (lane.behind !== undefined) {
+        lanes.first = lane.behind;
+        lane.behind = undefined;
+        this.#clients.set(client, lanes);
+      }
       return lane;
     }
     return undefined;
@@ -63,6 +92,8 @@ export class Turns {
   readonly #fresh = new LaneQueue();
   /** Lanes that had their part and want more. */
   readonly #busy = new LaneQueue();
+  /** By client: what comes before all its other work. */
+  readonly #first = new TransientMap<object, Lane>();
   /** Set while a step runs: what is begun within it is part of it. */
   #running = false;
 
@@ -73,7 +104,8 @@ export class Turns {
 
   /** Does the work now, if there is time, and else (or what is left of it) in turns to come. */
   run(lane: Lane, step: Step): void {
-    if (lane.steps.length > 0 || this.exhausted || this.#timed(step)) this.add(lane, step);
+    const waits = lane.steps.length > 0 || this.exhausted || this.#first.has(lane.client);
+    if (waits || this.#timed(step)) this.add(lane, step);
   }
 
   /** Does the work when all sockets that can be read now have been read. */
@@ -84,6 +116,23 @@ export class Turns {
   /** The same for a step that takes longer than a turn: short work passes it, also that of its own client. */
   addLong(lane: Lane, step: Step): void {
     this.#enqueue(this.#busy, lane, step);
+  }
+
+  /** The same for work before which nothing more is done for this client. */
+  addFirst(client: object, step: Step): void {
+    const lane = this.#first.get(client) ?? new Lane(client);
+    this.#first.set(client, lane);
+    this.add(lane, step);
+  }
+
+  /** Does the work for each item, in turns. Does nothing while the lane is still at those of the last time. */
+  forEach<T>(lane: Lane, items: () => T[], work: (item: T) => void): void {
+    const left = lane.queued ? [] : items();
+    if (left.length === 0) return;
+    this.run(lane, () => {
+      work(left.pop()!);
+      return left.length > 0;
+    });
   }
 
   #enqueue(queue: LaneQueue, lane: Lane, step: Step): void {
@@ -126,10 +175,14 @@ export class Turns {
 
   /** Gives lanes their parts while there is time, and to so many in any case. */
   #runLanes(lanes: LaneQueue, least: number): void {
-    for (let count = 0; count < least || !this.exhausted; count++) {
+    // By the clock, too: what lies between many short steps takes longer than they do.
+    const untilMs = performance.now() + TURN_MS;
+    for (let count = 0; count < least || (!this.exhausted && performance.now() < untilMs); count++) {
       const lane = lanes.take();
       if (lane === undefined) return;
-      this.#runLane(lane);
+      const first = this.#first.get(lane.client);
+      this.#runLane(first ?? lane);
+      if (first?.steps.length === 0) this.#first.delete(lane.client);
       if (lane.steps.length > 0) this.#busy.add(lane);
       else lane.queued = false;
     }
@@ -144,6 +197,6 @@ export class Turns {
       const step = steps[next++]!;
       if (this.#timed(step)) steps.push(step);
     }
-    lane.steps = steps.slice(next);
+    lane.steps = steps.filter((step, at) => at >= next && step.isCancelled !== true);
   }
 }

@@ -8,8 +8,9 @@ import type { Hasher } from "../base/crypto.ts";
 import { type Engine, Table } from "./engine.ts";
 import { CHILDREN_PER_RECORD, changeTree, topOf } from "./hash-tree.ts";
 import { decodeHead, HEAD_KEY, putKept } from "./kept-checkpoint.ts";
-import { putKeptRows, putNodes } from "./kept-parts.ts";
+import { keptRows, putKeptRows, putNodes } from "./kept-parts.ts";
 import { metaKey, numberedMeta } from "./meta-keys.ts";
+import { isRowChunk } from "./rows.ts";
 import { type Child, decodeNode, encodeManifest, rootHash } from "./state-tree.ts";
 
 const EARLIER_HEAD_KEY: Uint8Array = metaKey("store/checkpoint");
@@ -53,6 +54,12 @@ function* convert(engine: Engine, hasher: Hasher, head: Uint8Array): Generator<n
   for (const { number, row } of numberedMeta(engine, ROWS_PREFIX, 1)) {
     const leaf = leaves.get(number);
     if (leaf !== undefined) yield putKeptRows(engine, leaf, row.value);
+  }
+  for (const leaf of leaves.values()) {
+    if (!isRowChunk(leaf.number)) continue;
+    // That version was stopped while it took this state: to keep it would be taken for damage later.
+    if (keptRows(engine, leaf) === undefined) return;
+    yield 1;
   }
   putKept(engine, hasher, { cid, root, manifest: encodeManifest(manifest), proof }, tree);
 }

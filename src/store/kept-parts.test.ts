@@ -96,16 +96,15 @@ test("a node that was edited, or is gone, makes the checkpoint none, and the nex
 test("the checkpoint that an earlier version has kept is served, and none of its rows stays", () => {
   const text = readFileSync(new URL("testdata/rules-13.json", import.meta.url), "utf8");
   const { root, rows } = JSON.parse(text) as { root: string; rows: [Table, string, string][] };
-  for (const isWhole of [true, false]) {
+  for (const lacking of [undefined, "store/leaves/", "store/rows/"]) {
     const engine = new MemoryEngine();
     for (const [table, key, value] of rows) engine.put(table, bytesOf(key), bytesOf(value));
-    const [first] = numberedMeta(engine, "store/leaves/");
-    if (!isWhole) engine.delete(Table.meta, first!.row.key);
+    if (lacking !== undefined) engine.delete(Table.meta, [...numberedMeta(engine, lacking)][0]!.row.key);
     open(engine);
     const store = open(engine);
     assert.deepEqual(
       store.checkpoint() && copyOf(store).checkpoint()!.root,
-      isWhole ? bytesOf(root) : undefined,
+      lacking === undefined ? bytesOf(root) : undefined,
     );
     for (const name of ["store/leaves/", "store/rows/"])
       assert.deepEqual([...numberedMeta(engine, name)], []);

@@ -1,10 +1,12 @@
 /** An HTTP request whose body and answer may be long, whichever HTTP it came by. */
+
 import type http from "node:http";
 import type { Http2Connection } from "../../grpc/http2/connection.ts";
 import { ErrorCode } from "../../grpc/http2/constants.ts";
 import { bearerOf, encodeHeaders, type RequestHead } from "../../grpc/http2/hpack.ts";
 import type { Http2Stream, StreamEvents } from "../../grpc/http2/stream.ts";
 import type { CallSeat, Origin } from "../../grpc/server/method.ts";
+import type { Http1Socket } from "../http1-socket.ts";
 
 type OnFault = (error: unknown) => void;
 
@@ -151,7 +153,7 @@ export class Http1Exchange implements Exchange {
       this.#tell((events) => events.end());
     });
     const sizeBytes = HTTP1_REQUEST_SIZE_BYTES + this.headSizeBytes;
-    response.on("close", () => {
+    (request.socket as unknown as Http1Socket).whenOver(response, () => {
       seat.memory.add(-sizeBytes);
       this.#tell((events) => events.closed());
     });

@@ -7,6 +7,7 @@ import { TOO_SLOW } from "../../grpc/server/call-work.ts";
 import type { InnerCalls, InnerReader, InnerStreamCall } from "../../grpc/server/inner-call.ts";
 import type { Patience } from "../../grpc/server/patience.ts";
 import type { GrpcStatus } from "../../grpc/status.ts";
+import { Errand } from "../../grpc/turns.ts";
 import { type Rpc, rpcs } from "../messages/etcd-api.ts";
 import type { Exchange } from "./exchange.ts";
 import { PacedText } from "./paced-text.ts";
@@ -69,7 +70,7 @@ export class ManyAnswers implements StreamEvents, InnerReader {
     if (this.#isOver || this.#isReading || this.#isBlocked) return;
     this.#isReading = true;
     this.#exchange.pause();
-    this.#calls.inTurns(this.#exchange, this.#readNext, this.#splitter.sizeBytes);
+    this.#calls.inTurns(this.#exchange, this.#reading.step, this.#splitter.sizeBytes);
   }
 
   /** One request; returns whether there may be another one. */
@@ -92,6 +93,8 @@ export class ManyAnswers implements StreamEvents, InnerReader {
     }
     return false;
   };
+
+  readonly #reading = new Errand(this.#readNext);
 
   #readAll(): void {
     const { sizeBytes } = this.#splitter;
@@ -221,6 +224,7 @@ export class ManyAnswers implements StreamEvents, InnerReader {
 
   closed(): void {
     this.#isOver = true;
+    this.#reading.cancel();
     this.#patience?.stop();
     this.#text?.stop();
     this.#answers = [];

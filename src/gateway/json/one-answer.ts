@@ -7,6 +7,7 @@ import { TOO_SLOW } from "../../grpc/server/call-work.ts";
 import type { InnerCalls, InnerUnaryCall } from "../../grpc/server/inner-call.ts";
 import type { Patience } from "../../grpc/server/patience.ts";
 import type { GrpcStatus } from "../../grpc/status.ts";
+import { Errand } from "../../grpc/turns.ts";
 import type { Rpc } from "../messages/etcd-api.ts";
 import type { Exchange } from "./exchange.ts";
 import { PacedText } from "./paced-text.ts";
@@ -27,6 +28,7 @@ export class OneAnswer implements StreamEvents {
   #text: PacedText | undefined;
   /** While the request is not complete, or the answer not read. */
   #patience: Patience;
+  #asking: Errand | undefined;
   #call: InnerUnaryCall | undefined;
   #isOver = false;
 
@@ -53,16 +55,16 @@ export class OneAnswer implements StreamEvents {
   end(): void {
     if (this.#isOver) return;
     this.#patience.stop();
-    const ask = () => {
+    this.#asking = new Errand(() => {
       try {
-        if (!this.#isOver) this.#ask();
+        this.#ask();
       } catch (error) {
         this.#exchange.fault(error);
       }
       return false;
-    };
+    });
     // Long requests take long to read, and many may be complete at once.
-    this.#calls.inTurns(this.#exchange, ask, this.#body.sizeBytes);
+    this.#calls.inTurns(this.#exchange, this.#asking.step, this.#body.sizeBytes);
   }
 
   #ask(): void {
@@ -117,6 +119,7 @@ export class OneAnswer implements StreamEvents {
 
   #over(): void {
     this.#isOver = true;
+    this.#asking?.cancel();
     this.#text?.stop();
     this.#body.clear();
     this.#hold(0);

@@ -1,5 +1,7 @@
 /** Writes text of any length, each part in its client's turn and no faster than the client reads. */
+
 import type { InnerCalls } from "../../grpc/server/inner-call.ts";
+import { Errand } from "../../grpc/turns.ts";
 import type { Exchange } from "./exchange.ts";
 
 /** The text goes on when less than this waits to be sent. */
@@ -11,7 +13,6 @@ export class PacedText {
   readonly #parts: Iterator<string, void>;
   readonly #done: () => void;
   #isWaiting = false;
-  #isStopped = false;
   writtenBytes = 0;
 
   /** `done` is called behind the last part. */
@@ -24,11 +25,10 @@ export class PacedText {
 
   /** May write all of it at once. */
   start(): void {
-    this.#calls.inTurns(this.#exchange, this.#step);
+    this.#calls.inTurns(this.#exchange, this.#writing.step);
   }
 
-  readonly #step = (): boolean => {
-    if (this.#isStopped) return false;
+  readonly #writing = new Errand(() => {
     try {
       const { value, done } = this.#parts.next();
       if (done) {
@@ -43,16 +43,16 @@ export class PacedText {
     }
     this.#isWaiting = this.#exchange.queuedBytes >= QUEUED_BYTES_MAX;
     return !this.#isWaiting;
-  };
+  });
 
   /** All that was written went out. */
   drained(): void {
     if (!this.#isWaiting) return;
     this.#isWaiting = false;
-    this.#calls.inTurns(this.#exchange, this.#step);
+    this.#calls.inTurns(this.#exchange, this.#writing.step);
   }
 
   stop(): void {
-    this.#isStopped = true;
+    this.#writing.cancel();
   }
 }

@@ -1,6 +1,8 @@
 /** grpc.health.v1.Health: whether this process may answer, for the whole server (service ""). */
+
 import type { Method, StreamCall, UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode } from "../../grpc/status.ts";
+import { Lane, type Turns } from "../../grpc/turns.ts";
 import {
   encodeHealthCheckResponse,
   encodeHealthListResponse,
@@ -14,8 +16,11 @@ export class HealthService {
   readonly methods: readonly Method[];
   readonly #context: ServiceContext;
   readonly #watches = new Set<HealthWatch>();
+  readonly #turns: Turns;
+  readonly #lane = new Lane();
 
-  constructor(context: ServiceContext) {
+  constructor(context: ServiceContext, turns: Turns) {
+    this.#turns = turns;
     this.#context = context;
     this.methods = [
       unary("/grpc.health.v1.Health/Check", (message, call) => this.#check(message, call)),
@@ -29,7 +34,8 @@ export class HealthService {
 
   /** Tells the watching clients when the status changed; called every now and then. */
   tick(): void {
-    for (const watch of this.#watches) watch.update();
+    const stale = () => [...this.#watches].filter((watch) => watch.isStale);
+    this.#turns.forEach(this.#lane, stale, (watch) => watch.update());
   }
 
   readonly #status = (service: string): ServingStatus => {
@@ -70,12 +76,15 @@ class HealthWatch extends AnswerStream<string> {
     this.update();
   }
 
-  /** Sends the status if it is another one than the last sent. */
+  /** Whether the status is another one than the last sent, and can be sent. */
+  get isStale(): boolean {
+    return this.#status(this.#service) !== this.#sent && this.call.bufferedBytes === 0;
+  }
+
   update(): void {
-    const status = this.#status(this.#service);
-    if (status === this.#sent || this.call.bufferedBytes > 0) return;
-    this.#sent = status;
-    this.call.write(encodeHealthCheckResponse(status));
+    if (!this.isStale) return;
+    this.#sent = this.#status(this.#service);
+    this.call.write(encodeHealthCheckResponse(this.#sent));
   }
 
   drain(): void {

@@ -31,16 +31,24 @@ export class InnerClient {
     return this.#call.finished;
   }
 
-  /** One call. Rejects with StatusError. */
+  /** One call. Rejects with StatusError. A read ends with the caller's call; a write is done all the same. */
   ask<Request, Response>(
     { path, request, response }: Rpc<MessageType<Request>, MessageType<Response>>,
     message: MessageOf<Request>,
   ): Promise<MessageOf<Response>> {
+    const isRead = path === rpcs.range.path;
+    if (isRead && this.isOver) return Promise.reject(new StatusError(GIVEN_UP));
     return new Promise((resolve, reject) => {
-      this.#calls.unary(this.#call, path, encodeMessage(request, message), (answer) => {
+      const inner = this.#calls.unary(this.#call, path, encodeMessage(request, message), (answer) => {
         if ("code" in answer) reject(new StatusError(answer));
         else resolve(decodeMessage(response, Buffer.concat(answer)));
       });
+      if (!isRead) return;
+      this.#call.whenOver = () => {
+        if (inner.finished) return;
+        inner.giveUp();
+        reject(new StatusError(GIVEN_UP));
+      };
     });
   }
 
@@ -90,6 +98,7 @@ export class InnerClient {
   }
 }
 
+const GIVEN_UP: GrpcStatus = { code: GrpcCode.canceled, message: "context canceled" };
 const CLOSED: GrpcStatus = { code: GrpcCode.unknown, message: "lost watcher waiting for delete" };
 
 function canceled({ cancel_reason, compact_revision }: WatchResponse): GrpcStatus {

@@ -2,6 +2,7 @@
  * The last state that a quorum has signed, part by part, for backups: as masters hand it to each other. Whoever takes it checks
  * each part, so that this master can only keep it back.
  */
+
 import { fromByteString } from "../../base/bytes.ts";
 import { DEFAULT_OPTIONS } from "../../consensus/options.ts";
 import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
@@ -9,6 +10,7 @@ import { bytesFieldSize, numberFieldSize, writer } from "../../grpc/protobuf/pro
 import type { Method, UnaryCall } from "../../grpc/server/method.ts";
 import { decodeRequest } from "../../replica/state-requests.ts";
 import type { Store } from "../../store/store.ts";
+import type { BackendErrorCode, OperationResult } from "../../store/types.ts";
 import { BACKEND_STATUS } from "../errors.ts";
 import { kmmrRpcs, SIGNED_PARTS_SIZE_BYTES } from "../messages/kmmr-api.ts";
 import { type ServiceContext, unary } from "./context.ts";
@@ -65,13 +67,16 @@ function sign(context: ServiceContext, call: UnaryCall): void {
   const instance = backend.status().lastExecuted + 1;
   const grantedAtMs = backend.cluster.checkpointGrantedAtMs;
   const ask = (): void =>
-    backend.askCheckpoint((result) => {
-      if (call.finished) return;
-      if (typeof result === "string") call.fail(BACKEND_STATUS[result]);
-      else if (result.refusal === undefined || backend.cluster.checkpointGrantedAtMs !== grantedAtMs)
-        replyAtCheckpoint(context, call, instance);
-      else setTimeout(ask, ASK_AGAIN_MS).unref();
-    });
+    context.counted(call, (answered) =>
+      backend.askCheckpoint((result) => {
+        answered();
+        if (call.finished) return;
+        if (typeof result === "string") call.fail(BACKEND_STATUS[result]);
+        else if (result.refusal === undefined || backend.cluster.checkpointGrantedAtMs !== grantedAtMs)
+          replyAtCheckpoint(context, call, instance);
+        else setTimeout(() => call.inTurn(ask), ASK_AGAIN_MS).unref();
+      }),
+    );
   ask();
 }
 
@@ -86,11 +91,14 @@ function replyAtCheckpoint(context: ServiceContext, call: UnaryCall, instance: n
       const header = context.responseHeader(context.revision);
       call.reply(encodeFrame(kmmrRpcs.signState.response, { header, instance }));
     } else {
-      backend.submit(
-        { type: "noop" },
-        (done) => (typeof done === "string" ? call.fail(BACKEND_STATUS[done]) : goOn()),
-        call.client,
-      );
+      context.counted(call, (answered) => {
+        const done = (result: OperationResult | BackendErrorCode): void => {
+          answered();
+          if (typeof result === "string") call.fail(BACKEND_STATUS[result]);
+          else goOn();
+        };
+        backend.submit({ type: "noop" }, done, call.client);
+      });
     }
   };
   goOn();

@@ -28,6 +28,9 @@ export function varint(value: number): Buffer {
   return Buffer.from([...bytes, rest]);
 }
 
+/** For a door that is to take any number of `zipped` messages. */
+export const ANY_PACKING = { unpackedBytesPerSecondMax: 2 ** 40 };
+
 /** A gRPC message of these fields; compressed, so that a long one fits a frame. */
 export function zipped(...fields: readonly Buffer[]): Buffer {
   const bytes = gzipSync(Buffer.concat(fields));

@@ -68,6 +68,7 @@ export class WatchHub {
   #delivery: Generator<void, boolean, void> | undefined;
   #deliveredSoon = 0;
   readonly #lane: Lane;
+  readonly #abortLane: Lane;
   readonly #idle: () => void;
   #pumpedAtMs = Number.NEGATIVE_INFINITY;
   #fedStreamCount = 0;
@@ -81,6 +82,7 @@ export class WatchHub {
     this.#context = context;
     this.#turns = turns;
     this.#lane = new Lane(client);
+    this.#abortLane = new Lane(client);
     this.#idle = idle;
     const { limits, backend } = context;
     this.watchersPerStreamMax = limits.watchersPerStreamMax;
@@ -192,11 +194,15 @@ export class WatchHub {
     });
   }
 
-  /** Ends the calls of all streams, or of those that would rather have an error than no leader. */
-  abort(reason: BackendErrorCode, onlyRequiringLeader: boolean): void {
-    for (const stream of [...this.#streams]) {
-      if (!onlyRequiringLeader || stream.requireLeader) stream.abort(reason);
-    }
+  /** Ends the calls of all streams. */
+  abort(reason: BackendErrorCode): void {
+    for (const stream of [...this.#streams]) stream.abort(reason);
+  }
+
+  /** The same in its client's turns, for all streams or for those that would rather have an error than no leader. */
+  abortInTurns(reason: BackendErrorCode, onlyRequiringLeader: boolean): void {
+    const streams = () => [...this.#streams].filter((stream) => !onlyRequiringLeader || stream.requireLeader);
+    this.#turns.forEach(this.#abortLane, streams, (stream) => stream.abort(reason));
   }
 
   /** Begins to feed a watcher that was announced to the client. */
@@ -246,7 +252,7 @@ export class WatchHub {
   #beginAnew(revision: number): void {
     this.#delivery = undefined;
     this.#delivered = revision;
-    this.abort("stopped", false);
+    this.abort("stopped");
   }
 
   #schedulePump(): void {

@@ -63,9 +63,14 @@ export class WatchHubs {
     return hub.open(call, requireLeader);
   }
 
-  /** Ends the calls of all streams, or of those that would rather have an error than no leader. */
-  abort(reason: BackendErrorCode, onlyRequiringLeader: boolean): void {
-    for (const hub of [...this.#hubs.values()]) hub.abort(reason, onlyRequiringLeader);
+  /** Ends the calls of all streams at once. */
+  abort(reason: BackendErrorCode): void {
+    for (const hub of [...this.#hubs.values()]) hub.abort(reason);
+  }
+
+  /** The same in turns, for all streams or for those that would rather have an error than no leader. */
+  abortInTurns(reason: BackendErrorCode, onlyRequiringLeader: boolean): void {
+    for (const hub of [...this.#hubs.values()]) hub.abortInTurns(reason, onlyRequiringLeader);
   }
 
   /** Goes on with what waited for the process behind, or was forgotten. */

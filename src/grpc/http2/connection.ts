@@ -6,7 +6,7 @@
 import type { Socket } from "node:net";
 import { TransientMap } from "../../base/transient-map.ts";
 import type { ConnectionMemory } from "../memory.ts";
-import { Lane } from "../turns.ts";
+import { Lane, type Step } from "../turns.ts";
 import type { ConnectionEvents, ConnectionOptions } from "./connection-options.ts";
 import { ErrorCode, Flag, FrameType, Setting, WINDOW_DEFAULT_BYTES, WINDOW_MAX_BYTES } from "./constants.ts";
 import { FloodGuard } from "./flood-guard.ts";
@@ -100,7 +100,7 @@ export class Http2Connection {
 
   /** Reads frames for a while. Returns whether there are more to read now. */
   readonly #readFrames = (): boolean => {
-    this.#reading = !this.#dead && this.#readSome();
+    this.#reading = !this.#dead && this.#guarded(this.#readAWhile);
     if (!this.#reading) this.#gate.release(Hold.unreadFrames);
     const { waitMs } = this.#floods;
     if (!this.#reading || waitMs === 0) return this.#reading;
@@ -109,9 +109,16 @@ export class Http2Connection {
     return false;
   };
 
-  #readSome(): boolean {
+  readonly #readAWhile = (): boolean => this.#reader.read(READ_MS);
+
+  /** Has the step called, in the turns in which frames are read, until it returns false. */
+  readLater(step: Step): void {
+    this.#limits.turns.add(this.#readLane, () => !this.#dead && this.#guarded(step));
+  }
+
+  #guarded(step: Step): boolean {
     try {
-      return this.#reader.read(READ_MS);
+      return step();
     } catch (error) {
       if (error instanceof ConnectionError) this.#fail(error.code);
       else if (error instanceof HeaderBlockError) this.#fail(ErrorCode.compressionError);
@@ -377,18 +384,19 @@ export class Http2Connection {
   #closed(): void {
     for (const timer of [this.#waitTimer, this.#handshakeTimer, this.#unreadTimer]) clearTimeout(timer);
     this.#dead = true;
-    // What is counted no more must not wait for its turn. Not within whatever has passed the bound, either.
-    this.memory.whenEnded(() => queueMicrotask(() => this.#clear()));
-    this.#inTurn(() => this.#clear());
+    // What is counted no more is freed before its client can have anything else.
+    this.memory.whenEnded(() => this.#limits.turns.addFirst(this.memory.client, this.#clear));
+    this.#inTurn(this.#clear);
   }
 
-  #clear(): void {
-    if (this.#isCleared) return;
+  readonly #clear = (): false => {
+    if (this.#isCleared) return false;
     this.#isCleared = true;
     this.#eachStream((stream) => this.forget(stream));
     this.memory.close();
     this.#events.closed();
-  }
+    return false;
+  };
 
   /** For work on all streams: a client may have that fall due on many connections at once. */
   #inTurn(work: () => void): void {

@@ -145,28 +145,31 @@ test("each client pays for its own waste with time, and never for long", () => {
   assert.deepEqual([waste.charge("a", 1e9, 1_000), waste.charge("a", 1_000, 12_000)], [10_000, 0]);
 });
 
-test("connections that close together are cleared away in turns", async (context) => {
-  let [opened, closed] = [0, 0];
-  const server = await startRawServer((stream) => {
-    opened++;
-    const takeLong = () => {
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
-      closed++;
-    };
-    stream.events = { data() {}, end() {}, drained() {}, closed: takeLong };
+for (const how of ["close together", "are ended together for what they hold"]) {
+  test(`connections that ${how} are cleared away in turns`, async (context) => {
+    let [opened, closed] = [0, 0];
+    const server = await startRawServer((stream) => {
+      opened++;
+      const takeLong = () => {
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+        closed++;
+      };
+      stream.events = { data() {}, end() {}, drained() {}, closed: takeLong };
+    });
+    context.after(() => server.close());
+    for (let i = 0; i < 20; i++) new RawClient(server.port).begin(requestFrame(1, false));
+    await until(() => opened === 20);
+    if (how === "close together") for (const socket of server.sockets) socket.destroy();
+    else for (const { memory } of server.connections) memory.add(2 ** 31);
+    while (closed < 20) {
+      const before = closed;
+      await new Promise((resolve) => setImmediate(resolve));
+      assert.ok(closed - before <= 4, `${closed - before} in one turn`);
+    }
   });
-  context.after(() => server.close());
-  for (let i = 0; i < 20; i++) new RawClient(server.port).begin(requestFrame(1, false));
-  await until(() => opened === 20);
-  for (const socket of server.sockets) socket.destroy();
-  while (closed < 20) {
-    const before = closed;
-    await new Promise((resolve) => setImmediate(resolve));
-    assert.ok(closed - before <= 4, `${closed - before} in one turn`);
-  }
-});
+}
 
-test("one that is ended for what it holds is cleared away at once, also where it has closed and waits for its turn", async (context) => {
+test("one that is ended for what it holds is cleared away first, also where it has closed and waits for its turn", async (context) => {
   for (const isClosed of [false, true]) {
     const turns = new Turns();
     let events = "";

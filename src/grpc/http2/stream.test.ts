@@ -8,7 +8,12 @@ const WINDOW_BYTES = 1_000_000;
 /** A stream on a connection that only counts. */
 function openStream() {
   const held = { sizeBytes: 0 };
+  const steps: (() => boolean)[] = [];
+  const turn = () => {
+    for (const step of steps.splice(0)) if (step()) steps.push(step);
+  };
   const connection = {
+    readLater: (step: () => boolean) => steps.push(step),
     memory: {
       add: (sizeBytes: number) => {
         held.sizeBytes += sizeBytes;
@@ -17,7 +22,7 @@ function openStream() {
     sender: { wantsToSend: () => {}, windowUpdate: () => {}, countUntilWritten: () => {} },
   };
   const stream = new Http2Stream(connection as unknown as Http2Connection, 1, WINDOW_BYTES, WINDOW_BYTES);
-  return { stream, held };
+  return { stream, held, turn };
 }
 
 test("what waits to be sent counts with what it takes beside its bytes, until it is sent", () => {
@@ -34,7 +39,7 @@ test("what waits to be sent counts with what it takes beside its bytes, until it
 });
 
 test("what came while a stream was paused is given on in order, however often it pauses again", () => {
-  const { stream, held } = openStream();
+  const { stream, held, turn } = openStream();
   const before = held.sizeBytes;
   const got: number[] = [];
   let ended = 0;
@@ -59,11 +64,28 @@ test("what came while a stream was paused is given on in order, however often it
     stream.receive(chunk, chunk.length, i === count - 1);
   }
   assert.deepEqual([got.length, ended], [0, 0]);
-  while (got.length < count) stream.resume();
+  while (got.length < count) {
+    stream.resume();
+    turn();
+  }
   assert.deepEqual(
     got,
     Array.from({ length: count }, (_, i) => i),
   );
   assert.equal(ended, 1);
   assert.equal(held.sizeBytes, before);
+});
+
+test("a stream that goes on gives one piece in a turn, and what comes meanwhile behind the others", () => {
+  const { stream, turn } = openStream();
+  let got = "";
+  stream.events = { data: (chunk) => (got += chunk), end: () => (got += "."), drained() {}, closed() {} };
+  stream.pause();
+  for (const piece of "ab") stream.receive(Buffer.from(piece), 1, false);
+  stream.resume();
+  stream.receive(Buffer.from("c"), 1, true);
+  for (const expected of ["", "a", "ab", "abc.", "abc."]) {
+    assert.equal(got, expected);
+    turn();
+  }
 });

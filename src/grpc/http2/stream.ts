@@ -89,7 +89,7 @@ export class Http2Stream {
     this.#unacknowledgedBytes += sizeBytes;
     if (chunk.length > 0) this.hasPayload = true;
     if (end) this.remoteEnded = true;
-    if (this.#paused) {
+    if (this.#paused || this.#heldHead < this.#held.length) {
       // A copy: a view of a few bytes keeps all that came with them.
       this.#held.push(ownCopy(chunk));
       this.count(BUFFER_SIZE_BYTES + chunk.length);
@@ -119,19 +119,16 @@ export class Http2Stream {
     this.#paused = true;
   }
 
+  /** What was held comes in the connection's turns: one frame can let thousands of streams go on, each with a megabyte. */
   resume(): void {
     this.#paused = false;
     if (this.#isResuming || this.#heldHead === this.#held.length) return;
     this.#isResuming = true;
-    try {
-      while (!this.#paused && this.#heldHead < this.#held.length) this.#deliverHeld();
-    } finally {
-      this.#isResuming = false;
-    }
-    if (this.#heldHead < this.#held.length) return;
-    this.#held = [];
-    this.#heldHead = 0;
-    if (this.remoteEnded) this.#deliverEnd();
+    this.#connection.readLater(() => {
+      if (!this.#paused && this.#heldHead < this.#held.length) this.#deliverHeld();
+      this.#isResuming = !this.#paused && this.#heldHead < this.#held.length;
+      return this.#isResuming;
+    });
   }
 
   #deliverHeld(): void {
@@ -139,12 +136,14 @@ export class Http2Stream {
     this.#held[this.#heldHead] = NO_BLOCK;
     this.#heldHead++;
     // Not each time: whoever reads one message, and pauses again, would copy the rest for each.
-    if (this.#heldHead >= PASSED_MIN && this.#heldHead * 2 >= this.#held.length) {
+    const isLast = this.#heldHead === this.#held.length;
+    if (isLast || (this.#heldHead >= PASSED_MIN && this.#heldHead * 2 >= this.#held.length)) {
       this.#held = this.#held.slice(this.#heldHead);
       this.#heldHead = 0;
     }
     this.count(-BUFFER_SIZE_BYTES - chunk.length);
     this.#deliver(chunk);
+    if (isLast && this.remoteEnded) this.#deliverEnd();
   }
 
   // Sending

@@ -3,7 +3,7 @@
  * come by, so from who sends more it is read no faster than allowed.
  */
 
-/** In small frames. */
+/** In small frames, or whatever else is counted. */
 export interface WasteLimits {
   readonly burst: number;
   readonly perSecond: number;

@@ -1,8 +1,10 @@
 /** What all calls have in common, wherever they come from: whose they are, their turns, their end. */
+
 import { fitted } from "../held-bytes.ts";
+import type { Waste } from "../http2/waste.ts";
 import type { ClientShare } from "../memory.ts";
 import { GrpcCode, type GrpcStatus } from "../status.ts";
-import type { Turns } from "../turns.ts";
+import { Errand, type Step, type Turns } from "../turns.ts";
 import type { DeadlineQueue } from "./deadline.ts";
 import type { Call, CallSeat, Method, Origin } from "./method.ts";
 import { Patience } from "./patience.ts";
@@ -19,6 +21,8 @@ export interface CallContext {
   /** Bytes of gRPC messages, with their prefixes. */
   readonly traffic: Traffic;
   readonly turns: Turns;
+  /** Bytes that each client's messages have unpacked to, beyond the usual. */
+  readonly unpacked: Waste;
   /** What a request is refused with while others take too much memory. */
   readonly noRoom: GrpcStatus;
   /** Turns what a handler threw into a status; errors of our own go to the log and end as Unknown. */
@@ -49,6 +53,8 @@ export abstract class CallWork<M extends Method> implements Call {
   #isRetained = false;
   /** Until its one request is there. */
   #asking: Patience | undefined;
+  /** A call that is over is counted no more, so that none of these may hold it until its turn. */
+  #errands: Errand[] | undefined;
 
   constructor(method: M, context: CallContext, { seat, token, headSizeBytes }: Origin) {
     this.method = method;
@@ -125,22 +131,30 @@ export abstract class CallWork<M extends Method> implements Call {
   }
 
   inTurn(work: () => void): void {
-    this.context.turns.run(this.seat.lane, () => {
-      if (!this.finished) this.attempt(work);
+    const once = this.#untilOver(() => {
+      this.attempt(work);
       return false;
     });
+    this.context.turns.run(this.seat.lane, once);
+  }
+
+  #untilOver(step: Step): Step {
+    const errand = new Errand(step);
+    if (this.finished) errand.cancel();
+    else (this.#errands ??= []).push(errand);
+    return errand.step;
   }
 
   inTurns(step: () => boolean): void {
     const { seat, context } = this;
-    const part = (): boolean => {
-      if (this.finished || !seat.memory.mayGrow(this, this.heldBytes, goOn)) return false;
+    const part = this.#untilOver(() => {
+      if (!seat.memory.mayGrow(this, this.heldBytes, goOn)) return false;
       let more = false;
       this.attempt(() => {
         more = step();
       });
       return more && !this.finished;
-    };
+    });
     const goOn = (): void => context.turns.add(seat.lane, part);
     goOn();
   }
@@ -156,6 +170,7 @@ export abstract class CallWork<M extends Method> implements Call {
   /** Books the end of the call, once. */
   protected settle(code: GrpcCode): void {
     this.finished = true;
+    for (const errand of this.#errands ?? []) errand.cancel();
     this.noteRequest();
     this.method.stats.end(code, this.tookMs);
     this.letGo();

@@ -147,8 +147,10 @@ abstract class Http2Call<M extends Method> extends CallWork<M> implements Expiri
   /** Puts chunks together. */
   protected assemble(chunk: Buffer, take: (message: Buffer) => void): void {
     const { context, stream } = this;
-    this.assembler ??= new MessageAssembler(context.messageSizeBytesMax, (sizeBytes) =>
-      stream.count(sizeBytes),
+    this.assembler ??= new MessageAssembler(
+      context.messageSizeBytesMax,
+      (sizeBytes) => stream.count(sizeBytes),
+      (sizeBytes) => context.unpacked.charge(this.client.name, sizeBytes, performance.now()) === 0,
     );
     const failure = this.assembler.push(chunk, this.encoding, (message) => {
       this.#messagesTaken++;

@@ -212,6 +212,7 @@ export class InnerStreamCall extends CallWork<StreamMethod> implements StreamCal
 
   protected override settle(code: GrpcCode): void {
     this.#assembler.clear();
+    this.seat.memory.forget(this);
     super.settle(code);
     this.#close();
   }

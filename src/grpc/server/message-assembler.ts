@@ -11,12 +11,26 @@ const GZIP = "gzip";
 /** The compressions of messages that are taken, as `grpc-accept-encoding` says it. */
 export const ACCEPTED_ENCODINGS: string = `identity,${GZIP}`;
 
+/** Text packs by less. What is more lets a client have megabytes read for each few kilobytes that it sends. */
+const FREE_PACKING_FACTOR = 32;
+const PACKED_TOO_DENSELY: GrpcStatus = {
+  code: GrpcCode.resourceExhausted,
+  message: "grpc: too many densely compressed messages: send fewer, or without compression",
+};
+
 export class MessageAssembler {
+  readonly #mayUnpack: (sizeBytes: number) => boolean;
   readonly #sizeBytesMax: number;
   /** The incomplete message. */
   readonly #held: HeldBytes;
 
-  constructor(sizeBytesMax: number, countHeld: CountBytes) {
+  /** @param mayUnpack counts what a message unpacks to beyond the usual, and says whether its client may have that read */
+  constructor(
+    sizeBytesMax: number,
+    countHeld: CountBytes,
+    mayUnpack: (sizeBytes: number) => boolean = () => true,
+  ) {
+    this.#mayUnpack = mayUnpack;
     this.#sizeBytesMax = sizeBytesMax;
     this.#held = new HeldBytes(countHeld);
   }
@@ -46,6 +60,8 @@ export class MessageAssembler {
       let message: Buffer | GrpcStatus = bytes.subarray(at - size, at);
       if (flag === COMPRESSED) message = decompressed(message, this.#sizeBytesMax);
       if (!(message instanceof Uint8Array)) return message;
+      const beyondBytes = message.length - FREE_PACKING_FACTOR * size;
+      if (beyondBytes > 0 && !this.#mayUnpack(beyondBytes)) return PACKED_TOO_DENSELY;
       take(message);
     }
     if (at < bytes.length) held.add(at === 0 ? bytes : bytes.subarray(at));
