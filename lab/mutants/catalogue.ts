@@ -197,8 +197,8 @@ sendAccept(core, cid, accepted);`,
     patches: [
       {
         file: "src/consensus/leader-change.ts",
-        find: "const isLate = regency < core.regency;",
-        replace: "const isLate = false;",
+        find: "const isStray = regency !== core.regency || !core.isLeader;",
+        replace: "const isStray = regency > core.regency || !core.isLeader;",
       },
       {
         file: "src/consensus/leader-change.ts",

@@ -265,7 +265,11 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
     rule: "a proposal is checked before the vote; one that is wrong in itself convicts",
     file: `${CONSENSUS}/flaws.test.ts`,
     test: "one false PROPOSE to one member convicts the leader",
-    without: patch(`${CONSENSUS}/agreement.ts`, "falseProposal(core, asProposed(core, proposal));", ""),
+    without: patch(
+      `${CONSENSUS}/incoming.ts`,
+      'if (message.type === "propose") falseProposal(core, from, message);',
+      "",
+    ),
   },
   {
     name: "Spinning, 2009",
@@ -489,6 +493,34 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
       'if (!verifier.verify(publicKey, statement, signature)) return "badSignature";',
       "",
     ),
+  },
+  {
+    name: "Forgotten proof",
+    attack: "A liar waits until those who have caught it crash",
+    rule: "a proof stays in the log until it is executed",
+    file: "src/replica/convictions.test.ts",
+    test: "a proof outlives the crash of all who have it",
+    without: patch("src/replica/checkpoints.ts", "Math.max(sequence, this.#host.logProofs())", "sequence"),
+  },
+  {
+    name: "Early report",
+    attack: "A liar sends one of two reports before their regency begins",
+    rule: "a report is compared whenever it comes, and to whomever",
+    file: `${CONSENSUS}/contradictions.test.ts`,
+    test: "a report that comes early",
+    without: patch(
+      `${CONSENSUS}/contradictions.ts`,
+      "peer.earlyReport = before ?? { collect, report };",
+      "{}",
+    ),
+  },
+  {
+    name: "No vote, no witness",
+    attack: "A leader proposes two values for which nobody can vote",
+    rule: "who leaves a regency without a vote shows the proposal",
+    file: `${CONSENSUS}/shown-votes.test.ts`,
+    test: "who leaves a regency without having voted",
+    without: patch(`${CONSENSUS}/leader-change.ts`, "  showUnvoted(core);", ""),
   },
 ];
 

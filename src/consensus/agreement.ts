@@ -6,7 +6,7 @@
  */
 import { toByteString } from "../base/bytes.ts";
 import type { Bundle } from "./bundle.ts";
-import { falseProposal, type Proposed, unsoundProposal } from "./contradictions.ts";
+import { type Proposed, unsoundProposal } from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import { completeValue, considerDecision } from "./decision.ts";
 import { isFast, logWrite, mayOfferFast, waitsForAll } from "./fast-path.ts";
@@ -141,10 +141,7 @@ function considerWrite(core: Core): void {
     const fault = faultOf(core, proposal);
     const doubt = fault ?? doubtAbout(core, proposal);
     proposal.verdict = fault !== undefined ? "invalid" : doubt !== undefined ? "doubtful" : "valid";
-    if (fault !== undefined) {
-      core.accuse(`invalid PROPOSE: ${fault}`);
-      falseProposal(core, asProposed(core, proposal));
-    }
+    if (fault !== undefined) core.accuse(`invalid PROPOSE: ${fault}`);
     if (doubt === undefined) noteTime(core, proposal);
     else instance.wasDoubtful = true;
   }

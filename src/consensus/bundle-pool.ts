@@ -20,7 +20,7 @@ export interface Pooled {
   handedAtMs: number;
   /** Whether that leader was behind then, so that it gets it again as soon as it has caught up. */
   wasHandedEarly: boolean;
-  /** When this member first saw that a quorum holds it, where it is a large one; 0 before (late-bodies.ts). */
+  /** From when a correct leader sees that a quorum holds it, where it is a large one; 0 before (late-bodies.ts). */
   spreadAtMs: number;
 }
 

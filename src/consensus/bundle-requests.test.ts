@@ -81,17 +81,16 @@ test("an origin that asks for its own ordered bundles pays for each check", (con
 });
 
 /**
- * An origin that has little left to pay with sends 20,000 bundles a second. These members ask the leader for each, or for
- * the first few, after which it sends them unasked. Gives who was blamed.
+ * An origin sends 20,000 bundles a second. These members ask the leader for each, or for
+ * the first few, after which it sends them unasked. Gives what the leader has charged the origin.
  */
-function blamedFor(context: TestContext, askers: readonly number[], asksForEach: boolean): number[] {
+function chargedFor(context: TestContext, askers: readonly number[], asksForEach: boolean): number {
   const cluster = new TestCluster(4);
   const { mock } = context.mock.method(Core.prototype, "admits");
   cluster.run(300);
   const leader = mock.calls.map((call) => call.this as Core).find(({ self }) => self === LEADER)!;
   mock.restore();
-  leader.originBudget.allows(ORIGIN, cluster.now);
-  leader.originBudget.charge(ORIGIN, 8_000);
+  const charges = context.mock.method(leader.originBudget, "charge").mock;
   const forge = new Forge(cluster.membership);
   // What is handed on would only make the test slow.
   cluster.drop = (from, to, bytes) =>
@@ -109,22 +108,22 @@ function blamedFor(context: TestContext, askers: readonly number[], asksForEach:
     if (isAsked) for (const asker of askers) cluster.send(asker, LEADER, { type: "bundleRequest", digests });
     cluster.run(5);
   }
-  const blamed = cluster.traces.flatMap(({ member, event }) =>
-    member === LEADER && event.kind === "misbehaviour" ? [event.member] : [],
+  return charges.calls.reduce(
+    (sum, { arguments: [member, units] }) => sum + (member === ORIGIN ? units : 0),
+    0,
   );
-  return [...new Set(blamed)];
 }
 
 test("who asks for each bundle of a busy member does not have that member charged", (context) => {
-  assert.deepEqual(blamedFor(context, [LIAR], true), []);
+  assert.equal(chargedFor(context, [LIAR], true), 0);
 });
 
 test("nor does one that has the leader send them ahead", (context) => {
-  assert.deepEqual(blamedFor(context, [LIAR], false), []);
+  assert.equal(chargedFor(context, [LIAR], false), 0);
 });
 
 test("an origin pays for bundles that more than f members lack", (context) => {
-  assert.deepEqual(blamedFor(context, [ASKED, LIAR], false), [ORIGIN]);
+  assert.ok(chargedFor(context, [ASKED, LIAR], false) > 20);
 });
 
 test("bundles that no value names are checked for who asks as far as a budget goes, and nobody is blamed", (context) => {

@@ -255,3 +255,24 @@ test("copies of a late report cost nothing; who sends two in turn pays for the s
   for (let i = 0; i < 100; i++) solo.receive(0, older, newer);
   assert.deepEqual(solo.complaints, ["0: causes too much work"]);
 });
+
+test("a report that comes early, or to a follower, is compared as any other", () => {
+  const { forge } = new Solo();
+  const other = forge.stopData(2, 2, { logged: [{ cid: 1, regency: 1, digest: one }] });
+  const [report, accept] = [forge.stopData(2, 2), forge.accept(2, 1, 1, one)];
+  const authority = { type: "authority", authority: forge.authority(2, [0, 1, 2]) } as const;
+  for (const messages of [
+    [report, other],
+    [report, authority, other],
+    [authority, report, other],
+    [accept, report],
+    [report, accept],
+    // One for a far regency, which hides nothing, does not take the place of the present one.
+    [forge.stopData(2, 99, { claims: [forge.claim([0, 1, 2], 1, 1, one)] }), authority, report, accept],
+  ]) {
+    const solo = new Solo({ self: 3 });
+    const faults = faultsOf(solo, () => solo.receive(2, ...messages));
+    assert.equal(faults.length, 1);
+    assert.ok(convicts(solo, 2, faults[0]!));
+  }
+});

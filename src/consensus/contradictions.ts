@@ -153,10 +153,10 @@ export function compareWithVotes(core: Core, collect: Collect, report: StopDataB
   const { member } = collect;
   if (member === core.self) return;
   const peer = core.peers[member]!;
-  const { lastReport: before } = peer;
-  if (before?.report.regency === report.regency)
-    compareReports(core, report.regency, before.collect, collect);
-  else if (report.regency > (before?.report.regency ?? 0)) peer.lastReport = { collect, report };
+  const before = [peer.lastReport, peer.earlyReport].find((one) => one?.report.regency === report.regency);
+  if (before !== undefined) compareReports(core, report.regency, before.collect, collect);
+  if (report.regency > core.regency) peer.earlyReport = before ?? { collect, report };
+  else if (report.regency > (peer.lastReport?.report.regency ?? 0)) peer.lastReport = { collect, report };
   if (report.decided !== undefined) compareCertified(core, report.decided);
   for (const claim of report.claims) compareClaimed(core, claim);
   for (const vote of votesOf(core, member, report.decided?.cid ?? 0)) {
@@ -178,11 +178,12 @@ function* votesOf(core: Core, member: number, certified: number): Iterable<VoteM
   }
 }
 
-/** A vote beside the newest report of its member, whatever becomes of the vote. */
+/** A vote beside the newest reports of its member, whatever becomes of the vote. */
 export function compareWithReport(core: Core, member: number, vote: VoteMessage): void {
-  const { lastReport: last } = core.peers[member]!;
-  if (last === undefined || !isHidden(last.report, vote)) return;
-  const { collect, report } = last;
+  const { lastReport, earlyReport } = core.peers[member]!;
+  const hiding = [lastReport, earlyReport].find((one) => one !== undefined && isHidden(one.report, vote));
+  if (hiding === undefined) return;
+  const { collect, report } = hiding;
   const signed = signedVote(core, member, vote);
   // The vote first: the report may have 200 KB, which each small vote would have hashed.
   if (core.checker.signedBy(member, signed.statement, signed.signature))
@@ -221,9 +222,9 @@ function signedProposal(
 }
 
 /** Convicts the leader of a PROPOSE that is invalid, where that shows without knowing what was decided. */
-export function falseProposal(core: Core, proposed: Proposed): void {
+export function falseProposal(core: Core, member: number, proposed: Proposed): void {
+  if (proposed.regency < 1 || member !== core.membership.leaderOf(proposed.regency)) return;
   const flaw = flawOfValue(proposed.value, proposed.cid);
-  const member = core.membership.leaderOf(proposed.regency);
   const signed = flaw === undefined ? undefined : signedProposal(core, member, proposed);
   if (signed === undefined) return;
   const isSigned = core.checker.signedBy(member, signed.statement, signed.signature);

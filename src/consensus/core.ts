@@ -8,7 +8,7 @@ import { assert } from "../base/assert.ts";
 import { toByteString } from "../base/bytes.ts";
 import { readIf } from "../base/codec.ts";
 import type { Hasher, Signer, Verifier } from "../base/crypto.ts";
-import { MAX_BODIES_SIZE_BYTES, MAX_CLAIMS } from "../base/limits.ts";
+import { BUNDLES_IN_FLIGHT_MAX, MAX_BODIES_SIZE_BYTES, MAX_CLAIMS } from "../base/limits.ts";
 import { TransientMap } from "../base/transient-map.ts";
 import { AgreedClock } from "./agreed-clock.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
@@ -433,7 +433,12 @@ export class Core {
     if (what !== undefined) this.report("falseSignature", member, what);
     if (this.peers[member]!.suspect) return;
     this.peers[member]!.suspect = true;
-    this.pool.keepOnly(member, (bundle) => this.validBundle(bundle));
+    // They may be thousands: those that no correct origin would have sent yet go unchecked.
+    const end = (this.pool.next(member)?.bundle.seq ?? 0) + BUNDLES_IN_FLIGHT_MAX;
+    const checkedBefore = this.checker.checked;
+    this.pool.keepOnly(member, (bundle) => bundle.seq < end && this.validBundle(bundle));
+    // A correct member may have brought what shows it up.
+    this.#checkedForOthers += this.checker.checked - checkedBefore;
   }
 
   /** Whether the origin signed this bundle. */

@@ -107,6 +107,8 @@ export function describeRecord(record: Uint8Array): string {
         return `stop r${entry.regency}`;
       case "stopData":
         return `stopData ${describeStopData(entry.body)}`;
+      case "proof":
+        return `proof of ${entry.evidence.length} bytes`;
       case "state": {
         const { lastDecided, authority, stopped, checkpoint, onProbation } = entry;
         const regency = `r${authority?.regency ?? 1}`;

@@ -163,3 +163,14 @@ test("a liar does not get away by holding the rules back; an older version among
   cluster.run(500);
   assert.equal(refusalOf(cluster, evidence), undefined);
 });
+
+test("a false PROPOSE convicts also where it is for a ballot that nobody keeps", () => {
+  for (const [regency, cid] of [
+    [1, 99],
+    [41, 1],
+  ] as const) {
+    const solo = new Solo();
+    solo.receive(0, forge.propose(regency, forge.value([], { cid: cid + 1 }), { cid }));
+    assert.ok(solo.sent.some(({ message }) => message.type === "proof"));
+  }
+});

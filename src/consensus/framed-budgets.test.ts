@@ -47,7 +47,7 @@ test("however many heartbeats an origin brings about, few of its bundles are han
   assert.ok(handedOver >= 256 && handedOver <= 512, `${handedOver}`);
 });
 
-test("a leader that replays a bundle which a restart has left undecided pays for that itself", () => {
+test("a leader that replays a bundle which a restart has left undecided has nobody pay for that", () => {
   const { cluster } = started();
   const restarted = 2;
   cluster.submit(restarted, put("a", "v"));
@@ -69,7 +69,7 @@ test("a leader that replays a bundle which a restart has left undecided pays for
   cluster.run(2);
   cluster.submit(restarted, put("d", "v"));
   cluster.run(5);
-  assert.deepEqual(blamedIn(cluster), [LEADER]);
+  assert.deepEqual(blamedIn(cluster), []);
 });
 
 test("an origin cannot have the leader hand on more than its ration of what is never decided", () => {

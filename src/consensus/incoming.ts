@@ -4,6 +4,7 @@
  */
 
 import { equalBytes, toByteString } from "../base/bytes.ts";
+import { isAwaited } from "./awaited.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
 import {
   compareWithReport,
@@ -52,6 +53,8 @@ export function onInstanceMessage(core: Core, from: number, message: InstanceMes
   if (message.type !== "propose" && message.type !== "value") reportExecution(core, from, message);
   if (message.type === "decided" && !core.isLearner) compareDecided(core, from, message);
   if (message.type === "write" || message.type === "accept") compareWithReport(core, from, message);
+  // Whatever becomes of it: many are dropped, or never voted on.
+  if (message.type === "propose") falseProposal(core, from, message);
   if (cid < core.instance.cid) {
     if (message.type !== "decided" && message.type !== "value") compareLate(core, from, message, isShown);
     if (message.type === "accept" || message.type === "decided") lateAccept(core, from, message);
@@ -148,7 +151,6 @@ function compareProposal(core: Core, from: number, message: Propose, ballot: Vot
   if (from !== core.membership.leaderOf(message.regency)) return;
   const digest = valueDigest(core.hasher, message.value);
   recordLeadersWrite(core, from, message, digest, toByteString(digest), ballot);
-  falseProposal(core, message);
 }
 
 function recordLeadersWrite(
@@ -274,10 +276,14 @@ export function onBundle(core: Core, from: number, encoded: Uint8Array): boolean
   if (direct) core.direct.add(bundle);
   // The leader hands bundles on before it proposes them (late-bodies.ts), and voters the leader's own (left-out.ts).
   const isAhead = from !== bundle.origin && (from === core.leader || bundle.origin === core.leader);
-  // Those had to come, as has what a value names. Once: the pool may refuse a correct origin's bundle, which could then be sent
-  // again and again at its cost.
-  const hadToCome = (isAhead || core.wanted.has(key)) && core.lateBodies.ahead(key) === undefined;
-  const isValid = () => (hadToCome ? core.validAtOriginsCost(bundle) : core.validBundle(bundle));
+  // Those had to come, as has what a value waits for. They are checked once: the pool may refuse a bundle, which could then be
+  // sent again and again at its origin's cost, or at that of a second correct member that hands it on.
+  const before = core.lateBodies.ahead(key);
+  const isValid = () => {
+    if (before !== undefined)
+      return equalBytes(before.signature, bundle.signature) || core.validBundle(bundle);
+    return isAhead || isAwaited(core, key) ? core.validAtOriginsCost(bundle) : core.validBundle(bundle);
+  };
   if (!direct && !isValid()) {
     // That does not matter for a body that a correct member took from its origin, in the value that names it and no other.
     if (core.isEndorsed(key)) return core.keepForValues(bundle);

@@ -4,6 +4,7 @@
  */
 import { toByteString } from "../base/bytes.ts";
 import {
+  BUNDLES_IN_FLIGHT_MAX,
   MAX_BODIES_SIZE_BYTES,
   OPERATION_LOAD_BYTES,
   RATION_BYTES_PER_SECOND,
@@ -97,11 +98,12 @@ function holds({ held }: Peer, { origin, incarnation, seq }: Bundle): boolean {
   return run !== undefined && run.incarnation === incarnation && run.seq >= seq;
 }
 
-/** Members that a large bundle may still have to reach. */
+/** Members that a large bundle may still have to reach, as the leader can know it: so a follower counts itself only once it has said so. */
 function lacking(core: Core, bundle: Bundle): number[] {
   const members: number[] = [];
   for (const [member, peer] of core.peers.entries()) {
-    if (member !== core.self && member !== bundle.origin && !holds(peer, bundle)) members.push(member);
+    const hasIt = member === bundle.origin || (member === core.self && core.isLeader) || holds(peer, bundle);
+    if (!hasIt) members.push(member);
   }
   return members;
 }
@@ -113,6 +115,19 @@ function lacking(core: Core, bundle: Bundle): number[] {
 export function isSpread(core: Core, bundle: Bundle): boolean {
   if (bundle.encoded.length <= VOTE_LANE_SIZE_BYTES) return true;
   return core.membership.n - lacking(core, bundle).length >= core.membership.quorum;
+}
+
+/**
+ * From when a correct leader sees a large bundle spread, by what is said here; undefined before a quorum holds it. Liars beside its
+ * origin may say so to followers alone: where that could make the difference, the leader has the time to hand it on. Never are more
+ * waited for than the correct members and the leader, or a lying leader could have that time with each bundle.
+ */
+export function spreadForLeaderAtMs(core: Core, bundle: Bundle): number | undefined {
+  const { n, f, quorum } = core.membership;
+  const holders = n - lacking(core, bundle).length;
+  if (holders < quorum) return undefined;
+  if (core.isLeader || holders >= Math.min(quorum + f - 1, n - f + 1)) return core.monotonicMs;
+  return core.monotonicMs + 2 * HAND_ON_AGAIN_MS + transferMs(bundle.encoded.length);
 }
 
 /**
@@ -179,7 +194,9 @@ function smallSizeOf({ encoded }: Bundle): number {
  */
 export function limitAhead(core: Core): (bundle: Bundle) => boolean {
   const lastSeqs: number[] = [];
-  return ({ origin, seq }) => seq <= (lastSeqs[origin] ??= lastSeqAhead(core, origin));
+  // The first that is asked for is the next of its origin.
+  return ({ origin, seq }) =>
+    seq <= (lastSeqs[origin] ??= Math.min(seq + BUNDLES_IN_FLIGHT_MAX - 1, lastSeqAhead(core, origin)));
 }
 
 function lastSeqAhead(core: Core, origin: number): number {

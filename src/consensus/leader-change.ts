@@ -22,12 +22,13 @@ import {
   type SyncBody,
 } from "./messages.ts";
 import { type BallotClaim, selectForInstance, withoutLostValues } from "./selection.ts";
+import { showUnvoted } from "./shown-votes.ts";
 import { stopDataStatement } from "./statements.ts";
 import { composeStopData } from "./stop-data.ts";
 import { beginTurn, endTurn, isMoving } from "./turns.ts";
 
 /** The search for a member's newest votes takes about as long as so many signature checks, where it has not voted lately. */
-const LATE_REPORT_UNITS = 64;
+const STRAY_REPORT_UNITS = 64;
 
 /** Shows a member in an earlier regency why that is over. */
 export function sendAuthority(core: Core, to: number): void {
@@ -78,6 +79,7 @@ export function onAuthority(core: Core, from: number, authority: AuthorityCertif
 export function installRegency(core: Core, authority: AuthorityCertificate): void {
   // Else a liar could name another one that comes many turns later, and all would have patience with that for a minute.
   const keepsTimeouts = core.installed.hasDecided || isMoving(core) || endsEarly(core);
+  showUnvoted(core);
   endTurn(core, authority.regency);
   setRegency(core, authority);
   core.timers.timeoutFactor = keepsTimeouts
@@ -166,18 +168,14 @@ export function onStopData(core: Core, from: number, message: Extract<Message, {
     core.report("malformed", from, "STOPDATA that is none");
     return;
   }
-  if (regency > core.regency) {
-    askAuthority(core, from);
-    return;
-  }
+  if (regency > core.regency) askAuthority(core, from);
   const collect = { member: from, body: message.body, signature: message.signature };
-  // One that comes when the regency is over is of no use, and may be a lie all the same.
-  const isLate = regency < core.regency;
-  if (!isLate && !core.isLeader) return;
+  // One that comes in another regency, or not to its leader, is of no use, and may be a lie all the same.
+  const isStray = regency !== core.regency || !core.isLeader;
   const peer = core.peers[from]!;
   // A correct member repeats its report until it has a SYNC, and a link that was stalled brings all those copies at once.
-  if (isLate && peer.lateReport !== undefined && equalBytes(peer.lateReport, message.body)) return;
-  const before = isLate ? undefined : core.change.collects.get(from);
+  if (isStray && peer.strayReport !== undefined && equalBytes(peer.strayReport, message.body)) return;
+  const before = isStray ? undefined : core.change.collects.get(from);
   if (before !== undefined) {
     compareReports(core, regency, before.collect, collect);
     return;
@@ -189,10 +187,10 @@ export function onStopData(core: Core, from: number, message: Extract<Message, {
   const report = checkCollect(core, collect, regency);
   if (report === undefined) return;
   compareWithVotes(core, collect, report);
-  if (isLate) {
+  if (isStray) {
     // Only the last one is kept, so that two may come in turn again and again.
-    peer.lateReport = message.body;
-    core.budget.charge(from, LATE_REPORT_UNITS);
+    peer.strayReport = message.body;
+    core.budget.charge(from, STRAY_REPORT_UNITS);
     return;
   }
   core.change.collects.set(from, { collect, report });

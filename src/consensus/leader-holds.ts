@@ -1,5 +1,5 @@
 /** Which bundles the leader is known to have, so that it owes them (leader-watch.ts). What it lacks it is given from here. */
-import { RATION_BYTES_PER_SECOND } from "../base/limits.ts";
+import { BUNDLES_IN_FLIGHT_MAX, RATION_BYTES_PER_SECOND } from "../base/limits.ts";
 import type { Pooled } from "./bundle-pool.ts";
 import type { Core } from "./core.ts";
 import type { HeldRun } from "./messages.ts";
@@ -33,12 +33,21 @@ export function noteHas(core: Core, pooled: Pooled, sinceMs: number): number {
   return sinceMs;
 }
 
+/** Of another origin no more than a correct one has on their way: a liar can make the leader drop hundreds, and they come back slowly. */
+function* owed({ pool, leader }: Core, origin: number): Iterable<Pooled> {
+  let count = 0;
+  for (const pooled of pool.run(origin)) {
+    if (origin !== leader && ++count > BUNDLES_IN_FLIGHT_MAX) return;
+    yield pooled;
+  }
+}
+
 /** The leader says how far it holds each origin's bundles. What it lacks, and has been here for a while, it is given. */
 export function onLeaderHolds(core: Core, held: readonly HeldRun[]): void {
   for (const [origin, upTo] of held.entries()) {
     if (origin >= core.membership.n) return;
     if (origin === core.leader && !core.mayAnswer("holds", origin, OWN_HELD_INTERVAL_MS)) continue;
-    for (const pooled of core.pool.run(origin)) {
+    for (const pooled of owed(core, origin)) {
       const { incarnation, seq } = pooled.bundle;
       if (incarnation !== upTo.incarnation || seq > upTo.seq) break;
       const { regency, sinceMs } = pooled.leaderHas;
@@ -82,7 +91,7 @@ function isLeaderBehind(core: Core, origin: number): boolean {
 function handOver(core: Core, origin: number, afterMs: number): void {
   let sizeBytes = 0;
   let count = 0;
-  for (const pooled of core.pool.run(origin)) {
+  for (const pooled of owed(core, origin)) {
     const { bundle, arrivedAtMs, leaderHas } = pooled;
     const isKnown = leaderHas.regency === core.regency;
     if (isKnown && !hasLost(core, pooled)) continue;

@@ -8,7 +8,7 @@ import { type Bundle, loadBytesOf } from "./bundle.ts";
 import { isLight, type Pooled } from "./bundle-pool.ts";
 import type { Core } from "./core.ts";
 import type { DecidedEntry } from "./decision-history.ts";
-import { isSpread } from "./late-bodies.ts";
+import { spreadForLeaderAtMs } from "./late-bodies.ts";
 import { noteHas } from "./leader-holds.ts";
 import { lateMs, transferMs } from "./outbox.ts";
 import type { Value } from "./value.ts";
@@ -139,7 +139,10 @@ function spreadSince(core: Core, pooled: Pooled): number | undefined {
   const since = leaderHasSince(core, pooled);
   const { length } = pooled.bundle.encoded;
   if (since === undefined || length <= VOTE_LANE_SIZE_BYTES) return since;
-  if (pooled.spreadAtMs === 0 && isSpread(core, pooled.bundle)) pooled.spreadAtMs = core.monotonicMs;
+  if (pooled.spreadAtMs === 0 || pooled.spreadAtMs > core.monotonicMs) {
+    const atMs = spreadForLeaderAtMs(core, pooled.bundle);
+    if (atMs !== undefined) pooled.spreadAtMs = Math.min(atMs, pooled.spreadAtMs || atMs);
+  }
   // Faulty members may have told the leader that they lack it: then it waits for correct ones with slower links.
   return pooled.spreadAtMs === 0 ? undefined : Math.max(since, pooled.spreadAtMs + lateMs(length));
 }

@@ -58,6 +58,8 @@ export type LogEntry =
       readonly body: Uint8Array;
       readonly signature: Uint8Array;
     }
+  /** Encoded evidence that is not in the state yet (replica/proofs.ts). */
+  | { readonly type: "proof"; readonly evidence: Uint8Array }
   /** What must outlive the cut of the log at a stable checkpoint; also written at every start. */
   | {
       readonly type: "state";
@@ -73,7 +75,16 @@ export type LogEntry =
       readonly decision: DecisionCertificate | undefined;
     };
 
-const CODES = { accept: 1, decision: 2, regency: 3, stop: 4, stopData: 5, state: 6, write: 7 } as const;
+const CODES = {
+  accept: 1,
+  decision: 2,
+  regency: 3,
+  stop: 4,
+  stopData: 5,
+  state: 6,
+  write: 7,
+  proof: 8,
+} as const;
 
 const scratch = new Writer(4096);
 
@@ -111,6 +122,9 @@ export function encodeLogEntry(entry: LogEntry): Uint8Array {
       break;
     case "stopData":
       w.u53(entry.regency).bytes(entry.body).raw(entry.signature);
+      break;
+    case "proof":
+      w.bytes(entry.evidence);
       break;
     case "state":
       w.u53(entry.lastDecided).boolean(entry.authority !== undefined);
@@ -173,6 +187,8 @@ function readEntry(r: Reader): LogEntry {
         body: r.bytes().slice(),
         signature: r.copy(SIGNATURE_SIZE_BYTES),
       };
+    case CODES.proof:
+      return { type: "proof", evidence: r.bytes().slice() };
     case CODES.state:
       return {
         type: "state",

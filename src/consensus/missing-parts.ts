@@ -1,7 +1,9 @@
 /** What the instance in progress lacks, values and bodies, and how members help each other out with them. */
+
 import { toByteString } from "../base/bytes.ts";
 import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
 import { MAX_BODIES_SIZE_BYTES } from "../base/limits.ts";
+import { wantedValues } from "./awaited.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { onUnsigned } from "./incoming.ts";
@@ -90,14 +92,6 @@ export function missingSizeBytes(core: Core): number {
     }
   }
   return Math.min(sizeBytes, MAX_BODIES_SIZE_BYTES);
-}
-
-/** Digests of values that a vote, a decision or a proposal of the own is waiting for. */
-function wantedValues(core: Core): Set<string> {
-  const wanted = core.endorsedValues();
-  const proposal = core.instance.find(core.regency)?.proposal;
-  if (proposal?.value !== undefined) wanted.add(proposal.digestKey);
-  return wanted;
 }
 
 /** Whom to ask: the member with this index, or the first one after it that can answer. */

@@ -46,8 +46,10 @@ export class Peer {
   readonly syncs: Map<number, SignedStatement> = new Map();
   /** Its newest sound report for a leader change that was seen here: a vote that it hides may come after it. */
   lastReport: CheckedCollect | undefined;
-  /** The body of its last sound report that came when the regency was over. */
-  lateReport: Uint8Array | undefined;
+  /** The last one that came before its regency. Apart, or one for a far regency would keep all others from being kept. */
+  earlyReport: CheckedCollect | undefined;
+  /** The body of its last sound report that nobody waited for here. */
+  strayReport: Uint8Array | undefined;
   /** Its newest DECIDEDs, one for each instance; unchecked. */
   readonly lastDecideds: Extract<Message, { type: "decided" }>[] = [];
   /** A vote of it that is looked into. */

@@ -110,11 +110,17 @@ function heartbeat(core: Core): void {
   const intervalMs = isSeldom ? Math.max(heartbeatIntervalMs, leaderTimeoutMs / 2) : heartbeatIntervalMs;
   if (core.monotonicMs - core.timers.heartbeatAtMs < intervalMs - EARLY_MS) return;
   core.timers.heartbeatAtMs = core.monotonicMs;
-  const bytes = core.broadcast(ownHeartbeat(core));
+  const bytes = broadcastHeartbeat(core);
   // They ask for the rest.
   for (let i = 0; i < core.learners.length; i++) {
     if (core.membership.n + i !== core.self) core.sendBytes(core.membership.n + i, bytes);
   }
+}
+
+function broadcastHeartbeat(core: Core): Uint8Array {
+  const heartbeat = ownHeartbeat(core);
+  core.peers[core.self]!.held = heartbeat.held;
+  return core.broadcast(heartbeat);
 }
 
 /** Votes report the execution two instances back, and only while there are any: this tells the rest. */
@@ -129,7 +135,7 @@ function ownHeartbeat(core: Core): Heartbeat {
  * A large bundle has come: the leader proposes it when a quorum says so, and the others see when it could (late-bodies.ts).
  */
 export function sayHeld(core: Core, sizeBytes: number): void {
-  if (sizeBytes > VOTE_LANE_SIZE_BYTES) core.broadcast(ownHeartbeat(core));
+  if (sizeBytes > VOTE_LANE_SIZE_BYTES) broadcastHeartbeat(core);
 }
 
 /** Links lose what was queued when they break, and receivers drop what they cannot keep (W18). */

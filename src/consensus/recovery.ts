@@ -95,6 +95,7 @@ interface LogContent {
   readonly accepts: Map<number, AcceptEntry[]>;
   readonly decisions: Map<number, DecisionEntry>;
   readonly bodies: Map<string, InstanceBody>;
+  readonly proofs: Uint8Array[];
   stopData: Extract<LogEntry, { type: "stopData" }> | undefined;
   state: Extract<LogEntry, { type: "state" }> | undefined;
   empty: boolean;
@@ -109,14 +110,14 @@ export interface Recovered {
 /**
  * Brings the core to where it was. Decisions above `applied` are handed to the application again. `kept` is the
  * checkpoint whose state this member can hand out: older than the log's where a crash has taken the newest, and
- * newer where the log lost its end.
+ * newer where the log lost its end. Returns the encoded evidence that the log holds.
  */
 export function recover(
   core: Core,
   log: Recovered,
   applied: AppliedPosition | undefined,
   kept: CertifiedCheckpoint | undefined,
-): void {
+): readonly Uint8Array[] {
   const content = readLog(core, log);
   core.disk.nextSequence = log.nextSequence;
   core.disk.durableSequence = log.nextSequence - 1;
@@ -144,7 +145,7 @@ export function recover(
     core.change.ownStopData = { regency, body, signature };
     core.pen.restoreStopData(regency, body);
   }
-  if (log.state === "fresh") return;
+  if (log.state === "fresh") return content.proofs;
   // The ballots in which a WRITE or PROPOSE may be forgotten: neither is synced (docs/protocol.md, "What is on disk, and when").
   let lastKnown = Math.max(core.lastDecided, content.state?.lastDecided ?? 0);
   for (const votes of [content.writes, content.accepts, content.decisions]) {
@@ -154,6 +155,7 @@ export function recover(
   core.promises.knownAtStart = lastKnown;
   if (log.state !== "clean" || content.state?.onProbation) core.promises.probation = { limit: undefined };
   if (core.isLeader) core.accuse("this leader restarted and hands over");
+  return content.proofs;
 }
 
 function readLog(core: Core, log: Recovered): LogContent {
@@ -162,6 +164,7 @@ function readLog(core: Core, log: Recovered): LogContent {
     accepts: new Map(),
     decisions: new Map(),
     bodies: new Map(),
+    proofs: [],
     stopData: undefined,
     state: undefined,
     empty: true,
@@ -202,6 +205,9 @@ function readLog(core: Core, log: Recovered): LogContent {
         break;
       case "stopData":
         content.stopData = entry;
+        break;
+      case "proof":
+        content.proofs.push(entry.evidence);
         break;
       case "state":
         if (entry.authority !== undefined) enter(entry.authority);

@@ -2,8 +2,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { otherProposal } from "../lies/lie.ts";
-import { put, TestCluster, type TestOptions, testHasher, testSigner } from "../replica/testing/cluster.ts";
+import {
+  put,
+  TestCluster,
+  type TestOptions,
+  testHasher,
+  testSigner,
+  testVerifier,
+} from "../replica/testing/cluster.ts";
 import { Forge, WALL_START_MS } from "../replica/testing/forge.ts";
+import { Solo } from "../replica/testing/solo.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
 import { writeStatement } from "./statements.ts";
 
@@ -137,4 +145,29 @@ test("a vote that is shown again and again takes one of its member's places for 
     cluster.send(3, 2, encodeMessage({ type: "shown", votes: [{ member: 1, vote }] }));
   cluster.run(2);
   assert.equal(cluster.nodes[2]!.replica.holdings().messagesAhead, 1);
+});
+
+test("who leaves a regency without having voted shows what its leader has proposed", () => {
+  const cluster = new TestCluster();
+  cluster.run(200);
+  const forge = new Forge(cluster.membership);
+  const cid = cluster.nodes[1]!.replica.lastDecided + 1;
+  // Nobody votes for either: the bodies never come.
+  for (const to of [1, 2])
+    cluster.send(0, to, forge.propose(1, forge.value([forge.bundle(0, 1, { content: `${to}` })], { cid })));
+  cluster.run(2);
+  cluster.kill(0);
+  until(cluster, 0, isConvicted(cluster, 0));
+});
+
+test("the bundles that a liar has left are not all checked when it is shown up", (context) => {
+  const solo = new Solo({ self: 3 });
+  const { forge } = solo;
+  for (let seq = 1; seq <= 2_000; seq++) solo.receive(2, forge.bundle(2, seq).message);
+  const [one, other] = [1, 2].map((byte) => forge.write(2, 1, 1, new Uint8Array(32).fill(byte)));
+  solo.receive(2, one!);
+  const verify = context.mock.method(testVerifier, "verify");
+  solo.receive(1, { type: "shown", votes: [{ member: 2, vote: encodeMessage(other!).slice() }] });
+  assert.ok(solo.sent.some(({ message }) => message.type === "proof"));
+  assert.ok(verify.mock.callCount() < 20, `${verify.mock.callCount()} checks`);
 });

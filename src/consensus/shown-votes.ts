@@ -51,6 +51,18 @@ export function showOther(
   if (unsigned.member === core.leader) core.accuse("the leader signs wrongly");
 }
 
+/** The regency ends before this member has voted for what its leader proposed: nothing else would show that to the others. */
+export function showUnvoted(core: Core): void {
+  const { instance, regency, leader } = core;
+  // Not its vote as it was kept: with one that it did not sign it could take that place.
+  const { digest, signature } = instance.find(regency)?.proposal ?? {};
+  if (digest === undefined || signature === undefined || instance.writtenIn >= regency || core.isLeader)
+    return;
+  const vote = { type: "write", regency, cid: instance.cid, digest, signature, logged: undefined } as const;
+  if (isSigned(core, leader, vote))
+    core.broadcast({ type: "shown", votes: [{ member: leader, vote: encodeMessage(vote).slice() }] });
+}
+
 function isSigned({ checker }: Core, member: number, vote: Vote): boolean {
   return vote.type === "write"
     ? checker.write(vote, { ...vote, member })

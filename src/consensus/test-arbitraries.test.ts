@@ -171,6 +171,7 @@ const LOG_ENTRIES: ByType<LogEntry> = {
   regency: record({ authority }),
   stop: record({ regency: number53 }),
   stopData: record({ regency: number53, body: anyBytes, signature }),
+  proof: record({ evidence: anyBytes }),
   state: record({
     lastDecided: number53,
     authority: fc.option(authority, { nil: undefined }),

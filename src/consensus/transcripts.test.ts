@@ -44,6 +44,7 @@ function describeTrace(event: TraceEvent): string {
       return `view ${event.viewId}${event.isMember ? "" : ", without this one"}`;
     case "announced":
       return `hears of view ${event.viewId}`;
+    case "proofLogged":
     case "miswritten":
       return event.kind;
     case "diverged":

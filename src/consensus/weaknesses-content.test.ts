@@ -9,6 +9,7 @@ import { replicasWith } from "../../lab/mutants/plant.ts";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge, type ForgedBundle, type ForgedValue } from "../replica/testing/forge.ts";
 import { Solo } from "../replica/testing/solo.ts";
+import { CAUGHT } from "./core.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
 import type { BundleReference, Value } from "./value.ts";
 
@@ -136,15 +137,15 @@ test("W7: a proposal that no correct leader makes gets no WRITE, but an accusati
   const [first, second, third] = [1, 2, 3].map((seq) => forge.bundle(2, seq));
   const order = ["invalid PROPOSE: repeats or leaves out bundles of an origin"];
   assert.deepEqual(judged([first!, second!, third!]), { writes: 1, accusations: [] });
-  assert.deepEqual(judged([first!, first!]), { writes: 0, accusations: order });
+  assert.deepEqual(judged([first!, first!]), { writes: 0, accusations: [CAUGHT] });
   assert.deepEqual(judged([second!]), { writes: 0, accusations: order });
-  assert.deepEqual(judged([first!, third!]), { writes: 0, accusations: order });
-  assert.deepEqual(judged([second!, first!]), { writes: 0, accusations: order });
+  assert.deepEqual(judged([first!, third!]), { writes: 0, accusations: [CAUGHT] });
+  assert.deepEqual(judged([second!, first!]), { writes: 0, accusations: [CAUGHT] });
   assert.deepEqual(judged([], { previousDigest: new Uint8Array(32) }), {
     writes: 0,
     accusations: ["invalid PROPOSE: does not follow the decision before"],
   });
-  assert.deepEqual(judged([], { cid: 2 }).accusations, ["invalid PROPOSE: value of another instance"]);
+  assert.deepEqual(judged([], { cid: 2 }).accusations, [CAUGHT]);
   assert.equal(judged([second!], {}, "proposeContentNotChecked").writes, 1);
 });
 

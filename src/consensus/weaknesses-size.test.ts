@@ -17,6 +17,7 @@ import { Forge } from "../replica/testing/forge.ts";
 import { Solo } from "../replica/testing/solo.ts";
 import type { Operation } from "../store/types.ts";
 import { encodeBundleBody } from "./bundle.ts";
+import { CAUGHT } from "./core.ts";
 import { decodeMessage, encodeMessage, encodeStopDataBody } from "./messages.ts";
 
 const MIB = 1 << 20;
@@ -48,7 +49,7 @@ for (const fast of [false, true]) {
     solo.receive(1, forge.write(1, 1, 1, value.digest));
     solo.run(100);
     assert.equal(solo.said("write").length + solo.said("accept").length, 0);
-    assert.deepEqual(solo.accusations, ["invalid PROPOSE: of more bytes than a value may have"]);
+    assert.deepEqual(solo.accusations, [CAUGHT]);
     assert.ok(solo.log.every(({ record }) => record.length < MIB));
   });
 }
@@ -73,7 +74,7 @@ test("W9: bodies that a PROPOSE names are kept up to what a value may have, and 
   );
   solo.receive(0, forge.propose(1, forge.value(bundles)));
   for (const { message } of bundles) solo.receive(0, message);
-  assert.deepEqual(solo.accusations, ["invalid PROPOSE: of more bytes than a value may have"]);
+  assert.deepEqual(solo.accusations, [CAUGHT]);
   // Whoever asks for all of them gets those that were kept.
   let kept = 0;
   for (const { reference } of bundles) {

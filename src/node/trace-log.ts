@@ -19,6 +19,7 @@ export const LEVELS: Readonly<Record<TraceEvent["kind"], "debug" | "info" | "war
   mended: "warn",
   inspected: "debug",
   heard: "debug",
+  proofLogged: "debug",
   complaint: "debug",
   refused: "error",
   forgotten: "error",

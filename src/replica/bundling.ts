@@ -5,6 +5,7 @@
 
 import {
   BUNDLE_SIZE_BYTES,
+  BUNDLES_IN_FLIGHT_MAX,
   HISTORY_SIZE_BYTES_MAX,
   MAX_OPERATION_SIZE_BYTES,
   MAX_OPERATIONS_PER_BUNDLE,
@@ -27,7 +28,7 @@ import { type WaitingOperation, WaitingOperations } from "./waiting-operations.t
 /** The id under which nobody waits for an answer here. */
 export const NOBODY: number = Number.MIN_SAFE_INTEGER;
 /** Own bundles on their way before further operations wait to share one. */
-const BUNDLES_IN_FLIGHT = 4;
+const BUNDLES_IN_FLIGHT = BUNDLES_IN_FLIGHT_MAX / 2;
 /**
  * Load on its way before more waits, which is two values full. All that is on its way comes before whatever anybody asks for
  * next, and a batch is executed in one go.
@@ -141,7 +142,7 @@ export class Bundling {
       this.#waitsForVote = isVoteNear && !full && this.#sent.size > 0;
       if (this.#waitsForVote) return;
       // Few bundles in flight: what comes meanwhile shares the next one and its signature.
-      if (this.#sent.size >= (full ? 2 : 1) * BUNDLES_IN_FLIGHT) return;
+      if (this.#sent.size >= (full ? BUNDLES_IN_FLIGHT_MAX : BUNDLES_IN_FLIGHT)) return;
       // A second operation of the cluster in a bundle would be refused (execution.ts).
       const taken = waiting.take(MAX_OPERATIONS_PER_BUNDLE, BUNDLE_SIZE_BYTES, isClusterOperation);
       const seq = this.#host.send(taken.map(({ bytes }) => bytes));

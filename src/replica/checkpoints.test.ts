@@ -151,6 +151,7 @@ function budgetOf(historyMib: number, waiting: number): number {
     diverged: unused,
     trace: unused,
     truncate: unused,
+    logProofs: unused,
   };
   const checkpoints = new Checkpoints(host);
   for (let cid = 1; cid <= waiting; cid++) checkpoints.capture(cid, new Uint8Array(0));

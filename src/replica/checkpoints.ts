@@ -47,6 +47,8 @@ export interface CheckpointHost {
   trace(cid: number, root: Uint8Array, stable: boolean): void;
   /** Records below this sequence are not needed any more. */
   truncate(before: number): void;
+  /** Appends the proofs that must outlive a cut; gives the sequence of the last one, 0 for none. */
+  logProofs(): number;
 }
 
 export class Checkpoints {
@@ -344,7 +346,7 @@ export class Checkpoints {
   #cutLog(sequence: number): void {
     const { core } = this.#host;
     const before = Math.min(core.disk.forgetRecords(this.#keptFrom), sequence);
-    core.disk.whenDurable(sequence, () => this.#host.truncate(before));
+    core.disk.whenDurable(Math.max(sequence, this.#host.logProofs()), () => this.#host.truncate(before));
   }
 
   /** Sends the own newest signature again while it is not stable. */

@@ -17,8 +17,10 @@ import { checkpointStatement, writeStatement } from "../consensus/statements.ts"
 import { valueDigest } from "../consensus/value.ts";
 import { FIRST_RULES } from "../node/genesis.ts";
 import { encodeClusterOperation } from "./cluster-operation.ts";
+import { EXECUTION_RULES, FLAW_RULES } from "./cluster-state.ts";
 import { put, TestCluster, testHasher, testSigner, testVerifier } from "./testing/cluster.ts";
 import { Forge, WALL_START_MS } from "./testing/forge.ts";
+import { changeTo } from "./testing/operator.ts";
 
 /** Member 3 gives members 0 and 1 votes for another value than member 2, signed. */
 function withDoubleVotes(options = {}): TestCluster {
@@ -244,4 +246,56 @@ test("a liar has no large proof against itself ordered beside the one that convi
   }
   cluster.run(3_000);
   assert.deepEqual(convicted(cluster)[0], ["3 write"]);
+});
+
+test("a proof outlives the crash of all who have it, and cuts of their logs", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 4 });
+  cluster.run(200);
+  const forge = new Forge(cluster.membership);
+  // By the first rules it convicts nobody, and so waits.
+  cluster.send(1, 2, forge.propose(2, forge.value([], { cid: 2 }), { cid: 1 }));
+  for (let i = 0; i < 30; i++) {
+    cluster.submit(2, put("key", `${i}`));
+    cluster.run(20);
+  }
+  assert.ok(cluster.nodes.every(({ log }) => log[0]!.sequence > 10));
+  assert.deepEqual(convicted(cluster), [[], [], [], []]);
+  for (const member of [0, 1, 2, 3]) cluster.crash(member);
+  cluster.rules.fill(FLAW_RULES);
+  for (const member of [0, 1, 2, 3]) cluster.start(member);
+  cluster.run(5_000);
+  assert.deepEqual(convicted(cluster)[0], ["1 falseValue"]);
+});
+
+/** Member 2 alone gets a false PROPOSE of the leader, and crashes before anything has left it. */
+function withSoleHolder(): TestCluster {
+  const cluster = new TestCluster(4, { checkpointInstances: 8 }, [], undefined, EXECUTION_RULES);
+  cluster.run(200);
+  const forge = new Forge(cluster.membership);
+  cluster.send(0, 2, forge.propose(5, forge.value([], { cid: 100 }), { cid: 99 }));
+  cluster.run(1);
+  cluster.crash(2);
+  cluster.run(1);
+  return cluster;
+}
+
+test("a proof from the log is shown to all, and its leader is replaced though it orders nothing", () => {
+  const cluster = withSoleHolder();
+  cluster.drop = (_, to, bytes) => to === 0 && decodeMessage(bytes).type === "bundle";
+  cluster.start(2);
+  cluster.run(100);
+  assert.deepEqual(convicted(cluster)[1], ["0 falseValue"]);
+});
+
+test("a proof from the log goes with its holder into a view that has begun meanwhile", () => {
+  const cluster = withSoleHolder();
+  for (let i = 0; i < 60; i++) {
+    cluster.submit(1, put("key", `${i}`));
+    cluster.run(10);
+  }
+  cluster.submit(1, { type: "changeMembers", ...changeTo(cluster.membership, [0, 1, 2, 3], [4]) });
+  cluster.run(300);
+  cluster.start(2);
+  cluster.run(6_000);
+  assert.deepEqual(convicted(cluster)[1], ["0 falseValue"]);
 });

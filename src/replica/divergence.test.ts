@@ -6,6 +6,7 @@ import { decodeMessage } from "../consensus/messages.ts";
 import { checkpointStatement } from "../consensus/statements.ts";
 import { Table } from "../store/engine.ts";
 import { rangeOf } from "../store/test-kit.ts";
+import type { Operation } from "../store/types.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
 
 function write(cluster: TestCluster, member: number, key: string): void {
@@ -83,6 +84,26 @@ for (const checkpointInstances of [8, 4096]) {
       cluster.run(1);
       if (cluster.nodes[1]!.replica.serving) assert.equal(valueAt(cluster, 1, "k3"), "right");
     }
+    assertRight(cluster);
+  });
+
+  test(`nor is one that came out wrong once more, ${where}`, (context) => {
+    const cluster = new TestCluster(4, { checkpointInstances });
+    cluster.run(50);
+    for (let i = 0; i < 20; i++) write(cluster, 0, `k${i}`);
+    const { store } = cluster.nodes[1]!.replica;
+    const execute = store.execute.bind(store);
+    context.mock.method(store, "execute", (operation: Operation) =>
+      execute(operation.type === "put" && operation.put.key === "last" ? put("k3", "wrong") : operation),
+    );
+    write(cluster, 0, "last");
+    cluster.run(1_000);
+    assert.ok(cluster.traces.some(({ event }) => event.kind === "mended"));
+    assert.equal(valueAt(cluster, 1, "k3"), "wrong");
+    cluster.kill(1);
+    cluster.start(1);
+    assert.equal(cluster.nodes[1]!.replica.isWhole, false);
+    cluster.run(3_000);
     assertRight(cluster);
   });
 

@@ -79,6 +79,8 @@ export class Divergence {
   #redoneAtMs = 0;
   /** Whether what was executed again differs from what more than f others say. */
   #stillDiffers = false;
+  /** Whether the mark stands beside the state because of that. */
+  #isMarkedAgain = false;
   #askedAtMs = 0;
   #askedCount = 0;
   #isConfirmed = false;
@@ -247,6 +249,7 @@ export class Divergence {
     // The one of a restored state, too, which can be had of nobody before.
     const isUncertified = checkpoint === undefined && this.#isConfirmed && beginningOf(store) !== undefined;
     if (isUncertified || (stateSync.active && this.#redoneTo > 0)) this.#askCheckpoint(monotonicMs);
+    this.#markAgain();
     if (stateSync.active) return;
     if (this.#wrongAt > 0) {
       // A state that was restored is nowhere else, if it was right at all.
@@ -256,6 +259,18 @@ export class Divergence {
     } else if (this.#redoneTo > 0 && this.#stillDiffers && monotonicMs - this.#redoneAtMs > REDONE_WAIT_MS) {
       stateSync.repair(this.#redoneTo);
     }
+  }
+
+  /** What came out wrong once more must not be served after a restart either, until it is found right after all. */
+  #markAgain(): void {
+    const { stateSync, store } = this.#host;
+    const isWrongAgain = this.#redoneTo > 0 && (this.#stillDiffers || stateSync.active);
+    if (isWrongAgain === this.#isMarkedAgain || this.#wrongAt > 0 || stateSync.isTransferring) return;
+    this.#isMarkedAgain = isWrongAgain;
+    store.setMetaNow(
+      MARK_NAME,
+      isWrongAgain ? new Writer(8).u53(this.#redoneTo).finish() : new Uint8Array(0),
+    );
   }
 
   /** Where nobody writes none would come: each of these questions is an instance, too. */
@@ -300,6 +315,7 @@ export class Divergence {
     this.#redoneAtMs = this.#host.core.monotonicMs;
     this.#wrongAt = 0;
     this.#stillDiffers = false;
+    this.#isMarkedAgain = false;
     this.#askedCount = 0;
   }
 }

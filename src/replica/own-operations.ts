@@ -39,8 +39,13 @@ export class OwnOperations {
 
   constructor(host: OwnOperationsHost) {
     this.#host = host;
-    const { core, cluster } = host;
-    this.proofs = new Proofs({ core, cluster, order: (operation) => this.#order(operation) });
+    const { core, cluster, outputs } = host;
+    this.proofs = new Proofs({
+      core,
+      cluster,
+      trace: (event) => outputs.trace(event),
+      order: (operation) => this.#order(operation),
+    });
   }
 
   tick(): void {

@@ -2,7 +2,7 @@
  * What convicts members, from where this one finds it, or is shown it, until it stands in the state of all. A member that is
  * shut out hears of nothing else any more, and so learns why.
  */
-import { DecodeError } from "../base/codec.ts";
+import { DecodeError, readIf } from "../base/codec.ts";
 import { VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
 import { CAUGHT, type Core } from "../consensus/core.ts";
 import {
@@ -17,6 +17,7 @@ import { encodeMessage } from "../consensus/messages.ts";
 import { laneFor } from "../consensus/outbox.ts";
 import type { ClusterOperation } from "./cluster-operation.ts";
 import type { ClusterState } from "./cluster-state.ts";
+import type { TraceEvent } from "./contract.ts";
 
 /** A proof is ordered as often as this until it is executed. */
 const ORDER_INTERVAL_MS = 1_000;
@@ -26,6 +27,7 @@ const WHY_INTERVAL_MS = 1_000;
 export interface ProofsHost {
   readonly core: Core;
   readonly cluster: ClusterState;
+  trace(event: TraceEvent): void;
   order(operation: ClusterOperation): void;
 }
 
@@ -33,6 +35,8 @@ interface Proof {
   readonly conviction: Conviction;
   readonly evidence: Evidence;
   orderedAtMs: number;
+  /** From the log: perhaps it never left. */
+  isUntold?: boolean;
 }
 
 export class Proofs {
@@ -63,6 +67,34 @@ export class Proofs {
     for (const [name, proof] of before.#proofs) this.#proofs.set(name, proof);
   }
 
+  /** Before the first step: what an earlier life has found, or was shown, and has checked then. */
+  restore(logged: readonly Uint8Array[]): void {
+    const { convictions } = this.#host.cluster;
+    for (const bytes of logged) {
+      const evidence = decodeEvidence(bytes);
+      // A member that has lost its state knows no view but its own.
+      const conviction = readIf(() => convictions.read(evidence), bytes);
+      if (conviction === undefined || convictions.has(conviction)) continue;
+      this.#proofs.set(nameOf(conviction), {
+        conviction,
+        evidence,
+        orderedAtMs: 0,
+        isUntold: !isDissent(evidence),
+      });
+    }
+  }
+
+  /** Appends all to the log, where that is cut or a view begins. Returns the sequence of the last record, 0 for none. */
+  logAll(): number {
+    const { convictions } = this.#host.cluster;
+    const open = [...this.#proofs.values()].filter(({ conviction }) => !convictions.has(conviction));
+    return Math.max(0, ...open.map(({ evidence }) => this.#log(evidence)));
+  }
+
+  #log(evidence: Evidence): number {
+    return this.#host.core.disk.append({ type: "proof", evidence: encodeEvidence(evidence) }, true);
+  }
+
   /** This member has found what convicts another one: all shall have it, and a leader is replaced before that is ordered. */
   convict(evidence: Evidence): void {
     const { core, cluster } = this.#host;
@@ -81,26 +113,39 @@ export class Proofs {
       core.report("unsound", member, `what it signed makes no proof: ${error.message}`, proof, exhibit);
       return;
     }
-    const encoded = encodeEvidence(evidence);
-    if (this.#isKnown(conviction, encoded.length)) return;
+    if (this.#isKnown(conviction, encodeEvidence(evidence).length)) return;
     if (isDissent(evidence)) {
       // Nothing hangs on it: it is ordered with a tick.
       this.#proofs.set(nameOf(conviction), { conviction, evidence, orderedAtMs: 0 });
       return;
     }
     this.#keep(conviction, evidence, 0);
-    const bytes = encodeMessage({ type: "proof", evidence: encoded });
+    this.#tell(evidence);
+    this.order();
+  }
+
+  #tell(evidence: Evidence): void {
+    const { core } = this.#host;
+    const bytes = encodeMessage({ type: "proof", evidence: encodeEvidence(evidence) });
     for (let to = 0; to < core.membership.n; to++) {
       if (to !== core.self && to !== evidence.member) core.sendBytes(to, bytes, laneFor(bytes));
     }
-    this.order();
   }
 
   /** @param orderedAtMs when somebody was about to order it, 0 for nobody */
   #keep(conviction: Conviction, evidence: Evidence, orderedAtMs: number): void {
-    const { core } = this.#host;
+    const { core, cluster } = this.#host;
     this.#proofs.set(nameOf(conviction), { conviction, evidence, orderedAtMs });
-    if (conviction.member === core.membership.numberOf(core.leader)) core.accuse(CAUGHT);
+    // Else a liar would get away where all that have it crash before it is ordered.
+    core.disk.whenDurable(this.#log(evidence), () =>
+      this.#host.trace({ kind: "proofLogged", member: conviction.member, counts: cluster.admits(evidence) }),
+    );
+    this.#accuseIfLeads(conviction);
+  }
+
+  #accuseIfLeads({ member }: Conviction): void {
+    const { core } = this.#host;
+    if (member === core.membership.numberOf(core.leader)) core.accuse(CAUGHT);
   }
 
   /** A large proof is of no use beside another one: a liar could have all order hundreds of kilobytes of each kind against itself. */
@@ -159,6 +204,12 @@ export class Proofs {
       this.#proofs.delete(name);
       // Those that were decided together with it were refused.
       for (const other of this.#proofs.values()) other.orderedAtMs = 0;
+    }
+    for (const proof of this.#proofs.values()) {
+      if (!proof.isUntold) continue;
+      proof.isUntold = false;
+      this.#accuseIfLeads(proof.conviction);
+      this.#tell(proof.evidence);
     }
     for (const proof of this.#proofs.values()) {
       if (!cluster.admits(proof.evidence)) continue;

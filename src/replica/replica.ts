@@ -159,6 +159,7 @@ export class Replica {
       diverged: (cid) => this.#divergence.rootDiffers(cid),
       isChosen: () => this.#divergence.isChosen,
       trace: (cid, root, stable) => outputs.trace({ kind: "checkpoint", cid, root, stable }),
+      logProofs: () => this.#own.proofs.logAll(),
       truncate: (before) => outputs.push({ type: "truncate", before }),
     });
     this.cluster = new ClusterState({
@@ -276,7 +277,8 @@ export class Replica {
     this.#hasState = applied.cid > 0;
     this.#divergence.begin(applied.cid, applied.executionHash);
     this.#divergence.load();
-    recover(this.#core, recovery, applied, keptCheckpoint(this.store, this.#core.viewStart));
+    const kept = keptCheckpoint(this.store, this.#core.viewStart);
+    this.#own.proofs.restore(recover(this.#core, recovery, applied, kept));
     this.#checkpoints.adopted();
     this.#execution.captureStart();
   }
@@ -314,9 +316,14 @@ export class Replica {
     this.#broadcasts.takeOver(before.#broadcasts);
     this.#reads.takeOver(before.#reads);
     this.#divergence.takeOver(before.#divergence);
-    this.#own.proofs.takeOver(before.#own.proofs);
+    this.takeProofs(before);
     this.#hasState = before.#hasState;
     this.#outputs.workLater();
+  }
+
+  /** Before the first step, of the replica of any earlier view. */
+  takeProofs(before: Replica): void {
+    this.#own.proofs.takeOver(before.#own.proofs);
   }
 
   /** Whether a state is half in place: no other replica may take the store over now. */
@@ -530,6 +537,7 @@ export class Replica {
   #start(): void {
     this.#started = true;
     announceStart(this.#core);
+    this.#own.proofs.logAll();
   }
 
   #tick(): void {

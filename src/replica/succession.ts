@@ -183,7 +183,9 @@ export class Succession {
       this.#leave(membership.viewId, out);
       return;
     }
+    const before = this.replica;
     this.#seat = this.#take(membership, signed, change.members, this.#recoveryOf(membership.viewId));
+    this.replica.takeProofs(before);
     this.#begin(now, out);
   }
 

@@ -4,7 +4,7 @@
  * It also takes the time from a lie to the isolation of the liar.
  */
 import type { Membership } from "../../../src/consensus/membership.ts";
-import { FLAW_RULES } from "../../../src/replica/cluster-state.ts";
+import { DISSENT_RULES, FLAW_RULES } from "../../../src/replica/cluster-state.ts";
 import type { MemberIndex, TraceEvent } from "../../../src/replica/contract.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Report, Violation } from "../history.ts";
@@ -37,7 +37,9 @@ export class Court {
   readonly #lies = new Map<MemberIndex, { readonly what: string; readonly atMs: number }>();
   /** Against whom each member has found a proof in its present life, and of what. */
   readonly #found = new Map<MemberIndex, Map<MemberIndex, string>>();
-  /** The same for proofs that each was given, whether it has noticed or not. */
+  /** Against whom each has one on its disk, in any life, and whether it counted by the rules of that time. */
+  readonly #logged = new Map<MemberIndex, Map<MemberIndex, boolean>>();
+  /** As `#found`, for proofs that each was given, whether it has noticed or not. */
   readonly #given = new Map<MemberIndex, Map<MemberIndex, string>>();
   readonly #witnesses = new Map<MemberIndex, { readonly viewId: number; readonly witness: Witness }>();
   readonly #witnessed = new Set<MemberIndex>();
@@ -123,6 +125,14 @@ export class Court {
         this.#witnessed.add(event.member);
         this.#found.set(by, (this.#found.get(by) ?? new Map()).set(event.member, event.what));
         break;
+      case "proofLogged": {
+        this.#witnessed.add(event.member);
+        // The others may lose their disks.
+        if (this.#excused.has(by)) break;
+        const logged = this.#logged.get(by) ?? new Map<MemberIndex, boolean>();
+        this.#logged.set(by, logged.set(event.member, event.counts || logged.get(event.member) === true));
+        break;
+      }
       case "transfer":
       case "mended":
         // The votes of the instance in progress go with the state.
@@ -161,7 +171,7 @@ export class Court {
     this.#report({ checker: "judge", message });
   }
 
-  /** Proofs are in memory until they are ordered. */
+  /** What had not reached its disk is gone. */
   restarted(member: MemberIndex): void {
     this.#found.delete(member);
     this.#given.delete(member);
@@ -170,7 +180,7 @@ export class Court {
 
   /** The proofs of this member against those that are not convicted. */
   #unpunished(by: MemberIndex): Violation[] {
-    const open = (proofs: ReadonlyMap<MemberIndex, string> | undefined) =>
+    const open = <T>(proofs: ReadonlyMap<MemberIndex, T> | undefined) =>
       [...(proofs ?? [])].filter(([member]) => !this.#convictedAtMs.has(member));
     const found = open(this.#found.get(by)).map(([member, what]) => ({
       checker: "court",
@@ -182,7 +192,13 @@ export class Court {
         checker: "witness",
         message: `member ${by} got from ${member}, which is not convicted, ${what}`,
       }));
-    return [...found, ...given];
+    const logged = open(this.#logged.get(by))
+      .filter(([, counted]) => counted || this.#rules >= DISSENT_RULES)
+      .map(([member]) => ({
+        checker: "court",
+        message: `member ${by} has logged a proof against ${member}, which is not convicted`,
+      }));
+    return [...found, ...given, ...logged];
   }
 
   /** Whether this member holds a proof against one that is not convicted yet. */

@@ -102,7 +102,6 @@ export class Witness {
     const report = decodeStopDataBody(body);
     const { regency } = report;
     const isAwaited = regency === at.regency && this.#view.leaderOf(regency) === this.#self;
-    if (!isAwaited && regency >= at.regency) return undefined;
     if (!this.#checker.signedBy(member, stopDataStatement(this.#view.digest, body), signature))
       return undefined;
     // Whether that convicts depends on the rules in force.

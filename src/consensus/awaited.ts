@@ -1,0 +1,18 @@
+/** What this member waits for in the instance in progress, of all that values there name. */
+import type { Core } from "./core.ts";
+
+/** Digests of values that a vote, a decision or a proposal of the own is waiting for. */
+export function wantedValues(core: Core): Set<string> {
+  const wanted = core.endorsedValues();
+  const proposal = core.instance.find(core.regency)?.proposal;
+  if (proposal?.value !== undefined) wanted.add(proposal.digestKey);
+  return wanted;
+}
+
+/** Whether one of those names this body, and it is missing. Values of other regencies name what their leaders like. */
+export function isAwaited(core: Core, bundleKey: string): boolean {
+  const naming = core.wanted.get(bundleKey);
+  if (naming === undefined) return false;
+  const values = wantedValues(core);
+  return [...naming].some(({ digestKey }) => values.has(digestKey));
+}

@@ -1,0 +1,79 @@
+/** Liars with very many small bundles, whose signatures others would have to check. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BUNDLES_IN_FLIGHT_MAX } from "../base/limits.ts";
+import { TestCluster, testVerifier } from "../replica/testing/cluster.ts";
+import { Forge } from "../replica/testing/forge.ts";
+import { Solo } from "../replica/testing/solo.ts";
+import { decodeMessage } from "./messages.ts";
+import { decodeValue } from "./value.ts";
+
+test("a value has no more bundles of one origin than a correct one has on their way, and its leader stays", () => {
+  const cluster = new TestCluster();
+  const forge = new Forge(cluster.membership);
+  cluster.run(50);
+  const counts: number[] = [];
+  cluster.alter = (from, to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (to === 1 && message.type === "propose") counts.push(decodeValue(message.value).bundles.length);
+    return from === 3 ? [] : undefined;
+  };
+  for (let seq = 1; seq <= 4_000; seq++) {
+    const { message } = forge.bundle(3, seq, { incarnation: 5 });
+    for (const to of [0, 1, 2]) cluster.send(3, to, message);
+  }
+  cluster.run(3_000);
+  assert.equal(Math.max(...counts), BUNDLES_IN_FLIGHT_MAX);
+  assert.equal(cluster.nodes[1]!.replica.regency, 1);
+});
+
+test("who sends what only a value of a later regency names pays for the checks", () => {
+  const solo = new Solo({ n: 7, self: 1 });
+  const { forge } = solo;
+  const far = { incarnation: 2 ** 52 };
+  const large = [1, 2].map((seq) =>
+    forge.bundle(2, seq, { ...far, operations: [new Uint8Array(1_100_000)] }),
+  );
+  const small = forge.bundle(2, 3, far);
+  // A value of too many bytes goes on wanting it.
+  solo.receive(
+    2,
+    forge.propose(
+      3,
+      forge.value([
+        ...large.map((one) => ({ ...one, reference: { ...one.reference, sizeBytes: 100 } })),
+        small,
+      ]),
+    ),
+  );
+  solo.receive(2, ...large.map(({ message }) => message));
+  solo.receive(6, ...new Array(9_000).fill(small.message));
+  assert.ok(solo.traces.some((event) => event.kind === "misbehaviour" && event.member === 6));
+});
+
+test("a bundle of the leader that two voters hand on is checked once, though the pool refuses it", (context) => {
+  const solo = new Solo({ self: 3 });
+  const { forge } = solo;
+  solo.receive(0, forge.bundle(0, 1, { incarnation: 6 }).message);
+  const { message } = forge.bundle(0, 1, { incarnation: 5 });
+  const verify = context.mock.method(testVerifier, "verify");
+  for (const voter of [1, 2]) solo.receive(voter, message);
+  assert.equal(verify.mock.callCount(), 1);
+});
+
+test("a liar that makes the leader drop its hundreds of bundles does not depose it", () => {
+  const cluster = new TestCluster();
+  const forge = new Forge(cluster.membership);
+  cluster.run(300);
+  cluster.alter = (from) => (from === 3 ? [] : undefined);
+  const messages = Array.from({ length: 800 }, (_, i) => forge.bundle(3, i + 1, { incarnation: 5 }).message);
+  const last = messages.at(-1)!;
+  const unsigned = { ...last, bundle: last.bundle.with(-1, last.bundle.at(-1)! ^ 1) };
+  for (const message of messages)
+    for (const to of [0, 1, 2]) cluster.send(3, to, to === 0 && message === last ? unsigned : message);
+  // Until the leader has said that it holds them.
+  cluster.run(120);
+  cluster.send(3, 0, last);
+  cluster.run(2_000);
+  assert.equal(cluster.nodes[1]!.replica.regency, 1);
+});
