@@ -3,8 +3,10 @@ import { Worker } from "node:worker_threads";
 import { LIE_NAMES } from "../../src/lies/lies.ts";
 import type { Arena, Attack } from "./attack.ts";
 import { CLIENT_ATTACKS, type ClientAttack, type Door } from "./client-attacks.ts";
+import { heldRequests } from "./held-requests.ts";
 import { KEY_ATTACKS } from "./key-attacks.ts";
 import { swingingTime } from "./leases.ts";
+import { MACHINE_ATTACKS } from "./machines.ts";
 import { MISHAPS } from "./mishaps.ts";
 import { heavyState, slowParts, withheldCheckpoints } from "./states.ts";
 import { PORT_ATTACKS } from "./strangers.ts";
@@ -53,9 +55,11 @@ export const ATTACKS: readonly Attack[] = [
   peerFlood("heartbeats", "the smallest messages, as many as fit"),
   ...CLIENT_ATTACKS.map(byClient),
   ...KEY_ATTACKS.map(byClient),
+  byClient(heldRequests),
   ...PORT_ATTACKS,
   heavyState,
   ...MISHAPS,
+  ...MACHINE_ATTACKS,
   lyingMaster("slowKnower", "a leader lets one master alone know a decision"),
   lyingMaster("oldStops", "a wish for another leader, added to one that a master had seconds ago", {
     cutsLinks: true,

@@ -74,7 +74,7 @@ export async function measure(
   folder: string,
   attackMs: number,
 ): Promise<Sighting> {
-  const options = { members: MEMBERS[kind], clientTls: true, folder: join(folder, kind) };
+  const options = { members: MEMBERS[kind], clientTls: true, probePorts: true, folder: join(folder, kind) };
   const isLiar = attack.by === "master";
   const cluster = await startCluster(kind, isLiar ? { ...options, hiddenMember: TARGET } : options);
   const atEnd: Arena["atEnd"] = [];
@@ -116,7 +116,7 @@ export async function measure(
     const answered = await Promise.all(witnesses.map((witness) => witness.answersBy(deadlineMs)));
     await Promise.all(witnesses.map((witness) => witness.stop()));
     await stored.count();
-    const caught = kind === "kmmr" ? await caughtSince(cluster, others[0]!.member, sinceMs) : [];
+    const caught = kind === "kmmr" ? await caughtSince(attack, cluster, others[0]!.member, sinceMs) : [];
     const own = witnesses.filter(({ member }) => member === target.name);
     const sum = (since: number, until: number) =>
       others.reduce((total, witness) => total + witness.rate(since, until), 0);
@@ -162,16 +162,23 @@ async function makeLead({ cluster, target }: Arena): Promise<void> {
   throw new Error(`${target.name} does not come to lead`);
 }
 
-async function caughtSince(cluster: Cluster, name: string, sinceMs: number): Promise<Sighting["caught"]> {
+async function caughtSince(
+  { misleads }: Attack,
+  cluster: Cluster,
+  name: string,
+  sinceMs: number,
+): Promise<Sighting["caught"]> {
   const { clientUrl } = cluster.members.find((member) => member.name === name)!;
   const client = new EtcdClient(clientUrl, readTlsFiles(cluster.tls ?? {}), CAUGHT_TIMEOUT_MS);
   try {
     const { convictions = [], dissents = [] } = await client.call(kmmrRpcs.convictions, {});
-    return [...convictions, ...dissents].map(({ member: name = "", what = "", atMs = 0 }) => ({
-      name,
-      what,
-      afterMs: atMs - sinceMs,
-    }));
+    return [...convictions, ...(misleads ? [] : dissents)].map(
+      ({ member: name = "", what = "", atMs = 0 }) => ({
+        name,
+        what,
+        afterMs: atMs - sinceMs,
+      }),
+    );
   } catch (error) {
     // Then its clients have no answer either, and that is said.
     if (error instanceof CallError) return [];

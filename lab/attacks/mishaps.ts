@@ -8,7 +8,7 @@ import { configFileOf } from "../clusters/cluster.ts";
 import type { Attack } from "./attack.ts";
 import { calling, unanswered } from "./calls.ts";
 
-const BY_OPERATOR = { by: "operator", onEtcd: false, isFlood: true } as const;
+export const BY_OPERATOR = { by: "operator", onEtcd: false, isFlood: true } as const;
 /** Until a process that was killed is gone, and writes to its files no more. */
 const GONE_MS = 300;
 /** Writes that are on their way at a time. */

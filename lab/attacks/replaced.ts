@@ -25,11 +25,12 @@ export function spawnMaster(
   member: ClusterMember,
   loaded: URL,
   variables: NodeJS.ProcessEnv,
+  configFile: string = configFileOf(member),
 ): ChildProcess {
   const log = openSync(join(folder, `${member.name}-replaced.log`), "a");
   // With what it would else start once more for, and lose the pipe.
   const flags = [...memberNodeFlags(), "--import", loaded.href];
-  return spawnBound(process.execPath, [...flags, COMMAND, "node", "--config", configFileOf(member)], {
+  return spawnBound(process.execPath, [...flags, COMMAND, "node", "--config", configFile], {
     stdio: ["ignore", log, log, "pipe"],
     env: { ...memberEnvironment(), ...variables },
   });
@@ -48,7 +49,7 @@ export async function replaceProcess(
   member.pid = child.pid;
   atEnd.push(() => {
     // The cluster's owner does not know this process.
-    member.pid = undefined;
+    if (member.pid === child.pid) member.pid = undefined;
     return member === target ? stopAttacker(child) : stopChild(child, 0);
   });
   await untilServing(member.clientUrl, cluster.tls, SERVING_PATIENCE_MS, () => false);

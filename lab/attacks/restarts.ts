@@ -38,24 +38,32 @@ export class Restarts {
     signal?: NodeJS.Signals,
   ): Promise<void> {
     this.names.add(name);
+    let started: Promise<void> | undefined;
+    await this.uncounted(async () => {
+      cluster.kill(name, signal);
+      await sleep(afterMs);
+      await meanwhile?.();
+      started = cluster.restart(name);
+      const client = new EtcdClient(clientUrl, readTlsFiles(cluster.tls ?? {}), CALL_TIMEOUT_MS);
+      const isUp = () =>
+        Promise.race([
+          started!.then(() => true),
+          client.status().then(
+            () => true,
+            () => sleep(ASK_AGAIN_MS, false),
+          ),
+        ]);
+      while (!(await isUp()));
+      client.close();
+    });
+    await started;
+  }
+
+  /** The clock stands still while this goes on. One at a time. */
+  async uncounted(work: () => Promise<void>): Promise<void> {
     this.#downSinceMs = performance.now();
-    cluster.kill(name, signal);
-    await sleep(afterMs);
-    await meanwhile?.();
-    const started = cluster.restart(name);
-    const client = new EtcdClient(clientUrl, readTlsFiles(cluster.tls ?? {}), CALL_TIMEOUT_MS);
-    const isUp = () =>
-      Promise.race([
-        started.then(() => true),
-        client.status().then(
-          () => true,
-          () => sleep(ASK_AGAIN_MS, false),
-        ),
-      ]);
-    while (!(await isUp()));
-    client.close();
+    await work();
     this.#downMs += performance.now() - this.#downSinceMs;
     this.#downSinceMs = undefined;
-    await started;
   }
 }

@@ -116,8 +116,10 @@ function probePlaces(): Attack {
     ...BY_CLIENT,
     name: "silent-at-metrics",
     what: "120 connections that say nothing at the port for probes",
+    onEtcd: true,
     async prepare({ cluster, target }) {
-      port = (await freePorts(1))[0]!;
+      port = target.probePort ?? (await freePorts(1))[0]!;
+      if (cluster.name === "etcd") return;
       appendFileSync(configFileOf(target), `metrics:\n  listen: http://${HOST}:${port}\n`);
       cluster.kill(target.name);
       await cluster.restart(target.name);

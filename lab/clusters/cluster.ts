@@ -20,6 +20,8 @@ export interface ClusterMember {
   readonly peerUrl?: string;
   /** Where it listens instead, if it is the `hiddenMember`. */
   readonly hiddenPeerPort?: number | undefined;
+  /** Of `probePorts`. */
+  readonly probePort?: number | undefined;
   readonly dataDir: string;
   /** Of a client that only this member takes, and who runs nothing; undefined where there is none. */
   readonly tls?: TlsFiles | undefined;
@@ -73,6 +75,8 @@ export interface ClusterOptions {
   readonly bcryptCost?: number;
   /** Only etcd: the place of a member that leaves the port of its `peerUrl` to whoever wants to stand in front of it. */
   readonly hiddenMember?: number;
+  /** Only etcd: whether each member has a plain port for probes and metrics, as with kubeadm. */
+  readonly probePorts?: boolean;
   /** Only etcd: whether it waits for its disk (true). A comparison of answers need not. */
   readonly sync?: boolean;
   /** Only etcd: how much it stores (8 GiB). */

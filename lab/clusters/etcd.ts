@@ -35,6 +35,7 @@ interface Member {
   readonly dataDir: string;
   readonly peerUrl: string;
   readonly hiddenPeerPort: number | undefined;
+  readonly probePort: number | undefined;
   readonly server: TlsFiles;
   /** As which it calls the other members. */
   readonly client: TlsFiles;
@@ -55,7 +56,7 @@ export async function startEtcd(options: ClusterOptions): Promise<Cluster> {
     commonName,
     await issueClientCertificate(authority, { commonName }),
   );
-  const ports = await freePorts(options.members * 2 + 1);
+  const ports = await freePorts(options.members * 3 + 1);
   const planned: Member[] = [];
   for (let index = 0; index < options.members; index++) {
     // As the masters of a KmMR demo, so that outputs can be compared.
@@ -68,6 +69,7 @@ export async function startEtcd(options: ClusterOptions): Promise<Cluster> {
       clientUrl: `${options.clientTls ? "https" : "http"}://${address}:${ports[index * 2]}`,
       peerUrl: `https://${address}:${ports[index * 2 + 1]}`,
       hiddenPeerPort: index === options.hiddenMember ? ports.at(-1) : undefined,
+      probePort: options.probePorts ? ports[options.members * 2 + index] : undefined,
       dataDir: host?.dataDir ?? join(options.folder, name),
       server: writePair(
         options.folder,
@@ -81,8 +83,9 @@ export async function startEtcd(options: ClusterOptions): Promise<Cluster> {
   const cluster = planned.map((member) => `${member.name}=${member.peerUrl}`).join(",");
   const children = new Map<string, ChildProcess>();
   const tls = options.clientTls ? client : undefined;
-  const members: ClusterMember[] = planned.map(({ name, clientUrl, peerUrl, hiddenPeerPort, dataDir }) => {
-    return { name, clientUrl, peerUrl, hiddenPeerPort, dataDir, pid: undefined };
+  const members: ClusterMember[] = planned.map((member) => {
+    const { name, clientUrl, peerUrl, hiddenPeerPort, probePort, dataDir } = member;
+    return { name, clientUrl, peerUrl, hiddenPeerPort, probePort, dataDir, pid: undefined };
   });
   const start = (name: string): void => {
     const member = planned.find((candidate) => candidate.name === name)!;
@@ -155,7 +158,7 @@ function startMember(
     quotaBytes = QUOTA_BYTES,
   }: ClusterOptions,
 ): ChildProcess {
-  const { server, client, peerUrl, hiddenPeerPort } = member;
+  const { server, client, peerUrl, hiddenPeerPort, probePort } = member;
   const parameters = [
     `--name=${member.name}`,
     `--data-dir=${member.dataDir}`,
@@ -176,6 +179,7 @@ function startMember(
     `--quota-backend-bytes=${quotaBytes}`,
     `--bcrypt-cost=${bcryptCost}`,
     "--log-level=error",
+    ...(probePort === undefined ? [] : [`--listen-metrics-urls=http://127.0.0.1:${probePort}`]),
     ...(sync ? [] : ["--unsafe-no-fsync"]),
     ...(clientTls
       ? [
