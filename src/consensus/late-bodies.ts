@@ -98,11 +98,14 @@ function holds({ held }: Peer, { origin, incarnation, seq }: Bundle): boolean {
   return run !== undefined && run.incarnation === incarnation && run.seq >= seq;
 }
 
-/** Members that a large bundle may still have to reach, as the leader can know it: so a follower counts itself only once it has said so. */
+/**
+ * Members that a large bundle may still have to reach, as the leader can know it: so a follower counts itself only once it has said so.
+ * Never the leader, whatever it says: it owes only what it is known to have.
+ */
 function lacking(core: Core, bundle: Bundle): number[] {
   const members: number[] = [];
   for (const [member, peer] of core.peers.entries()) {
-    const hasIt = member === bundle.origin || (member === core.self && core.isLeader) || holds(peer, bundle);
+    const hasIt = member === bundle.origin || member === core.leader || holds(peer, bundle);
     if (!hasIt) members.push(member);
   }
   return members;

@@ -10,6 +10,9 @@ const INCARNATION = 9_000;
 const SMALL = { incarnation: INCARNATION };
 const LARGE = { ...SMALL, content: "x".repeat(VOTE_LANE_SIZE_BYTES) };
 
+/** What a leader may say that it holds. */
+const NOTHING = Array.from({ length: 7 }, () => ({ incarnation: 0, seq: 0 }));
+
 function stopsIn({ traces }: TestCluster, members: readonly number[]): string[] {
   return traces.flatMap(({ member, event }) =>
     event.kind === "stop" && members.includes(member) ? [event.reason] : [],
@@ -52,6 +55,7 @@ for (const holders of [
       const message = decodeMessage(bytes);
       // It gets nowhere with the bundle.
       if (from === 0 && message.type !== "heartbeat") return [];
+      if (from === 0 && message.type === "heartbeat") return [encodeMessage({ ...message, held: NOTHING })];
       if (from !== 5 || to === 0 || message.type !== "heartbeat") return undefined;
       return [
         encodeMessage({ ...message, held: message.held.with(6, { incarnation: INCARNATION, seq: 2 }) }),
