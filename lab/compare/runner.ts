@@ -150,6 +150,8 @@ export class Runner {
     )) as unknown as Pair<Answer>;
     this.coverage.call(operation, requests[0]!, left);
     if (left.ok && right.ok && OWN_ANSWERS.includes(rpc)) return;
+    // After a compaction at revision 0 etcd takes the hash of that for the newest one (docs/etcd-compatibility.md).
+    if (rpc === "hashKv" && left.ok && right.ok && left.message.hash_revision === undefined) return;
     if (rpc === "downgrade" && [left, right].every(refusesDowngrade)) return;
     if (left.ok && right.ok && rpc === "leaseGrant") await this.#granted(operation.request, left, right);
     // A request that was refused need not have gone further than the door: that member may lag behind the last write.

@@ -60,4 +60,6 @@ test("a master that may not know the newest view says neither done nor not found
   backend.failWith = "noLeader";
   assert.match(await refused("MemberUpdate", LEARNER), /^14 /);
   assert.match(await refused("MemberRemove", { ID: "8" }), /^14 /);
+  // That is looked at before anything else, and before who asks.
+  assert.match(await refused("MemberAdd", { peerURLs: [] }), /^3 /);
 });

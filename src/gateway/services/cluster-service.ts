@@ -67,7 +67,9 @@ export class ClusterService {
       unary(memberAdd.path, (message, call) => {
         const { peerURLs = [], isLearner = false } = decodeMessage(memberAdd.request, message);
         const command = (newcomer: string) => `add ${newcomer}${isLearner ? " --learner" : ""}`;
-        this.#withMembers(call, (members) => call.fail(newcomerRefusal(peerURLs, members, command)));
+        // As with etcd, before it is asked who calls.
+        if (!PEER_URL.test(peerURLs[0] ?? "")) call.fail(BAD_URLS);
+        else this.#withMembers(call, (members) => call.fail(newcomerRefusal(peerURLs, members, command)));
       }),
       unary(memberRemove.path, (message, call) => {
         const { ID } = decodeMessage(memberRemove.request, message);
