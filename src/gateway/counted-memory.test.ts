@@ -13,7 +13,7 @@ import { Lane } from "../grpc/turns.ts";
 import { Passwords } from "./auth/passwords.ts";
 import { WebSocketExchange } from "./json/websocket-exchange.ts";
 import { startGateway, until } from "./testing/fixture.ts";
-import { ANY_PACKING, FrameCaller, field, zipped } from "./testing/frame-caller.ts";
+import { ANY_PACKING, FrameCaller, field, plain, zipped } from "./testing/frame-caller.ts";
 
 const CONNECTION_SIZE_BYTES = 64 * 1024;
 
@@ -121,3 +121,36 @@ test("a password that waits for bcrypt counts, also when its call is over", asyn
   checked.resolve(false);
   await counts(CONNECTION_SIZE_BYTES, CONNECTION_SIZE_BYTES);
 });
+
+const WATCH_REQUEST =
+  'POST /v3/watch HTTP/1.1\r\nHost: x\r\nContent-Length: 33\r\n\r\n{"create_request":{"key":"aw=="}}';
+
+test("requests that Node would refuse by itself count while they wait behind a watch, or end the connection", async (context) => {
+  const { counts, ask } = await start(context);
+  const long = `A: ${"a".repeat(10_000)}\r\n\r\n`;
+  for (const head of ["GET / HTTP/1.1\r\n", "GET / HTTP/1.1\r\nHost: x\r\nExpect: much\r\n"]) {
+    const socket = await ask("GET /version HTTP/1.1");
+    socket.write(WATCH_REQUEST + (head + long).repeat(50));
+    await counts(50 * long.length);
+    socket.destroy();
+    await counts(0, 0);
+  }
+  const socket = await ask("GET /version HTTP/1.1");
+  socket.write(WATCH_REQUEST + "GET / HTTP/1.1\r\nHost: x\r\n\r\n".repeat(101));
+  await counts(0, 0);
+});
+
+for (const [path, sorting] of [
+  ["/etcdserverpb.Lease/LeaseLeases", "leasesInParts"],
+  ["/etcdserverpb.Maintenance/Snapshot", "leasesById"],
+] as const) {
+  test(`a list of all leases counts before it is sorted: ${path}`, async (context) => {
+    const { backend, counts, caller } = await start(context);
+    for (let id = 1n; id <= 10_000n; id++) backend.execute({ type: "leaseGrant", id, ttlSeconds: 1_000 });
+    context.mock.method(backend.store, sorting, function* () {
+      for (;;) yield;
+    });
+    caller().call(path, plain());
+    await counts(240_000);
+  });
+}

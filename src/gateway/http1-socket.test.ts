@@ -18,26 +18,28 @@ async function connect(context: TestContext): Promise<readonly [net.Socket, Http
   return [client, new Http1Socket(accepted, new Turns(), new Lane())];
 }
 
-test("what comes at once and takes long is handed over between other work", async (context) => {
-  const [client, socket] = await connect(context);
-  const sent = Buffer.from(Array.from({ length: 20_000 }, (_, i) => i % 251));
-  const got: Buffer[] = [];
-  let turn = 0;
-  const turnsOfPieces = new Set<number>();
-  socket.on("data", (piece: Buffer) => {
-    got.push(piece);
-    turnsOfPieces.add(turn);
-    // As long as clients have in a turn.
-    for (const endMs = performance.now() + 5; performance.now() < endMs; );
+for (const cheapCount of [0, 1])
+  test(`what comes at once and takes long is handed over between other work, after ${cheapCount} cheap pieces`, async (context) => {
+    const [client, socket] = await connect(context);
+    const sent = Buffer.from(Array.from({ length: 20_000 }, (_, i) => i % 251));
+    const got: Buffer[] = [];
+    let turn = 0;
+    const turnsOfPieces = new Set<number>();
+    socket.on("data", (piece: Buffer) => {
+      got.push(piece);
+      turnsOfPieces.add(turn);
+      if (got.length <= cheapCount) return;
+      // As long as clients have in a turn.
+      for (const endMs = performance.now() + 5; performance.now() < endMs; );
+    });
+    client.write(sent);
+    const isComplete = (): boolean => got.reduce((sum, piece) => sum + piece.length, 0) === sent.length;
+    for (; !isComplete(); turn++) await new Promise((resolve) => setImmediate(resolve));
+    client.end();
+    await once(socket, "end");
+    assert.deepEqual(Buffer.concat(got), sent);
+    assert.ok(turnsOfPieces.size >= 18, `${turnsOfPieces.size} turns for ${got.length} pieces`);
   });
-  client.write(sent);
-  const isComplete = (): boolean => got.reduce((sum, piece) => sum + piece.length, 0) === sent.length;
-  for (; !isComplete(); turn++) await new Promise((resolve) => setImmediate(resolve));
-  client.end();
-  await once(socket, "end");
-  assert.deepEqual(Buffer.concat(got), sent);
-  assert.ok(turnsOfPieces.size >= 18, `${turnsOfPieces.size} turns for ${got.length} pieces`);
-});
 
 test("what is written arrives whole, and the end of one side is that of the other", async (context) => {
   const [client, socket] = await connect(context);

@@ -25,7 +25,7 @@ export class Http1Socket extends Duplex {
   #isHandingOver = false;
 
   constructor(connection: net.Socket, turns: Turns, lane: Lane) {
-    super({ decodeStrings: false });
+    super({ decodeStrings: false, readableHighWaterMark: PIECE_SIZE_BYTES });
     this.connection = connection;
     this.#turns = turns;
     this.#lane = lane;
@@ -88,7 +88,8 @@ export class Http1Socket extends Duplex {
 
   override _read(): void {
     this.#isWanted = true;
-    this.#handOver();
+    // What is pushed from within here is only buffered, and parsed later in nobody's time.
+    queueMicrotask(() => this.#handOver());
   }
 
   override _write(data: string | Buffer, encoding: BufferEncoding, done: Done): void {

@@ -3,7 +3,7 @@
  * handshake; without, the first bytes tell (an HTTP/2 client with prior knowledge begins with "PRI ").
  */
 import { once } from "node:events";
-import http from "node:http";
+import type http from "node:http";
 import net from "node:net";
 import tls from "node:tls";
 import { Http2Connection } from "../grpc/http2/connection.ts";
@@ -20,48 +20,28 @@ import { Lane, type Turns } from "../grpc/turns.ts";
 import { clientOf, commonNameOf, isOperator } from "./client-name.ts";
 import { BACKLOG, type EarlyPort } from "./early-port.ts";
 import { type GatewayTls, Handshakes, secureContextOf } from "./handshakes.ts";
-import type { HttpEndpoints, HttpResponse } from "./http-endpoints.ts";
+import { createHttp1Server, type Http1Options, httpHeaders, PARSED_TIMES } from "./http1-server.ts";
 import { Http1Socket } from "./http1-socket.ts";
-import {
-  type Exchange,
-  HTTP1_REQUEST_SIZE_BYTES,
-  Http1Exchange,
-  Http2Exchange,
-  headSizeBytesOf,
-} from "./json/exchange.ts";
+import { Http2Exchange } from "./json/exchange.ts";
 import { isJsonPath } from "./json/json-gateway.ts";
-import { asksForWebSocket, type Upgraded, WebSocketExchange } from "./json/websocket-exchange.ts";
 import type { GatewayLimits } from "./limits.ts";
 import { NoisyClients } from "./noisy-clients.ts";
 import { Places } from "./places.ts";
 
 export type { GatewayTls };
 
-export interface ListenerOptions {
+export interface ListenerOptions extends Http1Options {
   readonly limits: GatewayLimits;
   readonly tls: GatewayTls | undefined;
-  readonly endpoints: HttpEndpoints;
   /** How clients share the thread with each other and the rest. */
   readonly turns: Turns;
   readonly memory: ClientMemory;
   /** Takes the HTTP/2 streams that are gRPC calls. */
   readonly onGrpc: (connection: Http2Connection, stream: Http2Stream, head: RequestHead) => void;
-  /** Takes the requests of clients that speak JSON. */
-  readonly onJson: (exchange: Exchange) => void;
-  /** Whether a path is one for which they may open a WebSocket. */
-  readonly isJsonStream: (path: string) => boolean;
-  /** Told of faults of our own that ended a connection. */
-  readonly onFault: (error: unknown) => void;
 }
 
 const WINDOW_SIZE_BYTES = 1024 * 1024;
 const CONNECTION_WINDOW_SIZE_BYTES = 8 * 1024 * 1024;
-/** An HTTP/1.1 connection on which nothing moves for so long is closed. */
-const HTTP1_IDLE_MS = 30_000;
-/** Requests that come in one piece are all answered at once; a client of more has to connect again. */
-const HTTP1_REQUESTS_MAX = 100;
-/** The target of a request for health is kept so many times more while it waits: as a URL, and as its query. */
-const PARSED_TIMES = 2;
 /** Connections whose TLS handshake is not finished, unless there is room for fewer. */
 const STRANGERS_MAX = 1024;
 /** This part of all connections is kept for them, so that they end none of those who are known. */
@@ -102,7 +82,7 @@ export class Listener {
     this.#options = options;
     this.#noisy = new NoisyClients(options.limits.noise);
     this.#waste = new Waste(options.limits.waste);
-    this.#http1 = this.#createHttp1();
+    this.#http1 = createHttp1Server(options, (socket) => this.#seatOf(socket));
     this.#server = options.tls === undefined ? this.#createPlain() : this.#createTls(options.tls);
     this.#server.maxConnections = options.limits.connectionsMax + SPARE_CONNECTIONS;
   }
@@ -236,45 +216,6 @@ export class Listener {
     socket.on("close", onClose);
   }
 
-  #createHttp1(): http.Server {
-    const { onFault, onJson, isJsonStream, endpoints } = this.#options;
-    const settings: http.ServerOptions = {
-      keepAlive: true,
-      // Whoever asks for another change of protocol is answered as if it had not.
-      shouldUpgradeCallback: (request) => asksForWebSocket(request) && isJsonStream(request.url ?? ""),
-    };
-    const server = http.createServer(settings, (request, response) => {
-      const { method = "GET", url = "/" } = request;
-      const seat = this.#seatOf((request.socket as unknown as Http1Socket).connection);
-      if (isJsonPath(url)) {
-        onJson(new Http1Exchange(request, response, seat, HTTP1_IDLE_MS, onFault));
-        return;
-      }
-      request.resume();
-      const sizeBytes = HTTP1_REQUEST_SIZE_BYTES + headSizeBytesOf(request) + PARSED_TIMES * url.length;
-      response.on("close", () => seat.memory.add(-sizeBytes));
-      seat.memory.add(sizeBytes);
-      const asker = endpoints.askerOn(request.socket);
-      const answered = endpoints.handle({ method, target: url, asker }).then((answer) => {
-        if (response.destroyed) return;
-        response.writeHead(answer.status, httpHeaders(answer));
-        response.end(method === "HEAD" ? undefined : answer.body);
-      });
-      answered.catch((error: unknown) => {
-        this.#options.onFault(error);
-        response.destroy();
-      });
-    });
-    server.on("upgrade", (request, socket: Upgraded, head) => {
-      if (head.length > 0) socket.unshift(head);
-      const seat = this.#seatOf((socket as Http1Socket).connection);
-      onJson(new WebSocketExchange(request, socket, seat, HTTP1_IDLE_MS, onFault));
-    });
-    server.timeout = HTTP1_IDLE_MS;
-    server.maxRequestsPerSocket = HTTP1_REQUESTS_MAX;
-    return server;
-  }
-
   #serveHttp1(socket: net.Socket): void {
     const { lane } = this.#seatOf(socket);
     this.#http1.emit("connection", new Http1Socket(socket, this.#options.turns, lane));
@@ -385,15 +326,6 @@ function isForGrpc(socket: net.Socket, { path }: RequestHead): boolean {
 function notGrpc(contentType: string): GrpcStatus {
   const message = `invalid gRPC request content-type ${JSON.stringify(contentType)}`;
   return { code: GrpcCode.invalidArgument, message };
-}
-
-function httpHeaders(answer: HttpResponse): Record<string, string> {
-  return {
-    "content-type": answer.contentType,
-    "content-length": String(Buffer.byteLength(answer.body)),
-    "x-content-type-options": "nosniff",
-    ...(answer.allow === undefined ? {} : { allow: answer.allow }),
-  };
 }
 
 /** Broken connections are the client's business; their streams end by themselves. */

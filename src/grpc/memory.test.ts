@@ -97,3 +97,14 @@ test("beside a long answer that is not read yet another one waits, and is not gi
   assert.ok(a.isTooLong(long, 451 * MIB, 445 * MIB));
   a.forget(other);
 });
+
+test("a client that holds little has one long answer made, beside another one's that is never read", () => {
+  const { connect } = connections(100);
+  const [slow, other] = [connect("slow", "slow"), connect("other", "other")];
+  const [unread, first, second] = [{}, {}, {}];
+  const mayGrow = (answer: object) => other.mayGrow(answer, 5 * MIB, () => {});
+  slow.mayGrow(unread, 30 * MIB, () => {});
+  slow.add(30 * MIB);
+  assert.deepEqual([mayGrow(first), mayGrow(second)], [true, false]);
+  other.forget(second);
+});

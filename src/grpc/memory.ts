@@ -73,12 +73,22 @@ class Account implements ClientShare {
 
   /** Whether there is room for this answer to grow, here and above. */
   hasRoomFor(answer: object): boolean {
-    for (let each: Account | undefined = this; each !== undefined; each = each.parent) {
-      if (each.sizeBytes < each.bounds.growSizeBytes) continue;
-      const [oldest] = each.answers;
-      if (oldest !== answer) return false;
+    let below: Account = this;
+    for (let each: Account | undefined = this; each !== undefined; below = each, each = each.parent) {
+      if (!each.#isFull || each.#isOldest(answer)) continue;
+      // A client that holds little does not wait until another one has read its answers.
+      if (each.parent !== undefined || below.#isFull || !below.#isOldest(answer)) return false;
     }
     return true;
+  }
+
+  get #isFull(): boolean {
+    return this.sizeBytes >= this.bounds.growSizeBytes;
+  }
+
+  #isOldest(answer: object): boolean {
+    const [oldest] = this.answers;
+    return oldest === answer;
   }
 }
 

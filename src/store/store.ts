@@ -498,7 +498,12 @@ export class Store {
     return atOnce(this.leasesInParts()).map((lease) => lease.id);
   }
 
-  /** The same for callers that have other things to do between the parts; all leases as of the first one. */
+  /** Memory that a list of all leases takes while it is sorted: a copy, its runs and the result. */
+  get leaseListSizeBytes(): number {
+    return 3 * 8 * this.#leases.count;
+  }
+
+  /** The same as `leases` for callers that have other things to do between the parts; all leases as of the first one. */
   leasesInParts(): Generator<
     void,
     readonly { readonly id: bigint; readonly keys: ReadonlySet<string> }[],

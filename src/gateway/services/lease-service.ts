@@ -103,6 +103,10 @@ export class LeaseService {
   /** In parts: there may be millions, and everybody else would wait. */
   *#replyLeases(call: UnaryCall): Generator<void, void, void> {
     const { response } = rpcs.leaseLeases;
+    this.#context.access.toAsk(call);
+    // Before it is taken: thousands of calls may be at this point together.
+    call.hold(this.#context.backend.store.leaseListSizeBytes);
+    yield;
     const header = this.#context.responseHeader(this.#context.revision);
     const parts = this.#context.backend.store.leasesInParts();
     let next = parts.next();

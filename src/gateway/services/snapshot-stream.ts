@@ -70,13 +70,16 @@ export class SnapshotStream extends PacedAnswer<void> {
     for (let restarts = 0; ; restarts++) {
       const file = new SnapshotFile(this.context.backend.store, FILE_VERSION);
       this.#file = file;
+      const { planningSizeBytes } = file;
+      this.call.count(planningSizeBytes);
       try {
         const planning = file.plan();
         let next = planning.next();
         for (; !next.done; next = planning.next()) yield undefined;
-        this.call.count(next.value);
+        this.call.count(next.value - planningSizeBytes);
         return file;
       } catch (error) {
+        this.call.count(-planningSizeBytes);
         file.release();
         this.#file = undefined;
         const overtaken = error instanceof StoreError && error.code === StoreErrorCode.compacted;

@@ -14,6 +14,8 @@ import { encodeRow, revisionKey, rowKeySize, rowValueSize } from "./revision-row
 const PART_ROWS = 1024;
 /** What a planned leaf takes in memory. */
 const PLANNED_LEAF_SIZE_BYTES = 200;
+/** For so many bytes in the store a plan takes one. */
+const STORED_BYTES_PER_PLANNED = 256;
 /** What a lease takes in the list of all. */
 const LISTED_LEASE_SIZE_BYTES = 16;
 
@@ -60,6 +62,18 @@ export class SnapshotFile {
 
   get sizeBytes(): number {
     return this.#layout!.sizeBytes;
+  }
+
+  /** About the most that `plan` takes, known before it begins. */
+  get planningSizeBytes(): number {
+    const { leaseListSizeBytes, quotaUsedBytes } = this.#store;
+    const { users, roles } = this.#auth;
+    return (
+      leaseListSizeBytes +
+      Math.ceil(quotaUsedBytes / STORED_BYTES_PER_PLANNED) +
+      sizeOf(users) +
+      sizeOf(roles)
+    );
   }
 
   release(): void {
