@@ -58,8 +58,8 @@ export const OLD_HOLES: readonly OldHole[] = [
     "bundles in a row that are hidden from the leader",
     patch(
       "consensus/leader-holds.ts",
-      "let count = 0;\n  for (const pooled of owed(core, origin)) {",
-      "let count = 0;\n  for (const pooled of [...owed(core, origin)].slice(0, 1)) {",
+      "let sizeBytes = 0;\n  for (const pooled of owed(core, origin)) {",
+      "let sizeBytes = 0;\n  for (const pooled of [...owed(core, origin)].slice(0, 1)) {",
     ),
   ),
   hole(

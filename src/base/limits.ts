@@ -50,7 +50,7 @@ export const BUNDLE_SIZE_BYTES: number = MIB;
 export const OUTBOX_MAX = 1024;
 /** Seqs of an origin ahead of its last decided one whose bundles are kept. */
 export const SEQS_AHEAD_MAX = 4096;
-/** A correct origin has no more on their way, so a correct leader puts no more of one origin into a value: each may cost all a check. */
+/** A correct origin has no more on their way, so a value has no more of one origin: each may cost all a check. */
 export const BUNDLES_IN_FLIGHT_MAX = 8;
 /** Bundles that one value may name. */
 export const MAX_BUNDLES_PER_VALUE = 512;

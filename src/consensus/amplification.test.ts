@@ -45,21 +45,6 @@ test("a short run that has the bodies of a long value looked for is paid for", (
   assert.ok(solo.complaints.includes(`${LIAR}: causes too much work`));
 });
 
-test("a leader cannot have the voters fill the lane for votes of a member that it leaves out", (context) => {
-  const { mock } = context.mock.method(Core.prototype, "sendBytes");
-  const solo = new Solo({ self: 1 });
-  const { forge } = solo;
-  const bundles = Array.from({ length: 100 }, (_, i) => forge.bundle(LEADER, i + 1));
-  const value = forge.value(bundles);
-  solo.receive(LEADER, forge.propose(1, value));
-  solo.receive(2, ...new Array(10).fill({ type: "valueRequest", cid: 1, digest: value.digest }));
-  solo.receive(LEADER, ...bundles.map(({ message }) => message));
-  const lanes = mock.calls
-    .filter((call) => decodeMessage(call.arguments[1]).type === "bundle")
-    .map((call) => call.arguments[2]);
-  assert.deepEqual([lanes.length, lanes.lastIndexOf("vote")], [100, 15]);
-});
-
 test("a bundle just short of what a unit pays for costs nearly one", (context) => {
   const { mock } = context.mock.method(Core.prototype, "admits");
   const solo = new Solo({ self: 1 });

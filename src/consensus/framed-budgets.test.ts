@@ -25,25 +25,36 @@ function blamedIn({ traces }: TestCluster): number[] {
 
 const isBundle = (bytes: Uint8Array) => decodeMessage(bytes).type === "bundle";
 
-test("however many heartbeats an origin brings about, few of its bundles are handed over in a second", () => {
-  const { cluster, forge } = started();
+/** How many bundles one follower hands over in so long, of origins that give hundreds to it alone. */
+function handedOverOf(n: number, origins: readonly number[], durationMs: number): number {
+  const cluster = new TestCluster(n);
+  cluster.run(300);
+  const forge = new Forge(cluster.membership);
   let heartbeat: Uint8Array | undefined;
   let handedOver = 0;
-  cluster.drop = (from, to, bytes) => {
-    if (from === LEADER && decodeMessage(bytes).type === "heartbeat") heartbeat = bytes;
-    const isHandedOver = from === FOLLOWER && to === LEADER && isBundle(bytes);
-    if (isHandedOver) handedOver++;
-    return isHandedOver;
+  cluster.observe = (member, output) => {
+    if (output.type !== "send") return;
+    if (member === FOLLOWER && output.to === LEADER && isBundle(output.bytes)) handedOver++;
+    if (member === LEADER && output.to === FOLLOWER && decodeMessage(output.bytes).type === "heartbeat")
+      heartbeat = output.bytes;
   };
-  for (let seq = 1; seq <= 2_000; seq++) {
-    cluster.send(LIAR, FOLLOWER, forge.bundle(LIAR, seq, { operations: TINY }).message);
+  for (const origin of origins) {
+    for (let seq = 1; seq <= 1_000; seq++)
+      cluster.send(origin, FOLLOWER, forge.bundle(origin, seq, { incarnation: 9, operations: TINY }).message);
   }
-  cluster.run(300);
+  cluster.run(1);
+  cluster.drop = (from) => origins.includes(from);
+  cluster.run(110);
   // As the leader sends one for each large bundle that it gets.
-  for (let ms = 0; ms < 400; ms++) {
+  for (let ms = 0; ms < durationMs; ms++) {
     cluster.send(LEADER, FOLLOWER, heartbeat!);
     cluster.run(1);
   }
+  return handedOver;
+}
+
+test("however many heartbeats an origin brings about, few of its bundles are handed over in a second", () => {
+  const handedOver = handedOverOf(4, [LIAR], 700);
   assert.ok(handedOver >= 256 && handedOver <= 512, `${handedOver}`);
 });
 
@@ -125,35 +136,8 @@ test("a leader that sends no heartbeats does not keep an origin waiting whose bu
 });
 
 test("in a large cluster one origin alone has as many bundles handed over as in a small one", () => {
-  const cluster = new TestCluster(10);
-  cluster.run(300);
-  const forge = new Forge(cluster.membership);
-  let handedOver = 0;
-  cluster.drop = (from, to, bytes) => {
-    const isHandedOver = from === FOLLOWER && to === LEADER && isBundle(bytes);
-    if (isHandedOver) handedOver++;
-    return isHandedOver;
-  };
-  const countFor = (origins: number[]) => {
-    for (const origin of origins) {
-      for (let seq = 1; seq <= 400; seq++)
-        cluster.send(origin, FOLLOWER, forge.bundle(origin, seq, { operations: TINY }).message);
-    }
-    cluster.run(150);
-    handedOver = 0;
-    const [heartbeat] = heartbeats.slice(-1);
-    for (let i = 0; i < 100; i++) cluster.send(LEADER, FOLLOWER, heartbeat!);
-    cluster.run(3);
-    return handedOver;
-  };
-  const heartbeats: Uint8Array[] = [];
-  cluster.observe = (member, output) => {
-    if (member === LEADER && output.type === "send" && decodeMessage(output.bytes).type === "heartbeat")
-      heartbeats.push(output.bytes);
-  };
-  const alone = countFor([9]);
-  const three = countFor([6, 7, 8]);
-  assert.ok(alone > 200 && three < 300, `${alone} of one origin, ${three} of three`);
+  const [alone, three] = [handedOverOf(10, [9], 250), handedOverOf(10, [7, 8, 9], 250)];
+  assert.ok(alone > 200 && three < 400, `${alone} of one origin, ${three} of three`);
 });
 
 test("voters are not charged for the bundles of a leader that leaves a member out", () => {

@@ -17,8 +17,6 @@ const HAND_OVER_AGAIN_MS = 500;
 const WITNESSED_MS = 20_000;
 /** Bytes that one heartbeat of the leader makes this member hand over at most, unless one bundle is larger. */
 const HAND_OVER_SIZE_BYTES = 1 << 20;
-/** Bundles that are handed over at once: the leader checks a signature for each. */
-const HAND_OVER_MAX = 8;
 /**
  * What one counts for at least, for each origin that needs it: all of the liars' are then 256 a second, a quarter of what this
  * member may make the leader check (work-budget.ts). An origin can bring about any number of heartbeats.
@@ -90,7 +88,6 @@ function isLeaderBehind(core: Core, origin: number): boolean {
  */
 function handOver(core: Core, origin: number, afterMs: number): void {
   let sizeBytes = 0;
-  let count = 0;
   for (const pooled of owed(core, origin)) {
     const { bundle, arrivedAtMs, leaderHas } = pooled;
     const isKnown = leaderHas.regency === core.regency;
@@ -99,7 +96,7 @@ function handOver(core: Core, origin: number, afterMs: number): void {
     if (bundle.incarnation > core.timeMs + INCARNATION_AHEAD_MAX_MS - 2 * core.options.clockBoundMs) return;
     const { length } = bundle.encoded;
     if (core.monotonicMs - arrivedAtMs < afterMs + transferMs(length)) return;
-    if (count === HAND_OVER_MAX || (count > 0 && sizeBytes + length > HAND_OVER_SIZE_BYTES)) return;
+    if (sizeBytes > 0 && sizeBytes + length > HAND_OVER_SIZE_BYTES) return;
     // An origin must not use up this member's ration with the leader (rations.ts).
     const { handedOverBytes } = core.peers[origin]!;
     if (handedOverBytes.at(core.monotonicMs) > RATION_BYTES_PER_SECOND / 2) return;
@@ -111,7 +108,6 @@ function handOver(core: Core, origin: number, afterMs: number): void {
     core.send(core.leader, { type: "bundle", bundle: bundle.encoded }, laneFor(bundle.encoded));
     handedOverBytes.add(Math.max(length, handedOverSizeMinBytes(core, origin)), core.monotonicMs);
     sizeBytes += length;
-    count += 1;
     pooled.handedAtMs = core.monotonicMs;
     pooled.wasHandedEarly = isLeaderBehind(core, origin);
     if (!isKnown) noteHas(core, pooled, core.monotonicMs + transferMs(sizeBytes));

@@ -17,9 +17,6 @@ import { encodeMessage } from "./messages.ts";
 import { REQUESTS_MAX } from "./patience.ts";
 import { valueDigest } from "./value.ts";
 
-/** Further ones take the other lane: a leader could else have the voters use up all that they may send a member beside their votes. */
-const AMONG_VOTES_MAX = 16;
-
 /** A member asks for a value: it may be the leader that does not give it. */
 export function noteLeftOut(core: Core, member: number): void {
   core.peers[member]!.valueRequests.add(1, core.monotonicMs);
@@ -41,8 +38,7 @@ export function showLeftOut(core: Core, { encoded }: KeptValue, bundles: readonl
       }
       messages.push(encodeMessage({ type: "value", cid: core.instance.cid, value: encoded }));
     }
-    for (const [i, message] of messages.entries())
-      core.sendBytes(member, message, i < AMONG_VOTES_MAX || i === messages.length - 1 ? "vote" : "bulk");
+    for (const message of messages) core.sendBytes(member, message, "vote");
   }
 }
 

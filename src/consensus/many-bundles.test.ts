@@ -77,3 +77,18 @@ test("a liar that makes the leader drop its hundreds of bundles does not depose 
   cluster.run(2_000);
   assert.equal(cluster.nodes[1]!.replica.regency, 1);
 });
+
+test("a value with more bundles of one origin gets no vote, and its leader is accused", () => {
+  for (const count of [BUNDLES_IN_FLIGHT_MAX, BUNDLES_IN_FLIGHT_MAX + 1]) {
+    const solo = new Solo();
+    const { forge } = solo;
+    const bundles = Array.from({ length: count }, (_, i) => forge.bundle(0, i + 1));
+    solo.receive(0, ...bundles.map(({ message }) => message), forge.propose(1, forge.value(bundles)));
+    const isRight = count <= BUNDLES_IN_FLIGHT_MAX;
+    assert.equal(
+      solo.sent.some(({ message }) => message.type === "write"),
+      isRight,
+    );
+    assert.equal(solo.accusations.length, isRight ? 0 : 1);
+  }
+});

@@ -1,15 +1,16 @@
 /** The client port's requests by HTTP/1.1: pages, calls in JSON and WebSockets. Connections come as Http1Socket. */
+
 import http from "node:http";
 import type net from "node:net";
 import type { CallSeat } from "../grpc/server/method.ts";
-import type { HttpEndpoints, HttpResponse } from "./http-endpoints.ts";
+import type { HttpResponse } from "./http-endpoints.ts";
 import type { Http1Socket } from "./http1-socket.ts";
 import { type Exchange, HTTP1_REQUEST_SIZE_BYTES, Http1Exchange, headSizeBytesOf } from "./json/exchange.ts";
 import { isJsonPath } from "./json/json-gateway.ts";
 import { asksForWebSocket, type Upgraded, WebSocketExchange } from "./json/websocket-exchange.ts";
+import { askPage, type PageContext } from "./page-call.ts";
 
-export interface Http1Options {
-  readonly endpoints: HttpEndpoints;
+export interface Http1Options extends PageContext {
   /** Takes the requests of clients that speak JSON. */
   readonly onJson: (exchange: Exchange) => void;
   /** Whether a path is one for which they may open a WebSocket. */
@@ -40,7 +41,8 @@ export function createHttp1Server(
   };
   const onRequest = (request: http.IncomingMessage, response: http.ServerResponse, status?: number): void => {
     const { method = "GET", url = "/" } = request;
-    const seat = seatOf((request.socket as unknown as Http1Socket).connection);
+    const socket = request.socket as unknown as Http1Socket;
+    const seat = seatOf(socket.connection);
     const lacksHost = request.httpVersion === "1.1" && request.headers.host === undefined;
     const refusal = lacksHost ? 400 : status;
     if (isJsonPath(url) && refusal === undefined) {
@@ -56,15 +58,15 @@ export function createHttp1Server(
       return;
     }
     const asker = endpoints.askerOn(request.socket);
-    const answered = endpoints.handle({ method, target: url, asker }).then((answer) => {
-      if (response.destroyed) return;
+    const send = (answer: HttpResponse): void => {
       response.writeHead(answer.status, httpHeaders(answer));
       response.end(method === "HEAD" ? undefined : answer.body);
-    });
-    answered.catch((error: unknown) => {
+    };
+    const fail = (error: unknown): void => {
       onFault(error);
       response.destroy();
-    });
+    };
+    socket.whenOver(response, askPage(options, seat, { method, target: url, asker }, send, fail));
   };
   const server = http.createServer(settings, onRequest);
   server.on("checkExpectation", (request, response) => onRequest(request, response, 417));

@@ -16,25 +16,23 @@ import type { ClientMemory, ConnectionMemory } from "../grpc/memory.ts";
 import { refuse } from "../grpc/server/call.ts";
 import type { CallSeat } from "../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../grpc/status.ts";
-import { Lane, type Turns } from "../grpc/turns.ts";
+import { Lane } from "../grpc/turns.ts";
 import { clientOf, commonNameOf, isOperator } from "./client-name.ts";
 import { BACKLOG, type EarlyPort } from "./early-port.ts";
 import { type GatewayTls, Handshakes, secureContextOf } from "./handshakes.ts";
+import type { HttpResponse } from "./http-endpoints.ts";
 import { createHttp1Server, type Http1Options, httpHeaders, PARSED_TIMES } from "./http1-server.ts";
 import { Http1Socket } from "./http1-socket.ts";
 import { Http2Exchange } from "./json/exchange.ts";
 import { isJsonPath } from "./json/json-gateway.ts";
-import type { GatewayLimits } from "./limits.ts";
 import { NoisyClients } from "./noisy-clients.ts";
+import { askPage } from "./page-call.ts";
 import { Places } from "./places.ts";
 
 export type { GatewayTls };
 
 export interface ListenerOptions extends Http1Options {
-  readonly limits: GatewayLimits;
   readonly tls: GatewayTls | undefined;
-  /** How clients share the thread with each other and the rest. */
-  readonly turns: Turns;
   readonly memory: ClientMemory;
   /** Takes the HTTP/2 streams that are gRPC calls. */
   readonly onGrpc: (connection: Http2Connection, stream: Http2Stream, head: RequestHead) => void;
@@ -277,7 +275,7 @@ export class Listener {
           else if (type.startsWith(GRPC) || isForGrpc(socket, head)) refuse(stream, notGrpc(type), 415);
           else if (isJsonPath(head.path)) {
             this.#options.onJson(new Http2Exchange(connection, stream, head, this.#options.onFault));
-          } else this.#answerHttp2(stream, head);
+          } else this.#answerHttp2(connection, stream, head);
         },
         fault: this.#options.onFault,
         closed: () => this.#connections.delete(connection),
@@ -288,12 +286,11 @@ export class Listener {
     if (socket instanceof tls.TLSSocket) socket.on("data", () => this.#noisy.read(socket));
   }
 
-  #answerHttp2(stream: Http2Stream, { method, path }: RequestHead): void {
+  #answerHttp2(seat: CallSeat, stream: Http2Stream, { method, path }: RequestHead): void {
     const { endpoints } = this.#options;
     stream.count(PARSED_TIMES * path.length);
     if (stream.closed) return;
-    stream.events = { data: ignore, end: ignore, drained: ignore, closed: () => endpoints.giveUp(stream) };
-    const answered = endpoints.handle({ method, target: path, asker: stream }).then((answer) => {
+    const send = (answer: HttpResponse): void => {
       const fields = Object.entries(httpHeaders(answer));
       const headers = encodeHeaders([[":status", String(answer.status)], ...fields]);
       if (method === "HEAD") {
@@ -303,11 +300,17 @@ export class Listener {
       stream.sendHeaders(headers);
       stream.write(Buffer.from(answer.body));
       stream.end();
-    });
-    answered.catch((error: unknown) => {
+    };
+    const fail = (error: unknown): void => {
       this.#options.onFault(error);
       stream.reset(ErrorCode.internalError);
-    });
+    };
+    const over = askPage(this.#options, seat, { method, target: path, asker: stream }, send, fail);
+    const closed = (): void => {
+      over();
+      endpoints.giveUp(stream);
+    };
+    stream.events = { data: ignore, end: ignore, drained: ignore, closed };
   }
 }
 

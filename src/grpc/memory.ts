@@ -77,7 +77,8 @@ class Account implements ClientShare {
     for (let each: Account | undefined = this; each !== undefined; below = each, each = each.parent) {
       if (!each.#isFull || each.#isOldest(answer)) continue;
       // A client that holds little does not wait until another one has read its answers.
-      if (each.parent !== undefined || below.#isFull || !below.#isOldest(answer)) return false;
+      const passes = each.parent === undefined && each.leavesMargin(0) && !below.#isFull;
+      if (!passes || !below.#isOldest(answer)) return false;
     }
     return true;
   }

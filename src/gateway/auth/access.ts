@@ -10,8 +10,13 @@ import { nameOf, SimpleTokens, type TokenKind } from "./tokens.ts";
 /** Root at any revision of users: who changes them in every batch would else have all that an operator asks for refused as old. */
 const OPERATOR: Caller = { name: ROOT, authRevision: Number.MAX_SAFE_INTEGER };
 
+/** A token may become good: this master may be behind the one that gave it. */
+const REFUSED_MS = 1_000;
+
 export class Access {
   readonly #backend: Backend;
+  /** Until when a call's token is not looked at again: one frame of a stream can ask thousands of times, and a check takes milliseconds. */
+  readonly #refusedUntilMs = new WeakMap<Call, number>();
   readonly tokens: TokenKind;
 
   constructor(backend: Backend, tokens: TokenKind = new SimpleTokens(backend)) {
@@ -23,12 +28,16 @@ export class Access {
    * Who calls: by the token or, without one, by the certificate. An operator is root: so nobody can shut the operators out.
    * Throws StatusError for a token that is not good.
    */
-  callerOf({ token, client }: Call): Caller {
+  callerOf(call: Call): Caller {
+    const { token, client } = call;
     const { auth } = this.#backend.store;
     if (token !== undefined) {
+      const untilMs = this.#refusedUntilMs.get(call);
+      if (untilMs !== undefined && performance.now() < untilMs) throw new StatusError(INVALID_TOKEN);
       const caller = this.tokens.callerOf(token, auth);
-      if (caller === undefined) throw new StatusError(INVALID_TOKEN);
-      return caller;
+      if (caller !== undefined) return caller;
+      this.#refusedUntilMs.set(call, performance.now() + REFUSED_MS);
+      throw new StatusError(INVALID_TOKEN);
     }
     const { commonName, isOperator } = client;
     if (commonName === undefined) return NOBODY;

@@ -4,6 +4,9 @@ import type { AuthBook } from "../../store/auth-book.ts";
 import { authRole, authUser } from "../messages/auth-api.ts";
 import type { Row } from "./bolt-format.ts";
 
+/** An object and two buffers. */
+const ROW_SIZE_BYTES = 300;
+
 export interface AuthRows {
   readonly notes: readonly Row[];
   readonly users: readonly Row[];
@@ -33,7 +36,7 @@ export function authRows(auth: AuthBook): AuthRows {
   };
 }
 
-/** Their size, about. */
+/** The memory that they take, about. */
 export function sizeOf(rows: readonly Row[]): number {
-  return rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+  return rows.reduce((sum, { key, value }) => sum + ROW_SIZE_BYTES + key.length + value.length, 0);
 }

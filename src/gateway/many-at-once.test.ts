@@ -1,0 +1,56 @@
+/** Requests that are cheap one by one, and that a client can have done by the thousand in one step. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { encodeHeaders } from "../grpc/http2/hpack.ts";
+import { Http2Stream } from "../grpc/http2/stream.ts";
+import { sizeOf } from "./snapshot/auth-rows.ts";
+import { startGateway, until, WATCH } from "./testing/fixture.ts";
+import { FrameCaller, field, headOf, plain } from "./testing/frame-caller.ts";
+
+const READY = encodeHeaders([
+  [":method", "GET"],
+  [":scheme", "http"],
+  [":path", "/readyz"],
+]);
+
+test("a bad token is checked once for all the requests of a frame", async (context) => {
+  let checks = 0;
+  const tokens = { issue: () => "", callerOf: () => void checks++ };
+  const { port, backend } = await startGateway(context, { tokens });
+  context.mock.getter(Object.getPrototypeOf(backend.store.auth), "isEnabled", () => true);
+  const caller = new FrameCaller(port);
+  const requests = Array.from({ length: 100 }, () => plain(field(1, field(1, "k"))));
+  caller.data(caller.open(headOf(WATCH, [["token", "forged"]])), Buffer.concat(requests));
+  await caller.read();
+  caller.raw.socket.destroy();
+  assert.equal(checks, 1);
+});
+
+test("who waits for pages has a bound, and is answered in turns", async (context) => {
+  const { port, backend } = await startGateway(context, { limits: { pendingRequestsPerClientMax: 20 } });
+  const caller = new FrameCaller(port);
+  let sent = 0;
+  const { sendHeaders } = Http2Stream.prototype;
+  context.mock.method(Http2Stream.prototype, "sendHeaders", function (this: Http2Stream, block: Buffer) {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+    sent++;
+    sendHeaders.call(this, block);
+  });
+  for (const round of [1, 2]) {
+    backend.held = true;
+    for (let i = 0; i < 23; i++) caller.open(READY);
+    await until(() => sent === 23 * round - 20);
+    backend.held = false;
+    backend.release();
+    while (sent < 23 * round) {
+      const before = sent;
+      await new Promise((resolve) => setImmediate(resolve));
+      assert.ok(sent - before <= 4, `${sent - before} in one turn`);
+    }
+  }
+  caller.raw.socket.destroy();
+});
+
+test("a short role in a snapshot counts with what it takes beside its bytes", () => {
+  assert.ok(sizeOf([{ key: Buffer.of(1), value: Buffer.of(1) }]) > 200);
+});
