@@ -61,6 +61,8 @@ export class Side implements Perspective {
   /** The leader is asked; without a target it is asked for itself, as the etcd has no other member. */
   async #moveLeader(request: Message, token: string | undefined): Promise<Answer> {
     for (const [member, client] of this.members.entries()) {
+      // One that lags may not know root yet.
+      await this.call(member, "range", { key: "fence", count_only: true });
       const { header, leader } = await this.#must("status", {}, member);
       if ((header as Message).member_id === leader)
         return client.call("moveLeader", { targetID: leader, ...request }, token);
