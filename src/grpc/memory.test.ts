@@ -107,6 +107,9 @@ test("a client that holds little has one long answer made, beside another one's 
   slow.add(30 * MIB);
   assert.deepEqual([mayGrow(first), mayGrow(second)], [true, false]);
   connect("third", "third").add(45 * MIB);
+  slow.addRequest(15 * MIB);
+  assert.equal(mayGrow(first), true);
+  slow.addRequest(-15 * MIB);
   connect("fourth", "fourth").add(15 * MIB);
   assert.equal(mayGrow(first), false, "not where that could cost somebody a connection");
   for (const answer of [first, second]) other.forget(answer);

@@ -77,7 +77,9 @@ class Account implements ClientShare {
     for (let each: Account | undefined = this; each !== undefined; below = each, each = each.parent) {
       if (!each.#isFull || each.#isOldest(answer)) continue;
       // A client that holds little does not wait until another one has read its answers.
-      const passes = each.parent === undefined && each.leavesMargin(0) && !below.#isFull;
+      // Requests are left out, or one client could use up that margin alone.
+      const passes =
+        each.parent === undefined && each.leavesMargin(-each.requestsSizeBytes) && !below.#isFull;
       if (!passes || !below.#isOldest(answer)) return false;
     }
     return true;
