@@ -119,7 +119,7 @@ function heartbeat(core: Core): void {
 
 function broadcastHeartbeat(core: Core): Uint8Array {
   const heartbeat = ownHeartbeat(core);
-  core.peers[core.self]!.held = heartbeat.held;
+  if (!core.isLearner) core.peers[core.self]!.held = heartbeat.held;
   return core.broadcast(heartbeat);
 }
 
