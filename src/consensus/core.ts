@@ -213,7 +213,7 @@ export class Core {
   readonly pace: Pace;
   readonly lateBodies: LateBodies;
   readonly fastPolicy: FastPolicy;
-  /** By member; the own one has no part in anything. */
+  /** By member; of the own one only `held` counts. */
   readonly peers: Peer[];
   /** Bundles that came from their origin itself, so that a bad signature in one is its fault. */
   readonly direct = new WeakSet<Bundle>();

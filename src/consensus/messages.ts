@@ -245,7 +245,7 @@ export type Message =
     }
   /** What the receiver has said last: its own signed messages, for it may have forgotten them (reminder.ts). */
   | { readonly type: "reminder"; readonly said: readonly Uint8Array[] }
-  /** Votes in one ballot that are not for the same value (shown-votes.ts). */
+  /** Votes in one ballot that are not for the same value, or a leader's own alone (shown-votes.ts). */
   | { readonly type: "shown"; readonly votes: readonly ShownVote[] }
   /** What convicts a member (evidence.ts); to that member itself: why it is shut out. */
   | { readonly type: "proof"; readonly evidence: Uint8Array }

@@ -154,3 +154,14 @@ for (const [path, sorting] of [
     await counts(240_000);
   });
 }
+
+test("short roles in a snapshot count with what they take beside their bytes", async (context) => {
+  const { backend, counts, caller } = await start(context);
+  for (let i = 0; i < 2_000; i++)
+    backend.execute({ type: "auth", change: { type: "addRole", name: `${i}` } });
+  context.mock.method(backend.store, "leasesById", function* () {
+    for (;;) yield;
+  });
+  caller().call("/etcdserverpb.Maintenance/Snapshot", plain());
+  await counts(600_000);
+});

@@ -370,12 +370,13 @@ test("nothing is kept of an answer in JSON that is given up while its text waits
 
 test("calls that ask for a signed state count among the requests of their client that wait", async (context) => {
   const scene = await startScene(context, { limits: { pendingRequestsPerClientMax: 5 } });
-  context.mock.method(scene.backend, "askCheckpoint", () => {});
-  const caller = await scene.repeat(8, async (each) => {
-    each.call(kmmrRpcs.signState.path, plain());
-    await sleep(10);
-  });
-  await until(() => caller.refused === 3);
+  const asked = context.mock.method(scene.backend, "askCheckpoint", () => {}).mock;
+  const caller = scene.caller();
+  for (let i = 0; i < 8; i++) {
+    caller.call(kmmrRpcs.signState.path, plain());
+    await until(() => asked.callCount() + caller.refused > i);
+  }
+  assert.equal(caller.refused, 3);
 });
 
 test("watches that wait behind each other over HTTP/1.1 end with their connection, also after an upgrade", async (context) => {

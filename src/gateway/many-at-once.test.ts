@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { encodeHeaders } from "../grpc/http2/hpack.ts";
 import { Http2Stream } from "../grpc/http2/stream.ts";
-import { sizeOf } from "./snapshot/auth-rows.ts";
 import { startGateway, until, WATCH } from "./testing/fixture.ts";
 import { FrameCaller, field, headOf, plain } from "./testing/frame-caller.ts";
 
@@ -42,15 +41,12 @@ test("who waits for pages has a bound, and is answered in turns", async (context
     await until(() => sent === 23 * round - 20);
     backend.held = false;
     backend.release();
-    while (sent < 23 * round) {
+    for (const endMs = performance.now() + 10_000; sent < 23 * round; ) {
+      assert.ok(performance.now() < endMs, "an answer is lost");
       const before = sent;
       await new Promise((resolve) => setImmediate(resolve));
       assert.ok(sent - before <= 4, `${sent - before} in one turn`);
     }
   }
   caller.raw.socket.destroy();
-});
-
-test("a short role in a snapshot counts with what it takes beside its bytes", () => {
-  assert.ok(sizeOf([{ key: Buffer.of(1), value: Buffer.of(1) }]) > 200);
 });

@@ -35,8 +35,8 @@ interface Answer {
 type Call = (path: string, body: Buffer, headers?: http2.OutgoingHttpHeaders) => Promise<Answer>;
 
 /** Calls with any headers and bytes. */
-async function start(context: TestContext): Promise<Fixture & { call: Call }> {
-  const fixture = await startGateway(context);
+async function start(context: TestContext, limits = {}): Promise<Fixture & { call: Call }> {
+  const fixture = await startGateway(context, { limits });
   const session = http2.connect(`http://127.0.0.1:${fixture.port}`);
   context.after(() => session.destroy());
   const call: Call = (path, body, headers = {}) =>
@@ -103,10 +103,10 @@ test("messages may be compressed with gzip, up to the limit of messages, and wit
 });
 
 test("a client whose messages are packed too densely, again and again, is refused", async (context) => {
-  const { call } = await start(context);
+  const { call } = await start(context, { unpackedBytesPerSecondMax: 1_000 });
   const gzip = { "grpc-encoding": "gzip" };
   const dense = frame(gzipSync(putBytes("dense", "x".repeat(1_400_000))), 1);
-  const answers = await Promise.all(Array.from({ length: 40 }, () => call(`${KV}/Put`, dense, gzip)));
+  const answers = await Promise.all(Array.from({ length: 2 }, () => call(`${KV}/Put`, dense, gzip)));
   assert.equal(answers[0]!.grpc, "0");
   assert.match(answers.at(-1)!.text, /too many densely compressed messages/);
   assert.equal((await call(`${KV}/Put`, frame(gzipSync(putBytes("usual")), 1), gzip)).grpc, "0");

@@ -249,7 +249,7 @@ export class Divergence {
     // The one of a restored state, too, which can be had of nobody before.
     const isUncertified = checkpoint === undefined && this.#isConfirmed && beginningOf(store) !== undefined;
     if (isUncertified || (stateSync.active && this.#redoneTo > 0)) this.#askCheckpoint(monotonicMs);
-    this.#markAgain();
+    this.markAgain();
     if (stateSync.active) return;
     if (this.#wrongAt > 0) {
       // A state that was restored is nowhere else, if it was right at all.
@@ -261,8 +261,8 @@ export class Divergence {
     }
   }
 
-  /** What came out wrong once more must not be served after a restart either, until it is found right after all. */
-  #markAgain(): void {
+  /** Between batches. What came out wrong once more must not be served after a restart either, until it is found right after all. */
+  markAgain(): void {
     const { stateSync, store } = this.#host;
     const isWrongAgain = this.#redoneTo > 0 && (this.#stillDiffers || stateSync.active);
     if (isWrongAgain === this.#isMarkedAgain || this.#wrongAt > 0 || stateSync.isTransferring) return;

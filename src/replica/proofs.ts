@@ -120,15 +120,16 @@ export class Proofs {
       return;
     }
     this.#keep(conviction, evidence, 0);
-    this.#tell(evidence);
+    this.#tell(conviction, evidence);
     this.order();
   }
 
-  #tell(evidence: Evidence): void {
+  #tell({ member }: Conviction, evidence: Evidence): void {
     const { core } = this.#host;
     const bytes = encodeMessage({ type: "proof", evidence: encodeEvidence(evidence) });
     for (let to = 0; to < core.membership.n; to++) {
-      if (to !== core.self && to !== evidence.member) core.sendBytes(to, bytes, laneFor(bytes));
+      if (to !== core.self && core.membership.numberOf(to) !== member)
+        core.sendBytes(to, bytes, laneFor(bytes));
     }
   }
 
@@ -209,7 +210,7 @@ export class Proofs {
       if (!proof.isUntold) continue;
       proof.isUntold = false;
       this.#accuseIfLeads(proof.conviction);
-      this.#tell(proof.evidence);
+      this.#tell(proof.conviction, proof.evidence);
     }
     for (const proof of this.#proofs.values()) {
       if (!cluster.admits(proof.evidence)) continue;

@@ -562,6 +562,8 @@ export class Replica {
     // Decisions made here lead to proposals first: the others work on them while this member executes.
     this.#consensus.settle();
     this.#execution.run(this.#mayExecute);
+    // The view may have ended, and the next one goes by the mark.
+    this.#divergence.markAgain();
     this.#consensus.workBehind();
     this.#stateSync.work();
     this.inspection.work();
