@@ -317,6 +317,8 @@ sendLogged(core, cid, logged);`,
         find: "return loadBytes > MAX_BODIES_SIZE_BYTES ?",
         replace: "return false ?",
       },
+      // Eight bundles of one origin fit a record.
+      { file: "src/consensus/proposal-check.ts", find: "if (hasTooManyOfOne(value))", replace: "if (false)" },
       {
         file: "src/consensus/core.ts",
         find: "if (!mayBeVotedFor) return false;",
