@@ -29,6 +29,7 @@ export class Side implements Perspective {
   baseAuthRevision = 0;
   /** By the users who have them. */
   readonly #tokens = new Map<string, string>();
+  readonly #memberIds: Value[] = [];
   readonly leaseNames = new Map<bigint, string>();
   /** Ids that the store chose, in the order of the grants. */
   readonly chosenLeases: bigint[] = [];
@@ -48,7 +49,7 @@ export class Side implements Perspective {
   /** Calls as a user who has a token; those of "nobody" have none. */
   async call(member: number, rpc: CallName, request: Message, user = "root"): Promise<Answer> {
     const token = this.#tokens.get(user);
-    if (rpc === "moveLeader") return this.#moveLeader(request, token);
+    if (rpc === "moveLeader") return this.#moveLeader(member, request, token);
     const answer = await this.member(member).call(rpc, request, token);
     if (answer.ok && rpc === "authenticate") {
       this.#tokens.set(String(request.name), String(answer.message.token));
@@ -59,13 +60,13 @@ export class Side implements Perspective {
   }
 
   /** The leader is asked; without a target it is asked for itself, as the etcd has no other member. */
-  async #moveLeader(request: Message, token: string | undefined): Promise<Answer> {
-    for (const [member, client] of this.members.entries()) {
-      // One that lags may not know root yet.
-      await this.call(member, "range", { key: "fence", count_only: true });
-      const { header, leader } = await this.#must("status", {}, member);
-      if ((header as Message).member_id === leader)
-        return client.call("moveLeader", { targetID: leader, ...request }, token);
+  async #moveLeader(first: number, request: Message, token: string | undefined): Promise<Answer> {
+    for (let member = first; member < first + this.members.length; member++) {
+      // One that lags may not know the user yet.
+      if (member > first) await this.call(member, "range", { key: "fence", count_only: true });
+      const targetID = this.#memberIds[member % this.members.length];
+      const answer = await this.member(member).call("moveLeader", { targetID, ...request }, token);
+      if (answer.ok || !answer.text.endsWith("not leader")) return answer;
     }
     throw new Error(`${this.name} has no leader`);
   }
@@ -134,6 +135,8 @@ export class Side implements Perspective {
 
   /** Counts revisions from here on. */
   async begin(): Promise<void> {
+    for (const member of this.members.keys())
+      this.#memberIds[member] = ((await this.#must("status", {}, member)).header as Message).member_id!;
     this.baseRevision = await this.revision();
     this.baseAuthRevision = Number((await this.#must("authStatus", {})).authRevision);
   }
