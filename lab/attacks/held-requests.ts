@@ -1,9 +1,9 @@
 /** A client has watch streams paused, fills them with requests that take long to read and get no answer, and lets all go on. */
 import { connect } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
-import { gzipSync } from "node:zlib";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
+import { zipped } from "../../src/gateway/testing/frame-caller.ts";
 import { encodeFrame } from "../../src/grpc/protobuf/message-type.ts";
 import type { ClientAttack } from "./client-attacks.ts";
 
@@ -18,10 +18,7 @@ function repeated(bytes: Buffer, count: number): Buffer {
 function packedFrame(): Buffer {
   const message = repeated(Buffer.of(0x0a, 0), 2 ** 20);
   message[message.length - 2] = 0x12;
-  const packed = gzipSync(message);
-  const prefix = Buffer.of(1, 0, 0, 0, 0);
-  prefix.writeUInt32BE(packed.length, 1);
-  return Buffer.concat([prefix, packed]);
+  return zipped(message);
 }
 
 export const heldRequests: ClientAttack = {

@@ -4,6 +4,7 @@
  */
 import { equalBytes } from "../base/bytes.ts";
 import type { Bundle } from "./bundle.ts";
+import type { CheckedCollect } from "./change.ts";
 import type { Core } from "./core.ts";
 import { hides, withExhibit } from "./evidence.ts";
 import type { SignedStatement } from "./fault.ts";
@@ -181,7 +182,7 @@ function* votesOf(core: Core, member: number, certified: number): Iterable<VoteM
 /** A vote beside the newest reports of its member, whatever becomes of the vote. */
 export function compareWithReport(core: Core, member: number, vote: VoteMessage): void {
   const { lastReport, earlyReport } = core.peers[member]!;
-  const hiding = [lastReport, earlyReport].find((one) => one !== undefined && isHidden(one.report, vote));
+  const hiding = ifHiding(lastReport, vote) ?? ifHiding(earlyReport, vote);
   if (hiding === undefined) return;
   const { collect, report } = hiding;
   const signed = signedVote(core, member, vote);
@@ -189,6 +190,10 @@ export function compareWithReport(core: Core, member: number, vote: VoteMessage)
   if (core.checker.signedBy(member, signed.statement, signed.signature))
     core.contradiction(nameOfHiding(report), signedReport(core, collect), signed);
   else core.suspect(member, "bad signature on a vote that its STOPDATA hides");
+}
+
+function ifHiding(kept: CheckedCollect | undefined, vote: VoteMessage): CheckedCollect | undefined {
+  return kept !== undefined && isHidden(kept.report, vote) ? kept : undefined;
 }
 
 function isHidden(report: StopDataBody, vote: VoteMessage): boolean {

@@ -75,7 +75,6 @@ export class ManyAnswers implements StreamEvents, InnerReader {
 
   /** One request; returns whether there may be another one. */
   readonly #readNext = (): boolean => {
-    if (this.#isOver) return false;
     if (this.#isBlocked) {
       this.#isReading = false;
       return false;

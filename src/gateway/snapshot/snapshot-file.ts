@@ -39,6 +39,7 @@ export class SnapshotFile {
   readonly #history: FixedHistory;
   readonly #version: string;
   readonly #auth: AuthRows;
+  readonly #authSizeBytes: number;
   #leases: readonly ListedLease[] = [];
   #layout: BoltLayout | undefined;
 
@@ -52,6 +53,7 @@ export class SnapshotFile {
     this.#version = version;
     this.#isForMirror = isForMirror;
     this.#auth = isForMirror ? NO_AUTH : authRows(store.auth);
+    this.#authSizeBytes = sizeOf(this.#auth.users) + sizeOf(this.#auth.roles);
     this.#history = store.fixHistory();
   }
 
@@ -67,13 +69,7 @@ export class SnapshotFile {
   /** About the most that `plan` takes, known before it begins. */
   get planningSizeBytes(): number {
     const { leaseListSizeBytes, quotaUsedBytes } = this.#store;
-    const { users, roles } = this.#auth;
-    return (
-      leaseListSizeBytes +
-      Math.ceil(quotaUsedBytes / STORED_BYTES_PER_PLANNED) +
-      sizeOf(users) +
-      sizeOf(roles)
-    );
+    return leaseListSizeBytes + Math.ceil(quotaUsedBytes / STORED_BYTES_PER_PLANNED) + this.#authSizeBytes;
   }
 
   release(): void {
@@ -118,7 +114,7 @@ export class SnapshotFile {
       ...EMPTY_BUCKETS.map((name) => ({ name, rows: [] })),
     ]);
     const leafCount = keys.leaves.length + leases.leaves.length;
-    const listedBytes = this.#leases.length * LISTED_LEASE_SIZE_BYTES + sizeOf(users) + sizeOf(roles);
+    const listedBytes = this.#leases.length * LISTED_LEASE_SIZE_BYTES + this.#authSizeBytes;
     return leafCount * PLANNED_LEAF_SIZE_BYTES + listedBytes;
   }
 
