@@ -15,9 +15,16 @@ func check(workers []*worker, watchers []*watcher, last, endedAt int64) report {
 	owners := map[int64]bool{}
 	var operations []porcupine.Operation
 	var acknowledged []int64
+	var open openDeletes
 	for _, w := range workers {
 		for _, ended := range w.ended {
 			checkRevocation(h, ended, &wrong)
+		}
+		for _, s := range w.watches {
+			checkWatch(h, s, &wrong)
+			result.Watches++
+			result.WatchEvents += len(s.events)
+			result.Resumed += s.resumed
 		}
 		for _, op := range w.done {
 			result.Asked++
@@ -25,6 +32,10 @@ func check(workers []*worker, watchers []*watcher, last, endedAt int64) report {
 				result.RoamingLongestMs = max(result.RoamingLongestMs, (op.back-op.call)/int64(time.Millisecond))
 			}
 			revision, written := h.names[op.name]
+			if op.ranged != nil {
+				// It has no name to be found by; checkRange looks at its revision.
+				revision, written = op.revision, op.wrote
+			}
 			switch {
 			case op.wrote && !written:
 				wrong.add("the write %s was acknowledged at revision %d and is not there", op.name, op.revision)
@@ -48,10 +59,17 @@ func check(workers []*worker, watchers []*watcher, last, endedAt int64) report {
 				if w.roams {
 					result.RoamingFailed++
 				}
+				if op.ranged != nil && op.ranged.deletes {
+					open = append(open, op)
+				}
 				continue
 			}
 			if op.wrote {
 				owners[revision] = true
+			}
+			if op.ranged != nil {
+				checkRange(h, op, &wrong)
+			} else if op.wrote {
 				checkEffects(h, op, &wrong)
 			}
 			checkCompare(h, op, &wrong)
@@ -59,7 +77,7 @@ func check(workers []*worker, watchers []*watcher, last, endedAt int64) report {
 				ClientId: op.client, Input: op, Call: op.call, Output: op, Return: max(op.back, op.call)})
 		}
 	}
-	operations = append(operations, unowned(h, owners, &result, &wrong)...)
+	operations = append(operations, unowned(h, owners, open, &result, &wrong)...)
 	if answer := porcupine.CheckOperationsTimeout(modelOf(h, operations), operations, 5*time.Minute); answer != porcupine.Ok {
 		wrong.add("the answers fit no order of the requests (porcupine: %s)", answer)
 	}
@@ -71,9 +89,9 @@ func check(workers []*worker, watchers []*watcher, last, endedAt int64) report {
 	return result
 }
 
-// unowned gives an operation for each change that nobody of us has asked for in this way: the ends of leases, and the writes
-// behind the end.
-func unowned(h *history, owners map[int64]bool, result *report, wrong *complaints) []porcupine.Operation {
+// unowned gives an operation for each change that nobody of us has asked for in this way: the ends of leases, plain deletes
+// without an answer, and the writes behind the end.
+func unowned(h *history, owners map[int64]bool, open openDeletes, result *report, wrong *complaints) []porcupine.Operation {
 	var operations []porcupine.Operation
 	for revision := h.first; revision <= h.last; revision++ {
 		if owners[revision] {
@@ -82,7 +100,7 @@ func unowned(h *history, owners map[int64]bool, result *report, wrong *complaint
 		isEnd := h.at(marker, revision) != nil && h.at(marker, revision).ModRevision == revision
 		if endsLease(h, revision) {
 			result.Expired++
-		} else if !isEnd && !h.foreign[revision] {
+		} else if !isEnd && !h.foreign[revision] && !open.take(h, revision) {
 			wrong.add("nobody has asked for the change at revision %d", revision)
 		}
 		op := operation{client: -1, revision: revision, wrote: true}
@@ -114,7 +132,8 @@ func modelOf(h *history, operations []porcupine.Operation) porcupine.Model {
 			if op.wrote {
 				return op.revision == at.revision+1 && at.reads == reads[at.revision], place{revision: op.revision}
 			}
-			return op.revision == at.revision && sameKv(op.found, h.at(op.key, at.revision)), place{at.revision, at.reads + 1}
+			isRight := op.ranged != nil || sameKv(op.found, h.at(op.key, at.revision))
+			return op.revision == at.revision && isRight, place{at.revision, at.reads + 1}
 		},
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,10 +12,13 @@ import (
 
 const a, b = ours + "a", ours + "b"
 
+var onlyA, all = span{a, false}, span{ours, true}
+
 // story is what one client and one watcher saw of a store that a test plays. Each request takes a second.
 type story struct {
 	worker   worker
 	watcher  watcher
+	others   []*watcher
 	keys     map[string]*mvccpb.KeyValue
 	revision int64
 	now      int64
@@ -59,12 +63,55 @@ func (s *story) ask(op operation, changes ...change) {
 	s.worker.done = append(s.worker.done, op)
 }
 
+// threePuts changes a at the revisions 3 to 5, and gives all events: those of a and b at 2, and these.
+func (s *story) threePuts() []*clientv3.Event {
+	for _, name := range []string{"1", "2", "3"} {
+		s.ask(operation{name: name, puts: []string{a}}, change{a, name, 0})
+	}
+	return s.watcher.events
+}
+
+// watched notes a short watch that saw these of the events so far.
+func (s *story) watched(watch shortWatch, seen ...int) *shortWatch {
+	if watch.earliest == 0 {
+		watch.earliest = watch.start
+	}
+	for _, i := range seen {
+		event := s.watcher.events[i]
+		watch.events = append(watch.events, &clientv3.Event{Type: event.Type, Kv: event.Kv})
+		if watch.prevKv {
+			watch.events[len(watch.events)-1].PrevKv = event.PrevKv
+		}
+	}
+	s.worker.watches = append(s.worker.watches, &watch)
+	return &watch
+}
+
+// answer is that of a range read, or with deletes of a DeleteRange.
+func answer(of span, deletes bool, kvs ...*mvccpb.KeyValue) operation {
+	return operation{ranged: &ranged{of, deletes, kvs, int64(len(kvs))}}
+}
+
+// deleted notes a DeleteRange that was answered with these keys, and for which the store makes these changes.
+func (s *story) deleted(of span, kvs []*mvccpb.KeyValue, changes ...change) {
+	op := answer(of, true, kvs...)
+	op.wrote, op.revision = true, s.revision+1
+	s.ask(op, changes...)
+}
+
+// unanswered notes a DeleteRange that got no answer.
+func (s *story) unanswered(of span) {
+	op := answer(of, true)
+	op.call, op.back = s.now, s.now
+	s.worker.done = append(s.worker.done, op)
+}
+
 // judge begins with a and b, of revision 2 and with the lease 7.
 func judge(play func(s *story)) report {
 	s := &story{keys: map[string]*mvccpb.KeyValue{}, revision: 1}
 	s.ask(operation{name: "0", puts: []string{a, b}, lease: 7}, change{a, "0", 7}, change{b, "0", 7})
 	play(s)
-	return check([]*worker{&s.worker}, []*watcher{&s.watcher}, s.revision, s.now)
+	return check([]*worker{&s.worker}, append([]*watcher{&s.watcher}, s.others...), s.revision, s.now)
 }
 
 func TestRightHistoryPasses(t *testing.T) {
@@ -79,6 +126,47 @@ func TestRightHistoryPasses(t *testing.T) {
 	})
 	if len(result.Violations) > 0 || result.Expired != 1 || result.LongestMs != 9000 {
 		t.Fatalf("%+v", result)
+	}
+}
+
+func TestRightRangesAndWatchesPass(t *testing.T) {
+	result := judge(func(s *story) {
+		s.threePuts()
+		s.ask(answer(all, false, s.keys[a], s.keys[b]))
+		s.deleted(all, []*mvccpb.KeyValue{s.keys[a], s.keys[b]}, change{key: a}, change{key: b})
+		s.ask(answer(all, true))
+		s.watched(shortWatch{span: all, start: 1, prevKv: true, resumed: 1}, 0, 1, 2, 3, 4, 5, 6)
+		s.watched(shortWatch{span: onlyA, start: 4, noDelete: true}, 3)
+		s.watched(shortWatch{span: onlyA, start: 2, noPut: true}, 5)
+		s.watched(shortWatch{span: onlyA, earliest: 3, start: 5}, 3, 4)
+		s.watched(shortWatch{span: onlyA, start: 7})
+	})
+	if len(result.Violations) > 0 || len(untried(result)) > 0 || result.Watches != 5 || result.WatchEvents != 11 {
+		t.Fatalf("%+v", result)
+	}
+}
+
+func TestDeletesWithoutAnAnswerMayBeDone(t *testing.T) {
+	result := judge(func(s *story) {
+		s.deleted(span{b, false}, []*mvccpb.KeyValue{s.keys[b]}, change{key: b})
+		s.threePuts()
+		s.unanswered(all)
+		s.unanswered(onlyA)
+		s.store(change{key: a})
+		s.ask(operation{name: "4", puts: []string{a, b}}, change{a, "4", 0}, change{b, "4", 0})
+		s.store(change{key: a}, change{key: b})
+	})
+	if len(result.Violations) > 0 {
+		t.Fatal(result.Violations)
+	}
+}
+
+func TestARunWithoutWatchesFails(t *testing.T) {
+	if said := untried(report{Watches: 1}); len(said) != 2 {
+		t.Error(said)
+	}
+	if said := untried(report{Watches: 1, WatchEvents: 1}); !slices.Equal(said, complaints{"no watch was resumed"}) {
+		t.Error(said)
 	}
 }
 
@@ -118,6 +206,13 @@ func TestAStoreThatNeverAnswersFails(t *testing.T) {
 
 func TestEachMistakeIsFound(t *testing.T) {
 	put := operation{name: "1", key: a, puts: []string{a}}
+	watchSees := func(watch shortWatch, seen ...int) func(s *story) {
+		return func(s *story) {
+			s.threePuts()
+			s.watched(watch, seen...)
+		}
+	}
+	resumed := shortWatch{span: onlyA, start: 3, resumed: 1}
 	for name, mistake := range map[string]struct {
 		play func(s *story)
 		said string
@@ -151,6 +246,57 @@ func TestEachMistakeIsFound(t *testing.T) {
 			s.revision++
 			s.ask(put, change{a, "1", 0})
 		}, "saw revision 4 after 2"},
+		"a double in a watch": {func(s *story) {
+			s.watcher.events, s.watcher.at = append(s.watcher.events, s.watcher.events[1]), append(s.watcher.at, s.now)
+		}, "twice at revision 2"},
+		"a watch in the wrong order": {func(s *story) { slices.Reverse(s.threePuts()[2:4]) }, "saw revision 3 after 4"},
+		"a wrong prev_kv": {func(s *story) {
+			events := s.threePuts()
+			events[4].PrevKv = events[2].Kv
+		}, "as what was there before"},
+		"watchers that differ": {func(s *story) {
+			other := &watcher{name: "another", events: slices.Clone(s.watcher.events), at: s.watcher.at}
+			slices.Reverse(other.events)
+			s.others = append(s.others, other)
+		}, "change 0 of another"},
+		"a resumed watch that skips":        {watchSees(resumed, 2, 4), "as change 1"},
+		"a resumed watch that repeats":      {watchSees(resumed, 2, 3, 3, 4), "as change 2"},
+		"a short watch in the wrong order":  {watchSees(resumed, 3, 2, 4), "as change 0"},
+		"a watch that starts late":          {watchSees(resumed, 3, 4), "as change 0"},
+		"a watch that starts early":         {watchSees(resumed, 0, 2), "as change 0"},
+		"a watch from now that starts late": {watchSees(shortWatch{span: onlyA, earliest: 2, start: 3}, 3), "as change 0"},
+		"a watch of another key":            {watchSees(shortWatch{span: onlyA, start: 2}, 0, 1), "as change 1"},
+		"half a revision in a watch":        {watchSees(shortWatch{span: all, start: 2}, 0), "as change 1"},
+		"a filter that lets through":        {watchSees(shortWatch{span: onlyA, start: 3, noPut: true}, 2), "as change 0"},
+		"a prev_kv that is missing": {func(s *story) {
+			s.threePuts()
+			s.watched(resumed, 2).prevKv = true
+		}, "as change 0"},
+		"a prev_kv that nobody asked for": {func(s *story) {
+			s.threePuts()
+			s.watched(shortWatch{span: onlyA, start: 3, prevKv: true}, 2).prevKv = false
+		}, "as change 0"},
+		"a range without a key":     {func(s *story) { s.ask(answer(all, false, s.keys[a])) }, "and held"},
+		"a range with an old value": {func(s *story) { s.ask(answer(all, false, s.threePuts()[3].Kv, s.keys[b])) }, "and held"},
+		"a stale range": {func(s *story) {
+			op := answer(all, false, s.keys[a], s.keys[b])
+			op.revision = 2
+			s.threePuts()
+			s.ask(op)
+		}, "fit no order"},
+		"a DeleteRange that finds nothing": {func(s *story) { s.ask(answer(onlyA, true)) }, "and held"},
+		"a DeleteRange that leaves a key": {func(s *story) {
+			s.deleted(all, []*mvccpb.KeyValue{s.keys[a], s.keys[b]}, change{key: a})
+		}, "was asked to delete"},
+		"a DeleteRange that takes too much": {func(s *story) {
+			s.deleted(onlyA, []*mvccpb.KeyValue{s.keys[a]}, change{key: a}, change{key: b})
+		}, "was asked to delete"},
+		"a DeleteRange that is done twice": {func(s *story) {
+			s.unanswered(onlyA)
+			s.store(change{key: a})
+			s.threePuts()
+			s.store(change{key: a})
+		}, "nobody has asked for the change at revision 7"},
 	} {
 		if said := strings.Join(judge(mistake.play).Violations, "\n"); !strings.Contains(said, mistake.said) {
 			t.Errorf("%s: wanted %q, got %q", name, mistake.said, said)

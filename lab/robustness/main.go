@@ -3,6 +3,7 @@
 // Clients put, get, delete, compare and write, and use leases, each through one member; watchers follow all changes, one on
 // each member. At the end every acknowledged write must be there and have done what it asked, all answers must fit one order that keeps to real time
 // (porcupine), and all watchers must have seen the same changes, each once, in order, with what was there before.
+// Short random watches go from member to member, and must have seen their part of these changes.
 package main
 
 import (
@@ -39,6 +40,10 @@ type report struct {
 	Revisions int64 `json:"revisions"`
 	Expired   int   `json:"expired"`
 	LongestMs int64 `json:"longestWithoutWriteMs"`
+	// Of short random watches: how many began, the events that they saw, and how often one saw more at another member.
+	Watches     int `json:"watches"`
+	WatchEvents int `json:"watchEvents"`
+	Resumed     int `json:"resumed"`
 	// Of clients that know all members: requests that failed, and the longest that one took.
 	RoamingFailed    int      `json:"roamingFailed"`
 	RoamingLongestMs int64    `json:"roamingLongestMs"`
@@ -100,8 +105,11 @@ func run(s settings) {
 	now := func() int64 { return time.Since(started).Nanoseconds() }
 	watching, stopWatching := context.WithCancel(context.Background())
 	watchers := make([]*watcher, len(s.endpoints))
+	members := make([]*clientv3.Client, len(s.endpoints))
 	var watched sync.WaitGroup
 	for i, endpoint := range s.endpoints {
+		members[i] = connect(s, endpoint)
+		defer members[i].Close()
 		watchers[i] = &watcher{name: endpoint, now: now}
 		watched.Go(func() { watchers[i].follow(watching, connect(s, endpoint)) })
 	}
@@ -112,6 +120,7 @@ func run(s settings) {
 		w := newWorker(len(workers), connect(s, endpoints...), now, s)
 		workers = append(workers, w)
 		done.Go(func() { w.work(working) })
+		done.Go(func() { w.watch(working, members, s.seed) })
 		return w
 	}
 	for _, endpoint := range s.endpoints {
@@ -141,6 +150,7 @@ func run(s settings) {
 	stopWatching()
 	watched.Wait()
 	result := check(workers, watchers, last, endedAt)
+	result.Violations = append(result.Violations, untried(result)...)
 	result.Violations = append(result.Violations, compareHashes(s, last)...)
 	result.Violations = append(result.Violations, slices.Concat(ofLeases...)...)
 	result.Violations = append(result.Violations, leasesStillEnd(connect(s, s.endpoints...))...)

@@ -38,6 +38,8 @@ type operation struct {
 	// key and found: what a read saw; found is nil where there was nothing.
 	key   string
 	found *mvccpb.KeyValue
+	// ranged: of a range read or a plain DeleteRange, which have neither name nor key.
+	ranged *ranged
 	// revision of the store at the answer; 0 without one.
 	revision int64
 	// wrote: what it wrote is in the history at its revision.
@@ -62,6 +64,8 @@ type worker struct {
 	lease  clientv3.LeaseID
 	done   []operation
 	ended  []revocation
+	// watches are written by watch alone, which runs beside work.
+	watches []*shortWatch
 }
 
 func newWorker(id int, client *clientv3.Client, now func() int64, s settings) *worker {
@@ -77,7 +81,13 @@ func (w *worker) work(ctx context.Context) {
 	}
 }
 
-func (w *worker) key() string { return fmt.Sprintf("%skey%d", ours, w.random.Intn(keys)) }
+func randomKey(random *rand.Rand) string { return fmt.Sprintf("%skey%d", ours, random.Intn(keys)) }
+
+// randomSpan is a key, a key with those below it, or all of ours.
+func randomSpan(random *rand.Rand) span {
+	key := randomKey(random)
+	return []span{{key, false}, {key, true}, {ours, true}}[random.Intn(3)]
+}
 
 func (w *worker) newName() string {
 	w.writes++
@@ -87,10 +97,12 @@ func (w *worker) newName() string {
 func (w *worker) one() {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	key := w.key()
+	key := randomKey(w.random)
 	switch choice := w.random.Intn(100); {
-	case choice < 35:
+	case choice < 25:
 		w.read(ctx, key)
+	case choice < 35:
+		w.readRange(ctx, span{randomSpan(w.random).key, true})
 	case choice < 60:
 		name := w.newName()
 		w.write(operation{name: name, puts: []string{key}}, func() (int64, error) {
@@ -99,6 +111,8 @@ func (w *worker) one() {
 		})
 	case choice < 75:
 		w.compareAndPut(ctx, key)
+	case choice < 80:
+		w.deleteRange(ctx, span{key, w.random.Intn(2) == 0})
 	case choice < 85:
 		name := w.newName()
 		w.write(operation{name: name, puts: []string{marker}, deletes: key}, func() (int64, error) {
@@ -200,7 +214,7 @@ func (w *worker) leased(ctx context.Context) {
 			w.lease = 0
 		}
 	default:
-		name, key, lease := w.newName(), w.key()+"/leased", w.lease
+		name, key, lease := w.newName(), randomKey(w.random)+"/leased", w.lease
 		w.write(operation{name: name, puts: []string{key}, lease: int64(lease)}, func() (int64, error) {
 			response, err := w.client.Put(ctx, key, name, clientv3.WithLease(lease))
 			if err != nil {

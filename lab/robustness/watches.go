@@ -1,0 +1,142 @@
+package main
+
+import (
+	"context"
+	"math/rand"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const (
+	// legMax: so long a short watch stays at one member at most.
+	legMax = time.Second
+	// pastMax: so many revisions back it may start.
+	pastMax = 200
+)
+
+// shortWatch is a random watch, with all that it saw at one member after the other.
+type shortWatch struct {
+	span
+	prevKv, noPut, noDelete bool
+	// It starts at a revision from earliest to start. They differ only for a watch from now: etcd reads the revision that it
+	// tells after the watch has begun, and its client asks for that revision again when it has lost the connection.
+	earliest, start int64
+	events          []*clientv3.Event
+	// resumed: how often it went on behind an event at another member, and saw more there.
+	resumed int
+}
+
+// watch makes one short watch after the other, beside the worker's requests. All workers share the members' clients, so
+// that watches come and go on one stream.
+func (w *worker) watch(ctx context.Context, members []*clientv3.Client, seed int64) {
+	random := rand.New(rand.NewSource(seed - 1 - int64(w.id)))
+	for ctx.Err() == nil {
+		filter := random.Intn(4)
+		s := &shortWatch{span: randomSpan(random), prevKv: random.Intn(2) == 0, noPut: filter == 0, noDelete: filter == 1}
+		back := int64(random.Intn(2) * (1 + random.Intn(pastMax)))
+		at := random.Intn(len(members))
+		for range 2 + random.Intn(3) {
+			leg, cancel := context.WithTimeout(ctx, time.Duration(random.Int63n(int64(legMax))))
+			s.follow(leg, members[at], back, 1+random.Intn(20))
+			cancel()
+			at = (at + 1 + random.Intn(max(1, len(members)-1))) % len(members)
+		}
+		if s.start != 0 {
+			w.watches = append(w.watches, s)
+		}
+		time.Sleep(w.pause)
+	}
+}
+
+// follow watches at one member until the context ends or it has enough events. It goes on where it was; the first time it
+// starts so many revisions back, or from now with 0.
+func (s *shortWatch) follow(ctx context.Context, client *clientv3.Client, back int64, enough int) {
+	if s.start == 0 {
+		response, err := client.Get(ctx, marker)
+		if err != nil {
+			return
+		}
+		s.earliest = max(1, response.Header.Revision-back)
+		if back > 0 {
+			s.start = s.earliest
+		}
+	}
+	from, had := s.start, len(s.events)
+	if had > 0 {
+		from = s.events[had-1].Kv.ModRevision + 1
+	}
+	options := s.options(clientv3.WithRev(from), clientv3.WithCreatedNotify())
+	if s.prevKv {
+		options = append(options, clientv3.WithPrevKV())
+	}
+	if s.noPut {
+		options = append(options, clientv3.WithFilterPut())
+	}
+	if s.noDelete {
+		options = append(options, clientv3.WithFilterDelete())
+	}
+	for response := range client.Watch(ctx, s.key, options...) {
+		if response.Created && s.start == 0 {
+			s.start = response.Header.Revision + 1
+		}
+		if s.events = append(s.events, response.Events...); len(s.events) >= had+enough {
+			break
+		}
+	}
+	if had > 0 && len(s.events) > had {
+		s.resumed++
+	}
+}
+
+// checkWatch: it saw exactly the changes that it asked for, from its start to the last one that it saw.
+func checkWatch(h *history, s *shortWatch, wrong *complaints) {
+	if len(s.events) == 0 {
+		return
+	}
+	start := max(s.earliest, min(s.start, s.events[0].Kv.ModRevision))
+	due := s.due(h, start, min(h.last, s.events[len(s.events)-1].Kv.ModRevision))
+	if slices.EqualFunc(s.events, due, sameEvent) {
+		return
+	}
+	same := 0
+	for same < min(len(s.events), len(due)) && sameEvent(s.events[same], due[same]) {
+		same++
+	}
+	next := func(events []*clientv3.Event) []*clientv3.Event { return events[same:min(same+1, len(events))] }
+	wrong.add("the watch of %+v from revision %d (prev_kv %v, no puts %v, no deletes %v, resumed %d times) saw %v as change %d, not %v",
+		s.span, start, s.prevKv, s.noPut, s.noDelete, s.resumed, next(s.events), same, next(due))
+}
+
+// due is what the watch has to see of these revisions.
+func (s *shortWatch) due(h *history, first, last int64) []*clientv3.Event {
+	var events []*clientv3.Event
+	for revision := first; revision <= last; revision++ {
+		for _, event := range h.changes[revision] {
+			isDelete := event.Type == clientv3.EventTypeDelete
+			if !s.has(string(event.Kv.Key)) || isDelete && s.noDelete || !isDelete && s.noPut {
+				continue
+			}
+			var before *mvccpb.KeyValue
+			if s.prevKv {
+				before = event.PrevKv
+			}
+			events = append(events, &clientv3.Event{Type: event.Type, Kv: event.Kv, PrevKv: before})
+		}
+	}
+	return events
+}
+
+// untried complains of a run that has shown nothing about short watches.
+func untried(result report) complaints {
+	var wrong complaints
+	if result.WatchEvents == 0 {
+		wrong.add("no random watch saw an event")
+	}
+	if result.Resumed == 0 {
+		wrong.add("no watch was resumed")
+	}
+	return wrong
+}
