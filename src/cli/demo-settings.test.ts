@@ -1,13 +1,16 @@
 import assert from "node:assert/strict";
+import { createHmac } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, type SecureVersion } from "node:tls";
+import { credentials, Metadata } from "@grpc/grpc-js";
 import { EtcdClient } from "../client/etcd-client.ts";
 import { authRpcs } from "../gateway/messages/auth-api.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
+import { EtcdClient as GrpcClient } from "../gateway/testing/client.ts";
 import { FrameType } from "../grpc/http2/constants.ts";
 import { RawClient } from "../grpc/testing/raw-client.ts";
 import { loadConfig } from "../node/config.ts";
@@ -53,7 +56,8 @@ test("a demo begins with those of etcd's settings that it is given", async (cont
 
 test("a demo takes the kind of tokens and the ciphers that it is given, and has kubeadm's interval for progress", async (context) => {
   const folder = mkdtempSync(join(tmpdir(), "kmmr-jwt-"));
-  writeFileSync(join(folder, "secret"), "s".repeat(32));
+  const secret = "s".repeat(32);
+  writeFileSync(join(folder, "secret"), secret);
   const cipher = "TLS_CHACHA20_POLY1305_SHA256";
   const settings = [
     ...["jwt.method=HS256", `jwt.privateKeyFile=${join(folder, "secret")}`, "jwt.lifeSeconds=777"],
@@ -85,9 +89,31 @@ test("a demo takes the kind of tokens and the ciphers that it is given, and has 
   await client.call(authRpcs.userGrantRole, { user: "root", role: "root" });
   await client.call(authRpcs.authEnable, {});
   const { token = "" } = await client.call(authRpcs.authenticate, { name: "root", password: "r00t" });
-  const { username, exp } = JSON.parse(Buffer.from(token.split(".")[1]!, "base64url").toString());
+  const [head, body, signature] = token.split(".");
+  const { username, exp, revision } = JSON.parse(Buffer.from(body!, "base64url").toString());
   assert.equal(username, "root");
   assert.ok(Math.abs(exp - Date.now() / 1000 - 777) < 100, `it ends at ${exp}`);
+
+  const endingAt = (exp: number) =>
+    `${head}.${Buffer.from(JSON.stringify({ username, exp, revision })).toString("base64url")}`;
+  const signed = (text: string) => `${text}.${createHmac("sha256", secret).update(text).digest("base64url")}`;
+  const [tampered, expired] = [`${endingAt(exp + 1)}.${signature}`, signed(endingAt(exp - 1_000))];
+  const { ca, key, cert } = tlsOf(line);
+  const channel = credentials.createSsl(Buffer.from(ca!), Buffer.from(key!), Buffer.from(cert!));
+  // Node warns of an address as a server's name.
+  const byName = { channel, settings: { "grpc.ssl_target_name_override": "localhost" } };
+  for (const endpoint of [line.endpoints[0]!, line.endpoints[3]!]) {
+    const door = new GrpcClient(Number(new URL(endpoint).port), byName);
+    context.after(() => door.close());
+    const ask = (path: string, token: string) =>
+      door.unary(path, { key: "k" }, { metadata: Metadata.fromHttp2Headers({ token }) });
+    // The read first: after it this master knows that users are asked for.
+    for (const { path } of [rpcs.range, rpcs.put]) {
+      for (const good of [token, signed(endingAt(exp + 1))]) await ask(path, good);
+      for (const bad of [tampered, expired])
+        await assert.rejects(ask(path, bad), { code: 16, details: "etcdserver: invalid auth token" });
+    }
+  }
   assert.equal(
     loadConfig(join(line.masters[0]!.dataDir, "..", CONFIG_FILE)).limits.progressNotifyIntervalMs,
     5_000,

@@ -3,13 +3,13 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { createIdentityKey } from "../node/pki.ts";
 import { EXECUTION_RULES, RESCUE_RULES } from "../replica/cluster-state.ts";
 import { parseChange } from "./settings.ts";
-import { kmmr, startDemo, tlsOf } from "./testing/demo.ts";
+import { type DemoLine, kmmr, startDemo, tlsOf } from "./testing/demo.ts";
 
 test("changes are read with units and bounds, and what is wrong is said", () => {
   assert.deepEqual(parseChange("quota=8GiB"), { quotaBytes: 8 * 2 ** 30 });
@@ -30,7 +30,39 @@ test("changes are read with units and bounds, and what is wrong is said", () => 
   assert.throws(() => parseChange("quota=2GiB", { quotaBytes: 2 ** 30 }), /twice/);
 });
 
-test("the quota is changed on running masters by the operator alone, and outlives a restart", async () => {
+/** Fills four masters that have a quota of 1 MiB, and leaves them empty. */
+async function followRunbook(context: TestContext, line: DemoLine): Promise<void> {
+  const clients = line.endpoints.map((endpoint) => new EtcdClient(endpoint, tlsOf(line), 8_000));
+  for (const client of clients) context.after(() => client.close());
+  const [m1, m2, m3, m4] = clients as [EtcdClient, EtcdClient, EtcdClient, EtcdClient];
+  const put = (client: EtcdClient, sizeBytes = 1) =>
+    client.call(rpcs.put, { key: "k", value: "v".repeat(sizeBytes) });
+  const alarmsOf = async (client: EtcdClient) =>
+    ((await client.call(rpcs.alarm, {})).alarms ?? []).map(({ alarm }) => alarm);
+  const [noSpace, deactivate] = [1, 2];
+  const disarm = (client: EtcdClient) => client.call(rpcs.alarm, { action: deactivate, alarm: noSpace });
+
+  for (const client of [m1, m2, m3]) await put(client, 400_000);
+  // etcd takes this, and raises the alarm again at the next put.
+  await assert.rejects(disarm(m4), /the space is still used up/);
+  for (const client of clients) {
+    assert.deepEqual(await alarmsOf(client), [noSpace]);
+    await assert.rejects(put(client), /etcdserver: mvcc: database space exceeded/);
+  }
+
+  await m2.call(rpcs.compact, { revision: (await m1.status()).revision });
+  await m3.call(rpcs.defragment, {});
+  await disarm(m4);
+  for (const client of clients) {
+    assert.deepEqual(await alarmsOf(client), []);
+    await put(client);
+  }
+
+  const { header } = await m1.call(rpcs.deleteRange, { key: "k" });
+  await m1.call(rpcs.compact, { revision: header!.revision! });
+}
+
+test("the quota is changed on running masters by the operator alone, and outlives a restart", async (context) => {
   const { child, line } = await startDemo("--ephemeral");
   const strange = mkdtempSync(join(tmpdir(), "kmmr-settings-"));
   try {
@@ -59,6 +91,9 @@ test("the quota is changed on running masters by the operator alone, and outlive
 
     const lowered = await kmmr("settings", "set", "quota=1MiB", ...of);
     assert.match(lowered.stdout, /^quota +1.0 MiB .*\n(.*\n)+changed once;/m, lowered.stderr);
+    await context.test("etcd's runbook frees full masters, each step at another one", (inner) =>
+      followRunbook(inner, line),
+    );
     for (const key of ["a", "b"]) assert.equal(await put(key), "");
     assert.equal(await put("little", 0, 80_000), "");
     const doctor = await kmmr("doctor", ...of);

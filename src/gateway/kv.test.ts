@@ -170,6 +170,13 @@ test("what is no message, no method, no service and no known compression is refu
     code: 12,
     details: "unknown service etcdserverpb.None",
   });
+  // etcd 3.7.4 has no reflection either, and says so in these words. The request asks for the list of services.
+  for (const service of ["grpc.reflection.v1.ServerReflection", "grpc.reflection.v1alpha.ServerReflection"]) {
+    await assert.rejects(client.raw(`/${service}/ServerReflectionInfo`, Buffer.from([0x3a, 0])), {
+      code: 12,
+      details: `unknown service ${service}`,
+    });
+  }
   const compressed = new Metadata();
   compressed.set("x", "y");
   await assert.rejects(client.raw("/etcdserverpb.Cluster/Nothing", Buffer.alloc(0)), {

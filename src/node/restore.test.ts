@@ -86,11 +86,16 @@ test("what root restores is the master's, who runs as another user", {
 test("all masters get the same state, together or each by itself", async (context) => {
   const { file, store, configFiles, dataOf } = await prepare(context);
   const parts: number[] = [];
-  const progress = (step: number, part: number) => parts.push(step + Math.min(part, 1));
+  const steps = new Set<number>();
+  const progress = (step: number, part: number) => {
+    steps.add(step);
+    parts.push(step + Math.min(part, 1));
+  };
   const together = await restore({ file, configFiles: configFiles.slice(0, 3), progress });
   const alone = await restore({ file, configFiles: configFiles.slice(3) });
   assert.deepEqual(alone, together);
   assert.deepEqual([alone.revision, alone.keys], [201, 100]);
+  assert.deepEqual([...steps], [0, 1, 2]);
   assert.deepEqual(
     parts,
     parts.toSorted((a, b) => a - b),
