@@ -5,6 +5,7 @@ import { encodeHeaders } from "../grpc/http2/hpack.ts";
 import { Http2Stream } from "../grpc/http2/stream.ts";
 import { startGateway, until, WATCH } from "./testing/fixture.ts";
 import { FrameCaller, field, headOf, plain } from "./testing/frame-caller.ts";
+import { WatchHub } from "./watch/watch-hub.ts";
 
 const READY = encodeHeaders([
   [":method", "GET"],
@@ -49,4 +50,24 @@ test("who waits for pages has a bound, and is answered in turns", async (context
     }
   }
   caller.raw.socket.destroy();
+});
+
+test("progress is told in a client's turns, also where all its timers fire at once", async (context) => {
+  const { client } = await startGateway(context, { limits: { progressNotifyIntervalMs: 100 } });
+  const count = 20;
+  const streams = Array.from({ length: count }, () => client.duplex(WATCH));
+  for (const stream of streams) stream.send({ create_request: { key: "a", progress_notify: true } });
+  for (const stream of streams) await stream.next();
+  const standStill = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+  let told = 0;
+  context.mock.method(WatchHub.prototype, "pump", () => {
+    standStill(5);
+    told++;
+  });
+  standStill(150);
+  while (told < count) {
+    const before = told;
+    await new Promise((resolve) => setImmediate(resolve));
+    assert.ok(told - before <= 4, `${told - before} in one turn`);
+  }
 });

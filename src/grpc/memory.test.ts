@@ -108,9 +108,18 @@ test("a client that holds little has one long answer made, beside another one's 
   assert.deepEqual([mayGrow(first), mayGrow(second)], [true, false]);
   connect("third", "third").add(45 * MIB);
   slow.addRequest(15 * MIB);
-  assert.equal(mayGrow(first), true);
+  assert.equal(mayGrow(first), false, "requests count for the margin");
   slow.addRequest(-15 * MIB);
   connect("fourth", "fourth").add(15 * MIB);
   assert.equal(mayGrow(first), false, "not where that could cost somebody a connection");
   for (const answer of [first, second]) other.forget(answer);
+});
+
+test("one client cannot use up the margin for such answers with its requests", () => {
+  const { connect } = connections(100);
+  const [hog, more, other] = [connect("hog", "hog"), connect("hog", "hog"), connect("other", "other")];
+  hog.mayGrow({}, 35 * MIB, () => {});
+  for (const each of [hog, more]) each.add(35 * MIB);
+  hog.addRequest(25 * MIB);
+  assert.ok(other.mayGrow({}, 5 * MIB, () => {}));
 });

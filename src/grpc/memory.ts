@@ -77,12 +77,19 @@ class Account implements ClientShare {
     for (let each: Account | undefined = this; each !== undefined; below = each, each = each.parent) {
       if (!each.#isFull || each.#isOldest(answer)) continue;
       // A client that holds little does not wait until another one has read its answers.
-      // Requests are left out, or one client could use up that margin alone.
-      const passes =
-        each.parent === undefined && each.leavesMargin(-each.requestsSizeBytes) && !below.#isFull;
+      const passes = each.parent === undefined && !below.#isFull && (each.leavesMargin(0) || each.#hasHog);
       if (!passes || !below.#isOldest(answer)) return false;
     }
     return true;
+  }
+
+  /** Whether one client has more than its part, with its requests. It could use up the margin alone, and is the one to be ended. */
+  get #hasHog(): boolean {
+    for (const { sizeBytes, requestsSizeBytes, bounds } of this.parts) {
+      if (sizeBytes + requestsSizeBytes > bounds.endSizeBytes && 2 * sizeBytes > this.bounds.endSizeBytes)
+        return true;
+    }
+    return false;
   }
 
   get #isFull(): boolean {

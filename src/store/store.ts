@@ -32,6 +32,7 @@ import { decodeOperation } from "./operation.ts";
 import type { Permits } from "./permits.ts";
 import { readRange } from "./range.ts";
 import { type PartLimits, type RangePart, readRangeInParts } from "./range-parts.ts";
+import { type ChosenReads, chooseReads } from "./read-txn.ts";
 import type { StoredRecord } from "./record.ts";
 import { attachKeys, repeatChanges } from "./repetition.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn, partsOf } from "./request-checks.ts";
@@ -552,21 +553,13 @@ export class Store {
 
   /**
    * Of a transaction that only reads (`isReadOnlyTxn`): whether its compares hold, and the ranges that it asks for
-   * then. Throws StoreError.
+   * then, as of now and in parts. Throws StoreError, also later on.
    */
-  chooseReadTxn(request: TxnRequest): {
-    readonly succeeded: boolean;
-    readonly ranges: readonly RangeRequest[];
-  } {
+  chooseReadTxn(request: TxnRequest): Generator<void, ChosenReads, void> {
     assert(isReadOnlyTxn(request), "the transaction only reads");
     const error = checkTxn(request, this.maxTxnOps);
     if (error !== undefined) throw new StoreError(error);
-    // Between batches the budget is free for this.
-    this.#space.work.beginBatch();
-    const chosen = prepareTxn(this.#space, request);
-    if (typeof chosen === "string") throw new StoreError(chosen);
-    const ranges = chosen.ops.flatMap((op) => (op.type === "range" ? [op.range] : []));
-    return { succeeded: chosen.succeeded, ranges };
+    return chooseReads(this.#space, request, this.revision);
   }
 
   /**

@@ -149,9 +149,9 @@ test("only-reading transactions are told from others and served without a batch"
   assert.ok(isReadOnlyTxn(reading));
   assert.ok(!isReadOnlyTxn(txnOf({ success: [op.txn({})] })), "a nested one counts as a write");
   assert.ok(!isReadOnlyTxn(txnOf({ failure: [putA] })));
-  assert.deepEqual(store.chooseReadTxn(reading), { succeeded: true, ranges: [rangeOf("a")] });
+  assert.deepEqual(store.chooseReadTxn(reading).next().value, { succeeded: true, ranges: [rangeOf("a")] });
   assert.throws(
-    () => store.chooseReadTxn(txnOf({ success: [op.range("a", "", { revision: 9 })] })),
+    () => store.chooseReadTxn(txnOf({ success: [op.range("a", "", { revision: 9 })] })).next(),
     /futureRevision/,
   );
 });

@@ -40,7 +40,7 @@ const KEPT_VALUE_WEIGHT = 3;
  * Compared values count as so much more of what a request may read: all masters read them, and previous ones only the
  * master that answers.
  */
-const COMPARED_VALUE_WEIGHT = 8;
+export const COMPARED_VALUE_WEIGHT = 8;
 
 /** A transaction with its branches chosen. */
 interface ChosenTxn {
@@ -117,8 +117,14 @@ function holds(space: Keyspace, compare: Compare): boolean {
 
 /** A key that does not exist has zeros, and no value at all: no comparison with its value holds. */
 function holdsFor(space: Keyspace, compare: Compare, entry: KeyEntry | undefined): boolean {
-  if (compare.target === CompareTarget.value && entry === undefined) return false;
-  const order = orderOf(space, compare, entry);
+  if (compare.target !== CompareTarget.value) return fits(compare, orderOfNumber(compare, entry));
+  if (entry === undefined) return false;
+  const isPaid = space.work.take(0, COMPARED_VALUE_WEIGHT * entry.sizeBytes);
+  return fits(compare, isPaid ? compareBytes(space.value(entry), compare.value) : 0);
+}
+
+/** Whether the compare holds for a key that is below (under 0), at or above what it names. */
+export function fits(compare: Compare, order: number): boolean {
   switch (compare.result) {
     case CompareResult.equal:
       return order === 0;
@@ -131,7 +137,11 @@ function holdsFor(space: Keyspace, compare: Compare, entry: KeyEntry | undefined
   }
 }
 
-function orderOf(space: Keyspace, compare: Compare, entry: KeyEntry | undefined): number {
+/** That order, for any target but the value. */
+export function orderOfNumber(
+  compare: Compare,
+  entry: Pick<KeyEntry, "version" | "createRevision" | "modRevision" | "lease"> | undefined,
+): number {
   switch (compare.target) {
     case CompareTarget.version:
       return (entry?.version ?? 0) - compare.number;
@@ -139,10 +149,7 @@ function orderOf(space: Keyspace, compare: Compare, entry: KeyEntry | undefined)
       return (entry?.createRevision ?? 0) - compare.number;
     case CompareTarget.mod:
       return (entry?.modRevision ?? 0) - compare.number;
-    case CompareTarget.value:
-      if (entry === undefined || !space.work.take(0, COMPARED_VALUE_WEIGHT * entry.sizeBytes)) return 0;
-      return compareBytes(space.value(entry), compare.value);
-    case CompareTarget.lease: {
+    default: {
       const lease = entry?.lease ?? 0n;
       return lease < compare.lease ? -1 : lease > compare.lease ? 1 : 0;
     }
@@ -165,7 +172,10 @@ function checkChosen(space: Keyspace, chosen: ChosenTxn, deleted: DeletedToEnd):
   let nestedIndex = 0;
   for (const op of chosen.ops) {
     let error: StoreErrorCode | undefined;
-    if (op.type === "range") error = checkRangeRevision(space, op.range) ?? checkReadByAll(space, op.range);
+    if (op.type === "range")
+      error =
+        checkRangeRevision(op.range, space.revision, space.compactRevision) ??
+        checkReadByAll(space, op.range);
     else if (op.type === "put") error = checkPutState(space, op.put, deleted.from);
     else if (op.type === "deleteRange") error = checkDeleteState(space, op.deleteRange, deleted);
     else error = checkChosen(space, chosen.nested[nestedIndex++]!, deleted);
@@ -203,11 +213,15 @@ export function checkDeleteState(
   return permits.isStrict && isDenied() ? StoreErrorCode.permissionDenied : undefined;
 }
 
-function checkRangeRevision(space: Keyspace, range: RangeRequest): StoreErrorCode | undefined {
-  const { revision } = range;
+/** Whether a store at revision `at` has the one that a range asks for. */
+export function checkRangeRevision(
+  { revision }: RangeRequest,
+  at: number,
+  compactRevision: number,
+): StoreErrorCode | undefined {
   if (revision === 0) return undefined;
-  if (revision > space.revision) return StoreErrorCode.futureRevision;
-  return revision < space.compactRevision ? StoreErrorCode.compacted : undefined;
+  if (revision > at) return StoreErrorCode.futureRevision;
+  return revision < compactRevision ? StoreErrorCode.compacted : undefined;
 }
 
 /** Whether a range has all replicas read more than it may, where all of them do. */

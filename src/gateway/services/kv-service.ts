@@ -31,7 +31,7 @@ import {
   encodeTxnResponse,
 } from "../messages/kv-responses.ts";
 import { type ServiceContext, streaming, unary } from "./context.ts";
-import { readRanges } from "./range-reads.ts";
+import { readInTxn, readRanges } from "./range-reads.ts";
 import { RangeStream } from "./range-stream.ts";
 
 /** What a condition or an operation takes once it is read; on the wire it may be five bytes. */
@@ -79,10 +79,8 @@ export class KvService {
   *#replyReadTxn(call: UnaryCall, txn: TxnRequest): Generator<void, void, void> {
     const { access, backend, header, term } = this.#context;
     access.toDo(call, { type: "txn", txn });
-    const { revision } = backend.store;
-    const { succeeded, ranges } = backend.store.chooseReadTxn(txn);
-    const bodies = yield* readRanges(backend.store, call, ranges);
-    call.replyInPieces(encodeReadTxn(header, term, { revision, succeeded }, bodies));
+    const read = yield* readInTxn(backend.store, call, txn);
+    call.replyInPieces(encodeReadTxn(header, term, read, read.bodies));
   }
 
   #put(message: Buffer, call: UnaryCall): void {

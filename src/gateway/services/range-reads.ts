@@ -5,7 +5,13 @@
 import type { UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode } from "../../grpc/status.ts";
 import type { Store } from "../../store/store.ts";
-import { type RangeRequest, type RangeResult, StoreError, StoreErrorCode } from "../../store/types.ts";
+import {
+  type RangeRequest,
+  type RangeResult,
+  StoreError,
+  StoreErrorCode,
+  type TxnRequest,
+} from "../../store/types.ts";
 import { StatusError, status } from "../errors.ts";
 import { encodeKeyValues, type RangeBody } from "../messages/kv-responses.ts";
 
@@ -16,30 +22,49 @@ const TOO_LONG = status(
   "the answer is too large for limits.clientMemoryMib: list in pages, in the order of the keys",
 );
 
+type Parts<T> = Generator<void, T, void>;
+
 /** Answers these ranges in order, as of now. Throws StoreError, and StatusError for an answer that would cost the connection. */
-export function* readRanges(
+export function readRanges(
   store: Store,
   call: UnaryCall,
   ranges: readonly RangeRequest[],
-): Generator<void, RangeBody[], void> {
+): Parts<RangeBody[]> {
+  return untilRead(store, call, (at) => readAt(store, call, ranges, at));
+}
+
+/** The same for a transaction that only reads. */
+export function readInTxn(
+  store: Store,
+  call: UnaryCall,
+  txn: TxnRequest,
+): Parts<{ revision: number; succeeded: boolean; bodies: RangeBody[] }> {
+  return untilRead(store, call, function* (revision) {
+    const { succeeded, ranges } = yield* store.chooseReadTxn(txn);
+    return { revision, succeeded, bodies: yield* readAt(store, call, ranges, revision) };
+  });
+}
+
+function* untilRead<T>(store: Store, call: UnaryCall, read: (at: number) => Parts<T>): Parts<T> {
   for (let restarts = 0; ; restarts++) {
+    const at = store.revision;
     try {
-      return yield* readOnce(store, call, ranges);
+      return yield* read(at);
     } catch (error) {
-      const overtaken = error instanceof StoreError && error.code === StoreErrorCode.compacted;
-      const asked = ranges.some(({ revision }) => revision > 0 && revision < store.compactRevision);
-      if (!overtaken || asked || restarts === RESTARTS_MAX) throw error;
+      const isCompacted = error instanceof StoreError && error.code === StoreErrorCode.compacted;
+      // Else it is a revision that the client has named which is gone.
+      if (!isCompacted || at >= store.compactRevision || restarts === RESTARTS_MAX) throw error;
       call.hold(0);
     }
   }
 }
 
-function* readOnce(
+function* readAt(
   store: Store,
   call: UnaryCall,
   ranges: readonly RangeRequest[],
-): Generator<void, RangeBody[], void> {
-  const at = store.revision;
+  at: number,
+): Parts<RangeBody[]> {
   const { memory } = call.seat;
   const bodies: RangeBody[] = [];
   let answeredBytes = 0;
@@ -88,7 +113,7 @@ function* readOnce(
   return bodies;
 }
 
-function* endOfShortPage(store: Store, range: RangeRequest, at: number): Generator<void, RangeResult, void> {
+function* endOfShortPage(store: Store, range: RangeRequest, at: number): Parts<RangeResult> {
   const counting = store.rangeInParts({ ...range, countOnly: true }, at);
   let next = counting.next();
   for (; !next.done; next = counting.next()) yield;

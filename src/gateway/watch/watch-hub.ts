@@ -6,7 +6,7 @@
 import type { ClientShare } from "../../grpc/memory.ts";
 import type { StreamCall } from "../../grpc/server/method.ts";
 import { GRPC_CODE_NAMES } from "../../grpc/status.ts";
-import { Lane, type Turns } from "../../grpc/turns.ts";
+import { type Errand, Lane, type Turns } from "../../grpc/turns.ts";
 import type { BackendErrorCode } from "../../store/types.ts";
 import { statusOfThrown } from "../errors.ts";
 import type { ServiceContext } from "../services/context.ts";
@@ -69,6 +69,7 @@ export class WatchHub {
   #deliveredSoon = 0;
   readonly #lane: Lane;
   readonly #abortLane: Lane;
+  readonly #timerLane: Lane;
   readonly #idle: () => void;
   #pumpedAtMs = Number.NEGATIVE_INFINITY;
   #fedStreamCount = 0;
@@ -83,6 +84,7 @@ export class WatchHub {
     this.#turns = turns;
     this.#lane = new Lane(client);
     this.#abortLane = new Lane(client);
+    this.#timerLane = new Lane(client);
     this.#idle = idle;
     const { limits, backend } = context;
     this.watchersPerStreamMax = limits.watchersPerStreamMax;
@@ -148,6 +150,11 @@ export class WatchHub {
   /** Milliseconds until the next progress notifications of a stream, spread so that not all come at once. */
   progressDelayMs(): number {
     return this.#progressIntervalMs * (1 + PROGRESS_JITTER * Math.random());
+  }
+
+  /** Does what a stream's timer is for in this client's turns: all of its timers may fire at once. */
+  inTurn({ step }: Errand): void {
+    this.#turns.run(this.#timerLane, step);
   }
 
   /** Why the caller may not see these keys, as etcd says it here. */

@@ -1,6 +1,7 @@
 /** One Watch call: its watchers, what it was asked, and what it is fed. */
 
 import type { StreamCall, StreamHandler } from "../../grpc/server/method.ts";
+import { Errand } from "../../grpc/turns.ts";
 import type { BackendErrorCode } from "../../store/types.ts";
 import { BACKEND_STATUS, STORE_STATUS } from "../errors.ts";
 import type { HeaderEncoder } from "../messages/header.ts";
@@ -48,7 +49,9 @@ export class WatchStream implements StreamHandler {
   /** Watchers that asked for progress notifications. */
   #progressNotified = 0;
   #paused = false;
+  /** It stays set until its errand is done. */
   #progressTimer: NodeJS.Timeout | undefined;
+  #progressErrand: Errand | undefined;
   /** While it waits for room. */
   #roomTimer: NodeJS.Timeout | undefined;
 
@@ -145,10 +148,7 @@ export class WatchStream implements StreamHandler {
     this.#early.delete(watcher);
     this.#call.count(-watcher.sizeBytes);
     this.#hub.remove(watcher);
-    if (watcher.progressNotify && --this.#progressNotified === 0) {
-      clearTimeout(this.#progressTimer);
-      this.#progressTimer = undefined;
-    }
+    if (watcher.progressNotify && --this.#progressNotified === 0) this.#stopProgress();
   }
 
   /** Gives an event to a watcher, for the next flush; gives the bytes that wait for it. */
@@ -255,11 +255,21 @@ export class WatchStream implements StreamHandler {
   #startProgress(): void {
     if (this.#progressTimer !== undefined) return;
     this.#progressTimer = setTimeout(() => {
-      this.#progressTimer = undefined;
-      this.#call.attempt(() => this.#notifyProgress());
-      if (!this.#call.finished) this.#startProgress();
+      this.#progressErrand = new Errand(() => {
+        this.#stopProgress();
+        this.#call.attempt(() => this.#notifyProgress());
+        if (!this.#call.finished) this.#startProgress();
+        return false;
+      });
+      this.#hub.inTurn(this.#progressErrand);
     }, this.#hub.progressDelayMs());
     this.#progressTimer.unref();
+  }
+
+  #stopProgress(): void {
+    clearTimeout(this.#progressTimer);
+    this.#progressErrand?.cancel();
+    this.#progressTimer = undefined;
   }
 
   #notifyProgress(): void {
@@ -302,7 +312,7 @@ export class WatchStream implements StreamHandler {
   }
 
   close(): void {
-    clearTimeout(this.#progressTimer);
+    this.#stopProgress();
     clearInterval(this.#roomTimer);
     this.#touched = [];
     this.#hub.closed(this);

@@ -1,0 +1,100 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { fromByteString } from "../base/bytes.ts";
+import { OPERATION_RECORDS_MAX } from "../base/limits.ts";
+import { MemoryEngine } from "../storage/memory-engine.ts";
+import { Store } from "./store.ts";
+import { compareOf, op, txnOf, weakHasher } from "./test-kit.ts";
+import {
+  CompareResult,
+  CompareTarget,
+  type Operation,
+  type OperationResult,
+  StoreError,
+  type TxnRequest,
+} from "./types.ts";
+
+function run(store: Store, ...operations: Operation[]): OperationResult[] {
+  store.beginBatch(store.timeMs);
+  const results = operations.map((each) => store.execute(each));
+  store.endBatch();
+  return results;
+}
+
+function storeWith(operations: readonly Operation[]): Store {
+  const store = new Store({ engine: new MemoryEngine(), hasher: weakHasher });
+  for (const each of operations) run(store, each);
+  return store;
+}
+
+/** Whether the compares hold or why they are refused, and in how many parts; `between` is called behind each. */
+function inParts(store: Store, txn: TxnRequest, between = () => {}): [boolean | string, number] {
+  const parts = store.chooseReadTxn(txn);
+  for (let count = 1; ; count++, between()) {
+    try {
+      const next = parts.next();
+      if (next.done) return [next.value.succeeded, count];
+    } catch (error) {
+      assert.ok(error instanceof StoreError);
+      return [error.code, count];
+    }
+  }
+}
+
+function executed(store: Store, txn: TxnRequest): boolean | string {
+  const [result] = run(store, { type: "txn", txn });
+  assert.ok(result?.type === "txn" || result?.type === "error");
+  return result.type === "txn" ? result.txn.succeeded : result.error;
+}
+
+const key = fc.constantFrom("a", "b", "c");
+const value = fc.constantFrom("", "1", "2");
+const lease = fc.constantFrom(0n, 7n);
+const write = fc.oneof(
+  { weight: 3, arbitrary: fc.tuple(key, value, lease).map(([k, v, id]) => op.put(k, v, { lease: id })) },
+  { weight: 1, arbitrary: key.map((k) => op.delete(k)) },
+);
+const compare = fc.record({
+  key,
+  rangeEnd: fc.constantFrom("", "c", "\0"),
+  target: fc.constantFrom(...Object.values(CompareTarget)),
+  result: fc.constantFrom(...Object.values(CompareResult)),
+  number: fc.nat(4),
+  lease,
+  value: value.map(fromByteString),
+});
+
+test("compares in parts come out as an execution at their start would, whatever is written between them", () => {
+  const writes = fc.array(write, { maxLength: 6 });
+  const compares = fc.array(compare, { minLength: 1, maxLength: 3 });
+  fc.assert(
+    fc.property(writes, compares, writes, (before, compared, meanwhile) => {
+      const store = storeWith([op.grant(7n, 100), ...before]);
+      const txn = txnOf({ compare: compared });
+      const expected = executed(store, txn);
+      assert.equal(inParts(store, txn, () => void run(store, ...meanwhile))[0], expected);
+    }),
+    { numRuns: 1_000 },
+  );
+});
+
+test("many values are compared in many parts, and too many are refused as in an execution", () => {
+  const store = storeWith([]);
+  run(store, ...Array.from({ length: OPERATION_RECORDS_MAX / 8 }, (_, i) => op.put(`k${i}`, "v")));
+  run(store, op.put("large", new Uint8Array(1 << 20)));
+  const differs = { target: CompareTarget.value, result: CompareResult.notEqual };
+  const times = (count: number, key: string, rangeEnd = "") =>
+    txnOf({ compare: new Array(count).fill(compareOf(key, { ...differs, rangeEnd })) });
+  assert.ok(inParts(store, times(1, "k", "l"))[1] >= 16);
+  const txns = [times(8, "k", "l"), times(9, "k", "l"), times(7, "large"), times(8, "large")];
+  const expected = [true, "requestTooLarge", true, "requestTooLarge"];
+  assert.deepEqual(
+    txns.map((txn) => executed(store, txn)),
+    expected,
+  );
+  assert.deepEqual(
+    txns.map((txn) => inParts(store, txn)[0]),
+    expected,
+  );
+});
