@@ -14,8 +14,8 @@ import type { BundleReference } from "./value.ts";
 export interface Pooled {
   readonly bundle: Bundle;
   readonly arrivedAtMs: number;
-  /** Since when the leader of that regency is known to have it, too; regency 0 before (leader-holds.ts). */
-  leaderHas: { readonly regency: number; readonly sinceMs: number };
+  /** Since when the leader of that regency is known to have it, too; regency 0 before. No PROPOSE is owed before `dueAtMs` (leader-holds.ts). */
+  leaderHas: { readonly regency: number; readonly sinceMs: number; readonly dueAtMs: number };
   /** When this member handed it over to a leader last, or as leader handed it on. */
   handedAtMs: number;
   /** Whether that leader was behind then, so that it gets it again as soon as it has caught up. */
@@ -34,7 +34,7 @@ interface OriginPool {
 
 /** What a bundle counts for at least where origins share a value, and what each round gives every origin. */
 const SHARE_SIZE_BYTES = 4 << 10;
-const NOWHERE = { regency: 0, sinceMs: 0 };
+const NOWHERE = { regency: 0, sinceMs: 0, dueAtMs: 0 };
 /** What an operation takes in memory beside its bytes: it is an object. */
 const OPERATION_OVERHEAD_BYTES = 128;
 

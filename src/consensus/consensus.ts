@@ -92,6 +92,7 @@ export class Consensus {
     if (!core.isLearner) askForInstance(core);
     askForDecisions(core);
     askWhoHears(core);
+    core.watch.roundTrips.ask(core);
     signCertifying(core, true);
     keepCertified(core);
     answerLearners(core);

@@ -25,9 +25,9 @@ const HANDED_OVER_SIZE_MIN_BYTES = 8 << 10;
 /** The leader's own bundles are gone through so often at most: it can have thousands wait, and heartbeats are always heard. */
 const OWN_HELD_INTERVAL_MS = 10;
 
-/** Notes since when the leader has this bundle for certain, and gives that time. */
-export function noteHas(core: Core, pooled: Pooled, sinceMs: number): number {
-  pooled.leaderHas = { regency: core.regency, sinceMs };
+/** Notes since when the leader has this bundle for certain, and gives that time. A PROPOSE may take `wayMs` more to get here. */
+export function noteHas(core: Core, pooled: Pooled, sinceMs: number, wayMs = 0): number {
+  pooled.leaderHas = { regency: core.regency, sinceMs, dueAtMs: sinceMs + wayMs };
   return sinceMs;
 }
 
@@ -110,7 +110,7 @@ function handOver(core: Core, origin: number, afterMs: number): void {
     sizeBytes += length;
     pooled.handedAtMs = core.monotonicMs;
     pooled.wasHandedEarly = isLeaderBehind(core, origin);
-    if (!isKnown) noteHas(core, pooled, core.monotonicMs + transferMs(sizeBytes));
+    if (!isKnown) noteHas(core, pooled, core.monotonicMs + transferMs(sizeBytes), core.watch.wayMs);
   }
 }
 

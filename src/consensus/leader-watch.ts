@@ -11,6 +11,7 @@ import type { DecidedEntry } from "./decision-history.ts";
 import { spreadForLeaderAtMs } from "./late-bodies.ts";
 import { noteHas } from "./leader-holds.ts";
 import { lateMs, transferMs } from "./outbox.ts";
+import { RoundTrips } from "./round-trips.ts";
 import type { Value } from "./value.ts";
 
 /** What a leader may take to propose beside the time that the members take to agree. */
@@ -20,6 +21,8 @@ const WAKE_MS = 25;
 /** Instances over which that time is averaged. */
 const AGREEMENT_INSTANCES = 32;
 const TOLERANCE_MAX = 64;
+/** The leader may be so much farther away than the others, and answers are timed by the quickest. */
+const ROUND_TRIP_FACTOR = 1.25;
 /**
  * What a quick proposal makes up for at most, of the usual time: a request that waited for long is often followed by several that
  * had come with it, and did not.
@@ -58,6 +61,7 @@ export class LeaderWatch {
   agreementMs = 50;
   /** Instances behind that average. */
   agreements = 0;
+  readonly roundTrips: RoundTrips;
   /**
    * How many times longer than usual a leader may take. Doubles with each that fell after it was too slow, for all may be.
    * One that stays teaches nobody patience, or it could go on ever slower.
@@ -71,6 +75,7 @@ export class LeaderWatch {
 
   constructor(n: number) {
     this.passedOverMs = new Array(n).fill(0);
+    this.roundTrips = new RoundTrips(n);
     this.fullValues = new Array(n).fill(0);
     this.preferred = Array.from({ length: n }, () => new Set());
   }
@@ -117,6 +122,11 @@ export class LeaderWatch {
     this.#hasComplained = true;
   }
 
+  /** What a leader may take beyond the usual time for a bundle that is sent to it now: that has to get there, and the PROPOSE here. */
+  get wayMs(): number {
+    return Math.max(0, ROUND_TRIP_FACTOR * this.roundTrips.usualMs - this.agreementMs);
+  }
+
   /** What a correct leader takes for a PROPOSE at most, on average. */
   usualMs(nowMs: number): number {
     if (this.#tolerance > 1 && nowMs - this.#toleranceAtMs > TOLERANCE_HALVES_MS) {
@@ -156,7 +166,7 @@ function leaderHasSince(core: Core, pooled: Pooled): number | undefined {
   const sizeBytes = pooled.bundle.encoded.length;
   const aheadBytes = sizeBytes <= VOTE_LANE_SIZE_BYTES ? 0 : core.outbox.sizeBytes;
   const sentAtMs = Math.max(pooled.arrivedAtMs, core.peers[core.leader]!.linkedAtMs);
-  return noteHas(core, pooled, sentAtMs + transferMs(Math.max(sizeBytes, aheadBytes)));
+  return noteHas(core, pooled, sentAtMs + transferMs(Math.max(sizeBytes, aheadBytes)), core.watch.wayMs);
 }
 
 /** How long the leader has owed an origin's next bundle a PROPOSE; 0 where it owes none. */
@@ -167,7 +177,8 @@ function owedMs(core: Core, origin: number): number {
   if (since === undefined || core.installed.isSyncing) return 0;
   const passedOverMs = core.watch.passedOverMs[origin]!;
   const owedSinceMs = passedOverMs > 0 ? passedOverMs : Math.max(since, core.timers.lastDecidedAtMs);
-  return Math.max(0, core.monotonicMs - Math.max(owedSinceMs, core.installed.readyAtMs));
+  const dueAtMs = Math.max(owedSinceMs, next!.leaderHas.dueAtMs, core.installed.readyAtMs);
+  return Math.max(0, core.monotonicMs - dueAtMs);
 }
 
 /** Whether one of the bundles is of this origin. */

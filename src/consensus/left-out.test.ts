@@ -111,3 +111,69 @@ test("a member that is left out answers its clients after a transfer, however li
   const answered = ids.filter((id) => typeof cluster.results.get(id) === "object").length;
   assert.ok(answered > ids.length / 2, `${answered} of ${ids.length}`);
 });
+
+test("a leader that hides its own bundles from a member whose vote is needed costs the others nothing by that", () => {
+  const written = (isHidden: boolean) => {
+    const cluster = new TestCluster(4, { certifyInstances: 32 });
+    cluster.run(50);
+    cluster.drop = (from, to, bytes) => {
+      const { type } = decodeMessage(bytes);
+      return (
+        from === 0 && (type === "accept" || type === "write" || (isHidden && to === 3 && type === "bundle"))
+      );
+    };
+    let count = 0;
+    for (const untilMs = cluster.now + 1_000; cluster.now < untilMs; count++) {
+      cluster.submit(0, put("own", "v"));
+      const id = cluster.submit(1, put("key", "v"));
+      while (!cluster.results.has(id)) cluster.run(1);
+    }
+    return count;
+  };
+  const [hidden, shown] = [written(true), written(false)];
+  assert.ok(hidden > 0.9 * shown, `${hidden} against ${shown}`);
+});
+
+test("voters hand on none of the leader's bundles that it has not signed", () => {
+  const cluster = new TestCluster(4, { certifyInstances: 32 });
+  cluster.run(50);
+  let isSigned = true;
+  const handedOn = { signed: 0, unsigned: 0 };
+  cluster.alter = (from, to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (message.type !== "bundle" || (from === 0 && to !== 3 && isSigned)) return undefined;
+    if (from === 0) return to === 3 ? [] : [bytes.slice().fill(0, -64)];
+    return undefined;
+  };
+  cluster.observe = (member, output) => {
+    if (output.type !== "send" || output.to !== 3 || output.lane !== "vote" || member === 0) return;
+    if (decodeMessage(output.bytes).type !== "bundle") return;
+    handedOn[output.bytes.subarray(-64).some((byte) => byte > 0) ? "signed" : "unsigned"]++;
+  };
+  cluster.drop = (from, _to, bytes) => from === 0 && ["accept", "write"].includes(decodeMessage(bytes).type);
+  for (let i = 0; i < 15; i++) {
+    isSigned = i < 14;
+    cluster.submit(0, put("own", "v"));
+    cluster.run(60);
+  }
+  assert.ok(handedOn.signed > 0);
+  assert.equal(handedOn.unsigned, 0);
+});
+
+test("a large one is handed on unasked, too, and by one voter only", () => {
+  const cluster = new TestCluster(4, { certifyInstances: 32 });
+  cluster.run(50);
+  const sent: string[] = [];
+  cluster.drop = (from, to, bytes) => {
+    const { type } = decodeMessage(bytes);
+    if (from === 0) return type === "accept" || type === "write" || (to === 3 && type === "bundle");
+    if (type === "bundle" || type === "bundleRequest") sent.push(type);
+    return false;
+  };
+  for (let i = 0; i < 16; i++) {
+    sent.length = 0;
+    cluster.submit(0, put("own", "v".repeat(17_000)));
+    cluster.run(60);
+  }
+  assert.deepEqual(sent, ["bundle"]);
+});

@@ -13,7 +13,6 @@ import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import type { Ballot, KeptValue } from "./instance.ts";
 import { noteProposal } from "./leader-watch.ts";
-import { encodeMessage } from "./messages.ts";
 import { REQUESTS_MAX } from "./patience.ts";
 import { valueDigest } from "./value.ts";
 
@@ -23,23 +22,43 @@ export function noteLeftOut(core: Core, member: number): void {
 }
 
 /**
- * Before this member votes: what it votes for, for those that may have it from nobody else. Large bundles they ask one
- * member for, and those of others than the leader they get from their origins.
+ * Before this member votes: what it votes for, for those that may have it from nobody else. Bundles of others than the leader
+ * they get from their origins.
  */
 export function showLeftOut(core: Core, { encoded }: KeptValue, bundles: readonly Bundle[]): void {
   const { leader, monotonicMs: now, peers } = core;
-  const messages: Uint8Array[] = [];
+  const lackers = core.lateBodies.lackedBy(leader, now);
   for (let member = 0; member < peers.length; member++) {
-    if (peers[member]!.valueRequests.at(now) <= REQUESTS_MAX || member === leader) continue;
-    if (messages.length === 0) {
-      for (const { origin, encoded: bundle } of bundles) {
-        if (origin !== leader || bundle.length > VOTE_LANE_SIZE_BYTES) continue;
-        messages.push(encodeMessage({ type: "bundle", bundle }));
-      }
-      messages.push(encodeMessage({ type: "value", cid: core.instance.cid, value: encoded }));
-    }
-    for (const message of messages) core.sendBytes(member, message, "vote");
+    if (member === leader) continue;
+    const lacksValue = peers[member]!.valueRequests.at(now) > REQUESTS_MAX;
+    if ((lacksValue || lackers.includes(member)) && helpersOf(core, member).includes(core.self))
+      handOn(core, member, bundles);
+    if (lacksValue) core.send(member, { type: "value", cid: core.instance.cid, value: encoded });
   }
+}
+
+/** Few of the leader's bundles go in the lane of votes, which they would else hold up. */
+function handOn(core: Core, member: number, bundles: readonly Bundle[]): void {
+  let sizeBytes = 0;
+  for (const bundle of bundles) {
+    // The receiver would charge this member for one that is not signed.
+    if (bundle.origin !== core.leader || !core.validForLacking(bundle)) continue;
+    sizeBytes += bundle.encoded.length;
+    core.send(
+      member,
+      { type: "bundle", bundle: bundle.encoded },
+      sizeBytes <= VOTE_LANE_SIZE_BYTES ? "vote" : "bulk",
+    );
+  }
+}
+
+/**
+ * Who hands the leader's bundles of this instance on to a follower, once it has asked them for some. They are f of the other
+ * followers, in turn: one of those is correct where the leader is not, and all together would fill its link.
+ */
+export function helpersOf({ membership: { n, f }, peers, leader, instance }: Core, member: number): number[] {
+  const others = [...peers.keys()].filter((other) => other !== leader && other !== member);
+  return others.filter((_, place) => (place + instance.cid) % (n - 2) < f);
 }
 
 /** Takes a value that was asked for, or came with a vote. Of those that nobody else vouches for yet one a member is kept. */

@@ -8,7 +8,7 @@ import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { onUnsigned } from "./incoming.ts";
 import type { KeptValue } from "./instance.ts";
-import { askForParts, noteLeftOut } from "./left-out.ts";
+import { askForParts, helpersOf, noteLeftOut } from "./left-out.ts";
 import type { Message } from "./messages.ts";
 import { lateMs } from "./outbox.ts";
 
@@ -67,8 +67,9 @@ function askVoters(core: Core, asked = -1): void {
   // One of so many is correct, as the leader is not where this matters; large bodies should not cross more links.
   if (voters.length < membership.f) return;
   ballot.areVotersAsked = true;
-  for (let i = 0; i < membership.f; i++) {
-    const member = voters[(instance.cid + i) % voters.length]!;
+  const members = new Set(lacksBodyOf(core, (origin) => origin === leader) ? helpersOf(core, self) : []);
+  for (let i = 0; i < membership.f; i++) members.add(voters[(instance.cid + i) % voters.length]!);
+  for (const member of members) {
     if (member !== self && member !== asked) askForParts(core, member, proposed);
   }
 }

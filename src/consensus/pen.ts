@@ -12,6 +12,7 @@ import {
   bundleStatement,
   checkpointStatement,
   decidedStatement,
+  secretStatement,
   stopDataStatement,
   stopStatement,
   successorStatement,
@@ -256,6 +257,11 @@ export class Pen {
   /** That a view in which this member had a vote was followed by the next one; both by their digests. */
   successor(view: Uint8Array, next: Uint8Array): Uint8Array {
     return this.#signer.sign(successorStatement(view, next));
+  }
+
+  /** Bytes that nobody else can guess, other ones for each life of this member. */
+  secret(incarnation: number): Uint8Array {
+    return this.#signer.sign(secretStatement(this.#membership, incarnation));
   }
 
   #refuse(what: string): undefined {

@@ -116,3 +116,8 @@ export function syncStatement(
 export function successorStatement(membershipDigest: Uint8Array, next: Uint8Array): Uint8Array {
   return scratch.byteString("kmmr/successor/1").raw(membershipDigest).raw(next).view();
 }
+
+/** Its signature is never sent: it is what only this member can know. */
+export function secretStatement(membershipDigest: Uint8Array, incarnation: number): Uint8Array {
+  return scratch.byteString("kmmr/secret/1").raw(membershipDigest).u53(incarnation).view();
+}

@@ -647,6 +647,7 @@ export class Replica {
         break;
       case "fenceReply":
         this.#core.peers[from]!.answeredAtMs = this.#core.monotonicMs;
+        this.#core.watch.roundTrips.onReply(this.#core, from, message.nonce);
         this.#reads.onReply(from, message);
         this.#probe.onReply(from, message);
         break;
