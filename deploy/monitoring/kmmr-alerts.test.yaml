@@ -1,4 +1,5 @@
 # promtool test rules kmmr-alerts.test.yaml
+# Whole clusters of 4, 7 and 10 masters are tested by lab/monitoring/sizes.ts.
 rule_files: [kmmr-alerts.yaml]
 evaluation_interval: 1m
 tests:

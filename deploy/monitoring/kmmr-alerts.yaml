@@ -45,8 +45,8 @@ groups:
           description: "Bring back the masters that are away, or replace them."
 
       - alert: KmmrMasterAway
-        # Two see it, so that the one that looks is not itself the one that is cut off.
-        expr: count by (job, member) (kmmr_link_up == 0) >= 2
+        # Most of those that are scraped say so, each counted once: one that is cut off misses all others, and f may be.
+        expr: avg by (job, member) (max by (job, instance, member) (kmmr_link_up == bool 0)) > 0.5
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -1,6 +1,8 @@
 /** What alerts and panels must show, and the lines that say whether they did. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Definitions, Query } from "./definitions.ts";
+import type { ClusterMember } from "../clusters/cluster.ts";
+import { type Definitions, ownPanel, type Query } from "./definitions.ts";
+import { fires, type Move, rises } from "./moves.ts";
 import type { Found, Prometheus } from "./prometheus.ts";
 
 /** How long anything may take to show. */
@@ -18,10 +20,18 @@ const NEVER_FIRED: readonly (readonly [RegExp, string])[] = [
   [/etcd_http_/, "it is about the API v2, which KmMR does not have, nor its series"],
 ];
 
-/** What a fault shows in: names of alerts, and parts of the queries of panels. */
+/** What a fault shows in. */
 export interface Signs {
-  readonly alerts: readonly string[];
+  /** By name. */
+  readonly alerts?: readonly string[];
+  /** Parts of the queries that rise, on either board. */
   readonly panels?: readonly string[];
+  /** What queries of our board do, by title. */
+  readonly board?: Readonly<Record<string, Move>>;
+  /** Series that name another master do not count. */
+  readonly about?: ClusterMember;
+  /** Rates are over so many seconds, as on a board that shows a short time. */
+  readonly rateSeconds?: number;
   /** Asks so far ahead, where an expression looks only at whole minutes. */
   readonly aheadMs?: number;
 }
@@ -43,10 +53,15 @@ function whyNeverFired({ expression }: Query): string | undefined {
   return NEVER_FIRED.find(([pattern]) => pattern.test(expression))?.[1];
 }
 
-/** Whether a series is new or higher: what a busy machine had raised before proves nothing. */
-function hasRisen(before: readonly Found[], now: readonly Found[]): boolean {
-  const earlier = new Map(before.map(({ labels, value }) => [JSON.stringify(labels), value]));
-  return now.some(({ labels, value }) => value > (earlier.get(JSON.stringify(labels)) ?? -Infinity));
+function isAbout({ name, clientUrl }: ClusterMember, { labels }: Found): boolean {
+  const { host } = new URL(clientUrl);
+  return (labels.member ?? name) === name && (labels.instance ?? host) === host;
+}
+
+/** The highest value. */
+function shown(found: readonly Found[]): string {
+  const values = found.map(({ value }) => value).filter((value) => !Number.isNaN(value));
+  return values.length === 0 ? "nothing" : `${Number(Math.max(...values).toPrecision(3))}`;
 }
 
 export class Checks {
@@ -54,14 +69,16 @@ export class Checks {
   readonly #prometheus: Prometheus;
   readonly #alerts: readonly Query[];
   readonly #panels: readonly Query[];
-  /** Alerts of etcd of which no line has said yet whether they fire. */
+  readonly #etcd: Definitions;
+  /** All alerts, and the queries of our board, of which no line has said yet what they do in a fault. */
   readonly #untried: Set<Query>;
 
   constructor(prometheus: Prometheus, own: Definitions, etcd: Definitions) {
     this.#prometheus = prometheus;
     this.#alerts = [...own.alerts, ...etcd.alerts];
     this.#panels = [...own.panels, ...etcd.panels];
-    this.#untried = new Set(etcd.alerts);
+    this.#etcd = etcd;
+    this.#untried = new Set([...this.#alerts, ...own.panels]);
   }
 
   report(what: string, isRight: boolean): void {
@@ -89,7 +106,7 @@ export class Checks {
 
   /** No alert is raised, and for etcd's that is not for want of series. */
   async allIsQuiet(): Promise<void> {
-    const read = [...this.#untried].flatMap(
+    const read = this.#etcd.alerts.flatMap(
       ({ expression }) => expression.match(/\b(etcd|grpc_server)_\w+/g) ?? [],
     );
     for (const series of new Set(read.filter((name) => !name.startsWith("etcd_http_"))))
@@ -105,26 +122,49 @@ export class Checks {
     }
   }
 
-  /** Causes the fault, and sees each sign rise. `goOn` is done again and again meanwhile. */
+  /** The queries that are meant, and what each has to do. */
+  #movesOf({ alerts = [], panels = [], board = {} }: Signs): Map<Query, Move> {
+    const moves = new Map<Query, Move>();
+    for (const alert of this.named(...alerts))
+      if (whyNeverFired(alert) === undefined) moves.set(alert, fires);
+    for (const panel of this.#panels)
+      if (panels.some((part) => panel.expression.includes(part))) moves.set(panel, rises);
+    for (const [title, move] of Object.entries(board)) moves.set(ownPanel(this.#panels, title), move);
+    return moves;
+  }
+
+  /** Causes the fault, and sees each sign come. `goOn` is done again and again meanwhile. */
   async fault(what: string, signs: Signs, cause: () => unknown, goOn?: () => Promise<void>): Promise<void> {
-    const alerts = this.named(...signs.alerts).filter((alert) => whyNeverFired(alert) === undefined);
-    const panels = this.#panels.filter(({ expression }) =>
-      signs.panels?.some((part) => expression.includes(part)),
-    );
-    const ask = ({ expression }: Query) => this.#prometheus.ask(expression, signs.aheadMs);
-    const awaited = new Map<Query, Found[]>();
-    for (const query of [...alerts, ...panels]) awaited.set(query, await ask(query));
+    const { about, aheadMs, rateSeconds } = signs;
+    const ask = async ({ expression }: Query): Promise<Found[]> => {
+      const asked =
+        rateSeconds === undefined ? expression : expression.replaceAll("[5m]", `[${rateSeconds}s]`);
+      const found = await this.#prometheus.ask(asked, aheadMs);
+      return found.filter((each) => about === undefined || isAbout(about, each));
+    };
+    const seen = [];
+    for (const [query, move] of this.#movesOf(signs)) {
+      const before = await ask(query);
+      seen.push({ query, move, before, now: before });
+    }
+    const awaited = new Set(seen);
     await cause();
     await comes(async () => {
       await goOn?.();
-      for (const [query, before] of awaited) if (hasRisen(before, await ask(query))) awaited.delete(query);
+      for (const sign of awaited) {
+        sign.now = await ask(sign.query);
+        if (sign.move.isMade(sign.before, sign.now)) awaited.delete(sign);
+      }
       return awaited.size === 0;
     });
-    for (const alert of alerts) {
-      this.#untried.delete(alert);
-      this.report(`${what}: ${alert.title} fires`, !awaited.has(alert));
+    for (const sign of seen) {
+      const { query, move, before, now } = sign;
+      this.#untried.delete(query);
+      this.report(
+        `${what}: ${query.title} ${move.words} (${shown(before)} -> ${shown(now)})`,
+        !awaited.has(sign),
+      );
     }
-    for (const panel of panels) this.report(`${what}: ${panel.title} rises`, !awaited.has(panel));
   }
 
   /** These alerts are not raised, or cease to be. */
@@ -134,19 +174,19 @@ export class Checks {
   }
 
   /** The fault of these cannot be caused on this machine. */
-  notFired(why: string, names: readonly string[]): void {
-    for (const alert of this.named(...names)) {
-      this.#untried.delete(alert);
-      say("--", `NOT FIRED: ${alert.title}: ${why}`);
+  notFired(why: string, signs: Signs): void {
+    for (const query of this.#movesOf(signs).keys()) {
+      this.#untried.delete(query);
+      say("--", `SKIPPED: ${query.title}: ${why}`);
     }
   }
 
-  /** An alert of etcd that was given no fault needs a reason. */
+  /** What was given no fault is wrong, but for alerts of etcd with a reason. */
   finish(): void {
-    for (const alert of this.#untried) {
-      const why = whyNeverFired(alert);
-      if (why === undefined) this.report(`no fault is known for ${alert.title}`, false);
-      else say("--", `NOT FIRED: ${alert.title}: ${why}`);
+    for (const query of this.#untried) {
+      const why = this.#etcd.alerts.includes(query) ? whyNeverFired(query) : undefined;
+      if (why === undefined) this.report(`no fault is known for ${query.title}`, false);
+      else say("--", `NOT FIRED: ${query.title}: ${why}`);
     }
   }
 }

@@ -71,6 +71,13 @@ export function ownDefinitions(): Definitions {
   return definitionsOf("our", rules, boardSchema.parse(read("kmmr-dashboard.json")));
 }
 
+/** By its title on our board, with " (2)" for a panel's second query. Throws where there is none. */
+export function ownPanel(panels: readonly Query[], title: string): Query {
+  const panel = panels.find((each) => each.title === `our board: ${title}`);
+  if (panel === undefined) throw new Error(`our board has no ${title}`);
+  return panel;
+}
+
 /** Those of etcd, from JSON with the mixin's `prometheusAlerts` and `grafanaDashboards`. Throws on any other. */
 export function etcdDefinitions(json: string): Definitions {
   const { prometheusAlerts, grafanaDashboards } = mixinSchema.parse(JSON.parse(json));

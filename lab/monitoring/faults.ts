@@ -5,11 +5,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
 import { faultsTolerated } from "../../src/consensus/membership.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
+import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
+import { corrupt } from "../../src/lies/corrupt.ts";
+import { STATE_FOLDER } from "../../src/node/member-state.ts";
 import type { Cluster } from "../clusters/cluster.ts";
 import { runKmmr } from "../clusters/command.ts";
 import { leaderOf } from "../clusters/leader.ts";
 import { spawnLogged, stopChild } from "../clusters/processes.ts";
 import { type Checks, comes, PATIENCE_MS } from "./checks.ts";
+import { becomes, risesAbove } from "./moves.ts";
 
 export interface Scene {
   readonly cluster: Cluster;
@@ -22,6 +26,7 @@ export interface Scene {
 
 const key = "a";
 const QUOTA_MIB = 4;
+const WIDE_QUOTA_MIB = 256;
 const PAUSE_MAX_MS = 4_000;
 const MINUTE_MS = 60_000;
 
@@ -44,6 +49,10 @@ export async function slowMasters({ cluster, client, checks }: Scene): Promise<v
   const signs = {
     alerts: ["etcdGRPCRequestsSlow", "etcdMemberCommunicationSlow"],
     panels: ["peer_round_trip_time"],
+    board: {
+      "Time of a request, 99 of 100": risesAbove(0.4),
+      "Answers of masters to each other, 99 of 100": risesAbove(0.4),
+    },
   };
   let pauseMs = 500;
   const pause = async (): Promise<void> => {
@@ -63,12 +72,14 @@ export async function slowDisk({ cluster, folder, client, checks }: Scene): Prom
   const signs = {
     alerts: ["KmmrSlowDisk", "etcdHighFsyncDurations", "etcdHighCommitDurations"],
     panels: ["wal_fsync_duration", "backend_commit_duration"],
+    board: { "Sync of the log, 99 of 100": risesAbove(1), "Write of the state, 99 of 100": risesAbove(1) },
+    about: cluster.members[0]!,
   };
   const calls = "pwrite64,pwritev,fdatasync,fsync";
   const parameters = ["-f", `--trace=${calls}`, `--inject=${calls}:delay_enter=1200ms`];
   // Only root may trace what it has not started, on most machines.
   if (process.getuid?.() !== 0 || spawnSync("strace", [...parameters, "true"]).status !== 0)
-    return checks.notFired("a disk is slowed by strace, as root", signs.alerts);
+    return checks.notFired("a disk is slowed by strace, as root", signs);
   const pid = `--attach=${cluster.members[0]!.pid}`;
   let stop = async (): Promise<void> => {};
   const slowDown = (): void => {
@@ -77,6 +88,19 @@ export async function slowDisk({ cluster, folder, client, checks }: Scene): Prom
   };
   await checks.fault("a disk is slow", signs, slowDown, () => work(client));
   await stop();
+}
+
+/** A value is changed on one master's disk, and that master is asked to look at its data. */
+export async function damagedState({ cluster, client, checks }: Scene): Promise<void> {
+  const about = cluster.members[0]!;
+  const damaged = new EtcdClient(about.clientUrl, {}, PATIENCE_MS);
+  await checks.fault("a value is changed on a disk", { alerts: ["KmmrStateDamaged"], about }, async () => {
+    const { header } = await client.call(rpcs.put, { key, value: "right" });
+    await corrupt("value", { state: join(about.dataDir, STATE_FOLDER), key, revision: header!.revision! });
+    await damaged.call(kmmrRpcs.checkState, { start: true });
+  });
+  checks.report("it serves again", await comes(() => damaged.serves()));
+  damaged.close();
 }
 
 /** The leader is moved five times. etcd's alert counts from the first whole minute at which there were figures. */
@@ -107,18 +131,23 @@ export async function leadersChange(
   await checks.fault("leaders change", signs, () => comes(move));
 }
 
-/** The quota is lowered, and nearly filled. */
+/** The quota is lowered, nearly filled, and raised. */
 export async function fullStore({ folder, client, checks }: Scene): Promise<void> {
   const signs = {
     alerts: ["KmmrAlmostFull", "etcdDatabaseQuotaLowSpace", "etcdExcessiveDatabaseGrowth"],
     panels: ["db_total_size"],
+    board: { "Data, and the quota (2)": becomes(QUOTA_MIB * 2 ** 20) },
   };
+  const setQuota = (mib: number) =>
+    runKmmr(folder, "settings", "set", `quota=${mib}MiB`, `--timeout=${PATIENCE_MS}`);
   await checks.fault("the store fills", signs, async () => {
-    await runKmmr(folder, "settings", "set", `quota=${QUOTA_MIB}MiB`, `--timeout=${PATIENCE_MS}`);
+    await setQuota(QUOTA_MIB);
     for (let tries = 0; tries < 100; tries++) {
       const usedBytes = Number(/^etcd_mvcc_db_total_size_in_bytes (\d+)/m.exec(await client.metrics())?.[1]);
       if (usedBytes > 0.96 * QUOTA_MIB * 2 ** 20) break;
       await put(client, 2 ** 16);
     }
   });
+  await setQuota(WIDE_QUOTA_MIB);
+  await checks.quiet("the quota is raised", "KmmrAlmostFull");
 }

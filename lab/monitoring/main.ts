@@ -1,6 +1,6 @@
 /**
  * `npm run monitoring`: a real Prometheus on a cluster, with the alerts and the board of deploy/monitoring and of etcd's mixin.
- * While all is well each figure is there and no alert is; then come faults, and with each its alerts.
+ * While all is well each figure is there and no alert is; then come faults, and with each its alerts and panels.
  * Needs Prometheus (Debian: prometheus). Exits with 1 when something is missing.
  */
 import { execFileSync } from "node:child_process";
@@ -15,9 +15,12 @@ import { startCluster } from "../clusters/start.ts";
 import { Checks, comes, PATIENCE_MS, say } from "./checks.ts";
 import { type Definitions, debiansMixin, etcdDefinitions, ownDefinitions, ownFolder } from "./definitions.ts";
 import { ETCD_SERIES } from "./etcd-series.ts";
-import { fullStore, leadersChange, slowDisk, slowMasters, work } from "./faults.ts";
+import { damagedState, fullStore, leadersChange, slowDisk, slowMasters, work } from "./faults.ts";
+import { load } from "./load.ts";
 import { masterLies, mastersDie } from "./losses.ts";
+import { NeglectedMaster } from "./neglected-master.ts";
 import { Prometheus } from "./prometheus.ts";
+import { writeSizeTests } from "./sizes.ts";
 
 /** Until rates have something to count. */
 const WARM_UP_MS = 15_000;
@@ -47,8 +50,9 @@ function mixinDefinitions(scratch: string): Definitions {
 }
 
 async function main(): Promise<number> {
-  execFileSync("promtool", ["test", "rules", join(ownFolder, "kmmr-alerts.test.yaml")], { stdio: "inherit" });
   const folder = temporaryFolder();
+  const tests = [join(ownFolder, "kmmr-alerts.test.yaml"), writeSizeTests(folder)];
+  execFileSync("promtool", ["test", "rules", ...tests], { stdio: "inherit" });
   const etcd = mixinDefinitions(folder);
   const cluster = await startCluster("kmmr", { members, clientTls: false, folder });
   const rules = join(ownFolder, "kmmr-alerts.yaml");
@@ -65,13 +69,28 @@ async function main(): Promise<number> {
   await checks.panelsShow("all is well");
   await checks.allIsQuiet();
 
-  await slowMasters(scene);
-  await slowDisk(scene);
-  await fullStore(scene);
-  await leadersChange(scene, scrapedSinceMs);
-  await mastersDie(scene);
-  await masterLies(scene);
+  const neglected = new NeglectedMaster(scene);
+  const steps = {
+    slowMasters,
+    slowDisk,
+    damagedState,
+    fullStore,
+    // Not before what is slow: among its many quick requests the slow ones would be less than one in a hundred.
+    load,
+    leadersChange: () => leadersChange(scene, scrapedSinceMs),
+    certificateEnds: () => neglected.certificateEnds(),
+    clockIsOff: () => neglected.clockIsOff(),
+    mastersDie,
+    masterLies,
+    certificateIsNew: () => neglected.certificateIsNew(),
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    const startMs = performance.now();
+    await step(scene);
+    say("time", `${name}: ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
+  }
   checks.finish();
+  await neglected.stop();
   client.close();
   await prometheus.stop();
   await cluster.stop();
