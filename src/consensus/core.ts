@@ -36,7 +36,7 @@ import {
 } from "./messages.ts";
 import type { ConsensusOptions } from "./options.ts";
 import { INCARNATION_AHEAD_MAX_MS, OriginTable } from "./origin-table.ts";
-import { Outbox } from "./outbox.ts";
+import { laneFor, Outbox } from "./outbox.ts";
 import { Pace } from "./pace.ts";
 import { Patience } from "./patience.ts";
 import { Peer } from "./peer.ts";
@@ -660,7 +660,10 @@ export class Core {
       // What a value of another regency names says nothing of this leader.
       if (value.digestKey === ballot?.proposal?.digestKey) {
         // Where others had it before, the leader has given it to them, and it is the link to this member that is slow.
-        this.instance.bodiesHereAtMs = ballot.bodiesVouchedAtMs || this.monotonicMs;
+        // Not so for a small one of its own: that goes before the PROPOSE, in the same lane.
+        this.instance.wasKeptBack ||= bundle.origin === this.leader && laneFor(bundle.encoded) === "vote";
+        this.instance.bodiesHereAtMs =
+          (!this.instance.wasKeptBack && ballot.bodiesVouchedAtMs) || this.monotonicMs;
       }
       value.fetchedSizeBytes += bundle.encoded.length;
       if (value.fetchedSizeBytes <= MAX_BODIES_SIZE_BYTES) mayBeVotedFor = true;

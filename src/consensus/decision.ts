@@ -106,7 +106,7 @@ function tellDecided(core: Core, cid: number): void {
 export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   const digestKey = toByteString(entry.digest);
   const promised = promisedIn(core.instance, digestKey);
-  const { proposalSeenAtMs, bodiesHereAtMs, wasDoubtful } = core.instance;
+  const { proposalSeenAtMs, bodiesHereAtMs, wasKeptBack, wasDoubtful } = core.instance;
   const isFromLeader = core.instance.find(core.regency)?.proposal?.signature !== undefined;
   const sequence = core.disk.append(
     {
@@ -132,7 +132,7 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
     type: "trace",
     event: { kind: "decided", cid: entry.cid, regency: entry.regency, digest: entry.digest, fast },
   });
-  noteDecision(core, entry, { seenAtMs: proposalSeenAtMs, bodiesHereAtMs, wasDoubtful });
+  noteDecision(core, entry, { seenAtMs: proposalSeenAtMs, bodiesHereAtMs, wasKeptBack, wasDoubtful });
   // What was only learned from others makes up for nothing.
   if (promised !== undefined) noteGiven(core, entry.bundles, isFromLeader);
   measureProgress(core);

@@ -199,6 +199,8 @@ export class Instance {
   missingSinceMs = 0;
   /** When the last body came that was not here with its proposal; 0 where all were. */
   bodiesHereAtMs = 0;
+  /** Whether one of those was a small one of the leader's own. */
+  wasKeptBack = false;
   /** Whether a proposal was doubtful when it came. */
   wasDoubtful = false;
   fetchedAtMs = 0;

@@ -20,6 +20,8 @@ const PROPOSE_MS = 2;
 const WAKE_MS = 25;
 /** Instances over which that time is averaged. */
 const AGREEMENT_INSTANCES = 32;
+/** So often counts the wait for a leader's own small bundle: it could else keep them from each member in turn, and make up between. */
+const KEPT_BACK_WEIGHT = 4;
 const TOLERANCE_MAX = 64;
 /** The leader may be so much farther away than the others, and answers are timed by the quickest. */
 const ROUND_TRIP_FACTOR = 1.25;
@@ -213,7 +215,12 @@ export function noteProposal(core: Core, value: Pick<Value, "cid" | "bundles">):
 export function noteDecision(
   core: Core,
   { bundles, value }: DecidedEntry,
-  proposal: { readonly seenAtMs: number; readonly bodiesHereAtMs: number; readonly wasDoubtful: boolean },
+  proposal: {
+    readonly seenAtMs: number;
+    readonly bodiesHereAtMs: number;
+    readonly wasKeptBack: boolean;
+    readonly wasDoubtful: boolean;
+  },
 ): void {
   const { watch, options, monotonicMs: now } = core;
   const before = core.timers.lastDecidedAtMs;
@@ -222,7 +229,7 @@ export function noteDecision(
   if (proposal.seenAtMs > 0) {
     // A leader sees to it that bodies are there (late-bodies.ts): what they are late is its doing, not the others'.
     const bodiesLateMs = Math.max(0, proposal.bodiesHereAtMs - proposal.seenAtMs);
-    watch.heldBackMs += bodiesLateMs;
+    watch.heldBackMs += proposal.wasKeptBack ? KEPT_BACK_WEIGHT * bodiesLateMs : bodiesLateMs;
     const tookMs = now - proposal.seenAtMs - bodiesLateMs;
     // With a time that is just too far ahead a leader could else stretch the measure by which it is judged, or keep it stretched.
     if (!proposal.wasDoubtful || tookMs < watch.agreementMs) {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Agenda } from "../replica/testing/agenda.ts";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { decodeMessage } from "./messages.ts";
 import { REQUESTS_HALVE_MS } from "./patience.ts";
@@ -160,20 +161,40 @@ test("voters hand on none of the leader's bundles that it has not signed", () =>
   assert.equal(handedOn.unsigned, 0);
 });
 
-test("a large one is handed on unasked, too, and by one voter only", () => {
+test("a large one crosses that member's link once", () => {
   const cluster = new TestCluster(4, { certifyInstances: 32 });
-  cluster.run(50);
-  const sent: string[] = [];
-  cluster.drop = (from, to, bytes) => {
+  const agenda = new Agenda(cluster);
+  agenda.run(50);
+  let copies = 0;
+  cluster.alter = (from, to, bytes) => {
     const { type } = decodeMessage(bytes);
-    if (from === 0) return type === "accept" || type === "write" || (to === 3 && type === "bundle");
-    if (type === "bundle" || type === "bundleRequest") sent.push(type);
-    return false;
+    if (from === 0)
+      return type === "accept" || type === "write" || (to === 3 && type === "bundle") ? [] : undefined;
+    if (type !== "bundle") return undefined;
+    copies++;
+    agenda.after(10, () => cluster.send(from, to, bytes));
+    return [];
   };
   for (let i = 0; i < 16; i++) {
-    sent.length = 0;
+    copies = 0;
     cluster.submit(0, put("own", "v".repeat(17_000)));
-    cluster.run(60);
+    agenda.run(80);
   }
-  assert.deepEqual(sent, ["bundle"]);
+  assert.equal(copies, 1);
+});
+
+test("a leader that gives its own small bundles to one follower only is replaced", () => {
+  const cluster = new TestCluster(4, { certifyInstances: 32 });
+  cluster.run(50);
+  const liar = cluster.nodes[0]!.replica;
+  cluster.drop = (from, to, bytes) =>
+    from === 0 &&
+    to !== (liar.lastDecided % 2 === 0 ? 1 : 3) &&
+    ["bundle", "decisions"].includes(decodeMessage(bytes).type);
+  let id: number | undefined;
+  for (let ms = 0; ms < 4_000 && cluster.nodes[2]!.replica.regency === 1; ms++) {
+    if (id === undefined || cluster.results.has(id)) id = cluster.submit(0, put("own", "v"));
+    cluster.run(1);
+  }
+  assert.equal(cluster.nodes[2]!.replica.regency, 2);
 });

@@ -37,18 +37,15 @@ export function showLeftOut(core: Core, { encoded }: KeptValue, bundles: readonl
   }
 }
 
-/** Few of the leader's bundles go in the lane of votes, which they would else hold up. */
+/** Only few bytes: more would hold up votes, or come after them and be asked for once more. */
 function handOn(core: Core, member: number, bundles: readonly Bundle[]): void {
   let sizeBytes = 0;
   for (const bundle of bundles) {
-    // The receiver would charge this member for one that is not signed.
-    if (bundle.origin !== core.leader || !core.validForLacking(bundle)) continue;
+    if (bundle.origin !== core.leader) continue;
     sizeBytes += bundle.encoded.length;
-    core.send(
-      member,
-      { type: "bundle", bundle: bundle.encoded },
-      sizeBytes <= VOTE_LANE_SIZE_BYTES ? "vote" : "bulk",
-    );
+    if (sizeBytes > VOTE_LANE_SIZE_BYTES) return;
+    // The receiver would charge this member for one that is not signed.
+    if (core.validForLacking(bundle)) core.send(member, { type: "bundle", bundle: bundle.encoded });
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { toByteString } from "../base/bytes.ts";
 import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
-import { MAX_BODIES_SIZE_BYTES } from "../base/limits.ts";
+import { MAX_BODIES_SIZE_BYTES, VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
 import { wantedValues } from "./awaited.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
@@ -67,7 +67,9 @@ function askVoters(core: Core, asked = -1): void {
   // One of so many is correct, as the leader is not where this matters; large bodies should not cross more links.
   if (voters.length < membership.f) return;
   ballot.areVotersAsked = true;
-  const members = new Set(lacksBodyOf(core, (origin) => origin === leader) ? helpersOf(core, self) : []);
+  const areHandedOn =
+    lacksBodyOf(core, (origin) => origin === leader) && missingSizeBytes(core) <= VOTE_LANE_SIZE_BYTES;
+  const members = new Set(areHandedOn ? helpersOf(core, self) : []);
   for (let i = 0; i < membership.f; i++) members.add(voters[(instance.cid + i) % voters.length]!);
   for (const member of members) {
     if (member !== self && member !== asked) askForParts(core, member, proposed);

@@ -94,11 +94,12 @@ const NOTHING: Read = { kvs: [], found: 0 };
 
 function* inKeyOrder(walk: Walk, limit: number): Parts<Read> {
   for (let found = 0; ; ) {
-    const kvs = walk.read(limit + 1 - found);
+    // At once as they are asked for: nobody counts the values of keys that come without them.
+    const kvs = walk.asAsked(walk.read(limit + 1 - found));
     found += kvs.length;
     if (found > limit) kvs.pop();
-    if (walk.done || found > limit) return { kvs: walk.asAsked(kvs), found };
-    yield { kvs: walk.asAsked(kvs), heldSizeBytes: 0 };
+    if (walk.done || found > limit) return { kvs, found };
+    yield { kvs, heldSizeBytes: 0 };
   }
 }
 

@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { fromByteString } from "../base/bytes.ts";
 import { OPERATION_RECORDS_MAX } from "../base/limits.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
+import { Keyspace } from "./keyspace.ts";
 import { Store } from "./store.ts";
-import { compareOf, op, txnOf, weakHasher } from "./test-kit.ts";
+import { compareOf, op, rangeOf, txnOf, weakHasher } from "./test-kit.ts";
 import {
   CompareResult,
   CompareTarget,
@@ -97,4 +101,38 @@ test("many values are compared in many parts, and too many are refused as in an 
     txns.map((txn) => inParts(store, txn)[0]),
     expected,
   );
+});
+
+test("compares, and lists of old keys alone, keep no value between their parts", async (context) => {
+  const large = new Uint8Array(300_000);
+  const store = storeWith(["a", "b", "a", "b"].map((each) => op.put(each, large)));
+  const read: WeakRef<object>[] = [];
+  const { keyValueAt } = Keyspace.prototype;
+  // Not a mock, which keeps all that it returns.
+  Keyspace.prototype.keyValueAt = function (...asked) {
+    const kv = keyValueAt.apply(this, asked);
+    if (kv !== undefined) read.push(new WeakRef(kv));
+    return kv;
+  };
+  context.after(() => {
+    Keyspace.prototype.keyValueAt = keyValueAt;
+  });
+  const differs = compareOf("a", {
+    rangeEnd: "c",
+    target: CompareTarget.value,
+    result: CompareResult.notEqual,
+  });
+  const reads = [
+    store.chooseReadTxn(txnOf({ compare: [differs] })),
+    store.rangeInParts(rangeOf("a", "c", { keysOnly: true, revision: store.revision - 2 })),
+  ];
+  for (const parts of reads) assert.equal(parts.next().done, false);
+  await setImmediate();
+  setFlagsFromString("--expose-gc");
+  runInNewContext("gc")();
+  assert.deepEqual(
+    read.map((each) => each.deref() !== undefined),
+    [false, false],
+  );
+  for (const parts of reads) parts.next();
 });
