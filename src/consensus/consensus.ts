@@ -151,7 +151,7 @@ export class Consensus {
     assert(signature !== undefined, "a new bundle has a number of its own");
     const { message, encoded } = encodeBundleMessage(body, signature);
     core.outbox.add(seq, digest, message, core.monotonicMs);
-    core.broadcastBytes(message, laneFor(message), core.leader);
+    core.broadcastBytes(message, laneFor(encoded), core.leader);
     const bundle = readBundle(encoded, () => digest);
     core.made.add(bundle);
     core.keepBundle(bundle);

@@ -1,11 +1,14 @@
 /** By when and to whom it sends its own bundles, a liar wants correct leaders to seem slow. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
 import { Agenda } from "../replica/testing/agenda.ts";
 import { put, readKey, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
+import type { Core } from "./core.ts";
 import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
 import { DEFAULT_OPTIONS } from "./options.ts";
+import { linkUp } from "./progress.ts";
 import { decodeValue } from "./value.ts";
 
 const DELAY_MS = 5;
@@ -226,4 +229,49 @@ test("a liar that asks for a correct origin's bundles does not slow that down", 
     return ids.length;
   });
   assert.ok(attacked! > 0.9 * calm!, `${attacked} writes against ${calm}`);
+});
+
+test("a bundle that the leader proposes at once goes in the lane of its PROPOSE, also when it is sent again", () => {
+  const cluster = new TestCluster();
+  cluster.run(50);
+  const lanes = new Map<number, Set<string>>();
+  cluster.observe = (member, output) => {
+    const message = output.type === "send" && member === 0 ? decodeMessage(output.bytes) : undefined;
+    if (output.type !== "send" || message?.type !== "bundle") return;
+    lanes.set(
+      message.bundle.length,
+      (lanes.get(message.bundle.length) ?? new Set<string>()).add(output.lane),
+    );
+  };
+  const write = (sizeBytes: number) => {
+    cluster.submit(0, put("k", "v".repeat(sizeBytes)));
+    cluster.run(20);
+  };
+  write(16_000);
+  const fittingBytes = 16_000 + VOTE_LANE_SIZE_BYTES - Math.max(...lanes.keys());
+  write(fittingBytes + 1);
+  cluster.drop = () => true;
+  write(fittingBytes);
+  (cluster.nodes[0]!.replica.seat as Core).peers[1]!.linked = false;
+  linkUp(cluster.nodes[0]!.replica.seat as Core, 1);
+  cluster.run(600);
+  const around = [VOTE_LANE_SIZE_BYTES, VOTE_LANE_SIZE_BYTES + 1].map((size) => [...lanes.get(size)!]);
+  assert.deepEqual(around, [["vote"], ["bulk"]]);
+});
+
+test("a leader's bundle that comes after the others' votes, and before its PROPOSE, is not held against it", () => {
+  const cluster = new TestCluster(7);
+  const agenda = new Agenda(cluster);
+  agenda.run(50);
+  // Others have it sooner, and are asked in vain.
+  cluster.alter = (from, to, bytes) => {
+    if (to !== 6) return undefined;
+    if (from === 0) agenda.after(30, () => cluster.send(from, to, bytes));
+    return from === 0 || decodeMessage(bytes).type === "bundle" ? [] : undefined;
+  };
+  for (let i = 0; i < 20; i++) {
+    cluster.submit(0, put("k", "v"));
+    agenda.run(50);
+  }
+  assert.ok((cluster.nodes[6]!.replica.seat as Core).watch.heldBackMs < 100);
 });

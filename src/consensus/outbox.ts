@@ -26,9 +26,14 @@ export function lateMs(sizeBytes: number): number {
   return transferMs(sizeBytes) / 8;
 }
 
-/** The lane for a message with a bundle. */
-export function laneFor(message: Uint8Array): "vote" | "bulk" {
-  return message.length <= VOTE_LANE_SIZE_BYTES ? "vote" : "bulk";
+/** The lane for a bundle. A small one is proposed at once, so it has to go where the PROPOSE cannot overtake it. */
+export function laneFor(bundle: Uint8Array): "vote" | "bulk" {
+  return bundle.length <= VOTE_LANE_SIZE_BYTES ? "vote" : "bulk";
+}
+
+/** The same for its message, which has a byte for its kind before it. */
+export function laneForMessage(message: Uint8Array): "vote" | "bulk" {
+  return laneFor(message.subarray(1));
 }
 
 interface Sent {

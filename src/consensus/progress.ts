@@ -11,7 +11,7 @@ import { onLeaderHolds, witness } from "./leader-holds.ts";
 import { complaint } from "./leader-watch.ts";
 import type { Message } from "./messages.ts";
 import { memberInTurn } from "./missing-parts.ts";
-import { laneFor } from "./outbox.ts";
+import { laneForMessage } from "./outbox.ts";
 import { remind } from "./reminder.ts";
 import { sendStop, wantsStop } from "./stops.ts";
 
@@ -144,7 +144,7 @@ function resend(core: Core): void {
   for (let peer = 0; peer < core.membership.n; peer++) {
     if (peer === core.self || !core.peers[peer]!.linked) continue;
     const bundles = core.outbox.again(peer, core.peers[peer]!.held[core.self], now);
-    for (const bundle of bundles) core.sendBytes(peer, bundle, laneFor(bundle));
+    for (const bundle of bundles) core.sendBytes(peer, bundle, laneForMessage(bundle));
   }
   const quietSince = Math.max(
     core.timers.lastDecidedAtMs,
@@ -209,7 +209,8 @@ export function linkUp(core: Core, peer: number): void {
   if (core.installed.isSyncing) askNext(core, peer);
   if (!mayCost) return;
   core.budget.charge(peer, LINK_UP_UNITS);
-  for (const bundle of core.outbox.all(peer, core.monotonicMs)) core.sendBytes(peer, bundle, "bulk");
+  for (const bundle of core.outbox.all(peer, core.monotonicMs))
+    core.sendBytes(peer, bundle, laneForMessage(bundle));
   resendVotes(core, peer);
 }
 

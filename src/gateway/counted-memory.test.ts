@@ -7,9 +7,10 @@ import { Duplex } from "node:stream";
 import test, { type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FrameType } from "../grpc/http2/constants.ts";
-import { ClientMemory } from "../grpc/memory.ts";
+import { ClientMemory, ConnectionMemory } from "../grpc/memory.ts";
 import { frameBytes } from "../grpc/testing/raw-client.ts";
 import { Lane } from "../grpc/turns.ts";
+import { op } from "../store/test-kit.ts";
 import { Passwords } from "./auth/passwords.ts";
 import { WebSocketExchange } from "./json/websocket-exchange.ts";
 import { startGateway, until } from "./testing/fixture.ts";
@@ -164,4 +165,32 @@ test("short roles in a snapshot count with what they take beside their bytes", a
   });
   caller().call("/etcdserverpb.Maintenance/Snapshot", plain());
   await counts(600_000);
+});
+
+test("what hashes and pages of old revisions keep between their parts is counted", async (context) => {
+  const { port, backend } = await startGateway(context);
+  const caller = new FrameCaller(port);
+  context.after(() => caller.raw.socket.destroy());
+  for (const key of ["a", "b", "c", "d"]) backend.execute(op.put(key, new Uint8Array(200_000)));
+  const { add } = ConnectionMemory.prototype;
+  const countedFor = async (path: string, message: Buffer): Promise<number> => {
+    let mostBytes = 0;
+    const { ended } = caller;
+    const counting = context.mock.method(
+      ConnectionMemory.prototype,
+      "add",
+      function (this: ConnectionMemory, sizeBytes: number) {
+        add.call(this, sizeBytes);
+        mostBytes = Math.max(mostBytes, this.sizeBytes);
+      },
+    );
+    caller.call(path, plain(message));
+    await until(() => caller.ended > ended);
+    counting.mock.restore();
+    return mostBytes;
+  };
+  assert.ok((await countedFor("/etcdserverpb.Maintenance/HashKV", Buffer.alloc(0))) >= 6_000_000);
+  // The first key of revision 4, which is kept while the others are counted, and then once more as the answer.
+  const page = Buffer.concat([field(1, "a"), field(2, "e"), Buffer.from([0x18, 1, 0x20, 4])]);
+  assert.ok((await countedFor("/etcdserverpb.KV/RangeStream", page)) >= 400_000);
 });

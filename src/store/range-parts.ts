@@ -45,8 +45,8 @@ const FEW_KEYS = 4;
 const KEY_VALUE_SIZE_BYTES = 200;
 
 export interface RangePart {
-  /** What comes next in the answer; nothing while a sorted one is put in order. */
-  readonly kvs: readonly KeyValue[];
+  /** What comes next in the answer; nothing while a sorted one is put in order. The read keeps it until the next part, unless it is emptied. */
+  readonly kvs: KeyValue[];
   /** Memory that the read holds on to for later parts. */
   readonly heldSizeBytes: number;
 }
@@ -76,7 +76,7 @@ export function* readRangeInParts(
   }
   // The last keys come with the count: kube-apiserver reads no further in a stream once it has those it asked for.
   while (walk.knownCount === undefined && !walk.done) {
-    yield { kvs: [], heldSizeBytes: 0 };
+    yield { kvs: [], heldSizeBytes: heldBy(read.kvs) };
     walk.count();
   }
   return { revision: at, kvs: read.kvs, more: read.found > limit, count: walk.knownCount ?? walk.existing };
@@ -91,6 +91,10 @@ interface Read {
 }
 
 const NOTHING: Read = { kvs: [], found: 0 };
+
+function heldBy(kvs: readonly KeyValue[]): number {
+  return kvs.reduce((sum, kv) => sum + KEY_VALUE_SIZE_BYTES + sizeBytesOf(kv), 0);
+}
 
 function* inKeyOrder(walk: Walk, limit: number): Parts<Read> {
   for (let found = 0; ; ) {
@@ -117,7 +121,9 @@ function* sorted(walk: Walk, limit: number, fetchMax: number, compare: CompareKe
     const run = (before?.concat(read) ?? read).sort(compare);
     // What comes behind the limit in a part does so in the whole.
     if (run.length > limit) run.length = limit;
-    for (const kv of run) heldSizeBytes += KEY_VALUE_SIZE_BYTES + sizeBytesOf(kv);
+    // Those that have lost would be kept, and not counted.
+    if (before !== undefined) before.length = read.length = 0;
+    heldSizeBytes += heldBy(run);
     if (run.length > 0) runs.push(run);
     if (walk.done || found >= fetchMax) break;
     yield { kvs: [], heldSizeBytes };

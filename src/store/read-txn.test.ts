@@ -15,6 +15,8 @@ import {
   CompareTarget,
   type Operation,
   type OperationResult,
+  SortOrder,
+  SortTarget,
   StoreError,
   type TxnRequest,
 } from "./types.ts";
@@ -103,9 +105,9 @@ test("many values are compared in many parts, and too many are refused as in an 
   );
 });
 
-test("compares, and lists of old keys alone, keep no value between their parts", async (context) => {
+test("compares, lists of old keys alone and the choice of one key keep no value between their parts", async (context) => {
   const large = new Uint8Array(300_000);
-  const store = storeWith(["a", "b", "a", "b"].map((each) => op.put(each, large)));
+  const store = storeWith(["c", "a", "b", "a", "b"].map((each) => op.put(each, large)));
   const read: WeakRef<object>[] = [];
   const { keyValueAt } = Keyspace.prototype;
   // Not a mock, which keeps all that it returns.
@@ -127,12 +129,19 @@ test("compares, and lists of old keys alone, keep no value between their parts",
     store.rangeInParts(rangeOf("a", "c", { keysOnly: true, revision: store.revision - 2 })),
   ];
   for (const parts of reads) assert.equal(parts.next().done, false);
+  // Of the first two it keeps the better one.
+  reads.push(
+    store.rangeInParts(
+      rangeOf("a", "d", { limit: 1, sortTarget: SortTarget.value, sortOrder: SortOrder.ascend }),
+    ),
+  );
+  for (let part = 0; part < 2; part++) assert.equal(reads[2]!.next().done, false);
   await setImmediate();
   setFlagsFromString("--expose-gc");
   runInNewContext("gc")();
   assert.deepEqual(
     read.map((each) => each.deref() !== undefined),
-    [false, false],
+    [false, false, true, false],
   );
   for (const parts of reads) parts.next();
 });

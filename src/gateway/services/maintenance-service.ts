@@ -34,6 +34,8 @@ const NO_DOWNGRADE = refusal(
 
 /** A hash that is overtaken by compactions is begun anew so many times. */
 const RESTARTS_MAX = 5;
+/** What a hash keeps between its parts: the records that the store reads in one step, and the row of one. */
+const HASH_HELD_BYTES = 8 << 20;
 export class MaintenanceService {
   readonly methods: readonly Method[];
   readonly #context: ServiceContext;
@@ -140,6 +142,8 @@ export class MaintenanceService {
     encode: (hash: HistoryHash) => Buffer,
   ): Generator<void, void, void> {
     const { store } = this.#context.backend;
+    call.hold(HASH_HELD_BYTES);
+    yield;
     for (let restarts = 0; ; restarts++) {
       try {
         call.reply(encode(yield* historyHash(store, revision > 0 ? revision : this.#context.revision)));

@@ -36,10 +36,14 @@ export class RangeStream extends PacedAnswer<RangeRequest> {
     const { access, backend, header, term } = this.context;
     access.toRead(this.call, request);
     const parts = backend.store.rangeInParts({ ...request, sortTarget: SortTarget.key });
+    let countedBytes = 0;
     let next = parts.next();
     for (; !next.done; next = parts.next()) {
-      const { kvs } = next.value;
-      yield kvs.length > 0 ? encodeRangeChunk(kvs) : undefined;
+      const { kvs, heldSizeBytes } = next.value;
+      this.call.count(heldSizeBytes - countedBytes);
+      countedBytes = heldSizeBytes;
+      // Taken out, for they count only until the client has read them.
+      yield kvs.length > 0 ? encodeRangeChunk(kvs.splice(0)) : undefined;
     }
     yield encodeLastRangeChunk(header, term, next.value);
   }
