@@ -61,3 +61,10 @@ test("an instance keeps the votes of the newest ballots, and no more than a few"
     { numRuns: 300 },
   );
 });
+
+test("that a leader has kept a bundle back is not held against the next one", () => {
+  const instance = new Instance(1, 4);
+  instance.wasKeptBack = true;
+  instance.awaitNewLeader();
+  assert.equal(instance.wasKeptBack, false);
+});

@@ -229,6 +229,7 @@ export class Instance {
   /** What was waited for and asked for under the leader before says nothing now: the new one, which has what it proposes, is asked first. */
   awaitNewLeader(): void {
     this.proposalSeenAtMs = 0;
+    this.wasKeptBack = false;
     this.missingSinceMs = 0;
     this.fetchedAtMs = 0;
     this.fetchTurn = 0;

@@ -10,7 +10,6 @@ import { FrameType } from "../grpc/http2/constants.ts";
 import { ClientMemory, ConnectionMemory } from "../grpc/memory.ts";
 import { frameBytes } from "../grpc/testing/raw-client.ts";
 import { Lane } from "../grpc/turns.ts";
-import { op } from "../store/test-kit.ts";
 import { Passwords } from "./auth/passwords.ts";
 import { WebSocketExchange } from "./json/websocket-exchange.ts";
 import { startGateway, until } from "./testing/fixture.ts";
@@ -167,30 +166,28 @@ test("short roles in a snapshot count with what they take beside their bytes", a
   await counts(600_000);
 });
 
-test("what hashes and pages of old revisions keep between their parts is counted", async (context) => {
+test("what a hash keeps between its parts is counted: little for a small store, and less than a long answer", async (context) => {
   const { port, backend } = await startGateway(context);
   const caller = new FrameCaller(port);
   context.after(() => caller.raw.socket.destroy());
-  for (const key of ["a", "b", "c", "d"]) backend.execute(op.put(key, new Uint8Array(200_000)));
   const { add } = ConnectionMemory.prototype;
-  const countedFor = async (path: string, message: Buffer): Promise<number> => {
-    let mostBytes = 0;
-    const { ended } = caller;
-    const counting = context.mock.method(
-      ConnectionMemory.prototype,
-      "add",
-      function (this: ConnectionMemory, sizeBytes: number) {
-        add.call(this, sizeBytes);
-        mostBytes = Math.max(mostBytes, this.sizeBytes);
-      },
-    );
-    caller.call(path, plain(message));
-    await until(() => caller.ended > ended);
-    counting.mock.restore();
-    return mostBytes;
+  let mostBytes = 0;
+  context.mock.method(
+    ConnectionMemory.prototype,
+    "add",
+    function (this: ConnectionMemory, sizeBytes: number) {
+      add.call(this, sizeBytes);
+      mostBytes = Math.max(mostBytes, this.sizeBytes);
+    },
+  );
+  const hash = async (count: number): Promise<void> => {
+    caller.call("/etcdserverpb.Maintenance/HashKV", plain(Buffer.alloc(0)));
+    await until(() => caller.ended === count);
   };
-  assert.ok((await countedFor("/etcdserverpb.Maintenance/HashKV", Buffer.alloc(0))) >= 6_000_000);
-  // The first key of revision 4, which is kept while the others are counted, and then once more as the answer.
-  const page = Buffer.concat([field(1, "a"), field(2, "e"), Buffer.from([0x18, 1, 0x20, 4])]);
-  assert.ok((await countedFor("/etcdserverpb.KV/RangeStream", page)) >= 400_000);
+  await hash(1);
+  assert.ok(mostBytes < 500_000, `${mostBytes}`);
+  const status = { ...backend.status(), dbSizeBytes: 1e9 };
+  context.mock.method(backend, "status", () => status);
+  await hash(2);
+  assert.ok(mostBytes > 3_000_000 && mostBytes < 4 << 20, `${mostBytes}`);
 });

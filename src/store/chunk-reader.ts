@@ -87,8 +87,9 @@ export function storedRecords(
   from: Uint8Array,
   end: Uint8Array,
   countMax: number = STEP_COUNT,
+  stepSizeBytes: number = STEP_SIZE_BYTES,
 ): Generator<readonly EngineEntry[], void> {
-  return storedEntries(engine, Table.record, from, end, countMax);
+  return storedEntries(engine, Table.record, from, end, countMax, stepSizeBytes);
 }
 
 /** The same of any table. What was given may be removed meanwhile. */
@@ -98,13 +99,14 @@ export function* storedEntries(
   from: Uint8Array,
   end: Uint8Array,
   countMax: number = STEP_COUNT,
+  stepSizeBytes: number = STEP_SIZE_BYTES,
 ): Generator<readonly EngineEntry[], void> {
   let start = from;
   for (;;) {
-    const entries = engine.range(table, start, end, countMax, STEP_SIZE_BYTES);
+    const entries = engine.range(table, start, end, countMax, stepSizeBytes);
     const sizeBytes = entries.reduce((sum, { value }) => sum + value.length, 0);
     yield entries;
-    if (entries.length < countMax && sizeBytes < STEP_SIZE_BYTES) return;
+    if (entries.length < countMax && sizeBytes < stepSizeBytes) return;
     const { key } = entries[entries.length - 1]!;
     start = new Uint8Array(key.length + 1);
     start.set(key);

@@ -12,6 +12,9 @@ import { StoreError, StoreErrorCode } from "./types.ts";
 
 type Parts = Generator<readonly StoredRecord[], void, void>;
 
+/** Little is read at once: many hashes may be under way. */
+const SELECTED_SIZE_BYTES = 256 * 1024;
+
 /** Whether this is the newest version of its key at a revision, which is not below the compacted one. */
 function isNewestAt(index: KeyIndex, { key, modRevision, sub }: StoredRecord, revision: number): boolean {
   const entry = index.get(key);
@@ -31,7 +34,8 @@ function* select(
   counts: (record: StoredRecord) => boolean,
 ): Parts {
   const { loadCount } = space;
-  for (const entries of storedRecords(engine, recordKey(0, 0), recordKey(revision + 1, 0))) {
+  const end = recordKey(revision + 1, 0);
+  for (const entries of storedRecords(engine, recordKey(0, 0), end, undefined, SELECTED_SIZE_BYTES)) {
     if (space.compactRevision !== compactRevision || space.loadCount !== loadCount) {
       throw new StoreError(StoreErrorCode.compacted);
     }

@@ -65,21 +65,26 @@ export function* readRangeInParts(
   limits: PartLimits = PART_LIMITS,
 ): Parts<RangeResult> {
   if (request.revision > at) throw new StoreError(StoreErrorCode.futureRevision);
-  const walk = new Walk(space, request, request.revision > 0 ? request.revision : at, limits);
+  const walkOf = () => new Walk(space, request, request.revision > 0 ? request.revision : at, limits);
+  const walk = walkOf();
   const limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
   const compare = comparisonOf(request);
+  // Before it is read, or a page would be kept meanwhile. Its last keys come with the count: kube-apiserver reads no further in a
+  // stream once it has those it asked for.
+  const isReadWhole = request.limit <= 0 && !request.countOnly;
+  const count = walk.knownCount ?? (isReadWhole ? undefined : yield* counted(walkOf()));
   let read: Read = NOTHING;
   if (!request.countOnly) {
     read = yield* compare === undefined
       ? inKeyOrder(walk, limit)
       : sorted(walk, limit, fetchLimit(request), compare);
   }
-  // The last keys come with the count: kube-apiserver reads no further in a stream once it has those it asked for.
-  while (walk.knownCount === undefined && !walk.done) {
-    yield { kvs: [], heldSizeBytes: heldBy(read.kvs) };
-    walk.count();
-  }
-  return { revision: at, kvs: read.kvs, more: read.found > limit, count: walk.knownCount ?? walk.existing };
+  return { revision: at, kvs: read.kvs, more: read.found > limit, count: count ?? walk.existing };
+}
+
+function* counted(walk: Walk): Parts<number> {
+  for (walk.count(); !walk.done; walk.count()) yield { kvs: [], heldSizeBytes: 0 };
+  return walk.existing;
 }
 
 /** What is known when all that belongs into an answer was read. */
@@ -91,10 +96,6 @@ interface Read {
 }
 
 const NOTHING: Read = { kvs: [], found: 0 };
-
-function heldBy(kvs: readonly KeyValue[]): number {
-  return kvs.reduce((sum, kv) => sum + KEY_VALUE_SIZE_BYTES + sizeBytesOf(kv), 0);
-}
 
 function* inKeyOrder(walk: Walk, limit: number): Parts<Read> {
   for (let found = 0; ; ) {
@@ -123,7 +124,7 @@ function* sorted(walk: Walk, limit: number, fetchMax: number, compare: CompareKe
     if (run.length > limit) run.length = limit;
     // Those that have lost would be kept, and not counted.
     if (before !== undefined) before.length = read.length = 0;
-    heldSizeBytes += heldBy(run);
+    for (const kv of run) heldSizeBytes += KEY_VALUE_SIZE_BYTES + sizeBytesOf(kv);
     if (run.length > 0) runs.push(run);
     if (walk.done || found >= fetchMax) break;
     yield { kvs: [], heldSizeBytes };

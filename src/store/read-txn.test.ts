@@ -145,3 +145,17 @@ test("compares, lists of old keys alone and the choice of one key keep no value 
   );
   for (const parts of reads) parts.next();
 });
+
+test("a page of an old revision is read once its range is counted, so that nothing is kept meanwhile", (context) => {
+  const store = storeWith(["a", "b", "c", "d", "d"].map((each) => op.put(each, "v")));
+  const read = context.mock.method(Keyspace.prototype, "keyValueAt");
+  const limits = { keysVisited: 2, keysRead: 9, sizeBytes: 999 };
+  const parts = store.rangeInParts(
+    rangeOf("a", "e", { limit: 1, revision: store.revision - 1 }),
+    undefined,
+    limits,
+  );
+  let next = parts.next();
+  for (; !next.done; next = parts.next()) assert.equal(read.mock.callCount(), 0);
+  assert.deepEqual([next.value.kvs.length, next.value.count], [1, 4]);
+});

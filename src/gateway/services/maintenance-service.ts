@@ -34,8 +34,8 @@ const NO_DOWNGRADE = refusal(
 
 /** A hash that is overtaken by compactions is begun anew so many times. */
 const RESTARTS_MAX = 5;
-/** What a hash keeps between its parts: the records that the store reads in one step, and the row of one. */
-const HASH_HELD_BYTES = 8 << 20;
+/** What a hash keeps between its parts: about the largest record and its row. Less than a long answer, which may have to wait. */
+const HASH_HELD_BYTES = 7 << 19;
 export class MaintenanceService {
   readonly methods: readonly Method[];
   readonly #context: ServiceContext;
@@ -142,8 +142,7 @@ export class MaintenanceService {
     encode: (hash: HistoryHash) => Buffer,
   ): Generator<void, void, void> {
     const { store } = this.#context.backend;
-    call.hold(HASH_HELD_BYTES);
-    yield;
+    call.hold(Math.min(HASH_HELD_BYTES, 2 * this.#context.backend.status().dbSizeBytes));
     for (let restarts = 0; ; restarts++) {
       try {
         call.reply(encode(yield* historyHash(store, revision > 0 ? revision : this.#context.revision)));
