@@ -3,11 +3,12 @@
  * is asked while a member of the store dies.
  */
 import { spawnSync } from "node:child_process";
+import { createSocket } from "node:dgram";
 import { Resolver } from "node:dns/promises";
+import { once } from "node:events";
 import { chmodSync, cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePorts } from "../../src/cli/free-ports.ts";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
@@ -74,9 +75,18 @@ async function ownTests({ folder, cluster }: Place): Promise<readonly string[]> 
   return [...output.matchAll(/^--- FAIL: (\w+)/gm)].map(([, test]) => test!);
 }
 
+/** Not by `freePort`, which holds the UDP port of the number that it gives. */
+async function freeUdpPort(): Promise<number> {
+  const socket = createSocket("udp4").bind(0, "127.0.0.1");
+  await once(socket, "listening");
+  const { port } = socket.address();
+  await once(socket.close(), "close");
+  return port;
+}
+
 /** Names are put into the store by one member and asked of a server, also after that member's death. */
 async function serve({ folder, cluster, scratch }: Place): Promise<readonly string[]> {
-  const [port] = await freePorts(1);
+  const port = await freeUdpPort();
   const { cert, key, cacert } = cluster.tls!;
   const endpoints = cluster.members.map(({ clientUrl }) => clientUrl).join(" ");
   const config = join(scratch, "Corefile");

@@ -29,7 +29,7 @@ async function complaintsOn(
   const cluster = await startCluster(kind, {
     members: 4,
     clientTls: client.clientTls,
-    folder: join(folder, `${kind}-data`),
+    folder: `${scratch}-data`,
   });
   try {
     return await client.complaints({ ...place, cluster });
