@@ -14,7 +14,10 @@ import type { BundleReference } from "./value.ts";
 export interface Pooled {
   readonly bundle: Bundle;
   readonly arrivedAtMs: number;
-  /** Since when the leader of that regency is known to have it, too; regency 0 before. No PROPOSE is owed before `dueAtMs` (leader-holds.ts). */
+  /**
+   * Since when the leader of that regency is known to have it, too; regency 0 before. No PROPOSE is owed before `dueAtMs`
+   * (leader-holds.ts).
+   */
   leaderHas: { readonly regency: number; readonly sinceMs: number; readonly dueAtMs: number };
   /** When this member handed it over to a leader last, or as leader handed it on. */
   handedAtMs: number;

@@ -660,7 +660,8 @@ export class Core {
       // What a value of another regency names says nothing of this leader.
       if (value.digestKey === ballot?.proposal?.digestKey) {
         // Where others had it before, the leader has given it to them, and it is the link to this member that is slow.
-        // Not so for a small one of its own: that goes before the PROPOSE, in the same lane. A value that came with votes may overtake both.
+        // Not so for a small one of its own: that goes before the PROPOSE, in the same lane.
+        // But a value that came with the others' votes may overtake both.
         const isOwnSmall = bundle.origin === this.leader && laneFor(bundle.encoded) === "vote";
         this.instance.wasKeptBack ||= isOwnSmall && ballot.proposal.signature !== undefined;
         this.instance.bodiesHereAtMs =

@@ -97,7 +97,9 @@ test("ordinary keys that it only counts cost no bytes", () => {
 });
 
 test("a range passes few long keys in one part, and all ordinary ones", () => {
-  const partsOf = ({ store, count }: ReturnType<typeof halfDeleted>) => [...store.rangeInParts(count)].length;
+  // The last one is what it returns.
+  const partsOf = ({ store, count }: ReturnType<typeof halfDeleted>) =>
+    [...store.rangeInParts(count)].length + 1;
   assert.ok(partsOf(halfDeleted(keysOf(16, MIB / 2))) >= 8);
   assert.equal(partsOf(halfDeleted(keysOf(1024, 200))), 1);
 });

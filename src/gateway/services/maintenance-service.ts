@@ -35,7 +35,8 @@ const NO_DOWNGRADE = refusal(
 /** A hash that is overtaken by compactions is begun anew so many times. */
 const RESTARTS_MAX = 5;
 /** What a hash keeps between its parts: about the largest record and its row. Less than a long answer, which may have to wait. */
-const HASH_HELD_BYTES = 7 << 19;
+const HASH_HELD_BYTES = 3.5 * 1024 * 1024;
+
 export class MaintenanceService {
   readonly methods: readonly Method[];
   readonly #context: ServiceContext;
