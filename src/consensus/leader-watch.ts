@@ -129,6 +129,11 @@ export class LeaderWatch {
     return Math.max(0, ROUND_TRIP_FACTOR * this.roundTrips.usualMs - this.agreementMs);
   }
 
+  /** As much of what instances take as a leader cannot have caused, by keeping one follower after the other waiting. */
+  get unstretchedMs(): number {
+    return Math.min(this.agreementMs, Math.max(PROPOSE_MS, this.roundTrips.usualMs));
+  }
+
   /** What a correct leader takes for a PROPOSE at most, on average. */
   usualMs(nowMs: number): number {
     if (this.#tolerance > 1 && nowMs - this.#toleranceAtMs > TOLERANCE_HALVES_MS) {
