@@ -10,8 +10,8 @@ import protobuf from "protobufjs";
 /** Fields of 64 bits with these names are ids, of which every bit counts: bigint. All others count something: number. */
 const IDS = new Set(["ID", "lease", "cluster_id", "member_id", "memberID", "targetID", "leader"]);
 
-/** Strings, but the store has them as bytes already. */
-const AS_BYTES = new Set(["User.roles"]);
+/** Strings, but the store has them as bytes already, or the door has to see whether they are UTF-8. */
+const AS_BYTES = new Set(["User.roles", "HealthCheckRequest.service"]);
 
 /** Where a message contains itself, the compiler cannot infer its type: these fields are typed as any message. */
 const CIRCLES = new Set(["RequestOp.request_txn", "ResponseOp.response_txn"]);
@@ -68,6 +68,13 @@ const OUTPUTS: readonly Output[] = [
     head: `import { messageType } from "../../grpc/protobuf/message-type.ts";
       import { keyValue, type Rpc, responseHeader } from "./etcd-api.ts";`,
   },
+  {
+    file: "health-api.ts",
+    about: "gRPC's Health service by tables.",
+    tables: { "health.proto": "healthRpcs" },
+    head: `import { messageType } from "../../grpc/protobuf/message-type.ts";
+      import type { Rpc } from "./etcd-api.ts";`,
+  },
 ];
 
 const root = resolve(import.meta.dirname, "..");
@@ -82,10 +89,9 @@ function constantName({ name }: protobuf.Type): string {
   return EXPORTS[name]?.[0] ?? camelCase(name);
 }
 
-function kindText(field: protobuf.Field): string {
+function kindText(field: protobuf.FieldBase): string {
   const { name, type, resolvedType } = field;
   const fullName = `${field.parent!.name}.${name}`;
-  if (field.map) throw new Error(`${fullName}: the tables have no maps`);
   if (resolvedType instanceof protobuf.Type)
     return `()${CIRCLES.has(fullName) ? ": MessageType" : ""} => ${constantName(resolvedType)}`;
   if (resolvedType instanceof protobuf.Enum) {
@@ -100,11 +106,19 @@ function kindText(field: protobuf.Field): string {
   return `"${type}"`;
 }
 
+/** On the wire a map is a list of these. */
+function entryText(field: protobuf.MapField): string {
+  const fields = `key: [1, "${field.keyType}"], value: [2, ${kindText(field)}]`;
+  return `const ${field.name}Entry = messageType("Entry", { ${fields} });`;
+}
+
+function fieldText(field: protobuf.Field): string {
+  const kind = field.map ? `() => ${field.name}Entry` : kindText(field);
+  return `${field.name}: [${field.id}, ${kind}${field.repeated || field.map ? ', "repeated"' : ""}]`;
+}
+
 function messageText({ name, fieldsArray }: protobuf.Type): string {
-  const fields = fieldsArray.map(
-    (field) => `${field.name}: [${field.id}, ${kindText(field)}${field.repeated ? ', "repeated"' : ""}]`,
-  );
-  return `messageType("${name}", { ${fields.join(", ")} })`;
+  return `messageType("${name}", { ${fieldsArray.map(fieldText).join(", ")} })`;
 }
 
 function constantText(type: protobuf.Type): string {
@@ -115,7 +129,7 @@ function constantText(type: protobuf.Type): string {
 
 function callText(method: protobuf.Method, refer: (type: protobuf.Type) => string): string {
   const service = method.parent!;
-  const packageName = service.parent!.name;
+  const packageName = service.parent!.fullName.slice(1);
   const path = `${service.name}/${method.name}`;
   const [request, response] = [refer(method.resolvedRequestType!), refer(method.resolvedResponseType!)];
   return packageName === "etcdserverpb"
@@ -151,7 +165,13 @@ function outputText({ about, tables, head }: Output, all: readonly protobuf.Refl
   });
   const notice = `Written by \`npm run api-tables\` from ${protos.join(" and ")}: do not change it by hand.`;
   const constants = types.filter((type) => !isInline(type)).map(constantText);
-  return [`/**\n * ${about}\n * ${notice}\n */\n${head}`, ...constants, ...tableTexts].join("\n\n");
+  const entries = types
+    .flatMap((type): protobuf.FieldBase[] => type.fieldsArray)
+    .filter((field) => field instanceof protobuf.MapField)
+    .map(entryText);
+  return [`/**\n * ${about}\n * ${notice}\n */\n${head}`, ...constants, ...entries, ...tableTexts].join(
+    "\n\n",
+  );
 }
 
 function formatted(path: string, text: string): string {

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { connect, type SecureVersion } from "node:tls";
 import { credentials, Metadata } from "@grpc/grpc-js";
 import { EtcdClient } from "../client/etcd-client.ts";
@@ -118,4 +119,32 @@ test("a demo takes the kind of tokens and the ciphers that it is given, and has 
     loadConfig(join(line.masters[0]!.dataDir, "..", CONFIG_FILE)).limits.progressNotifyIntervalMs,
     5_000,
   );
+});
+
+test("a demo takes the newest TLS and the life of simple tokens that it is given", async (context) => {
+  const settings = ["--set=client.tlsMaxVersion=TLSv1.2", "--set=tokenLifeSeconds=1", "--set=bcryptCost=4"];
+  const { child, line } = await startDemo("--ephemeral", "--no-load", ...settings);
+  const port = Number(new URL(line.endpoints[0]!).port);
+  const client = new EtcdClient(line.endpoints[0]!, tlsOf(line), 20_000);
+  const { ca, key, cert } = tlsOf(line);
+  const channel = credentials.createSsl(Buffer.from(ca!), Buffer.from(key!), Buffer.from(cert!));
+  const door = new GrpcClient(port, { channel, settings: { "grpc.ssl_target_name_override": "localhost" } });
+  const socket = connect({ host: "127.0.0.1", port, ...tlsOf(line) });
+  context.after(async () => {
+    socket.destroy();
+    door.close();
+    client.close();
+    child.stdin!.end();
+    await ended(child);
+  });
+  await once(socket, "secureConnect");
+  assert.equal(socket.getProtocol(), "TLSv1.2");
+
+  await client.call(authRpcs.userAdd, { name: "root", password: "r00t" });
+  await client.call(authRpcs.userGrantRole, { user: "root", role: "root" });
+  await client.call(authRpcs.authEnable, {});
+  const { token = "" } = await client.call(authRpcs.authenticate, { name: "root", password: "r00t" });
+  await delay(1_100);
+  const metadata = Metadata.fromHttp2Headers({ token });
+  assert.equal((await door.failure(rpcs.range.path, { key: "k" }, { metadata })).code, 16);
 });

@@ -35,18 +35,20 @@ export interface GatewayTls {
   readonly requireClientCert: boolean;
   /** TLS 1.2 if left out. */
   readonly minVersion?: SecureVersion | undefined;
+  /** TLS 1.3 if left out. */
+  readonly maxVersion?: SecureVersion | undefined;
   /** As OpenSSL names them; Node's if left out. */
   readonly ciphers?: string | undefined;
 }
 
 /** What handshakes with these settings are made with. */
 export function secureContextOf(settings: GatewayTls): SecureContext {
-  const { cert, key, ca, ciphers, minVersion = "TLSv1.2" } = settings;
+  const { cert, key, ca, ciphers, minVersion = "TLSv1.2", maxVersion = "TLSv1.3" } = settings;
   // A client of TLS 1.2 could have us make handshakes without end on one connection.
   const secureOptions = constants.SSL_OP_NO_RENEGOTIATION;
   // As a server of Node's has them. Without a name for its sessions, a client that resumes one is refused.
   const asServer = { honorCipherOrder: true, sessionIdContext: "kmmr" };
-  return createSecureContext({ cert, key, ca, secureOptions, minVersion, ciphers, ...asServer });
+  return createSecureContext({ cert, key, ca, secureOptions, minVersion, maxVersion, ciphers, ...asServer });
 }
 
 /** How handshakes are made, and who is told. */

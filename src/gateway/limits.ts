@@ -37,6 +37,8 @@ export interface GatewayLimits {
   readonly noLeaderStreamTimeoutMs: number;
   /** A new connection has so long to say which protocol it speaks, and to finish the TLS handshake. */
   readonly handshakeTimeoutMs: number;
+  /** How long a simple token is good without use. */
+  readonly tokenLifeMs: number;
   /** Pings to clients that say nothing. */
   readonly keepAlive: KeepAlive;
   /** TLS that carries no data. */
@@ -66,6 +68,7 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   progressNotifyIntervalMs: 5_000,
   noLeaderStreamTimeoutMs: 3_000,
   handshakeTimeoutMs: 10_000,
+  tokenLifeMs: 300_000,
   keepAlive: { intervalMs: 7_200_000, timeoutMs: 20_000 },
   noise: NOISE_LIMITS,
   waste: WASTE_LIMITS,

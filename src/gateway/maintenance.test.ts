@@ -54,6 +54,23 @@ test("the sizes that alerts hold against the quota reach it when puts are refuse
   assert.deepEqual(await partsOfQuota(), [0, 0]);
 });
 
+test("a full store shows in /health, unless that alarm is left out, and in the errors of Status", async (context) => {
+  const { backend, client, port } = await startGateway(context, { quotaBytes: 8_192 });
+  const health = async (query = ""): Promise<unknown> => {
+    const response = await fetch(`http://127.0.0.1:${port}/health${query}`);
+    return [response.status, await response.json()];
+  };
+  const errors = async (): Promise<string[]> => (await client.unary(`${MAINTENANCE}/Status`)).errors;
+  const well = [200, { health: "true", reason: "" }];
+  while (backend.store.alarms().length === 0) put(backend, "a", VALUE);
+  for (const query of ["", "?serializable=true", "?exclude=CORRUPT"])
+    assert.deepEqual(await health(query), [503, { health: "false", reason: "ALARM NOSPACE" }], query);
+  assert.deepEqual(await health("?exclude=NOSPACE"), well);
+  assert.deepEqual(await errors(), [`memberID:${backend.memberId} alarm:NOSPACE `]);
+  backend.execute({ type: "compact", revision: backend.store.revision });
+  assert.deepEqual([await health(), await errors()], [well, []]);
+});
+
 test("what there is no way to do says so, with what to do instead", async (context) => {
   const { client } = await startGateway(context);
   for (const [rpc, words] of [

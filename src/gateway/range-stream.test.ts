@@ -91,6 +91,20 @@ test("a client that reads slowly gets one revision, and little is read ahead of 
   assert.ok(kvs.length > 9_000 && kvs.every(({ value }: Message) => value.length === 4_000));
 });
 
+test("a stream that is overtaken by a compaction ends with etcd's error, after what it has sent", async (context) => {
+  const { client, backend } = await startGateway(context, {
+    limits: { streamBufferSizeBytesMax: 64 * 1024 },
+  });
+  const keys = keysOf(5_000);
+  for (let i = 0; i < keys.length; i += 100) putAll(backend, keys.slice(i, i + 100), Buffer.alloc(4_000));
+  const stream = client.serverStream(PATH, EVERYTHING);
+  assert.equal((await stream.next()).range_response.kvs[0].key, keys[0]);
+  put(backend, keys.at(-1)!, "new");
+  backend.execute({ type: "compact", revision: backend.store.revision });
+  const details = "etcdserver: mvcc: required revision has been compacted";
+  await assert.rejects(messagesOf(stream), { code: 11, details });
+});
+
 test("what a stream can not do is refused in etcd's words", async (context) => {
   const { client, backend } = await startGateway(context);
   for (let i = 0; i < 5; i++) put(backend, "a");

@@ -37,8 +37,13 @@ export function readClientTls(client: Config["client"]): GatewayTls | undefined 
   const authority = ca && authorityProblem(ca);
   if (authority !== undefined) problems.push(`client.caFile: ${caFile}: ${authority}`);
   if (problems.length > 0) throw new ConfigError(problems);
-  const { requireClientCert = true, tlsMinVersion: minVersion, tlsCiphers: ciphers } = client;
-  return { cert, key, ...(ca && { ca }), requireClientCert, minVersion, ciphers };
+  const {
+    requireClientCert = true,
+    tlsMinVersion: minVersion,
+    tlsMaxVersion: maxVersion,
+    tlsCiphers: ciphers,
+  } = client;
+  return { cert, key, ...(ca && { ca }), requireClientCert, minVersion, maxVersion, ciphers };
 }
 
 function endOfAny(tls: GatewayTls | undefined): number {

@@ -121,10 +121,25 @@ const TABLE: readonly (readonly [title: string, text: string, lines: readonly st
     ['16: readMode: expected one of "fenced"|"ordered"'],
   ],
   [
+    "a newest TLS below the oldest",
+    GOOD.replace("peer:", "  tlsMinVersion: TLSv1.3\n  tlsMaxVersion: TLSv1.2\npeer:"),
+    ["12: client.tlsMaxVersion: is below client.tlsMinVersion: no client could connect"],
+  ],
+  [
+    "a newest TLS without a cipher",
+    GOOD.replace("peer:", "  tlsCiphers: TLS_AES_128_GCM_SHA256\n  tlsMaxVersion: TLSv1.2\npeer:"),
+    ["12: client.tlsMaxVersion: fits none of client.tlsCiphers: those are all of TLS 1.3"],
+  ],
+  [
+    "a life of simple tokens where there are none",
+    `${GOOD}\ntokenLifeSeconds: 60\njwt: { method: HS256, privateKeyFile: secret }`,
+    ["16: tokenLifeSeconds: has no meaning with jwt: write jwt.lifeSeconds"],
+  ],
+  [
     "an empty file",
     "",
     [
-      "1: must hold keys and values: name, role, dataDir, genesisFile, viewFile, identityKeyFile, client, peer, readMode, executionRulesMax, autoCompactionSeconds, limits, log, metrics, console, storage, jwt, bcryptCost",
+      "1: must hold keys and values: name, role, dataDir, genesisFile, viewFile, identityKeyFile, client, peer, readMode, executionRulesMax, autoCompactionSeconds, limits, log, metrics, console, storage, jwt, tokenLifeSeconds, bcryptCost",
     ],
   ],
   [

@@ -43,6 +43,8 @@ function areCiphers(names: string): boolean {
   }
 }
 
+const tlsVersion = z.enum(["TLSv1.2", "TLSv1.3"]);
+
 const clientSchema = z.strictObject({
   /** Where etcd clients connect. */
   listen: endpoint,
@@ -53,7 +55,9 @@ const clientSchema = z.strictObject({
   /** Whether a client must show a certificate of that authority. On by default with https. */
   requireClientCert: z.boolean().optional(),
   /** The oldest version of TLS that clients may speak; 1.2 if left out. */
-  tlsMinVersion: z.enum(["TLSv1.2", "TLSv1.3"]).optional(),
+  tlsMinVersion: tlsVersion.optional(),
+  /** The newest; 1.3 if left out. */
+  tlsMaxVersion: tlsVersion.optional(),
   /** Ciphers that they may use, by OpenSSL's names with colons between; Node's own list if left out. */
   tlsCiphers: z
     .string()
@@ -157,6 +161,8 @@ const configSchema = z.strictObject({
   storage: storageSchema.prefault({}),
   /** What etcd users show after they have given their password: without it simple tokens. */
   jwt: jwtSchema.optional(),
+  /** etcd's --auth-token-ttl: how long a simple token is good at this master without use; 300 if left out. */
+  tokenLifeSeconds: z.int().min(1).max(31_536_000).optional(),
   /** etcd's --bcrypt-cost, up to the highest that masters check (gateway/auth/passwords.ts). */
   bcryptCost: z.int().min(4).max(15).default(10),
 });
@@ -257,9 +263,23 @@ function listenProblems(config: Config): Problem[] {
   );
 }
 
+/** Versions and ciphers with which no client could make a handshake. */
+function tlsProblems({ tlsMinVersion, tlsMaxVersion, tlsCiphers }: Config["client"]): Problem[] {
+  if (tlsMaxVersion !== "TLSv1.2") return [];
+  const path = ["client", "tlsMaxVersion"];
+  if (tlsMinVersion === "TLSv1.3")
+    return [{ path, text: "is below client.tlsMinVersion: no client could connect" }];
+  // Only those of TLS 1.3 have such names.
+  if (tlsCiphers?.split(":").every((name) => name.startsWith("TLS_")))
+    return [{ path, text: "fits none of client.tlsCiphers: those are all of TLS 1.3" }];
+  return [];
+}
+
 /** What must hold between keys. */
 function crossProblems(config: Config): Problem[] {
-  const problems = listenProblems(config);
+  const problems = [...listenProblems(config), ...tlsProblems(config.client)];
+  if (config.jwt !== undefined && config.tokenLifeSeconds !== undefined)
+    problems.push({ path: ["tokenLifeSeconds"], text: "has no meaning with jwt: write jwt.lifeSeconds" });
   const client = config.client;
   if (parseEndpoint(client.listen)!.tls) {
     for (const key of ["certFile", "keyFile"] as const) {

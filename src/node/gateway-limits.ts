@@ -6,7 +6,7 @@ import { clientConnectionsMax } from "./open-files.ts";
 /** As in etcd, a message may be so much longer than the longest write, which then has an error of its own. */
 const MESSAGE_MARGIN_BYTES = DEFAULT_LIMITS.messageSizeBytesMax - DEFAULT_LIMITS.requestSizeBytesMax;
 
-export function gatewayLimitsOf({ limits }: Config): Partial<GatewayLimits> {
+export function gatewayLimitsOf({ limits, tokenLifeSeconds }: Config): Partial<GatewayLimits> {
   return {
     connectionsMax: Math.min(DEFAULT_LIMITS.connectionsMax, clientConnectionsMax()),
     pendingRequestsPerClientMax: Math.ceil(limits.maxPendingRequests / 2),
@@ -15,5 +15,6 @@ export function gatewayLimitsOf({ limits }: Config): Partial<GatewayLimits> {
     requestSizeBytesMax: limits.maxRequestBytes,
     messageSizeBytesMax: limits.maxRequestBytes + MESSAGE_MARGIN_BYTES,
     keepAlive: { intervalMs: limits.keepAliveIntervalMs, timeoutMs: limits.keepAliveTimeoutMs },
+    ...(tokenLifeSeconds === undefined ? {} : { tokenLifeMs: tokenLifeSeconds * 1000 }),
   };
 }

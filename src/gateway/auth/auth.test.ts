@@ -61,7 +61,11 @@ test("whoever has given their password does what their roles allow, and nothing 
     [`${KV}/Txn`, { compare: [{ key: "x" }] }],
     [`${KV}/Compact`, { revision: 2 }],
     [`${MAINTENANCE}/Defragment`, {}],
+    [`${MAINTENANCE}/Hash`, {}],
     [`${MAINTENANCE}/HashKV`, {}],
+    [`${MAINTENANCE}/MoveLeader`, {}],
+    [`${MAINTENANCE}/Downgrade`, {}],
+    ["/etcdserverpb.Cluster/MemberAdd", { peerURLs: ["https://m5:2380"] }],
     [`${MAINTENANCE}/Alarm`, { action: 2 }],
     [`${AUTH}/UserAdd`, { name: "bob", password: "b" }],
     [`${AUTH}/UserList`, {}],
@@ -81,8 +85,27 @@ test("whoever has given their password does what their roles allow, and nothing 
   assert.deepEqual((await client.unary(`${AUTH}/UserGet`, { name: "alice" }, alice)).roles, ["k"]);
   const role = await client.unary(`${AUTH}/RoleGet`, { role: "k" }, alice);
   assert.deepEqual(role.perm, [{ permType: "READWRITE", key: "k", range_end: "l" }]);
-  const stream = client.serverStream(`${KV}/RangeStream`, all);
-  await assert.rejects(stream.next(), /user name is empty/);
+});
+
+test("a snapshot is for root only, and a stream of a range for who may read all of it", async (context) => {
+  const { client, login } = await withUsers(context);
+  const [alice, root] = [withToken(await login("alice")), withToken(await login("root"))];
+  await client.unary(`${KV}/Put`, { key: "k" }, alice);
+  const refused: readonly (readonly [string, Message])[] = [
+    [`${MAINTENANCE}/Snapshot`, {}],
+    [`${KV}/RangeStream`, { key: "x" }],
+    [`${KV}/RangeStream`, { key: "k", range_end: "m" }],
+    [`${KV}/RangeStream`, { key: "a", range_end: "l", serializable: true }],
+  ];
+  for (const [path, request] of refused) {
+    const first = (metadata?: Metadata) => client.serverStream(path, request, metadata).next();
+    await assert.rejects(first(alice.metadata), DENIED, path);
+    await assert.rejects(first(), NOBODY, path);
+    await assert.rejects(first(withToken("no.7").metadata), BAD_TOKEN, path);
+    await first(root.metadata);
+  }
+  const own = client.serverStream(`${KV}/RangeStream`, { key: "k", range_end: "l" }, alice.metadata);
+  assert.equal((await own.next()).range_response.kvs[0].key, "k");
 });
 
 test("a token ends with the password it was given for, and outlives other changes", async (context) => {

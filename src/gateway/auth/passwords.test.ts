@@ -16,3 +16,22 @@ test("new hashes have etcd's cost, or the one that was asked for", async () => {
   assert.match(await new Passwords().hash(client, "secret"), /^\$2b\$10\$/);
   assert.match(await new Passwords(4).hash(client, "secret"), /^\$2b\$04\$/);
 });
+
+test("the thread of the votes goes on while a password is hashed, and while one is checked", async () => {
+  const client = { name: "a client" } as Parameters<Passwords["hash"]>[0];
+  const passwords = new Passwords();
+  // Before the count: the event loop also turns while the library is loaded.
+  const hash = await passwords.hash(client, "secret");
+  const turnsDuring = async (work: () => Promise<unknown>): Promise<number> => {
+    let turns = 0;
+    const turn = (): void => {
+      turns++;
+      next = setImmediate(turn);
+    };
+    let next = setImmediate(turn);
+    await work().finally(() => clearImmediate(next));
+    return turns;
+  };
+  assert.ok((await turnsDuring(() => passwords.hash(client, "secret"))) > 0, "a hash");
+  assert.ok((await turnsDuring(() => passwords.matches(client, "alice", "secret", hash))) > 0, "a check");
+});

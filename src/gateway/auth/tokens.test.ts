@@ -43,3 +43,36 @@ test("under rules a token of another party's master is no good: its client would
   for (const party of [1, 2, 3]) run(party, op.put(`/kmmr/rules/m${party}`, "/ any"));
   assert.deepEqual(taken(), [true, true, false]);
 });
+
+test("a token ends after five minutes without use, and each use gives it five more", (context) => {
+  context.mock.timers.enable({ apis: ["Date"], now: 1e12 });
+  const tokens = new SimpleTokens(new LocalBackend());
+  const auth = { revision: 7, isCurrent: () => true } as unknown as AuthBook;
+  const [used, unused] = ["used", "unused"].map((name) => tokens.issue({ name, authRevision: 7 }));
+  const nameAfter = (waitMs: number, token: string) => {
+    context.mock.timers.tick(waitMs);
+    return tokens.callerOf(token, auth)?.name;
+  };
+  assert.equal(nameAfter(299_999, used!), "used");
+  assert.equal(nameAfter(1, unused!), undefined);
+  assert.equal(nameAfter(299_998, used!), "used");
+  assert.equal(nameAfter(300_000, used!), undefined);
+  assert.equal(nameAfter(0, used!), undefined, "nor is it learned anew");
+});
+
+test("the master that checks a token says how long it lives, and not the one that made it", (context) => {
+  context.mock.timers.enable({ apis: ["Date"], now: 1e12 });
+  const doors = [10_000, 3_600_000].map((lifeMs) => new SimpleTokens(new LocalBackend(), lifeMs));
+  const auth = { revision: 7, isCurrent: () => true } as unknown as AuthBook;
+  for (const maker of doors) {
+    const token = maker.issue({ name: "root", authRevision: 7 });
+    const takenAfter = (waitMs: number) => {
+      context.mock.timers.tick(waitMs);
+      return doors.map((door) => door.callerOf(token, auth) !== undefined);
+    };
+    assert.deepEqual(takenAfter(9_999), [true, true]);
+    assert.deepEqual(takenAfter(10_000), [false, true]);
+    assert.deepEqual(takenAfter(3_599_999), [false, true]);
+    assert.deepEqual(takenAfter(3_600_000), [false, false]);
+  }
+});

@@ -2,7 +2,9 @@
  * What a client shows after it has given its password once. The master that checked the password signs the token, and all
  * others take its word: nothing of it is in the state, and it is good at every master at once. Under rules only at those of its party.
  *
- * As etcd's simple tokens it is good for five minutes, and where it is used for five minutes more each time.
+ * As etcd's simple tokens it is good for a while, and where it is used for as long again each time. The master that checks it
+ * says how long. The token only says when it was made: so no master's setting holds at another one. A liar can date one ahead,
+ * and wins nothing by it: it can sign new ones while it is trusted, and all of them end when it is not.
  */
 
 import { toByteString } from "../../base/bytes.ts";
@@ -10,10 +12,10 @@ import { DecodeError, Reader, Writer } from "../../base/codec.ts";
 import { SIGNATURE_SIZE_BYTES } from "../../base/crypto.ts";
 import type { AuthBook, Caller } from "../../store/auth-book.ts";
 import type { Backend } from "../backend.ts";
+import { DEFAULT_LIMITS } from "../limits.ts";
 
 /** What the statement of a token begins with. */
 export const TOKEN_DOMAIN = "kmmr/token/1";
-const LIFE_MS = 300_000;
 /** Longer than any: the name of a user has a bound. */
 const LENGTH_MAX = 2048;
 /** Tokens that are known to be good; beyond, those that were seen first are forgotten, and looked at again. */
@@ -35,10 +37,12 @@ interface KnownToken extends Caller {
 
 export class SimpleTokens implements TokenKind {
   readonly #backend: Backend;
+  readonly #lifeMs: number;
   readonly #known = new Map<string, KnownToken>();
   #sweepAtCount = 1024;
 
-  constructor(backend: Backend) {
+  constructor(backend: Backend, lifeMs: number = DEFAULT_LIMITS.tokenLifeMs) {
+    this.#lifeMs = lifeMs;
     this.#backend = backend;
   }
 
@@ -59,7 +63,7 @@ export class SimpleTokens implements TokenKind {
     const known = this.#known.get(token) ?? this.#learn(token, now);
     if (known === undefined) return undefined;
     // Whoever used one often enough would else stay root after the master that lied for them is gone.
-    const isAlive = now - known.usedAtMs < LIFE_MS && this.#backend.signatures.isTrusted(known.issuer);
+    const isAlive = now - known.usedAtMs < this.#lifeMs && this.#backend.signatures.isTrusted(known.issuer);
     if (!isAlive || this.#isForeign(known.issuer) || !auth.isCurrent(known.name, known.authRevision)) {
       this.#known.delete(token);
       return undefined;
@@ -99,7 +103,7 @@ export class SimpleTokens implements TokenKind {
       const token = { authRevision: reader.u53(), name: reader.byteString(), usedAtMs, issuer };
       reader.end();
       // To check a signature takes longer than anything else here.
-      if (now - usedAtMs >= LIFE_MS) return undefined;
+      if (now - usedAtMs >= this.#lifeMs) return undefined;
       const isSigned = this.#backend.signatures.isSigned(issuer, this.#statement(content), signature);
       return isSigned ? token : undefined;
     } catch (error) {
@@ -110,7 +114,7 @@ export class SimpleTokens implements TokenKind {
 
   #sweep(now: number): void {
     for (const [token, { usedAtMs }] of this.#known) {
-      if (now - usedAtMs >= LIFE_MS) this.#known.delete(token);
+      if (now - usedAtMs >= this.#lifeMs) this.#known.delete(token);
     }
     for (const token of this.#known.keys()) {
       if (this.#known.size < KNOWN_MAX) break;

@@ -276,3 +276,27 @@ test("who does not go on, in a request or in the answer, is not waited for", asy
   await once(unread, "response");
   await until(() => unread.rstCode === http2.constants.NGHTTP2_CANCEL);
 });
+
+test("the old prefix /v3beta/ is /v3/, over both protocols and with the same rights", async (context) => {
+  const { port, client } = await startGateway(context);
+  const origin = `http://127.0.0.1:${port}`;
+  const ask = async (path: string): Promise<Answer> => {
+    const response = await fetch(`${origin}${path}`, { method: "POST", body: '{"key":"YQ=="}' });
+    return { status: response.status, text: await response.text() };
+  };
+  assert.deepEqual(bodyOf(await ask("/v3beta/kv/put?x=1")), {});
+  assert.deepEqual(bodyOf(await ask("/v3beta/kv/nope")), { status: 404, code: 5, message: "Not Found" });
+  for (const path of ["/v3alpha/kv/put", "/v3beta/v3beta/kv/put", "/v3betakv/put"])
+    assert.equal((await ask(path)).status, 404, path);
+
+  const session = http2.connect(origin);
+  context.after(() => session.destroy());
+  const stream = session.request({ ":method": "POST", ":path": "/v3beta/kv/range" }).end('{"key":"YQ=="}');
+  assert.equal(JSON.parse((await stream.toArray()).join("")).count, "1");
+
+  await client.unary("/etcdserverpb.Auth/UserAdd", { name: "root", options: { no_password: true } });
+  await client.unary("/etcdserverpb.Auth/UserGrantRole", { user: "root", role: "root" });
+  await client.unary("/etcdserverpb.Auth/AuthEnable");
+  const nobody = { status: 400, code: 3, message: "etcdserver: user name is empty" };
+  assert.deepEqual(bodyOf(await ask("/v3beta/kv/range")), nobody);
+});

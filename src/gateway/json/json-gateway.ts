@@ -17,13 +17,16 @@ const JSON_PART = 1.5;
 const NOT_FOUND: GrpcStatus = { code: GrpcCode.notFound, message: "Not Found" };
 const NOT_ALLOWED: GrpcStatus = { code: GrpcCode.unimplemented, message: "Method Not Allowed" };
 
+/** The prefix of etcd 3.3, which etcd still takes for /v3/ (embed/serve.go). */
+const OLD_PREFIX = /^\/v3beta\//;
+
 /** Whether a path is the gateway's, known or not. */
 export function isJsonPath(path: string): boolean {
-  return path.startsWith("/v3/");
+  return path.startsWith("/v3/") || OLD_PREFIX.test(path);
 }
 
 function rpcOf(path: string): Rpc | undefined {
-  return ROUTES.get(path.split("?", 1)[0]!);
+  return ROUTES.get(path.split("?", 1)[0]!.replace(OLD_PREFIX, "/v3/"));
 }
 
 export class JsonGateway {

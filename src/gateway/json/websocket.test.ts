@@ -138,3 +138,14 @@ test("of very many pings the last one is answered, and few others", async (conte
   assert.ok(pongs.length / last.length < 1_000, `${pongs.length / last.length} pongs`);
   socket.destroy();
 });
+
+test("a stream is open below the old prefix /v3beta/, too", async (context) => {
+  const { port } = await startGateway(context);
+  const socket = new WebSocket(`ws://127.0.0.1:${port}/v3beta/watch`);
+  context.after(() => socket.close());
+  const signal = AbortSignal.timeout(5_000);
+  await once(socket, "open", { signal });
+  socket.send('{"create_request":{"key":"YQ=="}}');
+  const [{ data }] = await once(socket, "message", { signal });
+  assert.equal(JSON.parse(data).result.created, true);
+});

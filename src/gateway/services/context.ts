@@ -12,7 +12,7 @@ import {
   StoreErrorCode,
 } from "../../store/types.ts";
 import { Access } from "../auth/access.ts";
-import type { TokenKind } from "../auth/tokens.ts";
+import { SimpleTokens, type TokenKind } from "../auth/tokens.ts";
 import type { Backend } from "../backend.ts";
 import { BACKEND_STATUS, REQUEST_TOO_LARGE, STORE_STATUS } from "../errors.ts";
 import type { GatewayLimits } from "../limits.ts";
@@ -50,7 +50,7 @@ export class ServiceContext {
     this.backend = backend;
     this.limits = limits;
     this.header = new HeaderEncoder(backend.clusterId, backend.memberId);
-    this.access = new Access(backend, tokens);
+    this.access = new Access(backend, tokens ?? new SimpleTokens(backend, limits.tokenLifeMs));
   }
 
   /** etcd's raft_term. */

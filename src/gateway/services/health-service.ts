@@ -1,16 +1,40 @@
 /** grpc.health.v1.Health: whether this process may answer, for the whole server (service ""). */
 
+import { isUtf8 } from "node:buffer";
+import {
+  decodeMessage,
+  encodeFrame,
+  type MessageOf,
+  type MessageType,
+} from "../../grpc/protobuf/message-type.ts";
+import { messageShape, ProtoError } from "../../grpc/protobuf/proto-reader.ts";
 import type { Method, StreamCall, UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode } from "../../grpc/status.ts";
 import { Lane, type Turns } from "../../grpc/turns.ts";
-import {
-  encodeHealthCheckResponse,
-  encodeHealthListResponse,
-  readHealthRequest,
-  ServingStatus,
-} from "../messages/health-messages.ts";
+import { healthRpcs } from "../messages/health-api.ts";
 import { AnswerStream } from "./answer-stream.ts";
 import { type ServiceContext, streaming, unary } from "./context.ts";
+
+/** HealthCheckResponse.ServingStatus. */
+const ServingStatus = { serving: 1, notServing: 2, serviceUnknown: 3 } as const;
+type ServingStatus = (typeof ServingStatus)[keyof typeof ServingStatus];
+
+/** In etcd gogo/protobuf does not read these: errors have other words, and a known field of a wrong type is an unknown one. */
+function readRequest<Specs>(type: MessageType<Specs>, bytes: Buffer): MessageOf<Specs> {
+  try {
+    return decodeMessage({ ...type, shape: messageShape(type.name) }, bytes);
+  } catch (error) {
+    if (error instanceof ProtoError) throw new ProtoError("proto: cannot parse invalid wire-format data");
+    throw error;
+  }
+}
+
+/** `service` of a HealthCheckRequest, as a byte string. Throws ProtoError. */
+export function readHealthRequest(bytes: Buffer): string {
+  const { service = "" } = readRequest(healthRpcs.check.request, bytes);
+  if (!isUtf8(Buffer.from(service, "latin1"))) throw new ProtoError("string field contains invalid UTF-8");
+  return service;
+}
 
 export class HealthService {
   readonly methods: readonly Method[];
@@ -23,12 +47,13 @@ export class HealthService {
     this.#turns = turns;
     this.#context = context;
     this.methods = [
-      unary("/grpc.health.v1.Health/Check", (message, call) => this.#check(message, call)),
-      unary("/grpc.health.v1.Health/List", (message, call) => {
-        readHealthRequest(message);
-        call.reply(encodeHealthListResponse(this.#status("")));
+      unary(healthRpcs.check.path, (message, call) => this.#check(message, call)),
+      unary(healthRpcs.list.path, (message, call) => {
+        readRequest(healthRpcs.list.request, message);
+        const statuses = [{ key: "", value: { status: this.#status("") } }];
+        call.reply(encodeFrame(healthRpcs.list.response, { statuses }));
       }),
-      streaming("/grpc.health.v1.Health/Watch", (call) => new HealthWatch(call, this.#watches, this.#status)),
+      streaming(healthRpcs.watch.path, (call) => new HealthWatch(call, this.#watches, this.#status)),
     ];
   }
 
@@ -49,7 +74,7 @@ export class HealthService {
     const status = this.#status(readHealthRequest(message));
     if (status === ServingStatus.serviceUnknown) {
       call.fail({ code: GrpcCode.notFound, message: "unknown service" });
-    } else call.reply(encodeHealthCheckResponse(status));
+    } else call.reply(encodeFrame(healthRpcs.check.response, { status }));
   }
 }
 
@@ -84,7 +109,7 @@ class HealthWatch extends AnswerStream<string> {
   update(): void {
     if (!this.isStale) return;
     this.#sent = this.#status(this.#service);
-    this.call.write(encodeHealthCheckResponse(this.#sent));
+    this.call.write(encodeFrame(healthRpcs.watch.response, { status: this.#sent }));
   }
 
   drain(): void {

@@ -10,7 +10,6 @@ import { ProtoError } from "../../grpc/protobuf/proto-reader.ts";
 import { frameBytes, requestFrame, settingsFrame, u32 } from "../../grpc/testing/raw-client.ts";
 import { authRpcs } from "../messages/auth-api.ts";
 import { type Rpc, rpcs } from "../messages/etcd-api.ts";
-import { readHealthRequest } from "../messages/health-messages.ts";
 import {
   EmptyRequestOpError,
   readCompactionRequest,
@@ -22,6 +21,7 @@ import {
   TxnTooDeepError,
 } from "../messages/kv-requests.ts";
 import { readWatchRequest } from "../messages/watch-messages.ts";
+import { readHealthRequest } from "../services/health-service.ts";
 import { encodeMessage, type Message } from "./client.ts";
 
 const put = { key: "a", value: "some value", lease: 7, prev_kv: true };
