@@ -25,6 +25,9 @@ func check(workers []*worker, watchers []*watcher, last, endedAt int64) report {
 			result.Watches++
 			result.WatchEvents += len(s.events)
 			result.Resumed += s.resumed
+			if s.progress > 0 {
+				result.Progressed++
+			}
 		}
 		for _, op := range w.done {
 			result.Asked++

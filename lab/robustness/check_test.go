@@ -139,7 +139,7 @@ func TestRightRangesAndWatchesPass(t *testing.T) {
 		s.watched(shortWatch{span: onlyA, start: 4, noDelete: true}, 3)
 		s.watched(shortWatch{span: onlyA, start: 2, noPut: true}, 5)
 		s.watched(shortWatch{span: onlyA, earliest: 3, start: 5}, 3, 4)
-		s.watched(shortWatch{span: onlyA, start: 7})
+		s.watched(shortWatch{span: onlyA, start: 7, progress: 7})
 	})
 	if len(result.Violations) > 0 || len(untried(result)) > 0 || result.Watches != 5 || result.WatchEvents != 11 {
 		t.Fatalf("%+v", result)
@@ -162,10 +162,10 @@ func TestDeletesWithoutAnAnswerMayBeDone(t *testing.T) {
 }
 
 func TestARunWithoutWatchesFails(t *testing.T) {
-	if said := untried(report{Watches: 1}); len(said) != 2 {
+	if said := untried(report{Watches: 1}); len(said) != 3 {
 		t.Error(said)
 	}
-	if said := untried(report{Watches: 1, WatchEvents: 1}); !slices.Equal(said, complaints{"no watch was resumed"}) {
+	if said := untried(report{Watches: 1, WatchEvents: 1, Progressed: 1}); !slices.Equal(said, complaints{"no watch was resumed"}) {
 		t.Error(said)
 	}
 }
@@ -265,6 +265,9 @@ func TestEachMistakeIsFound(t *testing.T) {
 		"a watch that starts late":          {watchSees(resumed, 3, 4), "as change 0"},
 		"a watch that starts early":         {watchSees(resumed, 0, 2), "as change 0"},
 		"a watch from now that starts late": {watchSees(shortWatch{span: onlyA, earliest: 2, start: 3}, 3), "as change 0"},
+		"progress before an event":          {watchSees(shortWatch{span: onlyA, start: 3, progress: 4}, 2), "as change 1"},
+		"progress of a silent watch":        {watchSees(shortWatch{span: onlyA, start: 3, progress: 3}), "as change 0"},
+		"a watch that is canceled":          {watchSees(shortWatch{span: onlyA, start: 3, canceled: "no"}), "was canceled"},
 		"a watch of another key":            {watchSees(shortWatch{span: onlyA, start: 2}, 0, 1), "as change 1"},
 		"half a revision in a watch":        {watchSees(shortWatch{span: all, start: 2}, 0), "as change 1"},
 		"a filter that lets through":        {watchSees(shortWatch{span: onlyA, start: 3, noPut: true}, 2), "as change 0"},

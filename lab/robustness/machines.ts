@@ -3,7 +3,7 @@
  * small tmpfs) and a clock that can jump (libfaketime, in the member's process only). All lie in namespaces of this
  * command: the links, disks and the clock of the real machine are not touched.
  */
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import {
   cpSync,
   existsSync,
@@ -22,6 +22,8 @@ import { missingForNetwork, Network } from "../experiments/network.ts";
 
 const LINK_MBIT = 10_000;
 const DISK_MIB = 384;
+/** The exit code of timeout(1). */
+const TIMED_OUT = 124;
 const BALLAST_STEP_BYTES = 8 * 2 ** 20;
 /** No card has it: what is sent there is lost without a word, as behind a broken switch. */
 const NOWHERE = "02:00:00:00:00:00";
@@ -37,7 +39,8 @@ interface Machine extends Host {
   readonly clockFile: string;
 }
 
-function faketimeLibrary(): string | undefined {
+/** Where libfaketime is; undefined where it is not installed. */
+export function faketimeLibrary(): string | undefined {
   return globSync("/usr/{,local/}{lib,lib64,lib/*-linux-*}/{,faketime/}libfaketimeMT.so.1")[0];
 }
 
@@ -94,6 +97,16 @@ export class Machines {
     execFileSync(program, [...enter, "ip", "neighbour", ...change, "dev", "eth0", "nud", "permanent"]);
   }
 
+  /** Whether the one gets a connection to the other within a second. */
+  reaches(from: ClusterMember, to: ClusterMember): Promise<boolean> {
+    const [program, ...enter] = this.#of(from).enter;
+    const { hostname, port } = new URL(to.clientUrl);
+    const connect = ["timeout", "1", "bash", "-c", `: </dev/tcp/${hostname}/${port}`];
+    return new Promise((resolve) =>
+      execFile(program, [...enter, ...connect], (error) => resolve(error?.code !== TIMED_OUT)),
+    );
+  }
+
   /** Takes all room that is free on its disk now. */
   async fillDisk(member: ClusterMember): Promise<void> {
     const { disk } = this.#of(member);
@@ -113,9 +126,7 @@ export class Machines {
 
   /** Its wall clock is so far ahead of the true one, within two seconds from now. Its steady clock goes on as it was. */
   setClock(member: ClusterMember, aheadSeconds: number): void {
-    const { clockFile } = this.#of(member);
-    writeFileSync(`${clockFile}.next`, `${aheadSeconds < 0 ? "" : "+"}${aheadSeconds}\n`);
-    renameSync(`${clockFile}.next`, clockFile);
+    writeClock(this.#of(member).clockFile, aheadSeconds);
   }
 
   /** Takes the disks away. What is on them is lost, or kept in folders beside. */
@@ -137,8 +148,14 @@ function mountMemory(folder: string): void {
   execFileSync("mount", ["-t", "tmpfs", "-o", `size=${DISK_MIB}m`, "tmpfs", folder]);
 }
 
-/** What is put before a command so that its clock is off by what the file says. */
-function withClock(file: string): readonly string[] {
+/** Writes the file of `withClock`, in one step: it may be read at any moment. */
+export function writeClock(file: string, aheadSeconds: number): void {
+  writeFileSync(`${file}.next`, `${aheadSeconds < 0 ? "" : "+"}${aheadSeconds}\n`);
+  renameSync(`${file}.next`, file);
+}
+
+/** What is put before a command so that its clock is off by what the file says. Needs `faketimeLibrary`. */
+export function withClock(file: string): readonly string[] {
   return [
     "env",
     `LD_PRELOAD=${faketimeLibrary()}`,

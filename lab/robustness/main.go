@@ -40,10 +40,12 @@ type report struct {
 	Revisions int64 `json:"revisions"`
 	Expired   int   `json:"expired"`
 	LongestMs int64 `json:"longestWithoutWriteMs"`
-	// Of short random watches: how many began, the events that they saw, and how often one saw more at another member.
+	// Of short random watches: how many began, the events that they saw, how often one saw more at another member, and how
+	// many were told how far they are.
 	Watches     int `json:"watches"`
 	WatchEvents int `json:"watchEvents"`
 	Resumed     int `json:"resumed"`
+	Progressed  int `json:"progressed"`
 	// Of clients that know all members: requests that failed, and the longest that one took.
 	RoamingFailed    int      `json:"roamingFailed"`
 	RoamingLongestMs int64    `json:"roamingLongestMs"`

@@ -42,6 +42,7 @@ const reportSchema = z.object({
   watches: z.int(),
   watchEvents: z.int(),
   resumed: z.int(),
+  progressed: z.int(),
   roamingFailed: z.int(),
   roamingLongestMs: z.int(),
   violations: z.array(z.string()),
@@ -148,11 +149,12 @@ function missingForStore({ store, trouble, members }: Options): string | undefin
 
 function print(report: Report, missed: readonly string[]): void {
   const { asked, failed, unknownDone, revisions, expired, longestWithoutWriteMs, violations } = report;
-  const { watches, watchEvents, resumed, roamingFailed, roamingLongestMs } = report;
+  const { watches, watchEvents, resumed, progressed, roamingFailed, roamingLongestMs } = report;
   process.stdout.write(
     `${asked} requests, ${failed} failed, ${unknownDone} done without an answer; ${revisions} revisions, ${expired} by the ` +
       `end of leases; longest time without an acknowledged write: ${longestWithoutWriteMs} ms\n` +
-      `${watches} random watches saw ${watchEvents} events, and were resumed at another member ${resumed} times\n` +
+      `${watches} random watches saw ${watchEvents} events, and were resumed at another member ${resumed} times; ` +
+      `${progressed} were told how far they are\n` +
       `of clients that know all members ${roamingFailed} requests failed; the longest took ${roamingLongestMs} ms\n`,
   );
   for (const miss of missed) process.stdout.write(`missed: ${miss}\n`);

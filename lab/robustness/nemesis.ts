@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
 import type { LieName } from "../../src/lies/lies.ts";
+import { metricOf } from "../attacks/calls.ts";
 import type { Cluster, ClusterMember } from "../clusters/cluster.ts";
 import { runKmmr } from "../clusters/command.ts";
 import { leaderOf } from "../clusters/leader.ts";
@@ -49,7 +50,7 @@ export interface NemesisOptions {
 export class Nemesis {
   readonly #options: NemesisOptions;
   readonly #prng: Prng;
-  /** How often each trouble came. A lie counts when the run is over, and only if it was told. */
+  /** How often each trouble came. Those of machines count where they were seen to bite, and a lie only if it was told. */
   readonly counts = new Map<Trouble, number>();
   /** Is told to lie at the beginning: its own clients cannot trust it. */
   readonly liar: ClusterMember | undefined;
@@ -107,9 +108,10 @@ export class Nemesis {
     if (kind === "cut") return this.#cut(member);
     if (kind === "disk") return this.#fillDisk(member);
     if (kind === "clock") return this.#jump(member);
-    const { cluster } = this.#options;
+    const { cluster, log } = this.#options;
     const { name, pid } = member;
-    this.#note(kind, name);
+    log(`${kind} ${name}`);
+    this.#count(kind);
     if (kind === "pause" || kind === "lead") {
       process.kill(pid!, "SIGSTOP");
       await this.#wait(TROUBLE_SECONDS);
@@ -126,7 +128,7 @@ export class Nemesis {
 
   /** From all others or from some; both ways or one. */
   async #cut(member: ClusterMember): Promise<void> {
-    const { cluster, machines } = this.#options;
+    const { cluster, machines, log } = this.#options;
     const others = cluster.members.filter((other) => other !== member);
     const some = others.filter(() => this.#prng.chance(0.5));
     const lost = some.length > 0 && this.#prng.chance(0.5) ? some : others;
@@ -137,9 +139,11 @@ export class Nemesis {
         if (way !== "to") machines!.setLink(other, member, state);
       }
     };
-    this.#note("cut", `${member.name} ${way} ${lost.map(({ name }) => name).join(" ")}`);
+    log(`cut ${member.name} ${way} ${lost.map(({ name }) => name).join(" ")}`);
     set("cut");
-    await this.#wait(CUT_SECONDS);
+    const [from, to] = way === "from" ? [lost[0]!, member] : [member, lost[0]!];
+    const [reaches] = await Promise.all([machines!.reaches(from, to), this.#wait(CUT_SECONDS)]);
+    if (!reaches) this.#count("cut");
     set("whole");
     await this.#untilServing(member);
   }
@@ -154,8 +158,9 @@ export class Nemesis {
       }
       return false;
     };
-    this.#note("disk", member.name);
+    log(`disk ${member.name}`);
     if (await endsOfIt()) {
+      this.#count("disk");
       log(`${member.name} has ended, and is started on its full disk`);
       await cluster.restart(member.name);
       await endsOfIt();
@@ -167,11 +172,14 @@ export class Nemesis {
   }
 
   async #jump(member: ClusterMember): Promise<void> {
-    const { machines } = this.#options;
+    const { cluster, machines, log } = this.#options;
     const seconds = this.#prng.pick([-1, 1]) * this.#prng.pick(JUMP_SECONDS);
-    this.#note("clock", `${member.name} by ${seconds} s`);
+    log(`clock ${member.name} by ${seconds} s`);
     machines!.setClock(member, seconds);
     await this.#wait(JUMPED_SECONDS);
+    // Where it has jumped beyond the life of certificates it answers nobody.
+    const behindSeconds = await metricOf(cluster, member, "kmmr_clock_behind_seconds").catch(() => 0);
+    if (-behindSeconds / seconds > 1 / 2) this.#count("clock");
     machines!.setClock(member, 0);
     await this.#untilServing(member);
   }
@@ -182,9 +190,8 @@ export class Nemesis {
     });
   }
 
-  #note(kind: Trouble, what: string): void {
+  #count(kind: Trouble): void {
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
-    this.#options.log(`${kind} ${what}`);
   }
 
   #choose(count: number): ClusterMember[] {

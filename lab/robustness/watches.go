@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"math/rand"
 	"slices"
 	"time"
@@ -15,6 +16,8 @@ const (
 	legMax = time.Second
 	// pastMax: so many revisions back it may start.
 	pastMax = 200
+	// askMax: after so long at most it asks how far it is.
+	askMax = legMax / 2
 )
 
 // shortWatch is a random watch, with all that it saw at one member after the other.
@@ -27,6 +30,10 @@ type shortWatch struct {
 	events          []*clientv3.Event
 	// resumed: how often it went on behind an event at another member, and saw more there.
 	resumed int
+	// progress: the last revision up to which a member said that it has had all.
+	progress int64
+	// canceled: why a member ended it. Nothing is compacted here, so none may.
+	canceled string
 }
 
 // watch makes one short watch after the other, beside the worker's requests. All workers share the members' clients, so
@@ -40,7 +47,10 @@ func (w *worker) watch(ctx context.Context, members []*clientv3.Client, seed int
 		at := random.Intn(len(members))
 		for range 2 + random.Intn(3) {
 			leg, cancel := context.WithTimeout(ctx, time.Duration(random.Int63n(int64(legMax))))
-			s.follow(leg, members[at], back, 1+random.Intn(20))
+			member := members[at]
+			asking := time.AfterFunc(time.Duration(random.Int63n(int64(askMax))), func() { member.RequestProgress(ctx) })
+			s.follow(leg, member, back, 1+random.Intn(20))
+			asking.Stop()
 			cancel()
 			at = (at + 1 + random.Intn(max(1, len(members)-1))) % len(members)
 		}
@@ -78,9 +88,17 @@ func (s *shortWatch) follow(ctx context.Context, client *clientv3.Client, back i
 	if s.noDelete {
 		options = append(options, clientv3.WithFilterDelete())
 	}
+	isCreated := false
 	for response := range client.Watch(ctx, s.key, options...) {
 		if response.Created && s.start == 0 {
 			s.start = response.Header.Revision + 1
+		}
+		if response.Canceled && ctx.Err() == nil {
+			s.canceled = fmt.Sprint(response.Err())
+		}
+		// The client gives the answer to a request for progress to all its watches, also to one that no member has yet.
+		if isCreated = isCreated || response.Created; isCreated && response.IsProgressNotify() {
+			s.progress = max(s.progress, response.Header.Revision)
 		}
 		if s.events = append(s.events, response.Events...); len(s.events) >= had+enough {
 			break
@@ -91,13 +109,17 @@ func (s *shortWatch) follow(ctx context.Context, client *clientv3.Client, back i
 	}
 }
 
-// checkWatch: it saw exactly the changes that it asked for, from its start to the last one that it saw.
+// checkWatch: it saw exactly the changes that it asked for, from its start to the last one that it saw or was told of.
 func checkWatch(h *history, s *shortWatch, wrong *complaints) {
-	if len(s.events) == 0 {
-		return
+	if s.canceled != "" {
+		wrong.add("the watch of %+v was canceled: %s", s.span, s.canceled)
 	}
-	start := max(s.earliest, min(s.start, s.events[0].Kv.ModRevision))
-	due := s.due(h, start, min(h.last, s.events[len(s.events)-1].Kv.ModRevision))
+	start, end := s.start, s.progress
+	if len(s.events) > 0 {
+		start = max(s.earliest, min(s.start, s.events[0].Kv.ModRevision))
+		end = max(end, s.events[len(s.events)-1].Kv.ModRevision)
+	}
+	due := s.due(h, start, min(h.last, end))
 	if slices.EqualFunc(s.events, due, sameEvent) {
 		return
 	}
@@ -134,6 +156,9 @@ func untried(result report) complaints {
 	var wrong complaints
 	if result.WatchEvents == 0 {
 		wrong.add("no random watch saw an event")
+	}
+	if result.Progressed == 0 {
+		wrong.add("no watch was told how far it is")
 	}
 	if result.Resumed == 0 {
 		wrong.add("no watch was resumed")
