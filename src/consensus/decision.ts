@@ -163,8 +163,7 @@ function noteGiven(core: Core, bundles: readonly Bundle[], isFromLeader: boolean
   if (isFromLeader) lateProposals.noteDecision(leader, watch.unstretchedMs);
   // Once an instance: an origin could else make up for any wait with a few more bundles.
   for (let origin = 0; origin < core.membership.n; origin++) {
-    if (!isAmong(origin, bundles)) continue;
-    lateBodies.patience.noteDecision(origin, origin === leader ? watch.unstretchedMs : watch.agreementMs);
+    if (isAmong(origin, bundles)) lateBodies.patience.noteDecision(origin, watch.unstretchedMs);
   }
 }
 

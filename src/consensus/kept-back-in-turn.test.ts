@@ -1,11 +1,12 @@
-/** A leader keeps its votes back, so that each follower is needed, and has one follower after the other wait for something. */
+/** A liar keeps its votes back, so that each other member is needed, and has one after the other wait for something. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Agenda } from "../replica/testing/agenda.ts";
 import { put, TestCluster, testHasher } from "../replica/testing/cluster.ts";
+import { decodeBundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { decodeMessage } from "./messages.ts";
-import { valueDigest } from "./value.ts";
+import { decodeValue, valueDigest } from "./value.ts";
 
 /** Just before a follower would ask for it. */
 const LATE_MS = 19;
@@ -38,7 +39,20 @@ function drag(liar: Core, cores: readonly Core[]): void {
   liar.pool.take = (...parameters) => (isEarly() ? [] : take(...parameters));
 }
 
-/** A client's writes in the last half of the time. Without `ownBytes` the leader writes nothing itself, and drags. */
+/** What one client of member 1 writes in the last half of the time. */
+function clientsWrites(cluster: TestCluster, agenda: Agenda, eachMs: () => void): number {
+  let id: number | undefined;
+  let count = 0;
+  for (let ms = 0; ms < FOR_MS; ms++, agenda.run(1)) {
+    eachMs();
+    if (id !== undefined && !cluster.results.has(id)) continue;
+    id = cluster.submit(1, put("key", "v"));
+    if (ms >= FOR_MS / 2) count++;
+  }
+  return count;
+}
+
+/** Those under a lying leader. Without `ownBytes` the leader writes nothing itself, and drags. */
 function writes(late: Late, ownBytes?: number): number {
   const cluster = new TestCluster(4, { certifyInstances: 32 });
   const agenda = new Agenda(cluster);
@@ -71,17 +85,10 @@ function writes(late: Late, ownBytes?: number): number {
     return [];
   };
   const own = ownBytes === undefined ? undefined : put("own", "v".repeat(ownBytes));
-  const isDone = (id: number | undefined) => id === undefined || cluster.results.has(id);
-  let liars: number | undefined;
-  let clients: number | undefined;
-  let count = 0;
-  for (let ms = 0; ms < FOR_MS; ms++, agenda.run(1)) {
-    if (own !== undefined && isDone(liars)) liars = cluster.submit(0, own);
-    if (!isDone(clients)) continue;
-    clients = cluster.submit(1, put("key", "v"));
-    if (ms >= FOR_MS / 2) count++;
-  }
-  return count;
+  let id: number | undefined;
+  return clientsWrites(cluster, agenda, () => {
+    if (own !== undefined && (id === undefined || cluster.results.has(id))) id = cluster.submit(0, own);
+  });
 }
 
 for (const [late, ownBytes] of [
@@ -94,3 +101,38 @@ for (const [late, ownBytes] of [
     assert.ok(attacked > 0.8 * prompt, `${attacked} writes against ${prompt}`);
   });
 }
+
+/** The same under a correct leader. Member 3 has a bundle in each instance, which members 1 and 2 in turn get so long after the PROPOSE. */
+function writesBesideFollower(lateMs: number): number {
+  const cluster = new TestCluster(4, { certifyInstances: 32 });
+  const agenda = new Agenda(cluster);
+  agenda.run(50);
+  const unsent = new Map<number, Uint8Array>();
+  let isOwnDue = true;
+  cluster.alter = (from, to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (message.type === "propose") {
+      for (const { origin, seq } of decodeValue(message.value).bundles) {
+        if (origin !== 3 || to !== 1 + (seq % 2)) continue;
+        const late = unsent.get(seq)!;
+        agenda.after(lateMs, () => cluster.send(3, to, late));
+        isOwnDue = true;
+      }
+    }
+    if (from !== 3) return undefined;
+    if (message.type !== "bundle")
+      return ["write", "accept", "decisions"].includes(message.type) ? [] : undefined;
+    const { seq } = decodeBundle(testHasher, cluster.membership.digest, message.bundle);
+    unsent.set(seq, bytes);
+    return lateMs > 0 && to === 1 + (seq % 2) ? [] : undefined;
+  };
+  return clientsWrites(cluster, agenda, () => {
+    if (isOwnDue) cluster.submit(3, put("own", "v"));
+    isOwnDue = false;
+  });
+}
+
+test("nor does a follower with its bundles", () => {
+  const [attacked, prompt] = [writesBesideFollower(6), writesBesideFollower(0)];
+  assert.ok(attacked > 0.8 * prompt, `${attacked} writes against ${prompt}`);
+});

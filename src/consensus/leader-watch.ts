@@ -129,7 +129,7 @@ export class LeaderWatch {
     return Math.max(0, ROUND_TRIP_FACTOR * this.roundTrips.usualMs - this.agreementMs);
   }
 
-  /** As much of what instances take as a leader cannot have caused, by keeping one follower after the other waiting. */
+  /** As much of what instances take as no liar can have caused, by keeping one member after the other waiting. */
   get unstretchedMs(): number {
     return Math.min(this.agreementMs, Math.max(PROPOSE_MS, this.roundTrips.usualMs));
   }
