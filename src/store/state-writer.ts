@@ -5,7 +5,7 @@
  */
 import { assert } from "../base/assert.ts";
 import type { Hasher } from "../base/crypto.ts";
-import { AuthBook, type AuthContent } from "./auth-book.ts";
+import { AuthBook, type AuthContent, ROOT } from "./auth-book.ts";
 import { ChangeDigest } from "./change-digest.ts";
 import { type Engine, Table } from "./engine.ts";
 import { encodeLease } from "./lease-book.ts";
@@ -76,9 +76,10 @@ export class StateWriter {
     if (change.type === "none") return;
     const { sub, key } = change;
     const isPut = change.type === "put";
+    const isUpTo = (number: number, max: number) => number >= 1 && number <= max;
     if (
       key === "" ||
-      (isPut && (change.version < 1 || change.createRevision < 1 || change.createRevision > revision))
+      (isPut && !(isUpTo(change.version, REVISION_MAX) && isUpTo(change.createRevision, revision)))
     ) {
       throw new UnfitStateError(`revision ${revision} is damaged: take another snapshot`);
     }
@@ -145,6 +146,10 @@ export class StateWriter {
 
   /** Throws UnfitStateError. */
   addUsers(users: AuthContent): void {
+    // Without root not even the operators could end it.
+    const hasRoot = users.users.some(({ name, roles }) => name === ROOT && roles.includes(ROOT));
+    if (users.revision > REVISION_MAX || (users.isEnabled && !hasRoot))
+      throw new UnfitStateError("its users and roles are damaged: take another snapshot");
     if (this.#auth.restore(users) === undefined) return;
     throw new UnfitStateError(
       "its users and roles take more than a master holds: delete some that nobody needs, and take another snapshot",

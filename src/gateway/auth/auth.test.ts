@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 import test, { type TestContext } from "node:test";
 import { credentials, Metadata } from "@grpc/grpc-js";
 import { AUTH_NAME_SIZE_MAX_BYTES } from "../../base/limits.ts";
+import { decodeMessage } from "../../grpc/protobuf/message-type.ts";
 import { createAuthority, issueClientCertificate, issueServerCertificate } from "../../node/pki.ts";
 import type { AuthChange } from "../../store/auth-change.ts";
 import { OPERATORS } from "../client-name.ts";
+import { authRpcs } from "../messages/auth-api.ts";
 import { createCertificates } from "../testing/certificates.ts";
 import { Conversation, EtcdClient, type Message } from "../testing/client.ts";
 import { type Fixture, KV, LEASE, startGateway, WATCH } from "../testing/fixture.ts";
@@ -270,4 +272,21 @@ test("users and roles whose names are no text, as only a lying master makes them
   // A name that is text has no second spelling.
   await call("RoleAdd", { name: "a" });
   assert.match((await client.failure(`${AUTH}/RoleDelete`, { role: "kmmr-hex:61" })).details, /not found/);
+});
+
+test("a hash that is no base64 is refused, and the password stays", async (context) => {
+  const { client, login } = await withUsers(context);
+  const root = withToken(await login("root"));
+  const garbled = client.unary(
+    `${AUTH}/UserChangePassword`,
+    { name: "alice", hashedPassword: "$2b$!" },
+    root,
+  );
+  await assert.rejects(garbled, { code: 2 });
+  await login("alice");
+});
+
+test("a password that is no UTF-8 is refused: several would be the same", () => {
+  const request = Buffer.from([0x12, 1, 0xff]);
+  assert.throws(() => decodeMessage(authRpcs.authenticate.request, request), /invalid UTF-8/);
 });

@@ -14,6 +14,7 @@ const COST = 10;
  * a half here, and a day for the highest that bcrypt knows: nobody else could give a password meanwhile.
  */
 const COST_MAX = 15;
+const HASH = /^\$2[aby]\$(\d\d)\$[./A-Za-z0-9]{53}$/;
 const PASSWORD_SIZE_MAX_BYTES = 72;
 /** Passwords of one client that wait. */
 const WAITING_PER_CLIENT_MAX = 64;
@@ -59,15 +60,26 @@ export class Passwords {
 
   /** Whether it is the password of this hash. Rejects with a StatusError, also where it was wrong too often. */
   async matches(client: ClientShare, user: string, password: string, hash: string): Promise<boolean> {
-    if (Number(/^\$2[a-z]?\$(\d+)\$/.exec(hash)?.[1]) > COST_MAX) throw new StatusError(TOO_DEAR);
+    // The library also computes what only looks like a hash, at any cost.
+    const cost = HASH.exec(hash)?.[1];
+    if (cost === undefined) return false;
+    if (Number(cost) > COST_MAX) throw new StatusError(TOO_DEAR);
     const suspect = `${client.name} ${user}`;
-    const forgivenAtMs = this.#forgivenAtMs.get(suspect) ?? 0;
-    if (forgivenAtMs > performance.now() + WRONG_BURST * WRONG_INTERVAL_MS) {
+    this.#mayTry(suspect);
+    return this.#inTurn(client, async () => {
+      // Those that waited before it may have been wrong.
+      this.#mayTry(suspect);
+      // PHP's and htpasswd's name for the same, which etcd takes and the library does not.
+      const isRight = await (await library()).compare(password, hash.replace(/^\$2y/, "$2b"));
+      if (!isRight) this.#wrong(suspect);
+      return isRight;
+    });
+  }
+
+  #mayTry(suspect: string): void {
+    if ((this.#forgivenAtMs.get(suspect) ?? 0) > performance.now() + WRONG_BURST * WRONG_INTERVAL_MS) {
       throw new StatusError(BACKEND_STATUS.tooManyRequests);
     }
-    const isRight = await this.#inTurn(client, async () => (await library()).compare(password, hash));
-    if (!isRight) this.#wrong(suspect);
-    return isRight;
   }
 
   #wrong(suspect: string): void {

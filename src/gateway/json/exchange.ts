@@ -13,6 +13,8 @@ type OnFault = (error: unknown) => void;
 export interface Exchange extends Origin {
   readonly method: string;
   readonly path: string;
+  /** A browser sends it for a page. */
+  readonly isOfPage: boolean;
   /** Who is told what happens: `data` and `end` are of the body. */
   events: StreamEvents | undefined;
   /** Written and not sent. */
@@ -50,6 +52,7 @@ export function headSizeBytesOf({ url = "", rawHeaders }: http.IncomingMessage):
 export class Http2Exchange implements Exchange {
   readonly method: string;
   readonly path: string;
+  readonly isOfPage: boolean;
   readonly token: string | undefined;
   readonly headSizeBytes: number;
   readonly seat: CallSeat;
@@ -59,11 +62,12 @@ export class Http2Exchange implements Exchange {
   constructor(
     connection: Http2Connection,
     stream: Http2Stream,
-    { method, path, token, sizeBytes }: RequestHead,
+    { method, path, isOfPage, token, sizeBytes }: RequestHead,
     onFault: OnFault,
   ) {
     this.method = method;
     this.path = path;
+    this.isOfPage = isOfPage;
     this.token = token;
     this.headSizeBytes = sizeBytes;
     this.seat = connection;
@@ -118,6 +122,7 @@ export class Http2Exchange implements Exchange {
 export class Http1Exchange implements Exchange {
   readonly method: string;
   readonly path: string;
+  readonly isOfPage: boolean;
   readonly token: string | undefined;
   readonly headSizeBytes: number;
   readonly seat: CallSeat;
@@ -140,6 +145,7 @@ export class Http1Exchange implements Exchange {
     const token = headers["grpc-metadata-token"] ?? headers.authorization;
     this.method = method;
     this.path = url;
+    this.isOfPage = headers.origin !== undefined;
     this.token = token === undefined ? undefined : bearerOf(String(token));
     this.headSizeBytes = headSizeBytesOf(request);
     this.seat = seat;

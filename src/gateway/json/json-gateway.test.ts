@@ -300,3 +300,15 @@ test("the old prefix /v3beta/ is /v3/, over both protocols and with the same rig
   const nobody = { status: 400, code: 3, message: "etcdserver: user name is empty" };
   assert.deepEqual(bodyOf(await ask("/v3beta/kv/range")), nobody);
 });
+
+test("a page in a browser writes nothing, over either protocol", async (context) => {
+  const { port, client } = await startGateway(context);
+  const [url, body] = [`http://127.0.0.1:${port}`, '{"key":"YQ=="}'];
+  const headers = { origin: "https://a.example" };
+  assert.equal((await fetch(`${url}/v3/kv/put`, { method: "POST", headers, body })).status, 403);
+  const session = http2.connect(url);
+  context.after(() => session.destroy());
+  const stream = session.request({ ":method": "POST", ":path": "/v3/kv/put", ...headers }).end(body);
+  assert.equal(JSON.parse((await stream.toArray()).join("")).code, 7);
+  assert.equal((await client.unary("/etcdserverpb.KV/Range", { key: "a" })).count, "0");
+});

@@ -16,6 +16,11 @@ const JSON_PART = 1.5;
 
 const NOT_FOUND: GrpcStatus = { code: GrpcCode.notFound, message: "Not Found" };
 const NOT_ALLOWED: GrpcStatus = { code: GrpcCode.unimplemented, message: "Method Not Allowed" };
+/** A browser lets any page send a POST to anywhere, with the certificate that it holds. */
+const NO_PAGES: GrpcStatus = {
+  code: GrpcCode.permissionDenied,
+  message: "kmmr: pages in a browser are not served: send the request without an Origin header",
+};
 
 /** The prefix of etcd 3.3, which etcd still takes for /v3/ (embed/serve.go). */
 const OLD_PREFIX = /^\/v3beta\//;
@@ -49,6 +54,7 @@ export class JsonGateway {
     const rpc = rpcOf(exchange.path);
     if (rpc === undefined) refuse(exchange, NOT_FOUND);
     else if (exchange.method !== "POST") refuse(exchange, NOT_ALLOWED);
+    else if (exchange.isOfPage) refuse(exchange, NO_PAGES);
     else {
       const Answer = this.#calls.isStream(rpc.path) ? ManyAnswers : OneAnswer;
       exchange.events = new Answer(exchange, rpc, this.#calls, this.#bodySizeBytesMax);

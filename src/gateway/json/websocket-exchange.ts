@@ -40,6 +40,8 @@ export type Upgraded = Duplex & { setTimeout(timeoutMs: number): unknown };
 export class WebSocketExchange implements Exchange {
   readonly method = "POST";
   readonly path: string;
+  /** See `asksForWebSocket`. */
+  readonly isOfPage = false;
   readonly token: string | undefined;
   readonly headSizeBytes: number;
   readonly seat: CallSeat;

@@ -78,6 +78,12 @@ export class AuthService {
         // Who sends no password may send a hash, as to etcd.
         const given = Uint8Array.from(Buffer.from(hashedPassword, "base64"));
         this.#withHash(call, password === "" ? undefined : password, (passwordHash = given) => {
+          // As etcd. The user would else be left with a password that nobody knows.
+          const isGarbled =
+            password === "" &&
+            Buffer.from(given).toString("base64") !== hashedPassword.replaceAll(/[\r\n]/g, "");
+          if (isGarbled && this.#auth.user(nameListedAs(name))?.hasPassword)
+            throw new StatusError(HAS_NO_PASSWORD);
           const change: AuthChange = { type: "changePassword", name: nameListedAs(name), passwordHash };
           this.#submit(call, message.length, change, response);
         });

@@ -239,3 +239,23 @@ test("ids of restored leases, which V8 hashes as clients choose, are in no map",
   const asked = askedOfMaps(() => assert.deepEqual(restored(file).leaseTimeToLive(id)?.keys, ["key"]));
   assert.ok(!asked.includes(id));
 });
+
+test("counters that are about to run over are refused, and so are users that are asked for without a root", () => {
+  const writer = () => new StateWriter({ engine: new MemoryEngine(), hasher, compactRevision: -1 });
+  const last = Number.MAX_SAFE_INTEGER;
+  const put = {
+    type: "put",
+    revision: 2,
+    sub: 0,
+    key: "a",
+    createRevision: 2,
+    lease: 0n,
+    value: Buffer.from("v"),
+  } as const;
+  const nobody = { isEnabled: false, revision: 1, users: [], roles: [] };
+  writer().add({ ...put, version: 1 });
+  writer().addUsers(nobody);
+  assert.throws(() => writer().add({ ...put, version: last }), UnfitStateError);
+  assert.throws(() => writer().addUsers({ ...nobody, revision: last }), UnfitStateError);
+  assert.throws(() => writer().addUsers({ ...nobody, isEnabled: true }), UnfitStateError);
+});

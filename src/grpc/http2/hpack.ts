@@ -21,6 +21,8 @@ export interface RequestHead {
   hasLeader: string | undefined;
   /** Metadata `token`; where there is none, `authorization`. Without `Bearer`. */
   token: string | undefined;
+  /** It has an `origin`: a browser sends it for a page. */
+  isOfPage: boolean;
   /** Metadata `kmmr-request`: of a client that sends the same to several servers. */
   requestName: string | undefined;
   /** Metadata whose name ends in `-bin` and whose value is no base64. */
@@ -43,6 +45,7 @@ const APPLY: ReadonlyMap<string, Apply> = new Map<string, Apply>([
   ["grpc-timeout", (head, value) => void (head.grpcTimeout = value)],
   ["grpc-encoding", (head, value) => void (head.grpcEncoding = value)],
   ["hasleader", (head, value) => void (head.hasLeader = value)],
+  ["origin", (head) => void (head.isOfPage = true)],
   ["kmmr-request", (head, value) => void (head.requestName = value)],
   ["token", (head, value) => void (head.token = bearerOf(value))],
   ["authorization", (head, value) => void (head.token ??= bearerOf(value))],
@@ -135,6 +138,7 @@ export class HeaderDecoder {
       grpcEncoding: undefined,
       hasLeader: undefined,
       token: undefined,
+      isOfPage: false,
       requestName: undefined,
       undecodable: undefined,
       malformed: false,

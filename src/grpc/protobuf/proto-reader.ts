@@ -3,6 +3,7 @@
  * switches on the whole tag (field number and wire type) and gives every other tag to `skip`, which skips
  * fields that the message does not know and refuses known ones of the wrong type, in etcd's words.
  */
+import { isUtf8 } from "node:buffer";
 
 /** Bytes from a client that are no protobuf message; answered as an error, never thrown further. */
 export class ProtoError extends Error {
@@ -171,6 +172,9 @@ export class ProtoReader {
   /** A string field. */
   string(): string {
     const end = this.open();
+    // Else different passwords would be the same text.
+    if (!isUtf8(this.bytes.subarray(this.at, end)))
+      throw new ProtoError("string field contains invalid UTF-8");
     const text = this.bytes.utf8Slice(this.at, end);
     this.at = end;
     return text;
