@@ -65,7 +65,7 @@ const MAY_FAIL: readonly (readonly [RegExp, RegExp])[] = [
   // Then nobody has saved one.
   [/^kmmr demo .*--restore/, /no such file/],
   [/^npm run experiments/, /no experiments here/],
-  [/^npm run operations/, /no hosts here/],
+  [/^npm run (operations|conformance:kubeadm)/, /no hosts here/],
   [/^npm run (forms|manifests)/, /spawnSync \w+ ENOENT/],
   [/^npm run monitoring/, /promtool/],
   [/^npm run console:browser/, /no chromium on the PATH/],
