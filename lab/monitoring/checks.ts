@@ -2,14 +2,27 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterMember } from "../clusters/cluster.ts";
 import { type Definitions, ownPanel, type Query } from "./definitions.ts";
-import { fires, type Move, rises } from "./moves.ts";
+import { fires, type Move } from "./moves.ts";
 import type { Found, Prometheus } from "./prometheus.ts";
 
 /** How long anything may take to show. */
 export const PATIENCE_MS = 30_000;
 
-/** What a busy machine raises by itself. */
-const OF_THE_MACHINE = /Slow|Durations|LeadersChange|LeaderChanges/;
+/** Alerts that a busy machine raises by itself. */
+const OF_SLOWNESS = /Slow|Durations/;
+const OF_LEADERS = /LeadersChange|LeaderChanges/;
+/** Alerts and parts of queries that only one of etcd 3.4 and 3.7 has. Any other name must match something. */
+const NOT_IN_EVERY_MIXIN: ReadonlySet<string> = new Set([
+  // Of 3.7.
+  "etcdDatabaseQuotaLowSpace",
+  "etcdExcessiveDatabaseGrowth",
+  "peer_round_trip_time",
+  // Of 3.4.
+  "proposals_applied",
+  "proposals_committed",
+  "proposals_failed",
+  "proposals_pending",
+]);
 /** Alerts of etcd that no fault raises here: by what their expressions read, and why. */
 const NEVER_FIRED: readonly (readonly [RegExp, string])[] = [
   [/in_use_in_bytes.*\/.*size_in_bytes/, "KmMR has nothing to defragment: both sizes are the same"],
@@ -24,8 +37,8 @@ const NEVER_FIRED: readonly (readonly [RegExp, string])[] = [
 export interface Signs {
   /** By name. */
   readonly alerts?: readonly string[];
-  /** Parts of the queries that rise, on either board. */
-  readonly panels?: readonly string[];
+  /** What queries of etcd's board do, by a part of them: their titles differ from version to version. */
+  readonly etcdBoard?: Readonly<Record<string, Move>>;
   /** What queries of our board do, by title. */
   readonly board?: Readonly<Record<string, Move>>;
   /** Series that name another master do not count. */
@@ -46,7 +59,7 @@ export async function comes(isThere: () => Promise<boolean>): Promise<boolean> {
 
 /** A line that is neither right nor wrong. */
 export function say(word: string, what: string): void {
-  process.stdout.write(`${word.padEnd(5)} ${what}\n`);
+  console.log(`${word.padEnd(5)} ${what}`);
 }
 
 function whyNeverFired({ expression }: Query): string | undefined {
@@ -66,19 +79,22 @@ function shown(found: readonly Found[]): string {
 
 export class Checks {
   problems = 0;
-  readonly #prometheus: Prometheus;
+  /** What this machine could not try. */
+  skips = 0;
+  readonly #prometheus: Pick<Prometheus, "ask">;
   readonly #alerts: readonly Query[];
   readonly #panels: readonly Query[];
   readonly #etcd: Definitions;
-  /** All alerts, and the queries of our board, of which no line has said yet what they do in a fault. */
+  /** All alerts and panels of which no line has said yet what they do in a fault. */
   readonly #untried: Set<Query>;
 
-  constructor(prometheus: Prometheus, own: Definitions, etcd: Definitions) {
+  /** `etcd` is empty where there is no mixin. */
+  constructor(prometheus: Pick<Prometheus, "ask">, own: Definitions, etcd: Definitions) {
     this.#prometheus = prometheus;
     this.#alerts = [...own.alerts, ...etcd.alerts];
     this.#panels = [...own.panels, ...etcd.panels];
     this.#etcd = etcd;
-    this.#untried = new Set([...this.#alerts, ...own.panels]);
+    this.#untried = new Set([...this.#alerts, ...this.#panels]);
   }
 
   report(what: string, isRight: boolean): void {
@@ -86,10 +102,27 @@ export class Checks {
     say(isRight ? "ok" : "WRONG", what);
   }
 
-  /** Not every mixin has every alert; ours must be there. */
-  named(...names: readonly string[]): Query[] {
-    for (const name of names.filter((each) => each.startsWith("Kmmr"))) {
-      if (!this.#alerts.some((alert) => alert.name === name)) throw new Error(`there is no alert ${name}`);
+  skip(what: string): void {
+    this.skips += 1;
+    say("--", `SKIPPED: ${what}`);
+  }
+
+  /** 1 when something is wrong; else 2 when something was skipped. */
+  get exitCode(): number {
+    if (this.problems > 0) return 1;
+    return this.skips > 0 ? 2 : 0;
+  }
+
+  #notInMixin(name: string): void {
+    if (this.#etcd.alerts.length > 0 && !NOT_IN_EVERY_MIXIN.has(name))
+      this.report(`nothing in etcd's mixin matches ${name}`, false);
+  }
+
+  #named(names: readonly string[]): Query[] {
+    for (const name of names) {
+      if (this.#alerts.some((alert) => alert.name === name)) continue;
+      if (!name.startsWith("etcd")) throw new Error(`there is no alert ${name}`);
+      this.#notInMixin(name);
     }
     return this.#alerts.filter(({ name }) => names.includes(name));
   }
@@ -104,31 +137,35 @@ export class Checks {
       this.report(`${when}: ${title}`, await this.gives(expression));
   }
 
-  /** No alert is raised, and for etcd's that is not for want of series. */
-  async allIsQuiet(): Promise<void> {
+  /** No alert is raised, and for etcd's that is not for want of series. The term tells whether leaders did change. */
+  async allIsQuiet(hasTermRisen: () => Promise<boolean>): Promise<void> {
     const read = this.#etcd.alerts.flatMap(
       ({ expression }) => expression.match(/\b(etcd|grpc_server)_\w+/g) ?? [],
     );
     for (const series of new Set(read.filter((name) => !name.startsWith("etcd_http_"))))
       this.report(`etcd's alerts read ${series}`, await this.gives(series));
     for (const { name, title, expression } of this.#alerts) {
-      const isQuiet = !(await this.gives(expression));
+      // In steps of a minute so young a cluster has one figure at most, and no increase whatever it counts.
+      const isQuiet = !(await this.gives(expression.replace(":1m]", ":1s]")));
       // A busy machine makes the slowest slow; a wrong unit would make them all.
       const ofTheQuickest = expression.replace("quantile(0.99", "quantile(0.1");
-      const isBusy =
-        OF_THE_MACHINE.test(name) && (ofTheQuickest === expression || !(await this.gives(ofTheQuickest)));
+      const isBusy = OF_LEADERS.test(name)
+        ? await hasTermRisen()
+        : OF_SLOWNESS.test(name) && !(await this.gives(ofTheQuickest));
       if (!isQuiet && isBusy) say("busy", `${title}: this machine has much to do`);
       else this.report(`all is well: no ${title}`, isQuiet);
     }
   }
 
   /** The queries that are meant, and what each has to do. */
-  #movesOf({ alerts = [], panels = [], board = {} }: Signs): Map<Query, Move> {
+  #movesOf({ alerts = [], etcdBoard = {}, board = {} }: Signs): Map<Query, Move> {
     const moves = new Map<Query, Move>();
-    for (const alert of this.named(...alerts))
-      if (whyNeverFired(alert) === undefined) moves.set(alert, fires);
-    for (const panel of this.#panels)
-      if (panels.some((part) => panel.expression.includes(part))) moves.set(panel, rises);
+    for (const alert of this.#named(alerts)) if (whyNeverFired(alert) === undefined) moves.set(alert, fires);
+    for (const [part, move] of Object.entries(etcdBoard)) {
+      const panels = this.#etcd.panels.filter(({ expression }) => expression.includes(part));
+      if (panels.length === 0) this.#notInMixin(part);
+      for (const panel of panels) moves.set(panel, move);
+    }
     for (const [title, move] of Object.entries(board)) moves.set(ownPanel(this.#panels, title), move);
     return moves;
   }
@@ -169,7 +206,7 @@ export class Checks {
 
   /** These alerts are not raised, or cease to be. */
   async quiet(what: string, ...names: readonly string[]): Promise<void> {
-    for (const { title, expression } of this.named(...names))
+    for (const { title, expression } of this.#named(names))
       this.report(`${what}: no ${title}`, await comes(async () => !(await this.gives(expression))));
   }
 
@@ -177,7 +214,7 @@ export class Checks {
   notFired(why: string, signs: Signs): void {
     for (const query of this.#movesOf(signs).keys()) {
       this.#untried.delete(query);
-      say("--", `SKIPPED: ${query.title}: ${why}`);
+      this.skip(`${query.title}: ${why}`);
     }
   }
 

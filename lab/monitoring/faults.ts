@@ -13,7 +13,7 @@ import { runKmmr } from "../clusters/command.ts";
 import { leaderOf } from "../clusters/leader.ts";
 import { spawnLogged, stopChild } from "../clusters/processes.ts";
 import { type Checks, comes, PATIENCE_MS } from "./checks.ts";
-import { becomes, risesAbove } from "./moves.ts";
+import { becomes, grows, rises, risesAbove } from "./moves.ts";
 
 export interface Scene {
   readonly cluster: Cluster;
@@ -48,7 +48,7 @@ export async function slowMasters({ cluster, client, checks }: Scene): Promise<v
   const slow = cluster.members.slice(0, faultsTolerated(cluster.members.length) + 1);
   const signs = {
     alerts: ["etcdGRPCRequestsSlow", "etcdMemberCommunicationSlow"],
-    panels: ["peer_round_trip_time"],
+    etcdBoard: { peer_round_trip_time: risesAbove(0.4) },
     board: {
       "Time of a request, 99 of 100": risesAbove(0.4),
       "Answers of masters to each other, 99 of 100": risesAbove(0.4),
@@ -71,7 +71,7 @@ export async function slowMasters({ cluster, client, checks }: Scene): Promise<v
 export async function slowDisk({ cluster, folder, client, checks }: Scene): Promise<void> {
   const signs = {
     alerts: ["KmmrSlowDisk", "etcdHighFsyncDurations", "etcdHighCommitDurations"],
-    panels: ["wal_fsync_duration", "backend_commit_duration"],
+    etcdBoard: { wal_fsync_duration: risesAbove(1), backend_commit_duration: risesAbove(1) },
     board: { "Sync of the log, 99 of 100": risesAbove(1), "Write of the state, 99 of 100": risesAbove(1) },
     about: cluster.members[0]!,
   };
@@ -125,7 +125,8 @@ export async function leadersChange(
   };
   const signs = {
     alerts: ["KmmrLeadersChange", "etcdHighNumberOfLeaderChanges"],
-    panels: ["leader_changes_seen"],
+    etcdBoard: { leader_changes_seen: rises },
+    board: { "Changes of the leader, a day": rises },
     aheadMs: MINUTE_MS,
   };
   await checks.fault("leaders change", signs, () => comes(move));
@@ -135,8 +136,8 @@ export async function leadersChange(
 export async function fullStore({ folder, client, checks }: Scene): Promise<void> {
   const signs = {
     alerts: ["KmmrAlmostFull", "etcdDatabaseQuotaLowSpace", "etcdExcessiveDatabaseGrowth"],
-    panels: ["db_total_size"],
-    board: { "Data, and the quota (2)": becomes(QUOTA_MIB * 2 ** 20) },
+    etcdBoard: { db_total_size: grows(2) },
+    board: { "Data, and the quota (1)": grows(2), "Data, and the quota (2)": becomes(QUOTA_MIB * 2 ** 20) },
   };
   const setQuota = (mib: number) =>
     runKmmr(folder, "settings", "set", `quota=${mib}MiB`, `--timeout=${PATIENCE_MS}`);

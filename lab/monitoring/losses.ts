@@ -16,10 +16,14 @@ const FLOODER = fileURLToPath(new URL("../attacks/flooder.ts", import.meta.url))
 /** etcd's alert wants five failures a second over 15 minutes: 4,500. */
 const FAILING_CLIENTS = 12;
 const FAILING_PUTS_EACH = 500;
+const WAITING_PUTS = 3;
 
-/** What the two panels on the masters show. */
+/** What our two panels on the masters show, and etcd's "Up". */
 function standing(serving: number, tolerated: number) {
-  return { "Masters that serve": becomes(serving), "Further faults tolerated": becomes(tolerated) };
+  return {
+    board: { "Masters that serve": becomes(serving), "Further faults tolerated": becomes(tolerated) },
+    etcdBoard: { has_leader: becomes(serving) },
+  };
 }
 
 async function failMany({ client: { endpoint } }: Scene): Promise<void> {
@@ -58,12 +62,13 @@ export async function mastersDie(scene: Scene): Promise<void> {
     for (const name of dying.slice(0, count)) cluster.kill(name);
   };
   const away = ["KmmrMasterAway", "KmmrNoFaultTolerated", "etcdMembersDown"];
-  const board = { ...standing(n - f, 0), "Messages lost or refused, a second (1)": grows(2) };
-  await checks.fault(`all ${n} are up`, { board: standing(n, f) }, () => {});
+  const fewer = standing(n - f, 0);
+  const board = { ...fewer.board, "Messages lost or refused, a second (1)": grows(2) };
+  await checks.fault(`all ${n} are up`, standing(n, f), () => {});
   const about = cluster.members[0]!;
   await checks.fault(
     `${f} of ${n} died`,
-    { alerts: away, board, about },
+    { ...fewer, alerts: away, board, about },
     () => kill(f),
     () => work(client),
   );
@@ -73,6 +78,7 @@ export async function mastersDie(scene: Scene): Promise<void> {
   await checks.quiet("the others write", "KmmrNoWrites", "etcdNoLeader", "etcdInsufficientMembers");
 
   const isHalf = dying.length === f + 1;
+  const none = standing(0, 0);
   const signs = {
     alerts: [
       "KmmrNoWrites",
@@ -81,12 +87,16 @@ export async function mastersDie(scene: Scene): Promise<void> {
       "etcdHighNumberOfFailedProposals",
       ...(isHalf ? ["etcdInsufficientMembers"] : []),
     ],
-    panels: ['grpc_code!="OK"', "grpc_code=~", "proposals_failed"],
-    board: standing(0, 0),
+    etcdBoard: { ...none.etcdBoard, "rate(grpc_server_handled_total": grows(2), proposals_failed: grows(2) },
+    board: { ...none.board, "Requests that failed, a second": rises },
   };
   await checks.fault(`${f + 1} of ${n} died`, signs, () => {
     kill(f + 1);
     return failMany(scene);
+  });
+  await checks.fault("no write waits", { etcdBoard: { proposals_pending: becomes(0) } }, () => {});
+  await checks.fault("writes wait", { etcdBoard: { proposals_pending: becomes(WAITING_PUTS) } }, () => {
+    for (let count = 0; count < WAITING_PUTS; count++) void put(client);
   });
   await checks.panelsShow("no quorum");
   if (!isHalf) {
@@ -94,7 +104,7 @@ export async function mastersDie(scene: Scene): Promise<void> {
     const alerts = ["etcdInsufficientMembers"];
     await checks.fault(`${dying.length} of ${n} died`, { alerts }, () => kill(dying.length));
   }
-  await checks.fault("they are back", { board: standing(n, f) }, () =>
+  await checks.fault("they are back", standing(n, f), () =>
     Promise.all(dying.map((name) => cluster.restart(name))),
   );
   await checks.quiet(

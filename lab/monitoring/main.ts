@@ -1,7 +1,7 @@
 /**
  * `npm run monitoring`: a real Prometheus on a cluster, with the alerts and the board of deploy/monitoring and of etcd's mixin.
  * While all is well each figure is there and no alert is; then come faults, and with each its alerts and panels.
- * Needs Prometheus (Debian: prometheus). Exits with 1 when something is missing.
+ * Needs Prometheus (Debian: prometheus). Exits with 1 when something is wrong, else with 2 when something was skipped.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -32,18 +32,16 @@ const { members, etcdMixin } = new Command("monitoring")
   .parse()
   .opts<{ members: number; etcdMixin?: string }>();
 
-function mixinDefinitions(scratch: string): Definitions {
+/** None where it cannot be had, and why. */
+function mixinDefinitions(scratch: string): Definitions & { readonly whyNone?: string } {
   if (etcdMixin !== undefined) return etcdDefinitions(readFileSync(etcdMixin, "utf8"));
   let mixin: ReturnType<typeof debiansMixin>;
   try {
     mixin = debiansMixin(join(scratch, "mixin"));
   } catch (error) {
     const why = String(error).split("\n")[0];
-    say(
-      "--",
-      `SKIPPED: etcd's mixin needs --etcd-mixin, or jsonnet and Debian's etcd-server to download (${why})`,
-    );
-    return { alerts: [], panels: [] };
+    const whyNone = `etcd's mixin needs --etcd-mixin, or jsonnet and Debian's etcd-server to download (${why})`;
+    return { alerts: [], panels: [], whyNone };
   }
   say("--", `etcd's mixin is that of ${mixin.source}`);
   return etcdDefinitions(mixin.json);
@@ -55,10 +53,13 @@ async function main(): Promise<number> {
   execFileSync("promtool", ["test", "rules", ...tests], { stdio: "inherit" });
   const etcd = mixinDefinitions(folder);
   const cluster = await startCluster("kmmr", { members, clientTls: false, folder });
+  const client = new EtcdClient(cluster.members.at(-1)!.clientUrl, {}, PATIENCE_MS);
+  // Before the first scrape, and not from the metrics, which are what is tried.
+  const { term: firstTerm } = await client.status();
   const rules = join(ownFolder, "kmmr-alerts.yaml");
   const prometheus = await Prometheus.start(cluster, join(folder, "prometheus"), rules);
   const checks = new Checks(prometheus, ownDefinitions(), etcd);
-  const client = new EtcdClient(cluster.members.at(-1)!.clientUrl, {}, PATIENCE_MS);
+  if (etcd.whyNone !== undefined) checks.skip(etcd.whyNone);
   const scene = { cluster, folder, client, checks };
 
   checks.report("all are scraped", await comes(() => checks.gives(`sum(up) == ${members}`)));
@@ -67,7 +68,7 @@ async function main(): Promise<number> {
     await work(client);
   for (const series of ETCD_SERIES) checks.report(`etcd 3.7 reads ${series}`, await checks.gives(series));
   await checks.panelsShow("all is well");
-  await checks.allIsQuiet();
+  await checks.allIsQuiet(async () => (await client.status()).term > firstTerm);
 
   const neglected = new NeglectedMaster(scene);
   const steps = {
@@ -94,7 +95,7 @@ async function main(): Promise<number> {
   client.close();
   await prometheus.stop();
   await cluster.stop();
-  return checks.problems;
+  return checks.exitCode;
 }
 
-process.exit((await main()) === 0 ? 0 : 1);
+process.exit(await main());

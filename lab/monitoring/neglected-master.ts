@@ -2,7 +2,7 @@
 import "reflect-metadata";
 import type { ChildProcess } from "node:child_process";
 import { KeyObject, webcrypto } from "node:crypto";
-import { globSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { X509CertificateGenerator } from "@peculiar/x509";
@@ -11,12 +11,13 @@ import { freePort } from "../../src/cli/free-ports.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
 import { type ClusterMember, configFileOf } from "../clusters/cluster.ts";
 import { isAlive, logTail, spawnLogged, stopChild } from "../clusters/processes.ts";
+import { faketimeLibrary, withClock, writeClock } from "../robustness/machines.ts";
 import { comes, PATIENCE_MS } from "./checks.ts";
 import type { Scene } from "./faults.ts";
 import { becomes } from "./moves.ts";
 
 const COMMAND = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
-const FAKETIME = globSync("/usr/{,local/}{lib,lib64,lib/*-linux-*}/{,faketime/}libfaketimeMT.so.1")[0];
+const HAS_FAKETIME = faketimeLibrary() !== undefined;
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const DAY_MS = 86_400_000;
 /** On either side of the alert's 30 days. */
@@ -39,10 +40,8 @@ export class NeglectedMaster {
     return join(dirname(configFileOf(this.#member)), `neglected.${ending}`);
   }
 
-  /** In one step: the file may be read at any moment. */
-  #setClock(offsetSeconds: string): void {
-    writeFileSync(this.#file("next"), `${offsetSeconds}\n`);
-    renameSync(this.#file("next"), this.#file("clock"));
+  #setClock(aheadSeconds: number): void {
+    writeClock(this.#file("clock"), aheadSeconds);
   }
 
   async #writeCertificate(days: number): Promise<void> {
@@ -71,16 +70,10 @@ export class NeglectedMaster {
     };
     const config = parse(readFileSync(configFileOf(this.#member), "utf8"));
     writeFileSync(this.#file("yaml"), stringify({ ...config, client, metrics: { listen: clientUrl } }));
-    this.#setClock("+0");
-    const parameters = [COMMAND, "node", "--config", this.#file("yaml")];
-    this.#child = spawnLogged(this.#file("log"), process.execPath, parameters, {
-      ...process.env,
-      ...(FAKETIME && { LD_PRELOAD: FAKETIME }),
-      FAKETIME_TIMESTAMP_FILE: this.#file("clock"),
-      FAKETIME_CACHE_DURATION: "1",
-      FAKETIME_DONT_FAKE_MONOTONIC: "1",
-      FAKETIME_FORCE_MONOTONIC_FIX: "0",
-    });
+    this.#setClock(0);
+    const clock = HAS_FAKETIME ? withClock(this.#file("clock")) : [];
+    const command = [...clock, process.execPath, COMMAND, "node", "--config", this.#file("yaml")];
+    this.#child = spawnLogged(this.#file("log"), command[0]!, command.slice(1));
     // libfaketime leaves them behind where a process is killed.
     const left = [`faketime_shm_${this.#child.pid}`, `sem.faketime_sem_${this.#child.pid}`];
     process.once("exit", () => {
@@ -107,12 +100,9 @@ export class NeglectedMaster {
     const { checks } = this.#scene;
     const board = { "Clocks behind the others": becomes(BEHIND_SECONDS, 1) };
     const signs = { alerts: ["KmmrClockOff"], board, about: this.#member };
-    if (FAKETIME === undefined)
-      return checks.notFired("a clock is set back by libfaketime: install it", signs);
-    await checks.fault(`a clock is ${BEHIND_SECONDS} s behind`, signs, () =>
-      this.#setClock(`-${BEHIND_SECONDS}`),
-    );
-    this.#setClock("+0");
+    if (!HAS_FAKETIME) return checks.notFired("a clock is set back by libfaketime: install it", signs);
+    await checks.fault(`a clock is ${BEHIND_SECONDS} s behind`, signs, () => this.#setClock(-BEHIND_SECONDS));
+    this.#setClock(0);
     await checks.quiet("the clock is set", "KmmrClockOff");
   }
 
