@@ -6,13 +6,18 @@ import { test } from "node:test";
 import { authRpcs } from "../src/gateway/messages/auth-api.ts";
 import { electionRpcs, lockRpcs } from "../src/gateway/messages/concurrency-api.ts";
 import { type Rpc, rpcs } from "../src/gateway/messages/etcd-api.ts";
+import { healthRpcs } from "../src/gateway/messages/health-api.ts";
 import type { MessageType } from "../src/grpc/protobuf/message-type.ts";
 
 const page = readFileSync(join(import.meta.dirname, "../docs/etcd-compatibility.md"), "utf8");
-const calls = Object.values<Rpc>({ ...rpcs, ...authRpcs, ...lockRpcs, ...electionRpcs }).map((rpc) => {
-  const [service, method] = rpc.path.split(".").at(-1)!.split("/") as [string, string];
-  return { ...rpc, service, method };
-});
+// Not merged into one table: two of them have a call `watch`.
+const tables = [rpcs, authRpcs, lockRpcs, electionRpcs, healthRpcs];
+const calls = tables
+  .flatMap((table) => Object.values<Rpc>(table))
+  .map((rpc) => {
+    const [service, method] = rpc.path.split(".").at(-1)!.split("/") as [string, string];
+    return { ...rpc, service, method };
+  });
 
 /** The cells of the page's table whose first column has this title. */
 function rowsOf(title: string): string[][] {
@@ -34,10 +39,10 @@ function fieldsOf(messages: readonly MessageType[]): Set<string> {
 test("the page has every call, and no other", () => {
   const named = rowsOf("call")
     .flatMap(([cell]) => cell!.split("; "))
-    .filter((group) => !/^grpc/i.test(group))
+    .filter((group) => group !== "gRPC's reflection")
     .flatMap((group) => {
       const [service, methods = service!] = group.split(": ");
-      return methods.split(", ").map((method) => `${service}/${method}`);
+      return methods.split(", ").map((method) => `${service!.split(".").at(-1)}/${method}`);
     });
   assert.deepEqual(named.sort(), calls.map(({ service, method }) => `${service}/${method}`).sort());
 });
@@ -48,8 +53,10 @@ test("the page has every field of each service's requests and answers, and no ot
   for (const [service, own] of Map.groupBy(calls, (call) => call.service)) {
     const [, requests = "", answers = ""] = rows.find(([first]) => first === service) ?? [];
     assert.deepEqual(new Set(quotedIn(requests)), fieldsOf(own.map(({ request }) => request)));
+    // Health is gRPC's own service, and knows no header of etcd's.
+    const header = service === "Health" ? [] : inEachAnswer;
     assert.deepEqual(
-      new Set([...inEachAnswer, ...quotedIn(answers)]),
+      new Set([...header, ...quotedIn(answers)]),
       fieldsOf(own.map(({ response }) => response)),
     );
   }

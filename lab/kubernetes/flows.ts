@@ -13,8 +13,8 @@ import { core } from "./objects.ts";
 import { atLeast, failure, inSession, type Session, storeOption } from "./session.ts";
 import { startReady } from "./steps.ts";
 import { type ErrorCounts, kindsBetween, storageErrors } from "./storage-errors.ts";
-import { lastFlows, readsByStream, storageFlows } from "./storage-flows.ts";
-import { TROUBLES, untilReady, withoutQuorum } from "./troubles.ts";
+import { afterwards, lastFlows, readsByStream, storageFlows } from "./storage-flows.ts";
+import { isOutage, LIES, TROUBLES, untilReady, withoutQuorum } from "./troubles.ts";
 import { workloadFlows } from "./workload-flows.ts";
 
 const NODES = 3;
@@ -63,11 +63,15 @@ async function runRounds(session: Session): Promise<Set<string>> {
   const all = plane.apiServers.map((server) => new Api(server));
   const apis = all.slice(0, 3) as [Api, Api, Api];
   const errors = new Set<string>();
-  let counts: ErrorCounts = new Map();
-  const endRound = async (round: string): Promise<void> => {
-    const before = counts;
-    counts = await storageErrors(apis, plane.directory);
-    for (const kind of kindsBetween(before, counts)) errors.add(`${round}: ${kind}`);
+  const counts = new Map<Api, ErrorCounts>();
+  const endRound = async (round: string, among: readonly Api[] = all): Promise<void> => {
+    for (const api of among) {
+      const now = await storageErrors(api, plane.directory);
+      // Which requests an outage meets is chance, so all outages count as one round.
+      const when = isOutage(round, api === all.at(-1)) ? "outage" : round;
+      for (const kind of kindsBetween(counts.get(api) ?? new Map(), now)) errors.add(`${when}: ${kind}`);
+      counts.set(api, now);
+    }
   };
   await endRound("start");
   await withoutQuorum(session, all);
@@ -86,8 +90,11 @@ async function runRounds(session: Session): Promise<Set<string>> {
       failed += await runFlows(flows, { plane, store, apis, schedulers });
     }
     await end();
-    await untilReady(name === "caught" ? apis : all);
-    await endRound(name);
+    // A liar's own apiserver may be told anything.
+    const trusted = LIES.includes(name) ? apis : all;
+    await untilReady(trusted);
+    if (trusted === all) failed += await runFlows(afterwards(all), { plane, store, apis, schedulers });
+    await endRound(name, trusted);
   }
   for (const kind of errors) console.log(`storage error, ${kind}`);
   // Beside KmMR etcd only shows which errors are usual. While leader after leader is paused its leases may never end.

@@ -28,3 +28,16 @@ test("numbers make no kind of their own, and what the apiserver canceled is none
   ];
   assert.deepEqual([...countErrors(log.join("\n"), "")], [["kmmr: master N is behind", 2]]);
 });
+
+test("what an apiserver finds when it holds its cache against the store counts, too", () => {
+  const reads = (fallback: boolean, count: number) =>
+    `apiserver_watch_cache_consistent_read_total{fallback="${fallback}",group="",success="true"} ${count}\n`;
+  const counts = countErrors(
+    'E1230 "Cache consistency check failed" group=""',
+    reads(false, 9) + reads(true, 2),
+  );
+  assert.deepEqual(Object.fromEntries(counts), {
+    "Cache consistency check failed": 1,
+    "a read fell back from the cache": 2,
+  });
+});

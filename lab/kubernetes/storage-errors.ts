@@ -8,21 +8,29 @@ export type ErrorCounts = ReadonlyMap<string, number>;
 
 /** Errors of gRPC and of the store, and what the apiserver says of watches and objects that cannot be right. */
 const IN_LOG =
-  /rpc error: code = \w+ desc = [^"\\\n]+|(?:etcdserver|kmmr): [^"\\\n]+|PrevKv=nil|StorageError: corrupt object/g;
+  /rpc error: code = \w+ desc = [^"\\\n]+|(?:etcdserver|kmmr): [^"\\\n]+|PrevKv=nil|StorageError: corrupt object|Cache consistency check failed|Too large resource version/g;
 const IN_METRICS =
   /^(etcd_request_errors_total|apiserver_storage_decode_errors_total)\{(?:.*operation="(\w+)")?.*\} (\S+)$/gm;
+/** A cache that has not caught up with its store in time. */
+const FALLBACKS = /^apiserver_watch_cache_consistent_read_total\{.*fallback="true".*\} (\S+)$/gm;
+
+function kindOf(text: string): string {
+  // Whether the connection to a killed process ends or is reset depends on whether it had read all.
+  if (text.includes("error reading from server")) return "the connection was lost";
+  return text.replace(/^rpc .*?desc = /, "").replaceAll(/\d+/g, "N");
+}
 
 /** Those in this log and these metrics. What an apiserver has canceled itself is none. */
 export function countErrors(log: string, metrics: string): ErrorCounts {
   const counts = new Map<string, number>();
   const add = (kind: string, count: number) => counts.set(kind, (counts.get(kind) ?? 0) + count);
   for (const [text] of log.matchAll(IN_LOG)) {
-    if (!text.includes("code = Canceled"))
-      add(text.replace(/^rpc .*?desc = /, "").replaceAll(/\d+/g, "N"), 1);
+    if (!text.includes("code = Canceled")) add(kindOf(text), 1);
   }
   for (const [, name, operation = "", count] of metrics.matchAll(IN_METRICS)) {
     add(`${name} ${operation}`.trim(), Number(count));
   }
+  for (const [, count] of metrics.matchAll(FALLBACKS)) add("a read fell back from the cache", Number(count));
   return counts;
 }
 
@@ -31,11 +39,8 @@ export function kindsBetween(before: ErrorCounts, after: ErrorCounts): string[] 
   return [...after].filter(([kind, count]) => count > (before.get(kind) ?? 0)).map(([kind]) => kind);
 }
 
-/** Those of all of them since they were started; `directory` is their control plane's. */
-export async function storageErrors(apis: readonly Api[], directory: string): Promise<ErrorCounts> {
-  const metrics = await Promise.all(apis.map((api) => api.once("GET", "/metrics")));
-  const logs = apis.map(({ server }) =>
-    readFileSync(join(directory, `${server.name}-kube-apiserver.log`), "utf8"),
-  );
-  return countErrors(logs.join("\n"), metrics.join("\n"));
+/** Those since it was started; `directory` is its control plane's. */
+export async function storageErrors(api: Api, directory: string): Promise<ErrorCounts> {
+  const metrics = await api.once("GET", "/metrics");
+  return countErrors(readFileSync(join(directory, `${api.server.name}-kube-apiserver.log`), "utf8"), metrics);
 }

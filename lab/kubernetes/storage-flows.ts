@@ -4,17 +4,17 @@ import { kubernetesVersion } from "../../scripts/build-kubernetes.ts";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
-import type { Json } from "./api.ts";
+import type { Api, Json } from "./api.ts";
 import { type Flows, type Stage, until } from "./flow.ts";
 import { configMap, core } from "./objects.ts";
 
 const ONE = "fieldSelector=metadata.name=one";
 const nameOf = ({ metadata }: Json): string => metadata.name;
 
-async function readAtOnce({ apis, path }: Stage): Promise<void> {
+async function readAtOnce(apis: readonly Api[], { path }: Stage): Promise<void> {
   const maps = path("configmaps");
   const labels = ['resource="configmaps"', 'success="true"', 'fallback="false"'];
-  const fromCache = () => apis[0].metric("apiserver_watch_cache_consistent_read_total", ...labels);
+  const fromCache = () => apis[0]!.metric("apiserver_watch_cache_consistent_read_total", ...labels);
   const before = await fromCache();
   for (let turn = 0; turn < 12; turn++) {
     await apis[turn % apis.length]!.apply(maps, configMap("one", `${turn}`));
@@ -29,10 +29,15 @@ async function largest({ apis: [a, b], path }: Stage): Promise<void> {
   const value = "0123456789abcdef".repeat(2 ** 20 / 16);
   await a.apply(path("configmaps"), configMap("one", value));
   assert.ok((await b.get(`${path("configmaps")}/one`)).data.value === value, "another value came back");
-  // Kubernetes has no limit for this kind: the store refuses it.
-  const container = { name: "web", image: "web", args: ["x".repeat(1.6 * 2 ** 20)] };
-  const tooLarge = core("PodTemplate", "one", { template: { spec: { containers: [container] } } });
-  await assert.rejects(a.once("POST", path("podtemplates"), tooLarge), /too large/i);
+  // Kubernetes has no limit for this kind: the store's is 1.5 MiB.
+  const template = (name: string, mib: number) => {
+    const container = { name: "web", image: "web", args: ["x".repeat(mib * 2 ** 20)] };
+    return core("PodTemplate", name, { template: { spec: { containers: [container] } } });
+  };
+  await a.apply(path("podtemplates"), template("one", 1.49));
+  const kept = await b.get(`${path("podtemplates")}/one`);
+  assert.equal(kept.template.spec.containers[0].args[0].length, Math.floor(1.49 * 2 ** 20));
+  await assert.rejects(a.once("POST", path("podtemplates"), template("two", 1.51)), /too large/i);
 }
 
 async function serverSideApply({ apis: [a, b, c], path }: Stage): Promise<void> {
@@ -47,10 +52,18 @@ async function serverSideApply({ apis: [a, b, c], path }: Stage): Promise<void> 
   assert.deepEqual(metadata.managedFields.map(({ manager }: Json) => manager).sort(), ["bob", "carol"]);
 }
 
-async function pagesOfOneMoment({ apis: [a, b], path }: Stage, kind: string): Promise<void> {
-  const collection = path(`${kind.toLowerCase()}s`);
+async function pagesOfOneMoment(
+  { apis: [a, b], path }: Stage,
+  kind: string,
+  isCached: boolean,
+): Promise<void> {
+  const resource = `${kind.toLowerCase()}s`;
+  const collection = path(resource);
+  const fromCache = () =>
+    b.metric("apiserver_storage_list_total", 'storage="watchcache"', `resource="${resource}"`);
   const names = ["a", "b", "c", "d", "e"];
   for (const name of names) await a.apply(collection, core(kind, name));
+  const before = await fromCache();
   const seen: string[] = [];
   for await (const { items } of b.pages(collection, 2)) {
     seen.push(...items.map(nameOf));
@@ -58,6 +71,8 @@ async function pagesOfOneMoment({ apis: [a, b], path }: Stage, kind: string): Pr
     await a.apply(collection, core(kind, "f"));
   }
   assert.deepEqual(seen, names);
+  // The first page may have come from the store, where that stood still.
+  assert.equal((await fromCache()) - before >= 2, isCached, "the pages came from elsewhere");
 }
 
 async function watchList({ apis: [a, b, c], path }: Stage): Promise<void> {
@@ -127,13 +142,21 @@ export function readsByStream(): boolean {
 /** They can all run at once. */
 export function storageFlows(): Flows {
   return {
-    "a write is read at once through each apiserver, also from its cache": readAtOnce,
-    "an object of 1 MiB is kept, one above the store's limit is refused": largest,
+    "a write is read at once through each apiserver, also from its cache": (stage) =>
+      readAtOnce(stage.apis, stage),
+    "objects up to the store's limit are kept, one above it is refused": largest,
     "server-side apply by three managers, with a conflict": serverSideApply,
-    "pages from the cache are of one moment": (stage) => pagesOfOneMoment(stage, "ResourceQuota"),
-    "pages from the store are of one moment": (stage) => pagesOfOneMoment(stage, "Secret"),
+    "pages from the cache are of one moment": (stage) => pagesOfOneMoment(stage, "ResourceQuota", true),
+    "pages from the store are of one moment": (stage) => pagesOfOneMoment(stage, "Secret", false),
     "a WatchList gives what is there, says so, and goes on": watchList,
     ...(readsByStream() && { "lists are read by RangeStream": rangeStream }),
+  };
+}
+
+/** For when a trouble is over: the master that was away would be the one to give an old answer. */
+export function afterwards(all: readonly Api[]): Flows {
+  return {
+    "a write is read at once through the apiservers of all masters": (stage) => readAtOnce(all, stage),
   };
 }
 

@@ -16,7 +16,7 @@ import {
   renameSync,
   rmSync,
 } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Command } from "commander";
 
@@ -39,13 +39,14 @@ function go(...parameters: readonly string[]): string {
   return execFileSync("go", parameters, { cwd: cache, env: environment, encoding: "utf8" }).trim();
 }
 
-/** A module whose kube-apiserver is a copy with our file in it. */
-function prepare(): void {
+/** Makes a module whose kube-apiserver is a copy with our file in it; gives the folder of that copy. */
+function prepare(): string {
   mkdirSync(cache, { recursive: true });
   for (const name of ["go.mod", "go.sum"]) copyFileSync(join(import.meta.dirname, name), join(cache, name));
   go("mod", "download", MODULE);
   const source = go("list", "-m", "-f", "{{.Dir}}", MODULE);
-  const copy = join(cache, "apiserver");
+  // Its name has the version.
+  const copy = join(cache, basename(source).replace("@", "-"));
   if (!existsSync(copy)) {
     const unfinished = `${copy}.unfinished`;
     rmSync(unfinished, { recursive: true, force: true });
@@ -55,11 +56,12 @@ function prepare(): void {
   const start = join(copy, START_FILE);
   chmodSync(start, 0o644);
   copyFileSync(fileURLToPath(new URL("./testserver/test_server.go", import.meta.url)), start);
-  go("mod", "edit", "-replace", `${MODULE}=./apiserver`);
+  go("mod", "edit", "-replace", `${MODULE}=${copy}`);
+  return copy;
 }
 
 /** Builds and runs the tests of a package; returns whether all passed. */
-function runTests(name: string, only: string): boolean {
+function runTests(module: string, name: string, only: string): boolean {
   const program = join(cache, `${name}.test`);
   // With the paths cut off, as Kubernetes is built, so that most of it is there already.
   process.stdout.write(`${MODULE}/pkg/storage/${name}: building (minutes the first time) ...\n`);
@@ -67,7 +69,7 @@ function runTests(name: string, only: string): boolean {
   const main = join(root, "src", "cli", "main.ts");
   const env = { ...process.env, KMMR_NODE: process.execPath, KMMR_MAIN: main };
   const parameters = ["-test.v", "-test.timeout=60m", `-test.run=${only}`];
-  const options = { cwd: join(cache, "apiserver", "pkg", "storage", name), env };
+  const options = { cwd: join(module, "pkg", "storage", name), env };
   const logFile = join(cache, `${name}.log`);
   process.stdout.write(`running, each test with a cluster of its own; see ${logFile}\n`);
   const log = openSync(logFile, "w");
@@ -91,8 +93,8 @@ const command = new Command("storage-tests")
   .argument("[packages...]", `of ${PACKAGES.join(" and ")}, these`, PACKAGES)
   .option("--run <pattern>", "only tests whose names match", ".")
   .action((packages: readonly string[], { run }: { readonly run: string }) => {
-    prepare();
-    const results = packages.map((name) => runTests(name, run));
+    const module = prepare();
+    const results = packages.map((name) => runTests(module, name, run));
     process.exit(results.every((isRight) => isRight) ? 0 : 1);
   });
 

@@ -1,5 +1,6 @@
 /** What befalls the store below a control plane while flows run. */
 import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
 import { runKmmr } from "../clusters/command.ts";
@@ -13,6 +14,8 @@ import type { Session } from "./session.ts";
 type Trouble = (session: Session, apis: readonly Api[]) => Promise<() => Promise<unknown>>;
 
 const STATUS_MS = 60_000;
+/** Longer than a store keeps a request waiting (7 s), and than the apiservers' own writes are apart (10 s): else chance says which errors come. */
+const OUTAGE_MS = 20_000;
 const calmInstead = async () => console.log("etcd cannot be told to lie: that was calm");
 
 /** They befall the last master, whose apiserver no flow asks, or whoever leads. Lies come last: a liar stays one. */
@@ -60,6 +63,14 @@ export const TROUBLES: Readonly<Record<string, Trouble>> = {
   },
 };
 
+/** The troubles in which the last master lies. */
+export const LIES: readonly string[] = ["lie", "caught"];
+
+/** Whether an apiserver loses its master, or the quorum, in this round. */
+export function isOutage(round: string, isLast: boolean): boolean {
+  return round === "no quorum" || round === "lead" || (isLast && (round === "kill" || round === "pause"));
+}
+
 /**
  * Half of the masters die, which neither store bears, and come back. No controller may run yet: it would end for
  * the loss of its lease. Rejects unless apiservers say that they are not ready, answer from their caches only, and lose nothing.
@@ -75,12 +86,13 @@ export async function withoutQuorum({ store }: Session, apis: readonly Api[]): P
   const dead = store.members.slice(Math.floor(store.members.length / 2));
   for (const { name } of dead) store.kill(name);
   // Where its time is up while it writes the answer, an apiserver drops the connection.
-  const isOutage = (error: NodeJS.ErrnoException) =>
+  const isRefusal = (error: NodeJS.ErrnoException) =>
     error instanceof ApiError ? error.status >= 500 : error.code === "ECONNRESET";
   await Promise.all([
+    sleep(OUTAGE_MS),
     ...apis.map(untilUnready),
-    assert.rejects(api.once("POST", `${maps}?timeout=3s`, configMap("refused", "1")), isOutage),
-    assert.rejects(api.once("GET", `${maps}/kept?timeout=3s`), isOutage),
+    assert.rejects(api.once("POST", `${maps}?timeout=3s`, configMap("refused", "1")), isRefusal),
+    assert.rejects(api.once("GET", `${maps}/kept?timeout=3s`), isRefusal),
   ]);
   assert.equal(await cached(), "1");
   await Promise.all(dead.map(({ name }) => store.restart(name)));
