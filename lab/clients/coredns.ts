@@ -29,6 +29,9 @@ const FIXED: readonly (readonly [string, string])[] = [
   ['import (\n\t"context"', 'import (\n\t"context"\n\t"os"\n\t"strings"'],
 ];
 
+/** A test of the Corefile's syntax. It logs in at localhost:2379, whatever the store, and waits for ever where nobody is there. */
+const LEFT_OUT = "TestSetupEtcd";
+
 export const coreDns: OtherClient = {
   name: "CoreDNS",
   clientTls: true,
@@ -70,9 +73,15 @@ async function ownTests({ folder, cluster }: Place): Promise<readonly string[]> 
     TLS_FILES: [cert, key, cacert].join(","),
   };
   const cwd = join(folder, "source", "plugin", "etcd");
-  const { output } = await runProgram(join(folder, "tests"), ["-test.v"], { cwd, env, timeoutMs: 120_000 });
-  if (!output.includes("--- PASS: TestLookup")) return [`its tests: ${output.slice(-2_000)}`];
-  return [...output.matchAll(/^--- FAIL: (\w+)/gm)].map(([, test]) => test!);
+  const { code, output } = await runProgram(join(folder, "tests"), ["-test.v", `-test.skip=^${LEFT_OUT}$`], {
+    cwd,
+    env,
+    timeoutMs: 120_000,
+  });
+  if (code === 0 && output.includes("--- PASS: TestLookup")) return [];
+  // Tests that hang or panic may name no failure.
+  const failed = [...output.matchAll(/^--- FAIL: (\w+)/gm)].map(([, test]) => test!);
+  return failed.length > 0 ? failed : [`its tests, with exit code ${code}: ${output.slice(-2_000)}`];
 }
 
 /** Not by `freePort`, which holds the UDP port of the number that it gives. */

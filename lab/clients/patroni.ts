@@ -1,13 +1,14 @@
 /**
  * Patroni, which makes several PostgreSQL one that survives its hosts: who leads is decided in the store, through the JSON
- * gateway. Two databases; a member of the store dies, and then the one that leads.
+ * gateway. Two databases; each member of the store dies in turn, and then the database that leads.
  */
-import { chownSync, readdirSync, writeFileSync } from "node:fs";
+import { chownSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stringify } from "yaml";
 import { freePorts } from "../../src/cli/free-ports.ts";
 import { isExecutable, logTail, spawnLogged, stopChild } from "../clusters/processes.ts";
+import { untilServing } from "../clusters/serving.ts";
 import type { OtherClient, Place } from "./client.ts";
 import { createPython, pythonOf, pythonProblem } from "./python.ts";
 
@@ -114,6 +115,14 @@ export async function findLeader(databases: readonly Database[]): Promise<Databa
   return undefined;
 }
 
+/** Whether it leads all the time, for longer than a leader may be without the store. */
+async function keepsLeading(database: Database): Promise<boolean> {
+  for (const endMs = performance.now() + TTL_SECONDS * 1_000; performance.now() < endMs; await sleep(500)) {
+    if (!(await is("leader", database))) return false;
+  }
+  return true;
+}
+
 async function tryFailover({ cluster }: Place, databases: readonly Database[]): Promise<readonly string[]> {
   const problem = (text: string): string[] => [
     `${text}\n${databases.map(({ log }) => logTail(log)).join("\n")}`,
@@ -124,10 +133,17 @@ async function tryFailover({ cluster }: Place, databases: readonly Database[]): 
   for (const endMs = performance.now() + PATIENCE_MS; !(await is("replica", other)); await sleep(500)) {
     if (performance.now() > endMs) return problem("the second database does not follow the first one");
   }
+  // Patroni shuffles its hosts and stays with one until that fails: only the death of each is sure to hit it.
+  for (const { name, clientUrl } of cluster.members) {
+    cluster.kill(name);
+    if (!(await keepsLeading(first))) return problem(`with ${name} of the store the leader was lost`);
+    await cluster.restart(name);
+    await untilServing(clientUrl, cluster.tls, PATIENCE_MS, () => false);
+  }
+  if (!/Request to server \S+ failed/.test(readFileSync(first.log, "utf8")))
+    return problem("the leader noticed the death of no member of the store");
+  // The other database has to take over on a store that is not whole.
   cluster.kill(cluster.members[0]!.name);
-  // Longer than a leader may be without the store.
-  await sleep(TTL_SECONDS * 1_000);
-  if (!(await is("leader", first))) return problem("with a member of the store the leader was lost");
   first.child.kill("SIGKILL");
   return (await findLeader([other])) === undefined ? problem("nobody leads after the leader's death") : [];
 }

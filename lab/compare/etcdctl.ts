@@ -38,6 +38,7 @@ const command = new Command("compare:etcdctl")
 /** What a command left behind, normalized. */
 interface Outcome {
   readonly lines: readonly string[];
+  readonly exitCode: number | undefined;
 }
 
 const QUIET_MS = 1000;
@@ -66,7 +67,7 @@ class Terminal {
     ];
     const output = await runProgram(this.#program, parameters, step);
     const lines = this.#normalizer.normalize(output, step.unordered === true);
-    return { lines };
+    return { lines, exitCode: output.exitCode };
   }
 }
 
@@ -123,7 +124,10 @@ function printDifference(name: string, left: readonly string[], right: readonly 
   }
 }
 
-/** @returns the number of commands that differ */
+/**
+ * @returns the number of commands that differ
+ * @throws when the session's first command, a put, fails on either store
+ */
 async function compareSession(
   version: Line,
   program: string,
@@ -141,6 +145,12 @@ async function compareSession(
     ];
     compared += 1;
     const name = `etcdctl ${version} ${step.parameters.join(" ")}`;
+    // An etcdctl that reaches neither store prints the same on both, and has shown nothing.
+    const failed = [left, right].find(({ exitCode }) => exitCode !== 0);
+    if (compared === 1 && failed !== undefined)
+      throw new Error(
+        `${name} failed on the ${failed === left ? "left" : "right"} store:\n${failed.lines.join("\n")}`,
+      );
     if (left.lines.join("\n") !== right.lines.join("\n")) {
       different += 1;
       printDifference(name, left.lines, right.lines);
