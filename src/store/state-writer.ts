@@ -146,14 +146,16 @@ export class StateWriter {
 
   /** Throws UnfitStateError. */
   addUsers(users: AuthContent): void {
-    // Without root not even the operators could end it.
-    const hasRoot = users.users.some(({ name, roles }) => name === ROOT && roles.includes(ROOT));
-    if (users.revision > REVISION_MAX || (users.isEnabled && !hasRoot))
-      throw new UnfitStateError("its users and roles are damaged: take another snapshot");
-    if (this.#auth.restore(users) === undefined) return;
-    throw new UnfitStateError(
-      "its users and roles take more than a master holds: delete some that nobody needs, and take another snapshot",
-    );
+    const damaged = new UnfitStateError("its users and roles are damaged: take another snapshot");
+    if (users.revision > REVISION_MAX) throw damaged;
+    if (this.#auth.restore(users) !== undefined) {
+      throw new UnfitStateError(
+        "its users and roles take more than a master holds: delete some that nobody needs, and take another snapshot",
+      );
+    }
+    // Without root not even the operators could end it. As it is now: of two rows with one name the last one holds.
+    if (users.isEnabled && (users.revision < 1 || !this.#auth.user(ROOT)?.roles.includes(ROOT)))
+      throw damaged;
   }
 
   /** Puts down how far all that goes; into the open unit, as all before. Throws UnfitStateError. */

@@ -312,3 +312,15 @@ test("a page in a browser writes nothing, over either protocol", async (context)
   assert.equal(JSON.parse((await stream.toArray()).join("")).code, 7);
   assert.equal((await client.unary("/etcdserverpb.KV/Range", { key: "a" })).count, "0");
 });
+
+test("a password that is no UTF-8 is refused, as bytes and as escapes", async (context) => {
+  const { port } = await startGateway(context);
+  const statusFor = async (password: string): Promise<number> => {
+    const body = Buffer.from(`{"name":"a","password":"${password}"}`, "latin1");
+    return (await fetch(`http://127.0.0.1:${port}/v3/auth/user/add`, { method: "POST", body })).status;
+  };
+  assert.deepEqual(
+    [await statusFor("\xff"), await statusFor("\\ud800"), await statusFor("\xc3\xa4")],
+    [400, 400, 200],
+  );
+});

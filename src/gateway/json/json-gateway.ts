@@ -53,8 +53,8 @@ export class JsonGateway {
   handle(exchange: Exchange): void {
     const rpc = rpcOf(exchange.path);
     if (rpc === undefined) refuse(exchange, NOT_FOUND);
-    else if (exchange.method !== "POST") refuse(exchange, NOT_ALLOWED);
     else if (exchange.isOfPage) refuse(exchange, NO_PAGES);
+    else if (exchange.method !== "POST") refuse(exchange, NOT_ALLOWED);
     else {
       const Answer = this.#calls.isStream(rpc.path) ? ManyAnswers : OneAnswer;
       exchange.events = new Answer(exchange, rpc, this.#calls, this.#bodySizeBytesMax);

@@ -1,7 +1,9 @@
 /** A request and its answer over the JSON gateway. */
 
+import { isUtf8 } from "node:buffer";
 import { HeldBytes } from "../../grpc/held-bytes.ts";
 import type { StreamEvents } from "../../grpc/http2/stream.ts";
+import { JsonMessageError } from "../../grpc/protobuf/json-reader.ts";
 import { jsonOf } from "../../grpc/protobuf/json-writer.ts";
 import { TOO_SLOW } from "../../grpc/server/call-work.ts";
 import type { InnerCalls, InnerUnaryCall } from "../../grpc/server/inner-call.ts";
@@ -68,10 +70,13 @@ export class OneAnswer implements StreamEvents {
   }
 
   #ask(): void {
-    const text = this.#body.bytes.toString("utf8");
+    const { bytes } = this.#body;
+    const text = isUtf8(bytes) ? bytes.toString("utf8") : undefined;
     this.#body.clear();
     let message: Buffer;
     try {
+      // Else different passwords would be the same text.
+      if (text === undefined) throw new JsonMessageError("proto: syntax error: invalid UTF-8 in string");
       message = messageOf(this.#rpc.request, text);
     } catch (error) {
       this.#fail(statusOf(error));

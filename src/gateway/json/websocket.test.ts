@@ -117,7 +117,7 @@ async function statusOf(port: number, path: string, headers: Record<string, stri
 test("a WebSocket is opened for streams only, and for no page in a browser", async (context) => {
   const { port } = await startGateway(context);
   assert.equal(await statusOf(port, "/v3/watch", {}), 101);
-  assert.equal(await statusOf(port, "/v3/watch", { origin: "http://a.example" }), 501);
+  assert.equal(await statusOf(port, "/v3/watch", { origin: "http://a.example" }), 403);
   assert.equal(await statusOf(port, "/v3/kv/range", {}), 501);
   assert.equal(await statusOf(port, "/v3/nope", {}), 404);
   assert.equal(await statusOf(port, "/version", {}), 200);

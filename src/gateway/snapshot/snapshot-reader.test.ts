@@ -258,4 +258,12 @@ test("counters that are about to run over are refused, and so are users that are
   assert.throws(() => writer().add({ ...put, version: last }), UnfitStateError);
   assert.throws(() => writer().addUsers({ ...nobody, revision: last }), UnfitStateError);
   assert.throws(() => writer().addUsers({ ...nobody, isEnabled: true }), UnfitStateError);
+  const root = { name: "root", roles: ["root"], hasPassword: false, passwordHash: new Uint8Array(0) };
+  const asked = { ...nobody, isEnabled: true, users: [root] };
+  writer().addUsers(asked);
+  assert.throws(
+    () => writer().addUsers({ ...asked, users: [root, { ...root, roles: [] }] }),
+    UnfitStateError,
+  );
+  assert.throws(() => writer().addUsers({ ...asked, revision: 0 }), UnfitStateError);
 });

@@ -94,7 +94,7 @@ const READ: Readonly<Record<ScalarKind, (value: unknown) => unknown>> = {
   unsignedId: (value) => wholeWithin(value, 0n, 2n ** 64n - 1n),
   bool: (value) => (typeof value === "boolean" ? value : undefined),
   bytes: (value) => (typeof value === "string" && BASE64.test(value) ? fromBase64(value) : undefined),
-  string: (value) => (typeof value === "string" ? value : undefined),
+  string: (value) => (typeof value === "string" && value.isWellFormed() ? value : undefined),
 };
 
 /** The usual alphabet or the one of URLs, with or without padding. */
