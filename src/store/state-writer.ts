@@ -29,6 +29,8 @@ const GAP_MAX = 1_000_000;
 const NO_VALUE = new Uint8Array(0);
 const NOBODYS = { author: 0, timeMs: 0 };
 
+const isUpTo = (number: number, max: number): boolean => number >= 1 && number <= max;
+
 /** The newest version of a key that exists. */
 interface Newest {
   readonly key: string;
@@ -76,7 +78,6 @@ export class StateWriter {
     if (change.type === "none") return;
     const { sub, key } = change;
     const isPut = change.type === "put";
-    const isUpTo = (number: number, max: number) => number >= 1 && number <= max;
     if (
       key === "" ||
       (isPut && !(isUpTo(change.version, REVISION_MAX) && isUpTo(change.createRevision, revision)))

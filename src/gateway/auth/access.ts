@@ -5,7 +5,7 @@ import { type Operation, StoreError, StoreErrorCode } from "../../store/types.ts
 import { OWN_PREFIX } from "../../store/write-rules.ts";
 import type { Backend } from "../backend.ts";
 import { INVALID_TOKEN, StatusError } from "../errors.ts";
-import { nameOf, SimpleTokens, type TokenKind } from "./tokens.ts";
+import { nameOf, type TokenKind } from "./tokens.ts";
 
 /** Root at any revision of users: who changes them in every batch would else have all that an operator asks for refused as old. */
 const OPERATOR: Caller = { name: ROOT, authRevision: Number.MAX_SAFE_INTEGER };
@@ -19,7 +19,7 @@ export class Access {
   readonly #refusedUntilMs = new WeakMap<Call, number>();
   readonly tokens: TokenKind;
 
-  constructor(backend: Backend, tokens: TokenKind = new SimpleTokens(backend)) {
+  constructor(backend: Backend, tokens: TokenKind) {
     this.#backend = backend;
     this.tokens = tokens;
   }
