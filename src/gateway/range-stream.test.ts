@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { status } from "@grpc/grpc-js";
+import { StateInstaller } from "../store/state-transfer.ts";
+import { fetchAll, finishAll } from "../store/test-kit.ts";
 import type { Conversation, Message } from "./testing/client.ts";
 import { KV, startGateway } from "./testing/fixture.ts";
+import { LocalBackend } from "./testing/local-backend.ts";
 import { put, putAll } from "./testing/watching.ts";
 
 const PATH = `${KV}/RangeStream`;
@@ -103,6 +106,43 @@ test("a stream that is overtaken by a compaction ends with etcd's error, after w
   backend.execute({ type: "compact", revision: backend.store.revision });
   const details = "etcdserver: mvcc: required revision has been compacted";
   await assert.rejects(messagesOf(stream), { code: 11, details });
+});
+
+test("a repair between two parts of a list mixes no states: a stream ends, a single answer is begun anew", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const peer = new LocalBackend();
+  const keys = keysOf(1_000);
+  const fill = (into: LocalBackend, value: string) => {
+    for (let i = 0; i < keys.length; i += 100) putAll(into, keys.slice(i, i + 100), Buffer.from(value));
+  };
+  for (const each of [backend, peer]) fill(each, "certified");
+  peer.store.captureCheckpoint(1, new Uint8Array(0));
+  while (peer.store.work(1_000));
+  peer.store.keepCheckpoint(1, Uint8Array.of(1));
+  const repairBehindFirstPart = () => {
+    fill(backend, "wrong");
+    const { store } = backend;
+    const inParts = store.rangeInParts.bind(store);
+    const { mock } = context.mock.method(
+      store,
+      "rangeInParts",
+      function* (...asked: Parameters<typeof inParts>) {
+        mock.restore();
+        const parts = inParts(...asked);
+        const first = parts.next().value;
+        const installer = new StateInstaller(store, peer.store.checkpoint()!.root);
+        fetchAll(installer, peer.store, 2 ** 20);
+        finishAll(installer, 1, Uint8Array.of(1));
+        yield first;
+        return yield* parts;
+      },
+    );
+  };
+  repairBehindFirstPart();
+  await assert.rejects(messagesOf(client.serverStream(PATH, EVERYTHING)), { code: 11 });
+  repairBehindFirstPart();
+  const { kvs } = await client.unary(`${KV}/Range`, EVERYTHING);
+  assert.deepEqual(new Set(kvs.map(({ value }: Message) => value)), new Set(["certified"]));
 });
 
 test("what a stream can not do is refused in etcd's words", async (context) => {

@@ -31,3 +31,11 @@ test("ranges include another one if each of its keys is in one of them", () => {
     { numRuns: 5_000 },
   );
 });
+
+test("a key that is asked about is compared, and never copied", () => {
+  // Comparing asks an object for a number, joining it to a text does not.
+  const watched = {
+    [Symbol.toPrimitive]: (hint: string) => (hint === "number" ? "ab" : assert.fail("it was copied")),
+  } as unknown as string;
+  assert.ok(new KeyRanges([{ key: "a", rangeEnd: "b" }]).includes({ key: watched, rangeEnd: "" }));
+});

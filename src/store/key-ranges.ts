@@ -43,7 +43,8 @@ export class KeyRanges {
     }
     if (low === 0) return false;
     const end = this.#ends[low - 1];
-    const wanted = endOf(range);
-    return end === undefined || (wanted !== undefined && wanted <= end);
+    if (end === undefined) return true;
+    // Not by `endOf`, which copies a key: those of a lease may be megabytes that the request has not paid for.
+    return range.rangeEnd !== "\0" && range.key < end && range.rangeEnd <= end;
   }
 }

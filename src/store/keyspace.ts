@@ -210,9 +210,13 @@ export class Keyspace implements PreviousSource {
     return revision > this.#revision ? this.#changes[sub]! : this.recent.get(revision, sub);
   }
 
+  #held(revision: number, sub: number): Uint8Array | undefined {
+    return this.#inMemory(revision, sub) ?? this.#engine.get(Table.record, recordKey(revision, sub));
+  }
+
   /** Bytes of a record; its absence or damage is an EngineCorruptError. */
   #bytesOf(revision: number, sub: number): Uint8Array {
-    const bytes = this.#inMemory(revision, sub) ?? this.#engine.get(Table.record, recordKey(revision, sub));
+    const bytes = this.#held(revision, sub);
     if (bytes === undefined) {
       throw new EngineCorruptError(`the record of revision ${revision}.${sub} is missing; repair from peers`);
     }
@@ -254,18 +258,20 @@ export class Keyspace implements PreviousSource {
   }
 
   /**
-   * The version before a change, as etcd's watchers get it: what a read one revision earlier would find, so
-   * nothing once that revision is compacted.
+   * The version before a change: what a read one revision earlier would find. Where that revision is compacted it is given
+   * while this master still holds it, so no execution may ask.
    */
   previousOf(record: StoredRecord): KeyValue | undefined {
-    if (record.prevRevision === 0 || record.modRevision - 1 < this.#compactRevision) return undefined;
+    const isCompacted = record.modRevision <= this.#compactRevision;
     // A key can change twice in one revision (see request-checks.ts); watchers get what was before both.
-    let before = record;
-    while (before.prevRevision === record.modRevision)
-      before = this.record(before.prevRevision, before.prevSub);
-    const { prevRevision, prevSub } = before;
-    if (prevRevision === 0) return undefined;
-    return keyValueOfRecord(this.#bytesOf(prevRevision, prevSub), record.key, prevRevision, prevSub);
+    for (let { prevRevision, prevSub } = record; prevRevision !== 0; ) {
+      const bytes = isCompacted ? this.#held(prevRevision, prevSub) : this.#bytesOf(prevRevision, prevSub);
+      if (bytes === undefined) break;
+      if (prevRevision < record.modRevision)
+        return keyValueOfRecord(bytes, record.key, prevRevision, prevSub);
+      ({ prevRevision, prevSub } = this.record(prevRevision, prevSub));
+    }
+    return undefined;
   }
 
   /** Compacts logically: older revisions can not be read any more. The caller checked the revision. */

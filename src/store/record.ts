@@ -111,7 +111,7 @@ export class StoredRecord implements WatchEvent {
     return this.#kv;
   }
 
-  /** Looked up each time: a compaction may have come between, and then it is gone for who asks now. */
+  /** Looked up each time: what a compaction has left over may be removed in between. */
   get prevKv(): KeyValue | undefined {
     return this.#source.previousOf(this);
   }

@@ -75,7 +75,12 @@ function assertSameState(a: Store, b: Store): void {
   const eventsOf = (store: Store) =>
     store
       .events(Math.max(store.compactRevision, 1), store.revision)
-      .map(({ type, kv, prevKv }) => ({ type, kv, prevKv }));
+      // Whether what was before the compacted revision is still held is each master's own affair.
+      .map(({ type, kv, prevKv }) => ({
+        type,
+        kv,
+        prevKv: kv.modRevision > store.compactRevision && prevKv,
+      }));
   assert.deepEqual(plain(eventsOf(a)), plain(eventsOf(b)));
 }
 

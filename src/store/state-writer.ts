@@ -24,8 +24,8 @@ import { putStateRow } from "./store.ts";
 
 /** Far above what is ever reached, and far below where revisions and other numbers meet (rows.ts, record-chunks.ts). */
 const REVISION_MAX: number = 2 ** 45;
-/** Revisions above the compaction follow each other; memory is taken for each (size-book.ts). */
-const GAP_MAX = 1_000_000;
+/** Of all revisions above the compaction so many may have no change; memory is taken for each (size-book.ts). */
+const EMPTY_REVISIONS_MAX = 1_000_000;
 const NO_VALUE = new Uint8Array(0);
 const NOBODYS = { author: 0, timeMs: 0 };
 
@@ -60,6 +60,11 @@ export class StateWriter {
   #revision: number;
   /** Of the change before. */
   #last = 0;
+  #lastSub = -1;
+  /** Revisions above the compaction that have changes. */
+  #filledCount = 0;
+  /** Ids as text, as in `#checkLeases`. */
+  readonly #leases = new Set<string>();
   readonly #size = new RevisionSize();
 
   constructor({ engine, hasher, compactRevision, bumpRevision }: StateWriterOptions) {
@@ -80,12 +85,16 @@ export class StateWriter {
     const isPut = change.type === "put";
     if (
       key === "" ||
+      // Else a change could be its own predecessor.
+      sub <= this.#lastSub ||
       (isPut && !(isUpTo(change.version, REVISION_MAX) && isUpTo(change.createRevision, revision)))
     ) {
       throw new UnfitStateError(`revision ${revision} is damaged: take another snapshot`);
     }
     const before = this.#newest.get(key);
     const isCompacted = revision <= this.#compactRevision;
+    if (this.#lastSub < 0 && !isCompacted) this.#filledCount++;
+    this.#lastSub = sub;
     // The compaction has not come to it yet.
     if (before !== undefined && isCompacted) {
       this.#engine.delete(Table.record, recordKey(before.revision, before.sub));
@@ -112,13 +121,14 @@ export class StateWriter {
 
   #goOnTo(revision: number): void {
     if (revision === this.#last) return;
-    const isGap = revision > this.#revision + GAP_MAX && revision > this.#compactRevision;
+    const isGap = revision - this.#compactRevision - this.#filledCount > EMPTY_REVISIONS_MAX;
     if (revision < 2 || revision < this.#last || revision > REVISION_MAX || isGap) {
       throw new UnfitStateError(
         `revision ${revision} behind ${this.#last} is damaged: take another snapshot`,
       );
     }
     this.#last = revision;
+    this.#lastSub = -1;
     this.#size.begin();
     // What a compaction has left is older than it.
     this.#revision = Math.max(revision, this.#revision);
@@ -136,9 +146,10 @@ export class StateWriter {
    */
   addLease({ id, ttlSeconds, remainingSeconds }: RestoredLease): void {
     const isTtl = (seconds: number) => seconds >= 0 && seconds <= LEASE_TTL_MAX_SECONDS;
-    if (id === 0n || !isTtl(ttlSeconds) || !isTtl(remainingSeconds)) {
+    if (id === 0n || this.#leases.has(String(id)) || !isTtl(ttlSeconds) || !isTtl(remainingSeconds)) {
       throw new UnfitStateError(`lease ${id.toString(16)} is damaged: take another snapshot`);
     }
+    this.#leases.add(String(id));
     const row = this.#rows.nextNumber(RowTable.lease);
     const expiresAtMs = Math.max(remainingSeconds, LEASE_TTL_MIN_SECONDS) * 1000;
     const ttl = Math.max(ttlSeconds, LEASE_TTL_MIN_SECONDS);
@@ -148,15 +159,15 @@ export class StateWriter {
   /** Throws UnfitStateError. */
   addUsers(users: AuthContent): void {
     const damaged = new UnfitStateError("its users and roles are damaged: take another snapshot");
-    if (users.revision > REVISION_MAX) throw damaged;
+    // With the revision 0 a user would be taken for nobody.
+    if (users.revision > REVISION_MAX || (users.revision < 1 && users.users.length > 0)) throw damaged;
     if (this.#auth.restore(users) !== undefined) {
       throw new UnfitStateError(
         "its users and roles take more than a master holds: delete some that nobody needs, and take another snapshot",
       );
     }
     // Without root not even the operators could end it. As it is now: of two rows with one name the last one holds.
-    if (users.isEnabled && (users.revision < 1 || !this.#auth.user(ROOT)?.roles.includes(ROOT)))
-      throw damaged;
+    if (users.isEnabled && !this.#auth.user(ROOT)?.roles.includes(ROOT)) throw damaged;
   }
 
   /** Puts down how far all that goes; into the open unit, as all before. Throws UnfitStateError. */

@@ -121,7 +121,12 @@ class Pair {
     const expected = whole < 0 ? all : all.slice(0, whole);
     // Revisions at or above the compaction may still be partly there; those below may be gone.
     const found = store.events(from, store.revision, { countMax, sizeMaxBytes: Number.POSITIVE_INFINITY });
-    const events = found.map(({ type, kv, prevKv }) => ({ type, kv, prevKv }));
+    // What was before the compacted revision may be gone, too; where it is given it has to be right.
+    const events = found.map(({ type, kv, prevKv }, i) => ({
+      type,
+      kv,
+      prevKv: kv.modRevision > model.compactRevision ? prevKv : (prevKv ?? expected[i]?.prevKv),
+    }));
     assert.deepEqual(plain(events), plain(expected));
   }
 

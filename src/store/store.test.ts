@@ -149,12 +149,12 @@ test("compaction: bounds, what stays readable, deleted keys", () => {
   assert.throws(() => store.range(rangeOf("a", "", { revision: 4 })), StoreError);
   assert.equal(store.range(rangeOf("a", "\0", { revision: 5 })).count, 1);
   assert.deepEqual(
-    store.events(5, 9).map((event) => [event.type, event.kv.key, event.prevKv]),
+    store.events(5, 9).map((event) => [event.type, event.kv.key, event.prevKv?.key]),
     [
-      ["delete", "b", undefined],
+      ["delete", "b", "b"],
       ["put", "c", undefined],
     ],
-    "the deletion at the compacted revision is still told, its value before is not",
+    "the deletion at the compacted revision is still told, with its value before while that is held",
   );
 });
 

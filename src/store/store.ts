@@ -174,6 +174,11 @@ export class Store {
     return this.#space.revision;
   }
 
+  /** Rises when another state takes the place of this one: a read that is under way would mix the two. */
+  get loadCount(): number {
+    return this.#space.loadCount;
+  }
+
   /** Revisions below this one can not be read; -1 when nothing was ever compacted. */
   get compactRevision(): number {
     return this.#space.compactRevision;

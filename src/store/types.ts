@@ -218,7 +218,7 @@ export class StoreError extends Error {
 export interface WatchEvent {
   readonly type: "put" | "delete";
   readonly kv: KeyValue;
-  /** The version before; undefined for a creation or when it was compacted. Looked up only when asked. */
+  /** The version before; undefined for a creation, and once a compaction has removed it. Looked up only when asked. */
   readonly prevKv: KeyValue | undefined;
 }
 

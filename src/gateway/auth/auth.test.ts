@@ -239,6 +239,27 @@ test("a request on its way while users are changed is done all the same", async 
   assert.equal((await client.unary(`${KV}/Range`, { key: "k", range_end: "l" }, alice)).count, "20");
 });
 
+test("and so is a keep-alive, whose stream goes on", async (context) => {
+  const { client, backend, login } = await withUsers(context);
+  const alice = withToken(await login("alice"));
+  const { ID } = await client.unary(`${LEASE}/LeaseGrant`, { TTL: 60 }, alice);
+  await client.unary(`${KV}/Put`, { key: "k", lease: ID }, alice);
+  const { mock } = context.mock.method(backend, "submit", (...asked: Parameters<typeof backend.submit>) => {
+    mock.restore();
+    const caller = { name: "root", authRevision: backend.store.auth.revision };
+    backend.execute({
+      type: "asUser",
+      caller,
+      operation: { type: "auth", change: { type: "addRole", name: "new" } },
+    });
+    backend.submit(...asked);
+  });
+  const renewal = client.stream(`${LEASE}/LeaseKeepAlive`, alice.metadata);
+  renewal.write({ ID });
+  assert.equal((await new Conversation(renewal).next()).TTL, "60");
+  renewal.end();
+});
+
 test("users and roles whose names are no text, as only a lying master makes them, are listed and deleted", async (context) => {
   const { client, backend } = await startGateway(context);
   const names = [

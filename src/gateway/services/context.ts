@@ -121,20 +121,29 @@ export class ServiceContext {
     }
     const name = nameOf(call, operation) ?? this.backend.nameRequest();
     if (this.refused(call)) return;
-    this.counted(call, (answered) => this.#order(call, operation, asked, name, answered, reply));
+    this.counted(call, (answered) =>
+      this.order(call, operation, asked, name, (result) => {
+        answered();
+        if (call.finished) return;
+        if (typeof result === "string") call.fail(BACKEND_STATUS[result]);
+        else if (result.type === "error") call.fail(STORE_STATUS[result.error]);
+        else call.attempt(() => reply(result));
+      }),
+    );
   }
 
   /**
+   * Hands an operation to the backend; `ended` gets what became of it, once.
+   *
    * @param asked the operation, with who asks for it
    * @param name of a request that its client, or this process, sends to masters
    */
-  #order(
-    call: UnaryCall,
+  order(
+    call: Call,
     operation: Operation,
     asked: Operation,
     name: RequestName | undefined,
-    answered: () => void,
-    reply: (result: OperationResult) => void,
+    ended: (result: OperationResult | BackendErrorCode) => void,
   ): void {
     const { client } = call;
     const done = (result: OperationResult | BackendErrorCode): void => {
@@ -144,16 +153,11 @@ export class ServiceContext {
         call.attempt(() => {
           const again = this.access.asked(call, operation);
           if (authRevisionOf(again) <= authRevisionOf(asked)) return;
-          this.#order(call, operation, again, name, answered, reply);
+          this.order(call, operation, again, name, ended);
           isAgain = true;
         });
       }
-      if (isAgain) return;
-      answered();
-      if (call.finished) return;
-      if (typeof result === "string") call.fail(BACKEND_STATUS[result]);
-      else if (result.type === "error") call.fail(STORE_STATUS[result.error]);
-      else call.attempt(() => reply(result));
+      if (!isAgain) ended(result);
     };
     this.backend.submit(
       name === undefined ? asked : { type: "broadcast", name, operation: asked },

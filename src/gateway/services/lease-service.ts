@@ -149,8 +149,8 @@ class KeepAliveStream implements StreamHandler {
       this.#call.finish(BACKEND_STATUS[reason]);
       return;
     }
-    const { client } = this.#call;
-    const operation = access.asked(this.#call, { type: "leaseKeepAlive", id });
+    const operation = { type: "leaseKeepAlive", id } as const;
+    const asked = access.asked(this.#call, operation);
     this.#context.counted(this.#call, (answered) => {
       const answer: { frame: Buffer | undefined } = { frame: undefined };
       this.#answers.push(answer);
@@ -158,7 +158,7 @@ class KeepAliveStream implements StreamHandler {
         answered();
         this.#call.attempt(() => this.#answered(answer, result));
       };
-      backend.submit(operation, done, client);
+      this.#context.order(this.#call, operation, asked, undefined, done);
     });
     this.#balance();
   }

@@ -15,7 +15,7 @@ import {
 import { StatusError, status } from "../errors.ts";
 import { encodeKeyValues, type RangeBody } from "../messages/kv-responses.ts";
 
-/** A read that is overtaken by compactions is begun anew so many times. */
+/** A read that is overtaken by compactions, or by another state, is begun anew so many times. */
 const RESTARTS_MAX = 3;
 const TOO_LONG = status(
   GrpcCode.resourceExhausted,
@@ -45,15 +45,32 @@ export function readInTxn(
   });
 }
 
+/**
+ * A read in parts that ends with StoreError `compacted`, on which clients begin anew, when a repair or a transfer has come between
+ * two of them. That may have gone back behind the revision that is read, or found the first parts wrong.
+ */
+export function* ofOneState<Part, T>(
+  store: Store,
+  parts: Generator<Part, T, void>,
+): Generator<Part, T, void> {
+  const { loadCount } = store;
+  for (let next = parts.next(); ; next = parts.next()) {
+    if (next.done) return next.value;
+    yield next.value;
+    if (store.loadCount !== loadCount) throw new StoreError(StoreErrorCode.compacted);
+  }
+}
+
 function* untilRead<T>(store: Store, call: UnaryCall, read: (at: number) => Parts<T>): Parts<T> {
   for (let restarts = 0; ; restarts++) {
-    const at = store.revision;
+    const { revision: at, loadCount } = store;
     try {
-      return yield* read(at);
+      return yield* ofOneState(store, read(at));
     } catch (error) {
       const isCompacted = error instanceof StoreError && error.code === StoreErrorCode.compacted;
       // Else it is a revision that the client has named which is gone.
-      if (!isCompacted || at >= store.compactRevision || restarts === RESTARTS_MAX) throw error;
+      const isOvertaken = at < store.compactRevision || store.loadCount !== loadCount;
+      if (!isCompacted || !isOvertaken || restarts === RESTARTS_MAX) throw error;
       call.hold(0);
     }
   }

@@ -7,6 +7,7 @@ import { STORE_STATUS } from "../errors.ts";
 import { readMessage, readRangeRequest } from "../messages/kv-requests.ts";
 import { encodeLastRangeChunk, encodeRangeChunk } from "../messages/kv-responses.ts";
 import { type Frames, PacedAnswer } from "./answer-stream.ts";
+import { ofOneState } from "./range-reads.ts";
 
 const notSupported = (what: string): GrpcStatus => ({
   code: GrpcCode.unimplemented,
@@ -25,7 +26,8 @@ export class RangeStream extends PacedAnswer<RangeRequest> {
     if (error !== undefined) this.call.fail(STORE_STATUS[error]);
     else if (isReordered(request)) this.call.fail(NO_ORDERS);
     else if (hasFilters(request)) this.call.fail(NO_FILTERS);
-    else this.answer(request.serializable, () => this.#chunks(request));
+    else
+      this.answer(request.serializable, () => ofOneState(this.context.backend.store, this.#chunks(request)));
   }
 
   /**

@@ -266,4 +266,26 @@ test("counters that are about to run over are refused, and so are users that are
     UnfitStateError,
   );
   assert.throws(() => writer().addUsers({ ...asked, revision: 0 }), UnfitStateError);
+  assert.throws(() => writer().addUsers({ ...asked, isEnabled: false, revision: 0 }), UnfitStateError);
+});
+
+test("two changes at one place, a lease twice, and many gaps between revisions are refused", () => {
+  const write = (...changes: (readonly [revision: number, sub: number])[]) => {
+    const writer = new StateWriter({ engine: new MemoryEngine(), hasher, compactRevision: -1 });
+    for (const [revision, sub] of changes) writer.add({ type: "delete", revision, sub, key: "a" });
+    return writer;
+  };
+  const writer = write([2, 0], [2, 1], [3, 0], [600_000, 0]);
+  assert.throws(() => write([2, 0], [2, 0]), UnfitStateError);
+  assert.throws(() => write([2, 0], [600_000, 0], [1_200_000, 0]), UnfitStateError);
+  const lease = { id: 1n, ttlSeconds: 10, remainingSeconds: 10 };
+  writer.addLease(lease);
+  assert.throws(() => writer.addLease(lease), UnfitStateError);
+});
+
+test("more than a million revisions that follow each other are no gap", () => {
+  const engine = Object.assign(new MemoryEngine(), { put: () => {} });
+  const writer = new StateWriter({ engine, hasher, compactRevision: -1 });
+  for (let revision = 2; revision < 1_000_100; revision++)
+    writer.add({ type: "delete", revision, sub: 0, key: "a" });
 });

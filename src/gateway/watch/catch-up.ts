@@ -208,7 +208,7 @@ export class CatchUp {
  */
 function* encodeInParts(
   stream: WatchStream,
-  { prevKv }: Watcher,
+  watcher: Watcher,
   events: readonly SharedEvent[],
   sizeBytesMax: number,
 ): Generator<void, { count: number; isTooLarge?: true }, void> {
@@ -218,7 +218,7 @@ function* encodeInParts(
   try {
     for (const [i, event] of events.entries()) {
       if (sizeBytes >= TURN_SIZE_BYTES && event.revision !== events[i - 1]!.revision) return { count: i };
-      sizeBytes += event.bytes(prevKv).length;
+      sizeBytes += watcher.bytesOf(event).length;
       if (sizeBytes > sizeBytesMax) return { count: i, isTooLarge: true };
       if (!stream.hasRoomFor(sizeBytes, heldBytes)) {
         stream.waitForRoom(sizeBytes);

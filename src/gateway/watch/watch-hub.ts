@@ -7,6 +7,7 @@ import type { ClientShare } from "../../grpc/memory.ts";
 import type { StreamCall } from "../../grpc/server/method.ts";
 import { GRPC_CODE_NAMES } from "../../grpc/status.ts";
 import { type Errand, Lane, type Turns } from "../../grpc/turns.ts";
+import type { Store } from "../../store/store.ts";
 import type { BackendErrorCode } from "../../store/types.ts";
 import { statusOfThrown } from "../errors.ts";
 import type { ServiceContext } from "../services/context.ts";
@@ -111,9 +112,8 @@ export class WatchHub {
     this.#schedulePump();
   }
 
-  /** The store's revision. */
-  get revision(): number {
-    return this.#context.revision;
+  get store(): Store {
+    return this.#context.backend.store;
   }
 
   get deliveredRevision(): number {

@@ -93,12 +93,10 @@ export class WatchStream implements StreamHandler {
       this.#control({ watchId: INVALID_WATCH_ID, created: true, canceled: true, cancelReason: refusal });
       return;
     }
-    const { revision } = this.#hub;
-    const start = create.startRevision;
     const id = create.watchId === 0 ? this.#freeId() : create.watchId;
-    const watcher = new Watcher(this, id, create, create.rangeEnd, start === 0 ? revision + 1 : start);
+    const watcher = new Watcher(this, id, create, this.#hub.store);
     this.#watchers.set(nameOf(id), watcher);
-    if (start > this.#hub.deliveredRevision) this.#early.add(watcher);
+    if (create.startRevision > this.#hub.deliveredRevision) this.#early.add(watcher);
     this.#call.count(watcher.sizeBytes);
     this.#control({ watchId: id, created: true });
     if (watcher.progressNotify) {
@@ -284,7 +282,7 @@ export class WatchStream implements StreamHandler {
     }
   }
 
-  #control(response: Omit<ControlResponse, "revision">, revision: number = this.#hub.revision): void {
+  #control(response: Omit<ControlResponse, "revision">, revision: number = this.#hub.store.revision): void {
     this.#call.write(encodeControlResponse(this.#header, this.#hub.term, { ...response, revision }));
   }
 

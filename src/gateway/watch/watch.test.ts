@@ -90,12 +90,18 @@ test("a compacted start is created and then canceled with the compact revision",
   const canceled = await watch.next();
   assert.deepEqual([canceled.canceled, canceled.compact_revision, canceled.cancel_reason], [true, "4", ""]);
   // The compact revision itself can be watched from.
-  watch.send({ create_request: { key: "a", start_revision: 4 } });
+  watch.send({ create_request: { key: "a", start_revision: 4, prev_kv: true } });
   assert.equal((await watch.next()).created, true);
-  assert.deepEqual(brief(await watch.next()), ["PUT a 4", "PUT a 5", "PUT a 6"]);
+  const changes = await watch.next();
+  assert.deepEqual(brief(changes), ["PUT a 4", "PUT a 5", "PUT a 6"]);
+  assert.deepEqual(
+    changes.events.map(({ prev_kv }: Message) => prev_kv?.value),
+    [undefined, "2", "3"],
+    "what was before it is gone, as in etcd",
+  );
 });
 
-test("a compaction in the same batch takes no event from a watcher that keeps up", async (context) => {
+test("a compaction in the same batch takes no event and no previous value from a watcher that keeps up", async (context) => {
   const { client, backend } = await startGateway(context);
   put(backend, "a", "old");
   const watch = create(client, { key: "a", prev_kv: true });
@@ -116,10 +122,9 @@ test("a compaction in the same batch takes no event from a watcher that keeps up
   while (seen.length < 3) seen.push(...(await watch.next()).events);
   assert.deepEqual(
     seen.map(({ kv, prev_kv }) => [kv.mod_revision, kv.value, prev_kv?.value]),
-    // What was before the compacted ones is gone, as in etcd.
     [
-      ["3", "1", undefined],
-      ["4", "2", undefined],
+      ["3", "1", "old"],
+      ["4", "2", "1"],
       ["5", "3", "2"],
     ],
   );

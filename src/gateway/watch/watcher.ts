@@ -10,7 +10,11 @@ export class Watcher {
   readonly id: WatchId;
   readonly key: string;
   readonly rangeEnd: string;
-  readonly prevKv: boolean;
+  /**
+   * Changes from this revision on come with their previous values. As in etcd, not one that was compacted when it began. A later
+   * compaction does not take them while they are held: without one a kube-apiserver lists all anew.
+   */
+  readonly #previousFrom: number;
   readonly progressNotify: boolean;
   readonly fragment: boolean;
   readonly #noPut: boolean;
@@ -35,20 +39,19 @@ export class Watcher {
     stream: WatchStream,
     id: WatchId,
     request: WatchCreateRequest,
-    rangeEnd: string,
-    nextRevision: number,
+    store: { readonly revision: number; readonly compactRevision: number },
   ) {
     this.stream = stream;
     this.id = id;
     this.key = request.key;
-    this.rangeEnd = rangeEnd;
-    this.prevKv = request.prevKv;
+    this.rangeEnd = request.rangeEnd;
+    this.#previousFrom = request.prevKv ? store.compactRevision + 1 : Number.POSITIVE_INFINITY;
     this.progressNotify = request.progressNotify;
     this.fragment = request.fragment;
     this.#noPut = request.noPut;
     this.#noDelete = request.noDelete;
     this.startRevision = request.startRevision;
-    this.nextRevision = nextRevision;
+    this.nextRevision = request.startRevision === 0 ? store.revision + 1 : request.startRevision;
   }
 
   /** What it takes in memory, with its places in the indexes. */
@@ -79,10 +82,15 @@ export class Watcher {
     }
   }
 
+  /** The event as this watcher gets it. */
+  bytesOf(event: SharedEvent): Buffer {
+    return event.bytes(event.revision >= this.#previousFrom);
+  }
+
   /** Takes an event for the next flush, unless a filter keeps it out. Returns the bytes taken. */
   take(event: SharedEvent): number {
     if (event.isDelete ? this.#noDelete : this.#noPut) return 0;
-    const bytes = event.bytes(this.prevKv);
+    const bytes = this.bytesOf(event);
     this.#pending.push(bytes);
     this.#pendingRevisions.push(event.revision);
     return bytes.length;

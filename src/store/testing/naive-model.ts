@@ -239,7 +239,7 @@ export class NaiveModel {
   events(from: number) {
     const list = [];
     for (let revision = Math.max(from, 2); revision <= this.revision; revision++) {
-      const prev = revision - 1 >= this.compactRevision ? this.states.get(revision - 1) : undefined;
+      const prev = this.states.get(revision - 1);
       for (const event of this.changes.get(revision)!) {
         // etcd looks for no version before a put that creates its key, also where a delete of the same
         // transaction made room for it (IsCreateEvent in api/mvccpb).
