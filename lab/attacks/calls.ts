@@ -4,7 +4,6 @@ import { CallError, EtcdClient } from "../../src/client/etcd-client.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import type { Cluster, ClusterMember } from "../clusters/cluster.ts";
 import { leaderOf } from "../clusters/leader.ts";
-import { metricsPageOf } from "../clusters/metrics-page.ts";
 
 const CALL_TIMEOUT_MS = 10_000;
 
@@ -25,22 +24,6 @@ export async function calling<T>(
 /** For `catch`, where a call may fail: whether the service goes on is for the witnesses to say. */
 export function unanswered(error: unknown): undefined {
   if (!(error instanceof CallError)) throw error;
-}
-
-/** One series of a master's /metrics, named with its labels; NaN where there is none. */
-export async function metricOf({ tls }: Cluster, member: ClusterMember, series: string): Promise<number> {
-  const page = await metricsPageOf(member, { ...readTlsFiles(tls ?? {}), agent: false });
-  return seriesIn(page, series);
-}
-
-/** The same, of a page that was read already. */
-export function seriesIn(page: string, series: string): number {
-  return Number(
-    page
-      .split("\n")
-      .find((line) => line.startsWith(`${series} `))
-      ?.slice(series.length),
-  );
 }
 
 /** Has the leader hand over to this member. Throws CallError. */

@@ -13,10 +13,11 @@ import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { LOCK_FILE } from "../../src/node/process-lock.ts";
 import { type ClusterMember, configFileOf } from "../clusters/cluster.ts";
 import { runKmmr } from "../clusters/command.ts";
+import { metricOf } from "../clusters/metrics-page.ts";
 import { isAlive, stopChild } from "../clusters/processes.ts";
 import { ACCIDENT_VARIABLE, type Accident, MISWRITTEN } from "./accidents.ts";
 import type { Arena, Attack } from "./attack.ts";
-import { calling, metricOf, unanswered } from "./calls.ts";
+import { calling, unanswered } from "./calls.ts";
 import { BY_OPERATOR } from "./mishaps.ts";
 import { replaceProcess, spawnMaster } from "./replaced.ts";
 

@@ -3,8 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { Agent } from "node:https";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { type Cluster, type ClusterMember, configFileOf } from "../clusters/cluster.ts";
-import { metricsPageOf } from "../clusters/metrics-page.ts";
-import { seriesIn } from "./calls.ts";
+import { metricsPageOf, seriesIn } from "../clusters/metrics-page.ts";
 import { heldSizeBytes } from "./witness.ts";
 
 /** Of docs/configuration.md, "Quota and memory": `limits.clientMemoryMib` as the demo has it, and what a master needs beside. */

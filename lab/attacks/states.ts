@@ -3,8 +3,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
 import { markSuspect } from "../../src/node/member-state.ts";
+import { metricOf } from "../clusters/metrics-page.ts";
 import type { Arena, Attack } from "./attack.ts";
-import { calling, metricOf, unanswered } from "./calls.ts";
+import { calling, unanswered } from "./calls.ts";
 import { putOp, txnOf } from "./requests.ts";
 import { lyingMaster } from "./taken-over.ts";
 

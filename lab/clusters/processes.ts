@@ -2,7 +2,7 @@
  * Processes and folders that end with this process, however it ends: on a signal, on an error, at the end. Where the
  * system has `setpriv`, the kernel ends them even when this process is killed with -9.
  */
-import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
+import { type ChildProcess, type SpawnOptions, type StdioOptions, spawn } from "node:child_process";
 import {
   accessSync,
   closeSync,
@@ -28,7 +28,7 @@ const FOLDER_PREFIX = "kmmr-lab-";
 export function spawnBound(
   program: string,
   parameters: readonly string[],
-  options: { readonly stdio: StdioOptions; readonly env?: NodeJS.ProcessEnv; readonly cwd?: string },
+  options: Pick<SpawnOptions, "env" | "cwd" | "detached"> & { readonly stdio: StdioOptions },
 ): ChildProcess {
   installCleanup();
   const guard = guardProgram();
@@ -41,7 +41,10 @@ export function spawnBound(
   return child;
 }
 
-/** The same with all its output in a file. A program that is missing is one that does not serve. */
+/**
+ * The same with all its output in a file, and in a session of its own, as the demo's masters are: Linux may share processors out by
+ * sessions, and what is compared has to get them alike. A program that is missing is one that does not serve.
+ */
 export function spawnLogged(
   logPath: string,
   program: string,
@@ -49,7 +52,11 @@ export function spawnLogged(
   environment: NodeJS.ProcessEnv = process.env,
 ): ChildProcess {
   const log = openSync(logPath, "a");
-  const child = spawnBound(program, parameters, { stdio: ["ignore", log, log], env: environment });
+  const child = spawnBound(program, parameters, {
+    stdio: ["ignore", log, log],
+    env: environment,
+    detached: true,
+  });
   closeSync(log);
   // Without a listener it would end this process.
   child.once("error", () => {});

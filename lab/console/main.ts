@@ -16,9 +16,9 @@ import { EtcdClient } from "../../src/client/etcd-client.ts";
 import { pageUrl, readToken } from "../../src/console/token.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { loadConfig } from "../../src/node/config.ts";
-import { metricOf } from "../attacks/calls.ts";
 import { startKmmr } from "../clusters/kmmr.ts";
 import { leaderOf } from "../clusters/leader.ts";
+import { metricOf } from "../clusters/metrics-page.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
 import { findChromium, launchChromium } from "./browser.ts";
 

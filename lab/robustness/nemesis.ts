@@ -4,10 +4,10 @@ import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
 import type { LieName } from "../../src/lies/lies.ts";
-import { metricOf } from "../attacks/calls.ts";
 import type { Cluster, ClusterMember } from "../clusters/cluster.ts";
 import { runKmmr } from "../clusters/command.ts";
 import { leaderOf } from "../clusters/leader.ts";
+import { metricOf } from "../clusters/metrics-page.ts";
 import { isAlive } from "../clusters/processes.ts";
 import { untilServing } from "../clusters/serving.ts";
 import type { Machines } from "./machines.ts";
@@ -26,7 +26,8 @@ const TROUBLE_SECONDS = [1, 5] as const;
 /** Some shorter and some longer than connections live without a word. */
 const CUT_SECONDS = [1, 12] as const;
 const JUMPED_SECONDS = [3, 7] as const;
-const SERVING_AGAIN_MS = 30_000;
+/** Clients keep all processors busy: of two slow ones the seventh master gets so little that its start alone takes 20 s. */
+const SERVING_AGAIN_MS = 90_000;
 /** A member has room in its files for a while: a disk stays full until it has ended, or so long. */
 const FULL_MS = 15_000;
 /** From just beyond what voters bear to beyond the life of certificates. */
