@@ -13,19 +13,12 @@ import { statusOfThrown } from "../errors.ts";
 import type { ServiceContext } from "../services/context.ts";
 import { CatchUp } from "./catch-up.ts";
 import { EventSlices } from "./event-slices.ts";
+import { pumpIntervalMs } from "./pump-interval.ts";
 import type { SharedEvent } from "./shared-event.ts";
 import { WatchIndex } from "./watch-index.ts";
 import { WatchStream } from "./watch-stream.ts";
 import type { Watcher } from "./watcher.ts";
 
-/**
- * Least time between two deliveries: under load one response then carries many revisions, and its cost is
- * shared; a change after a pause goes out at once.
- */
-const PUMP_INTERVAL_MS = 8;
-/** Each stream that got something is a write to a socket. Behind many of those the next delivery waits so long for each, up to a limit. */
-const STREAM_INTERVAL_MS = 1.5;
-const PUMP_INTERVAL_MS_MAX = 24;
 /** Watchers are fed for so long, then it is others' turn. */
 const PUMP_MS = 2;
 /** The same for watchers of streams that are closed. */
@@ -46,10 +39,6 @@ const REVISION_HELD_SIZE_BYTES = 4 * HELD_SIZE_BYTES;
 /** Room that etcd gives a message above the request limit, and fragments with it. */
 const RESPONSE_OVERHEAD_BYTES = 512 * 1024;
 const PROGRESS_JITTER = 0.1;
-
-function pumpIntervalMs(streamCount: number): number {
-  return Math.min(Math.max(PUMP_INTERVAL_MS, STREAM_INTERVAL_MS * streamCount), PUMP_INTERVAL_MS_MAX);
-}
 
 export class WatchHub {
   readonly watchersPerStreamMax: number;
@@ -73,6 +62,8 @@ export class WatchHub {
   readonly #timerLane: Lane;
   readonly #idle: () => void;
   #pumpedAtMs = Number.NEGATIVE_INFINITY;
+  /** Revisions that had come by then. */
+  #pumpedCount = 0;
   #fedStreamCount = 0;
   #pumpScheduled = false;
   #closed = false;
@@ -265,7 +256,8 @@ export class WatchHub {
   #schedulePump(): void {
     if (this.#pumpScheduled || this.#closed) return;
     this.#pumpScheduled = true;
-    const leftMs = this.#pumpedAtMs + pumpIntervalMs(this.#fedStreamCount) - performance.now();
+    const leftMs =
+      this.#pumpedAtMs + pumpIntervalMs(this.#pumpedCount, this.#fedStreamCount) - performance.now();
     if (leftMs <= 0) setImmediate(this.#runPump);
     else setTimeout(this.#runPump, leftMs);
   }
@@ -282,6 +274,7 @@ export class WatchHub {
     if (this.isDelivering || this.#closed || this.#context.revision === this.#delivered) return;
     if (this.#context.backend.unavailable() !== undefined) return;
     this.#pumpedAtMs = performance.now();
+    this.#pumpedCount = this.#context.revision - this.#delivered;
     this.#fedStreamCount = 0;
     // It may begin in a later turn: until then nobody has more than before.
     this.#deliveredSoon = this.#delivered;

@@ -115,11 +115,11 @@ test("a watcher that comes while others are about to get something new has all f
   assert.deepEqual(seen, ["a", "b", "c", "d"]);
 });
 
-test("the more streams a delivery has written to, the longer the next one waits, up to a limit", async (context) => {
+test("the more revisions a delivery had, and the more streams it has written to, the longer the next one waits, up to a limit", async (context) => {
   context.mock.method(performance, "now", () => 1_000);
   const timers = context.mock.method(globalThis, "setTimeout");
   const all = encodeMessage(rpcs.watch.request, { create_request: { key: "\0", range_end: "\0" } });
-  const waitMs = async (count: number) => {
+  const waitMs = async (count: number, revisions = 1) => {
     const backend = new LocalBackend();
     const hubs = new WatchHubs(new ServiceContext(backend, DEFAULT_LIMITS), new Turns());
     let written = 0;
@@ -130,7 +130,7 @@ test("the more streams a delivery has written to, the longer the next one waits,
           false,
         )
         .message(all);
-    put(backend, "first");
+    for (let i = 0; i < revisions; i++) put(backend, "first");
     for (let turn = 0; turn < 100 && written < 2 * count; turn++) await new Promise(setImmediate);
     assert.equal(written, 2 * count, "after a pause at once");
     timers.mock.resetCalls();
@@ -139,5 +139,8 @@ test("the more streams a delivery has written to, the longer the next one waits,
     hubs.close();
     return timer?.arguments[1];
   };
-  assert.deepEqual([await waitMs(1), await waitMs(10), await waitMs(100)], [8, 15, 24]);
+  assert.deepEqual(
+    [await waitMs(1), await waitMs(1, 20), await waitMs(10), await waitMs(100)],
+    [undefined, 8, 15, 24],
+  );
 });
