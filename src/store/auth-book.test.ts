@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import type { AuthChange, Permission } from "./auth-change.ts";
+import { CHECK_RESERVE_RULES } from "./auth-checks.ts";
 import { decodeOperation, encodeOperation } from "./operation.ts";
 import { StateInstaller } from "./state-transfer.ts";
 import { Store } from "./store.ts";
@@ -235,4 +236,51 @@ test("users with many permissions pay for what it takes to find out what they ma
   }
   assert.deepEqual(answersTo(1), new Set(["ok"]));
   assert.deepEqual(answersTo(1000), new Set(["ok", "tooManyRequests"]));
+});
+
+test("whoever uses up his master's share takes nothing from users with some dozen permissions, or keys on a lease", () => {
+  const wide = Array.from({ length: 40 }, (_, i) =>
+    permissionOf(2, `/alice/service-${i}/`, `/alice/service-${i}0`),
+  );
+  const cluster = withAlice(...wide);
+  const { store } = cluster;
+  const as = (name: string, operation: Operation): Operation => ({
+    type: "asUser",
+    caller: { name, authRevision: store.auth.revision },
+    operation,
+  });
+  const batch = (operations: readonly Operation[]): string[] => {
+    store.beginBatch(store.timeMs + 1);
+    store.setAuthor(1n);
+    const results = operations.map((each) => store.execute(each));
+    store.endBatch();
+    return results.map((result) => (result.type === "error" ? result.error : ""));
+  };
+  const attach = (name: string, count: number, lease: bigint) =>
+    batch(
+      [
+        op.grant(lease, 1_000),
+        ...Array.from({ length: count }, (_, i) => op.put(`${name}${i}`, "", { lease })),
+      ].map((each) => as("root", each)),
+    );
+  attach("/other/", 8_192, 7n);
+  attach("/alice/service-0/", 100, 8n);
+  cluster.as("root", {
+    type: "auth",
+    change: { type: "addUser", name: "eve", hasPassword: false, passwordHash: hash },
+  });
+  const eves = Array<Operation>(128).fill(as("eve", { type: "leaseRevoke", id: 7n }));
+  for (let i = 0; i < 10; i++) batch(eves);
+  const renewal = as("alice", { type: "leaseKeepAlive", id: 8n });
+  const alices = [...Array<Operation>(50).fill(as("alice", op.put("/alice/service-1/a", ""))), renewal];
+  const answers = (operations: readonly Operation[]) =>
+    new Set(batch([...eves, ...operations]).slice(eves.length));
+  assert.deepEqual(answers(alices), new Set([""]));
+  assert.deepEqual(
+    answers(Array(20).fill(renewal)),
+    new Set(["", "tooManyRequests"]),
+    "but her reserve has an end",
+  );
+  store.permits.executionRules = CHECK_RESERVE_RULES - 1;
+  assert.deepEqual(answers(alices), new Set(["tooManyRequests"]), "earlier rules are executed as they were");
 });

@@ -12,6 +12,7 @@ import {
 } from "../base/limits.ts";
 import { type Access, AccessCache } from "./auth-access.ts";
 import { type AuthChange, type Permission, readPermission, writePermission } from "./auth-change.ts";
+import { grantsAnything, isRange } from "./key-ranges.ts";
 import { type Rows, RowTable } from "./rows.ts";
 import { StoreErrorCode } from "./types.ts";
 
@@ -198,7 +199,7 @@ export class AuthBook {
   /** Into an empty book: all that another one held, with its revision. Gives why not; then the book is of no use. */
   restore({ isEnabled, revision, users, roles }: AuthContent): StoreErrorCode | undefined {
     const refusals = [
-      ...roles.map(({ name, permissions }) => this.#putRole(name, permissions)),
+      ...roles.map(({ name, permissions }) => this.#putRole(name, permissions.filter(grantsAnything))),
       ...users.map((user) => this.#putUser(user, revision)),
     ];
     const isChanged = refusals.length > 0 || revision > this.#revision;
@@ -394,6 +395,3 @@ function sorted<T extends { readonly name: string }>(entries: ReadonlyMap<string
 }
 
 /** Whether a permission can be about it. */
-function isRange({ key, rangeEnd }: Permission): boolean {
-  return key !== "" && (rangeEnd === "" || rangeEnd === "\0" || key < rangeEnd);
-}

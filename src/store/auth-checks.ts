@@ -17,12 +17,17 @@ const FREE_ROLES_SIZE_BYTES = 1024;
 /** So much of them is worked out in the time in which a record is read. */
 const ROLE_BYTES_PER_RECORD = 32;
 
+/** The first rules of execution with a reserve for checks. */
+export const CHECK_RESERVE_RULES = 15;
+
 export interface AuthChecksParts {
   readonly auth: AuthBook;
   readonly leases: LeaseBook;
   readonly work: WorkBudget;
   /** Whether root pays nothing for its roles: who could give it enough of them would shut the operators out. */
   readonly isRootFree: boolean;
+  /** Whether small checks are paid from `work.checks`. */
+  readonly hasReserve: boolean;
 }
 
 /** Of one operation. */
@@ -45,8 +50,12 @@ export class AuthChecks {
     const { auth, work } = parts;
     const checks = new AuthChecks(parts, operation.caller);
     const rolesBytes = checks.#isRoot && parts.isRootFree ? 0 : auth.rolesSizeBytes(operation.caller.name);
-    const paidBytes = Math.max(rolesBytes - FREE_ROLES_SIZE_BYTES, 0);
-    if (!work.take(Math.ceil(paidBytes / ROLE_BYTES_PER_RECORD), 0)) return work.refusal;
+    const records = Math.ceil(Math.max(rolesBytes - FREE_ROLES_SIZE_BYTES, 0) / ROLE_BYTES_PER_RECORD);
+    const isReserved =
+      parts.hasReserve &&
+      records > 0 &&
+      work.checks.takeForRoles(operation.caller.name, records, auth.revision);
+    if (!isReserved && !work.take(records, 0)) return work.refusal;
     return checks.#operation(operation.operation);
   }
 
@@ -110,12 +119,14 @@ export class AuthChecks {
 
   /** Who puts a key on a lease, or ends or renews it, decides about all its keys. */
   #lease(id: bigint): StoreErrorCode | undefined {
-    const { leases, work } = this.#parts;
+    const { leases, work, hasReserve } = this.#parts;
     const lease = leases.get(id);
     const name = String(id);
     if (lease === undefined || this.#isRoot || this.#checkedLeases.has(name)) return undefined;
     this.#checkedLeases.add(name);
-    if (!work.take(Math.ceil(lease.keys.size / KEYS_PER_RECORD), 0)) return work.refusal;
+    const records = Math.ceil(lease.keys.size / KEYS_PER_RECORD);
+    const isReserved = hasReserve && work.checks.take(this.#caller.name, records);
+    if (!isReserved && !work.take(records, 0)) return work.refusal;
     for (const key of lease.keys) {
       const refusal = this.#write(key, "");
       if (refusal !== undefined) return refusal;

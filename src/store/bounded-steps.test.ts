@@ -13,7 +13,7 @@ import { RecentRecords } from "./recent-records.ts";
 import { dropStaged, installStaged, stageChunk, switchOver } from "./staging.ts";
 import { StateInstaller } from "./state-transfer.ts";
 import { Store } from "./store.ts";
-import { askedOfMaps, fetchAll, op, rangeOf } from "./test-kit.ts";
+import { askedOfMaps, fetchAll, leaseOf, op, rangeOf } from "./test-kit.ts";
 import { type Operation, type RangeRequest, SortOrder, SortTarget } from "./types.ts";
 
 const MIB = 1024 * 1024;
@@ -167,7 +167,7 @@ test("leases are told of their keys in steps", (context) => {
     isDone = steps.next().done === true;
     assertShort(mock.callCount() * MIB);
   }
-  for (const [i, key] of keys.entries()) assert.ok(store.leaseTimeToLive(BigInt(i + 1))!.keys[0] === key);
+  for (const [i, key] of keys.entries()) assert.ok(leaseOf(store, BigInt(i + 1))!.keys[0] === key);
 });
 
 test("keys of a lease that V8 hashes by their length are in no set", () => {
@@ -177,7 +177,7 @@ test("keys of a lease that V8 hashes by their length are in no set", () => {
     run(store, op.grant(1n, 60));
     for (const key of ["z", ...kept, gone, ...kept]) run(store, op.put(key, "", { lease: 1n }));
     run(store, op.delete(gone));
-    assert.deepEqual(store.leaseTimeToLive(1n)!.keys, [...kept, "z"]);
+    assert.deepEqual(leaseOf(store, 1n)!.keys, [...kept, "z"]);
     run(store, op.revoke(1n));
   });
   assert.equal(store.keyCount, 0);

@@ -4,7 +4,7 @@ import { MemoryEngine } from "../storage/memory-engine.ts";
 import { type EngineEntry, Table } from "./engine.ts";
 import { metaKey, numberedMetaKey } from "./meta-keys.ts";
 import { Store } from "./store.ts";
-import { op, rangeOf, weakHasher } from "./test-kit.ts";
+import { leaseOf, op, rangeOf, weakHasher } from "./test-kit.ts";
 
 /** An engine that counts the records that are read. */
 class CountingEngine extends MemoryEngine {
@@ -53,7 +53,7 @@ function seen(store: Store): unknown {
     all(0),
     all(1_500),
     store.quotaUsedBytes,
-    store.leaseTimeToLive(7n),
+    leaseOf(store, 7n),
     store.events(1_200, store.revision).map(({ kv, prevKv }) => [kv, prevKv]),
   ];
 }

@@ -48,3 +48,13 @@ export class KeyRanges {
     return range.rangeEnd !== "\0" && range.key < end && range.rangeEnd <= end;
   }
 }
+
+/** Whether a role may be granted it. */
+export function isRange({ key, rangeEnd }: KeyRange): boolean {
+  return key !== "" && (rangeEnd === "" || rangeEnd === "\0" || key < rangeEnd);
+}
+
+/** Older etcds let a role have a range that ends before it begins, and grant nothing by it. Here it would grant its first key. */
+export function grantsAnything(range: KeyRange): boolean {
+  return range.key === "" || isRange(range);
+}

@@ -6,7 +6,7 @@ import { runInNewContext } from "node:vm";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Store } from "./store.ts";
-import { compareOf, op, rangeOf } from "./test-kit.ts";
+import { compareOf, leaseOf, op, rangeOf } from "./test-kit.ts";
 import { type Operation, type RangeRequest, SortOrder } from "./types.ts";
 
 const KEY_SIZE_BYTES = 300_000;
@@ -51,7 +51,7 @@ test("a long key that gets a lease is in memory once, as the quota counts it", (
   const beforeBytes = heapBytes();
   attachAll();
   const moreBytes = heapBytes() - beforeBytes;
-  assert.equal(store.leaseTimeToLive(1n)?.keys.length, COUNT);
+  assert.equal(leaseOf(store, 1n)?.keys.length, COUNT);
   assert.ok(moreBytes < (COUNT * KEY_SIZE_BYTES) / 2, `${moreBytes} bytes more`);
 });
 

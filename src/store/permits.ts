@@ -271,7 +271,7 @@ export class Permits {
     const { origin, work } = this.#space;
     // The size of the record is not known before it is read, which may be twice.
     if (this.isStrict && !work.take(1, 2 * REQUEST_SIZE_BYTES_MAX)) return false;
-    const timeMs = this.isStrict ? this.#space.timeOf(revision) : this.#space.record(revision, 0).timeMs;
+    const timeMs = this.#space.timeOf(revision);
     // A deletion may hold a key for that time after a pause, too.
     const resumedAtMs = this.#rules.hasHolds ? this.resumedAtMs : 0;
     const keptSinceMs = Math.max(timeMs, resumedAtMs);

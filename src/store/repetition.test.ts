@@ -4,10 +4,11 @@ import { toHex } from "../base/bytes.ts";
 import { Prng } from "../base/prng.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { markBeginning } from "./beginning.ts";
+import { RULES_KEY } from "./permits.ts";
 import { type RestoredChange, UnfitStateError } from "./restored-state.ts";
 import { StateWriter } from "./state-writer.ts";
 import { Store } from "./store.ts";
-import { weakHasher as hasher, op } from "./test-kit.ts";
+import { weakHasher as hasher, leaseOf, op } from "./test-kit.ts";
 
 const LEASES = [
   { id: 3n, ttlSeconds: 60 },
@@ -76,7 +77,7 @@ test("whenever its snapshot was taken, who follows another store has the same st
     const [first, ...others] = [since, 60, 90, revisions.length].map((count) => {
       const store = stateOf(revisions, since, count);
       assert.equal(store.revision, revisions.length + 1);
-      const keys = store.leaseTimeToLive(5n)!.keys;
+      const keys = leaseOf(store, 5n)!.keys;
       return [rootOf(store), keys];
     });
     for (const other of others) assert.deepEqual(other, first, `seed ${seed}`);
@@ -101,4 +102,25 @@ test("what does not follow from the revisions before is refused", () => {
   const store = stateOf(revisions.slice(0, 10), 5, 8);
   store.beginBatch(0);
   store.repeat([{ ...put, revision: 12 }]);
+});
+
+test("what a client of etcd has put into the key of the rules is taken only if it is rules, without a lease", () => {
+  const put = (text: string, lease: bigint): RestoredChange[] => [
+    {
+      type: "put",
+      revision: 2,
+      sub: 0,
+      key: RULES_KEY,
+      createRevision: 2,
+      version: 1,
+      lease,
+      value: Buffer.from(text),
+    },
+  ];
+  for (const inSnapshot of [0, 1]) {
+    stateOf([put("/a any", 0n)], 1, inSnapshot);
+    assert.throws(() => stateOf([put("hello", 0n)], 1, inSnapshot), /holds no rules: delete it in etcd/);
+    assert.throws(() => stateOf([put("/a any", 3n)], 1, inSnapshot), /has a lease: delete it in etcd/);
+  }
+  stateOf([put("hello", 0n), [{ type: "delete", revision: 3, sub: 0, key: RULES_KEY }]], 1, 2);
 });

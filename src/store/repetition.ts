@@ -1,6 +1,13 @@
 /** What another store, such as an etcd, goes on to do, done here with the same revisions. */
 import type { Keyspace } from "./keyspace.ts";
-import { checkLeaseKeys, type RestoredChange, RevisionSize, UnfitStateError } from "./restored-state.ts";
+import { RULES_KEY } from "./permits.ts";
+import {
+  checkLeaseKeys,
+  checkRulesKey,
+  type RestoredChange,
+  RevisionSize,
+  UnfitStateError,
+} from "./restored-state.ts";
 
 /**
  * Repeats the changes of the next revision, in their order, within a group of changes. Throws UnfitStateError where they do not
@@ -14,6 +21,7 @@ export function repeatChanges(space: Keyspace, changes: readonly RestoredChange[
     const { key } = change;
     if (type === "put") {
       size.add(revision, sub, key, change.value);
+      if (key === RULES_KEY) checkRulesKey(change.value, change.lease);
       space.put(key, change.value, change.lease);
       const entry = space.live(key);
       if (entry?.version !== change.version || entry.createRevision !== change.createRevision) {

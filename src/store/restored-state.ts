@@ -1,4 +1,5 @@
 /** What comes of another store, such as an etcd, in the terms of this one, and what of it this one cannot have. */
+import { toByteString } from "../base/bytes.ts";
 import {
   CHANGES_PER_REVISION_MAX,
   MAX_OPERATION_SIZE_BYTES,
@@ -6,7 +7,9 @@ import {
   OPERATION_WRITTEN_MAX_BYTES,
   REVISION_SIZE_MAX_BYTES,
 } from "../base/limits.ts";
+import { RULES_KEY } from "./permits.ts";
 import { recordSizeBytes } from "./record.ts";
+import { parseWriteRules, RulesTextError } from "./write-rules.ts";
 
 /** One change of the history; `none` says that there was such a revision, of which nothing is left. */
 export type RestoredChange =
@@ -68,4 +71,19 @@ export function checkLeaseKeys(lease: bigint, count: number, sizeBytes: number):
     `lease ${lease.toString(16)} has ${count} keys, which would all go at once when it ends, and a lease may have ` +
       `${OPERATION_RECORDS_MAX}: put some of them with another lease, and take another snapshot`,
   );
+}
+
+/**
+ * Of the key in which a cluster keeps its rules, which any client of an etcd can write. Masters take what is no rules for damage, and
+ * would differ on rules whose lease has ended. Throws UnfitStateError.
+ */
+export function checkRulesKey(value: Uint8Array, lease: bigint): void {
+  const unfit = (why: string) =>
+    new UnfitStateError(`${RULES_KEY} is KmMR's own key, and ${why}: delete it in etcd, and begin anew`);
+  if (lease !== 0n) throw unfit("has a lease");
+  try {
+    parseWriteRules(toByteString(value));
+  } catch (error) {
+    throw error instanceof RulesTextError ? unfit("holds no rules") : error;
+  }
 }

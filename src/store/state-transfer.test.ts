@@ -6,7 +6,17 @@ import { encodeOperation } from "./operation.ts";
 import { StateInstaller, TransferError } from "./state-transfer.ts";
 import { Store } from "./store.ts";
 import { plain } from "./test-arbitraries.test.ts";
-import { answer, fetchAll, finishAll, give, noteCompared, op, rangeOf, weakHasher } from "./test-kit.ts";
+import {
+  answer,
+  fetchAll,
+  finishAll,
+  give,
+  leaseOf,
+  noteCompared,
+  op,
+  rangeOf,
+  weakHasher,
+} from "./test-kit.ts";
 import type { Operation } from "./types.ts";
 
 const NO_EXTRA = new Uint8Array(0);
@@ -65,8 +75,8 @@ function assertSameState(a: Store, b: Store): void {
     assert.equal(a[name], b[name], name);
   }
   assert.deepEqual(
-    plain(a.leases().map((id) => a.leaseTimeToLive(id))),
-    plain(b.leases().map((id) => b.leaseTimeToLive(id))),
+    plain(a.leases().map((id) => leaseOf(a, id))),
+    plain(b.leases().map((id) => leaseOf(b, id))),
   );
   for (let revision = Math.max(a.compactRevision, 1); revision <= a.revision; revision += 97) {
     const range = rangeOf("\0", "\0", { revision });

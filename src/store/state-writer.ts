@@ -10,10 +10,12 @@ import { ChangeDigest } from "./change-digest.ts";
 import { type Engine, Table } from "./engine.ts";
 import { encodeLease } from "./lease-book.ts";
 import { LEASE_TTL_MAX_SECONDS, LEASE_TTL_MIN_SECONDS } from "./lease-terms.ts";
-import { orderedMap } from "./ordered-map.ts";
-import { RecordEncoder, type RecordFields, recordKey, recordSizeBytes } from "./record.ts";
+import { type OrderedMap, orderedMap } from "./ordered-map.ts";
+import { RULES_KEY } from "./permits.ts";
+import { RecordEncoder, type RecordFields, recordKey, recordSizeBytes, valueOfRecord } from "./record.ts";
 import {
   checkLeaseKeys,
+  checkRulesKey,
   type RestoredChange,
   type RestoredLease,
   RevisionSize,
@@ -26,9 +28,13 @@ import { putStateRow } from "./store.ts";
 const REVISION_MAX: number = 2 ** 45;
 /** Of all revisions above the compaction so many may have no change; memory is taken for each (size-book.ts). */
 const EMPTY_REVISIONS_MAX = 1_000_000;
+/** A transaction changes a key three times at most. Who reads a change may pass all others of its key in that revision. */
+const CHANGES_OF_KEY_MAX = 8;
 const NO_VALUE = new Uint8Array(0);
 const NOBODYS = { author: 0, timeMs: 0 };
 
+const damagedAt = (revision: number) =>
+  new UnfitStateError(`revision ${revision} is damaged: take another snapshot`);
 const isUpTo = (number: number, max: number): boolean => number >= 1 && number <= max;
 
 /** The newest version of a key that exists. */
@@ -59,8 +65,10 @@ export class StateWriter {
   /** How far revisions are. */
   #revision: number;
   /** Of the change before. */
-  #last = 0;
+  #last = -1;
   #lastSub = -1;
+  /** By key, of that revision's changes behind its first. */
+  #changeCounts: OrderedMap<number> | undefined;
   /** Revisions above the compaction that have changes. */
   #filledCount = 0;
   /** Ids as text, as in `#checkLeases`. */
@@ -89,11 +97,12 @@ export class StateWriter {
       sub <= this.#lastSub ||
       (isPut && !(isUpTo(change.version, REVISION_MAX) && isUpTo(change.createRevision, revision)))
     ) {
-      throw new UnfitStateError(`revision ${revision} is damaged: take another snapshot`);
+      throw damagedAt(revision);
     }
     const before = this.#newest.get(key);
     const isCompacted = revision <= this.#compactRevision;
-    if (this.#lastSub < 0 && !isCompacted) this.#filledCount++;
+    if (this.#lastSub >= 0) this.#countChange(key, revision);
+    else if (!isCompacted) this.#filledCount++;
     this.#lastSub = sub;
     // The compaction has not come to it yet.
     if (before !== undefined && isCompacted) {
@@ -119,16 +128,24 @@ export class StateWriter {
     this.#putRecord(fields, isPut ? change.value : NO_VALUE);
   }
 
+  #countChange(key: string, revision: number): void {
+    this.#changeCounts ??= orderedMap();
+    const count = (this.#changeCounts.get(key) ?? 0) + 1;
+    if (count > CHANGES_OF_KEY_MAX) throw damagedAt(revision);
+    this.#changeCounts.set(key, count);
+  }
+
   #goOnTo(revision: number): void {
     if (revision === this.#last) return;
     const isGap = revision - this.#compactRevision - this.#filledCount > EMPTY_REVISIONS_MAX;
     if (revision < 2 || revision < this.#last || revision > REVISION_MAX || isGap) {
       throw new UnfitStateError(
-        `revision ${revision} behind ${this.#last} is damaged: take another snapshot`,
+        `revision ${revision} behind ${Math.max(this.#last, 0)} is damaged: take another snapshot`,
       );
     }
     this.#last = revision;
     this.#lastSub = -1;
+    this.#changeCounts = undefined;
     this.#size.begin();
     // What a compaction has left is older than it.
     this.#revision = Math.max(revision, this.#revision);
@@ -173,6 +190,11 @@ export class StateWriter {
   /** Puts down how far all that goes; into the open unit, as all before. Throws UnfitStateError. */
   end(): void {
     this.#checkLeases();
+    const rules = this.#newest.get(RULES_KEY);
+    if (rules !== undefined) {
+      const record = this.#engine.get(Table.record, recordKey(rules.revision, rules.sub))!;
+      checkRulesKey(valueOfRecord(record, RULES_KEY), rules.lease);
+    }
     const revision = this.#revision + (this.#bumpRevision ?? 0);
     if (revision > REVISION_MAX)
       throw new UnfitStateError(`revision ${revision} is too high: raise it by less`);

@@ -5,7 +5,7 @@ import { MemoryEngine } from "../storage/memory-engine.ts";
 import { decodeOperation, encodeOperation } from "./operation.ts";
 import { Store } from "./store.ts";
 import { operation, plain, range } from "./test-arbitraries.test.ts";
-import { rangeOf, weakHasher } from "./test-kit.ts";
+import { leaseOf, rangeOf, weakHasher } from "./test-kit.ts";
 import { NaiveModel } from "./testing/naive-model.ts";
 import { type Operation, type RangeRequest, StoreError } from "./types.ts";
 
@@ -144,7 +144,7 @@ class Pair {
     for (const [id, { ttl, expiresAtMs }] of model.leases) {
       const keys = [...model.keys.values()].filter((kv) => kv.lease === id).map((kv) => kv.key);
       const expected = { id, grantedTtlSeconds: ttl, expiresAtMs, keys: keys.sort() };
-      assert.deepEqual(store.leaseTimeToLive(id), expected);
+      assert.deepEqual(leaseOf(store, id), expected);
     }
     const expiries = [...model.leases.values()].map((each) => each.expiresAtMs + 500);
     assert.equal(store.nextExpiryMs(), expiries.length === 0 ? undefined : Math.min(...expiries));

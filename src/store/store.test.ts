@@ -5,7 +5,7 @@ import { MemoryEngine } from "../storage/memory-engine.ts";
 import { EngineCorruptError, Table } from "./engine.ts";
 import { recordKey } from "./record.ts";
 import { Store } from "./store.ts";
-import { op, rangeOf, weakHasher } from "./test-kit.ts";
+import { leaseOf, op, rangeOf, weakHasher } from "./test-kit.ts";
 import { type Operation, type OperationResult, StoreError } from "./types.ts";
 
 function newStore(engine = new MemoryEngine(), quotaBytes?: number): Store {
@@ -57,7 +57,7 @@ test("leases expire by agreed time, never early, in order, one revision each", (
   run(store, 6499);
   assert.equal(keysOf(store), "a,b,c,d,e");
   run(store, 6499, op.keepAlive(4n));
-  assert.equal(store.leaseTimeToLive(4n)!.expiresAtMs, 14499);
+  assert.equal(leaseOf(store, 4n)!.expiresAtMs, 14499);
   run(store, 6500);
   assert.equal(keysOf(store), "d,e");
   const events = store.events(7, store.revision).map((event) => `${event.kv.modRevision} ${event.kv.key}`);
@@ -101,7 +101,7 @@ test("who asks for a lease without naming one gets a free one, whatever others h
   for (let i = 1n; i < 20n; i++) grant(first + i);
   const next = grant(0n);
   assert.ok(next > first + 19n);
-  assert.equal(store.leaseTimeToLive(next)?.grantedTtlSeconds, 5);
+  assert.equal(leaseOf(store, next)?.grantedTtlSeconds, 5);
 });
 
 test("lease rules: minimum, maximum, existing, unknown, moving a key", () => {
@@ -122,17 +122,17 @@ test("lease rules: minimum, maximum, existing, unknown, moving a key", () => {
   assert.equal(errorOf(op.revoke(7n)), "leaseNotFound");
   assert.equal(errorOf(op.put("a", "", { lease: 7n })), "leaseNotFound");
   run(store, 1, op.put("a", "", { lease: 1n }), op.put("a", "", { lease: 2n }));
-  assert.deepEqual(store.leaseTimeToLive(1n)!.keys, []);
-  assert.deepEqual(store.leaseTimeToLive(2n)!.keys, ["a"]);
+  assert.deepEqual(leaseOf(store, 1n)!.keys, []);
+  assert.deepEqual(leaseOf(store, 2n)!.keys, ["a"]);
   run(store, 1, op.put("a", "1", { ignoreLease: true }));
-  assert.deepEqual(store.leaseTimeToLive(2n)!.keys, ["a"]);
+  assert.deepEqual(leaseOf(store, 2n)!.keys, ["a"]);
   run(store, 1, op.put("a", ""));
-  assert.deepEqual(store.leaseTimeToLive(2n)!.keys, []);
+  assert.deepEqual(leaseOf(store, 2n)!.keys, []);
   const before = store.revision;
   run(store, 1, op.revoke(2n));
   assert.equal(store.revision, before, "a lease without keys makes no revision");
   assert.deepEqual(store.leases(), [1n]);
-  assert.equal(store.leaseTimeToLive(2n), undefined);
+  assert.equal(leaseOf(store, 2n), undefined);
 });
 
 test("compaction: bounds, what stays readable, deleted keys", () => {

@@ -13,7 +13,7 @@ import { atOnce, inSlices } from "../base/steps.ts";
 import { recordsToRead } from "./answer-load.ts";
 import { AuthBook } from "./auth-book.ts";
 import type { AuthChange } from "./auth-change.ts";
-import { AuthChecks } from "./auth-checks.ts";
+import { AuthChecks, CHECK_RESERVE_RULES } from "./auth-checks.ts";
 import { Authors, DEBT_MAX_MS } from "./authors.ts";
 import { ChangeDigest } from "./change-digest.ts";
 import { Differences } from "./differences.ts";
@@ -366,7 +366,8 @@ export class Store {
 
   #checkAuth(operation: Operation): StoreErrorCode | undefined {
     const { work, permits } = this.#space;
-    const parts = { auth: this.auth, leases: this.#leases, work, isRootFree: permits.isStricter };
+    const hasReserve = permits.executionRules >= CHECK_RESERVE_RULES;
+    const parts = { auth: this.auth, leases: this.#leases, work, isRootFree: permits.isStricter, hasReserve };
     return AuthChecks.refusalOf(parts, operation);
   }
 
@@ -496,7 +497,7 @@ export class Store {
     const lease = this.#leases.get(id);
     if (lease === undefined) return undefined;
     const { ttlSeconds, expiresAtMs } = lease;
-    return { id, grantedTtlSeconds: ttlSeconds, expiresAtMs, keys: [...lease.keys].sort() };
+    return { id, grantedTtlSeconds: ttlSeconds, expiresAtMs, keys: lease.keys };
   }
 
   /** Ids of all leases, the next to expire first, as etcd lists them; of those due together the lowest. */

@@ -158,3 +158,9 @@ export function storedPartsOf(store: Store): (readonly [level: number, number: n
     .filter(({ key }) => toByteString(key).startsWith(NAME, 4))
     .map(({ key }) => [key[4 + NAME.length]!, readU53(key, 5 + NAME.length)]);
 }
+
+/** A lease as it is now, with its keys in order. */
+export function leaseOf(store: Store, id: bigint) {
+  const lease = store.leaseTimeToLive(id);
+  return lease && { ...lease, keys: [...lease.keys].sort() };
+}

@@ -227,8 +227,8 @@ export interface LeaseInfo {
   readonly grantedTtlSeconds: number;
   /** Agreed time (milliseconds since 1970, of the last executed batch) at which it expires. */
   readonly expiresAtMs: number;
-  /** Sorted. */
-  readonly keys: readonly string[];
+  /** The lease's own, which changes with it; in no order that anything may depend on. */
+  readonly keys: ReadonlySet<string>;
 }
 
 /** Why an operation or a fence got no answer; see gateway/backend.ts for the texts. */

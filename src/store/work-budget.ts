@@ -10,6 +10,7 @@ import {
   OPERATION_RECORDS_MAX,
   OPERATION_WRITTEN_MAX_BYTES,
 } from "../base/limits.ts";
+import { CheckReserve } from "./check-reserve.ts";
 import { StoreErrorCode } from "./types.ts";
 
 /**
@@ -35,6 +36,8 @@ interface Share {
   paidMs: number;
   /** Whether an operation was refused because too little was left. */
   hasRunOut: boolean;
+  /** Made when it is first asked for: few clusters have users. */
+  checks?: CheckReserve;
 }
 
 export class WorkBudget {
@@ -109,6 +112,11 @@ export class WorkBudget {
     const unpaidMs = spentMs - share.paidMs;
     share.paidMs = spentMs;
     return unpaidMs;
+  }
+
+  /** The author's, beside the share. */
+  get checks(): CheckReserve {
+    return (this.#share!.checks ??= new CheckReserve());
   }
 
   /** Whether the author has asked for more in this batch than was left. */

@@ -12,10 +12,10 @@ import { rpcs } from "../messages/etcd-api.ts";
 import { type ServiceContext, streaming, unary } from "./context.ts";
 import { unexpected } from "./kv-service.ts";
 
-/** Leases encoded in one go, which takes about a millisecond. */
-const LEASES_AT_ONCE = 1024;
-/** What a lease takes in the list that is answered. */
-const LISTED_LEASE_SIZE_BYTES = 16;
+/** Leases, or keys of one, that are encoded in one go, which takes about a millisecond. */
+const LISTED_AT_ONCE = 1024;
+/** What one of them takes in the list that is answered. */
+const LISTED_SIZE_BYTES = 16;
 
 export class LeaseService {
   readonly methods: readonly Method[];
@@ -55,26 +55,43 @@ export class LeaseService {
 
   #timeToLive(message: Buffer, call: UnaryCall): void {
     const { ID = 0n, keys = false } = decodeMessage(rpcs.leaseTimeToLive.request, message);
-    this.#context.fenced(call, () => {
-      const { store } = this.#context.backend;
-      const lease = store.leaseTimeToLive(ID);
-      const { access } = this.#context;
-      access.toAsk(call);
-      if (keys && lease !== undefined) access.toReadKeys(call, lease.keys);
-      // Agreed time stands still while nobody writes. Rather too little is left than too much: a client may hold a lock by it.
-      const nowMs = Math.max(store.timeMs, this.#context.backend.nowMs());
-      const remainingMs = lease === undefined ? 0 : Math.max(lease.expiresAtMs - nowMs, 0);
-      call.reply(
-        encodeFrame(rpcs.leaseTimeToLive.response, {
-          header: this.#context.responseHeader(this.#context.revision),
-          ID,
-          // etcd's answer for a lease that it does not know.
-          TTL: lease === undefined ? -1 : Math.floor(remainingMs / 1000),
-          grantedTTL: lease?.grantedTtlSeconds ?? 0,
-          keys: keys ? (lease?.keys ?? []) : [],
-        }),
+    if (keys) this.#context.readInParts(call, false, () => this.#replyWithKeys(call, ID));
+    else
+      this.#context.fenced(call, () =>
+        call.reply(encodeFrame(rpcs.leaseTimeToLive.response, this.#timeOf(call, ID))),
       );
-    });
+  }
+
+  /** The answer but for its keys. */
+  #timeOf(call: UnaryCall, ID: bigint) {
+    const { access, backend } = this.#context;
+    access.toAsk(call);
+    const lease = backend.store.leaseTimeToLive(ID);
+    // Agreed time stands still while nobody writes. Rather too little is left than too much: a client may hold a lock by it.
+    const nowMs = Math.max(backend.store.timeMs, backend.nowMs());
+    return {
+      header: this.#context.responseHeader(this.#context.revision),
+      ID,
+      // etcd's answer for a lease that it does not know.
+      TTL: lease === undefined ? -1 : Math.floor(Math.max(lease.expiresAtMs - nowMs, 0) / 1000),
+      grantedTTL: lease?.grantedTtlSeconds ?? 0,
+    };
+  }
+
+  /** In parts: a request of a few bytes names thousands of keys. They come in any order, as etcd's do. */
+  *#replyWithKeys(call: UnaryCall, ID: bigint): Generator<void, void, void> {
+    const { response } = rpcs.leaseTimeToLive;
+    const pieces = [encodeMessage(response, this.#timeOf(call, ID))];
+    const keys = [...(this.#context.backend.store.leaseTimeToLive(ID)?.keys ?? [])];
+    // Once as they are, for they may be deleted meanwhile, and once encoded.
+    call.hold(keys.reduce((sum, key) => sum + LISTED_SIZE_BYTES + 2 * key.length, 0));
+    for (let at = 0; at < keys.length; at += LISTED_AT_ONCE) {
+      if (at > 0) yield;
+      const part = keys.slice(at, at + LISTED_AT_ONCE);
+      this.#context.access.toReadKeys(call, part);
+      pieces.push(encodeMessage(response, { keys: part }));
+    }
+    call.replyInPieces(frameOfPieces(pieces));
   }
 
   #leases(message: Buffer, call: UnaryCall): void {
@@ -91,12 +108,22 @@ export class LeaseService {
     access.toAsk(call);
     if (!backend.store.auth.isEnabled) return;
     let looked = 0;
-    for (const { keys } of leases) {
-      access.toReadKeys(call, keys);
-      looked += 1 + keys.size;
-      if (looked < LEASES_AT_ONCE) continue;
-      looked = 0;
-      yield;
+    for (const lease of leases) {
+      // No copy of its keys, which thousands of calls might hold; and no more than it has now, whatever is attached meanwhile.
+      const keys = lease.keys.values();
+      let left = lease.keys.size;
+      do {
+        const count = Math.min(left, LISTED_AT_ONCE);
+        access.toReadKeys(
+          call,
+          Array.from({ length: count }, () => keys.next().value).filter((key) => key !== undefined),
+        );
+        left -= count;
+        looked += 1 + count;
+        if (looked < LISTED_AT_ONCE) continue;
+        looked = 0;
+        yield;
+      } while (left > 0);
     }
   }
 
@@ -115,12 +142,12 @@ export class LeaseService {
     yield* this.#checkLeases(call, leases);
     const pieces = [encodeMessage(response, { header })];
     let sizeBytes = pieces[0]!.length;
-    for (let at = 0; at < leases.length; at += LEASES_AT_ONCE) {
-      const piece = leases.slice(at, at + LEASES_AT_ONCE).map(({ id }) => ({ ID: id }));
+    for (let at = 0; at < leases.length; at += LISTED_AT_ONCE) {
+      const piece = leases.slice(at, at + LISTED_AT_ONCE).map(({ id }) => ({ ID: id }));
       const encoded = encodeMessage(response, { leases: piece });
       pieces.push(encoded);
       sizeBytes += encoded.length;
-      call.hold(sizeBytes + LISTED_LEASE_SIZE_BYTES * leases.length);
+      call.hold(sizeBytes + LISTED_SIZE_BYTES * leases.length);
       yield;
     }
     call.replyInPieces(frameOfPieces(pieces));

@@ -7,7 +7,7 @@ import { type RestoredChange, UnfitStateError } from "../../store/restored-state
 import { StateWriter } from "../../store/state-writer.ts";
 import { Store } from "../../store/store.ts";
 import { operation } from "../../store/test-arbitraries.test.ts";
-import { askedOfMaps, weakHasher as hasher, op, rangeOf } from "../../store/test-kit.ts";
+import { askedOfMaps, weakHasher as hasher, leaseOf, op, rangeOf } from "../../store/test-kit.ts";
 import type { Operation } from "../../store/types.ts";
 import { BoltFileError } from "./bolt-reader.ts";
 import { SnapshotFile } from "./snapshot-file.ts";
@@ -101,7 +101,7 @@ test("a lease goes on with the first batch, with the rest of its time where that
   const now = 1_700_000_000_000;
   store.beginBatch(now);
   store.endBatch();
-  const ends = [1n, 2n, 3n].map((id) => (store.leaseTimeToLive(id)!.expiresAtMs - now) / 1000);
+  const ends = [1n, 2n, 3n].map((id) => (leaseOf(store, id)!.expiresAtMs - now) / 1000);
   assert.deepEqual(ends, [60, 5, 9_000_000_000]);
 });
 
@@ -236,7 +236,7 @@ test("ids of restored leases, which V8 hashes as clients choose, are in no map",
   const store = new Store({ engine: new MemoryEngine(), hasher });
   execute(store, [op.grant(id, 60), op.put("key", "1", { lease: id })]);
   const file = fileOf(store);
-  const asked = askedOfMaps(() => assert.deepEqual(restored(file).leaseTimeToLive(id)?.keys, ["key"]));
+  const asked = askedOfMaps(() => assert.deepEqual(leaseOf(restored(file), id)?.keys, ["key"]));
   assert.ok(!asked.includes(id));
 });
 
@@ -277,6 +277,7 @@ test("two changes at one place, a lease twice, and many gaps between revisions a
   };
   const writer = write([2, 0], [2, 1], [3, 0], [600_000, 0]);
   assert.throws(() => write([2, 0], [2, 0]), UnfitStateError);
+  assert.throws(() => write([0, 0]), UnfitStateError);
   assert.throws(() => write([2, 0], [600_000, 0], [1_200_000, 0]), UnfitStateError);
   const lease = { id: 1n, ttlSeconds: 10, remainingSeconds: 10 };
   writer.addLease(lease);
@@ -288,4 +289,30 @@ test("more than a million revisions that follow each other are no gap", () => {
   const writer = new StateWriter({ engine, hasher, compactRevision: -1 });
   for (let revision = 2; revision < 1_000_100; revision++)
     writer.add({ type: "delete", revision, sub: 0, key: "a" });
+});
+
+test("a key that is put again and again in one revision is refused", () => {
+  const writer = new StateWriter({ engine: new MemoryEngine(), hasher, compactRevision: -1 });
+  const put = {
+    type: "put",
+    key: "a",
+    createRevision: 2,
+    version: 1,
+    lease: 0n,
+    value: new Uint8Array(0),
+  } as const;
+  for (let revision = 2; revision < 20; revision++) writer.add({ ...put, revision, sub: 0 });
+  assert.throws(() => {
+    for (let sub = 0; sub < 20; sub++) writer.add({ ...put, revision: 20, sub });
+  }, UnfitStateError);
+});
+
+test("a permission whose range ends before it begins grants nothing", () => {
+  const engine = new MemoryEngine();
+  const writer = new StateWriter({ engine, hasher, compactRevision: -1 });
+  const roles = [{ name: "r", permissions: [permission, { type: 2, key: "d", rangeEnd: "c" } as const] }];
+  writer.addUsers({ isEnabled: false, revision: 2, users: [], roles });
+  writer.end();
+  engine.commit();
+  assert.deepEqual(new Store({ engine, hasher }).auth.role("r")?.permissions, [permission]);
 });
