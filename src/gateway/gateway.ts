@@ -114,6 +114,8 @@ export class Gateway {
       traffic,
       turns,
       unpacked: new Waste({ burst: messageSizeBytesMax + perSecond / 4, perSecond }),
+      // A twentieth of the thread.
+      unpackingTime: new Waste({ burst: 100, perSecond: 50 }),
       noRoom: BACKEND_STATUS.tooManyRequests,
       statusOfThrown: (error, method) => this.#statusOfThrown(error, method),
     };

@@ -21,6 +21,10 @@ export interface HttpResponse {
   readonly allow?: string;
 }
 
+/** The next page of metrics waits for so many times what the last one took: else a loop that asks would have most of the thread. */
+const REST_TIMES = 9;
+const REST_MAX_MS = 500;
+
 const PLAIN = "text/plain; charset=utf-8";
 
 const plain = (status: number, body: string): HttpResponse => ({ status, contentType: PLAIN, body });
@@ -38,6 +42,7 @@ export class HttpEndpoints {
   #waiting: Map<object, ((reason: string | undefined) => void)[]> | undefined;
   readonly #sockets = new WeakSet<Duplex>();
   #page: Promise<HttpResponse> | undefined;
+  #restsUntilMs = 0;
   readonly #livez: ReadonlyMap<string, Check>;
   readonly #readyz: ReadonlyMap<string, Check>;
 
@@ -169,11 +174,18 @@ export class HttpEndpoints {
     return errors.find((error) => error.includes("CORRUPT"));
   }
 
-  /** One page for all who ask in one turn of the event loop: making it takes milliseconds, asking nearly nothing. */
+  /** One page for all who ask until it is begun: making it takes milliseconds, asking nearly nothing. */
   #metrics(): Promise<HttpResponse> {
-    this.#page ??= new Promise((resolve) => setImmediate(resolve)).then(async () => {
+    this.#page ??= new Promise((resolve) => {
+      const leftMs = this.#restsUntilMs - performance.now();
+      if (leftMs > 0) setTimeout(resolve, leftMs);
+      else setImmediate(resolve);
+    }).then(async () => {
       this.#page = undefined;
+      const begunMs = performance.now();
       const body = await this.#registry.metrics();
+      const nowMs = performance.now();
+      this.#restsUntilMs = nowMs + Math.min(REST_TIMES * (nowMs - begunMs), REST_MAX_MS);
       return { status: 200, contentType: this.#registry.contentType, body };
     });
     return this.#page;

@@ -112,6 +112,21 @@ test("a client whose messages are packed too densely, again and again, is refuse
   assert.equal((await call(`${KV}/Put`, frame(gzipSync(putBytes("usual")), 1), gzip)).grpc, "0");
 });
 
+test("a client whose messages take long to unpack is refused before the next one is", async (context) => {
+  const { call } = await start(context);
+  let microseconds = 0;
+  const { mock } = context.mock.method(process, "threadCpuUsage", () => ({
+    user: (microseconds += 600_000),
+    system: 0,
+  }));
+  const ask = () => call(`${KV}/Put`, frame(gzipSync(putBytes("dear")), 1), { "grpc-encoding": "gzip" });
+  assert.equal((await ask()).grpc, "0");
+  mock.resetCalls();
+  assert.match((await ask()).text, /take long to decompress/);
+  assert.equal(mock.callCount(), 0);
+  assert.equal((await call(`${KV}/Put`, frame(putBytes("plain")))).grpc, "0");
+});
+
 test("a compressed message on a stream is read, also in pieces", async (context) => {
   const { port } = await startGateway(context);
   const session = http2.connect(`http://127.0.0.1:${port}`);

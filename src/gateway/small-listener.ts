@@ -1,6 +1,8 @@
 /** A small web server beside the client port, for short requests of few: probes, metrics, the page of a master. */
 import { createServer, type RequestListener, type Server } from "node:http";
-import type { Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import { Lane, Turns } from "../grpc/turns.ts";
+import { Http1Socket } from "./http1-socket.ts";
 
 const REQUEST_TIMEOUT_MS = 10_000;
 /** How often connections are looked at that are too slow. */
@@ -12,17 +14,19 @@ const UNANSWERED_MAX = 16;
 export class SmallListener {
   readonly #server: Server;
   /** In the order in which they came. */
-  readonly #sockets = new Set<Socket>();
+  readonly #sockets = new Set<Duplex>();
 
   /** Beyond the bound the oldest connection makes room: who asks is answered at once, who says nothing has had its time. */
   constructor(connectionsMax: number, answer: RequestListener) {
-    const timeouts = {
+    const options = {
+      // Node must answer nothing by itself: that would not be counted.
+      requireHostHeader: false,
       requestTimeout: REQUEST_TIMEOUT_MS,
       headersTimeout: REQUEST_TIMEOUT_MS,
       connectionsCheckingInterval: CHECK_INTERVAL_MS,
     };
-    const unanswered = new WeakMap<Socket, number>();
-    this.#server = createServer(timeouts, (request, response) => {
+    const unanswered = new WeakMap<Duplex, number>();
+    const onRequest: RequestListener = (request, response) => {
       const { socket } = request;
       const count = (unanswered.get(socket) ?? 0) + 1;
       if (count > UNANSWERED_MAX) socket.destroy();
@@ -30,8 +34,16 @@ export class SmallListener {
       unanswered.set(socket, count);
       response.once("close", () => unanswered.set(socket, unanswered.get(socket)! - 1));
       answer(request, response);
-    });
-    this.#server.on("connection", (socket) => {
+    };
+    this.#server = createServer(options, onRequest).on("checkExpectation", onRequest);
+    // Node would parse all that it has read in one go, thousands of requests, also of a connection that was ended for the first ones.
+    const [parse] = this.#server.listeners("connection");
+    const turns = new Turns();
+    this.#server.removeAllListeners("connection").on("connection", (connection) => {
+      // It closes then.
+      connection.on("error", () => {});
+      const socket = new Http1Socket(connection, turns, new Lane());
+      parse!.call(this.#server, socket);
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
       if (this.#sockets.size <= connectionsMax) return;
@@ -42,7 +54,7 @@ export class SmallListener {
   }
 
   /** This connection stays, however old it gets; the caller has a bound of its own for those. */
-  keep(socket: Socket): void {
+  keep(socket: Duplex): void {
     this.#sockets.delete(socket);
   }
 

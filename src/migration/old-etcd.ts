@@ -1,4 +1,5 @@
 /** The etcd that a new cluster takes the place of, as one of its members tells it. */
+
 import { closeSync, openSync, rmSync, writeSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { fromByteString } from "../base/bytes.ts";
@@ -9,6 +10,7 @@ import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { GrpcCode } from "../grpc/status.ts";
 import { type AuthContent, ROOT } from "../store/auth-book.ts";
+import { grantsAnything, type KeyRange } from "../store/key-ranges.ts";
 import type { RestoredChange } from "../store/restored-state.ts";
 
 /**
@@ -203,8 +205,12 @@ export class OldEtcd {
         if (role === undefined) return false;
         const { perm = [] } = role;
         return isSame(
-          perm.map(({ permType = 0, key = "", range_end: end = "" }) => JSON.stringify([permType, key, end])),
-          permissions.map(({ type, key, rangeEnd }) => JSON.stringify([type, key, rangeEnd])),
+          perm
+            .map(({ permType: type = 0, key = "", range_end: rangeEnd = "" }) => ({ type, key, rangeEnd }))
+            // As when it was restored.
+            .filter(grantsAnything)
+            .map(textOfPermission),
+          permissions.map(textOfPermission),
         );
       },
     );
@@ -247,4 +253,8 @@ function ifGone(error: unknown): undefined {
 
 function isUnknownCall(error: unknown): boolean {
   return error instanceof CallError && error.code === GrpcCode.unimplemented;
+}
+
+function textOfPermission({ type, key, rangeEnd }: KeyRange & { readonly type: number }): string {
+  return JSON.stringify([type, key, rangeEnd]);
 }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { test } from "node:test";
@@ -34,4 +35,40 @@ test("requests behind each other that cannot be answered end their connection, a
   context.mock.method(backend, "fence", () => {});
   socket.resume().write(request.repeat(40));
   await once(socket, "close", { signal: AbortSignal.timeout(5_000) });
+});
+
+test("of thousands of requests in one packet few are parsed, also of those that Node would refuse by itself", async (context) => {
+  const backend = new LocalBackend();
+  context.mock.method(backend, "fence", () => {});
+  const listener = metricsListener(backend, new Registry());
+  const port = await listener.listen({ host: "127.0.0.1", port: 0 });
+  let parsed = 0;
+  const count = () => parsed++;
+  subscribe("http.server.request.start", count);
+  context.after(() => listener.close().finally(() => unsubscribe("http.server.request.start", count)));
+  for (const headers of ["", "host: m\r\nexpect: x\r\n"]) {
+    parsed = 0;
+    const socket = connect(port, "127.0.0.1").on("error", () => {});
+    socket
+      .resume()
+      .write(`GET /health HTTP/1.1\r\nhost: m\r\n\r\n${`GET / HTTP/1.1\r\n${headers}\r\n`.repeat(1_500)}`);
+    await new Promise((resolve) => socket.once("close", resolve).setTimeout(5_000, () => socket.destroy()));
+    assert.ok(parsed > 16 && parsed < 200, `${parsed} were parsed`);
+  }
+});
+
+test("whoever asks for metrics without a pause gets new ones each time, and a small part of the time", async (context) => {
+  const registry = new Registry();
+  const begunMs: number[] = [];
+  context.mock.method(registry, "metrics", async () => {
+    begunMs.push(performance.now());
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+    return String(begunMs.length);
+  });
+  const listener = metricsListener(new LocalBackend(), registry);
+  const port = await listener.listen({ host: "127.0.0.1", port: 0 });
+  context.after(() => listener.close());
+  for (const page of ["1", "2", "3"])
+    assert.equal(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text(), page);
+  assert.ok(begunMs[2]! - begunMs[1]! > 150);
 });

@@ -271,8 +271,9 @@ test("whoever uses up his master's share takes nothing from users with some doze
   });
   const eves = Array<Operation>(128).fill(as("eve", { type: "leaseRevoke", id: 7n }));
   for (let i = 0; i < 10; i++) batch(eves);
+  attach("/alice/service-2/", 1, 9n);
   const renewal = as("alice", { type: "leaseKeepAlive", id: 8n });
-  const alices = [...Array<Operation>(50).fill(as("alice", op.put("/alice/service-1/a", ""))), renewal];
+  const alices = [...Array<Operation>(100).fill(as("alice", { type: "leaseKeepAlive", id: 9n })), renewal];
   const answers = (operations: readonly Operation[]) =>
     new Set(batch([...eves, ...operations]).slice(eves.length));
   assert.deepEqual(answers(alices), new Set([""]));

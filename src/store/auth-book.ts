@@ -393,5 +393,3 @@ function without(user: User, role: string): User {
 function sorted<T extends { readonly name: string }>(entries: ReadonlyMap<string, T>): T[] {
   return [...entries.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
-
-/** Whether a permission can be about it. */

@@ -125,7 +125,8 @@ export class AuthChecks {
     if (lease === undefined || this.#isRoot || this.#checkedLeases.has(name)) return undefined;
     this.#checkedLeases.add(name);
     const records = Math.ceil(lease.keys.size / KEYS_PER_RECORD);
-    const isReserved = hasReserve && work.checks.take(this.#caller.name, records);
+    // One record every request has by itself, and many such would use the reserve up.
+    const isReserved = hasReserve && records > 1 && work.checks.take(this.#caller.name, records);
     if (!isReserved && !work.take(records, 0)) return work.refusal;
     for (const key of lease.keys) {
       const refusal = this.#write(key, "");

@@ -31,12 +31,16 @@ export class LeaseKeys implements ReadonlySet<string> {
   values(): SetIterator<string> {
     const short = this.#short ?? NONE;
     if (this.#long === undefined) return short.values();
-    const all = [...short];
+    const long: string[] = [];
     this.#long.scan("", undefined, (key) => {
-      all.push(key);
+      long.push(key);
       return true;
     });
-    return all.values();
+    // No copy of the short ones, which are thousands: as many calls may be in the middle of them.
+    return (function* () {
+      yield* short;
+      yield* long;
+    })() as SetIterator<string>;
   }
 
   [Symbol.iterator](): SetIterator<string> {

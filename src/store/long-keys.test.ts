@@ -1,10 +1,12 @@
 /** A key may be as long as a request. What it costs must be counted, or be paid once. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
+import { LeaseKeys } from "./lease-keys.ts";
 import { Store } from "./store.ts";
 import { compareOf, leaseOf, op, rangeOf } from "./test-kit.ts";
 import { type Operation, type RangeRequest, SortOrder } from "./types.ts";
@@ -72,4 +74,14 @@ test("keys count for the size of a range's parts, also those that a filter leave
     assert.equal(partsOf(options).length, COUNT);
   }
   assert.ok(partsOf({ sortOrder: SortOrder.descend }).at(-1)!.heldSizeBytes >= COUNT * KEY_SIZE_BYTES);
+});
+
+test("who goes through the keys of a lease holds no copy of the short ones, also beside a long one", () => {
+  const keys = new LeaseKeys();
+  const [long] = longKeys();
+  for (const key of ["a", "b", long!]) keys.add(key);
+  const walk = keys.values();
+  assert.equal(walk.next().value, "a");
+  keys.delete("b");
+  assert.ok(walk.next().value === long);
 });

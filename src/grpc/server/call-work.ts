@@ -23,6 +23,8 @@ export interface CallContext {
   readonly turns: Turns;
   /** Bytes that each client's messages have unpacked to, beyond the usual. */
   readonly unpacked: Waste;
+  /** And the milliseconds that it has taken. */
+  readonly unpackingTime: Waste;
   /** What a request is refused with while others take too much memory. */
   readonly noRoom: GrpcStatus;
   /** Turns what a handler threw into a status; errors of our own go to the log and end as Unknown. */

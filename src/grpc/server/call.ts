@@ -150,7 +150,11 @@ abstract class Http2Call<M extends Method> extends CallWork<M> implements Expiri
     this.assembler ??= new MessageAssembler(
       context.messageSizeBytesMax,
       (sizeBytes) => stream.count(sizeBytes),
-      (sizeBytes) => context.unpacked.charge(this.client.name, sizeBytes, performance.now()) === 0,
+      {
+        bytes: (sizeBytes) => context.unpacked.charge(this.client.name, sizeBytes, performance.now()) === 0,
+        time: (durationMs) =>
+          context.unpackingTime.charge(this.client.name, durationMs, performance.now()) === 0,
+      },
     );
     const failure = this.assembler.push(chunk, this.encoding, (message) => {
       this.#messagesTaken++;

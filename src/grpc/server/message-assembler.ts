@@ -18,19 +18,36 @@ const PACKED_TOO_DENSELY: GrpcStatus = {
   message: "grpc: too many densely compressed messages: send fewer, or without compression",
 };
 
+/** What zlib usually takes for the messages of one frame, and for each of their bytes. Empty blocks take it ten times as long. */
+const FREE_UNPACKING_MS = 0.1;
+const FREE_UNPACKING_MS_PER_BYTE = 0.00002;
+const PACKED_TOO_DEARLY: GrpcStatus = {
+  code: GrpcCode.resourceExhausted,
+  message: "grpc: too many messages that take long to decompress: send fewer, or without compression",
+};
+
+/** Each counts what unpacking has come to beyond the usual, and says whether its client may go on. */
+export interface Unpacking {
+  bytes(sizeBytes: number): boolean;
+  time(durationMs: number): boolean;
+}
+
+const UNCOUNTED: Unpacking = { bytes: () => true, time: () => true };
+
+/** Not the clock's time: on a busy machine most of that is nobody's doing. */
+function threadTimeMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1000;
+}
+
 export class MessageAssembler {
-  readonly #mayUnpack: (sizeBytes: number) => boolean;
+  readonly #unpacking: Unpacking;
   readonly #sizeBytesMax: number;
   /** The incomplete message. */
   readonly #held: HeldBytes;
 
-  /** @param mayUnpack counts what a message unpacks to beyond the usual, and says whether its client may have that read */
-  constructor(
-    sizeBytesMax: number,
-    countHeld: CountBytes,
-    mayUnpack: (sizeBytes: number) => boolean = () => true,
-  ) {
-    this.#mayUnpack = mayUnpack;
+  constructor(sizeBytesMax: number, countHeld: CountBytes, unpacking: Unpacking = UNCOUNTED) {
+    this.#unpacking = unpacking;
     this.#sizeBytesMax = sizeBytesMax;
     this.#held = new HeldBytes(countHeld);
   }
@@ -50,6 +67,7 @@ export class MessageAssembler {
       held.clear();
     }
     let at = 0;
+    let freeMs = FREE_UNPACKING_MS;
     while (bytes.length - at >= PREFIX_SIZE_BYTES) {
       const size = bytes.readUInt32BE(at + 1);
       const flag = bytes[at]!;
@@ -58,10 +76,19 @@ export class MessageAssembler {
       if (bytes.length - at - PREFIX_SIZE_BYTES < size) break;
       at += PREFIX_SIZE_BYTES + size;
       let message: Buffer | GrpcStatus = bytes.subarray(at - size, at);
-      if (flag === COMPRESSED) message = decompressed(message, this.#sizeBytesMax);
+      if (flag === COMPRESSED) {
+        // Before, or a client would have each refused message unpacked all the same.
+        if (!this.#unpacking.time(0)) return PACKED_TOO_DEARLY;
+        const begunMs = threadTimeMs();
+        message = decompressed(message, this.#sizeBytesMax);
+        this.#unpacking.time(
+          Math.max(threadTimeMs() - begunMs - freeMs - FREE_UNPACKING_MS_PER_BYTE * size, 0),
+        );
+        freeMs = 0;
+      }
       if (!(message instanceof Uint8Array)) return message;
       const beyondBytes = message.length - FREE_PACKING_FACTOR * size;
-      if (beyondBytes > 0 && !this.#mayUnpack(beyondBytes)) return PACKED_TOO_DENSELY;
+      if (beyondBytes > 0 && !this.#unpacking.bytes(beyondBytes)) return PACKED_TOO_DENSELY;
       take(message);
     }
     if (at < bytes.length) held.add(at === 0 ? bytes : bytes.subarray(at));
