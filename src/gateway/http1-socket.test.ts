@@ -63,3 +63,10 @@ test("a connection that ends with work left ends quietly", async (context) => {
   client.end(Buffer.alloc(20_000));
   await once(socket, "close");
 });
+
+test("an error that the server no longer listens for ends the connection, and nothing else", async () => {
+  const connection = new net.Socket();
+  const socket = new Http1Socket(connection, new Turns(), new Lane());
+  await new Promise((resolve) => socket.once("close", resolve).destroy(new Error("write EPIPE")));
+  assert.ok(connection.destroyed);
+});

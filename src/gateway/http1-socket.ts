@@ -41,6 +41,8 @@ export class Http1Socket extends Duplex {
     });
     connection.on("timeout", () => this.emit("timeout"));
     connection.on("close", () => this.destroy());
+    // It closes then. Node's server takes its own listener away for a CONNECT, and an error that nobody hears ends the process.
+    this.on("error", () => {});
     this.once("close", () => {
       for (const closed of this.#whenClosed) closed();
     });
@@ -53,6 +55,14 @@ export class Http1Socket extends Duplex {
     };
     this.#whenClosed.add(closed);
     response.on("close", closed);
+  }
+
+  /** Does this in the connection's turn, unless it has ended by then. */
+  inTurn(work: () => void): void {
+    this.#turns.run(this.#lane, () => {
+      if (!this.destroyed) work();
+      return false;
+    });
   }
 
   setTimeout(timeoutMs: number): this {

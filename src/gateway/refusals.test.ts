@@ -114,11 +114,14 @@ test("a client whose messages are packed too densely, again and again, is refuse
 
 test("a client whose messages take long to unpack is refused before the next one is", async (context) => {
   const { call } = await start(context);
-  let microseconds = 0;
-  const { mock } = context.mock.method(process, "threadCpuUsage", () => ({
-    user: (microseconds += 600_000),
-    system: 0,
-  }));
+  const now = performance.now.bind(performance);
+  let passedMs = 0;
+  context.mock.method(performance, "now", () => now() + passedMs);
+  // Each unpacking takes 0.6 s.
+  const { mock } = context.mock.method(process, "threadCpuUsage", (since?: object) => {
+    if (since !== undefined) passedMs += 600;
+    return { user: 600_000, system: 0 };
+  });
   const ask = () => call(`${KV}/Put`, frame(gzipSync(putBytes("dear")), 1), { "grpc-encoding": "gzip" });
   assert.equal((await ask()).grpc, "0");
   mock.resetCalls();

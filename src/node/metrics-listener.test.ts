@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
+import { ServerResponse } from "node:http";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { Registry } from "prom-client";
+import { HttpEndpoints } from "../gateway/http-endpoints.ts";
 import { LocalBackend } from "../gateway/testing/local-backend.ts";
 import { metricsListener } from "./metrics-listener.ts";
 
@@ -71,4 +73,34 @@ test("whoever asks for metrics without a pause gets new ones each time, and a sm
   for (const page of ["1", "2", "3"])
     assert.equal(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text(), page);
   assert.ok(begunMs[2]! - begunMs[1]! > 150);
+});
+
+test("all who wait for one page are answered in turns", async (context) => {
+  const backend = new LocalBackend();
+  backend.held = true;
+  const listener = metricsListener(backend, new Registry());
+  const port = await listener.listen({ host: "127.0.0.1", port: 0 });
+  context.after(() => listener.close());
+  const { mock: asked } = context.mock.method(HttpEndpoints.prototype, "handle");
+  const { writeHead } = ServerResponse.prototype;
+  let sent = 0;
+  context.mock.method(
+    ServerResponse.prototype,
+    "writeHead",
+    function (this: ServerResponse, ...head: Parameters<typeof writeHead>) {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+      sent++;
+      return writeHead.apply(this, head);
+    },
+  );
+  const answers = Array.from({ length: 20 }, () => fetch(`http://127.0.0.1:${port}/health`));
+  while (asked.callCount() < answers.length) await new Promise(setImmediate);
+  backend.held = false;
+  backend.release();
+  while (sent < answers.length) {
+    const before = sent;
+    await new Promise(setImmediate);
+    assert.ok(sent - before <= 4, `${sent - before} in one turn`);
+  }
+  await Promise.all(answers);
 });

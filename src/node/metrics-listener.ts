@@ -4,6 +4,8 @@
 import type { Registry } from "prom-client";
 import type { Backend } from "../gateway/backend.ts";
 import { HttpEndpoints } from "../gateway/http-endpoints.ts";
+import { httpHeaders } from "../gateway/http1-server.ts";
+import type { Http1Socket } from "../gateway/http1-socket.ts";
 import { DEFAULT_LIMITS } from "../gateway/limits.ts";
 import { ServiceContext } from "../gateway/services/context.ts";
 import { SmallListener } from "../gateway/small-listener.ts";
@@ -13,11 +15,14 @@ const CONNECTIONS_MAX = 100;
 export function metricsListener(backend: Backend, registry: Registry): SmallListener {
   const endpoints = new HttpEndpoints(new ServiceContext(backend, DEFAULT_LIMITS), registry);
   return new SmallListener(CONNECTIONS_MAX, (request, response) => {
-    const { method = "GET", url: target = "/", socket } = request;
-    endpoints.handle({ method, target, asker: endpoints.askerOn(socket) }).then((answer) => {
-      if (answer.allow !== undefined) response.setHeader("allow", answer.allow);
-      response.writeHead(answer.status, { "content-type": answer.contentType });
-      response.end(request.method === "HEAD" ? undefined : answer.body);
-    });
+    const { method = "GET", url: target = "/" } = request;
+    const socket = request.socket as unknown as Http1Socket;
+    endpoints.handle({ method, target, asker: endpoints.askerOn(socket) }).then((answer) =>
+      // All who wait for one page would else be answered in one step.
+      socket.inTurn(() => {
+        response.writeHead(answer.status, httpHeaders(answer));
+        response.end(method === "HEAD" ? undefined : answer.body);
+      }),
+    );
   });
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
+import { gzipSync } from "node:zlib";
 import fc from "fast-check";
 import { MessageAssembler } from "./message-assembler.ts";
 
@@ -37,4 +38,23 @@ test("messages come out as they went in, however they are cut, and keep nothing 
       assert.equal(heldBytes, 0);
     }),
   );
+});
+
+test("unpacking is charged neither for a tick of the thread's clock, nor for time without a processor, and padding earns nothing", (context) => {
+  const chargeOf = (threadMs: number, clockMs: number, paddingBytes = 0): number => {
+    let nowMs = 0;
+    context.mock.method(performance, "now", () => nowMs);
+    context.mock.method(process, "threadCpuUsage", (since?: object) => {
+      if (since !== undefined) nowMs += clockMs;
+      return { user: 1000 * threadMs, system: 0 };
+    });
+    let chargedMs = 0;
+    const time = (durationMs: number) => (chargedMs += durationMs) >= 0;
+    const packed = Buffer.concat([Buffer.of(1, 0, 0, 0, 0), gzipSync(""), Buffer.alloc(paddingBytes)]);
+    packed.writeUInt32BE(packed.length - 5, 1);
+    new MessageAssembler(2 ** 21, () => {}, { bytes: () => true, time }).push(packed, "gzip", () => {});
+    context.mock.restoreAll();
+    return Math.round(chargedMs);
+  };
+  assert.deepEqual([chargeOf(4, 0.05), chargeOf(0, 100), chargeOf(40, 40, 2_000_000)], [0, 4, 40]);
 });

@@ -18,9 +18,9 @@ const PACKED_TOO_DENSELY: GrpcStatus = {
   message: "grpc: too many densely compressed messages: send fewer, or without compression",
 };
 
-/** What zlib usually takes for the messages of one frame, and for each of their bytes. Empty blocks take it ten times as long. */
+/** What zlib usually takes for the messages of one frame, and for each byte that they unpack to. Empty blocks take it long, and give none. */
 const FREE_UNPACKING_MS = 0.1;
-const FREE_UNPACKING_MS_PER_BYTE = 0.00002;
+const FREE_UNPACKING_MS_PER_BYTE = 0.000005;
 const PACKED_TOO_DEARLY: GrpcStatus = {
   code: GrpcCode.resourceExhausted,
   message: "grpc: too many messages that take long to decompress: send fewer, or without compression",
@@ -34,10 +34,17 @@ export interface Unpacking {
 
 const UNCOUNTED: Unpacking = { bytes: () => true, time: () => true };
 
-/** Not the clock's time: on a busy machine most of that is nobody's doing. */
-function threadTimeMs(): number {
-  const { user, system } = process.threadCpuUsage();
-  return (user + system) / 1000;
+/** Linux adds to a thread's time only so often. */
+const TICK_MS = 4;
+
+/** Gives what tells how long this thread has worked since: by the clock, but not for long without a processor. */
+function stopwatch(): () => number {
+  const threadBegun = process.threadCpuUsage();
+  const begunMs = performance.now();
+  return () => {
+    const { user, system } = process.threadCpuUsage(threadBegun);
+    return Math.min(performance.now() - begunMs, (user + system) / 1000 + TICK_MS);
+  };
 }
 
 export class MessageAssembler {
@@ -79,11 +86,10 @@ export class MessageAssembler {
       if (flag === COMPRESSED) {
         // Before, or a client would have each refused message unpacked all the same.
         if (!this.#unpacking.time(0)) return PACKED_TOO_DEARLY;
-        const begunMs = threadTimeMs();
+        const workedMs = stopwatch();
         message = decompressed(message, this.#sizeBytesMax);
-        this.#unpacking.time(
-          Math.max(threadTimeMs() - begunMs - freeMs - FREE_UNPACKING_MS_PER_BYTE * size, 0),
-        );
+        if (message instanceof Uint8Array) freeMs += FREE_UNPACKING_MS_PER_BYTE * message.length;
+        this.#unpacking.time(Math.max(workedMs() - freeMs, 0));
         freeMs = 0;
       }
       if (!(message instanceof Uint8Array)) return message;
