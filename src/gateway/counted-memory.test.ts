@@ -140,6 +140,17 @@ test("requests that Node would refuse by itself count while they wait behind a w
   await counts(0, 0);
 });
 
+test("and so do the trailers that they may end with", async (context) => {
+  const { counts, ask } = await start(context);
+  const trailers = "a: b\r\n".repeat(990);
+  const request = `GET /version HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n${trailers}\r\n`;
+  const socket = await ask("GET /version HTTP/1.1");
+  socket.write(WATCH_REQUEST + request.repeat(20));
+  await counts(20 * 64_000);
+  socket.destroy();
+  await counts(0, 0);
+});
+
 for (const [path, sorting] of [
   ["/etcdserverpb.Lease/LeaseLeases", "leasesInParts"],
   ["/etcdserverpb.Maintenance/Snapshot", "leasesById"],

@@ -70,3 +70,14 @@ test("an error that the server no longer listens for ends the connection, and no
   await new Promise((resolve) => socket.once("close", resolve).destroy(new Error("write EPIPE")));
   assert.ok(connection.destroyed);
 });
+
+test("what the server throws for a piece is told, and ends that connection", async () => {
+  const connection = new net.Socket();
+  const faults: unknown[] = [];
+  const socket = new Http1Socket(connection, new Turns(), new Lane(), (error) => faults.push(error));
+  socket.on("data", () => assert.fail("of our own"));
+  await new Promise(setImmediate);
+  connection.push("GET");
+  await once(socket, "close");
+  assert.match(String(faults), /of our own/);
+});

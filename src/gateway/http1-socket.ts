@@ -17,6 +17,7 @@ export class Http1Socket extends Duplex {
   readonly #turns: Turns;
   readonly #whenClosed = new Set<() => void>();
   readonly #lane: Lane;
+  readonly #onFault: (error: unknown) => void;
   #chunk: Buffer | undefined;
   #at = 0;
   /** Nothing comes behind the chunk. */
@@ -24,11 +25,18 @@ export class Http1Socket extends Duplex {
   #isWanted = false;
   #isHandingOver = false;
 
-  constructor(connection: net.Socket, turns: Turns, lane: Lane) {
+  /** @param onFault is told what the server throws for a piece, which ends the connection */
+  constructor(
+    connection: net.Socket,
+    turns: Turns,
+    lane: Lane,
+    onFault: (error: unknown) => void = () => {},
+  ) {
     super({ decodeStrings: false, readableHighWaterMark: PIECE_SIZE_BYTES });
     this.connection = connection;
     this.#turns = turns;
     this.#lane = lane;
+    this.#onFault = onFault;
     connection.on("data", (chunk: Buffer) => {
       connection.pause();
       this.#chunk = chunk;
@@ -91,8 +99,13 @@ export class Http1Socket extends Duplex {
       this.#chunk = undefined;
       if (!this.#hasEnded) this.connection.resume();
     }
-    // The server asks for more, now or as soon as it has done what is in this one.
-    this.push(piece);
+    try {
+      // The server asks for more, now or as soon as it has done what is in this one.
+      this.push(piece);
+    } catch (error) {
+      this.#onFault(error);
+      this.destroy();
+    }
     return false;
   };
 

@@ -216,7 +216,7 @@ export class Listener {
 
   #serveHttp1(socket: net.Socket): void {
     const { lane } = this.#seatOf(socket);
-    this.#http1.emit("connection", new Http1Socket(socket, this.#options.turns, lane));
+    this.#http1.emit("connection", new Http1Socket(socket, this.#options.turns, lane, this.#options.onFault));
   }
 
   #connectMemory(socket: net.Socket): ConnectionMemory {

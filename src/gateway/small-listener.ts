@@ -16,7 +16,7 @@ export class SmallListener {
   /** In the order in which they came. */
   readonly #sockets = new Set<Duplex>();
 
-  /** Beyond the bound the oldest connection makes room: who asks is answered at once, who says nothing has had its time. */
+  /** Beyond the bound the oldest connection makes room, one that waits for no answer first: who says nothing has had its time. */
   constructor(connectionsMax: number, answer: RequestListener) {
     const options = {
       // Node must answer nothing by itself: that would not be counted.
@@ -47,7 +47,8 @@ export class SmallListener {
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
       if (this.#sockets.size <= connectionsMax) return;
-      const [oldest] = this.#sockets;
+      const all = [...this.#sockets];
+      const oldest = all.find((each) => each !== socket && !unanswered.get(each)) ?? all[0];
       this.#sockets.delete(oldest!);
       oldest!.destroy();
     });

@@ -24,6 +24,22 @@ test("silent connections do not keep probes out", async (context) => {
   }
 });
 
+test("nor do they end one that waits for its answer", async (context) => {
+  const backend = new LocalBackend();
+  backend.held = true;
+  const { mock: fences } = context.mock.method(backend, "fence");
+  const listener = metricsListener(backend, new Registry());
+  const port = await listener.listen({ host: "127.0.0.1", port: 0 });
+  context.after(() => listener.close());
+  const answer = fetch(`http://127.0.0.1:${port}/health`);
+  while (fences.callCount() === 0) await new Promise(setImmediate);
+  const silent = Array.from({ length: 150 }, () => connect(port, "127.0.0.1").on("error", () => {}));
+  await new Promise((resolve) => silent[0]!.once("close", resolve));
+  backend.held = false;
+  backend.release();
+  assert.equal((await answer).status, 200);
+});
+
 test("requests behind each other that cannot be answered end their connection, and answered ones do not", async (context) => {
   const backend = new LocalBackend();
   const listener = metricsListener(backend, new Registry());

@@ -44,9 +44,13 @@ function headersOf(sizeBytes: number | undefined): Record<string, string> {
 /** What Node's objects for a request over HTTP/1.1 take, and those for each name and value of its headers. */
 export const HTTP1_REQUEST_SIZE_BYTES = 8192;
 const HEADER_TEXT_SIZE_BYTES = 48;
+/** A body in chunks may end with as many headers as Node takes for a head. It keeps them until the request is answered. */
+const TRAILERS_SIZE_BYTES = 16 * 1024 + 2_000 * HEADER_TEXT_SIZE_BYTES;
 
-export function headSizeBytesOf({ url = "", rawHeaders }: http.IncomingMessage): number {
-  return rawHeaders.reduce((sizeBytes, text) => sizeBytes + HEADER_TEXT_SIZE_BYTES + text.length, url.length);
+/** What Node keeps of a request beside its objects and its body. */
+export function headSizeBytesOf({ url = "", rawHeaders, headers }: http.IncomingMessage): number {
+  const restBytes = url.length + (headers["transfer-encoding"] === undefined ? 0 : TRAILERS_SIZE_BYTES);
+  return rawHeaders.reduce((sizeBytes, text) => sizeBytes + HEADER_TEXT_SIZE_BYTES + text.length, restBytes);
 }
 
 export class Http2Exchange implements Exchange {

@@ -23,7 +23,10 @@ export function asksForWebSocket({ headers }: http.IncomingMessage): boolean {
     headers.upgrade?.toLowerCase() === "websocket" &&
     headers["sec-websocket-version"] === "13" &&
     headers["sec-websocket-key"] !== undefined &&
-    headers.origin === undefined
+    headers.origin === undefined &&
+    // For one with a body Node 26 hands over a stream of its own instead of the connection.
+    headers["transfer-encoding"] === undefined &&
+    Number(headers["content-length"] ?? 0) === 0
   );
 }
 

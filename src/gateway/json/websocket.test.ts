@@ -1,10 +1,12 @@
 /** The JSON gateway's streams over WebSockets, asked by Node's own client. What is expected was seen with a real etcd 3.7.4. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
 import http from "node:http";
 import type { Duplex } from "node:stream";
 import test from "node:test";
 import { startGateway, until } from "../testing/fixture.ts";
+import { asksForWebSocket } from "./websocket-exchange.ts";
 
 interface Result {
   readonly ID?: string;
@@ -148,4 +150,23 @@ test("a stream is open below the old prefix /v3beta/, too", async (context) => {
   socket.send('{"create_request":{"key":"YQ=="}}');
   const [{ data }] = await once(socket, "message", { signal });
   assert.equal(JSON.parse(data).result.created, true);
+});
+
+test("a request with a body opens no WebSocket", () => {
+  const asks = (more: object) => {
+    const headers = {
+      upgrade: "websocket",
+      "sec-websocket-version": "13",
+      "sec-websocket-key": "x",
+      ...more,
+    };
+    return asksForWebSocket({ headers } as IncomingMessage);
+  };
+  const bodies = [
+    {},
+    { "content-length": "0" },
+    { "content-length": "1" },
+    { "transfer-encoding": "chunked" },
+  ];
+  assert.deepEqual(bodies.map(asks), [true, true, false, false]);
 });
