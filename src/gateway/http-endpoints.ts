@@ -25,6 +25,9 @@ export interface HttpResponse {
 const REST_TIMES = 9;
 const REST_MAX_MS = 500;
 
+/** Of a query. Thousands of short ones take many times the memory that is counted for them while a read waits. */
+const PARAMETERS_MAX = 64;
+
 const PLAIN = "text/plain; charset=utf-8";
 
 const plain = (status: number, body: string): HttpResponse => ({ status, contentType: PLAIN, body });
@@ -79,6 +82,7 @@ export class HttpEndpoints {
     const url = URL.parse(request.target, "http://door");
     if (url === null) return failure(400, "400 Bad Request");
     const { pathname: path, searchParams: query } = url;
+    if (query.size > PARAMETERS_MAX) return failure(414, "414 Request URI Too Long");
     const handler = this.#handler(path, query, request.asker);
     if (handler === undefined) return failure(404, "404 page not found");
     // Prometheus' handler takes every method.

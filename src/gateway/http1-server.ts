@@ -5,7 +5,14 @@ import type net from "node:net";
 import type { CallSeat } from "../grpc/server/method.ts";
 import type { HttpResponse } from "./http-endpoints.ts";
 import type { Http1Socket } from "./http1-socket.ts";
-import { type Exchange, HTTP1_REQUEST_SIZE_BYTES, Http1Exchange, headSizeBytesOf } from "./json/exchange.ts";
+import {
+  type Exchange,
+  HTTP1_REQUEST_SIZE_BYTES,
+  Http1Exchange,
+  headSizeBytesOf,
+  mayBeChunked,
+  TRAILERS_SIZE_BYTES,
+} from "./json/exchange.ts";
 import { isJsonPath } from "./json/json-gateway.ts";
 import { asksForWebSocket, type Upgraded, WebSocketExchange } from "./json/websocket-exchange.ts";
 import { askPage, type PageContext } from "./page-call.ts";
@@ -43,6 +50,10 @@ export function createHttp1Server(
     const { method = "GET", url = "/" } = request;
     const socket = request.socket as unknown as Http1Socket;
     const seat = seatOf(socket.connection);
+    if (mayBeChunked(request)) {
+      socket.whenOver(response, () => seat.memory.add(-TRAILERS_SIZE_BYTES));
+      seat.memory.add(TRAILERS_SIZE_BYTES);
+    }
     const lacksHost = request.httpVersion === "1.1" && request.headers.host === undefined;
     const refusal = lacksHost ? 400 : status;
     if (isJsonPath(url) && refusal === undefined) {

@@ -17,7 +17,7 @@ export class SmallListener {
   readonly #sockets = new Set<Duplex>();
 
   /** Beyond the bound the oldest connection makes room, one that waits for no answer first: who says nothing has had its time. */
-  constructor(connectionsMax: number, answer: RequestListener) {
+  constructor(connectionsMax: number, answer: RequestListener, onFault?: (error: unknown) => void) {
     const options = {
       // Node must answer nothing by itself: that would not be counted.
       requireHostHeader: false,
@@ -42,13 +42,14 @@ export class SmallListener {
     this.#server.removeAllListeners("connection").on("connection", (connection) => {
       // It closes then.
       connection.on("error", () => {});
-      const socket = new Http1Socket(connection, turns, new Lane());
+      const socket = new Http1Socket(connection, turns, new Lane(), onFault);
       parse!.call(this.#server, socket);
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
       if (this.#sockets.size <= connectionsMax) return;
-      const all = [...this.#sockets];
-      const oldest = all.find((each) => each !== socket && !unanswered.get(each)) ?? all[0];
+      // Of the older half only, or who keeps all others waiting would have each probe ended before it has asked.
+      const older = [...this.#sockets].slice(0, Math.ceil(connectionsMax / 2));
+      const oldest = older.find((each) => !unanswered.get(each)) ?? older[0];
       this.#sockets.delete(oldest!);
       oldest!.destroy();
     });

@@ -199,7 +199,9 @@ export class Member {
         error: (details, message) => gatewayLog.error(message, { ...details }),
       },
     });
-    this.#metricsListener = metricsListener(this.#backend, this.#metrics.registry);
+    this.#metricsListener = metricsListener(this.#backend, this.#metrics.registry, (err) =>
+      gatewayLog.error("a connection for metrics met a fault of this process", { err }),
+    );
     if (config.console.listen !== undefined) {
       this.#page = new MasterPage({
         token: ensureToken(config.dataDir),

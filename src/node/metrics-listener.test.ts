@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { ServerResponse } from "node:http";
-import { connect } from "node:net";
+import { connect, type Socket } from "node:net";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { HttpEndpoints } from "../gateway/http-endpoints.ts";
@@ -38,6 +38,29 @@ test("nor do they end one that waits for its answer", async (context) => {
   backend.held = false;
   backend.release();
   assert.equal((await answer).status, 200);
+});
+
+test("connections that all wait do not have a probe ended before it has asked", async (context) => {
+  const backend = new LocalBackend();
+  backend.held = true;
+  const { mock: asked } = context.mock.method(HttpEndpoints.prototype, "handle");
+  const listener = metricsListener(backend, new Registry());
+  const port = await listener.listen({ host: "127.0.0.1", port: 0 });
+  context.after(() => listener.close());
+  const open = () => connect(port, "127.0.0.1").on("error", () => {});
+  const ask = async (socket: Socket) => {
+    const before = asked.callCount();
+    socket.write("GET /health HTTP/1.1\r\nhost: m\r\n\r\n");
+    while (asked.callCount() === before) await new Promise(setImmediate);
+  };
+  for (let i = 0; i < 99; i++) await ask(open());
+  const probe = open();
+  await once(probe, "connect");
+  await ask(open());
+  probe.write("GET /livez HTTP/1.1\r\nhost: m\r\n\r\n");
+  assert.match(String(await once(probe, "data", { signal: AbortSignal.timeout(5_000) })), /200 OK/);
+  const long = await fetch(`http://127.0.0.1:${port}/livez?${"ab&".repeat(100)}`);
+  assert.equal(long.status, 414, "and a query of very many parameters is not kept");
 });
 
 test("requests behind each other that cannot be answered end their connection, and answered ones do not", async (context) => {

@@ -1,6 +1,7 @@
 /**
  * A further listener without TLS for /metrics and health checks only: what etcd has --listen-metrics-urls for.
  */
+import type { RequestListener } from "node:http";
 import type { Registry } from "prom-client";
 import type { Backend } from "../gateway/backend.ts";
 import { HttpEndpoints } from "../gateway/http-endpoints.ts";
@@ -12,9 +13,13 @@ import { SmallListener } from "../gateway/small-listener.ts";
 
 const CONNECTIONS_MAX = 100;
 
-export function metricsListener(backend: Backend, registry: Registry): SmallListener {
+export function metricsListener(
+  backend: Backend,
+  registry: Registry,
+  onFault?: (error: unknown) => void,
+): SmallListener {
   const endpoints = new HttpEndpoints(new ServiceContext(backend, DEFAULT_LIMITS), registry);
-  return new SmallListener(CONNECTIONS_MAX, (request, response) => {
+  const onRequest: RequestListener = (request, response) => {
     const { method = "GET", url: target = "/" } = request;
     const socket = request.socket as unknown as Http1Socket;
     endpoints.handle({ method, target, asker: endpoints.askerOn(socket) }).then((answer) =>
@@ -24,5 +29,6 @@ export function metricsListener(backend: Backend, registry: Registry): SmallList
         response.end(method === "HEAD" ? undefined : answer.body);
       }),
     );
-  });
+  };
+  return new SmallListener(CONNECTIONS_MAX, onRequest, onFault);
 }

@@ -44,13 +44,18 @@ function headersOf(sizeBytes: number | undefined): Record<string, string> {
 /** What Node's objects for a request over HTTP/1.1 take, and those for each name and value of its headers. */
 export const HTTP1_REQUEST_SIZE_BYTES = 8192;
 const HEADER_TEXT_SIZE_BYTES = 48;
+/** Node shows no more than so many names and values of headers, and obeys all. */
+const HEADER_TEXTS_MAX = 2_000;
 /** A body in chunks may end with as many headers as Node takes for a head. It keeps them until the request is answered. */
-const TRAILERS_SIZE_BYTES = 16 * 1024 + 2_000 * HEADER_TEXT_SIZE_BYTES;
+export const TRAILERS_SIZE_BYTES: number = 16 * 1024 + HEADER_TEXTS_MAX * HEADER_TEXT_SIZE_BYTES;
 
-/** What Node keeps of a request beside its objects and its body. */
-export function headSizeBytesOf({ url = "", rawHeaders, headers }: http.IncomingMessage): number {
-  const restBytes = url.length + (headers["transfer-encoding"] === undefined ? 0 : TRAILERS_SIZE_BYTES);
-  return rawHeaders.reduce((sizeBytes, text) => sizeBytes + HEADER_TEXT_SIZE_BYTES + text.length, restBytes);
+/** Whether a body in chunks may follow, or any other of which the headers do not tell. */
+export function mayBeChunked({ headers, rawHeaders }: http.IncomingMessage): boolean {
+  return headers["transfer-encoding"] !== undefined || rawHeaders.length >= HEADER_TEXTS_MAX;
+}
+
+export function headSizeBytesOf({ url = "", rawHeaders }: http.IncomingMessage): number {
+  return rawHeaders.reduce((sizeBytes, text) => sizeBytes + HEADER_TEXT_SIZE_BYTES + text.length, url.length);
 }
 
 export class Http2Exchange implements Exchange {

@@ -6,7 +6,7 @@ import { BUFFER_SIZE_BYTES, fitted } from "../../grpc/held-bytes.ts";
 import { bearerOf } from "../../grpc/http2/hpack.ts";
 import type { StreamEvents } from "../../grpc/http2/stream.ts";
 import type { CallSeat } from "../../grpc/server/method.ts";
-import { type Exchange, HTTP1_REQUEST_SIZE_BYTES, headSizeBytesOf } from "./exchange.ts";
+import { type Exchange, HTTP1_REQUEST_SIZE_BYTES, headSizeBytesOf, mayBeChunked } from "./exchange.ts";
 import { FrameReader, frameHead, Opcode, WebSocketError } from "./websocket-frames.ts";
 
 /** From RFC 6455: who answers with it has understood that a WebSocket was asked for. */
@@ -18,14 +18,15 @@ const CLOSE_PROTOCOL_ERROR = Buffer.from([0x03, 0xea]);
  * Whether a request asks for one. Browsers send an origin, and let any page open a WebSocket to anywhere: no page may read
  * the answers.
  */
-export function asksForWebSocket({ headers }: http.IncomingMessage): boolean {
+export function asksForWebSocket(request: http.IncomingMessage): boolean {
+  const { headers } = request;
   return (
     headers.upgrade?.toLowerCase() === "websocket" &&
     headers["sec-websocket-version"] === "13" &&
     headers["sec-websocket-key"] !== undefined &&
     headers.origin === undefined &&
     // For one with a body Node 26 hands over a stream of its own instead of the connection.
-    headers["transfer-encoding"] === undefined &&
+    !mayBeChunked(request) &&
     Number(headers["content-length"] ?? 0) === 0
   );
 }

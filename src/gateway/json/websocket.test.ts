@@ -153,14 +153,14 @@ test("a stream is open below the old prefix /v3beta/, too", async (context) => {
 });
 
 test("a request with a body opens no WebSocket", () => {
-  const asks = (more: object) => {
+  const asks = (more: object, rawHeaders: string[] = []) => {
     const headers = {
       upgrade: "websocket",
       "sec-websocket-version": "13",
       "sec-websocket-key": "x",
       ...more,
     };
-    return asksForWebSocket({ headers } as IncomingMessage);
+    return asksForWebSocket({ headers, rawHeaders } as IncomingMessage);
   };
   const bodies = [
     {},
@@ -168,5 +168,9 @@ test("a request with a body opens no WebSocket", () => {
     { "content-length": "1" },
     { "transfer-encoding": "chunked" },
   ];
-  assert.deepEqual(bodies.map(asks), [true, true, false, false]);
+  assert.deepEqual(
+    bodies.map((more) => asks(more)),
+    [true, true, false, false],
+  );
+  assert.equal(asks({}, Array(2_000).fill("a")), false, "nor one whose last headers Node does not show");
 });
