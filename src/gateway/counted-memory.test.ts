@@ -11,6 +11,7 @@ import { ClientMemory, ConnectionMemory } from "../grpc/memory.ts";
 import { frameBytes } from "../grpc/testing/raw-client.ts";
 import { Lane } from "../grpc/turns.ts";
 import { Passwords } from "./auth/passwords.ts";
+import { TRAILERS_SIZE_BYTES } from "./json/exchange.ts";
 import { WebSocketExchange } from "./json/websocket-exchange.ts";
 import { startGateway, until } from "./testing/fixture.ts";
 import { ANY_PACKING, FrameCaller, field, plain, zipped } from "./testing/frame-caller.ts";
@@ -142,13 +143,25 @@ test("requests that Node would refuse by itself count while they wait behind a w
 
 test("and so do the trailers that they may end with", async (context) => {
   const { counts, ask } = await start(context);
-  const trailers = "a: b\r\n".repeat(990);
+  const trailers = "a: b\r\n".repeat(90);
   const request = `GET /version HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n${trailers}\r\n`;
   const socket = await ask("GET /version HTTP/1.1");
   socket.write(WATCH_REQUEST + request.repeat(20));
-  await counts(20 * 64_000);
+  await counts(20 * TRAILERS_SIZE_BYTES);
   socket.destroy();
   await counts(0, 0);
+});
+
+test("trailers count until they end, also behind the answer, and very many headers are refused", async (context) => {
+  const { counts, ask } = await start(context);
+  const many = "a: b\r\n".repeat(90);
+  const socket = await ask(`GET /version HTTP/1.1\r\nHost: x\r\n${many}Transfer-Encoding: chunked`);
+  socket.write(`0\r\n${many}`);
+  await counts(CONNECTION_SIZE_BYTES + TRAILERS_SIZE_BYTES, CONNECTION_SIZE_BYTES + TRAILERS_SIZE_BYTES);
+  socket.write("\r\n");
+  await counts(0, CONNECTION_SIZE_BYTES);
+  socket.write(`GET /version HTTP/1.1\r\nHost: x\r\n${many}${many}\r\n`);
+  assert.match(String(await once(socket, "data")), /^HTTP\/1.1 431/);
 });
 
 for (const [path, sorting] of [

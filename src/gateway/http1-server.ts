@@ -4,7 +4,7 @@ import http from "node:http";
 import type net from "node:net";
 import type { CallSeat } from "../grpc/server/method.ts";
 import type { HttpResponse } from "./http-endpoints.ts";
-import type { Http1Socket } from "./http1-socket.ts";
+import { HEADERS_MAX, type Http1Socket } from "./http1-socket.ts";
 import {
   type Exchange,
   HTTP1_REQUEST_SIZE_BYTES,
@@ -51,7 +51,11 @@ export function createHttp1Server(
     const socket = request.socket as unknown as Http1Socket;
     const seat = seatOf(socket.connection);
     if (mayBeChunked(request)) {
-      socket.whenOver(response, () => seat.memory.add(-TRAILERS_SIZE_BYTES));
+      const giveBack = () => seat.memory.add(-TRAILERS_SIZE_BYTES);
+      // Node keeps a request that is answered until its body has ended.
+      socket.whenOver(response, () =>
+        request.complete || socket.destroyed ? giveBack() : socket.whenOver(request, giveBack),
+      );
       seat.memory.add(TRAILERS_SIZE_BYTES);
     }
     const lacksHost = request.httpVersion === "1.1" && request.headers.host === undefined;
@@ -88,6 +92,7 @@ export function createHttp1Server(
     const seat = seatOf((socket as Http1Socket).connection);
     onJson(new WebSocketExchange(request, socket, seat, HTTP1_IDLE_MS, onFault));
   });
+  server.maxHeadersCount = HEADERS_MAX;
   server.timeout = HTTP1_IDLE_MS;
   server.maxRequestsPerSocket = HTTP1_REQUESTS_MAX;
   return server;

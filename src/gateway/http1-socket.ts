@@ -2,13 +2,16 @@
  * A connection as the HTTP/1.1 server gets it. What came in is handed over in small pieces, each in its client's turn: a
  * hundred requests fit one packet, and some thousand connections can have sent theirs at the same moment.
  */
-import type { ServerResponse } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import type net from "node:net";
 import { Duplex } from "node:stream";
 import type { Lane, Turns } from "../grpc/turns.ts";
 
 /** The shortest requests that fit it take some two milliseconds. */
 const PIECE_SIZE_BYTES = 1024;
+
+/** Of a head, and of trailers. With Node's own thousand, 32 KB from a client take 230 KB of the heap. */
+export const HEADERS_MAX = 100;
 
 type Done = (error?: Error | null) => void;
 
@@ -56,13 +59,13 @@ export class Http1Socket extends Duplex {
     });
   }
 
-  /** Calls this once, when the response closes or the connection does: behind an upgrade Node tells no response that waits. */
-  whenOver(response: ServerResponse, over: () => void): void {
+  /** Calls this once, when the message closes or the connection does: behind an upgrade Node tells no response that waits. */
+  whenOver(message: IncomingMessage | ServerResponse, over: () => void): void {
     const closed = (): void => {
       if (this.#whenClosed.delete(closed)) over();
     };
     this.#whenClosed.add(closed);
-    response.on("close", closed);
+    message.on("close", closed);
   }
 
   /** Does this in the connection's turn, unless it has ended by then. */

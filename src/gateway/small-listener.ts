@@ -2,7 +2,7 @@
 import { createServer, type RequestListener, type Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { Lane, Turns } from "../grpc/turns.ts";
-import { Http1Socket } from "./http1-socket.ts";
+import { HEADERS_MAX, Http1Socket } from "./http1-socket.ts";
 
 const REQUEST_TIMEOUT_MS = 10_000;
 /** How often connections are looked at that are too slow. */
@@ -36,6 +36,7 @@ export class SmallListener {
       answer(request, response);
     };
     this.#server = createServer(options, onRequest).on("checkExpectation", onRequest);
+    this.#server.maxHeadersCount = HEADERS_MAX;
     // Node would parse all that it has read in one go, thousands of requests, also of a connection that was ended for the first ones.
     const [parse] = this.#server.listeners("connection");
     const turns = new Turns();

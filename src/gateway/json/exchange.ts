@@ -6,7 +6,7 @@ import { ErrorCode } from "../../grpc/http2/constants.ts";
 import { bearerOf, encodeHeaders, type RequestHead } from "../../grpc/http2/hpack.ts";
 import type { Http2Stream, StreamEvents } from "../../grpc/http2/stream.ts";
 import type { CallSeat, Origin } from "../../grpc/server/method.ts";
-import type { Http1Socket } from "../http1-socket.ts";
+import { HEADERS_MAX, type Http1Socket } from "../http1-socket.ts";
 
 type OnFault = (error: unknown) => void;
 
@@ -44,9 +44,9 @@ function headersOf(sizeBytes: number | undefined): Record<string, string> {
 /** What Node's objects for a request over HTTP/1.1 take, and those for each name and value of its headers. */
 export const HTTP1_REQUEST_SIZE_BYTES = 8192;
 const HEADER_TEXT_SIZE_BYTES = 48;
-/** Node shows no more than so many names and values of headers, and obeys all. */
-const HEADER_TEXTS_MAX = 2_000;
-/** A body in chunks may end with as many headers as Node takes for a head. It keeps them until the request is answered. */
+/** Names and values. Some versions of Node do not refuse more: they hide the rest, and obey it. */
+const HEADER_TEXTS_MAX = 2 * HEADERS_MAX;
+/** A body in chunks may end with as many headers as Node takes for a head. */
 export const TRAILERS_SIZE_BYTES: number = 16 * 1024 + HEADER_TEXTS_MAX * HEADER_TEXT_SIZE_BYTES;
 
 /** Whether a body in chunks may follow, or any other of which the headers do not tell. */
