@@ -5,7 +5,8 @@ import { Histogram } from "../bench/histogram.ts";
 import { usageOf } from "../bench/process-usage.ts";
 import { Api } from "./api.ts";
 import { startNodes } from "./kwok.ts";
-import { configMap, core, deployment } from "./objects.ts";
+import { core, deployment } from "./objects.ts";
+import { applyObjects, BULK, copyObjects, inParallel } from "./scale-fill.ts";
 import type { Session } from "./session.ts";
 import { eventually, startReady } from "./steps.ts";
 
@@ -14,6 +15,7 @@ export interface Sizes {
   readonly nodes: number;
   readonly pods: number;
   readonly objects: number;
+  readonly applied: number;
   readonly megabytes: number;
   readonly requests: number;
   readonly clients: number;
@@ -22,27 +24,19 @@ export interface Sizes {
 /** By their names, which end with the unit. Less is better. */
 export type Figures = Map<string, number>;
 
-const BULK = "/api/v1/namespaces/bulk/configmaps";
 const PROBES = "/api/v1/namespaces/default/secrets";
 const DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments";
 const PODS_PER_DEPLOYMENT = 100;
-const WRITERS = 64;
+/** Latency is measured in so many parts: how far their p99 are apart shows what is chance. */
+const ROUNDS = 6;
 /** kubectl's. */
 const PAGE = 500;
 const PATIENCE_SECONDS = 1_800;
 /** Else their own limits would be measured; and one that loses its lease on a busy machine ends. */
 const CONTROLLER_OPTIONS = ["--kube-api-qps=500", "--kube-api-burst=1000", "--leader-elect=false"];
 
-async function inParallel(
-  count: number,
-  atOnce: number,
-  work: (number: number) => Promise<unknown>,
-): Promise<void> {
-  let next = 0;
-  const worker = async () => {
-    while (next < count) await work(next++);
-  };
-  await Promise.all(Array.from({ length: atOnce }, worker));
+function answers(api: Api, path: string): Promise<string> {
+  return eventually(path, PATIENCE_SECONDS, () => api.once("GET", path), 100);
 }
 
 async function runPods(api: Api, pods: number): Promise<void> {
@@ -53,15 +47,6 @@ async function runPods(api: Api, pods: number): Promise<void> {
     let ready = 0;
     for (const { status } of (await api.get(DEPLOYMENTS)).items) ready += status.readyReplicas ?? 0;
     return ready === pods || undefined;
-  });
-}
-
-async function fill(apis: readonly Api[], { objects, megabytes }: Sizes): Promise<void> {
-  await apis[0]!.apply("/api/v1/namespaces", core("Namespace", "bulk"));
-  const sizeBytes = Math.round((megabytes * 1e6) / objects);
-  await inParallel(objects, WRITERS, (number) => {
-    const value = randomBytes(sizeBytes).toString("base64").slice(0, sizeBytes);
-    return apis[number % apis.length]!.apply(BULK, configMap(`object-${number}`, value));
   });
 }
 
@@ -102,9 +87,9 @@ async function latencies(
 /** Prints each figure as it comes. Rejects when an object is missing, or a measured request fails. */
 export async function measure({ plane, store, kwok }: Session, sizes: Sizes): Promise<Figures> {
   const figures: Figures = new Map();
-  const note = (name: string, value: number) => {
+  const note = (name: string, value: number, remark = "") => {
     figures.set(name, value);
-    console.log(`${value.toFixed(1).padStart(10)}  ${name}`);
+    console.log(`${value.toFixed(1).padStart(10)}  ${name}${remark}`);
   };
   const timed = async (name: string, work: () => Promise<unknown>) => {
     const startedMs = performance.now();
@@ -120,25 +105,50 @@ export async function measure({ plane, store, kwok }: Session, sizes: Sizes): Pr
   await plane.startController("kube-scheduler", first.server, CONTROLLER_OPTIONS);
   await timed("nodes are ready", () => startNodes(kwok, plane, first, sizes.nodes));
   await timed("pods are ready", () => runPods(last, sizes.pods));
-  await timed("objects are written", () => fill(apis, sizes));
-  // So that connections are open.
-  await latencies(apis, { ...sizes, requests: 2 * sizes.clients * apis.length });
-  for (const [verb, histogram] of await latencies(apis, sizes)) {
-    for (const percent of [50, 99]) note(`${verb} p${percent}, ms`, histogram.quantileMs(percent / 100));
+  const applied = Math.min(sizes.applied, sizes.objects);
+  const sizeBytes = Math.ceil((sizes.megabytes * 1e6) / sizes.objects);
+  await timed(`${applied} objects are written through apiservers`, () =>
+    applyObjects(apis, applied, sizeBytes),
+  );
+  await timed("the others are put into the store, and are in the caches", async () => {
+    await copyObjects(first, store, applied, sizes.objects);
+    for (const api of apis) await answers(api, `${BULK}?labelSelector=nothing`);
+  });
+  // So that connections are open, and nobody is still busy with the filling.
+  await latencies(apis, { ...sizes, requests: Math.ceil(sizes.requests / ROUNDS) });
+  const processes = {
+    members: store.members.map(({ pid }) => pid!),
+    apiservers: plane.apiServers.map((server) => server.process.pid!),
+  };
+  const cpuMs = (pids: readonly number[]) => pids.reduce((sum, pid) => sum + usageOf(pid).cpuMs, 0);
+  const before = Object.values(processes).map(cpuMs);
+  const startedMs = performance.now();
+  const rounds: Map<string, Histogram>[] = [];
+  while (rounds.length < ROUNDS)
+    rounds.push(await latencies(apis, { ...sizes, requests: Math.ceil(sizes.requests / ROUNDS) }));
+  for (const verb of rounds[0]!.keys()) {
+    const all = new Histogram();
+    for (const round of rounds) all.merge(round.get(verb)!);
+    const tailsMs = rounds.map((round) => round.get(verb)!.quantileMs(0.99).toFixed(0));
+    note(`${verb} p50, ms`, all.quantileMs(0.5));
+    note(`${verb} p99, ms`, all.quantileMs(0.99), ` (in its parts: ${tailsMs.join(", ")})`);
+  }
+  for (const [i, [name, pids]] of Object.entries(processes).entries()) {
+    const share = (cpuMs(pids) - before[i]!) / (performance.now() - startedMs);
+    note(`meanwhile all ${name} take of a processor, %`, 100 * share);
   }
   const list = async (from: string) => {
     await timed(`list of pods from the ${from}`, () => listAll(last, "/api/v1/pods", sizes.pods));
     await timed(`list of objects from the ${from}`, () => listAll(last, BULK, sizes.objects));
   };
   await list("cache");
-  const answers = (path: string) => eventually(path, PATIENCE_SECONDS, () => last.once("GET", path), 100);
   await plane.restartLastApiServer([]);
   await Promise.all([
-    timed("an apiserver starts on the full store", () => answers("/readyz")),
+    timed("an apiserver starts on the full store", () => answers(last, "/readyz")),
     timed("its watch caches are filled, from its start", async () => {
       // Until then it refuses such lists.
       for (const collection of ["/api/v1/nodes", "/api/v1/pods", BULK]) {
-        await answers(`${collection}?resourceVersion=0&labelSelector=nothing`);
+        await answers(last, `${collection}?resourceVersion=0&labelSelector=nothing`);
       }
     }),
   ]);
@@ -154,7 +164,7 @@ export async function measure({ plane, store, kwok }: Session, sizes: Sizes): Pr
     largestMib(plane.apiServers.map((one) => usageOf(one.process.pid!).rssBytes)),
   );
   await plane.restartLastApiServer(["--watch-cache=false"]);
-  await answers("/readyz");
+  await answers(last, "/readyz");
   await list("store");
   return figures;
 }

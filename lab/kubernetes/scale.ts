@@ -17,8 +17,14 @@ const options = new Command("conformance:scale")
   .option("--nodes <n>", "simulated by kwok", atLeast(1), 1_000)
   .option("--pods <n>", "of deployments, running on them", atLeast(0), 5_000)
   .option("--objects <n>", "config maps", atLeast(1), 300_000)
-  .option("--megabytes <n>", "of their values together; KmMR's quota is 2 GiB", atLeast(0), 1_000)
-  .option("--requests <n>", "of each verb, for its latency", atLeast(1), 2_000)
+  .option(
+    "--applied <n>",
+    "so many go through apiservers, the others straight into the store",
+    atLeast(1),
+    10_000,
+  )
+  .option("--megabytes <n>", "of their values together; KmMR's quota is 2 GiB", atLeast(1), 1_000)
+  .option("--requests <n>", "of each verb, for its latency", atLeast(1), 6_000)
   .option("--clients <n>", "that make these at once", atLeast(1), 4)
   .option("--keep", "keep all logs also when nothing failed", false)
   .parse()

@@ -31,6 +31,8 @@ export const TROUBLES: Readonly<Record<string, Trouble>> = {
     const pid = store.members.at(-1)!.pid!;
     process.kill(pid, "SIGSTOP");
     await untilUnready(apis.at(-1)!);
+    // For these it connects anew, which else meets a paused master by chance, on one store and not on the other.
+    await apis.at(-1)!.once("GET", "/metrics");
     return async () => process.kill(pid, "SIGCONT");
   },
   async lead({ store: cluster, folder }) {
@@ -82,6 +84,7 @@ export async function withoutQuorum({ store }: Session, apis: readonly Api[]): P
   await until("the first namespace is there", async () =>
     Boolean(await api.apply(maps, configMap("kept", "1"))),
   );
+  await api.apply(maps, configMap("doubtful", "1"));
   await until("the cache has it", async () => (await cached()) === "1");
   const dead = store.members.slice(Math.floor(store.members.length / 2));
   for (const { name } of dead) store.kill(name);
@@ -93,6 +96,11 @@ export async function withoutQuorum({ store }: Session, apis: readonly Api[]): P
     ...apis.map(untilUnready),
     assert.rejects(api.once("POST", `${maps}?timeout=3s`, configMap("refused", "1")), isRefusal),
     assert.rejects(api.once("GET", `${maps}/kept?timeout=3s`), isRefusal),
+    // Every kind of request meets the outage, on both stores: else chance says which have errors.
+    assert.rejects(api.once("PUT", `${maps}/doubtful?timeout=3s`, configMap("doubtful", "2")), isRefusal),
+    assert.rejects(api.once("DELETE", `${maps}/doubtful?timeout=3s`), isRefusal),
+    assert.rejects(api.once("GET", "/api/v1/secrets?timeout=3s"), isRefusal),
+    assert.rejects(api.once("GET", "/api/v1/secrets?limit=1&timeout=3s"), isRefusal),
   ]);
   assert.equal(await cached(), "1");
   await Promise.all(dead.map(({ name }) => store.restart(name)));
