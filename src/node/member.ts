@@ -200,7 +200,7 @@ export class Member {
       },
     });
     this.#metricsListener = metricsListener(this.#backend, this.#metrics.registry, (err) =>
-      gatewayLog.error("a connection for metrics met a fault of this process", { err }),
+      gatewayLog.error("a connection met a fault of this process", { err }),
     );
     if (config.console.listen !== undefined) {
       this.#page = new MasterPage({
