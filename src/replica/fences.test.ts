@@ -152,6 +152,8 @@ test("once a second it is timed how long each member takes to answer", () => {
     while (world.asked.length > 0) world.run({ type: "answer", which: 0, lie: 0 });
   };
   ask();
+  assert.equal(world.heard.length, 0, "the first question waits for the links");
+  ask();
   const others = [0, 1, 2, 3].filter((member) => member !== SELF);
   assert.deepEqual(
     world.heard,
@@ -167,6 +169,8 @@ test("once a second it is timed how long each member takes to answer", () => {
 test("a member that takes longer than that second is timed too, up to a bound", () => {
   const heardAfter = (seconds: number) => {
     const world = new World(3);
+    world.run({ type: "read" });
+    while (world.asked.length > 0) world.run({ type: "answer", which: 0, lie: 0 });
     for (let second = 0; second < seconds; second++) {
       world.run({ type: "read" });
       // The questions to the last member pile up in front.

@@ -71,6 +71,8 @@ export class Fences {
   readonly #host: FenceHost;
   #next: number[] = [];
   #nonce: number;
+  /** Not timed: it waits for the links to come up, and etcd's alert would take that for slow ones. */
+  readonly #firstNonce: number;
   #round: Round | undefined;
   #waiting: Waiting[] = [];
   /** Reads in `#waiting`. */
@@ -82,6 +84,7 @@ export class Fences {
   constructor(host: FenceHost, incarnation: number) {
     this.#host = host;
     this.#nonce = nonceBase(incarnation);
+    this.#firstNonce = this.#nonce + 1;
   }
 
   /** Reads that are not answered, but for those that are ordered. */
@@ -109,7 +112,8 @@ export class Fences {
     this.#next = [];
     const others: number[] = [];
     for (let member = 0; member < n; member++) if (member !== self) others.push(member);
-    if (nowMs - (this.#measured[0]?.askedAtMs ?? Number.NEGATIVE_INFINITY) >= MEASURED_EACH_MS) {
+    const isDue = nowMs - (this.#measured[0]?.askedAtMs ?? Number.NEGATIVE_INFINITY) >= MEASURED_EACH_MS;
+    if (isDue && this.#nonce !== this.#firstNonce) {
       this.#measured.unshift({ nonce: this.#nonce, askedAtMs: nowMs, silent: new Set(others) });
       if (this.#measured.length > MEASURED_MAX) this.#measured.pop();
     }
