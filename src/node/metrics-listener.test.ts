@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
-import { ServerResponse } from "node:http";
+import { type IncomingMessage, ServerResponse } from "node:http";
 import { connect, type Socket } from "node:net";
+import { finished } from "node:stream/promises";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { HttpEndpoints } from "../gateway/http-endpoints.ts";
@@ -142,4 +143,22 @@ test("all who wait for one page are answered in turns", async (context) => {
     assert.ok(sent - before <= 4, `${sent - before} in one turn`);
   }
   await Promise.all(answers);
+});
+
+test("the body of a request that waits is not kept", async (context) => {
+  const backend = new LocalBackend();
+  backend.held = true;
+  const listener = metricsListener(backend, new Registry());
+  const socket = connect(await listener.listen({ host: "127.0.0.1", port: 0 }), "127.0.0.1").on(
+    "error",
+    () => {},
+  );
+  const { promise, resolve } = Promise.withResolvers<unknown>();
+  subscribe("http.server.request.start", resolve);
+  context.after(() => listener.close().finally(() => unsubscribe("http.server.request.start", resolve)));
+  socket.write(
+    `GET /health HTTP/1.1\r\nhost: m\r\ntransfer-encoding: chunked\r\n\r\n${"1\r\na\r\n".repeat(100)}0\r\n\r\n`,
+  );
+  const { request } = (await promise) as { request: IncomingMessage };
+  await finished(request, { signal: AbortSignal.timeout(5_000) });
 });
