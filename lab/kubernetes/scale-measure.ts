@@ -114,8 +114,9 @@ export async function measure({ plane, store, kwok }: Session, sizes: Sizes): Pr
     await copyObjects(first, store, applied, sizes.objects);
     for (const api of apis) await answers(api, `${BULK}?labelSelector=nothing`);
   });
+  const oneRound = () => latencies(apis, { ...sizes, requests: Math.ceil(sizes.requests / ROUNDS) });
   // So that connections are open, and nobody is still busy with the filling.
-  await latencies(apis, { ...sizes, requests: Math.ceil(sizes.requests / ROUNDS) });
+  await oneRound();
   const processes = {
     members: store.members.map(({ pid }) => pid!),
     apiservers: plane.apiServers.map((server) => server.process.pid!),
@@ -124,8 +125,7 @@ export async function measure({ plane, store, kwok }: Session, sizes: Sizes): Pr
   const before = Object.values(processes).map(cpuMs);
   const startedMs = performance.now();
   const rounds: Map<string, Histogram>[] = [];
-  while (rounds.length < ROUNDS)
-    rounds.push(await latencies(apis, { ...sizes, requests: Math.ceil(sizes.requests / ROUNDS) }));
+  while (rounds.length < ROUNDS) rounds.push(await oneRound());
   for (const verb of rounds[0]!.keys()) {
     const all = new Histogram();
     for (const round of rounds) all.merge(round.get(verb)!);
