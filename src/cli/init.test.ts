@@ -143,7 +143,7 @@ test("the unit of a party's master allows the memory for the cluster's quota", a
     await partyCommand().parseAsync(["new", name, ...all, ...more], { from: "user" });
     return /^MemoryMax=(.*)$/m.exec(readFileSync(join(folder, "own", name, "kmmr.service"), "utf8"))?.[1];
   };
-  assert.deepEqual([await memoryOf("e"), await memoryOf("f", "--quota-mib=1024")], ["6656M", "3584M"]);
+  assert.deepEqual([await memoryOf("e"), await memoryOf("f", "--quota-mib=1024")], ["6827M", "3584M"]);
 });
 
 test("the genesis says how far agreed time may be bent", async (context) => {

@@ -121,7 +121,7 @@ test("the quota is changed on running masters by the operator alone, and outlive
     assert.doesNotMatch(raised.stderr, /heap/);
     const huge = await kmmr("settings", "set", "quota=100TiB", ...of);
     assert.equal(huge.code, 0);
-    assert.equal(huge.stderr.match(/is too small for this quota.*size=104858112$/gm)?.length, 4, huge.stderr);
+    assert.equal(huge.stderr.match(/is too small for this quota.*size=131072000$/gm)?.length, 4, huge.stderr);
   } finally {
     rmSync(strange, { recursive: true });
     child.kill("SIGTERM");

@@ -13,8 +13,9 @@ import { Lane } from "../grpc/turns.ts";
 import { Passwords } from "./auth/passwords.ts";
 import { TRAILERS_SIZE_BYTES } from "./json/exchange.ts";
 import { WebSocketExchange } from "./json/websocket-exchange.ts";
+import { SNAPSHOT_HELD_BYTES } from "./services/snapshot-stream.ts";
 import { startGateway, until } from "./testing/fixture.ts";
-import { ANY_PACKING, FrameCaller, field, plain, zipped } from "./testing/frame-caller.ts";
+import { ANY_PACKING, FrameCaller, field, headOf, plain, zipped } from "./testing/frame-caller.ts";
 
 const CONNECTION_SIZE_BYTES = 64 * 1024;
 
@@ -164,9 +165,9 @@ test("trailers count until they end, also behind the answer, and very many heade
   assert.match(String(await once(socket, "data")), /^HTTP\/1.1 431/);
 });
 
-for (const [path, sorting] of [
-  ["/etcdserverpb.Lease/LeaseLeases", "leasesInParts"],
-  ["/etcdserverpb.Maintenance/Snapshot", "leasesById"],
+for (const [path, sorting, heldBytes] of [
+  ["/etcdserverpb.Lease/LeaseLeases", "leasesInParts", 0],
+  ["/etcdserverpb.Maintenance/Snapshot", "leasesById", SNAPSHOT_HELD_BYTES],
 ] as const) {
   test(`a list of all leases counts before it is sorted: ${path}`, async (context) => {
     const { backend, counts, caller } = await start(context);
@@ -175,7 +176,7 @@ for (const [path, sorting] of [
       for (;;) yield;
     });
     caller().call(path, plain());
-    await counts(240_000);
+    await counts(heldBytes + 240_000);
   });
 }
 
@@ -187,7 +188,7 @@ test("short roles in a snapshot count with what they take beside their bytes", a
     for (;;) yield;
   });
   caller().call("/etcdserverpb.Maintenance/Snapshot", plain());
-  await counts(600_000);
+  await counts(SNAPSHOT_HELD_BYTES + 600_000);
 });
 
 test("what a hash keeps between its parts is counted: little for a small store, and less than a long answer", async (context) => {
@@ -214,4 +215,20 @@ test("what a hash keeps between its parts is counted: little for a small store, 
   context.mock.method(backend, "status", () => status);
   await hash(2);
   assert.ok(mostBytes > 3_000_000 && mostBytes < 4 << 20, `${mostBytes}`);
+});
+
+test("a call that is reset in the middle of a message gives its memory back once", async (context) => {
+  const { counts, caller } = await start(context);
+  const one = caller();
+  await one.read();
+  const beforeBytes = await counts(CONNECTION_SIZE_BYTES);
+  for (const path of ["/etcdserverpb.KV/Put", "/etcdserverpb.Watch/Watch", "/v3/kv/put", "/v3/watch"]) {
+    const streamId = one.open(headOf(path));
+    const begun = path.startsWith("/v3/") ? Buffer.from('{"key":"') : Buffer.of(0, 0, 16, 0, 0);
+    one.data(streamId, Buffer.concat([begun, Buffer.alloc(10_000, "a")]));
+    await counts(beforeBytes + 10_000);
+    one.reset(streamId);
+    await one.read();
+    await counts(beforeBytes, beforeBytes);
+  }
 });

@@ -1,12 +1,14 @@
 /** The door: etcd's API on one port, in front of a backend. */
 
 import { Registry } from "prom-client";
+import { watchHeap } from "../grpc/heap-watch.ts";
 import { Waste } from "../grpc/http2/waste.ts";
 import { ClientMemory } from "../grpc/memory.ts";
 import type { CallContext, Traffic } from "../grpc/server/call-work.ts";
 import { DeadlineQueue } from "../grpc/server/deadline.ts";
 import { Dispatcher } from "../grpc/server/dispatcher.ts";
 import { InnerCalls } from "../grpc/server/inner-call.ts";
+import type { LeaderStreams } from "../grpc/server/leader-streams.ts";
 import type { Method } from "../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../grpc/status.ts";
 import { Turns } from "../grpc/turns.ts";
@@ -71,11 +73,13 @@ export class Gateway {
   readonly #limits: GatewayLimits;
   readonly #context: ServiceContext;
   readonly #hubs: WatchHubs;
+  readonly #leaderStreams: LeaderStreams;
   readonly #health: HealthService;
   readonly #listener: Listener;
   readonly #deadlines = new DeadlineQueue();
   #monitor: NodeJS.Timeout | undefined;
   #memory: ClientMemory;
+  readonly #endHeapWatch: () => void;
   #connectionsEnded = 0;
   #leaderlessSinceMs: number | undefined;
   #unavailableSinceMs: number | undefined;
@@ -105,6 +109,7 @@ export class Gateway {
       ...this.#health.methods,
     ];
     const memory = (this.#memory = new ClientMemory(this.#limits.clientMemorySizeBytesMax));
+    this.#endHeapWatch = watchHeap(memory);
     const traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
     const { messageSizeBytesMax, progressTimeoutMs, unpackedBytesPerSecondMax: perSecond } = this.#limits;
     const calls: CallContext = {
@@ -126,6 +131,7 @@ export class Gateway {
       leaderMissing: () => (options.backend.hasLeader() ? undefined : BACKEND_STATUS.noLeader),
       context: calls,
     });
+    this.#leaderStreams = dispatcher.leaderStreams;
     const json = new JsonGateway(new InnerCalls(methods, calls), messageSizeBytesMax);
     this.#listener = new Listener({
       limits: this.#limits,
@@ -177,12 +183,13 @@ export class Gateway {
   async close(isAnswering = (): boolean => false): Promise<void> {
     clearInterval(this.#monitor);
     this.#hubs.abort("stopped");
+    this.#endHeapWatch();
     this.#hubs.close();
     await this.#listener.close(CLOSE_GRACE_MS, isAnswering);
     this.#deadlines.stop();
   }
 
-  /** Ends watches that wait in vain, and wakes those that waited for the backend. */
+  /** Ends streams that wait in vain, and wakes watches that waited for the backend. */
   #watchBackend(): void {
     const { backend } = this.#context;
     const { endedTotal, sizeBytes } = this.#memory;
@@ -198,12 +205,11 @@ export class Gateway {
     const timeoutMs = this.#limits.noLeaderStreamTimeoutMs;
     this.#leaderlessSinceMs = backend.hasLeader() ? undefined : (this.#leaderlessSinceMs ?? now);
     if (this.#leaderlessSinceMs !== undefined && now - this.#leaderlessSinceMs >= timeoutMs) {
-      this.#hubs.abortInTurns("noLeader", true);
+      this.#leaderStreams.end(BACKEND_STATUS.noLeader);
     }
     const reason = backend.unavailable();
     this.#unavailableSinceMs = reason === undefined ? undefined : (this.#unavailableSinceMs ?? now);
-    if (reason !== undefined && now - this.#unavailableSinceMs! >= timeoutMs)
-      this.#hubs.abortInTurns(reason, false);
+    if (reason !== undefined && now - this.#unavailableSinceMs! >= timeoutMs) this.#hubs.abortInTurns(reason);
     if (reason === undefined) {
       this.#hubs.goOn();
     }

@@ -1,29 +1,22 @@
 /** What a client makes the door keep is counted, or is not kept: each way to do it against the memory of this process. */
 
 import assert from "node:assert/strict";
-import net from "node:net";
 import test, { mock, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { encodeHeaders } from "../grpc/http2/hpack.ts";
 import { ConnectionMemory } from "../grpc/memory.ts";
 import { InnerStreamCall } from "../grpc/server/inner-call.ts";
 import { frameBytes } from "../grpc/testing/raw-client.ts";
 import { type Step, Turns } from "../grpc/turns.ts";
-import type { GatewayOptions } from "./gateway.ts";
 import { PacedText } from "./json/paced-text.ts";
 import { kmmrRpcs } from "./messages/kmmr-api.ts";
-import { KV, LEASE, startGateway, until, WATCH } from "./testing/fixture.ts";
-import { ANY_PACKING, FrameCaller, field, headOf, plain, varint, zipped } from "./testing/frame-caller.ts";
-
-setFlagsFromString("--expose-gc");
-const collect = runInNewContext("gc") as () => void;
+import { KV, LEASE, until, WATCH } from "./testing/fixture.ts";
+import { type FrameCaller, field, headOf, plain, varint, zipped } from "./testing/frame-caller.ts";
+import { type Scene, startScene, TIMEOUT_MS, usedBytes } from "./testing/memory-scene.ts";
 
 const MB = 1_000_000;
 /** Each way kept 13 MB or more before it was closed. */
 const UNCOUNTED_BYTES_MAX = 8 * MB;
-const TIMEOUT_MS = 30_000;
 const COUNT = 24;
 const LONG = "a".repeat(MB);
 const LONG_TOKEN = [["token", "a".repeat(60_000)]] as const;
@@ -32,72 +25,11 @@ const WITH_LEASE = Buffer.from([0x10, 7]);
 const LOCK = "/v3lockpb.Lock/Lock";
 const ELECTION = "/v3electionpb.Election";
 
-function usedBytes(): number {
-  // The second one waits until the buffers that the first one found are freed.
-  collect();
-  collect();
-  const { heapUsed, external } = process.memoryUsage();
-  return heapUsed + external;
-}
-
 /** Has the next buffer from Node's pool lie in another one, as the work for other clients does. */
 function useUpPool(): void {
   for (let i = 0; i < 4; i++) Buffer.allocUnsafe(Buffer.poolSize / 4);
 }
 
-async function startScene(context: TestContext, options: Partial<GatewayOptions> = {}) {
-  const sockets: net.Socket[] = [];
-  const leave = (): void => {
-    for (const socket of sockets) socket.destroy();
-  };
-  context.after(leave);
-  const { port, backend, gateway } = await startGateway(context, {
-    ...options,
-    limits: { ...ANY_PACKING, ...options.limits },
-  });
-  backend.execute({ type: "leaseGrant", id: 7n, ttlSeconds: 1_000 });
-  const metric = async (name: string): Promise<number> =>
-    Number(/ (\d+)$/.exec(await gateway.registry.getSingleMetricAsString(name))![1]);
-  const reaches = async (name: string, value: number): Promise<void> => {
-    const endMs = performance.now() + TIMEOUT_MS;
-    while ((await metric(name)) !== value && performance.now() < endMs) await sleep(5);
-    assert.equal(await metric(name), value, name);
-  };
-  const scene = {
-    backend,
-    leave,
-    beforeBytes: usedBytes(),
-    countedBytes: () => metric("kmmr_gateway_client_memory_bytes"),
-    nothingCounts: () => reaches("kmmr_gateway_client_memory_bytes", 0),
-    watchers: (count: number) => reaches("etcd_debugging_mvcc_watcher_total", count),
-    caller(windowBytes?: number): FrameCaller {
-      const caller = new FrameCaller(port, windowBytes);
-      sockets.push(caller.raw.socket);
-      return caller;
-    },
-    socket(): net.Socket {
-      sockets.push(net.connect(port, "127.0.0.1").on("error", () => {}));
-      return sockets.at(-1)!;
-    },
-    put(key: string, sizeBytes: number): void {
-      const put = { key, value: new Uint8Array(sizeBytes), lease: 0n };
-      backend.execute({
-        type: "put",
-        put: { ...put, prevKv: false, ignoreValue: false, ignoreLease: false },
-      });
-    },
-    /** So many times on one connection. */
-    async repeat(count: number, act: (caller: FrameCaller) => unknown): Promise<FrameCaller> {
-      const caller = scene.caller();
-      for (let i = 0; i < count; i++) await act(caller);
-      await caller.read();
-      return caller;
-    },
-  };
-  return scene;
-}
-
-type Scene = Awaited<ReturnType<typeof startScene>>;
 type Way = (scene: Scene) => Promise<unknown>;
 
 const open =
@@ -164,6 +96,44 @@ const WAYS: Readonly<Record<string, Way>> = {
     "e/1",
     1,
   ),
+  "a key that was made together with the place of a lock": async (scene) => {
+    const put = (key: string) => field(2, field(2, field(1, key)));
+    const writer = scene.caller();
+    writer.call(`${KV}/Txn`, zipped(put(`e/!${LONG}`), put("e/7")));
+    await until(() => writer.ended === 1);
+    await scene.repeat(COUNT, (caller) => caller.call(LOCK, plain(field(1, "e"), WITH_LEASE)));
+    await scene.watchers(COUNT);
+  },
+  "the keys that a lock has seen when its place was gone": async (scene) => {
+    const { backend } = scene;
+    for (const first of "ab") scene.put(`e/${first}${LONG}`, 1);
+    await behind(LOCK, plain(field(1, "e"), WITH_LEASE), "e/6", 1)(scene);
+    // Reads are answered, and the writes by which they leave are not.
+    const { submit } = backend;
+    backend.submit = (...given) => {
+      backend.held = true;
+      submit.apply(backend, given);
+      backend.held = false;
+    };
+    backend.execute({ type: "deleteRange", deleteRange: { key: "e/6", rangeEnd: "e/8", prevKv: false } });
+    await until(() => backend.waiting === COUNT, TIMEOUT_MS);
+  },
+  "the key of an observed leader that is gone": async (scene) => {
+    await behind(`${ELECTION}/Observe`, plain(field(1, "e")), `e/${LONG}`, 1)(scene);
+    scene.backend.held = true;
+    scene.backend.execute({ type: "deleteRange", deleteRange: { key: "e/", rangeEnd: "e0", prevKv: false } });
+    await scene.watchers(0);
+    // What was on its way to the client goes with the next turns.
+    await until(() => usedBytes() - scene.beforeBytes < UNCOUNTED_BYTES_MAX);
+  },
+  "the records that a snapshot is at": async (scene) => {
+    for (let i = 0; i < 6; i++) scene.put(`${i}${LONG}${LONG}`, 1);
+    scene.beforeBytes = usedBytes();
+    const caller = scene.caller(1);
+    for (let i = 0; i < 6; i++) caller.call("/etcdserverpb.Maintenance/Snapshot", plain());
+    await until(() => caller.receivedBytes === 6, TIMEOUT_MS);
+    await scene.settles();
+  },
   "header fields that the table has evicted": async (scene) => {
     // A literal that is to be remembered, with a value of more than 127 bytes.
     const literal = Buffer.from("\x40\x01x\x7f", "latin1");
@@ -209,10 +179,34 @@ const WAYS: Readonly<Record<string, Way>> = {
     "/v3/watch",
     Buffer.from('{"create_request":{"key":"aw=="}}'),
   ),
+  "an answer in JSON but for its last part": async (scene) => {
+    for (let i = 0; i < 3; i++) scene.put(`k${i}`, MB);
+    for (let i = 1000; i < 1300; i++) scene.put(`kz${i}`, 1000);
+    scene.backend.execute({ type: "deleteRange", deleteRange: { key: "k", rangeEnd: "l", prevKv: false } });
+    const from = { prev_kv: true, start_revision: scene.backend.store.revision };
+    const request = Buffer.from(
+      JSON.stringify({ create_request: { key: "aw==", range_end: "bA==", ...from } }),
+    );
+    const probe = scene.caller();
+    probe.call("/v3/watch", request, false);
+    for (let had = 0; had < 4 * MB || had < probe.receivedBytes; await sleep(300)) had = probe.receivedBytes;
+    // With so much unread the text waits.
+    const windowBytes = probe.receivedBytes - 256 * 1024;
+    const caller = scene.caller(windowBytes);
+    scene.beforeBytes = usedBytes();
+    for (let i = 0; i < 8; i++) caller.call("/v3/watch", request, false);
+    await until(() => caller.receivedBytes === 8 * windowBytes, TIMEOUT_MS);
+    await sleep(300);
+  },
   "the padding of a put that was given up": givenUp(
     `${KV}/Put`,
     zipped(field(1, "k"), field(2, "v"), field(15, LONG)),
   ),
+  "a candidate without a lease that was given up": givenUp(
+    `${ELECTION}/Campaign`,
+    zipped(field(1, "e"), field(3, LONG)),
+  ),
+  "the name of a lock without a lease that was given up": givenUp(LOCK, zipped(field(1, LONG))),
   "the key of a read that was given up": givenUp(`${KV}/Range`, zipped(field(1, LONG))),
   "the key of a RangeStream that was given up": givenUp(`${KV}/RangeStream`, zipped(field(1, LONG))),
   "the operations of a transaction that was given up": givenUp(`${KV}/Txn`, txnOfManyReads(), 40),

@@ -41,6 +41,10 @@ test("the messages of a stream are together the answer of Range, whatever is ask
     { ...EVERYTHING, serializable: true },
     { ...EVERYTHING, limit: 700 },
     { ...EVERYTHING, limit: 1_000 },
+    // With these a message is full at the last key.
+    { ...EVERYTHING, limit: 256 },
+    { ...EVERYTHING, limit: 256, revision: 8 },
+    { key: "k00000", range_end: "k00256", limit: 256 },
     { ...EVERYTHING, revision: 8 },
     { ...EVERYTHING, revision: 8, limit: 3, keys_only: true },
     { ...EVERYTHING, count_only: true },

@@ -30,6 +30,8 @@ const MODEST_REQUESTS_PART = 1 / 64;
 const ALL_REQUESTS_PART_MAX = 0.75;
 /** Requests that count up to so much are taken in any case: each has a stream, which counts for its connection. */
 const SHORT_REQUEST_BYTES = 4096;
+/** With no more than this it is not the clients that fill a heap. A kube-apiserver at rest has less. */
+const HARMLESS_PART = 1 / 32;
 const WAKE_INTERVAL_MS = 50;
 
 /** What services count for a client over all its connections. */
@@ -215,6 +217,7 @@ export class ClientMemory {
   readonly #clients = new Map<string, Account>();
   readonly #waiting = new Map<object, { readonly memory: ConnectionMemory; readonly wake: () => void }>();
   #timer: NodeJS.Timeout | undefined;
+  #isHeapFull = false;
   /** Connections that were ended because they held too much. */
   endedTotal = 0;
 
@@ -258,6 +261,7 @@ export class ClientMemory {
     const sizeBytes = this.#totalSizeBytes * part;
     const isModest = client.requestsSizeBytes < sizeBytes * MODEST_REQUESTS_PART;
     return (
+      (this.#isHeapFull && !isModest) ||
       client.requestsSizeBytes >= sizeBytes * CLIENT_REQUESTS_PART ||
       this.#all.requestsSizeBytes >= sizeBytes * (isModest ? ALL_REQUESTS_PART_MAX : ALL_REQUESTS_PART)
     );
@@ -273,6 +277,33 @@ export class ClientMemory {
     // Who connects anew has not more than before.
     if (client.parts.size > 0 || client.pendingRequests > 0 || client.requestsSizeBytes > 0) return;
     if (this.#all.parts.delete(client)) this.#clients.delete(client.name);
+  }
+
+  /** What a collection has left of the heap. Where it is nearly full, connections are ended, and requests, which no end frees, are refused. */
+  noteHeap(isFull: boolean): void {
+    this.#isHeapFull = isFull;
+    if (isFull) this.#halve();
+  }
+
+  /** Ends connections until they hold half as much, or next to nothing, in the order of `relieve`. */
+  #halve(): void {
+    const all = [...this.#all.parts].flatMap(({ parts, sizeBytes }) => {
+      let clientBytes = sizeBytes;
+      const largestFirst = [...parts].sort((a, b) => b.sizeBytes - a.sizeBytes);
+      return largestFirst.map((connection) => {
+        clientBytes -= connection.sizeBytes;
+        // What its client holds when it is this one's turn.
+        return { connection, turnBytes: clientBytes + connection.sizeBytes };
+      });
+    });
+    let heldBytes = all.reduce((sum, { connection }) => sum + connection.sizeBytes, 0);
+    const leftBytes = Math.max(heldBytes / 2, this.#totalSizeBytes * HARMLESS_PART);
+    for (const { connection } of all.sort((a, b) => b.turnBytes - a.turnBytes)) {
+      if (heldBytes <= leftBytes) return;
+      heldBytes -= connection.sizeBytes;
+      this.endedTotal++;
+      connection.end();
+    }
   }
 
   /** Ends connections, of the client that holds most the one that holds most, until the account is within its bound. */

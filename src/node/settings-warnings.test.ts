@@ -33,6 +33,6 @@ test("a genesis that names another quota than the one in force gets a line, also
 test("a quota that the heap cannot hold gets a line that says how to start", () => {
   assert.match(
     linesOf(2 ** 40, 2 ** 40, 0).join(),
-    /^warn the heap is too small.*--max-old-space-size=1049088/,
+    /^warn the heap is too small.*--max-old-space-size=1310720/,
   );
 });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeOperation } from "../store/operation.ts";
+import { op } from "../store/test-kit.ts";
 import { Bundling } from "./bundling.ts";
 import { put } from "./testing/cluster.ts";
 
@@ -171,4 +172,27 @@ test("what was on its way in a view goes on in the next, but for the member's wo
   next!.takeOver(before!);
   next!.close();
   assert.deepEqual(sent, [2, 1]);
+});
+
+test("a client whose large writes fill their queue still has its small ones taken, and the other way round", () => {
+  const [large, small] = [put("large", "x".repeat(1 << 20)), put("small", "x".repeat(16_000))];
+  for (const [many, one] of [
+    [large, small],
+    [small, large],
+  ] as const) {
+    const failed: number[] = [];
+    const bundling = new Bundling({
+      send: () => assert.fail("nothing is closed"),
+      failed: (id) => failed.push(id),
+      nowMs: () => 0,
+      pausesUntilMs: () => 0,
+      recordsToRead: () => assert.fail("keys are counted for what may be refused"),
+      historySizeBytes: () => 0,
+    });
+    for (let id = 1; id < 5_000 && failed.length === 0; id++) bundling.submit(id, many);
+    bundling.submit(0, one);
+    assert.ok(failed.length === 1 && failed[0] !== 0, `${failed}`);
+    bundling.submit(-1, op.txn({ failure: [op.range("a", "b")] }));
+    assert.equal(failed.at(-1), -1);
+  }
 });

@@ -13,6 +13,7 @@ import {
 } from "../base/limits.ts";
 import { unshared } from "../base/slab.ts";
 import { TransientMap } from "../base/transient-map.ts";
+import { hasKeysToCount } from "../store/answer-load.ts";
 import { clientOpsTotalMax } from "../store/request-checks.ts";
 import type { BackendErrorCode, Operation } from "../store/types.ts";
 import {
@@ -91,14 +92,19 @@ export class Bundling {
 
   /** Takes an operation of this client, unless too much is on its way already. */
   submit(id: number, operation: AnyOperation, client: object = this): void {
-    const hasRoom = this.#waiting.hasRoomFor(client) && this.#heavy.waiting.hasRoomFor(client);
+    const [isLightFree, isHeavyFree] = [
+      this.#waiting.hasRoomFor(client),
+      this.#heavy.waiting.hasRoomFor(client),
+    ];
+    // What is dear to weigh needs room in both queues: nobody pays for a refusal.
+    const hasRoom = isLightFree === isHeavyFree ? isLightFree : !isDearToWeigh(operation);
     const isFull = this.#sent.size >= OUTBOX_MAX || !hasRoom;
     // What operators have signed may be the way out.
     const isRefusable = !("signature" in operation);
     if (isRefusable && this.#host.historySizeBytes() > HISTORY_SIZE_BYTES_MAX)
       this.#host.failed(id, "logFull");
     else if (isFull) this.#host.failed(id, "tooManyRequests");
-    else this.add(id, operation, client, this.#recordsToRead(operation));
+    else this.#enqueue(id, operation, client, true);
   }
 
   #recordsToRead(operation: AnyOperation): number {
@@ -108,7 +114,12 @@ export class Bundling {
   }
 
   /** Takes an operation in any case: one of this member's own. */
-  add(id: number, operation: AnyOperation, client: object = this, recordsToRead = 0): void {
+  add(id: number, operation: AnyOperation): void {
+    this.#enqueue(id, operation, this, false);
+  }
+
+  #enqueue(id: number, operation: AnyOperation, client: object, isOfClient: boolean): void {
+    const recordsToRead = isOfClient ? this.#recordsToRead(operation) : 0;
     const bytes = encodeAnyOperation(operation);
     const partsBytes = partsLoadBytes(bytes);
     const weight = partsBytes < HEAVY_LOAD_BYTES ? 1 : MANY_PARTS_WEIGHT;
@@ -122,7 +133,9 @@ export class Bundling {
     // What may wait for long must not keep the memory of what passes it, or is refused meanwhile.
     const isNext = isLight && this.#waiting.count < MAX_OPERATIONS_PER_BUNDLE;
     const waiting = isLight ? this.#waiting : this.#heavy.waiting;
-    waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load });
+    // In its own queue: a kube-apiserver with many large objects on their way still has to renew its leases.
+    if (isOfClient && !waiting.hasRoomFor(client)) this.#host.failed(id, "tooManyRequests");
+    else waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load });
   }
 
   /**
@@ -199,4 +212,9 @@ export class Bundling {
       for (const id of this.arrived(seq)?.ids ?? []) this.#host.failed(id, "timeout");
     }
   }
+}
+
+function isDearToWeigh(operation: AnyOperation): boolean {
+  if (operation.type === "broadcast") return isDearToWeigh(operation.operation);
+  return (operation.type === "txn" || operation.type === "asUser") && hasKeysToCount(operation);
 }

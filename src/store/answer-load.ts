@@ -41,3 +41,11 @@ export function recordsOfRange(index: KeyIndex, request: RangeRequest): number {
   const scanned = keys / (isOld ? KEYS_SCANNED_PER_RECORD : KEYS_COUNTED_PER_RECORD);
   return 1 + scanned + (countOnly ? 0 : Math.min(keys, fetchLimit(request)));
 }
+
+/** Whether `recordsToRead` has to count keys for it, which takes the longer the more there are. */
+export function hasKeysToCount(operation: Operation | RequestOp): boolean {
+  if (operation.type === "asUser") return hasKeysToCount(operation.operation);
+  if (operation.type === "range") return operation.range.rangeEnd !== "";
+  if (operation.type !== "txn") return false;
+  return operation.txn.success.some(hasKeysToCount) || operation.txn.failure.some(hasKeysToCount);
+}

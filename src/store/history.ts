@@ -12,7 +12,7 @@ import { StoreError, StoreErrorCode } from "./types.ts";
 
 type Parts = Generator<readonly StoredRecord[], void, void>;
 
-/** Little is read at once: many hashes may be under way. */
+/** Little is read at once: many hashes and snapshots may be under way. */
 const SELECTED_SIZE_BYTES = 256 * 1024;
 
 /** Whether this is the newest version of its key at a revision, which is not below the compacted one. */
@@ -108,7 +108,7 @@ export class FixedHistory {
       return (bits & (1 << (seen++ % 8))) === 0;
     };
     const end = recordKey(this.revision + 1, 0);
-    for (const entries of storedRecords(this.#engine, recordKey(0, 0), end)) {
+    for (const entries of storedRecords(this.#engine, recordKey(0, 0), end, undefined, SELECTED_SIZE_BYTES)) {
       yield entries.map(({ value }) => decodeRecord(value, this.#space)).filter(isLeft);
     }
   }

@@ -70,9 +70,9 @@ test("keys count for the size of a transaction's answer", () => {
 test("keys count for the size of a range's parts, also those that a filter leaves out, and for what a sorted one holds", () => {
   const store = filledStore();
   const partsOf = (options: Partial<RangeRequest>) => [...store.rangeInParts(rangeOf("k", "l", options))];
-  for (const options of [{}, { keysOnly: true }, { maxModRevision: 1 }]) {
-    assert.equal(partsOf(options).length, COUNT);
-  }
+  // The last key comes with the end.
+  for (const options of [{}, { keysOnly: true }]) assert.equal(partsOf(options).length, COUNT - 1);
+  assert.equal(partsOf({ maxModRevision: 1 }).length, COUNT);
   assert.ok(partsOf({ sortOrder: SortOrder.descend }).at(-1)!.heldSizeBytes >= COUNT * KEY_SIZE_BYTES);
 });
 

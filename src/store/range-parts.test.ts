@@ -79,6 +79,24 @@ test("a range read in parts is the one read at once, whatever is written meanwhi
   );
 });
 
+test("the key that fills a page comes with the count, wherever parts end", () => {
+  const keys = [..."abcdef"];
+  fc.assert(
+    fc.property(
+      fc.integer({ min: 1, max: 5 }),
+      fc.integer({ min: 6, max: 8 }),
+      limits,
+      (limit, revision, each) => {
+        const store = newStore([...keys, "a"].map((key) => op.put(key, "v")));
+        const parts = store.rangeInParts(rangeOf("a", "z", { limit, revision }), undefined, each);
+        let next = parts.next();
+        while (!next.done) next = parts.next();
+        assert.equal(next.value.kvs.at(-1)?.key, keys[limit - 1]);
+      },
+    ),
+  );
+});
+
 test("a compaction that overtakes a read in parts refuses it", () => {
   const puts = ["a", "b", "c", "a"].map((key): Operation => ({ type: "put", put: putOf(key, "v") }));
   const store = newStore(puts);

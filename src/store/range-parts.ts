@@ -10,6 +10,7 @@ import {
   type CompareKeyValues,
   comparisonOf,
   fetchLimit,
+  hasFilters,
   isOfIndex,
   keyOfEntry,
   passes,
@@ -76,14 +77,14 @@ export function* readRangeInParts(
   let read: Read = NOTHING;
   if (!request.countOnly) {
     read = yield* compare === undefined
-      ? inKeyOrder(walk, limit)
+      ? inKeyOrder(walk, limit, hasFilters(request) ? undefined : count)
       : sorted(walk, limit, fetchLimit(request), compare);
   }
   return { revision: at, kvs: read.kvs, more: read.found > limit, count: count ?? walk.existing };
 }
 
 function* counted(walk: Walk): Parts<number> {
-  for (walk.count(); !walk.done; walk.count()) yield { kvs: [], heldSizeBytes: 0 };
+  for (walk.count(); !walk.done; walk.count()) yield { kvs: [], heldSizeBytes: walk.heldSizeBytes };
   return walk.existing;
 }
 
@@ -97,14 +98,19 @@ interface Read {
 
 const NOTHING: Read = { kvs: [], found: 0 };
 
-function* inKeyOrder(walk: Walk, limit: number): Parts<Read> {
+/**
+ * @param count how many keys the answer would have without a limit, where that is known. Then the read ends with the last one, and
+ * does not look for another: that one might begin a part, and the last keys would have gone without the count.
+ */
+function* inKeyOrder(walk: Walk, limit: number, count: number | undefined): Parts<Read> {
+  const foundMax = count === undefined ? limit + 1 : Math.min(limit, count);
   for (let found = 0; ; ) {
     // At once as they are asked for: nobody counts the values of keys that come without them.
-    const kvs = walk.asAsked(walk.read(limit + 1 - found));
+    const kvs = walk.asAsked(walk.read(foundMax - found));
     found += kvs.length;
     if (found > limit) kvs.pop();
-    if (walk.done || found > limit) return { kvs, found };
-    yield { kvs, heldSizeBytes: 0 };
+    if (walk.done || found >= foundMax) return { kvs, found: count ?? found };
+    yield { kvs, heldSizeBytes: walk.heldSizeBytes };
   }
 }
 
@@ -124,7 +130,7 @@ function* sorted(walk: Walk, limit: number, fetchMax: number, compare: CompareKe
     if (run.length > limit) run.length = limit;
     // Those that have lost would be kept, and not counted.
     if (before !== undefined) before.length = read.length = 0;
-    for (const kv of run) heldSizeBytes += KEY_VALUE_SIZE_BYTES + sizeBytesOf(kv);
+    heldSizeBytes += heldBytesOf(run);
     if (run.length > 0) runs.push(run);
     if (walk.done || found >= fetchMax) break;
     yield { kvs: [], heldSizeBytes };
@@ -139,6 +145,7 @@ function* sorted(walk: Walk, limit: number, fetchMax: number, compare: CompareKe
   let next = merging.next();
   for (; !next.done; next = merging.next()) yield { kvs: [], heldSizeBytes };
   const all = walk.withValues(next.value);
+  if (all !== next.value) heldSizeBytes += heldBytesOf(all);
   for (let from = 0; ; ) {
     const to = walk.endOfPart(all, from);
     const kvs = walk.asAsked(all.slice(from, to));
@@ -146,6 +153,10 @@ function* sorted(walk: Walk, limit: number, fetchMax: number, compare: CompareKe
     yield { kvs, heldSizeBytes };
     from = to;
   }
+}
+
+function heldBytesOf(kvs: readonly KeyValue[]): number {
+  return kvs.reduce((sum, kv) => sum + KEY_VALUE_SIZE_BYTES + sizeBytesOf(kv), 0);
 }
 
 /** A way through the keys of a range as of one revision, with stops. */
@@ -180,6 +191,11 @@ class Walk {
     }
   }
 
+  /** The key at which it goes on: once that is deleted and compacted, nobody else has it. */
+  get heldSizeBytes(): number {
+    return this.#from.length;
+  }
+
   #checkReadable(): void {
     if (this.#revision < this.#space.compactRevision) throw new StoreError(StoreErrorCode.compacted);
   }
@@ -198,8 +214,9 @@ class Walk {
     // What was deleted since belongs to the answer.
     if (visibleRevision === this.#revision) index.scan(this.#from, this.#end, counted);
     else index.scanAll(this.#from, this.#end, counted);
-    if (last === undefined) this.done = true;
-    else this.#from = `${last}\0`;
+    this.done = last === undefined;
+    // The one before must not stay: by being compared it has become a copy of its key, which nobody counts.
+    this.#from = last === undefined ? "" : `${last}\0`;
   }
 
   /** The next part of the keys that pass the filters, at most so many. */

@@ -146,6 +146,31 @@ test("compares, lists of old keys alone and the choice of one key keep no value 
   for (const parts of reads) parts.next();
 });
 
+test("a sorted read keeps no copy of the long key at which it went on", () => {
+  const short = Array.from({ length: 300 }, (_, i) => op.put(`k${1000 + i}`, "v"));
+  const store = storeWith([op.put(`k${"z".repeat(1_000_000)}`, "v"), ...short]);
+  const order = { sortTarget: SortTarget.version, sortOrder: SortOrder.descend };
+  setFlagsFromString("--expose-gc");
+  const usedBytes = (): number => {
+    runInNewContext("gc")();
+    return process.memoryUsage().heapUsed;
+  };
+  const beforeBytes = usedBytes();
+  const reads = Array.from({ length: 24 }, () =>
+    store.rangeInParts(rangeOf("k", "l", { ...order, minModRevision: 3 })),
+  );
+  for (const parts of reads) while (parts.next().value.kvs.length === 0);
+  assert.ok(usedBytes() - beforeBytes < 8_000_000);
+  for (const parts of reads) assert.equal(parts.next().done, true);
+});
+
+test("the few values that a sorted read has chosen are counted until they are given", () => {
+  const store = storeWith(["a", "b", "c"].map((each) => op.put(each, new Uint8Array(300_000))));
+  const order = { sortTarget: SortTarget.version, sortOrder: SortOrder.descend };
+  const parts = [...store.rangeInParts(rangeOf("a", "d", { ...order, limit: 4 }))];
+  assert.ok(parts.find(({ kvs }) => kvs.length > 0)!.heldSizeBytes > 900_000);
+});
+
 test("a page of an old revision is read once its range is counted, so that nothing is kept meanwhile", (context) => {
   const store = storeWith(["a", "b", "c", "d", "d"].map((each) => op.put(each, "v")));
   const read = context.mock.method(Keyspace.prototype, "keyValueAt");

@@ -58,7 +58,8 @@ export class RevisionSize {
     if (sub >= CHANGES_PER_REVISION_MAX || this.#sizeBytes > REVISION_SIZE_MAX_BYTES) {
       throw new UnfitStateError(
         `revision ${revision} changes more keys at once than a master can pass on: compact etcd behind it ` +
-          `(etcdctl compact ${revision + 1}), and take another snapshot`,
+          `(etcdctl compact ${revision + 1}; put any key first if there is no such revision yet), and take another snapshot. ` +
+          "Or restore this one with --bump-revision 1 --mark-compacted, which drops the history",
       );
     }
   }

@@ -5,6 +5,7 @@
  */
 import { assert } from "../base/assert.ts";
 import type { Hasher } from "../base/crypto.ts";
+import { CHANGES_PER_REVISION_MAX } from "../base/limits.ts";
 import { AuthBook, type AuthContent, ROOT } from "./auth-book.ts";
 import { ChangeDigest } from "./change-digest.ts";
 import { type Engine, Table } from "./engine.ts";
@@ -67,6 +68,8 @@ export class StateWriter {
   /** Of the change before. */
   #last = -1;
   #lastSub = -1;
+  /** Of that revision's last record. */
+  #writtenSub = -1;
   /** By key, of that revision's changes behind its first. */
   #changeCounts: OrderedMap<number> | undefined;
   /** Revisions above the compaction that have changes. */
@@ -89,12 +92,12 @@ export class StateWriter {
     const { revision } = change;
     this.#goOnTo(revision);
     if (change.type === "none") return;
-    const { sub, key } = change;
+    const { key } = change;
     const isPut = change.type === "put";
     if (
       key === "" ||
       // Else a change could be its own predecessor.
-      sub <= this.#lastSub ||
+      change.sub <= this.#lastSub ||
       (isPut && !(isUpTo(change.version, REVISION_MAX) && isUpTo(change.createRevision, revision)))
     ) {
       throw damagedAt(revision);
@@ -103,7 +106,10 @@ export class StateWriter {
     const isCompacted = revision <= this.#compactRevision;
     if (this.#lastSub >= 0) this.#countChange(key, revision);
     else if (!isCompacted) this.#filledCount++;
-    this.#lastSub = sub;
+    this.#lastSub = change.sub;
+    // Without history its place is nobody's concern: so a put behind a deletion of too many keys finds one.
+    const isMoved = this.#bumpRevision !== undefined && change.sub >= CHANGES_PER_REVISION_MAX;
+    const sub = isMoved ? this.#writtenSub + 1 : change.sub;
     // The compaction has not come to it yet.
     if (before !== undefined && isCompacted) {
       this.#engine.delete(Table.record, recordKey(before.revision, before.sub));
@@ -145,6 +151,7 @@ export class StateWriter {
     }
     this.#last = revision;
     this.#lastSub = -1;
+    this.#writtenSub = -1;
     this.#changeCounts = undefined;
     this.#size.begin();
     // What a compaction has left is older than it.
@@ -154,6 +161,7 @@ export class StateWriter {
   #putRecord(fields: RecordFields, value: Uint8Array): void {
     const { key, modRevision, sub } = fields;
     this.#size.add(modRevision, sub, key, value);
+    this.#writtenSub = sub;
     this.#engine.put(Table.record, recordKey(modRevision, sub), this.#encoder.encode(fields, NOBODYS, value));
   }
 

@@ -311,3 +311,15 @@ test("a password that is no UTF-8 is refused: several would be the same", () => 
   const request = Buffer.from([0x12, 1, 0xff]);
   assert.throws(() => decodeMessage(authRpcs.authenticate.request, request), /invalid UTF-8/);
 });
+
+test("a call in JSON brings its token in either of two headers", async (context) => {
+  const { port, login } = await withUsers(context);
+  const token = await login("alice");
+  const put = async (headers: Record<string, string>): Promise<number> => {
+    const url = `http://127.0.0.1:${port}/v3/kv/put`;
+    return (await fetch(url, { method: "POST", headers, body: '{"key":"aw=="}' })).status;
+  };
+  assert.equal(await put({ Authorization: token }), 200);
+  assert.equal(await put({ "Grpc-Metadata-Token": token }), 200);
+  assert.equal(await put({ "Grpc-Metadata-Token": "other" }), 401);
+});

@@ -1,5 +1,6 @@
 /** etcd's JSON gateway over HTTP/1.1 and HTTP/2. What is expected was seen with a real etcd 3.7.4. */
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import http from "node:http";
 import http2 from "node:http2";
@@ -323,4 +324,14 @@ test("a password that is no UTF-8 is refused, as bytes and as escapes", async (c
     [await statusFor("\xff"), await statusFor("\\ud800"), await statusFor("\xc3\xa4")],
     [400, 400, 200],
   );
+});
+
+test("the parts of a snapshot make a file that ends in its hash", async (context) => {
+  const { port } = await startGateway(context);
+  const value = "v".repeat(200_000);
+  await post(port, "kv/put", JSON.stringify({ key: base64("k"), value: base64(value) }));
+  const lines = (await post(port, "maintenance/snapshot", "{}")).text.trim().split("\n");
+  const file = Buffer.concat(lines.map((line) => Buffer.from(JSON.parse(line).result.blob, "base64")));
+  assert.ok(file.includes(value));
+  assert.deepEqual(file.subarray(-32), createHash("sha256").update(file.subarray(0, -32)).digest());
 });

@@ -161,8 +161,9 @@ export class ManyAnswers implements StreamEvents, InnerReader {
           }
           text += part;
         }
-        this.#wait(-BUFFER_SIZE_BYTES - answer.length);
         yield `${text}}\n`;
+        // Not before: it is kept as long as its last part waits.
+        this.#wait(-BUFFER_SIZE_BYTES - answer.length);
       }
     }
   }

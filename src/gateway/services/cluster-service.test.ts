@@ -41,7 +41,14 @@ test("what etcd refuses is refused with its words", async (context) => {
   assert.equal(await refused("MemberUpdate", { ID: "8" }), "5 etcdserver: member not found");
   assert.equal(await refused("MemberAdd", { peerURLs: LEARNER.peerURLs }), EXISTS);
   assert.equal(await refused("MemberUpdate", { ...LEARNER, ...voter }), EXISTS);
-  for (const peerURLs of [[], ["cp6"], ["https://cp6"], ["https://a;reboot:1"], ["https://--help:1"]])
+  for (const peerURLs of [
+    [],
+    ["cp6"],
+    ["https://cp6"],
+    ["https://a;reboot:1"],
+    ["https://--help:1"],
+    ["https://a:1", "b"],
+  ])
     assert.equal(await refused("MemberAdd", { peerURLs }), "3 etcdserver: given member URLs are invalid");
 });
 

@@ -29,6 +29,10 @@ const PEER_URL = /^https?:\/\/(?:(\w[\w.-]{0,252})|\[([\da-fA-F:.]{2,45})\]):(\d
 /** Hosts that `kmmr member` takes as the name, too. */
 const HOST_AS_NAME = /^[A-Za-z0-9][\w.-]{0,62}$/;
 
+function arePeerUrls(urls: readonly string[]): boolean {
+  return urls.length > 0 && urls.every((url) => PEER_URL.test(url));
+}
+
 /** Says which command does it. */
 function signed(command: string): GrpcStatus {
   const message = `masters change with the signatures of the operators: kmmr member ${command}`;
@@ -43,7 +47,7 @@ function newcomerRefusal(
 ): GrpcStatus {
   const [, name, address, port] = PEER_URL.exec(urls[0] ?? "") ?? [];
   const host = name ?? address;
-  if (host === undefined) return BAD_URLS;
+  if (host === undefined || !arePeerUrls(urls)) return BAD_URLS;
   const taken = new Set(members.flatMap(({ peerUrls }) => peerUrls));
   // Masters speak TLS, whatever is asked for.
   if (urls.some((url) => taken.has(url.replace(/^http:/, "https:")))) return URL_EXISTS;
@@ -68,7 +72,7 @@ export class ClusterService {
         const { peerURLs = [], isLearner = false } = decodeMessage(memberAdd.request, message);
         const command = (newcomer: string) => `add ${newcomer}${isLearner ? " --learner" : ""}`;
         // As with etcd, before it is asked who calls.
-        if (!PEER_URL.test(peerURLs[0] ?? "")) call.fail(BAD_URLS);
+        if (!arePeerUrls(peerURLs)) call.fail(BAD_URLS);
         else this.#withMembers(call, (members) => call.fail(newcomerRefusal(peerURLs, members, command)));
       }),
       unary(memberRemove.path, (message, call) => {

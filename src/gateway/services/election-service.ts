@@ -20,19 +20,19 @@ export function electionMethods(calls: InnerCalls): readonly Method[] {
     unary(campaign.path, (message, call) => {
       const { name = "", lease = 0n, value = "" } = decodeMessage(campaign.request, message);
       call.waitLong(waitingSizeBytes(message.length));
-      answerWith(call, stand(new InnerClient(calls, call), name, lease, value));
+      answerWith(call, stand(new InnerClient(calls, call, message.length), name, lease, value));
     }),
     unary(proclaim.path, (message, call) => {
       const { leader: own, value = "" } = decodeMessage(proclaim.request, message);
-      answerWith(call, changeValue(new InnerClient(calls, call), own, value));
+      answerWith(call, changeValue(new InnerClient(calls, call, message.length), own, value));
     }),
     unary(leader.path, (message, call) => {
       const { name = "" } = decodeMessage(leader.request, message);
-      answerWith(call, findLeader(new InnerClient(calls, call), name));
+      answerWith(call, findLeader(new InnerClient(calls, call, message.length), name));
     }),
     unary(resign.path, (message, call) => {
       const { leader: own } = decodeMessage(resign.request, message);
-      answerWith(call, stepDown(new InnerClient(calls, call), own));
+      answerWith(call, stepDown(new InnerClient(calls, call, message.length), own));
     }),
     observing(calls),
   ];

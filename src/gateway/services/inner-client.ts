@@ -13,14 +13,22 @@ import { type Rpc, rpcs, type watchCreateRequest } from "../messages/etcd-api.ts
 
 type WatchResponse = MessageOf<typeof rpcs.watch.response.specs>;
 
+/** A name is in the key, too. */
+const KEPT_COPIES = 2;
+
 export class InnerClient {
   readonly #calls: InnerCalls;
   readonly #call: Call;
+  readonly #requestSizeBytes: number;
   readonly #queuedBytes: () => number;
   #watch: InnerStreamCall | undefined;
 
-  /** @param queuedBytes what the caller was sent and has not read: watches wait for it */
-  constructor(calls: InnerCalls, call: Call, queuedBytes: () => number = () => 0) {
+  /**
+   * @param requestSizeBytes of the caller's request
+   * @param queuedBytes what the caller was sent and has not read: watches wait for it
+   */
+  constructor(calls: InnerCalls, call: Call, requestSizeBytes: number, queuedBytes: () => number = () => 0) {
+    this.#requestSizeBytes = requestSizeBytes;
     this.#calls = calls;
     this.#call = call;
     this.#queuedBytes = queuedBytes;
@@ -38,14 +46,21 @@ export class InnerClient {
   ): Promise<MessageOf<Response>> {
     const isRead = path === rpcs.range.path;
     if (isRead && this.isOver) return Promise.reject(new StatusError(GIVEN_UP));
+    // Whoever waits for a write keeps the caller's request, also when that call is over and counts no more.
+    const { memory } = this.#call.seat;
+    const keptBytes = isRead ? 0 : KEPT_COPIES * this.#requestSizeBytes;
     return new Promise((resolve, reject) => {
-      const inner = this.#calls.unary(this.#call, path, encodeMessage(request, message), (answer) => {
+      const encoded = encodeMessage(request, message);
+      if (keptBytes > 0) memory.addRequest(keptBytes);
+      const inner = this.#calls.unary(this.#call, path, encoded, (answer) => {
+        if (keptBytes > 0) memory.addRequest(-keptBytes);
+        // Or the caller's call would keep this promise, and the answer in it.
+        if (isRead) this.#call.whenOver = undefined;
         if ("code" in answer) reject(new StatusError(answer));
         else resolve(decodeMessage(response, Buffer.concat(answer)));
       });
-      if (!isRead) return;
+      if (!isRead || inner.finished) return;
       this.#call.whenOver = () => {
-        if (inner.finished) return;
         inner.giveUp();
         reject(new StatusError(GIVEN_UP));
       };
@@ -64,7 +79,7 @@ export class InnerClient {
     if (this.isOver) return Promise.resolve(undefined);
     const queuedBytes = this.#queuedBytes;
     const { request, response: type, path } = rpcs.watch;
-    return new Promise((resolve, reject) => {
+    const watched = new Promise<Found | undefined>((resolve, reject) => {
       const stream = this.#calls.stream(this.#call, path, {
         message: (bytes) => {
           const response = decodeMessage(type, bytes);
@@ -89,6 +104,11 @@ export class InnerClient {
       // Whoever waits here keeps the range, beside the watcher's copy.
       if (!stream.finished) stream.count((range.key?.length ?? 0) + (range.range_end?.length ?? 0));
       stream.message(encodeMessage(request, { create_request: range }));
+    });
+    // However it ends: both have the range, which does not count any more.
+    return watched.finally(() => {
+      this.#watch = undefined;
+      this.#call.whenOver = undefined;
     });
   }
 

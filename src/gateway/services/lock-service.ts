@@ -14,12 +14,12 @@ export function lockMethods(calls: InnerCalls): readonly Method[] {
     unary(lock.path, (message, call) => {
       const { name = "", lease = 0n } = decodeMessage(lock.request, message);
       call.waitLong(waitingSizeBytes(message.length));
-      answerWith(call, takeLock(new InnerClient(calls, call), name, lease));
+      answerWith(call, takeLock(new InnerClient(calls, call, message.length), name, lease));
     }),
     unary(unlock.path, (message, call) => {
       const { key = "" } = decodeMessage(unlock.request, message);
       const release = async (): Promise<Buffer> => {
-        const { header } = await new InnerClient(calls, call).ask(rpcs.deleteRange, { key });
+        const { header } = await new InnerClient(calls, call, message.length).ask(rpcs.deleteRange, { key });
         return encodeFrame(unlock.response, { header: header! });
       };
       answerWith(call, release());

@@ -27,7 +27,8 @@ class Observation extends AnswerStream<string> {
 
   constructor(call: StreamCall, calls: InnerCalls) {
     super(call);
-    this.#client = new InnerClient(calls, call, () => call.bufferedBytes);
+    // It never writes.
+    this.#client = new InnerClient(calls, call, 0, () => call.bufferedBytes);
   }
 
   protected read(message: Buffer): string {
@@ -40,22 +41,23 @@ class Observation extends AnswerStream<string> {
   }
 
   async #observe(prefix: string): Promise<void> {
-    const client = this.#client;
-    while (!client.isOver) {
-      const leader = await this.#tellLeader(prefix);
-      if (leader === undefined) return;
-      // Until the leader is gone; then whoever has waited longest leads.
-      await client.watch(
-        { key: leader.key, start_revision: leader.seen + 1 },
-        ({ header: later, events = [] }) => {
-          for (const event of events) {
-            if (event.type === EVENT_DELETE) return event;
-            this.#tell(later!, event.kv!);
-          }
-          return undefined;
-        },
-      );
-    }
+    while (!this.#client.isOver) await this.#followLeader(prefix);
+  }
+
+  /** Until the leader is gone, and its key with this function; then whoever has waited longest leads. */
+  async #followLeader(prefix: string): Promise<void> {
+    const leader = await this.#tellLeader(prefix);
+    if (leader === undefined) return;
+    await this.#client.watch(
+      { key: leader.key, start_revision: leader.seen + 1 },
+      ({ header: later, events = [] }) => {
+        for (const event of events) {
+          if (event.type === EVENT_DELETE) return event;
+          this.#tell(later!, event.kv!);
+        }
+        return undefined;
+      },
+    );
   }
 
   /** A function of its own: one that waits keeps all its variables, and so would keep the leader's value. */

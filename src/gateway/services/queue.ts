@@ -63,6 +63,7 @@ export async function takePlace(
 export async function leaseOrNew(client: InnerClient, lease: bigint): Promise<bigint> {
   if (lease !== 0n) return lease;
   const { ID } = await client.ask(rpcs.leaseGrant, { TTL: LEASE_TTL_SECONDS });
+  if (client.isOver) throw complaint("context canceled");
   if (ID === undefined) throw complaint("no lease was granted");
   return ID;
 }
@@ -92,7 +93,8 @@ async function comeFirst(
   revision: number,
   lost: string,
 ): Promise<Header> {
-  while (!client.isOver) {
+  // A function that waits keeps all that it has had in hand: keys of others stay in these two, which end.
+  const look = async () => {
     const { header, kvs = [] } = await client.ask(rpcs.range, {
       ...within(prefix),
       limit: 2,
@@ -104,12 +106,21 @@ async function comeFirst(
     const [own, before] = kvs;
     // The lease may have ended meanwhile, and another place of the same name been taken.
     if (own?.create_revision !== revision) throw complaint(lost);
-    if (before === undefined) return header!;
+    return { header: header!, keyBefore: before?.key };
+  };
+  const moveUp = async (): Promise<Header | undefined> => {
+    const { header, keyBefore } = await look();
+    if (keyBefore === undefined) return header;
     // Only this one: whoever comes later does not wake those that wait.
     await client.watch(
-      { key: before.key ?? "", start_revision: header?.revision ?? 0, filters: [NO_PUTS] },
+      { key: keyBefore, start_revision: header.revision ?? 0, filters: [NO_PUTS] },
       ({ events }) => events?.[0],
     );
+    return undefined;
+  };
+  while (!client.isOver) {
+    const header = await moveUp();
+    if (header !== undefined) return header;
   }
   throw complaint("context canceled");
 }

@@ -100,7 +100,8 @@ function* readAt(
     let next = parts.next();
     for (; !next.done; next = parts.next()) {
       const { kvs, heldSizeBytes } = next.value;
-      const piece = kvs.length > 0 ? encodeKeyValues(kvs) : undefined;
+      // Taken out: as objects short keys take ten times their bytes.
+      const piece = kvs.length > 0 ? encodeKeyValues(kvs.splice(0)) : undefined;
       const sizeBytes = answeredBytes + encodedBytes + (piece?.length ?? 0) + heldSizeBytes;
       // A page may end early: `more` tells who pages to go on. Nothing is missing where only the count is left.
       const mayEnd = range.limit > 0 && encodedBytes > 0;

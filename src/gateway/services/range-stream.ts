@@ -30,20 +30,28 @@ export class RangeStream extends PacedAnswer<RangeRequest> {
       this.answer(request.serializable, () => ofOneState(this.context.backend.store, this.#chunks(request)));
   }
 
-  /**
-   * The parts in which the store reads a range are messages of a good size, too: some hundred keys, or 256 KiB. A sort
-   * target without an order changes nothing here (etcd sorts each message by it, and then loses keys).
-   */
+  /** The keys of the last message end with the other function: this one may wait long. */
   *#chunks(request: RangeRequest): Frames {
+    yield yield* this.#untilLast(request);
+  }
+
+  /**
+   * Yields all messages but the last, which it returns. The parts in which the store reads a range are messages of a good size,
+   * too: some hundred keys, or 256 KiB. A sort target without an order changes nothing here (etcd sorts each message by it, and then loses keys).
+   */
+  *#untilLast(request: RangeRequest): Generator<Buffer | undefined, Buffer, void> {
     const { access, backend, header, term } = this.context;
     access.toRead(this.call, request);
     const parts = backend.store.rangeInParts({ ...request, sortTarget: SortTarget.key });
+    let countedBytes = 0;
     let next = parts.next();
     for (; !next.done; next = parts.next()) {
-      const { kvs } = next.value;
+      const { kvs, heldSizeBytes } = next.value;
+      this.call.count(heldSizeBytes - countedBytes);
+      countedBytes = heldSizeBytes;
       // Taken out, for they count only until the client has read them.
       yield kvs.length > 0 ? encodeRangeChunk(kvs.splice(0)) : undefined;
     }
-    yield encodeLastRangeChunk(header, term, next.value);
+    return encodeLastRangeChunk(header, term, next.value);
   }
 }

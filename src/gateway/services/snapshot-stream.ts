@@ -10,6 +10,8 @@ import { type Frames, PacedAnswer } from "./answer-stream.ts";
 
 /** A snapshot that is overtaken by compactions before it is laid out is begun anew so many times. */
 const RESTARTS_MAX = 10;
+/** What it keeps between its parts: six times the largest record, as it is read, as a key, in two rows and in leaves. */
+export const SNAPSHOT_HELD_BYTES: number = 12 << 20;
 /** As long as somebody reads a snapshot, compactions free no space on this master's disk. */
 const DURATION_MAX_MS = 3_600_000;
 const TOO_SLOW: GrpcStatus = {
@@ -48,6 +50,7 @@ export class SnapshotStream extends PacedAnswer<void> {
   }
 
   *#messages(): Frames {
+    this.call.count(SNAPSHOT_HELD_BYTES);
     const file = yield* this.#plannedFile();
     const hash = createHash("sha256");
     let remainingBytes = file.sizeBytes;

@@ -12,8 +12,8 @@ export class WatchService {
 
   constructor(context: ServiceContext, hubs: WatchHubs) {
     this.methods = [
-      streaming(PATH, (call, { requireLeader }) => {
-        const stream = hubs.open(call, requireLeader);
+      streaming(PATH, (call) => {
+        const stream = hubs.open(call);
         const reason = context.backend.unavailable();
         if (reason !== undefined) call.finish(BACKEND_STATUS[reason]);
         return stream;

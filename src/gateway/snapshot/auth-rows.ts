@@ -1,4 +1,5 @@
 /** Users and roles as etcd keeps them in its database. */
+import { isUtf8 } from "node:buffer";
 import { encodeMessage } from "../../grpc/protobuf/message-type.ts";
 import type { AuthBook } from "../../store/auth-book.ts";
 import { authRole, authUser } from "../messages/auth-api.ts";
@@ -22,7 +23,9 @@ export function authRows(auth: AuthBook): AuthRows {
       { key: bytes("authEnabled"), value: Buffer.from([Number(auth.isEnabled)]) },
       { key: bytes("authRevision"), value: revision },
     ],
-    users: auth.users().map(({ name, hasPassword, passwordHash, roles }) => {
+    users: auth.users().map(({ name, hasPassword, passwordHash, roles: all }) => {
+      // Only a lying master makes other names. With one of them among a user's, etcd panics at its start.
+      const roles = all.filter((role) => isUtf8(bytes(role)));
       const password = Buffer.from(passwordHash).toString("latin1");
       const options = { no_password: !hasPassword };
       return { key: bytes(name), value: encodeMessage(authUser, { name, password, roles, options }) };

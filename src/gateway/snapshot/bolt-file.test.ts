@@ -119,3 +119,16 @@ test("pages that name each other in circles are told, and nobody goes around in 
     assert.throws(() => [...readerOf(circular).rows("large0")], BoltFileError);
   }
 });
+
+test("no branch has a single child, however many leaves there are: bbolt would panic", () => {
+  // With such keys a branch has 32 children.
+  const key = Buffer.alloc(2_000);
+  for (const count of [2, 32, 33, 34, 65, 1_025]) {
+    const plan = new LeafPlan();
+    for (let i = 0; i < count; i++) plan.add(key.length, 40_000, () => key);
+    const branches = layOut([{ name: "a", plan }]).tail.filter(
+      (page) => page.readUInt16LE(8) === Flag.branch,
+    );
+    assert.ok(Math.min(...branches.map((page) => page.readUInt16LE(10))) >= 2, `${count} leaves`);
+  }
+});

@@ -191,6 +191,8 @@ function groupsOf(nodes: readonly Node[]): Node[][] {
     if (packing.add(node.key.length)) groups.push([node]);
     else groups.at(-1)!.push(node);
   }
+  // bbolt panics when it rebalances the only child of a branch.
+  if (groups.length > 1 && groups.at(-1)!.length === 1) groups.at(-1)!.unshift(groups.at(-2)!.pop()!);
   return groups;
 }
 

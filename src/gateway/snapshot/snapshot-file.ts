@@ -16,8 +16,6 @@ const PART_ROWS = 1024;
 const PLANNED_LEAF_SIZE_BYTES = 200;
 /** For so many bytes in the store a plan takes one. */
 const STORED_BYTES_PER_PLANNED = 256;
-/** What a lease takes in the list of all. */
-const LISTED_LEASE_SIZE_BYTES = 16;
 
 /** Buckets that etcd wants to be there and that have nothing to say here. */
 const EMPTY_BUCKETS = ["alarm", "cluster", "members", "members_removed"] as const;
@@ -40,7 +38,8 @@ export class SnapshotFile {
   readonly #version: string;
   readonly #auth: AuthRows;
   readonly #authSizeBytes: number;
-  #leases: readonly ListedLease[] = [];
+  /** Of each lease its id, then its time to live. Not the store's objects, which would stay when the leases end. */
+  #leases = new BigInt64Array(0);
   #layout: BoltLayout | undefined;
 
   /**
@@ -81,18 +80,7 @@ export class SnapshotFile {
    * comes between.
    */
   *plan(): Generator<void, number, void> {
-    // The first part fixes them: nothing has happened since the history was.
-    const sorting = this.#store.leasesById();
-    let sorted = sorting.next();
-    for (; !sorted.done; sorted = sorting.next()) yield;
-    this.#leases = this.#isForMirror
-      ? sorted.value.map(({ id }) => ({ id, ttlSeconds: LONGEST_TTL_SECONDS }))
-      : sorted.value;
-    const leases = new LeafPlan();
-    for (const [i, lease] of this.#leases.entries()) {
-      leases.add(8, leaseSize(lease), () => leaseKey(lease));
-      if (i % PART_ROWS === PART_ROWS - 1) yield;
-    }
+    const leases = yield* this.#planLeases();
     const keys = new LeafPlan();
     for (const records of this.#history.first()) {
       for (const record of records) {
@@ -114,8 +102,23 @@ export class SnapshotFile {
       ...EMPTY_BUCKETS.map((name) => ({ name, rows: [] })),
     ]);
     const leafCount = keys.leaves.length + leases.leaves.length;
-    const listedBytes = this.#leases.length * LISTED_LEASE_SIZE_BYTES + this.#authSizeBytes;
+    const listedBytes = this.#leases.byteLength + this.#authSizeBytes;
     return leafCount * PLANNED_LEAF_SIZE_BYTES + listedBytes;
+  }
+
+  *#planLeases(): Generator<void, LeafPlan, void> {
+    // The first part fixes them: nothing has happened since the history was.
+    const sorted = yield* this.#store.leasesById();
+    this.#leases = new BigInt64Array(2 * sorted.length);
+    const plan = new LeafPlan();
+    for (const [i, { id, ttlSeconds }] of sorted.entries()) {
+      const lease = { id, ttlSeconds: this.#isForMirror ? LONGEST_TTL_SECONDS : ttlSeconds };
+      this.#leases[2 * i] = id;
+      this.#leases[2 * i + 1] = BigInt(lease.ttlSeconds);
+      plan.add(8, leaseSize(lease), () => leaseKey(lease));
+      if (i % PART_ROWS === PART_ROWS - 1) yield;
+    }
+    return plan;
   }
 
   /** What etcd notes of a database. Its tools put the members and the position in the log in when they restore it. */
@@ -159,7 +162,10 @@ export class SnapshotFile {
   }
 
   *#leaseRows(): Generator<Row, void, void> {
-    for (const lease of this.#leases) yield { key: leaseKey(lease), value: encodeLease(lease) };
+    for (let at = 0; at < this.#leases.length; at += 2) {
+      const lease = { id: this.#leases[at]!, ttlSeconds: Number(this.#leases[at + 1]) };
+      yield { key: leaseKey(lease), value: encodeLease(lease) };
+    }
   }
 }
 

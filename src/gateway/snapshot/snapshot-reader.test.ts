@@ -183,7 +183,7 @@ test("what no master can hold is refused, with what to do", () => {
     ],
     [
       Array.from({ length: 13 }, (_, sub) => ({ ...small, revision: 2, sub, key: `${sub}` })),
-      /etcdctl compact 3/,
+      /etcdctl compact 3; put any key first.*--bump-revision 1 --mark-compacted/,
     ],
     [[{ ...small, revision: 2 ** 40, sub: 0, key: "a" }], /damaged/],
     [[{ ...small, revision: 2, sub: 0, key: "" }], /damaged/],
@@ -315,4 +315,42 @@ test("a permission whose range ends before it begins grants nothing", () => {
   writer.end();
   engine.commit();
   assert.deepEqual(new Store({ engine, hasher }).auth.role("r")?.permissions, [permission]);
+});
+
+test("a put behind a deletion of more keys than a revision may have is restored with higher revisions", () => {
+  const put = {
+    type: "put",
+    revision: 2,
+    createRevision: 2,
+    version: 1,
+    lease: 0n,
+    value: Buffer.from("v"),
+  } as const;
+  const engine = new MemoryEngine();
+  const writer = new StateWriter({ engine, hasher, bumpRevision: 1, compactRevision: 3 });
+  for (const sub of [0, 70_000, 70_001]) writer.add({ ...put, sub, key: `k${sub}` });
+  writer.add({ ...put, revision: 3, sub: 0, version: 2, key: "k70000" });
+  writer.end();
+  engine.commit();
+  const { kvs } = new Store({ engine, hasher }).range(rangeOf("k", "l"));
+  assert.deepEqual(
+    kvs.map(({ key, version }) => `${key} ${version}`),
+    ["k0 1", "k70000 2", "k70001 1"],
+  );
+});
+
+test("a user in a snapshot has no role whose name is not UTF-8: etcd would not start", () => {
+  const store = new Store({ engine: new MemoryEngine(), hasher });
+  execute(store, [
+    {
+      type: "auth",
+      change: { type: "addUser", name: "u", hasPassword: false, passwordHash: Buffer.alloc(0) },
+    },
+    ...["r\xc3\xa4", "r\xff"].flatMap((role): Operation[] => [
+      { type: "auth", change: { type: "addRole", name: role } },
+      { type: "auth", change: { type: "grantRole", name: "u", role } },
+    ]),
+  ]);
+  assert.equal(store.auth.user("u")!.roles.length, 2);
+  assert.deepEqual(restored(fileOf(store)).auth.user("u")!.roles, ["r\xc3\xa4"]);
 });

@@ -1,10 +1,11 @@
 /** What a hub does between its deliveries. */
 import assert from "node:assert/strict";
-import test from "node:test";
+import test, { type TestContext } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { startGateway, until } from "../testing/fixture.ts";
+import { type Fixture, startGateway, until } from "../testing/fixture.ts";
 import { create, put, putAll } from "../testing/watching.ts";
+import { AwaitedProgress } from "./awaited-progress.ts";
 import { EventSlices } from "./event-slices.ts";
 import { SharedEvent } from "./shared-event.ts";
 import { WatchHub } from "./watch-hub.ts";
@@ -76,4 +77,56 @@ test("a hub passes more than a slice of events in a turn of the event loop", asy
   for (let i = 0; i < 100; i++) putAll(backend, keys);
   for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate);
   assert.equal(reads.mock.callCount(), 50);
+});
+
+/** Begins a delivery to another stream that takes many turns, in which `meanwhile` is called. */
+async function duringDelivery(context: TestContext, { client, backend }: Fixture, meanwhile: () => void) {
+  await create(client, { key: "k", range_end: "l" }).next();
+  const { bytes } = SharedEvent.prototype;
+  let calls = 0;
+  context.mock.method(SharedEvent.prototype, "bytes", function (this: SharedEvent, withPrevKv: boolean) {
+    if (calls++ === 0) meanwhile();
+    for (const untilMs = performance.now() + 3; performance.now() < untilMs; );
+    return bytes.call(this, withPrevKv);
+  });
+  const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
+  putAll(backend, keys, new Uint8Array(40_000));
+}
+
+test("a request for progress that comes during a delivery is answered, with what was written before it", async (context) => {
+  const fixture = await startGateway(context);
+  const quiet = create(fixture.client, { key: "q" });
+  await quiet.next();
+  await duringDelivery(context, fixture, () =>
+    setImmediate(() => {
+      put(fixture.backend, "x");
+      quiet.send({ progress_request: {} });
+    }),
+  );
+  const { header, watch_id } = await quiet.next();
+  assert.deepEqual([header.revision, watch_id], ["3", "-1"]);
+});
+
+test("a watcher of what comes hears of no progress below the revision at which it was created", async (context) => {
+  const fixture = await startGateway(context);
+  const quiet = create(fixture.client, { key: "q" });
+  await quiet.next();
+  const { add } = AwaitedProgress.prototype;
+  const asked = context.mock.method(
+    AwaitedProgress.prototype,
+    "add",
+    function (this: AwaitedProgress, ...given: Parameters<typeof add>) {
+      add.apply(this, given);
+      put(fixture.backend, "x");
+    },
+  );
+  await duringDelivery(context, fixture, () => {
+    quiet.send({ progress_request: {} });
+    quiet.send({ create_request: { key: "r" } });
+  });
+  const { header, created } = await quiet.next();
+  assert.deepEqual([header.revision, created, asked.mock.callCount()], ["3", true, 1]);
+  asked.mock.restore();
+  put(fixture.backend, "r");
+  assert.equal((await quiet.next()).header.revision, "4");
 });

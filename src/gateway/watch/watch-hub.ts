@@ -11,6 +11,7 @@ import type { Store } from "../../store/store.ts";
 import type { BackendErrorCode } from "../../store/types.ts";
 import { statusOfThrown } from "../errors.ts";
 import type { ServiceContext } from "../services/context.ts";
+import { AwaitedProgress } from "./awaited-progress.ts";
 import { CatchUp } from "./catch-up.ts";
 import { EventSlices } from "./event-slices.ts";
 import { pumpIntervalMs } from "./pump-interval.ts";
@@ -44,6 +45,7 @@ export class WatchHub {
   readonly watchersPerStreamMax: number;
   readonly bufferSizeBytesMax: number;
   readonly responseSizeBytesMax: number;
+  readonly awaitedProgress = new AwaitedProgress();
   readonly #context: ServiceContext;
   readonly #turns: Turns;
   readonly #progressIntervalMs: number;
@@ -163,8 +165,8 @@ export class WatchHub {
     }
   }
 
-  open(call: StreamCall, requireLeader: boolean): WatchStream {
-    const stream = new WatchStream(this, call, this.#context.header, requireLeader);
+  open(call: StreamCall): WatchStream {
+    const stream = new WatchStream(this, call, this.#context.header);
     this.#streams.add(stream);
     return stream;
   }
@@ -174,6 +176,7 @@ export class WatchHub {
     this.#streams.delete(stream);
     this.#touchedStreams.delete(stream);
     this.#behind.forget(stream);
+    this.awaitedProgress.forget(stream);
     if (this.#streams.size === 0) {
       this.close();
       this.#idle();
@@ -197,9 +200,9 @@ export class WatchHub {
     for (const stream of [...this.#streams]) stream.abort(reason);
   }
 
-  /** The same in its client's turns, for all streams or for those that would rather have an error than no leader. */
-  abortInTurns(reason: BackendErrorCode, onlyRequiringLeader: boolean): void {
-    const streams = () => [...this.#streams].filter((stream) => !onlyRequiringLeader || stream.requireLeader);
+  /** The same in its client's turns. */
+  abortInTurns(reason: BackendErrorCode): void {
+    const streams = () => [...this.#streams];
     this.#turns.forEach(this.#abortLane, streams, (stream) => stream.abort(reason));
   }
 
@@ -327,6 +330,7 @@ export class WatchHub {
       }
     }
     this.#delivered = this.#deliveredSoon;
+    yield* this.awaitedProgress.answer(this.#delivered);
     return this.#delivered < revision;
   }
 

@@ -56,15 +56,12 @@ test("a client with very many watchers waits for its events by itself, and holds
     if (++sentToGreedy === 400) behindCount = hubs.behindCount;
   };
   const streams = Array.from({ length: 200 }, () => {
-    const stream = hubs.open(callOf("greedy", toGreedy), false);
+    const stream = hubs.open(callOf("greedy", toGreedy));
     stream.message(all);
     return stream;
   });
   let sent = 0;
-  const modest = hubs.open(
-    callOf("modest", () => sent++),
-    false,
-  );
+  const modest = hubs.open(callOf("modest", () => sent++));
   modest.message(all);
   const created = { sent, sentToGreedy };
   assert.deepEqual(created, { sent: 1, sentToGreedy: 200 });
@@ -91,7 +88,7 @@ test("a watcher that comes while others are about to get something new has all f
   const turns = new Turns();
   const hubs = new WatchHubs(new ServiceContext(backend, DEFAULT_LIMITS), turns);
   const watch = (write: (frame: Buffer) => void, startRevision: number) => {
-    const stream = hubs.open(callOf("client", write), false);
+    const stream = hubs.open(callOf("client", write));
     const create = { key: "\0", range_end: "\0", start_revision: startRevision };
     stream.message(encodeMessage(rpcs.watch.request, { create_request: create }));
     return stream;
@@ -123,13 +120,7 @@ test("the more revisions a delivery had, and the more streams it has written to,
     const backend = new LocalBackend();
     const hubs = new WatchHubs(new ServiceContext(backend, DEFAULT_LIMITS), new Turns());
     let written = 0;
-    for (let i = 0; i < count; i++)
-      hubs
-        .open(
-          callOf("one", () => written++),
-          false,
-        )
-        .message(all);
+    for (let i = 0; i < count; i++) hubs.open(callOf("one", () => written++)).message(all);
     for (let i = 0; i < revisions; i++) put(backend, "first");
     for (let turn = 0; turn < 100 && written < 2 * count; turn++) await new Promise(setImmediate);
     assert.equal(written, 2 * count, "after a pause at once");

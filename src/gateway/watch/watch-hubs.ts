@@ -49,7 +49,7 @@ export class WatchHubs {
     return total;
   }
 
-  open(call: StreamCall, requireLeader: boolean): WatchStream {
+  open(call: StreamCall): WatchStream {
     const { client } = call;
     let hub = this.#hubs.get(client);
     if (hub === undefined) {
@@ -60,7 +60,7 @@ export class WatchHubs {
       hub = new WatchHub(this.#context, this.#turns, client, idle);
       this.#hubs.set(client, hub);
     }
-    return hub.open(call, requireLeader);
+    return hub.open(call);
   }
 
   /** Ends the calls of all streams at once. */
@@ -68,9 +68,9 @@ export class WatchHubs {
     for (const hub of [...this.#hubs.values()]) hub.abort(reason);
   }
 
-  /** The same in turns, for all streams or for those that would rather have an error than no leader. */
-  abortInTurns(reason: BackendErrorCode, onlyRequiringLeader: boolean): void {
-    for (const hub of [...this.#hubs.values()]) hub.abortInTurns(reason, onlyRequiringLeader);
+  /** The same in turns. */
+  abortInTurns(reason: BackendErrorCode): void {
+    for (const hub of [...this.#hubs.values()]) hub.abortInTurns(reason);
   }
 
   /** Goes on with what waited for the process behind, or was forgotten. */

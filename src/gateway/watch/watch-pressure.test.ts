@@ -178,3 +178,20 @@ test("to cancel a watcher takes no walk over the others", async (context) => {
   );
   assert.ok(walks.length < total / 2, `${walks.length} walks`);
 });
+
+test("keep-alives and observers that want a leader are ended too, so that their clients go to another master in time", async (context) => {
+  const { client, backend } = await startGateway(context, { limits: { noLeaderStreamTimeoutMs: 100 } });
+  const metadata = new Metadata();
+  metadata.set("hasleader", "true");
+  put(backend, "e/1");
+  const renewals = client.duplex("/etcdserverpb.Lease/LeaseKeepAlive", metadata);
+  renewals.send({ ID: "7" });
+  const streams = [
+    renewals,
+    client.serverStream("/v3electionpb.Election/Observe", { name: Buffer.from("e") }, metadata),
+  ];
+  for (const stream of streams) await stream.next();
+  backend.leader = false;
+  for (const stream of streams)
+    await assert.rejects(stream.next(), { code: 14, details: "etcdserver: no leader" });
+});

@@ -32,7 +32,6 @@ const ROOM_LOOKS_MAX = 20;
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 
 export class WatchStream implements StreamHandler {
-  readonly requireLeader: boolean;
   readonly #hub: WatchHub;
   readonly #call: StreamCall;
   readonly #header: HeaderEncoder;
@@ -55,11 +54,10 @@ export class WatchStream implements StreamHandler {
   /** While it waits for room. */
   #roomTimer: NodeJS.Timeout | undefined;
 
-  constructor(hub: WatchHub, call: StreamCall, header: HeaderEncoder, requireLeader: boolean) {
+  constructor(hub: WatchHub, call: StreamCall, header: HeaderEncoder) {
     this.#hub = hub;
     this.#call = call;
     this.#header = header;
-    this.requireLeader = requireLeader;
   }
 
   get watchers(): Iterable<Watcher> {
@@ -96,7 +94,7 @@ export class WatchStream implements StreamHandler {
     const id = create.watchId === 0 ? this.#freeId() : create.watchId;
     const watcher = new Watcher(this, id, create, this.#hub.store);
     this.#watchers.set(nameOf(id), watcher);
-    if (create.startRevision > this.#hub.deliveredRevision) this.#early.add(watcher);
+    if (watcher.startRevision > this.#hub.deliveredRevision) this.#early.add(watcher);
     this.#call.count(watcher.sizeBytes);
     this.#control({ watchId: id, created: true });
     if (watcher.progressNotify) {
@@ -231,10 +229,17 @@ export class WatchStream implements StreamHandler {
     if (short.length > 0) this.#call.write(encodeEventsResponses(this.#header, term, short));
   }
 
-  /** Answers a RequestProgress: only if every watcher has got all there is, else not at all. */
   #progressRequested(): void {
-    this.#hub.pump();
-    if (this.#watchers.size === 0 || this.blocked || this.#hub.isDelivering) return;
+    const hub = this.#hub;
+    hub.pump();
+    const { revision } = hub.store;
+    if (hub.deliveredRevision < revision) hub.awaitedProgress.add(this, revision);
+    else this.tellProgress();
+  }
+
+  /** Answers a RequestProgress: only if every watcher has got all that was delivered, else not at all. */
+  tellProgress(): void {
+    if (this.#watchers.size === 0 || this.blocked) return;
     // Not by a look at each watcher: one frame asks thousands of times, of a stream that may have 65,536.
     if (this.behind.size > 0 || this.#touched.length > 0) return;
     for (const watcher of this.#early) {

@@ -19,7 +19,7 @@ export class Watcher {
   readonly fragment: boolean;
   readonly #noPut: boolean;
   readonly #noDelete: boolean;
-  /** As the client asked for it; no progress below it. 0 when it asked for what comes. */
+  /** As the client asked for it, else the one at which it was created. No progress below it: clients go on from there. */
   readonly startRevision: number;
   /**
    * `synced`: gets events as they happen. `behind`: reads up from the store. `gone`: canceled, or its stream
@@ -50,13 +50,13 @@ export class Watcher {
     this.fragment = request.fragment;
     this.#noPut = request.noPut;
     this.#noDelete = request.noDelete;
-    this.startRevision = request.startRevision;
+    this.startRevision = request.startRevision || store.revision;
     this.nextRevision = request.startRevision === 0 ? store.revision + 1 : request.startRevision;
   }
 
-  /** What it takes in memory, with its places in the indexes. */
+  /** What it takes in memory. The index may have copies: of a watcher of the same keys that has gone, and as the end of one key. */
   get sizeBytes(): number {
-    return WATCHER_SIZE_BYTES + this.key.length + this.rangeEnd.length;
+    return WATCHER_SIZE_BYTES + 3 * this.key.length + 2 * this.rangeEnd.length;
   }
 
   get hasPending(): boolean {

@@ -77,6 +77,8 @@ export class Http2Stream {
 
   /** Counts memory that is held for this stream, or (negative) given back. The rest is given back at its end. */
   count(sizeBytes: number): void {
+    // Whoever is told of the end gives back what it had, and that must not count twice.
+    if (this.closed) return;
     this.#countedBytes += sizeBytes;
     this.#connection.memory.add(sizeBytes);
   }
@@ -271,8 +273,8 @@ export class Http2Stream {
   /** Called by the connection when it forgets the stream. */
   close(): void {
     if (this.closed) return;
-    this.closed = true;
     this.count(-this.#countedBytes);
+    this.closed = true;
     this.#leaveToSocket();
     this.#queue = [];
     this.#queuedBytes = 0;

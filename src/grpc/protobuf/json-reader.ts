@@ -124,5 +124,7 @@ const SHOWN_LENGTH_MAX = 100;
 
 function shown(value: unknown): string {
   if (typeof value === "object" && value !== null) return Array.isArray(value) ? "[" : "{";
-  return String(JSON.stringify(value)).slice(0, SHOWN_LENGTH_MAX);
+  // Cut first: a slice keeps all of its string.
+  const short = typeof value === "string" ? value.slice(0, SHOWN_LENGTH_MAX) : value;
+  return String(JSON.stringify(short)).slice(0, SHOWN_LENGTH_MAX);
 }

@@ -15,11 +15,13 @@ const BASE64_GROUP_BYTES = 3;
 export function* jsonOf(type: MessageType, bytes: Buffer): Generator<string, void, void> {
   const writer = new Writer(new ProtoReader(bytes));
   yield* writer.message(type);
-  yield writer.text;
+  yield writer.take();
 }
 
 class Writer {
-  text = "";
+  /** Joined when they are taken: a string made with += keeps each piece, in ten times the room, for as long as it waits. */
+  #pieces: string[] = [];
+  #length = 0;
   readonly #reader: ProtoReader;
 
   constructor(reader: ProtoReader) {
@@ -30,7 +32,7 @@ class Writer {
     const reader = this.#reader;
     const written = new Set<Field>();
     let open: Field | undefined;
-    this.text += "{";
+    this.#add("{");
     while (reader.at < reader.end) {
       const tag = reader.tag();
       const field = type.byTag.get(tag);
@@ -45,14 +47,14 @@ class Writer {
         reader.skip(tag);
         continue;
       }
-      if (field === open) this.text += ",";
+      if (field === open) this.#add(",");
       else {
         assert(!written.has(field), `${type.name}.${field.name} is in one place`);
-        if (open?.repeated) this.text += "]";
-        if (written.size > 0) this.text += ",";
+        if (open?.repeated) this.#add("]");
+        if (written.size > 0) this.#add(",");
         written.add(field);
         open = field;
-        this.text += field.repeated ? `"${field.name}":[` : `"${field.name}":`;
+        this.#add(field.repeated ? `"${field.name}":[` : `"${field.name}":`);
       }
       if (typeof kind === "function") {
         const outerEnd = reader.end;
@@ -60,28 +62,34 @@ class Writer {
         yield* this.message(kind());
         reader.end = outerEnd;
       } else if (kind === "bytes") yield* this.#bytes();
-      else this.text += textOf(field, scalar!);
-      if (this.text.length >= PART_LENGTH) yield this.#take();
+      else this.#add(textOf(field, scalar!));
+      if (this.#length >= PART_LENGTH) yield this.take();
     }
-    this.text += open?.repeated ? "]}" : "}";
+    this.#add(open?.repeated ? "]}" : "}");
   }
 
   *#bytes(): Generator<string, void, void> {
     const reader = this.#reader;
     const end = reader.open();
-    this.text += '"';
+    this.#add('"');
     while (reader.at < end) {
       const partEnd = Math.min(end, reader.at + BASE64_GROUP_BYTES * PART_LENGTH);
-      this.text += reader.bytes.toString("base64", reader.at, partEnd);
+      this.#add(reader.bytes.toString("base64", reader.at, partEnd));
       reader.at = partEnd;
-      if (this.text.length >= PART_LENGTH) yield this.#take();
+      if (this.#length >= PART_LENGTH) yield this.take();
     }
-    this.text += '"';
+    this.#add('"');
   }
 
-  #take(): string {
-    const { text } = this;
-    this.text = "";
+  #add(piece: string): void {
+    this.#pieces.push(piece);
+    this.#length += piece.length;
+  }
+
+  take(): string {
+    const text = this.#pieces.join("");
+    this.#pieces = [];
+    this.#length = 0;
     return text;
   }
 }

@@ -282,11 +282,13 @@ export class UnaryHttp2Call extends Http2Call<UnaryMethod> implements UnaryCall 
 export class StreamHttp2Call extends Http2Call<StreamMethod> implements StreamCall {
   #handler: StreamHandler | undefined;
   #over = false;
+  #whenClosed: (() => void) | undefined;
 
-  /** Hands the call to its service. */
-  start(requireLeader: boolean): void {
+  /** Hands the call to its service; `whenClosed` is called when it is over. */
+  start(whenClosed: (() => void) | undefined): void {
+    this.#whenClosed = whenClosed;
     try {
-      this.#handler = this.method.open(this, { requireLeader });
+      this.#handler = this.method.open(this);
     } catch (error) {
       this.fail(this.context.statusOfThrown(error, this.method));
     }
@@ -360,6 +362,7 @@ export class StreamHttp2Call extends Http2Call<StreamMethod> implements StreamCa
   }
 
   #close(): void {
+    this.#whenClosed?.();
     if (this.#over || this.#handler === undefined) return;
     this.#over = true;
     try {

@@ -1,4 +1,5 @@
 /** Finds the method of each HTTP/2 stream and starts its call. */
+
 import type { Http2Connection } from "../http2/connection.ts";
 import type { RequestHead } from "../http2/hpack.ts";
 import type { Http2Stream } from "../http2/stream.ts";
@@ -6,6 +7,7 @@ import { DEADLINE_EXCEEDED, GrpcCode, type GrpcStatus } from "../status.ts";
 import { refuse, refuseEncoding, StreamHttp2Call, UnaryHttp2Call } from "./call.ts";
 import type { CallContext } from "./call-work.ts";
 import { parseTimeoutMs, timeoutComplaint } from "./deadline.ts";
+import { LeaderStreams } from "./leader-streams.ts";
 import { isKnownEncoding } from "./message-assembler.ts";
 import type { Method } from "./method.ts";
 
@@ -20,6 +22,7 @@ export interface DispatcherOptions {
 }
 
 export class Dispatcher {
+  readonly leaderStreams: LeaderStreams;
   readonly #context: CallContext;
   readonly #methods = new Map<string, Method>();
   readonly #services = new Set<string>();
@@ -27,6 +30,7 @@ export class Dispatcher {
 
   constructor(options: DispatcherOptions) {
     this.#context = options.context;
+    this.leaderStreams = new LeaderStreams(options.context.turns);
     this.#leaderMissing = options.leaderMissing;
     for (const method of options.methods) {
       this.#methods.set(method.path, method);
@@ -94,7 +98,7 @@ export class Dispatcher {
     } else {
       const call = new StreamHttp2Call(method, place);
       if (timeoutMs !== undefined) call.expireAfter(timeoutMs);
-      call.start(requireLeader);
+      call.start(requireLeader && !call.finished ? this.leaderStreams.add(call) : undefined);
     }
   }
 

@@ -145,7 +145,7 @@ export class InnerStreamCall extends CallWork<StreamMethod> implements StreamCal
     this.#reader = reader;
     let handler: StreamHandler | undefined;
     this.attempt(() => {
-      handler = method.open(this, { requireLeader: false });
+      handler = method.open(this);
     });
     this.#handler = handler;
     // The service may have ended the call before there was a handler to tell.

@@ -89,12 +89,6 @@ export interface StreamHandler {
   close(): void;
 }
 
-/** Metadata that services look at. */
-export interface CallMetadata {
-  /** `hasleader: true`: the client would rather have an error than wait without a leader. */
-  readonly requireLeader: boolean;
-}
-
 export interface UnaryMethod {
   readonly kind: "unary";
   readonly path: string;
@@ -106,7 +100,7 @@ export interface StreamMethod {
   readonly kind: "stream";
   readonly path: string;
   /** Whether the server answers a single request with a stream (as Health.Watch does). */
-  readonly open: (call: StreamCall, metadata: CallMetadata) => StreamHandler;
+  readonly open: (call: StreamCall) => StreamHandler;
   readonly stats: MethodStats;
 }
 

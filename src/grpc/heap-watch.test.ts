@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import test from "node:test";
+import { ClientMemory } from "./memory.ts";
+
+const MIB = 2 ** 20;
+
+/** A client whose connections keep four times what they count, beside a modest one, for twice as much as the heap has. */
+const PROGRAM = `
+  import { watchHeap } from ${JSON.stringify(import.meta.resolve("./heap-watch.ts"))};
+  import { ClientMemory } from ${JSON.stringify(import.meta.resolve("./memory.ts"))};
+  const memory = new ClientMemory(1024 * ${MIB});
+  if (process.argv[1] === "watched") watchHeap(memory);
+  memory.connect("modest", () => process.exit(3)).add(8 * ${MIB});
+  const kept = new Set();
+  for (let i = 0; i < 500; i++) {
+    const hidden = new Array(${MIB} / 2).fill(i);
+    kept.add(hidden);
+    memory.connect("greedy", () => kept.delete(hidden)).add(${MIB});
+    await new Promise(setImmediate);
+  }
+`;
+
+test("a client that has more kept than is counted loses connections before the heap is full, and others do not", () => {
+  const run = (how: string) => {
+    const flags = ["--max-old-space-size=1000", "--max-semi-space-size=16", "--input-type=module"];
+    // No core file of the one that dies.
+    const shell = ["-c", 'ulimit -c 0; exec "$@"', "sh"];
+    return spawnSync("sh", [...shell, process.execPath, ...flags, "--eval", PROGRAM, how], {
+      encoding: "utf8",
+    });
+  };
+  assert.match(run("alone").stderr, /heap out of memory/);
+  const { status, stderr } = run("watched");
+  assert.equal(status, 0, stderr);
+});
+
+test("where clients hold little, a full heap is not their doing and costs them nothing", () => {
+  const memory = new ClientMemory(1024 * MIB);
+  memory.connect("apiserver", () => assert.fail("it was ended")).add(30 * MIB);
+  memory.noteHeap(true);
+});
+
+test("who holds most pays, and two that hold alike pay alike; nobody pays with connections for requests", () => {
+  const endedOf = (clients: Record<string, { heldMib: number; requestsMib: number }>) => {
+    const memory = new ClientMemory(1024 * MIB);
+    const ended = Object.entries(clients).map(([name, { heldMib, requestsMib }]) => {
+      const counter = { count: 0 };
+      for (let i = 0; i < 100; i++) {
+        const connection = memory.connect(name, () => counter.count++);
+        connection.add(Math.floor((heldMib * MIB) / 100));
+        connection.addRequest(Math.floor((requestsMib * MIB) / 100));
+      }
+      return counter;
+    });
+    memory.noteHeap(true);
+    return ended.map(({ count }) => count);
+  };
+  const apiserver = { heldMib: 40, requestsMib: 0 };
+  const writer = { heldMib: 10, requestsMib: 150 };
+  assert.deepEqual(endedOf({ writer }), [0]);
+  assert.deepEqual(endedOf({ writer, other: { heldMib: 100, requestsMib: 0 } }), [0, 55]);
+  assert.deepEqual(endedOf({ apiserver, other: { heldMib: 39, requestsMib: 0 } }), [51, 49]);
+});
+
+test("while the heap is nearly full, who has many requests on their way gets no more long ones in", () => {
+  const memory = new ClientMemory(1024 * MIB);
+  const [greedy, modest] = ["greedy", "modest"].map((name) => memory.connect(name, () => assert.fail()));
+  greedy!.addRequest(100 * MIB);
+  const roomOf = (isFull: boolean) => {
+    memory.noteHeap(isFull);
+    return [greedy!.hasRoomForRequest(MIB), greedy!.hasRoomForRequest(100), modest!.hasRoomForRequest(MIB)];
+  };
+  assert.deepEqual(roomOf(true), [false, true, true]);
+  assert.deepEqual(roomOf(false), [true, true, true]);
+});
