@@ -64,7 +64,7 @@ holds each case against its goal. The clusters take turns; the other one stands 
   --masters N         members of KmMR, 4 to 10 (4)
   --etcd-members N    members of etcd, 3 to 10 (2f+1: 3 beside 4)
   --duration S        seconds that each workload is measured in each round (1.5)
-  --warmup S          seconds of the same load before KmMR's first round (3): its code is compiled while it runs, and a
+  --warmup S          seconds of the same load before KmMR's first round (10): its code is compiled while it runs, and a
                       store that runs for weeks is to be measured. Other rounds have half a second
   --rounds N          rounds (3)
   --workloads LIST    KIND-N, N requests in flight, or KIND@R, R requests a second, separated by commas;
@@ -101,7 +101,7 @@ Exit codes: 0 measured and no goal missed; 1 failed, or stored data is not what 
 const optionTypes = {
   masters: { type: "string", default: "4" },
   duration: { type: "string", default: "1.5" },
-  warmup: { type: "string", default: "3" },
+  warmup: { type: "string", default: "10" },
   rounds: { type: "string", default: "3" },
   workloads: { type: "string" },
   cases: { type: "string" },

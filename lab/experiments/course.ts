@@ -8,6 +8,7 @@ import type { Calm, Course, Sample, Stretches } from "./results.ts";
 import type { Stage } from "./stage.ts";
 import { sharedNowMs } from "./work-node.ts";
 
+const METRICS_REST_MS = 500;
 const LAST_SECOND_MS = 100;
 
 export interface CoursePlan {
@@ -92,6 +93,8 @@ export async function measureCalm(stage: Stage, windowMs: number, delayMs: numbe
       atMs: sharedNowMs(),
     };
   };
+  // A master rests between two pages of metrics, and their counts are to be of one moment.
+  await sleep(METRICS_REST_MS);
   const before = await look();
   await sleep(windowMs);
   const after = await look();

@@ -43,6 +43,8 @@ function defences(options: ExperimentOptions): Job[] {
         } finally {
           await lacking.stop();
         }
+        // A master that was taken over has started anew: beside a warm one it would make the next defence seem worth less.
+        if (stepOf(defence).flood?.by === "master") await whole.stop();
       }
     } finally {
       await whole.stop();

@@ -32,7 +32,7 @@ const LASTING_MIN_MS = 500;
 const LEAD_MS = 100;
 /** KmMR is more patient with the successor of a slow leader, until that has made 64 quick proposals (consensus/leader-watch.ts). */
 const REQUESTS_OF_NEW_LEADER = 150;
-const NEW_LEADER_MAX_MS = 1_500;
+const NEW_LEADER_MAX_MS = 4_000;
 
 /** The mean of a quiet stretch; null where a master is cold, whose slowness would make floods look harmless. */
 async function quietStretch(stage: Stage): Promise<number | null> {

@@ -27,7 +27,8 @@ export function defencesSection({ parts }: Results): Block[] {
     const figures = cells.flatMap((cell) => [
       spreadText(cell),
       timesText(cell.growth),
-      cell.victimProcessors.toFixed(2),
+      // A victim that was taken over is another process.
+      cell.victimProcessors === 0 ? "-" : cell.victimProcessors.toFixed(2),
     ]);
     const [withMbit, withoutMbit] = cells.map((cell) => cell.attackMbit.toFixed(0));
     const where = `${flood} at ${rateText(lacking(name)[0]!.allowedMbit)} (${withMbit} Mbit/s sent with it, ${withoutMbit} without)`;

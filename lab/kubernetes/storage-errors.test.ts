@@ -41,3 +41,12 @@ test("what an apiserver finds when it holds its cache against the store counts, 
     "a read fell back from the cache": 2,
   });
 });
+
+test("a write that the apiserver canceled excuses one failed update, in its own round", () => {
+  const log =
+    '"method":"/etcdserverpb.KV/Txn","attempt":0,"error":"rpc error: code = Canceled desc = gone"\n';
+  const [one, two] = [1, 2].map((count) => countErrors(log, failures("update", count)));
+  assert.deepEqual(kindsBetween(new Map(), one!), []);
+  assert.deepEqual(kindsBetween(new Map(), two!), ["etcd_request_errors_total update"]);
+  assert.deepEqual(kindsBetween(countErrors(log, ""), one!), ["etcd_request_errors_total update"]);
+});

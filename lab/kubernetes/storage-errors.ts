@@ -14,6 +14,11 @@ const IN_METRICS =
 /** A cache that has not caught up with its store in time. */
 const FALLBACKS = /^apiserver_watch_cache_consistent_read_total\{.*fallback="true".*\} (\S+)$/gm;
 
+/** A flow kills the scheduler, which may be renewing its lease just then: the apiserver cancels that update, and counts it as an error. */
+const CANCELED_WRITE = /KV\/Txn".*code = Canceled/g;
+const CANCELED = "a write was canceled";
+const FAILED_UPDATE = "etcd_request_errors_total update";
+
 function kindOf(text: string): string {
   // Whether the connection to a killed process ends or is reset depends on whether it had read all.
   if (text.includes("error reading from server")) return "the connection was lost";
@@ -27,6 +32,7 @@ export function countErrors(log: string, metrics: string): ErrorCounts {
   for (const [text] of log.matchAll(IN_LOG)) {
     if (!text.includes("code = Canceled")) add(kindOf(text), 1);
   }
+  for (const _ of log.matchAll(CANCELED_WRITE)) add(CANCELED, 1);
   for (const [, name, operation = "", count] of metrics.matchAll(IN_METRICS)) {
     add(`${name} ${operation}`.trim(), Number(count));
   }
@@ -36,7 +42,9 @@ export function countErrors(log: string, metrics: string): ErrorCounts {
 
 /** The kinds that came in between, also where they had come before. */
 export function kindsBetween(before: ErrorCounts, after: ErrorCounts): string[] {
-  return [...after].filter(([kind, count]) => count > (before.get(kind) ?? 0)).map(([kind]) => kind);
+  const countOf = (kind: string) => (after.get(kind) ?? 0) - (before.get(kind) ?? 0);
+  const excusedOf = (kind: string) => (kind === FAILED_UPDATE ? countOf(CANCELED) : 0);
+  return [...after.keys()].filter((kind) => kind !== CANCELED && countOf(kind) > excusedOf(kind));
 }
 
 /** Those since it was started; `directory` is its control plane's. */

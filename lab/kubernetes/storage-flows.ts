@@ -107,6 +107,13 @@ async function rangeStream({ apis, path }: Stage): Promise<void> {
     assert.deepEqual((await api.get(path("secrets"))).items.map(nameOf), ["one"]);
     assert.ok((await succeeded()) > before, `${api.server.name} has read it in another way`);
   }
+  // It fills a message of the stream and the page alike.
+  await apis[0].apply(
+    path("secrets"),
+    core("Secret", "large", { stringData: { value: "x".repeat(300_000) } }),
+  );
+  const { items, metadata } = await apis[1].get(`${path("secrets")}?limit=1`);
+  assert.deepEqual([items.map(nameOf), metadata.remainingItemCount], [["large"], 1]);
 }
 
 async function goneAfterCompaction({ apis: [a, b, c], path, store }: Stage): Promise<void> {
