@@ -129,6 +129,14 @@ export class LeaderWatch {
     return Math.max(0, ROUND_TRIP_FACTOR * this.roundTrips.usualMs - this.agreementMs);
   }
 
+  /**
+   * What any leader may take for a request without blame: the instance in progress, the usual time for a PROPOSE, and its own instance.
+   * Not by `agreementMs`, which a leader can stretch.
+   */
+  get requestMs(): number {
+    return 3 * this.unstretchedMs + PROPOSE_MS;
+  }
+
   /** As much of what instances take as no liar can have caused, by keeping one member after the other waiting. */
   get unstretchedMs(): number {
     return Math.min(this.agreementMs, Math.max(PROPOSE_MS, this.roundTrips.usualMs));

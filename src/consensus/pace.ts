@@ -58,6 +58,15 @@ export class Pace {
     return this.#origins[origin]?.pausesUntilMs ?? 0;
   }
 
+  /** Whether an origin has lately had half of what is free, or a pause. */
+  get hasHeavyOrigin(): boolean {
+    return this.#origins.some(
+      ({ loadBytes, beforeBytes, resumesAtMs }) =>
+        Math.max(loadBytes, beforeBytes) >= this.#freeBytes / 2 ||
+        resumesAtMs > (this.#period - 1) * PERIOD_MS,
+    );
+  }
+
   /**
    * Counts a decided value.
    *

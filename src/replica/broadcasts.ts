@@ -11,10 +11,8 @@ import { checkTxn, clientOpsTotalMax, partsOf } from "../store/request-checks.ts
 import type { Store } from "../store/store.ts";
 import {
   type BackendErrorCode,
-  type KeyValue,
   type Operation,
   type OperationResult,
-  type ResponseOp,
   StoreErrorCode,
 } from "../store/types.ts";
 import {
@@ -29,6 +27,8 @@ import type { ClusterState } from "./cluster-state.ts";
 import type { NamedClient } from "./contract.ts";
 import { DoneRequests, REQUEST_TIME_MS } from "./done-requests.ts";
 import { HandedIn } from "./handed-in.ts";
+import { HeldCopies } from "./held-copies.ts";
+import { type KeptAnswer, weighed } from "./kept-answer.ts";
 
 /** Whoever asks has given up by then. */
 const WAITING_MAX_MS = 15_000;
@@ -45,8 +45,6 @@ const SHORT_ANSWER_SIZE_BYTES = 1024;
  * door encodes each anew.
  */
 const REPEATED_SIZE_MAX_BYTES = 64 << 20;
-/** Each part of an answer without what it has read. */
-const PART_SIZE_BYTES = 256;
 /**
  * What a request of a learner takes this master before it is ordered, in units of work (consensus/work-budget.ts): reading a
  * megabyte of tiny operations takes as long as a thousand signatures.
@@ -84,17 +82,12 @@ interface Asker {
   readonly client: Client;
 }
 
+/** What `Bundling.submit` takes. */
+type Copy = readonly [id: number, request: BroadcastRequest, client: object];
+
 interface Waiting {
   readonly askers: Asker[];
   readonly untilMs: number;
-}
-
-interface KeptAnswer {
-  readonly result: OperationResult;
-  /** Of its parts, and what they have read. */
-  readonly sizeBytes: number;
-  /** With what stays in memory for it. */
-  readonly heldSizeBytes: number;
 }
 
 export class Broadcasts {
@@ -112,6 +105,7 @@ export class Broadcasts {
   readonly #repeated = new Map<Client, number>();
   /** What this one has masters order, where it has no vote. */
   readonly #handedIn: HandedIn;
+  readonly #held: HeldCopies<Copy>;
   #askedCount = 0;
   #askedSinceMs = 0;
 
@@ -119,6 +113,12 @@ export class Broadcasts {
     this.#host = host;
     this.#done = new DoneRequests(host.store, host.core.membership.n);
     this.#handedIn = new HandedIn(host.core);
+    this.#held = new HeldCopies(host.core);
+  }
+
+  /** Whether a copy waits for a tick. */
+  get holdsCopies(): boolean {
+    return !this.#held.isEmpty;
   }
 
   /** Takes up a state that takes the place of another one, with which answers may have been wrong. */
@@ -141,7 +141,8 @@ export class Broadcasts {
       failed(id, "ofParties");
       return;
     }
-    const identity = this.#identityOf(request);
+    const bytes = encodeBroadcast(request);
+    const identity = this.#identityOf(bytes);
     const asker = { id, client: client?.name ?? this };
     const done = this.#done.has(identity) ? identity : this.#doneWithoutUser(request);
     if (done !== undefined) {
@@ -155,15 +156,17 @@ export class Broadcasts {
     const waiting = this.#waiting.get(identity);
     if (waiting !== undefined) waiting.askers.push(asker);
     else this.#waiting.set(identity, { askers: [asker], untilMs: core.monotonicMs + WAITING_MAX_MS });
-    if (!core.isLearner) bundling.submit(id, request, client ?? this);
-    else if (waiting === undefined) {
-      const refusal = this.#handedIn.add(identity, encodeBroadcast(request));
+    if (!core.isLearner) {
+      const copy: Copy = [id, request, client ?? this];
+      if (waiting !== undefined || !this.#held.hold(identity, bytes.length, copy)) bundling.submit(...copy);
+    } else if (waiting === undefined) {
+      const refusal = this.#handedIn.add(identity, bytes);
       if (refusal !== undefined && this.#stopsWaiting(identity, id)) failed(id, refusal);
     }
   }
 
-  #identityOf(request: BroadcastRequest): string {
-    return toByteString(this.#host.hasher.hash(identityOf(encodeBroadcast(request))));
+  #identityOf(encoded: Uint8Array): string {
+    return toByteString(this.#host.hasher.hash(identityOf(encoded)));
   }
 
   /**
@@ -172,13 +175,15 @@ export class Broadcasts {
    */
   #doneWithoutUser(request: BroadcastRequest): string | undefined {
     if (request.operation.type !== "asUser") return undefined;
-    const identity = this.#identityOf({ ...request, operation: request.operation.operation });
+    const identity = this.#identityOf(
+      encodeBroadcast({ ...request, operation: request.operation.operation }),
+    );
     return this.#done.has(identity) ? identity : undefined;
   }
 
   /** A learner, by its place, hands in a request. */
   onRequest(learner: number, bytes: Uint8Array): void {
-    const { core, store, cluster, hasher, bundling } = this.#host;
+    const { core, store, cluster, bundling } = this.#host;
     // It may have seen the upgrade first.
     if (cluster.rules < BROADCAST_RULES) return;
     const request = bytes.length > MAX_OPERATION_SIZE_BYTES ? undefined : this.#read(bytes);
@@ -192,7 +197,7 @@ export class Broadcasts {
     core.budget.charge(learner, units);
     // It would be refused, and count for this master's pace all the same. The learner may not have seen the rules yet.
     if (store.permits.rules !== undefined) return;
-    if (this.#done.has(toByteString(hasher.hash(identityOf(bytes))))) return;
+    if (this.#done.has(this.#identityOf(bytes))) return;
     const client = core.learners[learner - core.membership.n]!;
     // It answers its clients itself, and without this copy it asks others.
     if (this.#hasRoomFor(client)) bundling.submit(NOBODY, request, client);
@@ -220,7 +225,7 @@ export class Broadcasts {
   }
 
   tick(): void {
-    const { core, failed } = this.#host;
+    const { core, bundling, failed } = this.#host;
     if (core.monotonicMs - this.#askedSinceMs > REQUEST_TIME_MS) {
       this.#asked.clear();
       this.#repeated.clear();
@@ -232,6 +237,14 @@ export class Broadcasts {
       for (const { id } of this.#takeWaiting(identity)) failed(id, "timeout");
     }
     this.#handedIn.tick();
+    const due = this.#held.takeDue();
+    for (const copy of due) bundling.submit(...copy);
+    if (due.length > 0) bundling.close();
+  }
+
+  /** Copies that are held will never be handed in. */
+  giveUp(): void {
+    for (const [id] of this.#held.takeAll()) this.#host.failed(id, "stopped");
   }
 
   /** Those who wait in the view before wait here. */
@@ -239,6 +252,7 @@ export class Broadcasts {
     for (const [identity, waiting] of before.#waiting) this.#waiting.set(identity, waiting);
     for (const [identity, kept] of before.#answers) this.#keep(identity, kept);
     this.#handedIn.takeOver(before.#handedIn);
+    for (const [id, request] of before.#held.takeAll()) this.#host.bundling.add(id, request);
   }
 
   // ---- execution, the same on every master but for the answers
@@ -307,6 +321,7 @@ export class Broadcasts {
     const askers = this.#waiting.get(identity)?.askers ?? [];
     this.#waiting.delete(identity);
     this.#handedIn.end(identity);
+    this.#held.end(identity);
     return askers;
   }
 
@@ -351,39 +366,4 @@ function isRefused(asked: Operation, opsMax: number): boolean {
 function stepsOf(asked: Operation): number {
   if (asked.type === "asUser") return stepsOf(asked.operation);
   return asked.type === "txn" ? 1 + partsOf(asked.txn) : 1;
-}
-
-/** By what is in it. What was charged for it can be far less: a transaction can delete, and show, what it has put itself. */
-function weighed(result: OperationResult): KeptAnswer {
-  let sizeBytes = 0;
-  let heldSizeBytes = 0;
-  // A value keeps all that it shares its memory with (base/slab.ts).
-  const buffers = new Set<ArrayBufferLike>();
-  const add = (answer: OperationResult | ResponseOp): void => {
-    sizeBytes += PART_SIZE_BYTES;
-    heldSizeBytes += PART_SIZE_BYTES;
-    // A transaction of a few kilobytes can have thousands of parts.
-    if (answer.type === "txn") for (const response of answer.txn.responses) add(response);
-    for (const { key, value } of keyValuesOf(answer)) {
-      sizeBytes += PART_SIZE_BYTES + key.length + value.length;
-      heldSizeBytes += PART_SIZE_BYTES + key.length;
-      buffers.add(value.buffer);
-    }
-  };
-  add(result);
-  for (const { byteLength } of buffers) heldSizeBytes += byteLength;
-  return { result, sizeBytes, heldSizeBytes };
-}
-
-function keyValuesOf(answer: OperationResult | ResponseOp): readonly KeyValue[] {
-  switch (answer.type) {
-    case "range":
-      return answer.range.kvs;
-    case "deleteRange":
-      return answer.deleteRange.prevKvs;
-    case "put":
-      return answer.put.prevKv === undefined ? [] : [answer.put.prevKv];
-    default:
-      return [];
-  }
 }

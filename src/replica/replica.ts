@@ -336,6 +336,7 @@ export class Replica {
     this.#outputs.begin(out);
     this.#reads.stop();
     this.#bundling.giveUpAll();
+    this.#broadcasts.giveUp();
   }
 
   /** A member, by its place, is in a later view, and has decided so far: it can tell how this one ended. */
@@ -444,7 +445,7 @@ export class Replica {
 
   /** Whether nothing happens and nothing waits: see ReplicaInput `tick`. */
   get isAtRest(): boolean {
-    return isAtRest(this.#core) && !this.#reads.hasWaiting && this.serving;
+    return isAtRest(this.#core) && !this.#reads.hasWaiting && !this.#broadcasts.holdsCopies && this.serving;
   }
 
   /** What this member did, where the others hold what convicts it and have shut it out. */
