@@ -47,7 +47,8 @@ function run(command: string, commandArguments: readonly string[]): SpawnSyncRet
   return spawnSync(command, commandArguments, {
     cwd: root,
     stdio: "inherit",
-    env: { ...process.env, PATH: path },
+    // Each test file is a process, which would else strip the types from hundreds of files anew.
+    env: { NODE_COMPILE_CACHE: join(root, ".cache", "compile"), ...process.env, PATH: path },
   });
 }
 

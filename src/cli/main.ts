@@ -11,6 +11,8 @@ const cache = existsSync(join(root, "src"))
   ? join(root, ".cache", "compile")
   : join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "kmmr", "compile");
 enableCompileCache(cache);
+// Masters that are started from here have it for their first file, too: to strip that one's types would take 15 MiB for good.
+process.env.NODE_COMPILE_CACHE ??= cache;
 
 // Before the program is loaded, or a master would do that twice while its kube-apiserver waits.
 if (process.argv[2] === "node" && !process.argv.includes("--supervised")) {

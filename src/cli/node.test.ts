@@ -2,7 +2,15 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -36,9 +44,10 @@ async function run(
   args: readonly string[],
   signal: NodeJS.Signals = "SIGTERM",
   meanwhile = async () => {},
+  variables: NodeJS.ProcessEnv = {},
 ) {
   const child = spawn(process.execPath, [...nodeFlags, KMMR, "node", "--output=json", "--config", ...args], {
-    env: { ...process.env, NODE_OPTIONS: "" },
+    env: { ...process.env, NODE_OPTIONS: "", ...variables },
     stdio: ["ignore", "pipe", "pipe"],
   });
   let log = "";
@@ -56,6 +65,13 @@ test("a master that meets a fatal error says so in its last line, and ends by SI
   const { end, log } = await run([LARGE_HEAP, "--import", plant], [await newMaster(context)], "SIGUSR2");
   assert.equal(end, "SIGABRT", log);
   assert.match(log.trimEnd().split("\n").at(-1)!, /Error: planted.*this process cannot go on/);
+});
+
+test("a master that is killed has left its compiled code for the next start", async (context) => {
+  const config = await newMaster(context);
+  const cache = join(dirname(config), "compiled");
+  await run([LARGE_HEAP], [config], "SIGKILL", undefined, { NODE_COMPILE_CACHE: cache });
+  assert.ok(readdirSync(cache, { recursive: true }).length > 300);
 });
 
 test("a heap too small for the quota is refused by --check and at the first start, never at a later one", async (context) => {

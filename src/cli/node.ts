@@ -2,6 +2,7 @@
  * `kmmr node`: runs one master of the cluster until it is told to end.
  */
 import { rmSync } from "node:fs";
+import { flushCompileCache } from "node:module";
 import { join, resolve } from "node:path";
 import { Command, Option } from "commander";
 import { EarlyPort } from "../gateway/early-port.ts";
@@ -138,6 +139,8 @@ async function runNode(options: NodeOptions): Promise<void> {
   const early = await EarlyPort.take(host, port);
   // Loaded here only: the other commands do without all that a master is made of.
   const { Member } = await import("../node/member.ts");
+  // Node writes it at an orderly exit only, and it is the start after a crash that has to be quick.
+  flushCompileCache();
   // A demo is for any machine, and keeps nothing that anybody needs.
   if (options.supervised !== true) {
     const { checkHeapOfNewMaster } = await import("../node/member-files.ts");
