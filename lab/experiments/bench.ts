@@ -69,7 +69,6 @@ export class Bench {
     if (this.#isPaused) {
       this.#isPaused = false;
       this.#stage.work.pause(false);
-      if (this.#stage.site.isDelayed) await this.#stage.setApart();
       await this.#stage.mustSettle();
     }
     await this.#stage.enter(scenario);

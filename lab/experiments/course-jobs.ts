@@ -1,8 +1,9 @@
 /** The jobs that follow a flood second by second. */
 import { Bench } from "./bench.ts";
 import { type CoursePlan, followCourse, measureCalm } from "./course.ts";
+import { HELD_COPIES } from "./defences.ts";
 import { appliesTo, DATAGRAMS } from "./floods.ts";
-import { castOf, courseMs, FULL_LINKS, type Job, jobOf } from "./job.ts";
+import { castOf, courseMs, FULL_LINKS, type Job, jobOf, startMs } from "./job.ts";
 import type { ExperimentOptions } from "./options.ts";
 import type { Cast } from "./stage.ts";
 import type { System } from "./subject.ts";
@@ -15,24 +16,27 @@ export function datagramsCourse({ courseSeconds, linkMbit }: ExperimentOptions):
 /** Calm with hosts side by side, calm with hosts apart, and then a flood. */
 export function steps(options: ExperimentOptions, cast: Cast): Job {
   const { windowMs, repeat, courseSeconds } = options;
-  const cost = { onceMs: 2 * repeat * windowMs + courseMs(courseSeconds), moreMs: 0 };
+  const hasCourse = cast.without !== HELD_COPIES.name;
+  const cost = {
+    onceMs: startMs(cast, options) + 2 * repeat * windowMs + (hasCourse ? courseMs(courseSeconds) : 0),
+    moreMs: 0,
+  };
   return jobOf(options, "steps", cast, cost, async ({ site, own }) => {
-    const { wires, isDelayed } = site;
-    // Where trips are counted, a request is not to wait for another one's instance.
-    const stage = await new Bench({ ...site, workNodes: site.workNodes.slice(0, 1) }, cast).ready(1);
-    try {
-      if (wires !== undefined && !isDelayed) {
-        for (let i = 0; i < repeat; i++) own.calms.push(await measureCalm(stage, windowMs, 0));
-        await stage.setApart();
+    const { wires } = site;
+    const delaysMs = wires === undefined ? [0] : site.isDelayed ? [wires.delayMs] : [0, wires.delayMs];
+    for (const delayMs of delaysMs) {
+      // Where trips are counted, a request is not to wait for another one's instance.
+      const workNodes = site.workNodes.slice(0, 1);
+      const stage = await new Bench({ ...site, workNodes, isDelayed: delayMs > 0 }, cast).ready(1);
+      try {
+        for (let i = 0; i < repeat; i++) own.calms.push(await measureCalm(stage, windowMs, delayMs));
+        if (!hasCourse || delayMs !== delaysMs.at(-1)) continue;
+        // Another one may lead by now, and the victim is to be a follower.
         await stage.mustSettle();
+        own.courses.push(await followCourse(stage, { ...datagramsCourse(options), triesBandwidth: false }));
+      } finally {
+        await stage.stop();
       }
-      for (let i = 0; i < repeat; i++)
-        own.calms.push(await measureCalm(stage, windowMs, wires?.delayMs ?? 0));
-      // Another one may lead by now, and the victim is to be a follower.
-      await stage.mustSettle();
-      own.courses.push(await followCourse(stage, { ...datagramsCourse(options), triesBandwidth: false }));
-    } finally {
-      await stage.stop();
     }
   });
 }

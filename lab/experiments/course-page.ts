@@ -1,14 +1,17 @@
 /** What becomes of a victim over time, as a section of the page. */
 import { chart, type Line, type Panel } from "./chart.ts";
+import { TWO_STEPS } from "./defences.ts";
 import type { Block } from "./document.ts";
 import { DATAGRAMS, FLOODS } from "./floods.ts";
 import { KINDS, LINES } from "./floods-page.ts";
 import { type Course, type Results, type Sample, TITLES } from "./results.ts";
 import type { Cast } from "./stage.ts";
 
-/** The only part that a course is without is the two-step way. */
+/** In the part "steps" a cluster may be without one of the short ways. */
 export const nameOf = ({ system, without }: Cast) =>
-  without === null ? TITLES[system] : `${TITLES[system]}, three steps`;
+  without === null
+    ? TITLES[system]
+    : `${TITLES[system]}, ${without === TWO_STEPS.name ? "three steps" : "all copies at once"}`;
 
 function lineOf(course: Course, pick: (sample: Sample) => number | null): Line {
   return {

@@ -1,4 +1,4 @@
-/** Parts of KmMR that can be left out, to see what each is worth: defences against the flood that each is for, and the two-step way. */
+/** Parts of KmMR that can be left out, to see what each is worth: defences against the flood that each is for, and the short ways of calm. */
 import type { Patch } from "../mutants/catalogue.ts";
 import type { Scenario } from "./results.ts";
 
@@ -82,6 +82,30 @@ export const DEFENCES: readonly Defence[] = [
       { file: ADMISSION, find: "burstPerSource: 100,", replace: "burstPerSource: 1e9," },
       { file: ADMISSION, find: "rateOfStrangers: 100,", replace: "rateOfStrangers: 1e9," },
       { file: ADMISSION, find: "burstOfStrangers: 200,", replace: "burstOfStrangers: 1e9," },
+      { file: ADMISSION, find: "HANDSHAKE_MS_AT_ONCE = 150;", replace: "HANDSHAKE_MS_AT_ONCE = 1e9;" },
+    ],
+  },
+  {
+    name: "places-of-strangers",
+    rule: "connections that say nothing have few places at the client port",
+    flood: "silent-connections",
+    scenario: 2,
+    patches: [
+      {
+        file: "src/gateway/handshakes.ts",
+        find: "this.#places.trimTo(this.#options.strangersMax());",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "heavy-requests",
+    rule: "requests that take all masters long let light ones pass, and get a part of the time",
+    flood: "many-puts",
+    scenario: 2,
+    patches: [
+      { file: "src/replica/heavy-operations.ts", find: "number = 32 << 10;", replace: "number = 1e15;" },
+      { file: "src/consensus/pace.ts", find: "if (periods < 1) continue;", replace: "continue;" },
     ],
   },
   {
@@ -126,4 +150,10 @@ export const TWO_STEPS: Part = {
   ],
 };
 
-export const PARTS: readonly Part[] = [...DEFENCES, TWO_STEPS];
+/** Without it each master hands in its copy of a request at once. */
+export const HELD_COPIES: Part = {
+  name: "held-copies",
+  patches: [{ file: "src/replica/held-copies.ts", find: "HELD_MAX = 64;", replace: "HELD_MAX = 0;" }],
+};
+
+export const PARTS: readonly Part[] = [...DEFENCES, TWO_STEPS, HELD_COPIES];

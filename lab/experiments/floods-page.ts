@@ -217,11 +217,12 @@ export function longSection(results: Results): Block[] {
   const rows = rowsOf(results, "long");
   if (rows.length === 0) return [];
   return [
-    { heading: `Long floods, n = ${rows[0]!.masters}`, level: 2 },
+    { heading: "Long floods", level: 2 },
     {
       text: "In scenario 1 etcd's leader is tried at several rates first. The long flood has the rate at which etcd kept its leader and was slowest, and the next such rate where it loses the leader after all; KmMR gets the last of these.",
     },
-    table(rows, ["scenario", "victim", "datagrams", "seconds"], (row) => [
+    table(rows, ["n", "scenario", "victim", "datagrams", "seconds"], (row) => [
+      String(row.masters),
       String(row.scenario),
       row.victim,
       attackText(row),

@@ -71,7 +71,7 @@ export const FLOODS: readonly Flood[] = [
   ),
   byProcess(
     "many-puts",
-    "transactions of as many puts as one may have, twelve at a time; all masters execute them",
+    "transactions of as many puts as KmMR takes, in volleys of twelve, 100 ms apart; all masters execute them",
     "client",
   ),
   byMaster("heartbeats", "the victim is taken over, and sends all others the smallest valid messages"),

@@ -2,7 +2,7 @@
 import { Bench } from "./bench.ts";
 import { inRounds } from "./budget.ts";
 import { steps, victim } from "./course-jobs.ts";
-import { type Defence, TWO_STEPS } from "./defences.ts";
+import { type Defence, HELD_COPIES, TWO_STEPS } from "./defences.ts";
 import { bftSmart, floods, sweep } from "./flood-jobs.ts";
 import { DATAGRAMS, FLOODS } from "./floods.ts";
 import { castOf, FULL_LINKS, type Job, type Run, startMs, stepsMs } from "./job.ts";
@@ -60,7 +60,10 @@ export function jobsOf(options: ExperimentOptions): Job[] {
   const { systems, repeat, repeatOthers } = options;
   const [first, ...others] = options.masters as [number, ...number[]];
   const pair = ["etcd", "kmmr"] as const;
-  const variants = [castOf("kmmr", first), castOf("kmmr", first, TWO_STEPS.name), castOf("etcd", first)];
+  const variants = [
+    ...[null, TWO_STEPS.name, HELD_COPIES.name].map((without) => castOf("kmmr", first, without)),
+    castOf("etcd", first),
+  ];
   const jobs: Readonly<Record<PartName, readonly Job[]>> = {
     floods: pair.toReversed().flatMap((system) => floods(options, system)),
     defences: defences(options),

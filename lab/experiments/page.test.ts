@@ -191,7 +191,7 @@ test("a course has the mean of its requests, not of its seconds, and tells when 
     markdown(resultsOf({ steps: { courses, calms }, victim: { courses } })),
     "| KmMR | m1, then the victim, then m1 | 4.00 | 19.9 | 5.00 | 1000 |",
     "| KmMR | 10 | 52.0 | 31.0 | 90 % | 2.0 | 15.0 | 30.0 | 1 |",
-    "2.0 instances make 44 where 15 were counted",
+    "takes 18 messages: 3 for its bundle, and 15 for an instance",
     "(victim.svg)",
   );
 });

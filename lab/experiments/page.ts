@@ -13,7 +13,7 @@ import { verdictOf } from "./verdict.ts";
 import { listed } from "./words.ts";
 import { defencesSection, stepsSection } from "./worth-page.ts";
 
-/** Processes that wanted each processor before the run: above it others were at work. */
+/** How busy each processor was before the run: above it others were at work. */
 const BUSY_LOAD = 0.3;
 
 export interface PageFile {
@@ -47,7 +47,7 @@ export function pageOf(results: Results): PageFile[] {
 
 function introduction({ systems, loadBefore, machine }: Results): Block[] {
   const text = `Section 6 of the [paper](../../README.md#origin) floods one master of a control plane and measures how long the masters take to agree. \`npm run experiments\` does that again, with ${listed(systems.toSorted())} in turn, and writes this page, also as [one file of HTML](index.html). The paper's Table 2 is scenario 1 with n = 5 and 7 below, its figures 7 and 8 are scenario 2 with those, and its figures 9 to 11 the victim with n = 7.`;
-  const warning = `The machine had other work in the minute before this run (load ${loadBefore.toFixed(1)} on ${machine.processors} processors). Where that went on, times are longer than on a quiet machine: look at the ratios.`;
+  const warning = `The machine had other work just before this run (load ${loadBefore.toFixed(1)} on ${machine.processors} processors). Where that went on, times are longer than on a quiet machine: look at the ratios.`;
   const isBusy = loadBefore > BUSY_LOAD * machine.processors;
   return [
     { heading: "The paper's experiments, made again", level: 1 },
@@ -85,7 +85,7 @@ function method(results: Results): Block[] {
     hasShares
       ? "**Processors** are shared equally between the hosts that want them: each has a control group of the same weight."
       : "**Processors** go to whichever thread wants them, to the attacker's last: this machine has no control groups to share them by.",
-    `**Two work nodes** send a request with an empty value to all masters and go on when it is answered: by one of etcd's, by f+1 alike of the others'. etcd knows no names of requests: it agrees on each copy, and a condition lets only the first one write. **Consensus time** is how long that takes, the mean over ${window} from just after the start of a flood. Tables have the median of the runs, with the least and the greatest; "over" says that somebody still waited at the end.`,
+    `**Two work nodes** send a request with an empty value to all masters and go on when it is answered: by one of etcd's, by f+1 alike of the others'. etcd knows no names of requests: it agrees on each copy, and a condition lets only the first one write. That favours KmMR, which in calm agrees on one copy. A wholly empty request etcd would answer without agreeing on anything. **Consensus time** is how long that takes, the mean over ${window} from just after the start of a flood. Tables have the median of the runs, with the least and the greatest; "over" says that somebody still waited at the end.`,
     `**Of calm** compares with the median of all quiet stretches of the same cluster in the same scenario, one of at least ${CALM_MS} ms before every flood. Each cluster is warmed up first, until its times have stopped falling or the time for that is over. A master that was taken over and started anew is cold: \`--thorough\` warms it up, too. Else the stretches after that do not count; the floods do. The speed of a machine drifts, which the rows without an attack show.`,
     '**At a master** is the mean in ms by the clock of a master that is not the victim, from the arrival of a call until its end, out of its `/metrics`; "none" where none ended. Calls that were given up count too, and those that still wait do not, so it is left out beside "over". That master is a follower wherever there is one beside the victim. In etcd a follower hands the request to the leader and hears of the decision last, while the work node takes the first answer: so this figure can be above the consensus time, and does not compare the systems.',
     "**The victim** is a follower or the leader at that moment. Floods come in an order of chance. The next begins when all masters answer again, name the same leader and have caught up, and a new leader of KmMR has led for a while. That is KmMR's best case: it is more patient with a leader that is new, and an attacker who follows the leader is not measured.",

@@ -142,7 +142,7 @@ export interface Results {
   readonly delayMeans: DelayMeans | null;
   /** Whether each host had a control group. */
   readonly hasShares: boolean;
-  /** Processes that wanted a processor in the minute before. */
+  /** Processors that were busy just before. */
   readonly loadBefore: number;
   readonly parts: Readonly<Partial<Record<PartName, PartResults>>>;
 }

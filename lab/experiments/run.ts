@@ -1,6 +1,6 @@
 /** A run: one job after the other, each within its time. What is measured is written after each. */
 import { spawnSync } from "node:child_process";
-import { loadavg } from "node:os";
+import { cpus } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { machineAt } from "../bench/machine.ts";
 import { allowanceMs } from "./budget.ts";
@@ -36,6 +36,14 @@ function currentCommit(): string | null {
   return status === 0 ? stdout.trim() : null;
 }
 
+/** In the next second. The system's load average would still have the run before this one in it. */
+async function busyProcessors(): Promise<number> {
+  const busyMs = () => cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys, 0);
+  const beforeMs = busyMs();
+  await sleep(1_000);
+  return (busyMs() - beforeMs) / 1_000;
+}
+
 function newPart({ seed }: ExperimentOptions, commit: string | null): PartResults {
   // Where the files are is nobody else's business.
   const command = ["npm run experiments --", ...process.argv.slice(2)]
@@ -69,7 +77,7 @@ export async function run(
   earlier: Results | undefined,
 ): Promise<Outcome> {
   const endMs = sharedNowMs() + options.budgetMs - RESERVE_MS;
-  const loadBefore = Math.max(loadavg()[0]!, earlier?.loadBefore ?? 0);
+  const loadBefore = Math.max(await busyProcessors(), earlier?.loadBefore ?? 0);
   // Before the first results change the files.
   const commit = currentCommit();
   const fresh: Partial<Record<PartName, PartResults>> = {};

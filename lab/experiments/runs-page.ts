@@ -35,7 +35,7 @@ export function runsBlocks(results: Results): Block[] {
   );
   return [
     {
-      text: `Unless a run is \`--thorough\`, not every cell is measured five times. What time is left goes to KmMR's cells between ${NEAR.from}x and ${NEAR.to}x of calm, those with fewest runs first; every run counts. So often each was measured:`,
+      text: `Not every cell can be measured five times within an hour. What time is left goes to KmMR's cells between ${NEAR.from}x and ${NEAR.to}x of calm, those with fewest runs first; every run counts. So often each was measured:`,
     },
     {
       table: [["what", ...SYSTEMS.map((system) => TITLES[system])], ...lines],

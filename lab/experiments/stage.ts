@@ -97,13 +97,17 @@ export class Stage {
     const members = membersOf(system, cast.masters);
     const hosts = site.masters.slice(firstHost, firstHost + members);
     const folder = mkdtempSync(join(site.folder, `${system}-`));
+    // From the start: KmMR goes by the quickest round trip that it has ever seen.
+    for (const host of [...hosts, ...site.workNodes]) {
+      if (site.isDelayed) await site.wires?.putIn(host);
+      else site.wires?.takeOut(host);
+    }
     const subject = await startSubject(system, { members, hosts, folder, without });
     site.described.add(subject.description);
     const stage = new Stage(site, cast, subject, hosts, folder);
     try {
       await stage.work.untilAnswered(1, START_MAX_MS);
       stage.isWarm = await stage.warmUp();
-      if (site.isDelayed) await stage.setApart();
       await stage.mustSettle();
       return stage;
     } catch (error) {
@@ -156,14 +160,6 @@ export class Stage {
     this.#scenario = scenario;
     this.hasCalm = false;
     await this.mustSettle();
-  }
-
-  /** Puts the long wires in, or takes them out. */
-  async setApart(isApart = true): Promise<void> {
-    for (const host of [...this.#hosts, ...this.site.workNodes]) {
-      if (isApart) await this.site.wires?.putIn(host);
-      else this.site.wires?.takeOut(host);
-    }
   }
 
   /**
@@ -237,7 +233,6 @@ export class Stage {
     this.work.stop();
     for (const { name } of this.running) this.subject.kill(name);
     await this.subject.stop();
-    await this.setApart(false);
     rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 });
   }
 }

@@ -52,7 +52,7 @@ export function defencesSection({ parts }: Results): Block[] {
   return [
     { heading: "What each defence is worth", level: 2 },
     {
-      text: "The leader is flooded. Two clusters take turns, one with all defences and one with all but this one. Worth is the time without it over the time with it. Near 1x, the defence saves no time against this one attacker; it may still save the victim's processors. The bounds on silent connections and on the work of one request are not left out here.",
+      text: "The leader is flooded. Two clusters take turns, one with all defences and one with all but this one. Worth is the time without it over the time with it. Near 1x, the defence saves no time against this one attacker; it may still save the victim's processors. The bound on the parts of one transaction is not left out: sizes of messages and of the state depend on it.",
     },
     { table: [["defence", "flood", "scenario", ...header, "worth", "runs"], ...rows], wordColumns: 2 },
   ];
@@ -119,21 +119,9 @@ function calmRow(calms: readonly Calm[]): string[] {
 }
 
 /** Where the messages for a request to all masters come from. */
-function messagesBlocks(calms: readonly Calm[]): Block[] {
-  const own = calms.filter(({ system, without }) => system === "kmmr" && without === null);
-  const n = own[0]?.masters ?? 0;
+function messagesText(n: number): string {
   const [bundle, instance] = [n - 1, (n + 1) * (n - 1)];
-  const sums = [...Map.groupBy(own, ({ delayMs }) => delayMs)].flatMap(([delayMs, same]) => {
-    const instances = medianOfKnown(same.map((calm) => calm.instancesPerRequest));
-    const messages = medianOfKnown(same.map((calm) => calm.messagesPerRequest));
-    if (instances === undefined || messages === undefined) return [];
-    const slowShare = 1 - (medianOfKnown(same.map((calm) => calm.fastShare)) ?? 1);
-    const sum = n * bundle + instances * (instance + slowShare * n * (n - 1));
-    return `${delayMs} ms apart, ${instances.toFixed(1)} instances make ${sum.toFixed(0)} where ${messages.toFixed(0)} were counted`;
-  });
-  if (sums.length === 0) return [];
-  const text = `**What it costs to trust no master.** A put at one master takes ${bundle + instance} messages: ${bundle} for its bundle, and ${instance} for an instance in two steps. Of a request to all, each master hands in a copy of its own, since it cannot know that another one will: up to ${n * bundle} messages. The leader proposes the first copy at once, and those that come later are ordered by further instances, which find the request done. By that sum, ${sums.join("; ")}. The sum has the third step where one was taken, and leaves out heartbeats and whatever else masters send. If followers held their copies back for a moment, much of that might be saved, but a request that the leader does not get, or ignores, would wait so much longer: it is not built. Clients that ask one master, as Kubernetes does, do not pay this.`;
-  return [{ text }];
+  return `**What it costs to trust no master.** A put at one master takes ${bundle + instance} messages: ${bundle} for its bundle, and ${instance} for an instance in two steps; heartbeats come on top. Of a request to all, each master has a copy. With "all copies at once" each hands that in: up to ${n * bundle} messages, and further instances, which find the request done. So followers [hold theirs back](../protocol.md#requests-to-all-masters) for a moment, as long as the leader brings its own within three round trips, or 8 ms. On busy processors it often does not. Clients that ask one master, as Kubernetes does, never paid for copies.`;
 }
 
 /** What the two-step way is worth in calm, and how the way to a decision follows the surroundings. */
@@ -166,7 +154,7 @@ export function stepsSection({ parts, delayMeans }: Results): Block[] {
       text: `In quiet times all masters take part, and KmMR decides by the votes of all in two steps. As soon as one keeps the others waiting it goes over to three steps, for which a quorum is enough, and tries the short way again from time to time. ${apart} Messages are those between masters; packets are all that masters send. Compare the systems by "calm": "at a master" is a follower's time, which in etcd has two trips more than the leader's. etcd agrees on a copy for each member here; with its own client it would agree on one, and send fewer packets.`,
     },
     { table: [header, ...[...groups.values()].map(calmRow)], wordColumns: 1 },
-    ...messagesBlocks(calms),
+    { text: messagesText(calms[0]!.masters) },
   ];
   if (courses.length === 0) return blocks;
   const shares = coursePanel(
