@@ -17,13 +17,15 @@ export function datagramsCourse({ courseSeconds, linkMbit }: ExperimentOptions):
 export function steps(options: ExperimentOptions, cast: Cast): Job {
   const { windowMs, repeat, courseSeconds } = options;
   const hasCourse = cast.without !== HELD_COPIES.name;
+  const isOnlyApart = options.isShort || options.delayMs > 0;
+  const nearMs = isOnlyApart ? 0 : startMs(cast, options) + repeat * windowMs;
   const cost = {
-    onceMs: startMs(cast, options) + 2 * repeat * windowMs + (hasCourse ? courseMs(courseSeconds) : 0),
+    onceMs: nearMs + repeat * windowMs + (hasCourse ? courseMs(courseSeconds) : 0),
     moreMs: 0,
   };
   return jobOf(options, "steps", cast, cost, async ({ site, own }) => {
     const { wires } = site;
-    const delaysMs = wires === undefined ? [0] : site.isDelayed ? [wires.delayMs] : [0, wires.delayMs];
+    const delaysMs = wires === undefined ? [0] : isOnlyApart ? [wires.delayMs] : [0, wires.delayMs];
     for (const delayMs of delaysMs) {
       // Where trips are counted, a request is not to wait for another one's instance.
       const workNodes = site.workNodes.slice(0, 1);

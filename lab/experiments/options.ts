@@ -101,6 +101,7 @@ export interface ExperimentOptions {
   /** For all floods but datagrams. */
   readonly shortCourseSeconds: Stretches;
   readonly warmUpMaxMs: number;
+  readonly isShort: boolean;
   readonly isThorough: boolean;
   readonly budgetMs: number;
   readonly repeat: number;
@@ -149,6 +150,7 @@ export function parseOptions(argv: readonly string[]): ExperimentOptions {
     courseSeconds: short ? { before: 1, flooded: 1, after: 1 } : { before: 3, flooded: 6, after: 7 },
     shortCourseSeconds: { before: 1, flooded: short ? 1 : 3, after: 1 },
     warmUpMaxMs: short ? 500 : Number.POSITIVE_INFINITY,
+    isShort: short,
     isThorough,
     budgetMs: integerOption("--minutes", values.minutes, 1, 10_000) * 60_000,
     repeat: integerOption("--repeat", values.repeat, 1, 100),
