@@ -2,7 +2,6 @@
  * `kmmr node`: runs one master of the cluster until it is told to end.
  */
 import { rmSync } from "node:fs";
-import { flushCompileCache } from "node:module";
 import { join, resolve } from "node:path";
 import { Command, Option } from "commander";
 import { EarlyPort } from "../gateway/early-port.ts";
@@ -14,6 +13,7 @@ import { createLogger, type LogFields, type Logger } from "../node/logger.ts";
 import type { Member } from "../node/member.ts";
 import { setV8Flags } from "../node/v8-flags.ts";
 import { LogDamagedError } from "../storage/log-errors.ts";
+import { keepCompiledCode } from "./compiled-code.ts";
 import type { MasterReport } from "./demo-process.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { type OutputFormat, outputOption, withExamples } from "./output-option.ts";
@@ -139,8 +139,7 @@ async function runNode(options: NodeOptions): Promise<void> {
   const early = await EarlyPort.take(host, port);
   // Loaded here only: the other commands do without all that a master is made of.
   const { Member } = await import("../node/member.ts");
-  // Node writes it at an orderly exit only, and it is the start after a crash that has to be quick.
-  flushCompileCache();
+  keepCompiledCode();
   // A demo is for any machine, and keeps nothing that anybody needs.
   if (options.supervised !== true) {
     const { checkHeapOfNewMaster } = await import("../node/member-files.ts");

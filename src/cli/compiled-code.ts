@@ -1,0 +1,18 @@
+/** Node writes its cache of compiled code at an orderly exit only, and it is the start after a crash that has to be quick. */
+import { statfsSync } from "node:fs";
+import { flushCompileCache, getCompileCacheDir } from "node:module";
+
+/** Ten times what a master's takes. On a full disk Node leaves a descriptor open for each file that it could not write. */
+const FREE_MIN_BYTES = 64 << 20;
+
+/** Writes what was compiled so far, where there is a cache and room for it. Never throws. */
+export function keepCompiledCode(): void {
+  const folder = getCompileCacheDir();
+  if (folder === undefined) return;
+  try {
+    const { bavail, bsize } = statfsSync(folder);
+    if (bavail * bsize >= FREE_MIN_BYTES) flushCompileCache();
+  } catch {
+    // Somebody has cleared the cache meanwhile.
+  }
+}
