@@ -65,7 +65,7 @@ function verdictSection(results: Results): Block[] {
   return [
     { heading: "Verdict", level: 2 },
     {
-      text: `Computed from the tables below. In scenario 1 nobody else is down, so the others can do without the victim; in scenario 2 as many are down as may be, so nothing goes without it. Calm is the time without a flood; a standstill is ${STANDSTILL}x that, or half the time of the flood. A cell is one flood at one rate on one cluster; ${once} of KmMR's ${cells.length} were measured only once, and one near ${HOLDS}x may fall on the other side in another run. "Lost" is the share of all packets for the victim that its link dropped, by the kernel's count. A lane is a part of the victim's link that is kept for the other masters. †: another master led afterwards.`,
+      text: `Computed from the tables below. In scenario 1 nobody else is down, so the others can do without the victim; in scenario 2 as many are down as may be, so nothing goes without it. Calm is the time without a flood; a standstill is ${STANDSTILL}x that, or half the time of the flood. A cell is one flood at one rate on one cluster; ${once === 0 ? "" : `${once} of KmMR's ${cells.length} were measured only once, and `}one near ${HOLDS}x may fall on the other side in another run. "Lost" is the share of all packets for the victim that its link dropped, by the kernel's count. A lane is a part of the victim's link that is kept for the other masters. †: another master led afterwards.`,
     },
     ...verdictOf(results).flatMap(({ goal, outcome, findings }): Block[] => [
       { text: `${goal}: **${outcome}**.` },

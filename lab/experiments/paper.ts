@@ -8,7 +8,7 @@ import { LOSS_NONE } from "./limits.ts";
 import { type Results, type Role, rowsOf, type Scenario, SYSTEMS, TITLES } from "./results.ts";
 import type { System } from "./subject.ts";
 import { gainOf } from "./verdict-etcd.ts";
-import { listed, NOT_MEASURED, timesText } from "./words.ts";
+import { listed, NOT_MEASURED, timesRangeText, timesText } from "./words.ts";
 
 /** The largest packet on a link, with its header. */
 const FRAME_BYTES = 1_514;
@@ -54,7 +54,7 @@ export function comparedWithPaper(results: Results): Block[] {
     const gains = both.filter((row) => standsStill(row, "etcd")).map(gainOf);
     if (gains.length === 0) return "etcd does not stand still";
     const longer = gains.filter((ratio) => ratio < 1).length;
-    return `KmMR's time is the longer one in ${longer} of the ${gains.length} cells where etcd stands still (etcd's is ${timesText(Math.min(...gains))} to ${timesText(Math.max(...gains))} KmMR's)`;
+    return `KmMR's time is the longer one in ${longer} of the ${gains.length} cells where etcd stands still (etcd's is ${timesRangeText(gains)} KmMR's)`;
   };
   const own = rowsOf(results, "floods").filter(({ flood }) => flood === "fragments");
   const ownMbit = median(own.flatMap(({ cells }) => Object.values(cells).map((cell) => cell.attackMbit)));
@@ -75,6 +75,7 @@ export function comparedWithPaper(results: Results): Block[] {
     `**In scenario 2 a quorum needs the victim**, in Raft and in Mod-SMaRt alike. A flood that fills its link holds up what it is to vote on, whatever the protocol: a full queue of ${QUEUE_PACKETS} packets takes ${formatMs((QUEUE_PACKETS * FRAME_BYTES * 8) / results.linkMbit / 1_000)} ms to pass, and for what is dropped TCP waits ever longer before it tries again. So the paper's main result cannot come from the protocol where the link is what gives way. What helps is a lane: a switch, or a second network card, that keeps room for what masters send each other ([how](../deployment.md#a-lane-for-votes)).`,
     "**Beyond the link's rate KmMR can be the slower one in scenario 2.** A Raft follower needs one message for a write, the leader's. KmMR's needs the proposal and two rounds of votes, one round after the other and each from every other master that is up, over connections of their own. Each round waits in the queue again, whatever is lost costs a time-out of TCP, and leaders are changed meanwhile. That follows from the protocols; the packets were not traced.",
     `**A flooded leader can still send, only not hear.** etcd's followers hear its heartbeats and elect nobody else while it hears some answers; KmMR's ask for another leader once requests wait for too long, and until then those wait. In scenario 1, with more datagrams than the leader's link carries, another master led afterwards in so many cells: ${replaced}. These floods are short, and the others' time-outs of 1 s and 2 s may need longer ones. The paper does not say which role its victim had.`,
+    "**The quicker a system is in calm, the larger its ratios.** A queue before the victim, or a change of leader, takes the same milliseconds whatever calm was. So compare the milliseconds, too.",
     "**A ratio to a standstill says how long one waited.** A system that answers nothing has the window as its time, and one that answers now and then far less. The paper does not say how long its floods lasted.",
     `**All hosts share ${results.machine.processors} processors**, the attacker too, where the paper's had two each. A flood that takes a processor makes every master slower, also one that it does not reach, and those most that compute most.`,
   ];

@@ -2,7 +2,7 @@
 import { formatMs } from "../bench/report.ts";
 import { floodedRows, type Judged, outcomeOf, standsStill, standstillText, sweepsOf } from "./judged.ts";
 import { membersOf, type Results, type Row, rowsOf } from "./results.ts";
-import { meanText, placeText, rateText, timesText } from "./words.ts";
+import { meanText, placeText, rateText, timesRangeText, timesText } from "./words.ts";
 
 const GAIN = 1_000;
 
@@ -59,7 +59,7 @@ export function besideEtcd(results: Results): Judged {
   for (const [scenario, own] of Map.groupBy(still, (row) => row.scenario)) {
     const gains = own.map(gainOf);
     findings.push(
-      `Where etcd stands still under a short flood in scenario ${scenario} (${own.length} of the cells) its time is ${timesText(Math.min(...gains))} to ${timesText(Math.max(...gains))} that of KmMR.`,
+      `Where etcd stands still under a short flood in scenario ${scenario} (${own.length} of the cells) its time is ${timesRangeText(gains)} that of KmMR.`,
     );
   }
   const long = rowsOf(results, "long").filter(hasBoth);

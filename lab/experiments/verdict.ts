@@ -4,7 +4,16 @@ import { floodedRows, type Judged, outcomeOf, standstillText, sweepsOf } from ".
 import { HOLDS, LOSS_MAX, LOSS_NONE } from "./limits.ts";
 import { PART_NAMES, type Results, type Row, rowsOf, UNFINISHED } from "./results.ts";
 import { besideEtcd } from "./verdict-etcd.ts";
-import { floodText, meanText, NOT_MEASURED, percentText, placeText, rateText, timesText } from "./words.ts";
+import {
+  floodText,
+  meanText,
+  NOT_MEASURED,
+  percentText,
+  placeText,
+  rateText,
+  timesRangeText,
+  timesText,
+} from "./words.ts";
 
 const RUN_MAX_MINUTES = 60;
 
@@ -65,7 +74,7 @@ function lossText(rows: readonly Row[]): string[] {
     const own = rows.filter(({ cells }) => cells.kmmr!.loss >= from && cells.kmmr!.loss < to);
     if (own.length === 0) return [];
     const growths = own.map(({ cells }) => cells.kmmr!.growth);
-    return `Where the link drops ${name}: within ${HOLDS}x in ${own.length - own.filter(isMiss).length} of ${own.length} cells (${timesText(Math.min(...growths))} to ${timesText(Math.max(...growths))}).`;
+    return `Where the link drops ${name}: within ${HOLDS}x in ${own.length - own.filter(isMiss).length} of ${own.length} cells (${timesRangeText(growths)}).`;
   });
 }
 
@@ -106,7 +115,12 @@ function duration({ parts, machine }: Results): Judged {
   return {
     goal: `A run of all takes at most ${RUN_MAX_MINUTES} minutes`,
     outcome: !isWhole ? NOT_MEASURED : minutes <= RUN_MAX_MINUTES ? "reached" : "missed",
-    findings: [`What is here took ${minutes} min on ${machine.processors} processors.`],
+    findings: [
+      `What is here took ${minutes} min on ${machine.processors} processors.`,
+      ...(isWhole
+        ? []
+        : ["That was not the usual run, which leaves repetitions out so as to end within the hour."]),
+    ],
   };
 }
 

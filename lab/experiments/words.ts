@@ -15,6 +15,11 @@ export function timesText(ratio: number): string {
   return `${ratio.toLocaleString("en-US", { minimumFractionDigits: digits, maximumFractionDigits: digits })}x`;
 }
 
+/** Such as "0.5x to 0.8x", or "22x" where all come to the same. */
+export function timesRangeText(ratios: readonly number[]): string {
+  return [...new Set([Math.min(...ratios), Math.max(...ratios)].map(timesText))].join(" to ");
+}
+
 /** The mean in ms. */
 export function meanText({ meanMs, isAtLeast }: Cell): string {
   return `${isAtLeast ? "over " : ""}${formatMs(meanMs)}`;
