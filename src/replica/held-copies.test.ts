@@ -144,3 +144,13 @@ test("a leader cannot stretch the time for which copies are held, by being early
   }
   assert.ok(!isLeading());
 });
+
+test("a copy that is held when a view ends is handed in by the replica that succeeds", () => {
+  // Two clusters with the same history stand for the two views.
+  const [before, after] = [new Scene(), new Scene()];
+  const id = before.cluster.submit(before.followers[0]!, before.request());
+  after.follower.succeed(before.follower);
+  assert.ok(!after.cluster.results.has(id));
+  after.cluster.run(UNHELD_MS);
+  assert.equal(typeof after.cluster.results.get(id), "object");
+});
