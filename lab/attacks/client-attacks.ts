@@ -58,7 +58,7 @@ export function connected({ url, tls }: Door): EtcdClient {
 }
 
 /** Sends the request again and again; refusals are answers, too. */
-function repeated(make: () => TxnRequest, atOnce = 1): Run {
+export function repeated(make: () => TxnRequest, atOnce = 1): Run {
   return async (door) => {
     const request = make();
     for (;;) {

@@ -109,6 +109,19 @@ export const DEFENCES: readonly Defence[] = [
     ],
   },
   {
+    name: "parts-of-a-transaction",
+    rule: "a client's transaction has at most 1,024 parts, in all its levels together",
+    flood: "too-many-puts",
+    scenario: 2,
+    patches: [
+      {
+        file: "src/store/request-checks.ts",
+        find: "return Math.min(8 * opsMax, TXN_OPS_TOTAL_MAX);",
+        replace: "return Math.max(8 * opsMax, TXN_OPS_TOTAL_MAX);",
+      },
+    ],
+  },
+  {
     name: "resets",
     rule: "a connection that asks and takes it back too often is read slowly, or closed",
     flood: "resets",

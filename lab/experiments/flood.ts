@@ -15,6 +15,7 @@ const DISCARD_PORT = 9;
 const HANDSHAKES_AT_ONCE = 400;
 const ACCEPTED_AFTER_MS = 100;
 const FRAMES_AT_ONCE = 200;
+const OPS_IN_A_LEVEL = 25;
 const WATCH_PATH = "/etcdserverpb.Watch/Watch";
 const HANDSHAKE_TIMEOUT_MS = 2_000;
 
@@ -83,9 +84,18 @@ async function framed(
   }
 }
 
+/** Within what etcd allows on each level, and far beyond what KmMR allows in all. */
+async function tooManyPuts(door: Door): Promise<never> {
+  const { repeated } = await import("../attacks/client-attacks.ts");
+  const { putOp, txnOf } = await import("../attacks/requests.ts");
+  const puts = Array.from({ length: OPS_IN_A_LEVEL ** 3 }, (_, i) => putOp(`${i}`, ""));
+  return repeated(() => txnOf(puts, OPS_IN_A_LEVEL))(door);
+}
+
 const OWN: Readonly<Record<string, (door: Door) => Promise<never>>> = {
   datagrams,
   handshakes,
+  "too-many-puts": tooManyPuts,
   resets: (door) => framed(door, 0, (connection) => connection.reset(connection.call(WATCH_PATH))),
   settings: (door) =>
     framed(door, 1_000, (connection, i) =>

@@ -74,6 +74,11 @@ export const FLOODS: readonly Flood[] = [
     "transactions of as many puts as KmMR takes, in volleys of twelve, 100 ms apart; all masters execute them",
     "client",
   ),
+  byProcess(
+    "too-many-puts",
+    "transactions of 15,625 puts in three levels, one at a time and 100 ms apart; etcd executes them, KmMR refuses them",
+    "client",
+  ),
   byMaster("heartbeats", "the victim is taken over, and sends all others the smallest valid messages"),
   byMaster("votes", "the victim is taken over, and sends all others votes that it has signed"),
 ];

@@ -101,6 +101,8 @@ export interface ExperimentOptions {
   /** For all floods but datagrams. */
   readonly shortCourseSeconds: Stretches;
   readonly warmUpMaxMs: number;
+  /** Whether no option says what to measure, or for how long. */
+  readonly isUsual: boolean;
   readonly isShort: boolean;
   readonly isThorough: boolean;
   readonly budgetMs: number;
@@ -150,6 +152,7 @@ export function parseOptions(argv: readonly string[]): ExperimentOptions {
     courseSeconds: short ? { before: 1, flooded: 1, after: 1 } : { before: 3, flooded: 6, after: 7 },
     shortCourseSeconds: { before: 1, flooded: short ? 1 : 3, after: 1 },
     warmUpMaxMs: short ? 500 : Number.POSITIVE_INFINITY,
+    isUsual: Object.keys(given).every((name) => ["out", "output", "seed"].includes(name)),
     isShort: short,
     isThorough,
     budgetMs: integerOption("--minutes", values.minutes, 1, 10_000) * 60_000,

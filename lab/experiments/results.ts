@@ -132,6 +132,14 @@ export interface PartResults {
   readonly problems: string[];
 }
 
+/** A run of the command as it is: every part, and no option that changes what is measured. */
+export interface UsualRun {
+  readonly commit: string | null;
+  readonly durationS: number;
+  /** Whether all was measured, once at least. */
+  readonly isWhole: boolean;
+}
+
 export interface Results {
   readonly machine: Machine;
   /** Such as "etcd 3.7.4". */
@@ -144,6 +152,8 @@ export interface Results {
   readonly hasShares: boolean;
   /** Processors that were busy just before. */
   readonly loadBefore: number;
+  /** The one that these results began with, if any: it stays when parts are measured again. */
+  readonly usualRun?: UsualRun | undefined;
   readonly parts: Readonly<Partial<Record<PartName, PartResults>>>;
 }
 

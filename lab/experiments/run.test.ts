@@ -6,9 +6,10 @@ import { DATAGRAMS } from "./floods.ts";
 import { jobsOf } from "./jobs.ts";
 import { slowestKeptMbit } from "./long-job.ts";
 import { parseOptions } from "./options.ts";
-import { type Point, rowsOf } from "./results.ts";
+import { type Point, rowsOf, type UsualRun } from "./results.ts";
 import { problemsOf } from "./run.ts";
 import { point, resultsOf } from "./test-results.ts";
+import { verdictOf } from "./verdict.ts";
 
 const fails = (each: Point) => problemsOf(each).some((problem) => problem.fails);
 
@@ -62,4 +63,18 @@ test("what a whole run plans fits its time", () => {
   const options = parseOptions([]);
   const plannedMs = jobsOf(options).reduce((sum, { onceMs, moreMs }) => sum + onceMs + moreMs, 0);
   assert.ok(plannedMs < 0.95 * options.budgetMs, `${plannedMs / 60_000} minutes`);
+});
+
+test("the hour is judged by a run without options, and missed by one that left cells out", () => {
+  const outcome = (usualRun?: UsualRun) => verdictOf({ ...resultsOf({}), usualRun }).at(-1)!.outcome;
+  const whole = { commit: "abc", durationS: 3_600, isWhole: true };
+  assert.deepEqual(
+    [undefined, whole, { ...whole, durationS: 3_601 }, { ...whole, isWhole: false }].map(outcome),
+    ["not measured", "reached", "missed", "missed"],
+  );
+  const commands = [[], ["--out", "x"], ["--short"], ["--rates", "10"], ["--from", "x"]];
+  assert.deepEqual(
+    commands.map((argv) => parseOptions(argv).isUsual),
+    [true, true, false, false, false],
+  );
 });

@@ -89,6 +89,7 @@ export async function run(
     delayMeans: site.wires?.means ?? null,
     hasShares: site.hasShares,
     loadBefore,
+    usualRun: earlier?.usualRun,
     parts: { ...earlier?.parts, ...fresh },
   });
   const progress = new Progress();
@@ -143,5 +144,9 @@ export async function run(
     }
   }
   progress.end();
-  return { results: resultsNow(), hasFailed, isCutOff };
+  if (!options.isUsual) return { results: resultsNow(), hasFailed, isCutOff };
+  const problems = Object.values(fresh).flatMap((part) => part.problems);
+  const isWhole = !problems.some((text) => text.includes(UNFINISHED));
+  const usualRun = { commit, durationS: Math.ceil(process.uptime()), isWhole };
+  return { results: { ...resultsNow(), usualRun }, hasFailed, isCutOff };
 }

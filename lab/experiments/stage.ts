@@ -108,12 +108,23 @@ export class Stage {
     try {
       await stage.work.untilAnswered(1, START_MAX_MS);
       stage.isWarm = await stage.warmUp();
+      const { rounds } = stage.work;
       await stage.mustSettle();
+      await stage.#mustHaveAgreed(rounds);
       return stage;
     } catch (error) {
       await stage.stop();
       throw error;
     }
+  }
+
+  /** Throws where empty requests were answered without a decision each: their times would be no consensus times. */
+  async #mustHaveAgreed(rounds: number): Promise<void> {
+    const executed = (await this.subject.stateOf(this.leader))?.executed ?? 0;
+    if (executed < rounds)
+      throw new Error(
+        `${this.subject.description} answered ${rounds} times in a row with ${executed} decisions`,
+      );
   }
 
   /** Whether its times have stopped falling in the time that there is for it. */

@@ -42,6 +42,11 @@ function flagsWithout(part: string): string[] {
 
 const WORK_NODE = fileURLToPath(new URL("./work-node.ts", import.meta.url));
 const CALL_TIMEOUT_MS = 2_000;
+/** Agreed on, with nothing to do and nothing to answer. etcd agrees only on what might write: its put is in the branch that is never taken. */
+const EMPTY_REQUESTS: Readonly<Record<"etcd" | "kmmr", WorkOrder["request"]>> = {
+  kmmr: {},
+  etcd: { failure: [{ request_put: { key: "k" } }] },
+};
 
 /** How many masters may fail, by the system's own rule. */
 export function tolerated(system: System, members: number): number {
@@ -87,9 +92,9 @@ export async function startSubject(system: System, { without, ...others }: Subje
       for (const client of clients.values()) client.close();
       return cluster.stop();
     },
-    startWorkNode: ({ name, enter }) => {
+    startWorkNode: ({ enter }) => {
       const urls = cluster.members.map((member) => member.clientUrl);
-      const order: WorkOrder = { name, urls, tls: cluster.tls!, faults };
+      const order: WorkOrder = { request: EMPTY_REQUESTS[system], urls, tls: cluster.tls!, faults };
       const [first, ...rest] = [...enter, process.execPath, WORK_NODE, JSON.stringify(order)];
       return spawnBound(first!, rest, { stdio: ["ignore", "pipe", "inherit"] });
     },

@@ -2,7 +2,7 @@
 import { formatMs } from "../bench/report.ts";
 import { floodedRows, type Judged, outcomeOf, standstillText, sweepsOf } from "./judged.ts";
 import { HOLDS, LOSS_MAX, LOSS_NONE } from "./limits.ts";
-import { PART_NAMES, type Results, type Row, rowsOf, UNFINISHED } from "./results.ts";
+import { type Results, type Row, rowsOf, UNFINISHED } from "./results.ts";
 import { besideEtcd } from "./verdict-etcd.ts";
 import {
   floodText,
@@ -104,22 +104,20 @@ function secondScenario(results: Results): Judged {
   return { goal, outcome: outcomeOf(passing, misses), findings };
 }
 
-function duration({ parts, machine }: Results): Judged {
-  const minutes = Math.ceil(Object.values(parts).reduce((sum, part) => sum + part.durationS, 0) / 60);
-  const isWhole =
-    PART_NAMES.every((name) => name === "bft-smart" || parts[name] !== undefined) &&
-    !Object.values(parts).some(
-      ({ command, problems }) =>
-        /--(short|thorough|repeat)/.test(command) || problems.some((text) => text.includes(UNFINISHED)),
-    );
+function duration({ parts, machine, usualRun }: Results): Judged {
+  const goal = `A run of all takes at most ${RUN_MAX_MINUTES} minutes`;
+  const allS = Object.values(parts).reduce((sum, part) => sum + part.durationS, 0);
+  const all = `What is here took ${Math.ceil(allS / 60)} min`;
+  if (usualRun === undefined)
+    return { goal, outcome: NOT_MEASURED, findings: [`${all}, and is not of a run without options.`] };
+  const { durationS, commit, isWhole } = usualRun;
+  const minutes = Math.ceil(durationS / 60);
   return {
-    goal: `A run of all takes at most ${RUN_MAX_MINUTES} minutes`,
-    outcome: !isWhole ? NOT_MEASURED : minutes <= RUN_MAX_MINUTES ? "reached" : "missed",
+    goal,
+    outcome: isWhole && minutes <= RUN_MAX_MINUTES ? "reached" : "missed",
     findings: [
-      `What is here took ${minutes} min on ${machine.processors} processors.`,
-      ...(isWhole
-        ? []
-        : ["That was not the usual run, which leaves repetitions out so as to end within the hour."]),
+      `\`npm run experiments\` took ${minutes} min on ${machine.processors} processors (commit ${commit ?? "unknown"}), and ${isWhole ? "measured every cell" : UNFINISHED}. It leaves repetitions out so as to end in time.`,
+      ...(allS > durationS + 60 ? [`Some parts were measured again since. ${all}.`] : []),
     ],
   };
 }

@@ -1,15 +1,14 @@
 /**
  * A work node of the paper, as a process: `node work-node.ts ORDER`. It sends each request to all masters, in a closed
- * loop: the next one follows when so many masters have answered alike that one of them is right. An empty value is
- * written on condition that it is the next version of its key: so it is done once by an etcd, too, which knows no names of requests.
+ * loop: the next one follows when so many masters have answered alike that one of them is right.
  */
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
-import { AllMasters } from "../../src/client/all-masters.ts";
+import { AllMasters, type TxnRequest } from "../../src/client/all-masters.ts";
 import { RequestError } from "../../src/client/request-error.ts";
 import type { TlsFiles } from "../clusters/cluster.ts";
 
 export interface WorkOrder {
-  readonly name: string;
+  readonly request: TxnRequest;
   readonly urls: readonly string[];
   readonly tls: TlsFiles;
   /** So many masters may lie: one more must answer alike. */
@@ -27,8 +26,6 @@ export interface WorkReport {
 }
 
 export const REPORT_INTERVAL_MS = 50;
-const EQUAL = 0;
-const VERSION = 0;
 
 /** The clock that all processes of a machine share. */
 export function sharedNowMs(): number {
@@ -36,14 +33,14 @@ export function sharedNowMs(): number {
 }
 
 class WorkNode {
-  readonly #key: string;
+  readonly #request: TxnRequest;
   readonly #masters: AllMasters;
   readonly #heardAtMs: number[];
   #sentAtMs = 0;
   #answered: [number, number][] = [];
 
-  constructor({ name, urls, tls, faults }: WorkOrder) {
-    this.#key = `work/${name}`;
+  constructor({ request, urls, tls, faults }: WorkOrder) {
+    this.#request = request;
     this.#heardAtMs = urls.map(() => 0);
     const answered = (master: number) => {
       this.#heardAtMs[master] = sharedNowMs();
@@ -59,18 +56,16 @@ class WorkNode {
   }
 
   async run(): Promise<never> {
-    for (let number = 1; ; number++) {
+    for (;;) {
       this.#sentAtMs = sharedNowMs();
-      while (!(await this.#isDone(number)));
+      while (!(await this.#isDone()));
       this.#answered.push([this.#sentAtMs, sharedNowMs() - this.#sentAtMs]);
     }
   }
 
-  async #isDone(number: number): Promise<boolean> {
-    const key = this.#key;
-    const compare = [{ result: EQUAL, target: VERSION, key, version: number - 1 }];
+  async #isDone(): Promise<boolean> {
     try {
-      await this.#masters.ask({ compare, success: [{ request_put: { key, value: "" } }] });
+      await this.#masters.ask(this.#request);
       return true;
     } catch (error) {
       if (error instanceof RequestError) return false;

@@ -43,6 +43,11 @@ export class WorkNodes {
     }
   }
 
+  /** How many requests each has had answered, one after the other, on average. */
+  get rounds(): number {
+    return Math.floor(this.#count / this.#children.length);
+  }
+
   /** Resolves when so many more requests were answered, or after that time. */
   async untilAnswered(count: number, maxMs: number): Promise<void> {
     const [enough, deadlineMs] = [this.#count + count, sharedNowMs() + maxMs];
