@@ -7,7 +7,7 @@ import type { Method } from "../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../grpc/status.ts";
 import { EngineCorruptError } from "../store/engine.ts";
 import { type BackendErrorCode, StoreError, type StoreErrorCode } from "../store/types.ts";
-import { TxnTooDeepError } from "./messages/kv-requests.ts";
+import { TxnTooLargeError } from "./messages/kv-requests.ts";
 
 /** An error as etcd's server words it. */
 export const status = (code: GrpcCode, text: string): GrpcStatus => ({
@@ -113,6 +113,6 @@ export function statusOfThrown(error: unknown, kind: Method["kind"]): GrpcStatus
   }
   // Data at rest that is damaged is never served. The other masters have it, and soon this one again.
   if (error instanceof EngineCorruptError) return BACKEND_STATUS.stopped;
-  if (error instanceof TxnTooDeepError) return STORE_STATUS.tooManyOps;
+  if (error instanceof TxnTooLargeError) return STORE_STATUS.tooManyOps;
   return undefined;
 }

@@ -2,7 +2,7 @@
  * Requests of etcd's KV service, read from the wire. Field numbers: api/etcdserverpb/rpc.proto.
  */
 
-import { TXN_LEVELS_MAX } from "../../base/limits.ts";
+import { TXN_LEVELS_MAX, TXN_OPS_TOTAL_MAX } from "../../base/limits.ts";
 import {
   type MessageShape,
   messageShape,
@@ -24,9 +24,9 @@ import {
 
 const NO_BYTES = Buffer.alloc(0);
 
-/** A Txn that nests deeper than any that could be executed. */
-export class TxnTooDeepError extends Error {
-  override name = "TxnTooDeepError";
+/** A Txn that nests deeper, or has more parts, than any that could be executed. */
+export class TxnTooLargeError extends Error {
+  override name = "TxnTooLargeError";
 }
 
 /** The number, or the nearest one that is exact: no revision or version ever comes near 2^53. */
@@ -217,15 +217,26 @@ export function readCompactionRequest(bytes: Buffer): number {
 
 /**
  * Reads a TxnRequest. An operation of no kind becomes the `placeholder`; without one it raises
- * EmptyRequestOpError.
+ * EmptyRequestOpError. At the first compare or operation beyond `partsMax`, of all levels together, it raises TxnTooLargeError:
+ * what is refused anyway is not read to its end.
  */
 export function readTxnRequest(
   reader: ProtoReader,
   end: number,
+  partsMax: number = TXN_OPS_TOTAL_MAX,
   placeholder?: RequestOp,
-  depth = 0,
 ): TxnRequest {
-  if (depth >= TXN_LEVELS_MAX) throw new TxnTooDeepError();
+  return readTxnLevel(reader, end, { partsLeft: partsMax, placeholder }, 0);
+}
+
+/** What all levels of one transaction share while it is read. */
+interface TxnReading {
+  partsLeft: number;
+  readonly placeholder: RequestOp | undefined;
+}
+
+function readTxnLevel(reader: ProtoReader, end: number, reading: TxnReading, depth: number): TxnRequest {
+  if (depth >= TXN_LEVELS_MAX) throw new TxnTooLargeError();
   const compare: Compare[] = [];
   const success: RequestOp[] = [];
   const failure: RequestOp[] = [];
@@ -233,9 +244,11 @@ export function readTxnRequest(
   reader.end = end;
   while (reader.at < end) {
     const tag = reader.tag();
+    if ((tag === 0x0a || tag === 0x12 || tag === 0x1a) && --reading.partsLeft < 0)
+      throw new TxnTooLargeError();
     if (tag === 0x0a) compare.push(readCompare(reader, reader.open()));
-    else if (tag === 0x12) success.push(readRequestOp(reader, reader.open(), placeholder, depth));
-    else if (tag === 0x1a) failure.push(readRequestOp(reader, reader.open(), placeholder, depth));
+    else if (tag === 0x12) success.push(readRequestOp(reader, reader.open(), reading, depth));
+    else if (tag === 0x1a) failure.push(readRequestOp(reader, reader.open(), reading, depth));
     else reader.skip(tag, TXN);
   }
   reader.end = outerEnd;
@@ -247,13 +260,8 @@ export class EmptyRequestOpError extends Error {
   override name = "EmptyRequestOpError";
 }
 
-function readRequestOp(
-  reader: ProtoReader,
-  end: number,
-  placeholder: RequestOp | undefined,
-  depth: number,
-): RequestOp {
-  let op = placeholder;
+function readRequestOp(reader: ProtoReader, end: number, reading: TxnReading, depth: number): RequestOp {
+  let op = reading.placeholder;
   const outerEnd = reader.end;
   reader.end = end;
   while (reader.at < end) {
@@ -263,7 +271,7 @@ function readRequestOp(
     else if (tag === 0x1a) {
       op = { type: "deleteRange", deleteRange: readDeleteRangeRequest(reader, reader.open()) };
     } else if (tag === 0x22)
-      op = { type: "txn", txn: readTxnRequest(reader, reader.open(), placeholder, depth + 1) };
+      op = { type: "txn", txn: readTxnLevel(reader, reader.open(), reading, depth + 1) };
     else reader.skip(tag, REQUEST_OP);
   }
   reader.end = outerEnd;

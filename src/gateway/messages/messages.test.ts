@@ -20,7 +20,7 @@ import {
   readPutRequest,
   readRangeRequest,
   readTxnRequest,
-  TxnTooDeepError,
+  TxnTooLargeError,
 } from "./kv-requests.ts";
 import {
   encodeDeleteRangeResponse,
@@ -239,7 +239,19 @@ test("a transaction nested too deep is refused, not overflowed", () => {
     const op = lengthDelimited(0x22, bytes);
     bytes = lengthDelimited(0x12, op);
   }
-  assert.throws(() => readMessage(bytes, (reader, end) => readTxnRequest(reader, end)), TxnTooDeepError);
+  assert.throws(() => readMessage(bytes, (reader, end) => readTxnRequest(reader, end)), TxnTooLargeError);
+});
+
+test("a transaction is not read beyond the parts that it may have, on all levels together", () => {
+  const compare = lengthDelimited(0x0a, Buffer.alloc(0));
+  const branches = [0x12, 0x1a].map((tag) => lengthDelimited(tag, lengthDelimited(0x22, compare)));
+  const read = (partsMax: number, ...more: Buffer[]) =>
+    readMessage(Buffer.concat([compare, ...branches, ...more]), (reader, end) =>
+      readTxnRequest(reader, end, partsMax),
+    );
+  assert.equal(read(5).failure.length, 1);
+  // Whoever read on would stumble over the last byte.
+  assert.throws(() => read(4, Buffer.of(0xff)), TxnTooLargeError);
 });
 
 function lengthDelimited(tag: number, content: Buffer): Buffer {

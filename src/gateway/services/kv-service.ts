@@ -7,6 +7,7 @@ import {
   checkRange,
   checkTxn,
   clientOpsTotalMax,
+  partsOf,
 } from "../../store/request-checks.ts";
 import { isReadOnlyTxn } from "../../store/txn.ts";
 import { type RangeRequest, type RequestOp, StoreErrorCode, type TxnRequest } from "../../store/types.ts";
@@ -102,13 +103,14 @@ export class KvService {
   }
 
   #txn(message: Buffer, call: UnaryCall): void {
-    const txn = readTxn(message);
+    const { maxTxnOps } = this.#context.backend.store;
+    const partsMax = clientOpsTotalMax(maxTxnOps);
+    const txn = readTxn(message, partsMax);
     if (typeof txn === "string") {
       call.fail(STORE_STATUS[txn]);
       return;
     }
-    const { maxTxnOps } = this.#context.backend.store;
-    if (failed(call, checkTxn(txn, maxTxnOps, clientOpsTotalMax(maxTxnOps)))) return;
+    if (failed(call, checkTxn(txn, maxTxnOps, partsMax))) return;
     if (!call.keep(TXN_PART_SIZE_BYTES * partsOf(txn))) return;
     // What is sent to all is ordered, so that all answer alike.
     if (isReadOnlyTxn(txn) && call.requestName === undefined) {
@@ -131,25 +133,18 @@ export class KvService {
 }
 
 /** Reads a TxnRequest; the code of its refusal when it has an operation of no kind. */
-function readTxn(message: Buffer): TxnRequest | StoreErrorCode {
+function readTxn(message: Buffer, partsMax: number): TxnRequest | StoreErrorCode {
   try {
-    return readMessage(message, (reader, end) => readTxnRequest(reader, end));
+    return readMessage(message, (reader, end) => readTxnRequest(reader, end, partsMax));
   } catch (error) {
     if (!(error instanceof EmptyRequestOpError)) throw error;
   }
   // etcd answers with the first mistake of a request. If it matters what stands for the empty operation,
   // that one is the first.
   const [first, second] = EMPTY_OP_PLACEHOLDERS.map((placeholder) =>
-    checkTxn(readMessage(message, (reader, end) => readTxnRequest(reader, end, placeholder))),
+    checkTxn(readMessage(message, (reader, end) => readTxnRequest(reader, end, partsMax, placeholder))),
   );
   return first === second && first !== undefined ? first : StoreErrorCode.keyNotFound;
-}
-
-function partsOf({ compare, success, failure }: TxnRequest): number {
-  let count = compare.length + success.length + failure.length;
-  for (const op of success) if (op.type === "txn") count += partsOf(op.txn);
-  for (const op of failure) if (op.type === "txn") count += partsOf(op.txn);
-  return count;
 }
 
 /** Whether no range of a read-only Txn asks for the newest state. One without operations does. */

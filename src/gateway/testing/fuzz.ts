@@ -18,7 +18,7 @@ import {
   readPutRequest,
   readRangeRequest,
   readTxnRequest,
-  TxnTooDeepError,
+  TxnTooLargeError,
 } from "../messages/kv-requests.ts";
 import { readWatchRequest } from "../messages/watch-messages.ts";
 import { readHealthRequest } from "../services/health-service.ts";
@@ -79,7 +79,7 @@ const PARSERS: ReadonlyMap<string, (bytes: Buffer) => unknown> = new Map<string,
   ["header block", (bytes) => new HeaderDecoder().decode(bytes)],
   ["settings", decodeSettings],
 ]);
-const REFUSALS = [ProtoError, TxnTooDeepError, EmptyRequestOpError, HeaderBlockError, ConnectionError];
+const REFUSALS = [ProtoError, TxnTooLargeError, EmptyRequestOpError, HeaderBlockError, ConnectionError];
 
 /** The bytes with some damage, or much. */
 export function damaged(prng: Prng, bytes: Buffer): Buffer {
