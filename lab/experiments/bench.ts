@@ -4,12 +4,19 @@ import { measurePoint, type Step } from "./measure.ts";
 import type { Course, Point, Scenario } from "./results.ts";
 import { type Cast, type Site, Stage } from "./stage.ts";
 
+export interface BenchSite extends Site {
+  /** Puts a problem on the page, and says whether the run fails by it. */
+  readonly note: (problem: string, fails: boolean) => void;
+}
+
 export class Bench {
+  readonly #note: BenchSite["note"];
   readonly #start: () => Promise<Stage>;
   #stage: Stage | undefined;
   #isPaused = false;
 
-  constructor(site: Site, cast: Cast, firstHost = 0) {
+  constructor(site: BenchSite, cast: Cast, firstHost = 0) {
+    this.#note = site.note;
     this.#start = () => Stage.start(site, cast, firstHost);
   }
 
@@ -27,7 +34,11 @@ export class Bench {
   follow(scenario: Scenario, plan: CoursePlan): Promise<Course> {
     return this.#twice(scenario, async (stage) => {
       const course = await followCourse(stage, plan);
-      if ((await stage.settle()).settledMs === null) await this.stop();
+      if ((await stage.settle()).settledMs === null) {
+        const fails = stage.cast.system === "kmmr" && stage.cast.without === null;
+        this.#note(`it was not at rest in time after ${plan.flood.name}, and was started anew`, fails);
+        await this.stop();
+      }
       return course;
     });
   }
@@ -40,7 +51,7 @@ export class Bench {
       } catch (error) {
         await this.stop();
         if (isLast) throw error;
-        process.stderr.write(`once more, with a new cluster: ${(error as Error).message}\n`);
+        this.#note(`once more, with a new cluster: ${(error as Error).message}`, false);
       }
     }
   }

@@ -73,7 +73,7 @@ export function victimSection({ parts }: Results): Block[] {
   const blocks: Block[] = [
     { heading: "The victim over time", level: 2 },
     {
-      text: `Scenario 2, n = ${all[0]!.masters}, each flood once. One connection of iperf3 takes what is left of the victim's link all the time, which makes consensus slower than elsewhere on this page, and takes room from a flood over TCP. The floods follow each other on one cluster, so memory has what earlier ones left.`,
+      text: `Scenario 2, n = ${all[0]!.masters}, each flood once. One connection of iperf3 takes what is left of the victim's link all the time, which makes consensus slower than elsewhere on this page, and takes room from a flood over TCP. After a full link it may stay at 0 for seconds, whichever system runs there: TCP waits ever longer before it tries again. The floods follow each other on one cluster, so memory has what earlier ones left.`,
     },
   ];
   const datagrams = under(DATAGRAMS.name);

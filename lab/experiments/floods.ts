@@ -66,7 +66,7 @@ export const FLOODS: readonly Flood[] = [
   byProcess("settings", "HTTP/2: settings that change the windows of 1,000 streams", "client"),
   byProcess(
     "many-deletes",
-    "transactions of 120,000 deletes, one at a time and 100 ms apart; they are read and refused",
+    "transactions of 120,000 deletes, one at a time and 100 ms apart; they are refused",
     "client",
   ),
   byProcess(

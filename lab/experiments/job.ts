@@ -1,15 +1,16 @@
 /** A job: a piece of a run that may fail without the others, and what it is thought to take. */
+import type { BenchSite } from "./bench.ts";
 import type { Cost } from "./budget.ts";
 import type { Step } from "./measure.ts";
 import type { ExperimentOptions } from "./options.ts";
 import { membersOf, type PartName, type PartResults, type Point, type Stretches, TITLES } from "./results.ts";
-import type { Cast, Site } from "./stage.ts";
+import type { Cast } from "./stage.ts";
 import type { System } from "./subject.ts";
 import { warmUpLimitMs } from "./warm-up.ts";
 
 /** What a job works with. */
 export interface Run {
-  readonly site: Site;
+  readonly site: BenchSite;
   /** On the clock that all processes share: no repetition is to end later. */
   readonly untilMs: number;
   /** What its part has brought so far. */

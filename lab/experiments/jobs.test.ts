@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { Bench } from "./bench.ts";
+import { Bench, type BenchSite } from "./bench.ts";
 import { jobsOf } from "./jobs.ts";
 import type { Step } from "./measure.ts";
 import { parseOptions } from "./options.ts";
 import type { Point, Scenario } from "./results.ts";
-import type { Site } from "./stage.ts";
+import { Stage } from "./stage.ts";
 import { point, resultsOf } from "./test-results.ts";
 import { sharedNowMs } from "./work-node.ts";
 
@@ -33,7 +33,7 @@ async function pointsOfJobs(
     };
     t.mock.method(Bench.prototype, "measure", measure);
     const onPoint = (each: Point) => own.points.push(each);
-    await run({ site: {} as Site, untilMs: sharedNowMs() + 600_000, own, onPoint, check: () => {} });
+    await run({ site: {} as BenchSite, untilMs: sharedNowMs() + 600_000, own, onPoint, check: () => {} });
   }
   return own.points;
 }
@@ -76,4 +76,13 @@ test("a thorough run has five rounds, long floods at the paper's sizes, and fits
   const options = parseOptions(["--thorough"]);
   const plannedMs = jobsOf(options).reduce((sum, { onceMs, moreMs }) => sum + onceMs + moreMs, 0);
   assert.ok(plannedMs < options.budgetMs, `${plannedMs / 60_000} minutes`);
+});
+
+test("a cluster that had to be started twice is told of", async (t) => {
+  const start = t.mock.method(Stage, "start", async () => ({ enter: () => {} }) as unknown as Stage);
+  start.mock.mockImplementationOnce(() => Promise.reject(new Error("no rest")));
+  const problems: string[] = [];
+  const site = { note: (problem: string) => problems.push(problem) } as unknown as BenchSite;
+  await new Bench(site, { system: "kmmr", masters: 4, without: null }).ready(1);
+  assert.deepEqual(problems, ["once more, with a new cluster: no rest"]);
 });

@@ -23,35 +23,32 @@ function defences(options: ExperimentOptions): Job[] {
     return { victim: "leader", flood, mbit, windowMs };
   };
   const run = async ({ site, untilMs, onPoint }: Run) => {
-    const whole = new Bench(site, castOf("kmmr", masters));
-    try {
-      for (const [index, defence] of tried.entries()) {
-        const { name, scenario } = defence;
-        // Before the time is shared out: a start within the first round would make all rounds seem as long.
-        await whole.ready(scenario);
-        whole.pause();
-        const lacking = new Bench(site, castOf("kmmr", masters, name), masters);
-        const ownUntilMs = sharedNowMs() + (untilMs - sharedNowMs()) / (tried.length - index);
-        try {
-          await lacking.ready(scenario);
-          await inRounds(rounds, ownUntilMs, sharedNowMs, async () => {
-            for (const bench of [lacking, whole]) {
-              await bench.measure(scenario, stepOf(defence), onPoint);
-              bench.pause();
-            }
-          });
-        } finally {
-          await lacking.stop();
+    for (const [index, defence] of tried.entries()) {
+      const { name, scenario } = defence;
+      // Both are new: one that had been through the floods before would be warmer, and make each defence seem worth more.
+      const pair = [
+        new Bench(site, castOf("kmmr", masters)),
+        new Bench(site, castOf("kmmr", masters, name), masters),
+      ];
+      const ownUntilMs = sharedNowMs() + (untilMs - sharedNowMs()) / (tried.length - index);
+      try {
+        for (const bench of pair) {
+          await bench.ready(scenario);
+          bench.pause();
         }
-        // A master that was taken over has started anew: beside a warm one it would make the next defence seem worth less.
-        if (stepOf(defence).flood?.by === "master") await whole.stop();
+        await inRounds(rounds, ownUntilMs, sharedNowMs, async () => {
+          for (const bench of pair) {
+            await bench.measure(scenario, stepOf(defence), onPoint);
+            bench.pause();
+          }
+        });
+      } finally {
+        for (const bench of pair) await bench.stop();
       }
-    } finally {
-      await whole.stop();
     }
   };
   const roundMs = 2 * stepsMs(tried.map(stepOf), options);
-  const onceMs = (tried.length + 1) * startMs(castOf("kmmr", masters), options) + roundMs;
+  const onceMs = 2 * tried.length * startMs(castOf("kmmr", masters), options) + roundMs;
   return [{ part: "defences", system: "kmmr", title: "KmMR", onceMs, moreMs: (rounds - 1) * roundMs, run }];
 }
 

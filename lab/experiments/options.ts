@@ -26,7 +26,7 @@ const USUAL = {
   seconds: "2",
   "long-seconds": "30",
   repeat: "5",
-  minutes: "56",
+  minutes: "60",
 };
 const THOROUGH: typeof USUAL = { ...USUAL, minutes: "150" };
 const SHORT: typeof USUAL = {

@@ -5,10 +5,10 @@ import type { Block } from "./document.ts";
 import { floodedRows, standsStill } from "./judged.ts";
 import { QUEUE_PACKETS } from "./lane.ts";
 import { LOSS_NONE } from "./limits.ts";
-import { type Results, type Role, rowsOf, type Scenario, SYSTEMS, TITLES } from "./results.ts";
+import { type Results, type Role, type Row, rowsOf, type Scenario, SYSTEMS, TITLES } from "./results.ts";
 import type { System } from "./subject.ts";
-import { gainOf } from "./verdict-etcd.ts";
-import { listed, NOT_MEASURED, timesRangeText, timesText } from "./words.ts";
+import { gainsText } from "./verdict-etcd.ts";
+import { listed, NOT_MEASURED, timesText } from "./words.ts";
 
 /** The largest packet on a link, with its header. */
 const FRAME_BYTES = 1_514;
@@ -24,13 +24,16 @@ function each(figureOf: (system: System) => string | undefined): string {
 
 /** The section. */
 export function comparedWithPaper(results: Results): Block[] {
-  const swept = rowsOf(results, "sweep", "bft-smart");
-  const calm = each((system) => {
-    const means = swept.flatMap(({ flood, scenario, cells }) =>
-      flood === null && scenario === 1 ? (cells[system]?.calmMs ?? []) : [],
-    );
-    return means.length === 0 ? undefined : `${formatMs(median(means))} ms`;
-  });
+  const swept = rowsOf(results, "sweep", "sizes", "bft-smart");
+  const calmOf = (rows: readonly Row[]) =>
+    each((system) => {
+      const means = rows.flatMap(({ flood, scenario, cells }) =>
+        flood === null && scenario === 1 ? (cells[system]?.calmMs ?? []) : [],
+      );
+      return means.length === 0 ? undefined : `${formatMs(median(means))} ms`;
+    });
+  const sizes = [...Map.groupBy(swept, ({ masters }) => masters)];
+  const calm = sizes.map(([n, rows]) => `n = ${n}: ${calmOf(rows)}`).join("; ") || NOT_MEASURED;
   const datagrams = (system: System, scenario: Scenario, victim?: Role) =>
     floodedRows(results, system, scenario)
       .filter((row) => row.flood === "datagrams" && row.victim === (victim ?? row.victim))
@@ -51,10 +54,9 @@ export function comparedWithPaper(results: Results): Block[] {
       (row) => row.scenario === scenario && row.cells.etcd !== undefined && row.cells.kmmr !== undefined,
     );
     if (both.length === 0) return NOT_MEASURED;
-    const gains = both.filter((row) => standsStill(row, "etcd")).map(gainOf);
-    if (gains.length === 0) return "etcd does not stand still";
-    const longer = gains.filter((ratio) => ratio < 1).length;
-    return `KmMR's time is the longer one in ${longer} of the ${gains.length} cells where etcd stands still (etcd's is ${timesRangeText(gains)} KmMR's)`;
+    const still = both.filter((row) => standsStill(row, "etcd"));
+    if (still.length === 0) return "etcd does not stand still";
+    return `etcd stands still in ${still.length} of the cells, long floods included (${gainsText(still)})`;
   };
   const own = rowsOf(results, "floods").filter(({ flood }) => flood === "fragments");
   const ownMbit = median(own.flatMap(({ cells }) => Object.values(cells).map((cell) => cell.attackMbit)));
@@ -79,6 +81,11 @@ export function comparedWithPaper(results: Results): Block[] {
     "**A ratio to a standstill says how long one waited.** A system that answers nothing has the window as its time, and one that answers now and then far less. The paper does not say how long its floods lasted.",
     `**All hosts share ${results.machine.processors} processors**, the attacker too, where the paper's had two each. A flood that takes a processor makes every master slower, also one that it does not reach, and those most that compute most.`,
   ];
+  if (rowsOf(results, "bft-smart").some((row) => row.hasLane && standsStill(row, "bft-smart"))) {
+    reasons.push(
+      "**A lane does not keep BFT-SMaRt's flooded leader going.** It carries what masters send, not what clients do. Followers of KmMR and of etcd hand requests to the leader within milliseconds; BFT-SMaRt's do so after a time-out of 2 s. That, too, follows from the protocol and was not traced.",
+    );
+  }
   if (own.length > 0) {
     reasons.push(
       `**The paper's own command** (hping3 with fragments) got ${ownMbit.toFixed(0)} Mbit/s out of one attacker here, so the rates are made with datagrams of the same size.`,

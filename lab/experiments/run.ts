@@ -125,7 +125,8 @@ export async function run(
     const onStray = (error: unknown) => note(`an error of the harness: ${messageOf(error)}`, true);
     process.on("uncaughtException", onStray);
     try {
-      if (!isCutOff) await Promise.race([job.run({ site, untilMs, own, onPoint, check }), cutOff]);
+      if (!isCutOff)
+        await Promise.race([job.run({ site: { ...site, note }, untilMs, own, onPoint, check }), cutOff]);
       if (isCutOff) note(`${UNFINISHED}: the time of the run was over`, false);
     } catch (error) {
       note(`${UNFINISHED}: ${messageOf(error)}`, job.system === "kmmr");

@@ -7,8 +7,21 @@ import { meanText, placeText, rateText, timesRangeText, timesText } from "./word
 const GAIN = 1_000;
 
 /** How many times shorter KmMR's time is than etcd's, in a row that has both. */
-export function gainOf({ cells }: Row): number {
+function gainOf({ cells }: Row): number {
   return cells.etcd!.meanMs / cells.kmmr!.meanMs;
+}
+
+/** Then the ratio of their times says only how many requests slipped through. */
+const bothWaited = ({ cells }: Row) => cells.etcd!.isAtLeast && cells.kmmr!.isAtLeast;
+
+/** How the two compare in these rows. */
+export function gainsText(rows: readonly Row[]): string {
+  const gains = rows.filter((row) => !bothWaited(row)).map(gainOf);
+  const waited = rows.length - gains.length;
+  return [
+    ...(gains.length === 0 ? [] : [`in ${gains.length} its time is ${timesRangeText(gains)} that of KmMR`]),
+    ...(waited === 0 ? [] : [`in ${waited} both still waited at the end`]),
+  ].join(", and ");
 }
 
 /** The most that a long flood in scenario 1 shows, and what keeps it there. */
@@ -51,21 +64,20 @@ export function besideEtcd(results: Results): Judged {
     };
   });
   const findings = [...Map.groupBy(begins, ({ who }) => who)].map(
-    ([who, own]) => `${who}: ${own.map(({ text }) => text).join("; ")}.`,
+    ([who, own]) => `${who}, under short floods: ${own.map(({ text }) => text).join("; ")}.`,
   );
   const hasBoth = ({ cells }: Row) => cells.etcd !== undefined && cells.kmmr !== undefined;
   const isStill = (row: Row) => standsStill(row, "etcd");
   const still = floodedRows(results, "etcd").filter(hasBoth).filter(isStill);
   for (const [scenario, own] of Map.groupBy(still, (row) => row.scenario)) {
-    const gains = own.map(gainOf);
     findings.push(
-      `Where etcd stands still under a short flood in scenario ${scenario} (${own.length} of the cells) its time is ${timesRangeText(gains)} that of KmMR.`,
+      `Under short floods in scenario ${scenario} etcd stands still in ${own.length} of the cells: ${gainsText(own)}.`,
     );
   }
   const long = rowsOf(results, "long").filter(hasBoth);
   for (const row of long) {
     const { etcd, kmmr } = row.cells;
-    const says = etcd!.isAtLeast && kmmr!.isAtLeast ? "both still waited at the end" : timesText(gainOf(row));
+    const says = bothWaited(row) ? "both still waited at the end" : timesText(gainOf(row));
     findings.push(
       `Over ${row.windowMs / 1_000} s in scenario ${row.scenario} (${placeText(row)}): etcd ${meanText(etcd!)} ms, KmMR ${meanText(kmmr!)} ms: ${says}.`,
     );

@@ -36,6 +36,12 @@ test("a request that still waits shows a standstill that quick ones before it wo
   assert.deepEqual([answered, meanMs >= 1_000, isAtLeast], [1, true, true]);
 });
 
+test("it counts also where one that was answered took longer", async () => {
+  const fromMs = sharedNowMs() - 101_000;
+  const work = await having({ answered: [[fromMs, 100_000]], waitingSinceMs: fromMs + 100_000 });
+  assert.ok(work.timesSince(fromMs).isAtLeast);
+});
+
 test("the short run is no wrong use, which CI could not tell from a machine without networks", () => {
   assert.equal(parseOptions(["--short"]).out, undefined);
 });

@@ -15,7 +15,7 @@ export interface ConsensusTimes {
   readonly meanMs: number;
   readonly medianMs: number;
   readonly longestMs: number;
-  /** Whether a request still waited for longer than all others took: the times are then longer than said. */
+  /** Whether a request had waited for UNHEARD_MS at the end: the times are then longer than said. */
   readonly isAtLeast: boolean;
 }
 
@@ -68,10 +68,9 @@ export class WorkNodes {
   timesSince(fromMs: number): ConsensusTimes {
     const nowMs = sharedNowMs();
     const took = this.#answered.filter(([sentAtMs, ms]) => sentAtMs + ms >= fromMs).map(([, ms]) => ms);
-    const longestAnsweredMs = took.reduce((longest, ms) => Math.max(longest, ms), 0);
     const waiting = this.#waitingSinceMs
       .map((sinceMs) => nowMs - sinceMs)
-      .filter((ms) => took.length === 0 || ms > Math.max(longestAnsweredMs, UNHEARD_MS));
+      .filter((ms) => took.length === 0 || ms > UNHEARD_MS);
     const all = [...took, ...waiting].sort((a, b) => a - b);
     return {
       answered: took.length,

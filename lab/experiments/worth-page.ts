@@ -52,7 +52,7 @@ export function defencesSection({ parts }: Results): Block[] {
   return [
     { heading: "What each defence is worth", level: 2 },
     {
-      text: "The leader is flooded. Two clusters take turns, one with all defences and one with all but this one. Worth is the time without it over the time with it. Near 1x, the defence saves no time against this one attacker; it may still save the victim's processors. The bound on silent connections is there for memory and descriptors, and can cost time: the attacker opens a new one for each that is closed. Without the bound on the parts of a client's transaction, the 16,384 remain that the formats have room for; its flood stays below those.",
+      text: "The leader is flooded. Two new clusters take turns, one with all defences and one with all but this one. Worth is the time without it over the time with it. Near 1x, the defence saves no time against this one attacker; it may still save the victim's processors. The bound on silent connections is there for memory and descriptors, and can cost time: the attacker opens a new one for each that is closed. Without the bound on the parts of a client's transaction, the 16,384 remain that the formats have room for; its flood stays below those.",
     },
     { table: [["defence", "flood", "scenario", ...header, "worth", "runs"], ...rows], wordColumns: 2 },
   ];
