@@ -40,6 +40,7 @@ function possible(options: ExperimentOptions): ExperimentOptions {
   if (delayMeans() === undefined) say(`without a delay between hosts: ${DELAY_HINT}`);
   return {
     ...options,
+    isUsual: options.isUsual && missing.etcd === undefined && isThere,
     systems: options.systems.filter((system) => missing[system] === undefined),
     floods: options.floods.filter(({ by }) => by !== "hping3" || isThere),
   };

@@ -101,7 +101,7 @@ export interface ExperimentOptions {
   /** For all floods but datagrams. */
   readonly shortCourseSeconds: Stretches;
   readonly warmUpMaxMs: number;
-  /** Whether no option says what to measure, or for how long. */
+  /** Whether no option says what to measure, or for how long, and nothing is missing here but perhaps BFT-SMaRt. */
   readonly isUsual: boolean;
   readonly isShort: boolean;
   readonly isThorough: boolean;

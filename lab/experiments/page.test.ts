@@ -195,3 +195,11 @@ test("a course has the mean of its requests, not of its seconds, and tells when 
     "(victim.svg)",
   );
 });
+
+test("verdict: two standstills have no ratio, and it is said whose time was the longer one", () => {
+  const points = [point("etcd", 2, 200, 1_400), point("kmmr", 2, 200, 2_100)];
+  has(
+    markdown(resultsOf({ sweep: { points } })),
+    "of the cells: in 1 both still waited at the end, with KmMR's time the longer one in 1 of those.",
+  );
+});

@@ -147,7 +147,7 @@ export async function run(
   progress.end();
   if (!options.isUsual) return { results: resultsNow(), hasFailed, isCutOff };
   const problems = Object.values(fresh).flatMap((part) => part.problems);
-  const isWhole = !problems.some((text) => text.includes(UNFINISHED));
+  const isWhole = !hasFailed && !problems.some((text) => text.includes(UNFINISHED));
   const usualRun = { commit, durationS: Math.ceil(process.uptime()), isWhole };
   return { results: { ...resultsNow(), usualRun }, hasFailed, isCutOff };
 }

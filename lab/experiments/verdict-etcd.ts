@@ -11,16 +11,21 @@ function gainOf({ cells }: Row): number {
   return cells.etcd!.meanMs / cells.kmmr!.meanMs;
 }
 
-/** Then the ratio of their times says only how many requests slipped through. */
+/** Then the ratio of their times hangs on how many requests slipped through. */
 const bothWaited = ({ cells }: Row) => cells.etcd!.isAtLeast && cells.kmmr!.isAtLeast;
 
 /** How the two compare in these rows. */
 export function gainsText(rows: readonly Row[]): string {
   const gains = rows.filter((row) => !bothWaited(row)).map(gainOf);
-  const waited = rows.length - gains.length;
+  const waited = rows.filter(bothWaited);
+  const longer = waited.filter((row) => gainOf(row) < 1).length;
   return [
     ...(gains.length === 0 ? [] : [`in ${gains.length} its time is ${timesRangeText(gains)} that of KmMR`]),
-    ...(waited === 0 ? [] : [`in ${waited} both still waited at the end`]),
+    ...(waited.length === 0
+      ? []
+      : [
+          `in ${waited.length} both still waited at the end, with KmMR's time the longer one in ${longer} of those`,
+        ]),
   ].join(", and ");
 }
 

@@ -109,7 +109,7 @@ function duration({ parts, machine, usualRun }: Results): Judged {
   const allS = Object.values(parts).reduce((sum, part) => sum + part.durationS, 0);
   const all = `What is here took ${Math.ceil(allS / 60)} min`;
   if (usualRun === undefined)
-    return { goal, outcome: NOT_MEASURED, findings: [`${all}, and is not of a run without options.`] };
+    return { goal, outcome: NOT_MEASURED, findings: [`${all}, and is not of a run of all without options.`] };
   const { durationS, commit, isWhole } = usualRun;
   const minutes = Math.ceil(durationS / 60);
   return {
