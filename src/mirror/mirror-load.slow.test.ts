@@ -1,7 +1,6 @@
 /** The etcd beside a master whose clients write much. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
@@ -9,77 +8,21 @@ import { etcdBinaries, etcdMissingHint } from "../cli/etcd-binaries.ts";
 import { EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { historyHash } from "../gateway/snapshot/history-hash.ts";
-import { NodeHasher } from "../node/crypto.ts";
-import { MemoryEngine } from "../storage/memory-engine.ts";
-import { Store } from "../store/store.ts";
+import type { Store } from "../store/store.ts";
 import { op } from "../store/test-kit.ts";
-import type { Operation, RequestOp } from "../store/types.ts";
-import { Mirror } from "./mirror.ts";
+import type { RequestOp } from "../store/types.ts";
+import { AFTER_PAUSE_MS, mirrored, now, until } from "./mirrored.fixture.ts";
 
 const { etcd } = etcdBinaries();
 const skip = etcd === undefined && etcdMissingHint;
 
-const now = performance.now.bind(performance);
 const CHECK_MS = 10 * 60_000;
-/** After work that took 3 s the mirror pauses for 60. */
-const AFTER_PAUSE_MS = 100_000;
-
-async function until(
-  isSo: () => boolean | Promise<boolean>,
-  what: string,
-  patienceMs = 40_000,
-): Promise<void> {
-  const deadlineMs = now() + patienceMs;
-  while (!(await isSo())) {
-    assert.ok(now() < deadlineMs, what);
-    await delay(20);
-  }
-}
-
-/** `meanwhile` is called whenever the mirror looks at the state. */
-function mirrored(context: TestContext, meanwhile = (_revision: number) => {}) {
-  const folder = mkdtempSync(join(tmpdir(), "kmmr-mirror-"));
-  const store = new Store({ engine: new MemoryEngine(), hasher: new NodeHasher() });
-  const reasons: unknown[] = [];
-  const mirror: Mirror = new Mirror({
-    ...{ program: etcd!, folder },
-    store: () => {
-      meanwhile(mirror.revision);
-      return store;
-    },
-    logger: { info: () => {}, warn: (_, fields) => reasons.push(fields?.why) },
-  });
-  const beside = new EtcdClient(`unix://${join(folder, "client.sock")}`, {}, 20_000);
-  context.after(async () => {
-    beside.close();
-    await mirror.stop();
-    rmSync(folder, { recursive: true });
-  });
-  const execute = (operation: Operation) => {
-    store.beginBatch(1);
-    assert.notEqual(store.execute(operation).type, "error");
-    store.endBatch();
-  };
-  const isLevel = () => until(() => mirror.revision === store.revision, "it does not follow");
-  const hasCompacted = (revision: number) =>
-    until(
-      async () => (await beside.call(rpcs.hashKv, {})).compact_revision === revision,
-      "it is not compacted",
-    );
-  /** Lets the mirror's clock jump. */
-  const pass = (ms: number) => {
-    passedMs += ms;
-  };
-  let passedMs = 0;
-  context.mock.method(performance, "now", () => now() + passedMs);
-  return { folder, store, mirror, beside, reasons, execute, isLevel, hasCompacted, pass };
-}
 
 test("an etcd that is always a little behind is compacted and compared all the same", {
   skip,
 }, async (context) => {
   let isBusy = false;
-  const { store, mirror, beside, reasons, execute, isLevel, pass } = mirrored(context, (revision) => {
+  const { store, mirror, beside, reasons, execute, isLevel, pass } = mirrored(context, etcd!, (revision) => {
     // Of the revisions that it has, so that there is never a reason to make it anew.
     if (isBusy && revision > 5 && store.compactRevision < 0) execute(op.compact(5));
     if (isBusy) execute(op.put("busy", "1"));
@@ -102,7 +45,7 @@ test("an etcd that is always a little behind is compacted and compared all the s
 test("an etcd beside a master does not keep thousands of requests in its memory and its log", {
   skip,
 }, async (context) => {
-  const { folder, mirror, execute, isLevel } = mirrored(context);
+  const { folder, mirror, execute, isLevel } = mirrored(context, etcd!);
   execute(op.put("key", "1"));
   mirror.start();
   await isLevel();
@@ -126,7 +69,7 @@ function hashOf(store: Store): number {
 }
 
 test("a transaction that changes a key twice is copied as it is", { skip }, async (context) => {
-  const { store, mirror, beside, reasons, execute, isLevel } = mirrored(context);
+  const { store, mirror, beside, reasons, execute, isLevel } = mirrored(context, etcd!);
   for (const key of ["a", "x", "y"]) execute(op.put(key, "0"));
   mirror.start();
   await isLevel();
@@ -146,7 +89,7 @@ test("a transaction that changes a key twice is copied as it is", { skip }, asyn
 });
 
 async function isForgeryFound(context: TestContext, compactionOf: (store: Store) => number): Promise<void> {
-  const { folder, store, mirror, beside, reasons, execute, hasCompacted, pass } = mirrored(context);
+  const { folder, store, mirror, beside, reasons, execute, hasCompacted, pass } = mirrored(context, etcd!);
   const { mock } = context.mock.method(store, "leasesInParts");
   execute(op.put("key", "honest"));
   mirror.start();
@@ -181,7 +124,7 @@ test("a compaction of revisions that it still lacks does not have it made anew",
   skip,
 }, async (context) => {
   let isBusy = false;
-  const { store, mirror, beside, reasons, execute, isLevel } = mirrored(context, () => {
+  const { store, mirror, beside, reasons, execute, isLevel } = mirrored(context, etcd!, () => {
     if (!isBusy) return;
     for (const value of ["1", "2"]) execute(op.put("key", value));
     execute(op.compact(store.revision));
@@ -195,7 +138,7 @@ test("a compaction of revisions that it still lacks does not have it made anew",
 });
 
 test("a compaction while it is compared only puts that off", { skip }, async (context) => {
-  const { store, mirror, reasons, execute } = mirrored(context);
+  const { store, mirror, reasons, execute } = mirrored(context, etcd!);
   for (let i = 0; i < 3; i++) execute(op.put("key", "1"));
   const hashedHistory = store.hashedHistory.bind(store);
   const { mock } = context.mock.method(store, "hashedHistory", (revision: number, isEmpty: boolean) => {
@@ -211,7 +154,7 @@ test("a compaction while it is compared only puts that off", { skip }, async (co
 });
 
 test("leases that take long do not put off its compactions", { skip }, async (context) => {
-  const { store, mirror, execute, isLevel, hasCompacted, pass } = mirrored(context);
+  const { store, mirror, execute, isLevel, hasCompacted, pass } = mirrored(context, etcd!);
   const leasesInParts = store.leasesInParts.bind(store);
   const { mock } = context.mock.method(store, "leasesInParts", () => {
     pass(20_000);
@@ -229,7 +172,7 @@ test("leases that take long do not put off its compactions", { skip }, async (co
 test("a client that outruns it again and again has the master spend little time on making it anew", {
   skip,
 }, async (context) => {
-  const { store, mirror, reasons, execute, isLevel, pass } = mirrored(context);
+  const { store, mirror, reasons, execute, isLevel, pass } = mirrored(context, etcd!);
   const leasesById = store.leasesById.bind(store);
   const { mock } = context.mock.method(store, "leasesById", () => {
     // As a snapshot of a large state takes.
@@ -249,7 +192,7 @@ test("a client that outruns it again and again has the master spend little time 
 });
 
 test("a key that etcd loses in a compaction is soon there again", { skip }, async (context) => {
-  const { store, mirror, beside, reasons, execute, isLevel, hasCompacted } = mirrored(context);
+  const { store, mirror, beside, reasons, execute, isLevel, hasCompacted } = mirrored(context, etcd!);
   execute(op.put("z", "1"));
   mirror.start();
   await isLevel();
@@ -274,7 +217,7 @@ test("compactions do not pile up in an etcd that takes long for each", { skip },
   context.after(() => {
     for (const name of Object.keys(slow)) delete process.env[name];
   });
-  const { store, mirror, beside, reasons, execute, isLevel, hasCompacted } = mirrored(context);
+  const { store, mirror, beside, reasons, execute, isLevel, hasCompacted } = mirrored(context, etcd!);
   for (let i = 0; i < 50; i++) execute(op.put(`key${i}`, "1"));
   mirror.start();
   await isLevel();
@@ -311,7 +254,7 @@ test("compactions do not pile up in an etcd that takes long for each", { skip },
 test("a key that etcd loses in a compaction is there again, also where the master has removed its deletion", {
   skip,
 }, async (context) => {
-  const { store, mirror, beside, reasons, execute, isLevel, hasCompacted } = mirrored(context);
+  const { store, mirror, beside, reasons, execute, isLevel, hasCompacted } = mirrored(context, etcd!);
   execute(op.put("z", "1"));
   mirror.start();
   await isLevel();
@@ -335,55 +278,10 @@ test("a key that etcd loses in a compaction is there again, also where the maste
   assert.equal((await beside.call(rpcs.hashKv, {})).hash, hashOf(store));
 });
 
-test("revisions do not wait behind many leases", { skip }, async (context) => {
-  const { store, mirror, beside, reasons, execute, isLevel, pass } = mirrored(context);
-  const count = 1_000;
-  const leaseCount = async () => (await beside.call(rpcs.leaseLeases, {})).leases?.length ?? 0;
-  mirror.start();
-  await isLevel();
-  for (let id = 1; id <= count; id++) execute(op.grant(BigInt(id), 60));
-  await until(async () => (await leaseCount()) > 0, "none is granted");
-  execute(op.put("key", "1"));
-  await isLevel();
-  assert.ok((await leaseCount()) < count, "it waits for all of them");
-
-  // One that was listed as ended, and is granted again meanwhile, keeps its key.
-  await until(async () => (await leaseCount()) === count, "not all are granted");
-  for (let id = 1; id <= count; id++) execute(op.revoke(BigInt(id)));
-  await until(async () => {
-    pass(5_000);
-    return (await leaseCount()) < count;
-  }, "none is revoked");
-  execute(op.grant(BigInt(count), 60));
-  execute(op.put("key", "2", { lease: BigInt(count) }));
-  await until(async () => (await leaseCount()) <= 1, "not all are revoked");
-  await delay(200);
-  assert.equal((await beside.status()).revision, store.revision);
-  assert.deepEqual(reasons, []);
-});
-
-test("ids of leases, which V8 hashes as clients choose, are in no set", { skip }, async (context) => {
-  const { mirror, beside, reasons, execute, isLevel } = mirrored(context);
-  const [restored, attached, granted] = [2n ** 63n - 1n, 2n ** 62n + 1n, 2n ** 62n + 2n];
-  const ids = async () => (await beside.call(rpcs.leaseLeases, {})).leases?.map(({ ID }) => ID) ?? [];
-  const { mock } = context.mock.method(Set.prototype, "add");
-  execute(op.grant(restored, 60));
-  mirror.start();
-  await isLevel();
-  for (const id of [attached, granted]) execute(op.grant(id, 60));
-  execute(op.put("key", "1", { lease: attached }));
-  await until(async () => (await ids()).includes(granted), "it is not granted", AFTER_PAUSE_MS);
-  execute(op.revoke(restored));
-  await until(async () => !(await ids()).includes(restored), "it is not revoked", AFTER_PAUSE_MS);
-  assert.deepEqual((await ids()).sort(), [attached, granted]);
-  assert.deepEqual(reasons, []);
-  assert.ok(!mock.calls.some(({ arguments: [added] }) => typeof added === "bigint"), "an id is in a set");
-});
-
 test("a stranger's write that is too large to be told has it made anew at once", {
   skip,
 }, async (context) => {
-  const { store, mirror, beside, reasons, execute } = mirrored(context);
+  const { store, mirror, beside, reasons, execute } = mirrored(context, etcd!);
   const { mock } = context.mock.method(store, "leasesInParts");
   execute(op.put("key", "1"));
   mirror.start();

@@ -281,7 +281,8 @@ export class Mirror {
   /** Begins only where it has all revisions; more may be copied between its steps. Gives when it is due again. */
   async *#tendLeases(client: EtcdClient, store: Store): AsyncGenerator<void, number, void> {
     const startMs = performance.now();
-    const wanted = new Set<string>();
+    // One that was granted there to copy a put of such a key would take the key with it.
+    const wanted = new Set(store.goneLeases().map(String));
     this.#wanted = wanted;
     const listing = store.leasesInParts();
     let listed = listing.next();

@@ -213,7 +213,7 @@ test("while no checkpoint can be had, a master goes on looking at the rest", () 
   assert.ok(cluster.traces.some(({ event }) => event.kind === "damaged"));
 });
 
-test("a key that came from an etcd with a lease that was gone is no damage, nor once it is written again and that lease is granted", () => {
+test("a key that came from an etcd with a lease that was gone is no damage, nor once it is written again and that lease is asked for", () => {
   const cluster = new TestCluster(4);
   for (const [member, node] of cluster.nodes.entries()) {
     cluster.kill(member);

@@ -43,6 +43,8 @@ export class LeaseBook {
   readonly #leases = new LargeMap<string, Lease>();
   /** By owner; none is empty. */
   readonly #heaps = new Map<number, Lease[]>();
+  /** Keys that name a lease which is not there, as only those of an etcd can. None is empty, and no client can add one. */
+  readonly #strays = new Map<string, Pick<Lease, "id" | "keys">>();
 
   get count(): number {
     return this.#leases.size;
@@ -154,7 +156,14 @@ export class LeaseBook {
 
   attach(id: bigint, key: string): void {
     const lease = this.get(id);
-    if (lease === undefined || lease.keys.has(key)) return;
+    if (lease === undefined) {
+      const strays = this.#strays.get(nameOf(id)) ?? { id, keys: new LeaseKeys() };
+      strays.keys.add(key);
+      this.#strays.set(nameOf(id), strays);
+      return;
+    }
+    if (lease.keys.has(key)) return;
+    this.#forgetStray(id, key);
     lease.keys.add(key);
     lease.keysSizeBytes += recordSizeBytes(key, NO_VALUE);
   }
@@ -162,11 +171,32 @@ export class LeaseBook {
   detach(id: bigint, key: string): void {
     const lease = this.get(id);
     if (lease?.keys.delete(key)) lease.keysSizeBytes -= recordSizeBytes(key, NO_VALUE);
+    else this.#forgetStray(id, key);
+  }
+
+  #forgetStray(id: bigint, key: string): void {
+    if (this.#strays.size === 0) return;
+    const keys = this.#strays.get(nameOf(id))?.keys;
+    if (keys?.delete(key) && keys.size === 0) this.#strays.delete(nameOf(id));
+  }
+
+  /**
+   * Whether keys name this lease, though it was gone in the etcd that they came from. No client gets such an id, under any rules of
+   * execution: a master that restarts would give those keys to the new lease, and the others would not.
+   */
+  hasStrays(id: bigint): boolean {
+    return this.#strays.has(nameOf(id));
+  }
+
+  /** All such ids, in no order that anything may depend on. */
+  idsWithStrays(): bigint[] {
+    return Array.from(this.#strays.values(), ({ id }) => id);
   }
 
   clear(): void {
     this.#leases.clear();
     this.#heaps.clear();
+    this.#strays.clear();
   }
 }
 

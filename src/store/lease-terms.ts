@@ -162,7 +162,7 @@ export class LeaseTerms {
     for (;;) {
       const id = (BigInt(this.#nowMs) << 20n) + BigInt(this.#rows.nextNumber(RowTable.lease));
       const positive = BigInt.asUintN(63, id);
-      if (this.#book.get(positive) === undefined) return positive;
+      if (this.#book.get(positive) === undefined && !this.#book.hasStrays(positive)) return positive;
     }
   }
 

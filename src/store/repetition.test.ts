@@ -9,6 +9,7 @@ import { type RestoredChange, UnfitStateError } from "./restored-state.ts";
 import { StateWriter } from "./state-writer.ts";
 import { Store } from "./store.ts";
 import { weakHasher as hasher, leaseOf, op } from "./test-kit.ts";
+import type { Operation } from "./types.ts";
 
 const LEASES = [
   { id: 3n, ttlSeconds: 60 },
@@ -41,8 +42,12 @@ function history(seed: number, operations: number): RestoredChange[][] {
 }
 
 /** A state whose first revisions come from a snapshot, the others one by one. */
-function stateOf(revisions: readonly RestoredChange[][], since: number, inSnapshot: number): Store {
-  const engine = new MemoryEngine();
+function stateOf(
+  revisions: readonly RestoredChange[][],
+  since: number,
+  inSnapshot: number,
+  engine = new MemoryEngine(),
+): Store {
   const writer = new StateWriter({ engine, hasher, compactRevision: since });
   for (const change of revisions.slice(0, inSnapshot).flat()) writer.add(change);
   writer.end();
@@ -123,4 +128,51 @@ test("what a client of etcd has put into the key of the rules is taken only if i
     assert.throws(() => stateOf([put("/a any", 3n)], 1, inSnapshot), /has a lease: delete it in etcd/);
   }
   stateOf([put("hello", 0n), [{ type: "delete", revision: 3, sub: 0, key: RULES_KEY }]], 1, 2);
+});
+
+/** A revision that puts so many keys on a lease. */
+const leased = (count: number, lease: bigint): RestoredChange[] =>
+  Array.from({ length: count }, (_, sub) => ({
+    type: "put",
+    revision: 2,
+    sub,
+    key: `k${sub}`,
+    createRevision: 2,
+    version: 1,
+    lease,
+    value: new Uint8Array(0),
+  }));
+
+/** The kind of its result, or why it is refused. */
+function outcomeOf(store: Store, operation: Operation): string {
+  store.beginBatch(store.timeMs + 1);
+  const result = store.execute(operation);
+  store.endBatch();
+  return result.type === "error" ? result.error : result.type;
+}
+
+test("keys whose lease was gone in etcd end with no new lease, whether or not a master has restarted", () => {
+  for (const inSnapshot of [0, 1]) {
+    const left = [false, true].map((restarts) => {
+      const engine = new MemoryEngine();
+      let store = stateOf([leased(2, 7n)], 1, inSnapshot, engine);
+      outcomeOf(store, op.grant(7n, 60));
+      if (restarts) store = new Store({ engine, hasher });
+      outcomeOf(store, op.revoke(7n));
+      return store.keyCount;
+    });
+    assert.deepEqual(left, [2, 2]);
+  }
+});
+
+test("the id of such a lease is free once no key names it", () => {
+  const store = stateOf([leased(2, 7n)], 1, 1);
+  const grants = [op.put("k0", "", { ignoreLease: true }), op.delete("k1"), op.put("k0", "")].map(
+    (change) => {
+      outcomeOf(store, change);
+      return outcomeOf(store, op.grant(7n, 60));
+    },
+  );
+  assert.deepEqual(grants, ["leaseExists", "leaseExists", "leaseGrant"]);
+  assert.deepEqual(stateOf([leased(2, 3n)], 1, 1).goneLeases(), [], "a lease that is migrated is not gone");
 });

@@ -141,6 +141,18 @@ test("a pass ends although another checkpoint comes after each of its steps", ()
   assert.equal(found, undefined);
 });
 
+test("a pass ends although a client changes the chunk that it reads before each checkpoint", () => {
+  const store = open(new MemoryEngine());
+  execute(store, 1, [op.txn({ success: Array.from({ length: 128 }, (_, i) => op.put(`k${i}`, "")) })]);
+  keepNow(store, 1);
+  const found = check(store, (step) => {
+    assert.ok(step < 64, "it begins the same chunk again and again");
+    execute(store, 1, [op.put(`k${step}`, ""), op.compact(store.revision + 1)]);
+    keepNow(store, step + 2);
+  });
+  assert.equal(found, undefined);
+});
+
 test("snapshots that overlap keep no more than a quota of garbage on the disk", () => {
   const engine = new MemoryEngine();
   const store = open(engine);

@@ -28,6 +28,8 @@ const ROW_COST_BYTES = 1024;
 const ENTRIES_STEP_BYTES = 64 * ROW_COST_BYTES;
 /** To pass an ordinary key takes as long as to read so many bytes. */
 const PASSED_COST_BYTES = 16;
+/** A chunk that has changed so often while it was read is read in one go: a client can change it before each checkpoint. */
+const TRIES_IN_STEPS = 2;
 
 /** What the state is held against, while the engine has nothing older than that any more. */
 export interface CertifiedState {
@@ -122,7 +124,7 @@ export class StateCheck {
 
   /** One chunk as the checkpoint has it by then: a later one may take its place in the middle. */
   *#chunk(chunk: number): Generator<number, string | undefined> {
-    for (;;) {
+    for (let tries = 0; ; ) {
       const certified = this.#parts.certified();
       if (certified === undefined) {
         yield 0;
@@ -135,9 +137,10 @@ export class StateCheck {
         const now = findIn(this.#parts.certified()?.tree ?? [], 0, chunk);
         return now === undefined || !equalBytes(now.hash, leaf.hash);
       };
-      const result = yield* isRowChunk(chunk)
+      const steps = isRowChunk(chunk)
         ? this.#rowChunk(leaf)
         : this.#records(leaf, certified.kept.revision, isAnother);
+      const result = yield* ++tries > TRIES_IN_STEPS ? inOneStep(steps) : steps;
       if (result === "again") continue;
       this.#checkedBytes += leaf.sizeBytes;
       return result;
@@ -287,6 +290,15 @@ export class StateCheck {
     }
     return undefined;
   }
+}
+
+/** Does all steps at once, and yields what they cost together. */
+function* inOneStep<T>(steps: Generator<number, T>): Generator<number, T> {
+  let costBytes = ROW_COST_BYTES;
+  let step = steps.next();
+  for (; step.done !== true; step = steps.next()) costBytes += step.value;
+  yield costBytes;
+  return step.value;
 }
 
 function differs(chunk: number): string {

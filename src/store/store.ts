@@ -330,6 +330,7 @@ export class Store {
       case "compact":
         return this.#compact(operation.revision);
       case "leaseGrant":
+        if (this.#leases.hasStrays(operation.id)) return refusal(StoreErrorCode.leaseExists);
         return this.#grant(operation.id, operation.ttlSeconds);
       case "leaseRevoke":
         return this.#revoke(operation.id);
@@ -503,6 +504,11 @@ export class Store {
   /** Ids of all leases, the next to expire first, as etcd lists them; of those due together the lowest. */
   leases(): bigint[] {
     return atOnce(this.leasesInParts()).map((lease) => lease.id);
+  }
+
+  /** Ids that keys name, of leases that were gone in the etcd that these came from. */
+  goneLeases(): bigint[] {
+    return this.#leases.idsWithStrays();
   }
 
   /** Memory that a list of all leases takes while it is sorted: a copy, its runs and the result. */

@@ -120,6 +120,18 @@ test("pages that name each other in circles are told, and nobody goes around in 
   }
 });
 
+test("rows that overlap are told: no file gives more bytes than it has", () => {
+  const rows = Array.from({ length: 10 }, (_, i) => ({
+    key: Buffer.from(`row${i}`),
+    value: Buffer.alloc(1),
+  }));
+  const file = fileOf([rows, []], []);
+  const pageAt = Math.floor(file.indexOf("row1") / PAGE_SIZE_BYTES) * PAGE_SIZE_BYTES;
+  for (const i of rows.keys())
+    file.writeUInt32LE(PAGE_SIZE_BYTES / 2, pageAt + HEADER_SIZE_BYTES + i * ELEMENT_SIZE_BYTES + 12);
+  assert.throws(() => [...readerOf(file).rows("large0")], /overlap/);
+});
+
 test("no branch has a single child, however many leaves there are: bbolt would panic", () => {
   // With such keys a branch has 32 children.
   const key = Buffer.alloc(2_000);

@@ -117,6 +117,8 @@ interface LeafRow extends Row {
 
 function* rowsOfLeaf(page: Buffer): Generator<LeafRow, void, void> {
   const count = part(page, 0, HEADER_SIZE_BYTES).readUInt16LE(10);
+  // Rows that share their bytes would make gigabytes of a small file.
+  let leftBytes = page.length;
   for (let i = 0; i < count; i++) {
     const at = HEADER_SIZE_BYTES + i * ELEMENT_SIZE_BYTES;
     const element = part(page, at, ELEMENT_SIZE_BYTES);
@@ -124,6 +126,8 @@ function* rowsOfLeaf(page: Buffer): Generator<LeafRow, void, void> {
     const keySizeBytes = element.readUInt32LE(8);
     const key = part(page, keyAt, keySizeBytes);
     const value = part(page, keyAt + keySizeBytes, element.readUInt32LE(12));
+    leftBytes -= key.length + value.length;
+    if (leftBytes < 0) throw new BoltFileError("the rows of a page overlap");
     yield { key, value, isBucket: element.readUInt32LE(0) === BUCKET_FLAG };
   }
 }
