@@ -203,3 +203,8 @@ test("verdict: two standstills have no ratio, and it is said whose time was the 
     "of the cells: in 1 both still waited at the end, with KmMR's time the longer one in 1 of those.",
   );
 });
+
+test("verdict: what the whole misses beside a cluster without a defence is named, too", () => {
+  const points = [point("kmmr", 1, 200, 28), point("kmmr", 1, 200, 900, { without: "slow-leader" })];
+  has(markdown(resultsOf({ defences: { points } })), "7.0x (1 run, 75 % lost). That was with all defences");
+});

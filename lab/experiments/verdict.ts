@@ -39,6 +39,13 @@ function missesText(misses: readonly Row[]): string[] {
   );
 }
 
+/** The whole KmMR is measured in the part "defences", too: what it misses there counts. */
+function missesBesideDefences({ parts: { defences } }: Results): Row[] {
+  if (defences === undefined) return [];
+  const points = defences.points.filter(({ without, scenario }) => without === null && scenario === 1);
+  return rowsOf({ parts: { defences: { ...defences, points } } }, "defences").filter(isMiss);
+}
+
 function firstScenario(results: Results): Judged {
   const rows = floodedRows(results, "kmmr", 1);
   const misses = rows.filter(isMiss);
@@ -59,6 +66,13 @@ function firstScenario(results: Results): Judged {
       `Over ${row.windowMs / 1_000} s (${placeText(row)}): ${timesText(kmmr.growth)}; the longest request took ${formatMs(kmmr.longestMs)} ms.`,
     );
   }
+  const beside = missesBesideDefences(results);
+  misses.push(...beside);
+  findings.push(
+    ...missesText(beside).map(
+      (text) => `${text} That was with all defences, in turns with a second cluster.`,
+    ),
+  );
   const goal = `Scenario 1: KmMR stays within ${HOLDS}x of its calm under every flood`;
   return { goal, outcome: outcomeOf(rows, misses), findings };
 }
