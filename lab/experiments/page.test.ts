@@ -205,6 +205,11 @@ test("verdict: two standstills have no ratio, and it is said whose time was the 
 });
 
 test("verdict: what the whole misses beside a cluster without a defence is named, too", () => {
-  const points = [point("kmmr", 1, 200, 28), point("kmmr", 1, 200, 900, { without: "slow-leader" })];
-  has(markdown(resultsOf({ defences: { points } })), "7.0x (1 run, 75 % lost). That was with all defences");
+  for (const scenario of [1, 2] as const) {
+    const points = [
+      point("kmmr", scenario, 200, 28),
+      point("kmmr", scenario, 200, 900, { without: "slow-leader" }),
+    ];
+    has(markdown(resultsOf({ defences: { points } })), "7.0x (1 run, 75 % lost). That was with all defences");
+  }
 });

@@ -87,7 +87,7 @@ export function changesSection(results: Results): Block[] {
   return [
     { heading: "Where a flooded leader is replaced", level: 2 },
     {
-      text: 'In scenario 1 a change of leader is paid once, and weighs the more the shorter the window is. "The change" lasts from the start of the flood until a master names another leader and every work node has had an answer since; it is looked for ten times a second, so it is up to 0.3 s too long. "Afterwards" is the consensus time from then on, while the flood goes on. All systems are treated alike; a flood that is not listed saw no change through within its window.',
+      text: 'In scenario 1 a change of leader is paid once, and weighs the more the shorter the window is. "The change" lasts from the start of the flood until a master names another leader and every work node has had an answer since; it is looked for ten times a second, so it is up to 0.3 s too long. "Afterwards" is the consensus time from then on, while the flood goes on. All systems are treated alike; a flood that is not listed saw no change through, or is one of the defences below within its window.',
     },
     { table: [header, ...lines], wordColumns: 2 },
   ];

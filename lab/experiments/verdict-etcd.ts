@@ -47,7 +47,7 @@ function ceiling(results: Results): string[] {
   const calmMs = rows.find(({ cells }) => cells.kmmr !== undefined)?.cells.kmmr?.calmMs;
   if (calmMs === undefined) return findings;
   const { meanMs, isAtLeast } = slowest.cells.etcd!;
-  const most = `The ceiling of what lasts: under a leader that stayed etcd was slowest at ${rateText(slowest.allowedMbit)} for ${slowest.windowMs / 1_000} s, ${isAtLeast ? "over " : ""}${timesText(meanMs / calmMs)} KmMR's calm of ${formatMs(calmMs)} ms.`;
+  const most = `The ceiling of what lasts: of the rates that never cost it its leader, etcd was slowest at ${rateText(slowest.allowedMbit)} for ${slowest.windowMs / 1_000} s, ${isAtLeast ? "over " : ""}${timesText(meanMs / calmMs)} KmMR's calm of ${formatMs(calmMs)} ms.`;
   if (meanMs / calmMs >= GAIN) return [...findings, most];
   const lost = lostRows.length;
   const stronger =

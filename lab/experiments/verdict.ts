@@ -2,7 +2,7 @@
 import { formatMs } from "../bench/report.ts";
 import { floodedRows, type Judged, outcomeOf, standstillText, sweepsOf } from "./judged.ts";
 import { HOLDS, LOSS_MAX, LOSS_NONE } from "./limits.ts";
-import { type Results, type Row, rowsOf, UNFINISHED } from "./results.ts";
+import { type Results, type Row, rowsOf, type Scenario, UNFINISHED } from "./results.ts";
 import { besideEtcd } from "./verdict-etcd.ts";
 import {
   floodText,
@@ -19,12 +19,16 @@ const RUN_MAX_MINUTES = 60;
 
 const isMiss = ({ cells }: Row) => cells.kmmr!.growth > HOLDS;
 
+/** A change of leader explains a cell only where most of its runs had one. */
+const usualChange = ({ cells }: Row) => (cells.kmmr!.hasNewLeader ? cells.kmmr!.change : undefined);
+
 /** One finding for each size and victim. */
 function missesText(misses: readonly Row[]): string[] {
   return [...Map.groupBy(misses, ({ masters, victim }) => `n = ${masters}, ${victim}`)].map(
     ([place, rows]) => {
       const each = rows.map((row) => {
-        const { growth, hasNewLeader, change, loss, runs } = row.cells.kmmr!;
+        const { growth, hasNewLeader, loss, runs } = row.cells.kmmr!;
+        const change = usualChange(row);
         const notes = [
           runs === 1 ? "1 run" : `${runs} runs`,
           ...(change === undefined ? [] : [`${timesText(change.growth)} after the change`]),
@@ -40,19 +44,27 @@ function missesText(misses: readonly Row[]): string[] {
 }
 
 /** The whole KmMR is measured in the part "defences", too: what it misses there counts. */
-function missesBesideDefences({ parts: { defences } }: Results): Row[] {
+function missesBesideDefences({ parts: { defences } }: Results, scenario: Scenario): Row[] {
   if (defences === undefined) return [];
-  const points = defences.points.filter(({ without, scenario }) => without === null && scenario === 1);
+  const points = defences.points.filter((point) => point.without === null && point.scenario === scenario);
   return rowsOf({ parts: { defences: { ...defences, points } } }, "defences").filter(isMiss);
+}
+
+function besideText(misses: readonly Row[]): string[] {
+  return missesText(misses).map(
+    (text) => `${text} That was with all defences, in turns with a second cluster.`,
+  );
 }
 
 function firstScenario(results: Results): Judged {
   const rows = floodedRows(results, "kmmr", 1);
   const misses = rows.filter(isMiss);
-  const changes = misses.flatMap(({ cells }) => cells.kmmr!.change ?? []);
+  const beside = missesBesideDefences(results, 1);
   const findings =
     rows.length === 0 ? [] : [`Within ${HOLDS}x in ${rows.length - misses.length} of ${rows.length} cells.`];
-  findings.push(...missesText(misses));
+  findings.push(...missesText(misses), ...besideText(beside));
+  misses.push(...beside);
+  const changes = misses.flatMap((row) => usualChange(row) ?? []);
   if (changes.length > 0) {
     findings.push(
       `In ${changes.length} of the ${misses.length} misses the leader was replaced within the window, and in ${changes.filter(({ growth }) => growth <= HOLDS).length} of those the time was within ${HOLDS}x from then on. They count as misses all the same.`,
@@ -66,13 +78,6 @@ function firstScenario(results: Results): Judged {
       `Over ${row.windowMs / 1_000} s (${placeText(row)}): ${timesText(kmmr.growth)}; the longest request took ${formatMs(kmmr.longestMs)} ms.`,
     );
   }
-  const beside = missesBesideDefences(results);
-  misses.push(...beside);
-  findings.push(
-    ...missesText(beside).map(
-      (text) => `${text} That was with all defences, in turns with a second cluster.`,
-    ),
-  );
   const goal = `Scenario 1: KmMR stays within ${HOLDS}x of its calm under every flood`;
   return { goal, outcome: outcomeOf(rows, misses), findings };
 }
@@ -114,8 +119,9 @@ function secondScenario(results: Results): Judged {
     return `With a lane (${placeText(row)}): ${meanText(kmmr)} ms, ${timesText(kmmr.growth)} its calm${without ?? ""}.${beside ?? ""}`;
   });
   const goal = `Scenario 2: the same, as long as votes can pass the victim's link of ${results.linkMbit} Mbit/s at all, here: while it drops less than ${percentText(LOSS_MAX)} of all packets`;
-  const findings = [...lossText(rows), ...ends, ...lanes, ...missesText(misses)];
-  return { goal, outcome: outcomeOf(passing, misses), findings };
+  const more = missesBesideDefences(results, 2);
+  const findings = [...lossText(rows), ...ends, ...lanes, ...missesText(misses), ...besideText(more)];
+  return { goal, outcome: outcomeOf(passing, [...misses, ...more]), findings };
 }
 
 function duration({ parts, machine, usualRun }: Results): Judged {
