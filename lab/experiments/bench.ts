@@ -1,5 +1,6 @@
 /** A cluster that is started when it is needed, and anew where a flood has left it unfit for the next. */
 import { type CoursePlan, followCourse } from "./course.ts";
+import { isWholeKmmr } from "./limits.ts";
 import { measurePoint, type Step } from "./measure.ts";
 import type { Course, Point, Scenario } from "./results.ts";
 import { type Cast, type Site, Stage } from "./stage.ts";
@@ -35,7 +36,7 @@ export class Bench {
     return this.#twice(scenario, async (stage) => {
       const course = await followCourse(stage, plan);
       if ((await stage.settle()).settledMs === null) {
-        const fails = stage.cast.system === "kmmr" && stage.cast.without === null;
+        const fails = isWholeKmmr(stage.cast);
         this.#note(`it was not at rest in time after ${plan.flood.name}, and was started anew`, fails);
         await this.stop();
       }

@@ -18,10 +18,15 @@ const WAIT_MAX_MS = 10_000;
 const LASTING_MS = 5_000;
 const LASTING_GROWTH_MAX = 25;
 
+/** Whether a run fails by what this cluster does: that another system, or KmMR without a part, gives way is a result. */
+export function isWholeKmmr({ system, without }: Pick<Point, "system" | "without">): boolean {
+  return system === "kmmr" && without === null;
+}
+
 /** What only a fault of KmMR explains; undefined where there is nothing of the kind. */
 export function breachOf(point: Point): string | undefined {
   const { times, quietMs } = point;
-  if (point.system !== "kmmr" || point.without !== null) return undefined;
+  if (!isWholeKmmr(point)) return undefined;
   if (point.victimMemoryBytes > MEMORY_MAX_BYTES)
     return `the victim held over ${MEMORY_MAX_BYTES / 2 ** 30} GiB`;
   if (point.scenario === 2) return undefined;

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { machineAt } from "../bench/machine.ts";
 import { allowanceMs } from "./budget.ts";
 import { jobsOf } from "./jobs.ts";
-import { breachOf } from "./limits.ts";
+import { breachOf, isWholeKmmr } from "./limits.ts";
 import type { ExperimentOptions } from "./options.ts";
 import { Progress } from "./progress.ts";
 import { formatPoint, writeResults } from "./report.ts";
@@ -65,7 +65,7 @@ export function problemsOf(point: Point): { readonly text: string; readonly fail
   if (point.settledMs === null) {
     const what = point.recoveryMs === null ? "it did not serve" : "not all masters had caught up";
     const text = `${what} in time after a flood (${where}), and was started anew`;
-    problems.push({ text, fails: point.system === "kmmr" && point.without === null });
+    problems.push({ text, fails: isWholeKmmr(point) });
   }
   return problems;
 }
