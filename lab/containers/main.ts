@@ -167,7 +167,7 @@ async function main(): Promise<void> {
   machine.run("play", "kube", manifest);
 
   if (hasSystemd()) {
-    startHost(machine, "unit", addresses.unit, folder, join(cluster, "unit"));
+    await startHost(machine, "unit", addresses.unit, folder, join(cluster, "unit"));
     for (const command of startCommands) {
       say(`     ${command}`);
       machine.run("exec", "unit", "sh", "-c", command);

@@ -9,23 +9,25 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join, resolve } from "node:path";
+import { eventually } from "../kubernetes/steps.ts";
 import type { Podman } from "./podman.ts";
 
 const SYSTEMD = "/lib/systemd/systemd";
+const BOOT_TIMEOUT_S = 60;
 const root = resolve(import.meta.dirname, "../..");
 
 export function hasSystemd(): boolean {
   return existsSync(SYSTEMD);
 }
 
-/** Starts one with `kmmr` installed and the files of a master in /etc/kmmr. */
-export function startHost(
+/** Starts one with `kmmr` installed and the files of a master in /etc/kmmr, and waits until its systemd answers. */
+export async function startHost(
   podman: Podman,
   name: string,
   address: string,
   folder: string,
   files: string,
-): void {
+): Promise<void> {
   const system = join(folder, name);
   for (const path of ["etc/systemd/system", "var/lib", "run", "tmp", "proc", "sys", "dev", "usr"]) {
     mkdirSync(join(system, path), { recursive: true });
@@ -62,5 +64,8 @@ export function startHost(
     "--rootfs",
     system,
     SYSTEMD,
+  );
+  await eventually(`systemd of ${name} answers`, BOOT_TIMEOUT_S, async () =>
+    podman.run("exec", name, "systemctl", "show", "--property=Version"),
   );
 }
