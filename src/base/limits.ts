@@ -52,6 +52,10 @@ export const OUTBOX_MAX = 1024;
 export const SEQS_AHEAD_MAX = 4096;
 /** A correct origin has no more on their way, so a value has no more of one origin: each may cost all a check. */
 export const BUNDLES_IN_FLIGHT_MAX = 8;
+/** Bundles of one origin that a member holds until they are decided. */
+export const POOL_SIZE_BYTES_PER_ORIGIN: number = 32 * MIB;
+/** All that a learner has handed to masters, and waits for. */
+export const HANDED_IN_SIZE_BYTES_MAX: number = 64 * MIB;
 /** Bundles that one value may name. */
 export const MAX_BUNDLES_PER_VALUE = 512;
 /** Bytes of a value that names no bundle. */
@@ -300,6 +304,12 @@ const FITS: readonly (readonly [number, number, string])[] = [
     STATEMENT_SIZE_MAX_BYTES,
     "what a quorum has signed can be evidence",
   ],
+  [
+    BUNDLES_IN_FLIGHT_MAX * (MAX_BODIES_SIZE_BYTES + ENVELOPE_BYTES),
+    POOL_SIZE_BYTES_PER_ORIGIN,
+    "the largest bundles that a correct origin has sent fit the pool",
+  ],
+  [MAX_OPERATION_SIZE_BYTES, HANDED_IN_SIZE_BYTES_MAX, "a learner can hand in the largest operation"],
   [OUTBOX_MAX, SEQS_AHEAD_MAX, "all bundles that a correct origin has on their way are kept"],
   [
     FRAME_SIZE_BYTES_MAX.bulk,

@@ -1,4 +1,4 @@
-import { MAX_BODIES_SIZE_BYTES, MAX_BUNDLES_PER_VALUE } from "../base/limits.ts";
+import { MAX_BODIES_SIZE_BYTES, MAX_BUNDLES_PER_VALUE, POOL_SIZE_BYTES_PER_ORIGIN } from "../base/limits.ts";
 
 /** Times and bounds of the protocol. Times are milliseconds of monotonic time unless named wall. */
 export interface ConsensusOptions {
@@ -78,7 +78,7 @@ export const DEFAULT_OPTIONS: ConsensusOptions = {
   batchBundlesMax: MAX_BUNDLES_PER_VALUE,
   batchSizeBytesMax: MAX_BODIES_SIZE_BYTES,
   paceLoadBytes: 2 * MAX_BODIES_SIZE_BYTES,
-  poolSizeBytesPerOrigin: 32 << 20,
+  poolSizeBytesPerOrigin: POOL_SIZE_BYTES_PER_ORIGIN,
   certifyInstances: 32,
   fastWaitMs: 20,
   checkpointInstances: 4096,

@@ -113,3 +113,26 @@ test("a restarted member's pen is told the decisions of its log", (context) => {
   const pen = restored.mock.calls[0]?.this as Pen;
   assert.equal(pen.decided(1, other, NOTHING), undefined);
 });
+
+test("a bundle that has come back is not signed under the number of another one, whichever is first", () => {
+  const { pen } = newPen();
+  const earlier = (seq: number, digest: Uint8Array) => pen.earlierBundle({ incarnation: 9, seq, digest });
+  assert.ok(pen.bundle(9, 1, one) && earlier(2, one));
+  assert.equal(earlier(1, other), undefined);
+  assert.equal(pen.bundle(9, 2, other), undefined);
+  assert.ok(earlier(1, one) && pen.bundle(9, 2, one));
+});
+
+test("a restarted member's pen signs no other report than the one in its log", (context) => {
+  const cluster = new TestCluster(4);
+  cluster.run(100);
+  cluster.kill(0);
+  cluster.submit(2, put("key", "value"));
+  cluster.run(3_000);
+  cluster.kill(2);
+  const burned = context.mock.method(Pen.prototype, "burn");
+  cluster.start(2);
+  const pen = burned.mock.calls[0]?.this as Pen;
+  assert.equal(pen.stopData(2, other), undefined);
+  assert.ok(pen.stopData(3, other));
+});

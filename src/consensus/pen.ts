@@ -66,6 +66,12 @@ class Signed {
     return this.allows(first, second, digest) || !this.has(first, second);
   }
 
+  /** Whether another digest is known under the name. */
+  hasOther(first: number, second: number, digest: Uint8Array): boolean {
+    const before = this.#find(first, second);
+    return before !== undefined && !equalBytes(before, digest);
+  }
+
   /** Also where the name is too old to be remembered. */
   mayHave(first: number, second: number): boolean {
     return this.has(first, second) || !isAfter(first, second, this.#forgotten);
@@ -239,7 +245,10 @@ export class Pen {
 
   /** A bundle of this life of the process. */
   bundle(incarnation: number, seq: number, digest: Uint8Array): Uint8Array | undefined {
-    if (!this.#bundles.allows(incarnation, seq, digest)) {
+    if (
+      this.#earlierBundles.hasOther(incarnation, seq, digest) ||
+      !this.#bundles.allows(incarnation, seq, digest)
+    ) {
       return this.#refuse(`a second bundle ${seq} of incarnation ${incarnation}`);
     }
     return this.#signer.sign(bundleStatement(this.#membership, { incarnation, seq, digest }));
@@ -248,7 +257,10 @@ export class Pen {
   /** A bundle, mostly of an earlier life, which came back in a value that a quorum stands for: this member made it. */
   earlierBundle(bundle: Pick<Bundle, "incarnation" | "seq" | "digest">): Uint8Array | undefined {
     const { incarnation, seq, digest } = bundle;
-    if (!this.#earlierBundles.allowsLate(incarnation, seq, digest)) {
+    if (
+      this.#bundles.hasOther(incarnation, seq, digest) ||
+      !this.#earlierBundles.allowsLate(incarnation, seq, digest)
+    ) {
       return this.#refuse(`a second bundle ${seq} of incarnation ${incarnation}`);
     }
     return this.#signer.sign(bundleStatement(this.#membership, bundle));

@@ -4,7 +4,7 @@
  * master can say that something was done, or what came of it.
  */
 import { equalBytes } from "../base/bytes.ts";
-import { MAX_OPERATION_SIZE_BYTES } from "../base/limits.ts";
+import { HANDED_IN_SIZE_BYTES_MAX, MAX_OPERATION_SIZE_BYTES } from "../base/limits.ts";
 import type { Core } from "../consensus/core.ts";
 import { encodeMessage } from "../consensus/messages.ts";
 import { laneFor } from "../consensus/outbox.ts";
@@ -13,8 +13,6 @@ import { REQUEST_TIME_MS } from "./done-requests.ts";
 
 /** Others are asked after this long: a leader that died is replaced within a second. */
 const AGAIN_MS = 400;
-/** All that waits. */
-const SIZE_MAX_BYTES = 64 << 20;
 /** A master that was slow is tried again once it was forgotten often enough: each time half of what it took. */
 const FORGET_INTERVAL_MS = 10_000;
 
@@ -47,7 +45,7 @@ export class HandedIn {
   /** Gives why it is not taken; undefined when it is on its way. */
   add(identity: string, bytes: Uint8Array): BackendErrorCode | undefined {
     if (bytes.length > MAX_OPERATION_SIZE_BYTES) return "requestTooLarge";
-    if (this.#sizeBytes + bytes.length > SIZE_MAX_BYTES) return "tooManyRequests";
+    if (this.#sizeBytes + bytes.length > HANDED_IN_SIZE_BYTES_MAX) return "tooManyRequests";
     this.#sizeBytes += bytes.length;
     this.#send(identity, bytes, this.#core.monotonicMs + REQUEST_TIME_MS, 1);
     return undefined;

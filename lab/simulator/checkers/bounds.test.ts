@@ -23,6 +23,7 @@ function beyond(change: Partial<Held>): string {
 test("a busy member is within its bounds, and each kind of excess is named with its size", () => {
   assert.equal(beyond({}), "");
   assert.match(beyond({ decisions: { count: 50_000, sizeBytes: 100 * MIB } }), /^decisions: 50000, at most/);
+  assert.match(beyond({ decisions: { count: 300, sizeBytes: 600 * MIB } }), /^the history: 629145600 bytes/);
   assert.match(beyond({ logSizeBytes: 400 * MIB }), /^the log: 419430400 bytes, at most/);
   const pooled = BUSY.pooled.with(2, { count: 40, sizeBytes: 33 * MIB });
   assert.match(beyond({ pooled }), /^bundles of member 2: 34603008 bytes, at most 33554432$/);

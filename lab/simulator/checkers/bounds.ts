@@ -3,6 +3,7 @@
  * others. Whatever liars and faults do, all of it stays within what the product promises.
  */
 import {
+  HISTORY_SIZE_BYTES_MAX,
   MAX_BODIES_SIZE_BYTES,
   MAX_CLAIMS,
   OUTBOX_MAX,
@@ -52,6 +53,7 @@ export function beyondBounds(held: Held, options: ConsensusOptions): Map<string,
   const pooledSizeBytes = pooled.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   const rows: readonly (readonly [what: string, unit: string, is: number, most: number])[] = [
     ["decisions", "", decisions.count, kept + Math.min(held.missed ?? 0, kept) + held.recovered],
+    ["the history", " bytes", decisions.sizeBytes, HISTORY_SIZE_BYTES_MAX],
     [
       "the log",
       " bytes",
