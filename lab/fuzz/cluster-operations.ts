@@ -19,7 +19,6 @@ import {
 } from "../../src/consensus/statements.ts";
 import * as arbitrary from "../../src/consensus/test-arbitraries.test.ts";
 import { encodeValue, valueDigest } from "../../src/consensus/value.ts";
-import { damaged } from "../../src/gateway/testing/fuzz.ts";
 import { encodeBroadcast } from "../../src/replica/broadcast-request.ts";
 import { type ClusterOperation, encodeClusterOperation } from "../../src/replica/cluster-operation.ts";
 import { type ClusterState, EXECUTION_RULES } from "../../src/replica/cluster-state.ts";
@@ -28,6 +27,7 @@ import { encodeSettingsChange, SETTINGS } from "../../src/replica/settings.ts";
 import type { Operators, SignedChange } from "../../src/replica/signed-change.ts";
 import { OPERATOR, testHasher, testSigner } from "../../src/replica/testing/cluster.ts";
 import { operatorsOf, signWith, viewChange } from "../../src/replica/testing/operator.ts";
+import { damaged } from "./damage.ts";
 import type { Operations } from "./operations.ts";
 
 /** The members with the first numbers are correct: nobody has their keys, and no change removes them. */

@@ -8,7 +8,6 @@ import type { Prng } from "../../src/base/prng.ts";
 import { CommandError } from "../../src/cli/exit-code.ts";
 import { readChange } from "../../src/cli/read-change.ts";
 import type { BoltSource } from "../../src/gateway/snapshot/bolt-reader.ts";
-import { damaged } from "../../src/gateway/testing/fuzz.ts";
 import { AgeError, AgeWriter, openAge, parseRecipient, parseSecretKeys } from "../../src/node/backup/age.ts";
 import { BackupFileError, encodeProof } from "../../src/node/backup/backup-file.ts";
 import { openBackup } from "../../src/node/backup/open-backup.ts";
@@ -16,6 +15,7 @@ import { formatCard, genesisOf, parseCard } from "../../src/node/cards.ts";
 import { formatChange, parseChange, parseView } from "../../src/node/change-file.ts";
 import { NodeHasher } from "../../src/node/crypto.ts";
 import { formatGenesis, GenesisError, parseGenesis, toMembership } from "../../src/node/genesis.ts";
+import { damaged } from "./damage.ts";
 import * as sample from "./sample-files.ts";
 
 /** Most of these inputs cost signatures, or a parser of YAML: each kind gets one for so many rounds. */

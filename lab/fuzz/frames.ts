@@ -1,8 +1,8 @@
 /** Damaged streams for the reader of a link's frames: however they are cut into chunks, it finds what a plain reading does. */
 import { toHex } from "../../src/base/bytes.ts";
 import type { Prng } from "../../src/base/prng.ts";
-import { damaged } from "../../src/gateway/testing/fuzz.ts";
 import { encodeFrameHeader, FRAME_HEADER_SIZE_BYTES, FrameReader } from "../../src/transport/frame.ts";
+import { damaged } from "./damage.ts";
 
 const FRAME_SIZE_MAX_BYTES = 24;
 const TOO_LARGE = "too large";

@@ -5,9 +5,9 @@
 import { parseArgs } from "node:util";
 import { Prng } from "../../src/base/prng.ts";
 import { Gateway } from "../../src/gateway/gateway.ts";
-import { fuzzConnection, fuzzParsers } from "../../src/gateway/testing/fuzz.ts";
-import { fuzzTexts } from "../../src/gateway/testing/fuzz-text.ts";
 import { LocalBackend } from "../../src/gateway/testing/local-backend.ts";
+import { fuzzConnection, fuzzParsers } from "./door.ts";
+import { fuzzTexts } from "./door-texts.ts";
 import { fuzzFiles } from "./files.ts";
 import { fuzzFrames } from "./frames.ts";
 import { fuzzObjects } from "./objects.ts";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { toHex } from "../../src/base/bytes.ts";
 import type { Prng } from "../../src/base/prng.ts";
-import { damaged } from "../../src/gateway/testing/fuzz.ts";
 import { isObjectNamed, labelsOf } from "../../src/store/kubernetes-object.ts";
+import { damaged } from "./damage.ts";
 
 const field = (number: number, bytes: string) => String.fromCharCode((number << 3) | 2, bytes.length) + bytes;
 const LABEL = field(1, "site") + field(2, "east");

@@ -17,7 +17,7 @@ import {
 } from "../../src/consensus/messages.ts";
 import * as arbitrary from "../../src/consensus/test-arbitraries.test.ts";
 import { decodeValue, encodeValue } from "../../src/consensus/value.ts";
-import { damaged } from "../../src/gateway/testing/fuzz.ts";
+import { decodeAttestation, encodeAttestation } from "../../src/gateway/attestation.ts";
 import { decodeBroadcast, encodeBroadcast, isBroadcast } from "../../src/replica/broadcast-request.ts";
 import { decodeCertified, encodeCertified } from "../../src/replica/checkpoint-proof.ts";
 import { decodeClusterOperation, encodeAnyOperation } from "../../src/replica/cluster-operation.ts";
@@ -41,6 +41,7 @@ import {
   rowsOfChunk,
 } from "../../src/store/state-tree.ts";
 import { encodeHello, parseHello } from "../../src/transport/identity.ts";
+import { damaged } from "./damage.ts";
 
 const SAMPLES = 200;
 
@@ -152,6 +153,20 @@ const changeOfSettings = fc.record({
   ),
 });
 const choice = fc.record({ clusterId, cid: arbitrary.number53, executionHash: arbitrary.digest });
+const attestedKey = fc.record({
+  valueHash: arbitrary.digest,
+  createRevision: arbitrary.number53,
+  modRevision: arbitrary.number53,
+  owner: fc.string(),
+  author: fc.string(),
+  changedAtMs: arbitrary.number53,
+});
+const attestation = fc.record({
+  clusterId,
+  challenge: fc.string(),
+  key: fc.string(),
+  found: fc.option(attestedKey, { nil: undefined }),
+});
 /** Those of the second node of its level. */
 const children = fc
   .uniqueArray(child, { minLength: 1, maxLength: 3, selector: ({ number }) => number })
@@ -198,6 +213,7 @@ const PARSERS: Readonly<Record<string, Parser>> = {
   "change of members": parser(decodeViewChange, encodeViewChange, changeOfView),
   "change of settings": parser(decodeSettingsChange, encodeSettingsChange, changeOfSettings),
   "choice of an execution": parser(decodeExecutionChoice, encodeExecutionChoice, choice),
+  attestation: parser(decodeAttestation, encodeAttestation, attestation),
 };
 
 /** Gives each parser so many inputs, and returns how many those were in all. Throws with the input at the first fault. */

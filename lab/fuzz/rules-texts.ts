@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { toHex } from "../../src/base/bytes.ts";
 import type { Prng } from "../../src/base/prng.ts";
-import { damaged } from "../../src/gateway/testing/fuzz.ts";
 import { parseWriteRules, RulesTextError } from "../../src/store/write-rules.ts";
+import { damaged } from "./damage.ts";
 
 const LINES = [
   "/a/ only east west",

@@ -1,11 +1,11 @@
 /** What puts write rules in force in a store that is fuzzed, and what they are about. */
 import { fromByteString } from "../../src/base/bytes.ts";
 import type { Prng } from "../../src/base/prng.ts";
-import { damaged } from "../../src/gateway/testing/fuzz.ts";
 import { EXECUTION_RULES } from "../../src/replica/cluster-state.ts";
 import { encodeOperation } from "../../src/store/operation.ts";
 import type { Store } from "../../src/store/store.ts";
 import { op } from "../../src/store/test-kit.ts";
+import { damaged } from "./damage.ts";
 import { OBJECTS } from "./objects.ts";
 
 /** By the ids of their members, from 0 on. */

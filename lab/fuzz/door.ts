@@ -1,15 +1,12 @@
 /** Damaged requests for the door: bytes for each parser, and whole conversations of HTTP/2 frames. */
 import net from "node:net";
-import type { Prng } from "../../base/prng.ts";
-import { FrameType, PREFACE, Setting } from "../../grpc/http2/constants.ts";
-import { encodeHeaders, HeaderBlockError, HeaderDecoder } from "../../grpc/http2/hpack.ts";
-import { ConnectionError } from "../../grpc/http2/protocol-error.ts";
-import { decodeSettings } from "../../grpc/http2/settings.ts";
-import { decodeMessage as decodeByTable } from "../../grpc/protobuf/message-type.ts";
-import { ProtoError } from "../../grpc/protobuf/proto-reader.ts";
-import { frameBytes, requestFrame, settingsFrame, u32 } from "../../grpc/testing/raw-client.ts";
-import { authRpcs } from "../messages/auth-api.ts";
-import { type Rpc, rpcs } from "../messages/etcd-api.ts";
+import { gzipSync } from "node:zlib";
+import type { Prng } from "../../src/base/prng.ts";
+import { authRpcs } from "../../src/gateway/messages/auth-api.ts";
+import { electionRpcs, lockRpcs } from "../../src/gateway/messages/concurrency-api.ts";
+import { type Rpc, rpcs } from "../../src/gateway/messages/etcd-api.ts";
+import { healthRpcs } from "../../src/gateway/messages/health-api.ts";
+import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
 import {
   EmptyRequestOpError,
   readCompactionRequest,
@@ -19,10 +16,22 @@ import {
   readRangeRequest,
   readTxnRequest,
   TxnTooLargeError,
-} from "../messages/kv-requests.ts";
-import { readWatchRequest } from "../messages/watch-messages.ts";
-import { readHealthRequest } from "../services/health-service.ts";
-import { encodeMessage, type Message } from "./client.ts";
+} from "../../src/gateway/messages/kv-requests.ts";
+import { readWatchRequest } from "../../src/gateway/messages/watch-messages.ts";
+import { readHealthRequest } from "../../src/gateway/services/health-service.ts";
+import { encodeMessage, type Message } from "../../src/gateway/testing/client.ts";
+import { FrameType, PREFACE, Setting } from "../../src/grpc/http2/constants.ts";
+import { encodeHeaders, HeaderBlockError, HeaderDecoder } from "../../src/grpc/http2/hpack.ts";
+import { ConnectionError } from "../../src/grpc/http2/protocol-error.ts";
+import { decodeSettings } from "../../src/grpc/http2/settings.ts";
+import {
+  decodeMessage as decodeByTable,
+  encodeMessage as encodeByTable,
+  type MessageType,
+} from "../../src/grpc/protobuf/message-type.ts";
+import { ProtoError } from "../../src/grpc/protobuf/proto-reader.ts";
+import { frameBytes, requestFrame, settingsFrame, u32 } from "../../src/grpc/testing/raw-client.ts";
+import { damaged } from "./damage.ts";
 
 const put = { key: "a", value: "some value", lease: 7, prev_kv: true };
 const range = { key: "a", range_end: "b", limit: 3, revision: 2, sort_order: 1, sort_target: 2 };
@@ -35,7 +44,7 @@ const watch = {
   create_request: { key: "a", range_end: "b", start_revision: 1, filters: [0], fragment: true },
 };
 
-/** Calls with a sample of what they are asked. */
+/** The usual calls, with a sample of what they are asked. */
 const CALLS: readonly (readonly [path: string, type: string, message: Message])[] = [
   ["/etcdserverpb.KV/Put", "etcdserverpb.PutRequest", put],
   ["/etcdserverpb.KV/Range", "etcdserverpb.RangeRequest", range],
@@ -51,17 +60,45 @@ const CALLS: readonly (readonly [path: string, type: string, message: Message])[
   ["/grpc.health.v1.Health/Watch", "grpc.health.v1.HealthCheckRequest", { service: "" }],
 ];
 
-const SAMPLES = CALLS.map(([, type, message]) => encodeMessage(type, message));
-const HEADERS = CALLS.map(([path]) =>
-  encodeHeaders([
+const RPCS = [rpcs, authRpcs, lockRpcs, electionRpcs, healthRpcs, kmmrRpcs].flatMap(Object.values<Rpc>);
+const SCALARS = {
+  int32: 1,
+  uint32: 1,
+  int64: 2,
+  id: 7n,
+  unsignedId: 7n,
+  bool: true,
+  bytes: "a",
+  string: "a",
+};
+
+/** With all fields, and so many levels of messages within. */
+function sampleOf({ fields }: MessageType, levels = 2): Message {
+  const entries = fields.map(({ name, kind, repeated }) => {
+    const value = typeof kind === "string" ? SCALARS[kind] : levels > 0 ? sampleOf(kind(), levels - 1) : {};
+    return [name, repeated ? [value] : value];
+  });
+  return Object.fromEntries(entries);
+}
+
+const USUAL = CALLS.map(([path, type, message]) => ({ path, bytes: encodeMessage(type, message) }));
+const ALL = RPCS.map(({ path, request }) => ({
+  path,
+  bytes: encodeByTable(request, sampleOf(request)),
+}));
+
+function headersOf(path: string, isCompressed = false): Buffer {
+  return encodeHeaders([
     [":method", "POST"],
     [":scheme", "http"],
     [":path", path],
     ["content-type", "application/grpc"],
     ["te", "trailers"],
     ["grpc-timeout", "5S"],
-  ]),
-);
+    ["grpc-encoding", isCompressed ? "gzip" : "identity"],
+  ]);
+}
+
 const SETTINGS = settingsFrame([Setting.initialWindowSize, 70_000], [Setting.maxFrameSize, 20_000]);
 
 /** Every parser that bytes of clients reach. They may refuse what they get, with an error of these, and nothing else. */
@@ -73,38 +110,19 @@ const PARSERS: ReadonlyMap<string, (bytes: Buffer) => unknown> = new Map<string,
   ["CompactionRequest", readCompactionRequest],
   ["WatchRequest", readWatchRequest],
   ["HealthCheckRequest", readHealthRequest],
-  ...Object.entries<Rpc>({ ...rpcs, ...authRpcs }).map(
-    ([name, { request }]) => [name, (bytes: Buffer) => decodeByTable(request, bytes)] as const,
-  ),
+  ...RPCS.map(({ path, request }) => [path, (bytes: Buffer) => decodeByTable(request, bytes)] as const),
   ["header block", (bytes) => new HeaderDecoder().decode(bytes)],
   ["settings", decodeSettings],
 ]);
 const REFUSALS = [ProtoError, TxnTooLargeError, EmptyRequestOpError, HeaderBlockError, ConnectionError];
 
-/** The bytes with some damage, or much. */
-export function damaged(prng: Prng, bytes: Buffer): Buffer {
-  let result = Buffer.from(bytes);
-  for (let changes = prng.between(1, 4); changes > 0 && result.length > 0; changes--) {
-    const at = prng.below(result.length);
-    const part = result.subarray(at, at + prng.between(1, 12));
-    const kind = prng.below(6);
-    if (kind === 0) result[at] = prng.below(256);
-    else if (kind === 1) result[at]! ^= 1 << prng.below(8);
-    else if (kind === 2) result = result.subarray(0, at);
-    else if (kind === 3) result = Buffer.concat([result.subarray(0, at), part, result.subarray(at)]);
-    else if (kind === 4) result = Buffer.concat([result.subarray(0, at), result.subarray(at + part.length)]);
-    // Lengths and numbers at their ends.
-    else result.fill(prng.pick([0, 0x7f, 0x80, 0xff]), at, at + part.length);
-  }
-  return result;
-}
-
 /** Gives each parser so many damaged messages. Throws what is no refusal, with the bytes. Returns the number of inputs. */
 export function fuzzParsers(prng: Prng, rounds: number): number {
-  const samples = [...SAMPLES, ...HEADERS, SETTINGS.subarray(9)];
+  const samples = [...USUAL.flatMap(({ path, bytes }) => [bytes, headersOf(path)]), SETTINGS.subarray(9)];
   for (const [name, parse] of PARSERS) {
+    const own = ALL.find(({ path }) => path === name)?.bytes;
     for (let round = 0; round < rounds; round++) {
-      const bytes = damaged(prng, prng.pick(samples));
+      const bytes = damaged(prng, own !== undefined && prng.chance(0.5) ? own : prng.pick(samples));
       try {
         parse(bytes);
       } catch (error) {
@@ -121,11 +139,13 @@ function conversation(prng: Prng): Buffer[] {
   const frames: Buffer[] = [SETTINGS];
   for (let i = 0; i < prng.between(1, 20); i++) {
     const id = 2 * i + 1;
-    const call = prng.below(CALLS.length);
-    const message = prng.chance(0.5) ? SAMPLES[call]! : damaged(prng, SAMPLES[call]!);
-    const body = Buffer.concat([Buffer.from([0, 0, 0, 0, message.length]), message]);
+    const { path, bytes } = prng.pick(prng.chance(0.5) ? USUAL : ALL);
+    const isCompressed = prng.chance(0.1);
+    const sound = isCompressed ? gzipSync(bytes) : bytes;
+    const message = prng.chance(0.5) ? sound : damaged(prng, sound);
+    const body = Buffer.concat([Buffer.of(Number(isCompressed)), u32(message.length), message]);
     const cut = prng.below(body.length);
-    frames.push(requestFrame(id, false, HEADERS[call]!));
+    frames.push(requestFrame(id, false, headersOf(path, isCompressed)));
     if (prng.chance(0.3)) frames.push(frameBytes(FrameType.data, 0, id, body.subarray(0, cut)));
     else frames.push(frameBytes(FrameType.data, prng.below(2), id, body));
     if (prng.chance(0.2)) frames.push(frameBytes(FrameType.windowUpdate, 0, prng.pick([0, id]), u32(1000)));

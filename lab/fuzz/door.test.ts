@@ -1,10 +1,10 @@
 /** The short form of `npm run fuzz`. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { Prng } from "../base/prng.ts";
-import { KV, startGateway } from "./testing/fixture.ts";
-import { fuzzConnection, fuzzParsers } from "./testing/fuzz.ts";
-import { fuzzTexts } from "./testing/fuzz-text.ts";
+import { Prng } from "../../src/base/prng.ts";
+import { KV, startGateway } from "../../src/gateway/testing/fixture.ts";
+import { fuzzConnection, fuzzParsers } from "./door.ts";
+import { fuzzTexts } from "./door-texts.ts";
 
 test("damaged messages are refused by every parser, with an error of its own", () => {
   fuzzParsers(new Prng(20261217), 2_000);

@@ -1,18 +1,18 @@
 /** Damaged bytes for what the door reads beside protobuf: JSON, frames of WebSockets, tokens. */
 import { createHmac, generateKeyPairSync } from "node:crypto";
-import type { Prng } from "../../base/prng.ts";
-import { JsonMessageError } from "../../grpc/protobuf/json-reader.ts";
-import { decodeMessage, type MessageType } from "../../grpc/protobuf/message-type.ts";
-import { ProtoError } from "../../grpc/protobuf/proto-reader.ts";
-import type { AuthBook } from "../../store/auth-book.ts";
-import { JwtTokens } from "../auth/jwt.ts";
-import { SimpleTokens, type TokenKind } from "../auth/tokens.ts";
-import { messageOf } from "../json/request-text.ts";
-import { ROUTES } from "../json/routes.ts";
-import { NoObjectError, ValueSplitter } from "../json/value-splitter.ts";
-import { FrameReader, frameHead, Opcode, WebSocketError } from "../json/websocket-frames.ts";
-import { damaged } from "./fuzz.ts";
-import { LocalBackend } from "./local-backend.ts";
+import type { Prng } from "../../src/base/prng.ts";
+import { JwtTokens } from "../../src/gateway/auth/jwt.ts";
+import { SimpleTokens, type TokenKind } from "../../src/gateway/auth/tokens.ts";
+import { messageOf } from "../../src/gateway/json/request-text.ts";
+import { ROUTES } from "../../src/gateway/json/routes.ts";
+import { NoObjectError, ValueSplitter } from "../../src/gateway/json/value-splitter.ts";
+import { FrameReader, frameHead, Opcode, WebSocketError } from "../../src/gateway/json/websocket-frames.ts";
+import { LocalBackend } from "../../src/gateway/testing/local-backend.ts";
+import { JsonMessageError } from "../../src/grpc/protobuf/json-reader.ts";
+import { decodeMessage, type MessageType } from "../../src/grpc/protobuf/message-type.ts";
+import { ProtoError } from "../../src/grpc/protobuf/proto-reader.ts";
+import type { AuthBook } from "../../src/store/auth-book.ts";
+import { damaged } from "./damage.ts";
 
 /** Of every kind, and at the ends of each. */
 const JSON_VALUES = [
