@@ -75,9 +75,9 @@ describe("the operator of a running cluster", async () => {
     const added = await run("operator", "add", "ab".repeat(32));
     assert.match(added, /^2 .*this key is none of the cluster's operators/);
     const stolen = join(cluster, "operator", "operator.key");
-    const quota = ["settings", "set", "quota=3GiB", ...at, "--operator-key"];
+    const quota = ["settings", "set", "quota=1GiB", ...at, "--operator-key"];
     assert.equal((await kmmr([...quota, stolen])).code, 2);
-    assert.match((await kmmr([...quota, newKey])).output, /^quota +3.0 GiB/m);
+    assert.match((await kmmr([...quota, newKey])).output, /^quota +1.0 GiB/m);
   });
 
   test("replaces a dead master while a client writes, and the new one takes part", async () => {

@@ -119,9 +119,17 @@ test("the quota is changed on running masters by the operator alone, and outlive
     assert.deepEqual(JSON.parse(now.stdout).settings, { quotaBytes: 2 ** 23, maxTxnOps: 200 }, now.stderr);
 
     assert.doesNotMatch(raised.stderr, /heap/);
-    const huge = await kmmr("settings", "set", "quota=100TiB", ...of);
-    assert.equal(huge.code, 0);
+    const unforced = await kmmr("settings", "set", "quota=100TiB", ...of);
+    assert.equal(unforced.code, 1);
+    assert.match(unforced.stderr, /is too small for this quota.*Nothing is changed. --force/s);
+    const huge = await kmmr("settings", "set", "quota=100TiB", "--force", ...of);
+    assert.match(huge.stdout, /^changed 3 times/m);
     assert.equal(huge.stderr.match(/is too small for this quota.*size=131072000$/gm)?.length, 4, huge.stderr);
+    assert.equal(
+      (await kmmr("settings", "set", "quota=99TiB", ...of)).code,
+      0,
+      "a lower one is never refused",
+    );
   } finally {
     rmSync(strange, { recursive: true });
     child.kill("SIGTERM");

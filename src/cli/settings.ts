@@ -25,6 +25,8 @@ interface SettingsOptions extends TargetOptions {
 
 interface SetOptions extends SettingsOptions {
   readonly operatorKey?: string;
+  /** A master that lies about its heap must not keep a full store from getting room. */
+  readonly force?: boolean;
 }
 
 /** How people write each setting, and read its value. */
@@ -155,22 +157,26 @@ export async function changeSettings(values: Changes, options: SetOptions): Prom
   return await submitChange(options, signed);
 }
 
-/** No refusal: a master that lies could else keep a full store from getting room. */
-async function warnOfHeaps(quotaBytes: number, options: TargetOptions): Promise<void> {
+/** What to do at each master whose heap would end before a quota that is raised to this. */
+async function smallHeaps(quotaBytes: number, options: TargetOptions): Promise<string[]> {
   const { answers } = await askEach(options, (client) => client.call(kmmrRpcs.settings, {}));
-  for (const [endpoint, { heapLimitBytes = 0 }] of answers) {
+  return [...answers].flatMap(([endpoint, { heapLimitBytes = 0, settings = [] }]) => {
     const neededMib = heapLimitNeededMib(quotaBytes, heapLimitBytes);
-    if (heapLimitBytes === 0 || neededMib === undefined) continue;
-    console.error(
-      `warning: the heap of ${endpoint} is too small for this quota, and it may end before the store is full. Restart it with NODE_OPTIONS=--max-old-space-size=${neededMib}`,
-    );
-  }
+    const inForceBytes = settings.find(({ name }) => name === "quotaBytes")?.value ?? 0;
+    if (heapLimitBytes === 0 || neededMib === undefined || quotaBytes <= inForceBytes) return [];
+    return `the heap of ${endpoint} is too small for this quota, and it may end before the store is full. Restart it with NODE_OPTIONS=--max-old-space-size=${neededMib}`;
+  });
 }
 
 async function set(values: Changes, options: SetOptions): Promise<void> {
+  const problems = values.quotaBytes === undefined ? [] : await smallHeaps(values.quotaBytes, options);
+  if (problems.length > 0 && options.force !== true)
+    throw new CommandError(
+      [...problems, "Nothing is changed. --force raises the quota all the same."].join("\n"),
+    );
+  for (const problem of problems) console.error(`warning: ${problem}`);
   const answer = await changeSettings(values, options);
   if (answer !== undefined) print(answer, options.output);
-  if (values.quotaBytes !== undefined) await warnOfHeaps(values.quotaBytes, options);
 }
 
 /** The `settings` command. */
@@ -178,7 +184,8 @@ export function settingsCommand(): Command {
   const setCommand = new Command("set")
     .description("change settings, on all masters at once and while they serve")
     .argument("<name=value...>", "what to change", parseChange)
-    .option("--operator-key <file>", "the operator's private key (default: that of the running demo)");
+    .option("--operator-key <file>", "the operator's private key (default: that of the running demo)")
+    .option("--force", "raise the quota even where a master says that its heap is too small for it");
   withTargetOptions(setCommand).addOption(outputOption()).action(set);
   withExamples(
     setCommand,

@@ -62,6 +62,14 @@ const WAYS: Readonly<Record<string, Way>> = {
   "a lease's time": unary(`${LEASE}/LeaseTimeToLive`, { ID: 7 }),
   status: unary("/etcdserverpb.Maintenance/Status"),
   members: unary("/etcdserverpb.Cluster/MemberList", { linearizable: true }),
+  lock: unary("/v3lockpb.Lock/Lock", { name: "YQ==", lease: 7 }),
+  campaign: unary("/v3electionpb.Election/Campaign", { name: "YQ==", lease: 7 }),
+  "a new user": unary("/etcdserverpb.Auth/UserAdd", { name: "u", password: "p" }),
+  users: unary("/etcdserverpb.Auth/UserList"),
+  hash: unary("/etcdserverpb.Maintenance/HashKV"),
+  defragment: unary("/etcdserverpb.Maintenance/Defragment"),
+  alarms: unary("/etcdserverpb.Maintenance/Alarm"),
+  "stream of a snapshot": streamed((client) => client.serverStream("/etcdserverpb.Maintenance/Snapshot", {})),
   "stream of a watch": streamed((client) => client.duplex(WATCH), { create_request: { key: "a" } }),
   "stream of keep-alives": streamed((client) => client.duplex(`${LEASE}/LeaseKeepAlive`), { ID: 7 }),
   "stream of a range": streamed((client) => client.serverStream(`${KV}/RangeStream`, { key: "a" })),
@@ -100,6 +108,20 @@ for (const [name, ask] of Object.entries(WAYS)) {
     }
     assert.ok(uses > 1, "nothing has thrown");
     await fixture.client.unary(`${KV}/Put`, { key: "b" });
+  });
+}
+
+for (const looks of [0, 1]) {
+  test(`a move of the leader fails where the backend throws at look ${looks + 1} for its end`, async (context) => {
+    const { backend, client } = await startGateway(context);
+    const [own] = backend.members();
+    backend.listed = [own!, { ...own!, number: 1, id: 5n }];
+    const status = context.mock.method(backend, "status").mock;
+    context.mock.method(backend, "moveLeader").mock.mockImplementation((_, done) => {
+      status.mockImplementationOnce(() => assert.fail("planted"), status.callCount() + looks);
+      setImmediate(done, { refusal: undefined });
+    });
+    await assert.rejects(client.unary("/etcdserverpb.Maintenance/MoveLeader", { targetID: 5 }), /planted/);
   });
 }
 

@@ -175,6 +175,7 @@ export class Member {
       tls: files.linkCredentials,
       roster: this.#roster,
       logger: logger.component("links"),
+      trace: (event) => this.#trace(event),
       input: (input) => this.#loop.input(input),
     });
     registerLinkMetrics(this.#metrics.registry, {

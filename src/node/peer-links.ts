@@ -1,6 +1,6 @@
 /** The links of a master to the others, which change with the members. */
 
-import type { ReplicaInput } from "../replica/contract.ts";
+import type { ReplicaInput, TraceEvent } from "../replica/contract.ts";
 import type { Replica } from "../replica/replica.ts";
 import { type LinkLogger, type LinkPeer, Links } from "../transport/links.ts";
 import type { LinkCredentials } from "../transport/tls.ts";
@@ -18,6 +18,8 @@ export interface PeerLinksOptions {
   readonly roster: Roster;
   readonly logger: Logger;
   readonly input: (input: ReplicaInput) => void;
+  /** For faults that never reach the replica. */
+  readonly trace: (event: TraceEvent) => void;
 }
 
 export class PeerLinks {
@@ -29,7 +31,7 @@ export class PeerLinks {
   #farewell: NodeJS.Timeout | undefined;
 
   constructor(options: PeerLinksOptions) {
-    const { self, listen, tls, roster, input } = options;
+    const { self, listen, tls, roster, input, trace } = options;
     this.#options = options;
     this.#peers = roster.peersOf(self);
     this.links = new Links({
@@ -39,6 +41,8 @@ export class PeerLinks {
       tls,
       logger: this.#linkLogger(),
       onMessage: (from, bytes) => input({ type: "message", from, bytes }),
+      onMalformed: (member) =>
+        trace({ kind: "misbehaviour", fault: "malformed", member, what: "malformed frame", proof: [] }),
       onUp: (peer) => input({ type: "linkUp", peer }),
       onDown: (peer) => input({ type: "linkDown", peer }),
     });

@@ -64,6 +64,7 @@ async function start(
     onMessage: (from, bytes) => received.push({ from, bytes: Uint8Array.from(bytes) }),
     onUp: (peer) => events.push(`up ${peer}`),
     onDown: (peer) => events.push(`down ${peer}`),
+    onMalformed: (peer) => events.push(`malformed ${peer}`),
     limits: options.limits ?? {},
   });
   running.add(links);
@@ -237,6 +238,8 @@ describe("links", { concurrency: false }, () => {
       "counted",
     );
     assert.deepEqual(b.received, []);
+    assert.deepEqual(b.events, ["malformed 0"]);
+    assert.equal(b.links.stats().peers[0]!.malformedMessages, 1, "it counts against that peer");
     await stop(b);
   });
 
@@ -443,6 +446,7 @@ describe("links", { concurrency: false }, () => {
     for (let i = 0; i < 30; i++) b.links.malformed(0);
     assert.ok(!b.links.isUp(0));
     assert.equal(b.links.stats().peers[0]!.malformedMessages, 31);
+    assert.equal(b.links.stats().malformedFrames, 0);
     // It comes back at once, and is turned away.
     await closed(await dial(ports[1]!, credentials[0]));
     assert.ok(!b.links.isUp(0));

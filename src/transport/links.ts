@@ -93,6 +93,8 @@ export interface LinksOptions {
   readonly logger: LinkLogger;
   /** A message; the bytes are a view of what was read, and only good until this returns. */
   readonly onMessage: (from: MemberIndex, bytes: Uint8Array) => void;
+  /** What came from this peer was no frame, and has ended a connection. */
+  readonly onMalformed?: (peer: MemberIndex) => void;
   /** Both lanes are connected. */
   readonly onUp: (peer: MemberIndex) => void;
   /** One of them is not any more. */
@@ -304,6 +306,9 @@ export class Links {
     if (link === undefined) return;
     link.disconnect(lane, connection, reason);
     if (reason === "noisy") link.ban("a master keeps this one busy with TLS that carries no data");
+    if (reason !== "malformed") return;
+    link.malformed();
+    this.#options.onMalformed?.(member);
   }
 
   #wrongKey(peer: LinkPeer, fingerprint: string | undefined): void {

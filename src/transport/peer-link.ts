@@ -166,7 +166,7 @@ export class PeerLink {
     this.#onDown(this.#index);
   }
 
-  /** A message could not be read: that costs more than one that can, and its sender is at fault. */
+  /** A message or a frame could not be read: that costs more than one that can, and its sender is at fault. */
   malformed(): void {
     this.#malformed++;
     this.#malformedQuota.take(1);
@@ -183,7 +183,7 @@ export class PeerLink {
     if (this.bannedMs > 0) return;
     this.#bannedUntilMs = performance.now() + BAN_MS;
     this.#logger.warn(`${reason}: its link is closed for a while`, { peer: this.#index, closedMs: BAN_MS });
-    for (const lane of ["vote", "bulk"] as const) this.#lanes[lane].connection?.close("malformed");
+    for (const lane of ["vote", "bulk"] as const) this.#lanes[lane].connection?.close("banned");
   }
 
   /** Adds to its rations. */

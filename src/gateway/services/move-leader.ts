@@ -31,7 +31,7 @@ export function moveLeader({ access, backend }: ServiceContext, message: Buffer,
     if (call.finished) return;
     if (leads(targetID)) call.reply(encodeFrame(rpcs.moveLeader.response, {}));
     else if (performance.now() >= deadlineMs) call.fail(TOO_LONG);
-    else setTimeout(answerBy, LOOK_MS, deadlineMs).unref();
+    else setTimeout(() => call.attempt(() => answerBy(deadlineMs)), LOOK_MS).unref();
   };
   const isCaught = (number: number) => backend.convictions.some(({ member }) => member === number);
   const target = backend
@@ -42,12 +42,14 @@ export function moveLeader({ access, backend }: ServiceContext, message: Buffer,
   else if (target < 0) call.fail(BAD_TRANSFEREE);
   else if (leads(targetID)) answerBy(0);
   else {
-    backend.moveLeader(target, (result) => {
-      if (call.finished) return;
-      if (typeof result === "string") call.fail(BACKEND_STATUS[result]);
-      else if (result.refusal === undefined) answerBy(performance.now() + MOVE_MS);
-      else if (result.refusal !== "tooSoon") call.fail(BACKEND_STATUS.tooManyRequests);
-      else call.fail(leads(backend.memberId) ? TOO_SOON : NOT_LEADER);
-    });
+    backend.moveLeader(target, (result) =>
+      call.attempt(() => {
+        if (call.finished) return;
+        if (typeof result === "string") call.fail(BACKEND_STATUS[result]);
+        else if (result.refusal === undefined) answerBy(performance.now() + MOVE_MS);
+        else if (result.refusal !== "tooSoon") call.fail(BACKEND_STATUS.tooManyRequests);
+        else call.fail(leads(backend.memberId) ? TOO_SOON : NOT_LEADER);
+      }),
+    );
   }
 }

@@ -24,8 +24,9 @@ import type { Watcher } from "./watcher.ts";
 const PUMP_MS = 2;
 /** The same for watchers of streams that are closed. */
 const REMOVE_MS = 1;
-/** The clock is looked at behind so many watchers. */
+/** The clock is looked at behind so many watchers, or events, watched or not. */
 const WATCHERS_UNTIMED = 64;
+const EVENTS_UNTIMED = 256;
 /** And behind an event of this size, as it may be with its previous value alone. */
 const LONG_EVENT_SIZE_BYTES = 32 * 1024;
 /** Events are sent behind the revision with which so many wait to be, or so many bytes, those of each event once. */
@@ -339,6 +340,7 @@ export class WatchHub {
     let heldOfRevision = 0;
     let heldBytes = 0;
     for (const [i, event] of events.entries()) {
+      if ((i + 1) % EVENTS_UNTIMED === 0) yield;
       const { key, revision } = event;
       // A list of its own: the index changes while it is worked through.
       const watchers: Watcher[] = [];

@@ -8,9 +8,11 @@ import { Lane, Turns } from "../../grpc/turns.ts";
 import { DEFAULT_LIMITS } from "../limits.ts";
 import { rpcs } from "../messages/etcd-api.ts";
 import { ServiceContext } from "../services/context.ts";
+import { startGateway } from "../testing/fixture.ts";
 import { LocalBackend } from "../testing/local-backend.ts";
-import { put, putAll } from "../testing/watching.ts";
+import { create, put, putAll } from "../testing/watching.ts";
 import { WatchHubs } from "./watch-hubs.ts";
+import { WatchIndex } from "./watch-index.ts";
 
 const memory = new ClientMemory(1024 ** 3);
 
@@ -134,4 +136,22 @@ test("the more revisions a delivery had, and the more streams it has written to,
     [await waitMs(1), await waitMs(1, 20), await waitMs(10), await waitMs(100)],
     [undefined, 8, 15, 24],
   );
+});
+
+test("a revision of many keys that a client does not watch is looked through in parts", async (context) => {
+  const { backend, client } = await startGateway(context);
+  const stream = create(client, { key: "last" });
+  await stream.next();
+  const keys = Array.from({ length: 1_000 }, (_, i) => `other/${i}`);
+  for (const key of keys) put(backend, key);
+  put(backend, "last");
+  await stream.next();
+  const matches = context.mock.method(WatchIndex.prototype, "match").mock;
+  const startMs = performance.now();
+  context.mock.method(performance, "now", () => startMs + matches.callCount());
+  backend.execute({ type: "deleteRange", deleteRange: { key: "other/", rangeEnd: "other0", prevKv: false } });
+  while (matches.callCount() === 0) await new Promise(setImmediate);
+  assert.ok(matches.callCount() < keys.length / 2, `${matches.callCount()} keys in one turn`);
+  put(backend, "last");
+  assert.equal((await stream.next()).events.length, 1);
 });
