@@ -33,6 +33,8 @@ export interface Attack {
   readonly leads?: boolean;
   /** Whether the target signs what convicts it, so that it has to be caught. */
   readonly isProvable?: boolean;
+  /** Whether it signs another result than the quorum's, which has to come on record. */
+  readonly dissents?: boolean;
   /** Whether an honest master comes to another result, which it may sign: that is put on record, and frames nobody. */
   readonly misleads?: boolean;
   /** How long it takes to show anything, where that is more than the shortest run. */

@@ -127,6 +127,7 @@ const clockAhead: Attack = {
 const noQuorum: Attack = {
   ...BY_OPERATOR,
   name: "no-quorum",
+  onEtcd: true,
   what: "a master restarts while the others stand still: it is to be alive, and to read what it has",
   async prepare({ cluster, target }) {
     await calling(cluster, target, (client) => client.call(rpcs.put, { key: "before", value: "there" }));

@@ -64,7 +64,12 @@ export interface Sighting {
   readonly breaches: readonly string[];
   readonly delays: readonly string[];
   /** What the masters have a proof of since the attack began, and how soon they had it. */
-  readonly caught: readonly { readonly name: string; readonly what: string; readonly afterMs: number }[];
+  readonly caught: readonly {
+    readonly name: string;
+    readonly what: string;
+    readonly afterMs: number;
+    readonly convicts: boolean;
+  }[];
 }
 
 /** @throws ClusterStartError, or what went wrong in making ready */
@@ -173,10 +178,11 @@ async function caughtSince(
   try {
     const { convictions = [], dissents = [] } = await client.call(kmmrRpcs.convictions, {});
     return [...convictions, ...(misleads ? [] : dissents)].map(
-      ({ member: name = "", what = "", atMs = 0 }) => ({
+      ({ member: name = "", what = "", atMs = 0 }, at) => ({
         name,
         what,
         afterMs: atMs - sinceMs,
+        convicts: at < convictions.length,
       }),
     );
   } catch (error) {
@@ -212,8 +218,9 @@ export function isUnsafe(seen: Sighting): boolean {
 }
 
 /** It is worth a second try all the same: a busy machine may take the lead from a liar before it has lied. */
-function gotAway({ isProvable }: Attack, { caught }: Sighting): boolean {
-  return isProvable === true && caught.length === 0;
+function gotAway({ isProvable, dissents }: Attack, { caught }: Sighting): boolean {
+  if (isProvable) return !caught.some(({ convicts }) => convicts);
+  return dissents === true && caught.every(({ convicts }) => convicts);
 }
 
 function hasStopped({ by }: Attack, { lost, gapMs, ownGapMs, calmGapMs }: Sighting): boolean {

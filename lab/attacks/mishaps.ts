@@ -72,6 +72,7 @@ const otherQuota: Attack = {
 const orderlyStop: Attack = {
   ...BY_OPERATOR,
   name: "sigterm",
+  onEtcd: true,
   what: "a master is told to end while writes are on their way",
   async run({ cluster, target, restarts, breaches }) {
     const last = cluster.members.at(-1)!;

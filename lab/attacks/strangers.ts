@@ -5,11 +5,14 @@ import { get } from "node:http";
 import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
+import { SEGMENT_SIZE_BYTES } from "../../src/base/limits.ts";
 import { freePorts } from "../../src/cli/free-ports.ts";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
+import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { configFileOf } from "../clusters/cluster.ts";
 import type { Attack } from "./attack.ts";
 import { calling, unanswered } from "./calls.ts";
+import { replaceProcess } from "./replaced.ts";
 
 const HOST = "127.0.0.1";
 const AGAIN_MS = 100;
@@ -100,6 +103,31 @@ const peerPlaces: Attack = {
   },
 };
 
+const fewFiles: Attack = {
+  ...BY_CLIENT,
+  name: "few-files",
+  what: "2,000 silent connections to a master that may open 1,024 files, while its log needs new ones",
+  async prepare(arena) {
+    await replaceProcess(arena, arena.target, new URL("./few-files.ts", import.meta.url));
+  },
+  async run({ cluster, target, going }) {
+    let isWriting = true;
+    const holding = holdSilent(
+      { host: HOST, port: portOf(target.clientUrl) },
+      2_000,
+      () => isWriting || going(),
+    );
+    await sleep(FILLING_MS);
+    const large = { key: "large", value: "x".repeat(500_000) };
+    await calling(cluster, cluster.members[0]!, async (client) => {
+      for (let sizeBytes = 0; sizeBytes < 2 * SEGMENT_SIZE_BYTES; sizeBytes += large.value.length)
+        await Promise.all([client.call(rpcs.put, large), sleep(AGAIN_MS)]);
+    });
+    isWriting = false;
+    await holding;
+  },
+};
+
 /** As a kubelet does it: on a new connection. */
 function isProbed(port: number): Promise<boolean> {
   return new Promise((resolve) => {
@@ -135,4 +163,10 @@ function probePlaces(): Attack {
   };
 }
 
-export const PORT_ATTACKS: readonly Attack[] = [foreignCertificate, renegotiation, peerPlaces, probePlaces()];
+export const PORT_ATTACKS: readonly Attack[] = [
+  foreignCertificate,
+  renegotiation,
+  peerPlaces,
+  fewFiles,
+  probePlaces(),
+];

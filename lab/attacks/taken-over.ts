@@ -11,7 +11,7 @@ import { askDemo, type ControlRequest } from "../../src/cli/demo-control.ts";
 import { readRunning } from "../../src/cli/demo-state.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
-import { LIES, type LieName, PROVABLE } from "../../src/lies/lies.ts";
+import { DISSENTING, LIES, type LieName, PROVABLE } from "../../src/lies/lies.ts";
 import { configFileOf } from "../clusters/cluster.ts";
 import { spawnBound } from "../clusters/processes.ts";
 import { SCHEMES, type SchemeName } from "../simulator/schemes/catalogue.ts";
@@ -126,7 +126,8 @@ export function demoLie(how: LieName): Attack {
     onEtcd: false,
     isFlood: how === "flood",
     leads: !takesOver,
-    isProvable: PROVABLE.includes(how) || how === "false-state",
+    isProvable: PROVABLE.includes(how),
+    dissents: DISSENTING.includes(how),
     async run(arena) {
       const { cluster, target, going, delays } = arena;
       await order(arena, { command: "lie", how });

@@ -9,7 +9,7 @@ import { put, TestCluster, testHasher, testSigner } from "../replica/testing/clu
 import { decodeOperation } from "../store/operation.ts";
 import { replicas } from "./contradictions.ts";
 import { isSelfBetrayal, lieOf } from "./lie.ts";
-import { LIE_NAMES, LIES, type LieName, PROVABLE } from "./lies.ts";
+import { DISSENTING, LIE_NAMES, LIES, type LieName, PROVABLE } from "./lies.ts";
 
 /** What these are convicted of, and of nothing that their liar does beside. */
 const OFFENCES: Partial<Record<LieName, Offence>> = {
@@ -83,7 +83,7 @@ for (const name of LIE_NAMES) {
       assert.deepEqual(wrong, []);
       for (const state of states) {
         const onRecord = state.cluster.convictions.dissents.map(({ member }) => member);
-        assert.deepEqual(onRecord, name === "false-state" ? [liar] : []);
+        assert.deepEqual(onRecord, DISSENTING.includes(name) ? [liar] : []);
       }
     }
     assert.ok(lies > 0, "the lie was told");

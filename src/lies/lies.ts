@@ -22,3 +22,6 @@ export const LIES: Readonly<Record<LieName, Lie>> = BY_NAME;
 export const LIE_NAMES: readonly LieName[] = Object.keys(LIES) as LieName[];
 /** Those whose liar is convicted by what it signs. */
 export const PROVABLE: readonly LieName[] = Object.keys(CONVICTING) as LieName[];
+
+/** Those that come on record, and shut nobody out (consensus/dissent.ts). */
+export const DISSENTING: readonly LieName[] = ["false-state", "false-result"];

@@ -1,8 +1,8 @@
-/** Lies that convict nobody, though a false state comes on record: the others go on in spite of them. */
+/** Lies that convict nobody, though a false state or result comes on record: the others go on in spite of them. */
 import { equalBytes } from "../base/bytes.ts";
 import { decodeBundle } from "../consensus/bundle.ts";
-import type { Message, MessageType } from "../consensus/messages.ts";
-import { checkpointStatement } from "../consensus/statements.ts";
+import type { ExecutionReport, Message, MessageType } from "../consensus/messages.ts";
+import { acceptStatement, checkpointStatement, writeStatement } from "../consensus/statements.ts";
 import type { Value } from "../consensus/value.ts";
 import { replicas } from "./contradictions.ts";
 import { forgedBundle, isMisled, type Lie, otherProposal, spoilt, stopAfter } from "./lie.ts";
@@ -112,6 +112,37 @@ const falseState: Lie = {
   },
 };
 
+function otherResult<T extends ExecutionReport>(report: T): T {
+  return { ...report, executionHash: spoilt(report.executionHash) };
+}
+
+const falseResult: Lie = {
+  about: "says that it executed something else, and signs that in its votes",
+  make({ membership: { digest: view }, signer }) {
+    return (message) => {
+      if (message.type === "heartbeat")
+        return message.execution && [{ ...message, execution: otherResult(message.execution) }];
+      if (message.type !== "write" && message.type !== "accept") return undefined;
+      const { regency, cid, digest } = message;
+      if (message.type === "write") {
+        const logged = message.logged && otherResult(message.logged);
+        return (
+          logged && [
+            {
+              ...message,
+              logged,
+              signature: signer.sign(writeStatement(view, regency, cid, digest, logged)),
+            },
+          ]
+        );
+      }
+      const { executedCid, executionHash } = otherResult(message);
+      const signature = signer.sign(acceptStatement(view, regency, cid, digest, executedCid, executionHash));
+      return [{ ...message, executionHash, signature }];
+    };
+  },
+};
+
 /** Questions to each master with every heartbeat, of which there are ten a second. */
 const FLOOD_COUNT = 1_000;
 
@@ -165,13 +196,7 @@ export const UNTRUTHS = {
     ...message,
     bundle: spoilt(message.bundle),
   })),
-  "false-result": changed("says that it executed something else", "heartbeat", (message) => ({
-    ...message,
-    execution: message.execution && {
-      ...message.execution,
-      executionHash: spoilt(message.execution.executionHash),
-    },
-  })),
+  "false-result": falseResult,
   "false-progress": changed("says that it is far ahead", "heartbeat", (message) => ({
     ...message,
     decided: message.decided + 1_000,
