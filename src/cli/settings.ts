@@ -189,7 +189,7 @@ export function settingsCommand(): Command {
   withTargetOptions(setCommand).addOption(outputOption()).action(set);
   withExamples(
     setCommand,
-    ["kmmr settings set quota=8GiB --operator-key cluster/operator/operator.key"],
+    ["kmmr settings set quota=3GiB --operator-key cluster/operator/operator.key"],
     ["0  done", "1  refused, nothing is changed", "2  wrong use", "4  unknown: it may have been done"],
   );
   const command = new Command("settings")
@@ -201,6 +201,6 @@ export function settingsCommand(): Command {
   return withExamples(command, [
     "kmmr settings",
     "kmmr settings --output json",
-    "kmmr settings set quota=8GiB",
+    "kmmr settings set quota=3GiB",
   ]);
 }

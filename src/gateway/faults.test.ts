@@ -69,6 +69,7 @@ const WAYS: Readonly<Record<string, Way>> = {
   hash: unary("/etcdserverpb.Maintenance/HashKV"),
   defragment: unary("/etcdserverpb.Maintenance/Defragment"),
   alarms: unary("/etcdserverpb.Maintenance/Alarm"),
+  "a signed state": ({ client }) => client.raw("/kmmr.Cluster/SignState", Buffer.alloc(0)).catch(() => {}),
   "stream of a snapshot": streamed((client) => client.serverStream("/etcdserverpb.Maintenance/Snapshot", {})),
   "stream of a watch": streamed((client) => client.duplex(WATCH), { create_request: { key: "a" } }),
   "stream of keep-alives": streamed((client) => client.duplex(`${LEASE}/LeaseKeepAlive`), { ID: 7 }),

@@ -160,7 +160,11 @@ export class Handshakes {
       const inner = socket as unknown as Inner;
       const isVerified = tls.requestCert === true && !inner._handle.verifyError();
       // Node finds no fault with a resumed session of TLS 1.3 in which no certificate was ever shown.
-      socket.authorized = isVerified && readCertificate(socket);
+      try {
+        socket.authorized = isVerified && readCertificate(socket);
+      } catch {
+        end();
+      }
       if (tls.requestCert && tls.rejectUnauthorized && !socket.authorized) socket.destroy();
       if (socket.destroyed) return;
       gate.open();

@@ -71,9 +71,18 @@ export class Http1Socket extends Duplex {
   /** Does this in the connection's turn, unless it has ended by then. */
   inTurn(work: () => void): void {
     this.#turns.run(this.#lane, () => {
-      if (!this.destroyed) work();
+      if (!this.destroyed) this.#attempt(work);
       return false;
     });
+  }
+
+  #attempt(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.#onFault(error);
+      this.destroy();
+    }
   }
 
   setTimeout(timeoutMs: number): this {
@@ -102,13 +111,8 @@ export class Http1Socket extends Duplex {
       this.#chunk = undefined;
       if (!this.#hasEnded) this.connection.resume();
     }
-    try {
-      // The server asks for more, now or as soon as it has done what is in this one.
-      this.push(piece);
-    } catch (error) {
-      this.#onFault(error);
-      this.destroy();
-    }
+    // The server asks for more, now or as soon as it has done what is in this one.
+    this.#attempt(() => this.push(piece));
     return false;
   };
 

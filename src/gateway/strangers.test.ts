@@ -56,3 +56,19 @@ for (const nameOf of [peerFingerprint, readCertificate]) {
     assert.ok(socket.getPeerX509Certificate()?.issuerCertificate);
   });
 }
+
+test("a certificate that Node cannot read costs its connection, and no more", async (context) => {
+  const { port } = await startGateway(context, { tls: { ...own, requireClientCert: true } });
+  const socket = tls.connect({ port, host: "127.0.0.1", ca, cert: clientCert, key: clientKey });
+  socket.getPeerCertificate = socket.getPeerCertificate.bind(socket);
+  const { mock } = context.mock.method(tls.TLSSocket.prototype, "getPeerCertificate", () =>
+    assert.fail("planted"),
+  );
+  await new Promise((resolve) =>
+    socket
+      .on("error", () => {})
+      .on("close", resolve)
+      .resume(),
+  );
+  assert.equal(mock.callCount(), 1);
+});

@@ -71,10 +71,12 @@ function sign(context: ServiceContext, call: UnaryCall): void {
       backend.askCheckpoint((result) => {
         answered();
         if (call.finished) return;
-        if (typeof result === "string") call.fail(BACKEND_STATUS[result]);
-        else if (result.refusal === undefined || backend.cluster.checkpointGrantedAtMs !== grantedAtMs)
-          replyAtCheckpoint(context, call, instance);
-        else setTimeout(() => call.inTurn(ask), ASK_AGAIN_MS).unref();
+        call.attempt(() => {
+          if (typeof result === "string") call.fail(BACKEND_STATUS[result]);
+          else if (result.refusal === undefined || backend.cluster.checkpointGrantedAtMs !== grantedAtMs)
+            replyAtCheckpoint(context, call, instance);
+          else setTimeout(() => call.inTurn(ask), ASK_AGAIN_MS).unref();
+        });
       }),
     );
   ask();
@@ -95,7 +97,7 @@ function replyAtCheckpoint(context: ServiceContext, call: UnaryCall, instance: n
         const done = (result: OperationResult | BackendErrorCode): void => {
           answered();
           if (typeof result === "string") call.fail(BACKEND_STATUS[result]);
-          else goOn();
+          else call.attempt(goOn);
         };
         backend.submit({ type: "noop" }, done, call.client);
       });
