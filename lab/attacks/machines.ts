@@ -53,7 +53,11 @@ async function ownValue({ cluster }: Arena, member: ClusterMember, key: string):
 
 function isLive({ cluster }: Arena, { clientUrl }: ClusterMember): Promise<boolean> {
   return new Promise((resolve) => {
-    const options = { ...readTlsFiles(cluster.tls ?? {}), agent: false };
+    const options = {
+      ...readTlsFiles(cluster.tls ?? {}),
+      agent: false,
+      signal: AbortSignal.timeout(PATIENCE_MS),
+    };
     get(`${clientUrl}/livez`, options, (answer) => resolve(answer.resume().statusCode === 200)).on(
       "error",
       () => resolve(false),

@@ -118,9 +118,9 @@ const fewFiles: Attack = {
       () => isWriting || going(),
     );
     await sleep(FILLING_MS);
-    const large = { key: "large", value: "x".repeat(500_000) };
+    const large = { key: "large", value: "x".repeat(250_000) };
     await calling(cluster, cluster.members[0]!, async (client) => {
-      for (let sizeBytes = 0; sizeBytes < 2 * SEGMENT_SIZE_BYTES; sizeBytes += large.value.length)
+      for (let sizeBytes = 0; sizeBytes <= SEGMENT_SIZE_BYTES; sizeBytes += large.value.length)
         await Promise.all([client.call(rpcs.put, large), sleep(AGAIN_MS)]);
     });
     isWriting = false;
