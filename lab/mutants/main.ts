@@ -4,13 +4,14 @@
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
+import { DETECTION } from "./detection.ts";
 import { KNOWN_ATTACKS, patchesAgainst } from "./known-attacks.ts";
 import { leaveOut } from "./leave-out.ts";
 import { OLD_HOLES, type OldHole } from "./old-holes.ts";
 
 const ROOT = join(import.meta.dirname, "..", "..");
 const TIMEOUT_MS = 120_000;
-const ALL = [...KNOWN_ATTACKS, ...OLD_HOLES];
+const ALL = [...KNOWN_ATTACKS, ...OLD_HOLES, ...DETECTION];
 
 /** Why the test of this attack did not notice that the rule is left out; undefined where it did. */
 function problemOf({ name, file, test }: OldHole): string | undefined {

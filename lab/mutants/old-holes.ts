@@ -5,14 +5,14 @@
 import type { Patch } from "./catalogue.ts";
 import type { KnownAttack } from "./known-attacks.ts";
 
-/** Its name begins with the number of the hole. */
+/** Its name begins with the number of the hole, or the kind of the rule. */
 export type OldHole = Omit<KnownAttack, "attack" | "rule">;
 
-function patch(file: string, find: string, replace: string): Patch {
+export function patch(file: string, find: string, replace: string): Patch {
   return { file: `src/${file}`, find, replace };
 }
 
-function hole(name: string, file: string, test: string, ...without: Patch[]): OldHole {
+export function hole(name: string, file: string, test: string, ...without: Patch[]): OldHole {
   return { name, file: `src/${file}`, test, without };
 }
 
