@@ -23,7 +23,7 @@ import { Favours, Hearsay } from "./hearsay.ts";
 /** Names the scheme to the process. */
 export const SCHEME_VARIABLE = "KMMR_LAB_SCHEME";
 /** Where requests to whoever runs the attack go. */
-const REQUESTS_FD = 3;
+export const REQUESTS_FD = 3;
 /** Messages among votes are no larger. */
 const VOTE_SIZE_BYTES_MAX = 1 << 18;
 
@@ -187,14 +187,19 @@ function read(bytes: Uint8Array): Message | undefined {
   }
 }
 
-const name = process.env[SCHEME_VARIABLE];
-if (name !== undefined) {
+/** Of the master that this process is about to be. */
+export function ownFiles(): MemberFiles {
   const { values } = parseArgs({
     args: process.argv.slice(2),
     options: { config: { type: "string" } },
     strict: false,
   });
-  const files = readMemberFiles(loadConfig(String(values.config)), new NodeHasher());
+  return readMemberFiles(loadConfig(String(values.config)), new NodeHasher());
+}
+
+const name = process.env[SCHEME_VARIABLE];
+if (name !== undefined) {
+  const files = ownFiles();
   let liar: Liar | undefined;
   process.on("SIGUSR2", () => {
     liar ??= new Liar(files, name as SchemeName);

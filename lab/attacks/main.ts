@@ -8,6 +8,7 @@ import { parseArgs } from "node:util";
 import { etcdBinaries } from "../../src/cli/etcd-binaries.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
 import type { Attack } from "./attack.ts";
+import { BEHAVIOUR_ATTACKS } from "./behaviours.ts";
 import { ATTACKS, SHORT_SET } from "./catalogue.ts";
 import { KNOWN } from "./known.ts";
 import { harmOf, isOutage, measure, type Sighting, tryThatCounts } from "./measure.ts";
@@ -15,6 +16,7 @@ import { type Tried, writePage } from "./page.ts";
 
 const USAGE = `usage: npm run attacks -- [options] [ATTACK...]
   --short              one attack of each kind, each for a short time (about five minutes)
+  --behaviours         the simulator's single behaviours instead (does-...), each by a real master
   --seconds N          how long each attack lasts (15; 8 with --short)
   --no-etcd            no real etcd beside it, where there is one
   --write              put the results into docs/attacks.md, too
@@ -41,6 +43,7 @@ function readArguments(argv: readonly string[]): Arguments | string {
     allowNegative: true,
     options: {
       short: { type: "boolean" },
+      behaviours: { type: "boolean" },
       seconds: { type: "string" },
       etcd: { type: "boolean" },
       list: { type: "boolean" },
@@ -50,14 +53,16 @@ function readArguments(argv: readonly string[]): Arguments | string {
     },
   });
   if (values.help === true) return "";
-  const unknown = positionals.filter((name) => !ATTACKS.some((attack) => attack.name === name));
+  const all = [...ATTACKS, ...BEHAVIOUR_ATTACKS];
+  const unknown = positionals.filter((name) => !all.some((attack) => attack.name === name));
   if (unknown.length > 0) return `no such attack: ${unknown.join(", ")}; --list names them`;
   const short = values.short ?? false;
   const seconds = Number(values.seconds ?? (short ? 8 : 15));
   if (!(seconds >= 5 && seconds <= 600)) return "--seconds wants a number from 5 to 600";
-  const names = positionals.length === 0 && short ? SHORT_SET : positionals;
+  const names = positionals.length === 0 && short && !values.behaviours ? SHORT_SET : positionals;
+  const unnamed = values.behaviours ? BEHAVIOUR_ATTACKS : ATTACKS;
   return {
-    attacks: ATTACKS.filter(({ name }) => names.length === 0 || names.includes(name)),
+    attacks: names.length === 0 ? unnamed : all.filter(({ name }) => names.includes(name)),
     attackMs: seconds * 1000,
     besideEtcd: (values.etcd ?? true) && !short && etcdBinaries().etcd !== undefined,
     list: values.list ?? false,
@@ -66,7 +71,7 @@ function readArguments(argv: readonly string[]): Arguments | string {
   };
 }
 
-const WIDTHS = [20, 5, 7, 9, 8, 8, 8, 8];
+const WIDTHS = [24, 5, 7, 9, 8, 8, 8, 8];
 const COLUMNS = ["attack", "on", "calm/s", "attacked", "gap ms", "again", "own gap", "memory"];
 
 function print(cells: readonly string[], verdict: string): void {
@@ -127,7 +132,8 @@ async function main(): Promise<number> {
     return 2;
   }
   if (args.list) {
-    for (const { name, by, what } of ATTACKS) process.stdout.write(`${name.padEnd(20)} ${by}: ${what}\n`);
+    for (const { name, by, what } of args.attacks)
+      process.stdout.write(`${name.padEnd(WIDTHS[0]!)} ${by}: ${what}\n`);
     return 0;
   }
   const folder = temporaryFolder();

@@ -19,7 +19,7 @@ const PRIVATE_CHECKPOINT_MS = 2_200;
  * Writes so much that no log reaches back to the beginning, and compacts it away. The last master loses its state at its next
  * start, and so has to take that of the others.
  */
-async function outgrowLogs({ cluster, target }: Arena): Promise<void> {
+export async function outgrowLogs({ cluster, target }: Arena): Promise<void> {
   await calling(cluster, target, async (client) => {
     for (let i = 0; i < LARGE_COUNT; i++) await client.call(rpcs.put, LARGE);
     const { header } = await client.call(rpcs.put, { ...LARGE, value: "" });
@@ -30,7 +30,7 @@ async function outgrowLogs({ cluster, target }: Arena): Promise<void> {
 }
 
 /** Where it got by without a transfer there was nothing to attack. */
-async function expectTransfer({ cluster, delays }: Arena): Promise<void> {
+export async function expectTransfer({ cluster, delays }: Arena): Promise<void> {
   const last = cluster.members.at(-1)!;
   const done = await metricOf(cluster, last, 'kmmr_transfers_total{phase="done"}');
   if (!(done > 0)) delays.add(`${last.name} has taken no state`);

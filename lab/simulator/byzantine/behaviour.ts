@@ -3,13 +3,12 @@
  * then says things of its own. It signs with its own key only (and those of its accomplices).
  */
 import { toByteString } from "../../../src/base/bytes.ts";
-import type { Hasher } from "../../../src/base/crypto.ts";
+import type { Hasher, Signer } from "../../../src/base/crypto.ts";
 import type { Prng } from "../../../src/base/prng.ts";
 import type { Membership } from "../../../src/consensus/membership.ts";
 import { encodeMessage, type Message, type WriteSignature } from "../../../src/consensus/messages.ts";
 import { acceptStatement, writeStatement } from "../../../src/consensus/statements.ts";
 import type { Lane, ReplicaOutput } from "../../../src/replica/contract.ts";
-import type { SimulatedSigner } from "../crypto.ts";
 
 /** A message that a Byzantine member sends. */
 export interface Sending {
@@ -43,8 +42,8 @@ const BALLOTS_MAX = 400;
 export class ByzantineMind {
   readonly member: number;
   readonly membership: Membership;
-  readonly signer: SimulatedSigner;
-  readonly accomplices: ReadonlyMap<number, SimulatedSigner>;
+  readonly signer: Signer;
+  readonly accomplices: ReadonlyMap<number, Signer>;
   readonly hasher: Hasher;
   readonly prng: Prng;
   /** How often it misbehaves where it could, 0 to 1. */
@@ -63,7 +62,7 @@ export class ByzantineMind {
   constructor(
     member: number,
     membership: Membership,
-    signers: ReadonlyMap<number, SimulatedSigner>,
+    signers: ReadonlyMap<number, Signer>,
     hasher: Hasher,
     prng: Prng,
     zeal: number,
