@@ -5,4 +5,5 @@
 export const KNOWN: Readonly<Record<string, string>> = {
   "many-keys-compacted": "on a slow machine: all four masters compact at once, on the same two processors",
   silentAfterRestart: "on a slow machine: an honest master restarts, too, on the same two processors",
+  slowParts: "on a slow machine: an honest master restarts and takes a state, on the same two processors",
 };

@@ -20,6 +20,7 @@ import type { Arena, Attack } from "./attack.ts";
 import { calling, unanswered } from "./calls.ts";
 import { BY_OPERATOR } from "./mishaps.ts";
 import { replaceProcess, spawnMaster } from "./replaced.ts";
+import { isProbed } from "./strangers.ts";
 
 const ACCIDENTS = new URL("./accidents.ts", import.meta.url);
 const AGAIN_MS = 50;
@@ -51,7 +52,9 @@ async function ownValue({ cluster }: Arena, member: ClusterMember, key: string):
   return read.then(({ kvs = [] }) => kvs[0]?.value ?? "", unanswered);
 }
 
-function isLive({ cluster }: Arena, { clientUrl }: ClusterMember): Promise<boolean> {
+function isLive({ cluster }: Arena, { clientUrl, probePort }: ClusterMember): Promise<boolean> {
+  // Without a quorum etcd answers at that port alone, which is where kubeadm has it probed.
+  if (probePort !== undefined) return isProbed(probePort);
   return new Promise((resolve) => {
     const options = {
       ...readTlsFiles(cluster.tls ?? {}),

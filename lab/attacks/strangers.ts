@@ -129,7 +129,7 @@ const fewFiles: Attack = {
 };
 
 /** As a kubelet does it: on a new connection. */
-function isProbed(port: number): Promise<boolean> {
+export function isProbed(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const options = { host: HOST, port, path: "/livez", agent: false };
     get({ ...options, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }, (answer) =>
