@@ -33,7 +33,10 @@ const BORNE: Sighting = {
   framed: [],
   breaches: [],
   delays: [],
-  caught: [{ name: "m2", what: "two votes", afterMs: 30, convicts: true }],
+  caught: [
+    { name: "m2", what: "two votes", afterMs: 30, convicts: true },
+    { name: "m2", what: "another root", afterMs: 40, convicts: false },
+  ],
 };
 
 test("a transaction of any size is one that etcd reads, with at most 120 operations at each place", () => {
@@ -70,11 +73,13 @@ test("harm is what is more than the attacker may do, and more than the machine d
   assert.match(harmOf(client, { ...BORNE, failed: 2 }).join(), /2 calls failed/);
   const provable = ATTACKS.find(({ isProvable }) => isProvable)!;
   assert.deepEqual(harmOf(provable, { ...BORNE, caught: [] }), ["the liar was not caught"]);
-  const onRecord = { ...BORNE, caught: [{ ...BORNE.caught[0]!, convicts: false }] };
+  const onRecord = { ...BORNE, caught: BORNE.caught.slice(1) };
   assert.deepEqual(harmOf(provable, onRecord), ["the liar was not caught"], "that shuts nobody out");
   const dissenting = ATTACKS.find(({ dissents }) => dissents)!;
   assert.deepEqual(harmOf(dissenting, onRecord), []);
-  assert.deepEqual(harmOf(dissenting, BORNE), ["the liar was not caught"]);
+  assert.deepEqual(harmOf(dissenting, { ...BORNE, caught: BORNE.caught.slice(0, 1) }), [
+    "the liar was not caught",
+  ]);
   assert.deepEqual(harmOf(client, { ...BORNE, delays: ["a probe failed"] }), ["a probe failed"]);
   for (const unsafe of [
     { wrongAnswer: "a stale read" },
