@@ -570,6 +570,66 @@ return readRange(this.#space, request);`,
     focus: { behaviours: ["weakClaim", "wrongContent"], ambushes: [] },
   },
   {
+    name: "misfitNotProof",
+    rule: "a PROPOSE that does not fit its context convicts",
+    patches: [
+      {
+        file: "src/consensus/refused-proposals.ts",
+        find: "core.application.caught(inContext(signed, context));",
+        replace: "",
+      },
+    ],
+    focus: { behaviours: ["unfitValue"], ambushes: [] },
+  },
+  {
+    name: "chainBelieved",
+    rule: "the values that are held against a PROPOSE are those that it names",
+    patches: [
+      {
+        file: "src/consensus/unfit-values.ts",
+        find: "!equalBytes(valueDigest(hasher, part), named)",
+        replace: "false",
+      },
+    ],
+    focus: { behaviours: ["slander"], ambushes: [] },
+  },
+  {
+    name: "predecessorBelieved",
+    rule: "the decision that is held against a PROPOSE has a true certificate",
+    patches: [
+      {
+        file: "src/consensus/unfit-values.ts",
+        find: "!checker.decision(certificate)",
+        replace: "false",
+      },
+    ],
+    focus: { behaviours: ["slander"], ambushes: [] },
+  },
+  {
+    name: "secondBundleUnseen",
+    rule: "two bundles under one number convict",
+    patches: [
+      {
+        file: "src/consensus/incoming.ts",
+        find: "twoBundles(core, rival, bundle);",
+        replace: "",
+      },
+    ],
+    focus: { behaviours: ["forgeBundles"], ambushes: [] },
+  },
+  {
+    name: "fenceAheadBlamed",
+    rule: "a correct answer to a fence may be one ahead of a later quorum",
+    patches: [
+      {
+        file: "src/replica/reads.ts",
+        find: "Math.max(cid, core.viewStart + 1)",
+        replace: "cid - 1",
+      },
+    ],
+    focus: { behaviours: ["silentVotes"], ambushes: [] },
+  },
+  {
     name: "exhibitBelieved",
     rule: "the value that is held against a vote is the one that was voted for",
     patches: [

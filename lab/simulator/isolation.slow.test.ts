@@ -26,6 +26,11 @@ const TRIALS: readonly Trial[] = [
   { behaviours: ["equivocate"], place: 0, records: [/^0 voted for two values/] },
   { behaviours: ["doubleVote"], place: 2, records: [/voted for two values/, /accepted two values/] },
   { behaviours: ["forgeBundles"], place: 2, records: [/gave two bundles the number/] },
+  {
+    behaviours: ["unfitValue"],
+    place: 0,
+    records: [/not follow/, /time does not/, /after those before/, /wrongly/],
+  },
   { behaviours: ["wrongContent"], place: 0, records: [/signed a value that/] },
   {
     behaviours: ["hideHistory", "slowLeader"],

@@ -138,6 +138,9 @@ export const RULES_SIZE_MAX_BYTES: number = 32 * KIB;
 export const CHANGE_SIZE_MAX_BYTES: number = KIB;
 /** One statement in evidence; most are short. */
 export const STATEMENT_SIZE_MAX_BYTES: number = 256 * KIB;
+/** What a proof shows beside a value that does not fit it: so many values before it, of so many bytes in all. */
+export const CONTEXT_PARTS_MAX = 256;
+export const CONTEXT_SIZE_MAX_BYTES: number = 220 * KIB;
 /** The name of its kind. */
 export const KIND_SIZE_MAX_BYTES = 32;
 /** A vote or a root that is held against that of a quorum. */
@@ -327,7 +330,11 @@ const FITS: readonly (readonly [number, number, string])[] = [
   [MAX_OPERATION_SIZE_BYTES, OPERATION_WRITTEN_MAX_BYTES, "any one key can be deleted, or its value kept"],
   [OPERATION_WRITTEN_MAX_BYTES, OPERATION_READ_MAX_BYTES, "values that an operation may keep it may read"],
   [STOP_DATA_SIZE_BYTES + ENVELOPE_BYTES, STATEMENT_SIZE_MAX_BYTES, "any STOPDATA can be evidence"],
-  [MAX_VALUE_SIZE_BYTES + ENVELOPE_BYTES, STATEMENT_SIZE_MAX_BYTES, "any value can be an exhibit"],
+  [
+    MAX_VALUE_SIZE_BYTES + CONTEXT_SIZE_MAX_BYTES + 4 * CONTEXT_PARTS_MAX + ENVELOPE_BYTES,
+    STATEMENT_SIZE_MAX_BYTES,
+    "any value can be an exhibit, with its context",
+  ],
   [2 * STATEMENT_SIZE_MAX_BYTES + ENVELOPE_BYTES, MAX_OPERATION_SIZE_BYTES, "evidence fits an operation"],
   [
     SIGNED_VIEW_SIZE_BYTES + ENVELOPE_BYTES,

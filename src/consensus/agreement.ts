@@ -14,6 +14,7 @@ import type { KeptValue, OwnAccept, Proposal } from "./instance.ts";
 import { isSpread, limitAhead, sendAhead } from "./late-bodies.ts";
 import { followVoters, showLeftOut } from "./left-out.ts";
 import { doubtAbout, faultOf, faultOfBodies, isLeap, noteTime, outrunsClock } from "./proposal-check.ts";
+import { refuse } from "./refused-proposals.ts";
 import { type BundleReference, encodeValue, type Value } from "./value.ts";
 import { proposeDecided } from "./vote-again.ts";
 import { appendVote, sendOnceDurable, signAccept } from "./votes.ts";
@@ -141,7 +142,7 @@ function considerWrite(core: Core): void {
     const fault = faultOf(core, proposal);
     const doubt = fault ?? doubtAbout(core, proposal);
     proposal.verdict = fault !== undefined ? "invalid" : doubt !== undefined ? "doubtful" : "valid";
-    if (fault !== undefined) core.accuse(`invalid PROPOSE: ${fault}`);
+    if (fault !== undefined) refuse(core, proposal, fault);
     if (doubt === undefined) noteTime(core, proposal);
     else instance.wasDoubtful = true;
   }
@@ -160,9 +161,8 @@ function considerWrite(core: Core): void {
   const bodies = core.bodiesOf(kept.value);
   const fault = faultOfBodies(kept, bodies);
   if (fault !== undefined) {
-    proposal.verdict = "invalid";
     unsoundProposal(core, core.leader, `PROPOSE ${fault}`, asProposed(core, proposal));
-    core.accuse(`invalid PROPOSE: ${fault}`);
+    refuse(core, proposal, fault);
     return;
   }
   if (bodies === undefined) {

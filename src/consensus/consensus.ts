@@ -33,6 +33,7 @@ import { askForInstance, onBundleRequest, onValueRequest } from "./missing-parts
 import { laneFor } from "./outbox.ts";
 import { linkDown, linkUp, onHeartbeat, sayHeld, tick } from "./progress.ts";
 import { accuseDoubtful } from "./proposal-check.ts";
+import { proveOffChain, refuseMisnamed } from "./refused-proposals.ts";
 import { onReminder } from "./reminder.ts";
 import { askForUnburned, onStop, settleAccusation } from "./stops.ts";
 import { moveOn } from "./turns.ts";
@@ -88,6 +89,8 @@ export class Consensus {
     askForUnburned(core);
     moveOn(core);
     settleDoubts(core);
+    refuseMisnamed(core);
+    proveOffChain(core);
     // A learner takes whole instances alone.
     if (!core.isLearner) askForInstance(core);
     askForDecisions(core);

@@ -426,13 +426,15 @@ export class Core {
   }
 
   /**
-   * A member was caught with a bad signature, or with two votes: from now on its signatures are checked before they count, and
+   * A member was caught with a bad signature, or with two votes: for a while its signatures are checked before they count, and
    * what was taken from it unchecked is checked now.
    */
   suspect(member: number, what: string | undefined): void {
     if (what !== undefined) this.report("falseSignature", member, what);
+    this.peers[member]!.suspectedAtMs = this.monotonicMs;
     if (this.peers[member]!.suspect) return;
     this.peers[member]!.suspect = true;
+    this.peers[member]!.suspicions += 1;
     // They may be thousands: those that no correct origin would have sent yet go unchecked.
     const end = (this.pool.next(member)?.bundle.seq ?? 0) + BUNDLES_IN_FLIGHT_MAX;
     const checkedBefore = this.checker.checked;

@@ -1,7 +1,7 @@
 /** A result against that of a quorum comes on record, for anybody to check, and costs its signer nothing else. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DISSENT_RULES } from "../replica/cluster-state.ts";
+import { DISSENT_RULES } from "../replica/proof-rules.ts";
 import { put, TestCluster, testHasher, testSigner, testVerifier } from "../replica/testing/cluster.ts";
 import { againstQuorum, decodeEvidence, type Evidence, encodeEvidence, isProven } from "./evidence.ts";
 import type { SignedStatement } from "./fault.ts";

@@ -1,6 +1,7 @@
 /**
  * What convicts a member: two statements that it signed under one name, and no correct member signs more than one there
- * (pen.ts); or a report for a leader change, and a vote that it hides; or one statement that is wrong in itself (flaws.ts).
+ * (pen.ts); or a report for a leader change, and a vote that it hides; or one statement that is wrong in itself (flaws.ts),
+ * or beside what it names (unfit-values.ts).
  * And what is put on record and convicts nobody: a result against that of a quorum (dissent.ts).
  * Anybody who has the genesis can check it, without having been there.
  */
@@ -20,6 +21,7 @@ import type { SignedStatement } from "./fault.ts";
 import { flawOfValue, isFalsePart, nameOfPart } from "./flaws.ts";
 import type { Membership } from "./membership.ts";
 import { decodeStopDataBody, type StopDataBody } from "./messages.ts";
+import { type Context, decodeContext, isUnfit, MISFITS, writeContext } from "./unfit-values.ts";
 import { valueDigest } from "./value.ts";
 
 const DIGEST_SIZE_BYTES = 32;
@@ -31,7 +33,7 @@ const NAME_EXECUTIONS: readonly string[] = ["kmmr/logged/1", "kmmr/accept/1", "k
  * damaged its state signs what came of it, and the right root once it has put that right.
  */
 type Twice = "write" | "accept" | "decided" | "sync" | "bundle" | "stopData";
-export type Offence = Twice | "hidden" | "falseValue" | "falseReport" | Result["offence"];
+export type Offence = Twice | "hidden" | "falseValue" | "unfitValue" | "falseReport" | Result["offence"];
 
 /** What came of all instances up to one, as a member has signed it. */
 interface Result {
@@ -64,6 +66,30 @@ export function withExhibit({ member, ...first }: SignedStatement, exhibit: Uint
 export function exhibitOf({ second: { statement } }: Evidence): Uint8Array | undefined {
   const isExhibit = equalBytes(statement.subarray(0, EXHIBIT.length), EXHIBIT);
   return isExhibit ? statement.subarray(EXHIBIT.length) : undefined;
+}
+
+/** A value with what it does not fit begins with this. Versions that do not know it refuse it, as they do an exhibit. */
+const CONTEXT = new Writer().byteString("kmmr/context/1").finish();
+
+/** Evidence that a member has signed a WRITE for the value of this context. */
+export function inContext({ member, ...first }: SignedStatement, context: Context): Evidence {
+  const w = new Writer().raw(CONTEXT);
+  writeContext(context, w);
+  return {
+    member,
+    first,
+    second: { statement: w.finish(), signature: new Uint8Array(SIGNATURE_SIZE_BYTES) },
+  };
+}
+
+/** Whether it is evidence of that kind. */
+export function hasContext({ second: { statement } }: Evidence): boolean {
+  return equalBytes(statement.subarray(0, CONTEXT.length), CONTEXT);
+}
+
+/** Throws DecodeError. */
+function contextOf({ second }: Evidence): Context {
+  return decodeContext(second.statement.subarray(CONTEXT.length));
 }
 
 /** What a quorum has signed begins with this. Versions that do not know it refuse it, as they do an exhibit. */
@@ -100,7 +126,7 @@ function quorumOf({ second }: Evidence): SignedStatement[] {
 
 /** What the member is said to have signed: one statement or two. */
 export function statementsOf(evidence: Evidence): readonly Evidence["first"][] {
-  const areTwo = exhibitOf(evidence) === undefined && !isDissent(evidence);
+  const areTwo = exhibitOf(evidence) === undefined && !isDissent(evidence) && !hasContext(evidence);
   return areTwo ? [evidence.first, evidence.second] : [evidence.first];
 }
 
@@ -111,7 +137,7 @@ interface Claim {
   readonly name: string;
   readonly value: Uint8Array;
   /** Where it is a plain WRITE, as that in a PROPOSE is. */
-  readonly ballot?: { readonly cid: number; readonly place: string };
+  readonly ballot?: { readonly regency: number; readonly cid: number; readonly place: string };
   /** Where it is a vote that has to be reported in a leader change. */
   readonly vote?: ReportedVote;
   /** Where it is such a report. */
@@ -251,6 +277,11 @@ export function readEvidence(evidence: Evidence, membership: Membership): Convic
   const one = readClaim(first.statement, membership);
   const exhibit = exhibitOf(evidence);
   if (exhibit !== undefined) return { member, ...readFlaw(one, exhibit) };
+  if (hasContext(evidence)) {
+    if (one.ballot === undefined) throw new DecodeError("the statement is no PROPOSE");
+    const what = `signed ${MISFITS[contextOf(evidence).misfit]} in ${one.ballot.place}`;
+    return { member, offence: "unfitValue", what };
+  }
   const other = readClaim(second.statement, membership);
   if (one.report !== undefined && other.vote !== undefined) {
     if (!hides(one.report, other.vote)) throw new DecodeError("the report tells of the vote, or need not");
@@ -289,6 +320,11 @@ export function isProven(
   }
   if (isDissent(evidence))
     return quorumOf(evidence).every((one) => checker.signedBy(one.member, one.statement, one.signature));
+  if (hasContext(evidence)) {
+    const { ballot, value: digest } = readClaim(evidence.first.statement, membership);
+    const write = { ...ballot!, member: evidence.member, digest };
+    return isUnfit(write, contextOf(evidence), { membership, hasher, checker });
+  }
   const exhibit = exhibitOf(evidence);
   if (exhibit === undefined) return true;
   const { report, value } = readClaim(evidence.first.statement, membership);

@@ -51,4 +51,6 @@ export interface Fault {
   readonly exhibit?: Uint8Array;
   /** Where its one statement is wrong in itself, and so convicts (flaws.ts). */
   readonly isFlaw?: true;
+  /** Where it convicts beside its context (unfit-values.ts). */
+  readonly isUnfit?: true;
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MAX_BODIES_SIZE_BYTES, MAX_CLAIMS, MAX_MEMBERS } from "../base/limits.ts";
-import { DISSENT_RULES, FLAW_RULES } from "../replica/cluster-state.ts";
+import { DISSENT_RULES, FLAW_RULES } from "../replica/proof-rules.ts";
 import { TestCluster, testHasher, testVerifier } from "../replica/testing/cluster.ts";
 import { Forge, type MessageOf } from "../replica/testing/forge.ts";
 import { Solo } from "../replica/testing/solo.ts";

@@ -38,7 +38,8 @@ export function isOversized({ bundles }: Value): boolean {
   return sizeBytes > MAX_BODIES_SIZE_BYTES;
 }
 
-function follows({ incarnation, seq }: BundleReference, before: BundleReference): boolean {
+/** Whether one bundle of an origin may come right after another. */
+export function follows({ incarnation, seq }: BundleReference, before: BundleReference): boolean {
   if (incarnation === before.incarnation) return seq === before.seq + 1;
   return incarnation > before.incarnation && seq === 1;
 }

@@ -2,9 +2,10 @@
  * The synchronisation phase of Mod-SMaRt: STOPDATA and SYNC (docs/protocol.md, "Leader change"). How it comes to one is in
  * stops.ts.
  */
-import { equalBytes, toByteString } from "../base/bytes.ts";
+import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, readIf } from "../base/codec.ts";
 import { STOP_DATA_SIZE_BYTES, SYNC_AMONG_VOTES_SIZE_BYTES } from "../base/limits.ts";
+import { claimFor, settledBy } from "./bindings.ts";
 import type { CheckedCollect } from "./change.ts";
 import { compareReports, compareWithVotes, falseReport, isFirstSync, unsoundSync } from "./contradictions.ts";
 import type { Core } from "./core.ts";
@@ -16,12 +17,11 @@ import {
   encodeMessage,
   encodeStopDataBody,
   encodeSyncContent,
-  type LoggedWrite,
   type Message,
   type StopDataBody,
   type SyncBody,
 } from "./messages.ts";
-import { type BallotClaim, selectForInstance, withoutLostValues } from "./selection.ts";
+import { withoutLostValues } from "./selection.ts";
 import { showUnvoted } from "./shown-votes.ts";
 import { stopDataStatement } from "./statements.ts";
 import { composeStopData } from "./stop-data.ts";
@@ -254,8 +254,8 @@ function chooseCollects(core: Core): readonly CheckedCollect[] | undefined {
     all,
     quorum,
     (collects) => {
-      const derived = derive(
-        core,
+      const derived = settledBy(
+        core.membership,
         collects.map(({ report }) => report),
       );
       if (derived === undefined) return undefined;
@@ -288,38 +288,6 @@ function isAtHand(core: Core, { cid, digestKey }: BoundValue): boolean {
 /** In a large cluster with much to report a SYNC fits no message among the votes. */
 function syncLane(message: Uint8Array): "vote" | "bulk" {
   return message.length <= SYNC_AMONG_VOTES_SIZE_BYTES ? "vote" : "bulk";
-}
-
-/** What the reports settle, or undefined while they leave an instance open. */
-function derive(
-  core: Core,
-  reports: readonly StopDataBody[],
-): { highest: StopDataBody["decided"]; bindings: Map<number, BallotClaim> } | undefined {
-  let highest: StopDataBody["decided"];
-  const named = new Set<number>();
-  for (const report of reports) {
-    if (report.decided !== undefined && report.decided.cid > (highest?.cid ?? 0)) highest = report.decided;
-    for (const { cid } of report.claims) named.add(cid);
-    for (const { cid } of report.logged) named.add(cid);
-  }
-  const bindings = new Map<number, BallotClaim>();
-  for (const cid of named) {
-    if (cid <= (highest?.cid ?? 0)) continue;
-    const said = reports.map(({ claims, logged }) => ({
-      accepted: claimFor(claims, cid),
-      logged: claimFor(logged, cid),
-    }));
-    const selection = selectForInstance(core.membership, said);
-    if (selection.kind === "wait") return undefined;
-    // Nothing follows from a free one for those above it: a report names the newest instances only (MAX_CLAIMS).
-    if (selection.kind === "bound") bindings.set(cid, selection.claim);
-  }
-  return { highest, bindings };
-}
-
-function claimFor(claims: readonly LoggedWrite[], cid: number): BallotClaim | undefined {
-  const claim = claims.find((candidate) => candidate.cid === cid);
-  return claim && { regency: claim.regency, digestKey: toByteString(claim.digest) };
 }
 
 export function onSync(core: Core, from: number, sync: SyncBody): void {
@@ -375,7 +343,7 @@ function passOn(core: Core, regency: number, sync: Uint8Array): void {
 }
 
 function acceptSync(core: Core, sync: SyncBody, reports: readonly StopDataBody[], message: Uint8Array): void {
-  const derived = derive(core, reports);
+  const derived = settledBy(core.membership, reports);
   if (derived === undefined) {
     unsoundSync(core, "SYNC that leaves an instance open", sync);
     core.accuse("SYNC leaves an instance open");

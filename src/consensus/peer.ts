@@ -4,6 +4,7 @@ import type { Doubt } from "./dissent.ts";
 import type { SignedStatement } from "./fault.ts";
 import type { ExecutionReport, HeldRun, Message } from "./messages.ts";
 import { Fading, REQUESTS_HALVE_MS } from "./patience.ts";
+import type { RefusedProposal } from "./refused-proposals.ts";
 
 export class Peer {
   /** The last instance that it is known to have decided. */
@@ -42,6 +43,10 @@ export class Peer {
   readonly handedOnBytes = new Fading(1_000 * Math.LN2);
   /** Caught with a bad signature or with two votes: its signatures are checked before they count. */
   suspect = false;
+  /** When it was last caught so. */
+  suspectedAtMs = 0;
+  /** How often it has become suspect. */
+  suspicions = 0;
   /** What it signed of the first SYNC that was seen here, by regency; bounded in contradictions.ts. */
   readonly syncs: Map<number, SignedStatement> = new Map();
   /** Its newest sound report for a leader change that was seen here: a vote that it hides may come after it. */
@@ -54,6 +59,8 @@ export class Peer {
   readonly lastDecideds: Extract<Message, { type: "decided" }>[] = [];
   /** A vote of it that is looked into. */
   doubt: Doubt | undefined;
+  /** Its PROPOSE that does not follow the decision before, or its own SYNC, until a certificate shows that. */
+  offChain: RefusedProposal | undefined;
   /** Convicted: see shut-out.ts. */
   isShutOut = false;
 }

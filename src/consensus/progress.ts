@@ -29,6 +29,9 @@ const LATE_HEARTBEATS_MAX = 3;
 const TICK_GAP_MAX_MS = 300;
 /** Ticks may come that much before the time for which they were planned. */
 const EARLY_MS = 5;
+/** So long a member stays suspect, and twice as long with each relapse: with an unsigned bundle it can make a leader that trusts it hand over. */
+export const SUSPECT_MS = 3_600_000;
+const SUSPECT_MAX_MS = 7 * 24 * SUSPECT_MS;
 
 /** By how much each member heard of lately is ahead of one of this member's clocks. */
 function othersAheadMs(core: Core, clock: "clockAheadMs" | "machineAheadMs"): number[] {
@@ -79,8 +82,17 @@ function excuseOwnStall(core: Core): void {
     core.timers.leaderHeardAtMs = Math.min(now, core.timers.leaderHeardAtMs + stalledMs);
 }
 
+function trustAgain({ peers, monotonicMs }: Core): void {
+  for (const peer of peers) {
+    if (!peer.suspect) continue;
+    const termMs = Math.min(SUSPECT_MS * 2 ** (peer.suspicions - 1), SUSPECT_MAX_MS);
+    peer.suspect = monotonicMs - peer.suspectedAtMs < termMs;
+  }
+}
+
 export function tick(core: Core): void {
   excuseOwnStall(core);
+  trustAgain(core);
   followClocks(core);
   heartbeat(core);
   resend(core);

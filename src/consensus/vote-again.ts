@@ -1,5 +1,5 @@
 /** What a member says in a new ballot for what it has decided already: the others may not be able to know, and need it. */
-import { equalBytes } from "../base/bytes.ts";
+import { equalBytes, toByteString } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
 import type { Message } from "./messages.ts";
 import { valueDigest } from "./value.ts";
@@ -55,6 +55,8 @@ export function proposeDecided(core: Core): void {
   if (!core.isLeader || entry === undefined || cid <= core.history.covered) return;
   if (!mayWriteAgain(core, cid)) return;
   const { digest, encodedValue: value } = entry;
+  // A later regency may have decided another value, for which nobody would vote in this one.
+  if (core.installed.sync.bindings.get(cid)!.digestKey !== toByteString(digest)) return;
   const signature = core.pen.write(cid, regency, digest);
   const decided = signDecided(core, cid);
   if (signature === undefined || decided === undefined) return;

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
-import { FLAW_RULES } from "../replica/cluster-state.ts";
 import { unwrap, wrap } from "../replica/envelope.ts";
+import { CONTEXT_RULES } from "../replica/proof-rules.ts";
 import { put, TestCluster, testHasher, testSigner } from "../replica/testing/cluster.ts";
 import { changeTo } from "../replica/testing/operator.ts";
 import { decodeOperation } from "../store/operation.ts";
@@ -21,7 +21,7 @@ const JOURNEYS = {
 
 function withLiar(name: LieName): TestCluster {
   const options = { certifyInstances: 8, checkpointInstances: 16 };
-  const cluster = new TestCluster(4, options, [], undefined, PROVABLE.includes(name) ? FLAW_RULES : 1);
+  const cluster = new TestCluster(4, options, [], undefined, PROVABLE.includes(name) ? CONTEXT_RULES : 1);
   const bends = new Map<number, Bend>();
   cluster.alter = (from, to, bytes) => {
     if (from !== LIAR) return undefined;

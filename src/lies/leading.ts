@@ -2,7 +2,8 @@
 import { syncStatementOf } from "../consensus/contradictions.ts";
 import { decodeStopDataBody, encodeStopDataBody, type StopDataBody } from "../consensus/messages.ts";
 import { stopDataStatement } from "../consensus/statements.ts";
-import { isMisled, type LiarSelf, type Lie, otherProposal, stopAfter } from "./lie.ts";
+import { isMisled, type LiarSelf, type Lie, otherProposal, spoilt, stopAfter } from "./lie.ts";
+import { proposing } from "./untruths.ts";
 
 /** Gives up the lead once it has voted, and tells the next leader something else than its own replica would. */
 function reporting(
@@ -46,6 +47,13 @@ export const hiddenVote: Lie = reporting(
   "hands over when it leads, and reports to the next leader that it never voted",
   () => ({ decided: undefined, claims: [], logged: [] }),
 );
+
+export const falseOrder: Lie = {
+  ...proposing("proposes what follows nothing when it leads", ({ previousDigest }) => ({
+    previousDigest: spoilt(previousDigest),
+  })),
+  needs: "lead",
+};
 
 export const twoBeginnings: Lie = {
   about: "begins its lead in two ways when it takes over, each of them sound; it signs both",

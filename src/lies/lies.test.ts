@@ -3,8 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Offence } from "../consensus/evidence.ts";
 import { decodeMessage, type Message } from "../consensus/messages.ts";
-import { FIRST_RULES } from "../node/genesis.ts";
-import { FLAW_RULES } from "../replica/cluster-state.ts";
+import { EXECUTION_RULES } from "../replica/cluster-state.ts";
 import { put, TestCluster, testHasher, testSigner } from "../replica/testing/cluster.ts";
 import { decodeOperation } from "../store/operation.ts";
 import { replicas } from "./contradictions.ts";
@@ -15,6 +14,7 @@ import { DISSENTING, LIE_NAMES, LIES, type LieName, PROVABLE } from "./lies.ts";
 const OFFENCES: Partial<Record<LieName, Offence>> = {
   "two-beginnings": "sync",
   "false-proposal": "falseValue",
+  "false-order": "unfitValue",
   "false-report": "falseReport",
   "hidden-vote": "hidden",
 };
@@ -22,7 +22,7 @@ const OFFENCES: Partial<Record<LieName, Offence>> = {
 function told(name: LieName, liar: number, onLie = () => {}): TestCluster {
   const options = { certifyInstances: 16, checkpointInstances: 16 };
   // What is to convict nobody must not do so by the rules of a demo, which know more offences than the first ones.
-  const rules = !PROVABLE.includes(name) ? FIRST_RULES : name in OFFENCES ? FLAW_RULES : 1;
+  const rules = !PROVABLE.includes(name) || name in OFFENCES ? EXECUTION_RULES : 1;
   const cluster = new TestCluster(4, options, [], undefined, rules);
   cluster.run(200);
   const { membership } = cluster;
@@ -112,7 +112,6 @@ for (const [name, liar, duty] of [
 for (const [name, reason] of [
   ["censorship", "the leader is slow"],
   ["false-time", "invalid PROPOSE: time is too far ahead of this member's clock"],
-  ["false-order", "invalid PROPOSE: does not follow the decision before"],
 ] as const) {
   test(`${name} costs the lead for what it is: ${reason}`, () => {
     const cluster = told(name, 0);

@@ -1,6 +1,6 @@
 /** What a master of the demo can be made to do that no correct one does, by name, as the demo's command takes it. */
 import { twoAccepts, twoDecisions, twoProposals, twoStories, twoVotes } from "./contradictions.ts";
-import { falseProposal, falseReport, hiddenVote, twoBeginnings } from "./leading.ts";
+import { falseOrder, falseProposal, falseReport, hiddenVote, twoBeginnings } from "./leading.ts";
 import type { Lie } from "./lie.ts";
 import { UNTRUTHS } from "./untruths.ts";
 
@@ -12,6 +12,7 @@ const CONVICTING = {
   "two-decisions": twoDecisions,
   "two-beginnings": twoBeginnings,
   "false-proposal": falseProposal,
+  "false-order": falseOrder,
   "false-report": falseReport,
   "hidden-vote": hiddenVote,
 };

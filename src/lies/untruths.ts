@@ -26,7 +26,7 @@ function changed<T extends MessageType>(
 }
 
 /** Proposes another value than its own replica would, to all alike. */
-function proposing(about: string, change: (value: Value, self: number) => Partial<Value>): Lie {
+export function proposing(about: string, change: (value: Value, self: number) => Partial<Value>): Lie {
   return {
     about,
     make(liar) {
@@ -180,9 +180,6 @@ export const UNTRUTHS = {
   })),
   "false-time": proposing("sets the common clock ahead by an hour when it leads", ({ timestampMs }) => ({
     timestampMs: timestampMs + HOUR_MS,
-  })),
-  "false-order": proposing("proposes what follows nothing when it leads", ({ previousDigest }) => ({
-    previousDigest: spoilt(previousDigest),
   })),
   "bad-votes": changed("signs its votes wrongly", "write", (message) => ({
     ...message,

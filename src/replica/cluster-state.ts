@@ -5,7 +5,7 @@
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import type { Hasher, Verifier } from "../base/crypto.ts";
 import type { Bundle } from "../consensus/bundle.ts";
-import { type Evidence, exhibitOf, isDissent } from "../consensus/evidence.ts";
+import { type Evidence, hasContext, isDissent } from "../consensus/evidence.ts";
 import { type Membership, partyOf } from "../consensus/membership.ts";
 import { LEASE_GRACE_MS } from "../store/lease-terms.ts";
 import type { Store } from "../store/store.ts";
@@ -17,6 +17,7 @@ import {
 } from "./cluster-operation.ts";
 import { type ConvictionRecord, Convictions } from "./convictions.ts";
 import { decodeExecutionChoice, type ExecutionChoice } from "./execution-choice.ts";
+import { CONTEXT_RULES, DISSENT_RULES, isLong, rulesFor } from "./proof-rules.ts";
 import {
   decodeSettingsChange,
   INITIAL_SETTINGS,
@@ -40,19 +41,13 @@ import { type WitnessedChange, Witnesses } from "./witnesses.ts";
  * The newest rules of execution that this program knows. Whoever changes what an operation does, or which are refused,
  * adds one, and leaves what was before in place for `ClusterState.rules` below it: masters are upgraded one by one.
  */
-export const EXECUTION_RULES = 15;
+export const EXECUTION_RULES = 16;
 /** The first rules with users and roles. */
 const AUTH_RULES = 2;
 /** The first rules by which a lease ends a moment after its time. */
 export const LEASE_GRACE_RULES = 4;
-/** The first rules by which one statement convicts that is wrong in itself. */
-export const FLAW_RULES = 5;
 /** The first rules by which the owners of a quorum of masters replace operators whose keys are lost. */
 export const RESCUE_RULES = 6;
-/** The first rules by which a result against that of a quorum is put on record, and a report of any size convicts. */
-export const DISSENT_RULES = 7;
-/** Of a statement in a proof, before those. */
-const EARLIER_STATEMENT_SIZE_BYTES: number = 128 << 10;
 /** The first rules by which a change of members waits until no liar is needed for it (view-readiness.ts). */
 const READY_RULES = 9;
 /** The first rules by which a signature over the digest of a long change counts (signed-change.ts). */
@@ -225,9 +220,10 @@ export class ClusterState {
     }
     this.#settings = Object.fromEntries(SETTING_NAMES.map((name, i) => [name, values[i]])) as Settings;
     this.#encoded = this.#changed();
+    // First: newer rules may have left rows that cannot be read here, which is no damage.
+    this.#checkRules();
     this.convictions.load();
     this.witnesses.load();
-    this.#checkRules();
   }
 
   #checkRules(): void {
@@ -264,16 +260,14 @@ export class ClusterState {
   }
 
   /** Whether a proof is too long to be read by the rules in force. */
-  isTooLong({ first, second }: Evidence): boolean {
-    const sizeBytes = Math.max(first.statement.length, second.statement.length);
-    return this.#rules < DISSENT_RULES && sizeBytes > EARLIER_STATEMENT_SIZE_BYTES;
+  isTooLong(evidence: Evidence): boolean {
+    return this.#rules < DISSENT_RULES && isLong(evidence);
   }
 
   /** Whether the rules in force know proofs of this kind. */
   admits(evidence: Evidence): boolean {
     if (this.isTooLong(evidence)) return false;
-    if (isDissent(evidence)) return this.#rules >= DISSENT_RULES;
-    return this.#rules >= FLAW_RULES || exhibitOf(evidence) === undefined || this.#isHeldBackBy(evidence);
+    return this.#rules >= rulesFor(evidence) || (!isDissent(evidence) && this.#isHeldBackBy(evidence));
   }
 
   /** Whether the accused alone keeps the rules from coming that would convict it. With its conviction they do. */
@@ -287,8 +281,9 @@ export class ClusterState {
       throw error;
     }
     // Versions before those rules would refuse it here.
+    const needed = Math.max(DISSENT_RULES, rulesFor(evidence));
     return this.#known.every(
-      (rules, member) => rules >= DISSENT_RULES || member === accused || convictions.shutOut.has(member),
+      (rules, member) => rules >= needed || member === accused || convictions.shutOut.has(member),
     );
   }
 
@@ -298,6 +293,8 @@ export class ClusterState {
     const record = this.convictions.take(evidence, by);
     // Nobody waits for the word of one that is shut out.
     if (typeof record !== "string") this.#raiseRules();
+    // A slandered member may run an older version, and all must answer as that does.
+    else if (hasContext(evidence) && this.#rules < CONTEXT_RULES) return "malformed";
     return record;
   }
 

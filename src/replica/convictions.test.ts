@@ -17,7 +17,8 @@ import { checkpointStatement, writeStatement } from "../consensus/statements.ts"
 import { valueDigest } from "../consensus/value.ts";
 import { FIRST_RULES } from "../node/genesis.ts";
 import { encodeClusterOperation } from "./cluster-operation.ts";
-import { EXECUTION_RULES, FLAW_RULES } from "./cluster-state.ts";
+import { EXECUTION_RULES } from "./cluster-state.ts";
+import { FLAW_RULES } from "./proof-rules.ts";
 import { put, TestCluster, testHasher, testSigner, testVerifier } from "./testing/cluster.ts";
 import { Forge, WALL_START_MS } from "./testing/forge.ts";
 import { changeTo } from "./testing/operator.ts";

@@ -46,6 +46,7 @@ test("one liar costs a read nothing while the other members answer", () => {
   }
   const before = cluster.nodes[READER]!.replica.lastDecided;
   assert.equal(before, 40, "none of them was ordered");
+  assert.deepEqual(new Set(blamed(cluster).flat()), new Set([LIAR, WHAT]), "and yet it is known as one");
 });
 
 test("where the liar's answer is needed the read is ordered soon, and the liar is known as one", () => {

@@ -66,6 +66,7 @@ class World {
         accepted: () => this.accepted[SELF]!,
         executed: () => this.executed,
         ask: (nonce, members) => this.asked.push(...members.map((member) => ({ nonce, member }))),
+        bounded: () => {},
         heard: (member, durationMs) => this.heard.push({ member, durationMs }),
         fenced: (ids) => answer(ids, "fenced"),
         order: (ids, named) => {
@@ -278,6 +279,7 @@ test("no process asks with the nonce of an earlier life, so that late answers to
         accepted: () => 0,
         executed: () => 0,
         ask: (nonce) => asked.push(nonce),
+        bounded: () => {},
         heard: () => {},
         fenced: () => assert.fail("answered by an earlier life's answers"),
         order: () => assert.fail("nothing is late"),

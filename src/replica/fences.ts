@@ -29,13 +29,12 @@ interface Round {
   readonly ids: readonly number[];
   readonly answers: Map<number, number>;
   askedAtMs: number;
+  /** What was named far ahead before this round began. */
+  readonly earlier: NamedInstances | undefined;
 }
 
 /** A round that a quorum has answered; further answers may show that a lower instance will do. */
-interface Waiting {
-  readonly nonce: number;
-  readonly ids: readonly number[];
-  readonly answers: Map<number, number>;
+interface Waiting extends Round {
   cid: number;
   readonly sinceMs: number;
 }
@@ -52,6 +51,8 @@ export interface FenceHost {
   /** A member took so long to answer. */
   heard(member: number, durationMs: number): void;
   fenced(ids: readonly number[]): void;
+  /** When these were `named`, no instance above `cid` was under way: a quorum that was asked later knew of none before such a one. */
+  bounded(named: NamedInstances, cid: number): void;
   /**
    * Orders an empty operation; its execution answers these reads. An instance that was `named` before and is
    * above the one that the operation comes to was invented.
@@ -78,6 +79,8 @@ export class Fences {
   /** Reads in `#waiting`. */
   #waitingCount = 0;
   #instanceMs = 1;
+  /** Answers since the last round began that are far ahead of this member; nearly always none. */
+  #ahead: Map<number, number> | undefined;
   /** The last questions whose answers are timed, newest first, and who has not answered them. */
   readonly #measured: { nonce: number; askedAtMs: number; silent: Set<number> }[] = [];
 
@@ -108,7 +111,8 @@ export class Fences {
     const { n, self } = this.#host;
     this.#nonce += 1;
     const answers = new Map(self < n ? [[self, this.#host.accepted()]] : []);
-    this.#round = { nonce: this.#nonce, ids: this.#next, askedAtMs: nowMs, answers };
+    this.#round = { nonce: this.#nonce, ids: this.#next, askedAtMs: nowMs, answers, earlier: this.#ahead };
+    this.#ahead = undefined;
     this.#next = [];
     const others: number[] = [];
     for (let member = 0; member < n; member++) if (member !== self) others.push(member);
@@ -124,6 +128,7 @@ export class Fences {
     const measured = this.#measured.find((each) => each.nonce <= nonce);
     if (measured?.nonce === nonce && measured.silent.delete(member))
       this.#host.heard(member, nowMs - measured.askedAtMs);
+    if (accepted > this.#host.executed() + 1) this.#ahead = (this.#ahead ?? new Map()).set(member, accepted);
     const round = this.#round;
     if (round?.nonce !== nonce) {
       this.#onLateReply(member, nonce, accepted);
@@ -133,6 +138,7 @@ export class Fences {
     if (round.answers.size < this.#host.quorum) return;
     this.#round = undefined;
     const cid = this.#neededFor(round.answers);
+    if (round.earlier !== undefined) this.#host.bounded(round.earlier, cid + 1);
     if (cid <= this.#host.executed()) this.#host.fenced(round.ids);
     else {
       this.#waiting.push({ ...round, cid, sinceMs: nowMs });
@@ -146,6 +152,7 @@ export class Fences {
     if (waiting === undefined || waiting.answers.has(member)) return;
     waiting.answers.set(member, accepted);
     waiting.cid = this.#neededFor(waiting.answers);
+    if (waiting.earlier !== undefined) this.#host.bounded(waiting.earlier, waiting.cid + 1);
     this.#release(({ cid }) => cid <= this.#host.executed());
   }
 

@@ -23,6 +23,8 @@ import type { TraceEvent } from "./contract.ts";
 const ORDER_INTERVAL_MS = 1_000;
 /** A member that is shut out is told why as often as this, while it says anything. */
 const WHY_INTERVAL_MS = 1_000;
+/** To hash and read so much of a proof takes no longer than to check a signature. */
+const PROOF_BYTES_PER_UNIT = 8_192;
 
 export interface ProofsHost {
   readonly core: Core;
@@ -179,7 +181,7 @@ export class Proofs {
     if (isDissent(evidence)) return;
     const isOwn = conviction.member === core.membership.numberOf(core.self);
     if (isOwn ? this.#shownBy.has(from) : this.#isKnown(conviction, bytes.length)) return;
-    core.budget.charge(from, 1 + core.membership.n);
+    core.budget.charge(from, 1 + core.membership.n + Math.floor(bytes.length / PROOF_BYTES_PER_UNIT));
     if (!convictions.isProven(evidence)) core.report("untrue", from, "shows a proof that is none");
     else if (isOwn) {
       this.#shownBy.add(from);

@@ -62,6 +62,10 @@ export class Reads {
         },
         heard: (member, durationMs) => host.outputs.trace({ kind: "heard", member, durationMs }),
         fenced: (ids) => this.#answer(ids),
+        bounded: (named, cid) => {
+          // A member that has lost its disk, or has no state of this view, names too little.
+          if (!core.mayHaveForgotten) this.#blameAbove(Math.max(cid, core.viewStart + 1), named);
+        },
         order: (ids, named) => {
           if (core.isLearner) {
             // Its clients' reads can go behind an operation that masters order for it (node/backend.ts).
@@ -172,10 +176,16 @@ export class Reads {
     if (reads === undefined) return;
     // Whoever accepts an instance has decided those before it, and the operation came after the answers: it is in
     // none of them.
-    for (const [member, named] of reads.named) {
-      if (named > cid) this.#host.core.report("untrue", member, "named an instance that did not come");
-    }
+    this.#blameAbove(cid, reads.named);
     this.#answer(reads.ids);
+  }
+
+  #blameAbove(cid: number, answers: NamedInstances): void {
+    const { core } = this.#host;
+    for (const [member, named] of answers) {
+      if (named > cid && core.mayAnswer("falseFence", member))
+        core.report("untrue", member, "named an instance that did not come");
+    }
   }
 
   #takeOrdered(id: number): OrderedReads | undefined {

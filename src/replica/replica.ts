@@ -100,6 +100,7 @@ export class Replica {
   readonly inspection: Inspection;
   readonly holdings = (): Holdings => holdingsOf(this.#core);
   readonly ballotView = (): BallotView => ballotViewOf(this.#core);
+  readonly isPooled = (digestKey: string): boolean => this.#core.pool.get(digestKey) !== undefined;
   readonly overview = (): Overview => overviewOf(this.#core);
   readonly #mayExecute = () =>
     this.cluster.nextView === undefined &&

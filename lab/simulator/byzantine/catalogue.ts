@@ -33,6 +33,7 @@ import {
   proposeToOne,
   secondSync,
   slowLeader,
+  unfitValue,
   wrongContent,
   wrongSync,
   wrongTimestamp,
@@ -121,8 +122,8 @@ const MAKERS = {
   twins: (): Behaviour => ({}),
 } satisfies Record<string, () => Behaviour>;
 
-/** Beside those, what only a trial asks for: seeds draw `wrongSync`, which does the same among other things. */
-export const ALL_MAKERS = { ...MAKERS, secondSync };
+/** Beside those, what only a trial asks for: seeds draw `wrongSync` and `wrongContent`, which do the same among other things. */
+export const ALL_MAKERS = { ...MAKERS, secondSync, unfitValue };
 
 export type BehaviourName = keyof typeof ALL_MAKERS | ViewBehaviourName;
 

@@ -153,6 +153,23 @@ export function wrongContent(): Behaviour {
   });
 }
 
+/** Values that are right in themselves, and wrong beside those before. It gives no WRITEs, and so contradicts itself in nothing. */
+export function unfitValue(): Behaviour {
+  let proposals = 0;
+  const { bend } = changedProposals((value, { prng }) => {
+    const { bundles } = value;
+    // Until there is a past.
+    if (++proposals < 8 || bundles.length === 0) return undefined;
+    return prng.pick<Value>([
+      { ...value, previousDigest: new Uint8Array(32) },
+      { ...value, timestampMs: 1 },
+      { ...value, bundles: bundles.map((bundle) => ({ ...bundle, seq: bundle.seq + 1 })) },
+      { ...value, bundles: bundles.map((bundle) => ({ ...bundle, sizeBytes: 1 })) },
+    ]);
+  });
+  return { bend: (sending, mind) => (sending.message.type === "write" ? [] : bend!(sending, mind)) };
+}
+
 /** Offers bundles again that were decided before: the rule against them is the replicated deduplication. */
 export function proposeAgain(): Behaviour {
   const old: Value["bundles"][number][] = [];

@@ -1,9 +1,13 @@
 /** Framing: what others have really signed is shown to all as a proof against them. */
-import { type Evidence, encodeEvidence, withExhibit } from "../../../src/consensus/evidence.ts";
+import { Writer } from "../../../src/base/codec.ts";
+import { type Evidence, encodeEvidence, inContext, withExhibit } from "../../../src/consensus/evidence.ts";
 import type { SignedStatement } from "../../../src/consensus/fault.ts";
-import type { Message } from "../../../src/consensus/messages.ts";
+import { type Message, writeCertificate } from "../../../src/consensus/messages.ts";
 import { stopDataStatement, writeStatement } from "../../../src/consensus/statements.ts";
-import type { Behaviour } from "./behaviour.ts";
+import type { Context } from "../../../src/consensus/unfit-values.ts";
+import { valueDigest } from "../../../src/consensus/value.ts";
+import type { Behaviour, ByzantineMind } from "./behaviour.ts";
+import type { Propose } from "./proposing.ts";
 
 /** Of the votes, which are many: it would use up its budget, and not be heard. */
 const VOTE_CHANCE = 0.05;
@@ -23,12 +27,31 @@ function signedIn(message: Message, from: number, view: Uint8Array): SignedState
   }));
 }
 
+/** A PROPOSE beside values and a certificate that it does not fit, and need not. */
+function outOfContext(
+  member: number,
+  { cid, regency, value, signature }: Propose,
+  mind: ByzantineMind,
+): Evidence {
+  const digest = valueDigest(mind.hasher, value);
+  const statement = writeStatement(mind.membership.digest, regency, cid, digest).slice();
+  const w = new Writer();
+  writeCertificate({ cid: Math.max(cid - 1, 0), regency, digest, accepts: [] }, w);
+  const context = mind.prng.pick<Context>([
+    { misfit: "time", value, parts: [value] },
+    { misfit: "order", value, parts: [value] },
+    { misfit: "predecessor", value, parts: [w.finish()] },
+  ]);
+  return inContext({ member, statement, signature }, context);
+}
+
 /** Shows votes and reports with an exhibit of its own making, and beside what their signer said before. */
 export function slander(): Behaviour {
   const before = new Map<number, SignedStatement>();
   return {
     hear(from, message, mind) {
-      if (message.type === "write" && !mind.prng.chance(VOTE_CHANCE)) return [];
+      if ((message.type === "write" || message.type === "propose") && !mind.prng.chance(VOTE_CHANCE))
+        return [];
       const proofs = signedIn(message, from, mind.membership.digest).flatMap((first): Evidence[] => {
         const { member } = first;
         const second = before.get(member) ?? first;
@@ -37,6 +60,7 @@ export function slander(): Behaviour {
           ? [withExhibit(first, Uint8Array.of(mind.prng.below(4))), { member, first, second }]
           : [];
       });
+      if (message.type === "propose") proofs.push(outOfContext(from, message, mind));
       return proofs.flatMap((proof) =>
         mind.toAll({ type: "proof", evidence: encodeEvidence(proof) }, "bulk"),
       );

@@ -3,9 +3,10 @@
  * and everybody against whom a correct member holds a proof, or was given one (witness.ts).
  * It also takes the time from a lie to the isolation of the liar.
  */
+import type { Fault } from "../../../src/consensus/fault.ts";
 import type { Membership } from "../../../src/consensus/membership.ts";
-import { DISSENT_RULES, FLAW_RULES } from "../../../src/replica/cluster-state.ts";
 import type { MemberIndex, TraceEvent } from "../../../src/replica/contract.ts";
+import { CONTEXT_RULES, FLAW_RULES } from "../../../src/replica/proof-rules.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Report, Violation } from "../history.ts";
 import { kindOf, ofView } from "../message-kinds.ts";
@@ -26,7 +27,15 @@ export interface Liar {
 
 type World = Pick<Cluster, "viewOf" | "makeJudge" | "makeWitness" | "positionOf" | "scheduler">;
 
-const WITNESSED: ReadonlySet<string | undefined> = new Set(["propose", "write", "accept", "stopData"]);
+const WITNESSED: ReadonlySet<string | undefined> = new Set([
+  "propose",
+  "write",
+  "accept",
+  "decided",
+  "stopData",
+  "sync",
+  "bundle",
+]);
 
 export class Court {
   readonly #world: World;
@@ -116,12 +125,15 @@ export class Court {
   /** What a member that is believed says of itself. */
   traced(by: MemberIndex, event: TraceEvent): void {
     switch (event.kind) {
+      case "decided":
+        for (const { judge } of this.#views.values()) judge.values.decided(event.cid, event.digest);
+        break;
       case "settings":
         this.#rules = Math.max(this.#rules, event.rules);
         break;
       case "misbehaviour":
         if (event.fault === "overspent") this.#overspent.add(event.member);
-        if (event.fault !== "contradiction" && !(event.isFlaw && this.#rules >= FLAW_RULES)) break;
+        if (event.fault !== "contradiction" && !this.#convictsAlone(event)) break;
         this.#witnessed.add(event.member);
         this.#found.set(by, (this.#found.get(by) ?? new Map()).set(event.member, event.what));
         break;
@@ -156,6 +168,10 @@ export class Court {
         break;
       default:
     }
+  }
+
+  #convictsAlone({ isFlaw, isUnfit }: Fault): boolean {
+    return isFlaw ? this.#rules >= FLAW_RULES : isUnfit === true && this.#rules >= CONTEXT_RULES;
   }
 
   #convicted(by: MemberIndex, member: MemberIndex, what: string): void {
@@ -193,7 +209,7 @@ export class Court {
         message: `member ${by} got from ${member}, which is not convicted, ${what}`,
       }));
     const logged = open(this.#logged.get(by))
-      .filter(([, counted]) => counted || this.#rules >= DISSENT_RULES)
+      .filter(([, counted]) => counted || this.#rules >= CONTEXT_RULES)
       .map(([member]) => ({
         checker: "court",
         message: `member ${by} has logged a proof against ${member}, which is not convicted`,

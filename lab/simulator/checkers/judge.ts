@@ -1,13 +1,14 @@
 /**
  * An offline judge over all bytes that are sent: would anybody convict a correct member by what it signed? It knows
- * nothing of who decided what, or in which order things were said, for whoever is shown two signatures does not either.
+ * what was decided, as certificates tell anybody; not who knew that when, for whoever is shown two signatures does not either.
  *
  * Signatures count wherever they stand: in the member's own message, or inside a certificate, claim or report that
  * anybody passes on. By the same law it tells when a liar has first signed what could convict it.
  */
 import { toByteString } from "../../../src/base/bytes.ts";
-import { DecodeError } from "../../../src/base/codec.ts";
+import { DecodeError, readIf } from "../../../src/base/codec.ts";
 import type { Hasher, Verifier } from "../../../src/base/crypto.ts";
+import { settledBy } from "../../../src/consensus/bindings.ts";
 import { decodeBundle } from "../../../src/consensus/bundle.ts";
 import { CertificateChecker } from "../../../src/consensus/certificates.ts";
 import { falsePartOf, flawOfValue, nameOfPart } from "../../../src/consensus/flaws.ts";
@@ -20,6 +21,7 @@ import {
   type Message,
   type StopDataBody,
 } from "../../../src/consensus/messages.ts";
+import type { BallotClaim } from "../../../src/consensus/selection.ts";
 import {
   acceptStatement,
   bundleStatement,
@@ -31,6 +33,7 @@ import {
 } from "../../../src/consensus/statements.ts";
 import { valueDigest } from "../../../src/consensus/value.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
+import { ValueJudge } from "./value-judge.ts";
 
 interface Vote {
   readonly cid: number;
@@ -54,6 +57,9 @@ export type Guilty = (member: MemberIndex, what: string, isProof: boolean) => vo
 
 /** Of one view; members are named by their places in it. */
 export class Judge {
+  readonly values = new ValueJudge();
+  /** What the SYNC of each regency binds, by instance. */
+  readonly #bound = new Map<number, ReadonlyMap<number, BallotClaim> | undefined>();
   readonly #membership: Membership;
   readonly #hasher: Hasher;
   readonly #verifier: Verifier;
@@ -100,6 +106,8 @@ export class Judge {
           this.#once(from, `WRITE in ballot (${cid}, ${regency})`, digest);
           const flaw = flawOfValue(message.value, cid);
           if (flaw !== undefined) this.#convict(from, `proposes ${flaw}`);
+          else this.values.proposed(digest, message.value);
+          this.#fits(from, message, digest, true);
         }
         return;
       }
@@ -122,6 +130,8 @@ export class Judge {
           // That of another one is to members a SYNC with a bad signature.
           const leads = authority.regency > 0 && this.#membership.leaderOf(authority.regency) === from;
           this.#once(from, `SYNC of regency ${authority.regency}`, content, leads);
+          const reports = collects.flatMap(({ body }) => readIf(decodeStopDataBody, body) ?? []);
+          if (leads) this.#bound.set(authority.regency, settledBy(this.#membership, reports)?.bindings);
         }
         for (const { member, body, signature: own } of collects) this.#stopData(member, body, own);
         return;
@@ -164,10 +174,21 @@ export class Judge {
     else if (before !== digestKey) this.#convict(member, `signs a second ${name}`, isProof);
   }
 
+  /** Members look for that in PROPOSEs only, but a WRITE could be held against its signer as well. */
+  #fits(member: MemberIndex, { cid, regency }: Vote, digest: Uint8Array, isProposal: boolean): void {
+    const leads = regency > 0 && this.#membership.leaderOf(regency) === member;
+    const bound = leads ? this.#bound.get(regency)?.get(cid) : undefined;
+    const isFree = bound === undefined || bound.digestKey === toByteString(digest);
+    const misfit = isFree ? this.values.misfitOf(digest) : "another value than its SYNC binds";
+    if (misfit !== undefined) this.#convict(member, `signs ${misfit}`, leads && isProposal);
+  }
+
   #bundle(encoded: Uint8Array): void {
     const { digest: view } = this.#membership;
-    const { origin, incarnation, seq, digest, signature } = decodeBundle(this.#hasher, view, encoded);
+    const bundle = decodeBundle(this.#hasher, view, encoded);
+    const { origin, incarnation, seq, digest, signature } = bundle;
     if (this.#has(origin, signature, () => bundleStatement(view, { incarnation, seq, digest }))) {
+      this.values.bundle(bundle);
       this.#once(origin, `bundle ${seq} of incarnation ${incarnation}`, digest);
     }
   }
@@ -177,6 +198,7 @@ export class Judge {
     const statement = () => writeStatement(this.#membership.digest, regency, cid, digest, logged);
     if (!this.#has(member, signature, statement)) return;
     this.#once(member, `WRITE in ballot (${cid}, ${regency})`, digest);
+    this.#fits(member, write, digest, false);
     if (logged !== undefined) this.#vote(member, "logged", { cid, regency });
   }
 

@@ -2,10 +2,12 @@
  * What one correct member can prove, by what liars have delivered to it over their own links: told from the bytes and from where
  * the member stood then, and not from what it noticed. It asks for no more than members promise to keep (docs/protocol.md).
  */
-import { toByteString } from "../../../src/base/bytes.ts";
+import { equalBytes, toByteString } from "../../../src/base/bytes.ts";
 import { DecodeError } from "../../../src/base/codec.ts";
 import type { Hasher, Verifier } from "../../../src/base/crypto.ts";
+import { decodeBundle } from "../../../src/consensus/bundle.ts";
 import { CertificateChecker } from "../../../src/consensus/certificates.ts";
+import { syncStatementOf } from "../../../src/consensus/contradictions.ts";
 import { hides, type ReportedVote } from "../../../src/consensus/evidence.ts";
 import { falsePartOf } from "../../../src/consensus/flaws.ts";
 import type { Membership } from "../../../src/consensus/membership.ts";
@@ -14,19 +16,28 @@ import {
   decodeStopDataBody,
   type Message,
   type StopDataBody,
+  type SyncBody,
 } from "../../../src/consensus/messages.ts";
-import { stopDataStatement } from "../../../src/consensus/statements.ts";
+import { bundleStatement, stopDataStatement } from "../../../src/consensus/statements.ts";
 import { valueDigest } from "../../../src/consensus/value.ts";
 
 /** Members keep the votes of so many decided instances. */
 const INSTANCES_KEPT = 256;
 /** And, whatever ballots liars make up, those of so many regencies before their own. */
 const REGENCIES_KEPT = 2;
+/** And each member's DECIDEDs for so many instances. */
+const DECIDEDS_KEPT = 16;
+/** Of each liar, which may flood. */
+const BUNDLES_WATCHED = 64;
+/** A bundle begins with its origin, incarnation and seq. */
+const BUNDLE_NAME_SIZE_BYTES = 17;
 
 /** Where a member stands. */
 export interface Position {
   readonly lastDecided: number;
   readonly regency: number;
+  /** Whether this bundle waits there for its decision. */
+  isPooled(digestKey: string): boolean;
 }
 
 type Vote = Extract<Message, { type: "write" | "accept" }>;
@@ -36,6 +47,10 @@ interface Dossier {
   /** The value under each name. */
   readonly signed: Map<string, string>;
   readonly promises: ReportedVote[];
+  /** Instances of its last DECIDEDs, signed or not. */
+  readonly decided: number[];
+  /** By name; unchecked. */
+  readonly bundles: Map<string, Uint8Array>;
   report?: StopDataBody;
 }
 
@@ -59,12 +74,19 @@ export class Witness {
   /** The member is about to read this. Returns the lie that it can prove with it, if any. */
   delivered(from: number, bytes: Uint8Array, at: Position): string | undefined {
     let dossier = this.#dossiers.get(from);
-    if (dossier === undefined) this.#dossiers.set(from, (dossier = { signed: new Map(), promises: [] }));
+    if (dossier === undefined)
+      this.#dossiers.set(
+        from,
+        (dossier = { signed: new Map(), promises: [], decided: [], bundles: new Map() }),
+      );
     try {
       const message = decodeMessage(bytes);
       if (message.type === "write" || message.type === "accept")
         return this.#vote(from, dossier, message, at);
       if (message.type === "stopData") return this.#report(from, dossier, message, at);
+      if (message.type === "decided") return this.#decided(from, dossier, message);
+      if (message.type === "sync") return this.#sync(from, dossier, message.sync, at);
+      if (message.type === "bundle") return this.#bundle(from, dossier, message.bundle, at);
       if (message.type !== "propose" || message.regency < 1) return undefined;
       if (this.#view.leaderOf(message.regency) !== from) return undefined;
       const digest = valueDigest(this.#hasher, message.value);
@@ -91,6 +113,43 @@ export class Witness {
     if (!this.#ballots.has(ballot) || !isKept(vote, at)) return undefined;
     if (isPromise) dossier.promises.push(vote);
     return once(dossier, `${vote.type.toUpperCase()} in ${ballot}`, vote.digest);
+  }
+
+  #decided(
+    member: number,
+    dossier: Dossier,
+    vote: Extract<Message, { type: "decided" }>,
+  ): string | undefined {
+    const { decided, signed } = dossier;
+    const nameOf = (cid: number) => `DECIDED for instance ${cid}`;
+    if (!decided.includes(vote.cid) && decided.push(vote.cid) > DECIDEDS_KEPT)
+      signed.delete(nameOf(decided.shift()!));
+    const isSigned = this.#checker.accept({ ...vote, regency: 0 }, { ...vote, member, late: true });
+    return isSigned ? once(dossier, nameOf(vote.cid), vote.digest) : undefined;
+  }
+
+  #sync(member: number, dossier: Dossier, sync: SyncBody, at: Position): string | undefined {
+    const { regency } = sync.authority;
+    const isNear = regency > 0 && Math.abs(regency - at.regency) <= this.#view.n;
+    if (!isNear || this.#view.leaderOf(regency) !== member) return undefined;
+    const statement = syncStatementOf({ hasher: this.#hasher, membership: this.#view }, sync);
+    const isSigned = this.#checker.signedBy(member, statement, sync.signature);
+    return isSigned ? once(dossier, `SYNC of regency ${regency}`, statement) : undefined;
+  }
+
+  #bundle(member: number, { bundles }: Dossier, encoded: Uint8Array, at: Position): string | undefined {
+    if (encoded[0] !== member) return undefined;
+    const name = toByteString(encoded.subarray(0, BUNDLE_NAME_SIZE_BYTES));
+    const before = bundles.get(name);
+    if (bundles.set(name, encoded).size > BUNDLES_WATCHED) bundles.delete(bundles.keys().next().value!);
+    if (before === undefined || equalBytes(before, encoded)) return undefined;
+    const first = decodeBundle(this.#hasher, this.#view.digest, before);
+    const second = decodeBundle(this.#hasher, this.#view.digest, encoded);
+    if (equalBytes(first.digest, second.digest) || !at.isPooled(toByteString(first.digest))) return undefined;
+    const areSigned = [first, second].every((bundle) =>
+      this.#checker.signedBy(member, bundleStatement(this.#view.digest, bundle), bundle.signature),
+    );
+    return areSigned ? `a second bundle with number ${first.seq}` : undefined;
   }
 
   #report(
