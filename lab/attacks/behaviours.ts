@@ -12,7 +12,7 @@ import { expectTransfer, outgrowLogs } from "./states.ts";
 
 const BEHAVING = new URL("./behaving.ts", import.meta.url);
 /** These give correct members a proof in every run. Others draw their lies, or need votes that are still open. */
-const PROVABLE: readonly BehaviourName[] = ["equivocate", "doubleVote"];
+const PROVABLE: readonly BehaviourName[] = ["equivocate", "doubleVote", "unfitValue"];
 
 /** Hands the lead once round. A liar may have been caught, or passed over, on the way. */
 async function takeTurns({ cluster, target, going }: Arena): Promise<void> {

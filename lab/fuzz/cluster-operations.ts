@@ -6,7 +6,7 @@
 import fc from "fast-check";
 import { concatBytes } from "../../src/base/bytes.ts";
 import type { Prng } from "../../src/base/prng.ts";
-import { againstQuorum, type Evidence, withExhibit } from "../../src/consensus/evidence.ts";
+import { againstQuorum, type Evidence, inContext, withExhibit } from "../../src/consensus/evidence.ts";
 import type { SignedStatement } from "../../src/consensus/fault.ts";
 import type { Membership } from "../../src/consensus/membership.ts";
 import { encodeStopDataBody } from "../../src/consensus/messages.ts";
@@ -18,7 +18,8 @@ import {
   writeStatement,
 } from "../../src/consensus/statements.ts";
 import * as arbitrary from "../../src/consensus/test-arbitraries.test.ts";
-import { encodeValue, valueDigest } from "../../src/consensus/value.ts";
+import { type Context, MISFITS } from "../../src/consensus/unfit-values.ts";
+import { decodeValue, encodeValue, valueDigest } from "../../src/consensus/value.ts";
 import { encodeBroadcast } from "../../src/replica/broadcast-request.ts";
 import { type ClusterOperation, encodeClusterOperation } from "../../src/replica/cluster-operation.ts";
 import { type ClusterState, EXECUTION_RULES } from "../../src/replica/cluster-state.ts";
@@ -161,7 +162,7 @@ export class ClusterOperations {
       signed(stopDataStatement(view.digest, this.#perhapsDamaged(prng.pick(this.#reports))));
     const root = (by: number, fill: number) =>
       signed(checkpointStatement(view.digest, 1, new Uint8Array(32).fill(fill)), by);
-    switch (prng.below(5)) {
+    switch (prng.below(6)) {
       case 0: {
         const value = this.#perhapsDamaged(prng.pick(this.#values));
         return withExhibit(vote(valueDigest(testHasher, value)), value);
@@ -172,6 +173,14 @@ export class ClusterOperations {
         const others = view.members.map((_, place) => place).filter((place) => place !== member);
         const quorum = others.slice(0, view.quorum - prng.below(2)).map((place) => root(place, 0));
         return againstQuorum(root(member, prng.below(2)), quorum);
+      }
+      case 3: {
+        const before = this.#perhapsDamaged(prng.pick(this.#values));
+        const previousDigest = valueDigest(testHasher, before);
+        const value = encodeValue({ ...decodeValue(prng.pick(this.#values)), previousDigest }).slice();
+        const misfit = prng.pick(Object.keys(MISFITS) as Context["misfit"][]);
+        const parts = [before, prng.pick(this.#reports)].slice(0, prng.below(3));
+        return inContext(vote(valueDigest(testHasher, value)), { misfit, value, parts });
       }
       default: {
         const kinds = [vote, accept, report];

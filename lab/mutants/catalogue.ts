@@ -619,12 +619,12 @@ return readRange(this.#space, request);`,
   },
   {
     name: "fenceAheadBlamed",
-    rule: "a correct answer to a fence may be one ahead of a later quorum",
+    rule: "an answer to a fence is judged by a later quorum, not by how far the reader is",
     patches: [
       {
         file: "src/replica/reads.ts",
         find: "Math.max(cid, core.viewStart + 1)",
-        replace: "cid - 1",
+        replace: "host.lastExecuted() + 1",
       },
     ],
     focus: { behaviours: ["silentVotes"], ambushes: [] },

@@ -91,3 +91,19 @@ test("reads beyond the bound are refused, whatever the others wait for", () => {
   assert.equal(answers.filter((answer) => answer === "fenced").length, FENCES_MAX);
   assert.equal(cluster.results.get(cluster.fence(READER)), undefined, "there is room again");
 });
+
+test("nor, by a reader that is far behind, one that is a single instance ahead of the others", () => {
+  for (const ahead of [1, 2]) {
+    const cluster = clusterWithLiar(ahead);
+    cluster.drop = (_, to, bytes) => to === READER && decodeMessage(bytes).type !== "fenceReply";
+    for (let i = 0; i < 4; i++) {
+      cluster.submit(2, put("key", "unseen"));
+      cluster.run(30);
+    }
+    for (let i = 0; i < 2; i++) {
+      cluster.fence(READER);
+      cluster.run(5);
+    }
+    assert.deepEqual(blamed(cluster), ahead === 1 ? [] : [[LIAR, WHAT]]);
+  }
+});

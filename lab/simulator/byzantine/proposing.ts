@@ -158,8 +158,8 @@ export function unfitValue(): Behaviour {
   let proposals = 0;
   const { bend } = changedProposals((value, { prng }) => {
     const { bundles } = value;
-    // Until there is a past.
-    if (++proposals < 8 || bundles.length === 0) return undefined;
+    // Until there is a past, and the members have agreed on the rules by which this convicts.
+    if (++proposals < 40 || bundles.length === 0) return undefined;
     return prng.pick<Value>([
       { ...value, previousDigest: new Uint8Array(32) },
       { ...value, timestampMs: 1 },

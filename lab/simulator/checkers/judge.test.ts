@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Membership } from "../../../src/consensus/membership.ts";
 import { encodeMessage, type Message } from "../../../src/consensus/messages.ts";
+import type { Value } from "../../../src/consensus/value.ts";
 import { wrap } from "../../../src/replica/envelope.ts";
 import { testHasher, testMembership, testVerifier } from "../../../src/replica/testing/cluster.ts";
 import { Forge } from "../../../src/replica/testing/forge.ts";
@@ -108,4 +109,25 @@ test("who is excused is not judged", () => {
   const votes = [first, second].map(({ digest }) => [1, forge.write(1, 1, 1, digest)] as const);
   assert.notEqual(judged(votes), "");
   assert.equal(judged(votes, [1]), "");
+});
+
+test("a vote for a value that does not fit the one before, its bundle, or the signer's own SYNC", () => {
+  const bundle = forge.bundle(0, 2);
+  const votedFor = (change: Partial<Value>) => {
+    const next = forge.value([bundle], { previous: first, ...change });
+    const proposed = [bundle.message, forge.propose(1, first), forge.propose(1, next)];
+    return judged(
+      [...proposed.map((message) => [0, message] as const), [2, forge.write(2, 1, 2, next.digest)]],
+      [0],
+    );
+  };
+  assert.equal(votedFor({}), "");
+  assert.match(votedFor({ timestampMs: first.value.timestampMs }), /member 2 .* no later time/);
+  assert.match(votedFor({ bundles: [forge.bundle(0, 3).reference] }), /out of order/);
+  assert.match(votedFor({ bundles: [{ ...bundle.reference, sizeBytes: 1 }] }), /misnamed/);
+  const claims = [forge.claim([0, 1], 1, 1, first.digest)];
+  const reports = [0, 1, 2].map((member) => [member, forge.stopData(member, 2, { claims })] as const);
+  const sync = [1, forge.sync(forge.authority(2, [0, 1, 2]), reports)] as const;
+  assert.equal(judged([sync, [1, forge.propose(2, first)]]), "");
+  assert.match(judged([sync, [1, forge.propose(2, second)]]), /than its SYNC binds/);
 });
