@@ -19,8 +19,6 @@ interface Trial {
   readonly place: number;
   /** Each of these is put on record in some run. */
   readonly records: readonly RegExp[];
-  /** Where three do not draw each of its lies. */
-  readonly seeds?: readonly number[];
 }
 
 /** A slow leader is replaced, and there is something to report. */
@@ -32,7 +30,6 @@ const TRIALS: readonly Trial[] = [
     behaviours: ["unfitValue"],
     place: 0,
     records: [/not follow/, /time does not/, /after those before/, /wrongly/],
-    seeds: [1, 2, 3, 4, 5, 6],
   },
   { behaviours: ["wrongContent"], place: 0, records: [/signed a value that/] },
   {
@@ -73,7 +70,7 @@ for (const trial of TRIALS) {
     const delays: number[] = [];
     const records: string[] = [];
     for (const n of [4, 7, 10]) {
-      for (const seed of trial.seeds ?? [1, 2, 3]) {
+      for (const seed of [1, 2, 3]) {
         const { violations, counts } = new Simulation(optionsFor(trial, n, seed)).run();
         assert.deepEqual(violations, []);
         records.push(...counts.records);

@@ -1,13 +1,21 @@
 /** A PROPOSE that does not fit what came before convicts, and no context turns one that does against its signer. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { crc32 } from "node:zlib";
 import fc from "fast-check";
 import { Writer } from "../base/codec.ts";
 import { CONTEXT_RULES } from "../replica/proof-rules.ts";
 import { put, TestCluster, testHasher, testVerifier } from "../replica/testing/cluster.ts";
 import { Forge, type ForgedValue } from "../replica/testing/forge.ts";
 import { Solo } from "../replica/testing/solo.ts";
-import { decodeEvidence, type Evidence, inContext, isProven, readEvidence } from "./evidence.ts";
+import {
+  decodeEvidence,
+  type Evidence,
+  encodeEvidence,
+  inContext,
+  isProven,
+  readEvidence,
+} from "./evidence.ts";
 import { decodeMessage, encodeMessage, type Message, writeCertificate } from "./messages.ts";
 import { writeStatement } from "./statements.ts";
 import { type Context, MISFITS } from "./unfit-values.ts";
@@ -110,6 +118,11 @@ test("not where that value was decided after all, nor by a SYNC that is not its 
   assert.ok(!isConvicted(syncFor(2, first), other));
   for (const sync of [syncFor(2, other), syncFor(3, first), syncFor(6, first)])
     assert.ok(!isConvicted(sync, first));
+});
+
+test("proofs are executed, and hold messages: who changes these bytes needs new rules of execution", () => {
+  const parts = [encodeMessage(syncFor(2, first)), certificate([0, 2, 3], 1, first.digest)];
+  assert.equal(crc32(encodeEvidence(against(forge.value([]), "binding", parts))), 790854946);
 });
 
 test("a later certificate shows a false predecessor, with the values down to it", () => {

@@ -156,16 +156,18 @@ export function wrongContent(): Behaviour {
 /** Values that are right in themselves, and wrong beside those before. It gives no WRITEs, and so contradicts itself in nothing. */
 export function unfitValue(): Behaviour {
   let proposals = 0;
-  const { bend } = changedProposals((value, { prng }) => {
+  const { bend } = changedProposals((value, { prng, membership }) => {
     const { bundles } = value;
     // Until there is a past, and the members have agreed on the rules by which this convicts.
     if (++proposals < 40 || bundles.length === 0) return undefined;
-    return prng.pick<Value>([
+    const lies = [
       { ...value, previousDigest: new Uint8Array(32) },
       { ...value, timestampMs: 1 },
       { ...value, bundles: bundles.map((bundle) => ({ ...bundle, seq: bundle.seq + 1 })) },
       { ...value, bundles: bundles.map((bundle) => ({ ...bundle, sizeBytes: 1 })) },
-    ]);
+    ];
+    // A trial has the same few seeds for each size of cluster.
+    return lies[(prng.below(lies.length) + membership.n) % lies.length];
   });
   return { bend: (sending, mind) => (sending.message.type === "write" ? [] : bend!(sending, mind)) };
 }
