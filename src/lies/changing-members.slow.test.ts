@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import { unwrap, wrap } from "../replica/envelope.ts";
-import { CONTEXT_RULES } from "../replica/proof-rules.ts";
+import { CONTEXT_RULES, FLAW_RULES } from "../replica/proof-rules.ts";
 import { put, TestCluster, testHasher, testSigner } from "../replica/testing/cluster.ts";
 import { changeTo } from "../replica/testing/operator.ts";
 import { decodeOperation } from "../store/operation.ts";
@@ -19,9 +19,9 @@ const JOURNEYS = {
   "all four are replaced": ["0234", "0345", "0456", "4567"],
 };
 
-function withLiar(name: LieName): TestCluster {
+function withLiar(name: LieName, rules: number): TestCluster {
   const options = { certifyInstances: 8, checkpointInstances: 16 };
-  const cluster = new TestCluster(4, options, [], undefined, PROVABLE.includes(name) ? CONTEXT_RULES : 1);
+  const cluster = new TestCluster(4, options, [], undefined, PROVABLE.includes(name) ? rules : 1);
   const bends = new Map<number, Bend>();
   cluster.alter = (from, to, bytes) => {
     if (from !== LIAR) return undefined;
@@ -71,9 +71,12 @@ function travel(cluster: TestCluster, views: readonly string[], name: LieName): 
 }
 
 for (const [journey, views] of Object.entries(JOURNEYS)) {
+  // From rules 9 on, one of four that is shut out has to be replaced before any other (view-readiness.ts).
+  const rules = journey === "all four are replaced" ? FLAW_RULES : CONTEXT_RULES;
   for (const name of LIE_NAMES) {
+    const isProvable = PROVABLE.includes(name) && (name !== "false-order" || rules >= CONTEXT_RULES);
     test(`${journey}: ${name}`, () => {
-      const cluster = withLiar(name);
+      const cluster = withLiar(name, rules);
       cluster.run(200);
       const last = travel(cluster, views, name).map((member) => cluster.nodes[member]!.replica);
       assert.equal(new Set(last.map(({ store }) => store.revision)).size, 1);
@@ -82,7 +85,7 @@ for (const [journey, views] of Object.entries(JOURNEYS)) {
         const convicted = replica.cluster.convictions.records.map(({ member }) => member);
         for (const member of convicted) assert.equal(member, LIAR);
         // It leads each view from its beginning, and never takes over.
-        if (PROVABLE.includes(name) && LIES[name].needs !== "newLead")
+        if (isProvable && LIES[name].needs !== "newLead")
           assert.notDeepEqual(convicted, [], "newcomers hold the proof, too");
       }
     });

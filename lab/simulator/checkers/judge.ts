@@ -15,7 +15,6 @@ import { falsePartOf, flawOfValue, nameOfPart } from "../../../src/consensus/fla
 import type { Membership } from "../../../src/consensus/membership.ts";
 import {
   type DecisionCertificate,
-  decodeMessage,
   decodeStopDataBody,
   encodeSyncContent,
   type Message,
@@ -33,6 +32,7 @@ import {
 } from "../../../src/consensus/statements.ts";
 import { valueDigest } from "../../../src/consensus/value.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
+import { peekMessage } from "./peek.ts";
 import { ValueJudge } from "./value-judge.ts";
 
 interface Vote {
@@ -86,7 +86,7 @@ export class Judge {
   /** Anybody sends this. */
   sent(from: MemberIndex, bytes: Uint8Array): void {
     try {
-      this.#read(from, decodeMessage(bytes));
+      this.#read(from, peekMessage(bytes));
     } catch (error) {
       // Only Byzantine members send what is no message.
       if (!(error instanceof DecodeError)) throw error;

@@ -12,7 +12,6 @@ import { hides, type ReportedVote } from "../../../src/consensus/evidence.ts";
 import { falsePartOf } from "../../../src/consensus/flaws.ts";
 import type { Membership } from "../../../src/consensus/membership.ts";
 import {
-  decodeMessage,
   decodeStopDataBody,
   type Message,
   type StopDataBody,
@@ -20,6 +19,7 @@ import {
 } from "../../../src/consensus/messages.ts";
 import { bundleStatement, stopDataStatement } from "../../../src/consensus/statements.ts";
 import { valueDigest } from "../../../src/consensus/value.ts";
+import { peekMessage } from "./peek.ts";
 
 /** Members keep the votes of so many decided instances. */
 const INSTANCES_KEPT = 256;
@@ -80,7 +80,7 @@ export class Witness {
         (dossier = { signed: new Map(), promises: [], decided: [], bundles: new Map() }),
       );
     try {
-      const message = decodeMessage(bytes);
+      const message = peekMessage(bytes);
       if (message.type === "write" || message.type === "accept")
         return this.#vote(from, dossier, message, at);
       if (message.type === "stopData") return this.#report(from, dossier, message, at);
