@@ -36,6 +36,14 @@ test("a member that hears one other has checkpoints become stable, though a newe
   assert.deepEqual(new Simulation(options).run().violations, []);
 });
 
+test("a late member gets a state that one correct member alone has, beside a liar that hands out nothing", () => {
+  const found = optionsOf({ seed: 21_065_791, limits: { byzantine: "mixed", mutant: "", schemes: true } });
+  assert.equal(found.scheme?.name, "withheldCheckpoints");
+  // The same world with other chances, so that a change elsewhere does not take the occasion away.
+  for (const seed of [found.seed, found.seed + 2, found.seed + 3])
+    assert.deepEqual(new Simulation({ ...found, seed, livenessMs: 15_000 }).run().violations, []);
+});
+
 test("leases that were due while a scheme left no quorum have their whole time again, and then end", () => {
   const options = optionsOf({ seed: 12_214_479, limits: { ...ORDINARY, rules: true } });
   assert.equal(options.scheme?.name, "oldStops");

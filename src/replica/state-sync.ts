@@ -193,6 +193,7 @@ export class StateSync {
       suppliers: new Map(),
       beginners: new Map(),
       turn: nextTurn(isShared ? undefined : this.#transfer, core.monotonicMs),
+      begunAtMs: core.monotonicMs,
       progressAtMs: core.monotonicMs,
       triedAtMs: 0,
       isComparing: false,

@@ -43,6 +43,7 @@ export interface Transfer {
   readonly beginners: Map<number, readonly number[]>;
   /** When it gives way to what another member offers, unless more than f members offer it then. */
   readonly turn: { readonly endsAtMs: number; readonly lengthMs: number };
+  readonly begunAtMs: number;
   progressAtMs: number;
   /** When members that were of no use were last given another chance. */
   triedAtMs: number;
@@ -89,6 +90,8 @@ export function leastAsked(transfer: Transfer, members: readonly number[], reque
 export function hasWhomToAsk(transfer: Transfer, { n, f }: { n: number; f: number }, nowMs: number): boolean {
   const left = n - 1 - transfer.useless.size;
   if (left > f) return true;
+  // One correct member alone may have it. A silent liar that is asked again at once would hold each transfer up until the next checkpoint.
+  if (left > 0 && nowMs - transfer.begunAtMs < ANSWER_TIMEOUT_MS) return true;
   // With none left another checkpoint is shown soon. Up to f may all be liars: correct members, too, drop requests when they get too many.
   if (nowMs - transfer.triedAtMs < (left > 0 ? ANSWER_TIMEOUT_MS : TRY_AGAIN_MS)) return left > 0;
   transfer.triedAtMs = nowMs;
