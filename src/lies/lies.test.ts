@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { Offence } from "../consensus/evidence.ts";
 import { decodeMessage, type Message } from "../consensus/messages.ts";
 import { EXECUTION_RULES } from "../replica/cluster-state.ts";
+import { CONTEXT_RULES, FLAW_RULES } from "../replica/proof-rules.ts";
 import { put, TestCluster, testHasher, testSigner } from "../replica/testing/cluster.ts";
 import { decodeOperation } from "../store/operation.ts";
 import { replicas } from "./contradictions.ts";
@@ -21,8 +22,9 @@ const OFFENCES: Partial<Record<LieName, Offence>> = {
 
 function told(name: LieName, liar: number, onLie = () => {}): TestCluster {
   const options = { certifyInstances: 16, checkpointInstances: 16 };
+  const earliest = OFFENCES[name] === "unfitValue" ? CONTEXT_RULES : FLAW_RULES;
   // What is to convict nobody must not do so by the rules of a demo, which know more offences than the first ones.
-  const rules = !PROVABLE.includes(name) || name in OFFENCES ? EXECUTION_RULES : 1;
+  const rules = !PROVABLE.includes(name) ? EXECUTION_RULES : name in OFFENCES ? earliest : 1;
   const cluster = new TestCluster(4, options, [], undefined, rules);
   cluster.run(200);
   const { membership } = cluster;
