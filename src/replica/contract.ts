@@ -129,8 +129,8 @@ export type TraceEvent =
   | { readonly kind: "view"; readonly viewId: number; readonly isMember: boolean }
   /** The operator has signed this later view. Whether it is in force its members can say: now this one has to hear them, too. */
   | { readonly kind: "announced"; readonly viewId: number }
-  /** This member has a proof against that one on its disk. Whether it `counts` is up to the rules in force. */
-  | { readonly kind: "proofLogged"; readonly member: number; readonly counts: boolean }
+  /** This member has a proof against that one on its disk. It counts with these `rules` at the latest; 0 where it does now. */
+  | { readonly kind: "proofLogged"; readonly member: number; readonly rules: number }
   /** All members have a proof against this one, which `by` has found: of a lie, or of a result against that of a quorum. */
   | {
       readonly kind: "convicted" | "dissented";

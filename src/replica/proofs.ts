@@ -18,6 +18,7 @@ import { laneFor } from "../consensus/outbox.ts";
 import type { ClusterOperation } from "./cluster-operation.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { TraceEvent } from "./contract.ts";
+import { DISSENT_RULES, rulesFor } from "./proof-rules.ts";
 
 /** A proof is ordered as often as this until it is executed. */
 const ORDER_INTERVAL_MS = 1_000;
@@ -141,7 +142,11 @@ export class Proofs {
     this.#proofs.set(nameOf(conviction), { conviction, evidence, orderedAtMs });
     // Else a liar would get away where all that have it crash before it is ordered.
     core.disk.whenDurable(this.#log(evidence), () =>
-      this.#host.trace({ kind: "proofLogged", member: conviction.member, counts: cluster.admits(evidence) }),
+      this.#host.trace({
+        kind: "proofLogged",
+        member: conviction.member,
+        rules: cluster.admits(evidence) ? 0 : Math.max(DISSENT_RULES, rulesFor(evidence)),
+      }),
     );
     this.#accuseIfLeads(conviction);
   }

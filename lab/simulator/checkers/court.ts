@@ -46,8 +46,8 @@ export class Court {
   readonly #lies = new Map<MemberIndex, { readonly what: string; readonly atMs: number }>();
   /** Against whom each member has found a proof in its present life, and of what. */
   readonly #found = new Map<MemberIndex, Map<MemberIndex, string>>();
-  /** Against whom each has one on its disk, in any life, and whether it counted by the rules of that time. */
-  readonly #logged = new Map<MemberIndex, Map<MemberIndex, boolean>>();
+  /** Against whom each has one on its disk, in any life, and the rules with which it counts at the latest. */
+  readonly #logged = new Map<MemberIndex, Map<MemberIndex, number>>();
   /** As `#found`, for proofs that each was given, whether it has noticed or not. */
   readonly #given = new Map<MemberIndex, Map<MemberIndex, string>>();
   readonly #witnesses = new Map<MemberIndex, { readonly viewId: number; readonly witness: Witness }>();
@@ -141,8 +141,11 @@ export class Court {
         this.#witnessed.add(event.member);
         // The others may lose their disks.
         if (this.#excused.has(by)) break;
-        const logged = this.#logged.get(by) ?? new Map<MemberIndex, boolean>();
-        this.#logged.set(by, logged.set(event.member, event.counts || logged.get(event.member) === true));
+        const logged = this.#logged.get(by) ?? new Map<MemberIndex, number>();
+        this.#logged.set(
+          by,
+          logged.set(event.member, Math.min(event.rules, logged.get(event.member) ?? Infinity)),
+        );
         break;
       }
       case "transfer":
@@ -209,7 +212,7 @@ export class Court {
         message: `member ${by} got from ${member}, which is not convicted, ${what}`,
       }));
     const logged = open(this.#logged.get(by))
-      .filter(([, counted]) => counted || this.#rules >= CONTEXT_RULES)
+      .filter(([, rules]) => this.#rules >= rules)
       .map(([member]) => ({
         checker: "court",
         message: `member ${by} has logged a proof against ${member}, which is not convicted`,
