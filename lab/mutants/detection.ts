@@ -1,4 +1,4 @@
-/** Rules that find out what convicts nobody, each left out, with the test that must fail then. `npm run known-attacks` runs them. */
+/** Rules that find a fault out, and that no seed is sure to try: each left out, with the test that must fail then. `npm run known-attacks` runs them. */
 import { hole, type OldHole, patch } from "./old-holes.ts";
 
 export const DETECTION: readonly OldHole[] = [
@@ -37,5 +37,49 @@ export const DETECTION: readonly OldHole[] = [
     "consensus/fast-path-cluster.test.ts",
     "a member that never says that it logs",
     patch("consensus/fast-policy.ts", "this.#fromMs = nowMs + slowest.backOffMs;", ""),
+  ),
+  hole(
+    "Suspicion, it never ends",
+    "consensus/suspects.test.ts",
+    "a member is suspect for an hour",
+    patch("consensus/progress.ts", "peer.suspect = monotonicMs - peer.suspectedAtMs < termMs;", ""),
+  ),
+  hole(
+    "Context, a misnamed bundle convicts nobody",
+    "consensus/unfit-values.test.ts",
+    "a leader that tells one member, and says nothing else",
+    patch("consensus/refused-proposals.ts", 'if (body !== undefined) yield ["body", [body.encoded]];', ""),
+  ),
+  hole(
+    "Context, any bundle shows that another one is misnamed",
+    "consensus/unfit-values.test.ts",
+    "nothing that was said, or that liars can make",
+    patch("consensus/unfit-values.ts", "equalBytes(named.digest, body.digest) && ", ""),
+  ),
+  hole(
+    "Context, a leader may go against its SYNC",
+    "consensus/unfit-values.test.ts",
+    "another value than its own SYNC binds",
+    patch(
+      "consensus/refused-proposals.ts",
+      'else convicts(core, refused, "binding", [sync, ...decision]);',
+      "",
+    ),
+  ),
+  hole(
+    "Context, a SYNC binds who has not signed it",
+    "consensus/unfit-values.test.ts",
+    "not where that value was decided after all",
+    patch("consensus/unfit-values.ts", "!checker.signedBy(member, statement, sync.signature)", "false"),
+  ),
+  hole(
+    "Context, a value convicts that was decided after all",
+    "consensus/unfit-values.test.ts",
+    "not where that value was decided after all",
+    patch(
+      "consensus/unfit-values.ts",
+      "!equalBytes(decidedBefore(write.cid + 1, parts.slice(1), view), write.digest)",
+      "true",
+    ),
   ),
 ];
