@@ -17,6 +17,8 @@ function signed(member: number, view: Uint8Array): SignedStatement {
 
 const root = (member: number, byte: number, cid = 8) =>
   signed(member, checkpointStatement(membership.digest, cid, hashOf(byte)));
+const falseRoot = (member: number, cid: number) =>
+  ({ type: "checkpoint", cid, root: hashOf(1), signature: root(member, 1, cid).signature }) as const;
 const AGAINST_FIRST = againstQuorum(root(0, 1), [root(1, 2), root(2, 2), root(3, 2)]);
 
 function started(options = {}, rules = DISSENT_RULES): TestCluster {
@@ -60,9 +62,7 @@ test("false roots, before or after those of a quorum, make one record, which com
     cluster.alter = (from, _, bytes) => {
       const message = decodeMessage(bytes);
       if (from !== liar || message.type !== "checkpoint") return undefined;
-      return [
-        encodeMessage({ ...message, root: hashOf(1), signature: root(liar, 1, message.cid).signature }),
-      ];
+      return [encodeMessage(falseRoot(liar, message.cid))];
     };
     write(cluster, 40);
     cluster.kill(1);
@@ -70,6 +70,41 @@ test("false roots, before or after those of a quorum, make one record, which com
     cluster.run(1_000);
     assertOnRecord(cluster, [`${liar} otherRoot`]);
   }
+});
+
+test("a false root comes on record though its signer has sent the right one before", () => {
+  const cluster = started({ checkpointInstances: 8 });
+  const held: (() => void)[] = [];
+  cluster.alter = (from, to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (message.type !== "checkpoint") return undefined;
+    if (from === 0) return [bytes, encodeMessage(falseRoot(0, message.cid))];
+    // Both come before those of a quorum.
+    held.push(() => cluster.send(from, to, message));
+    return [];
+  };
+  while (held.length === 0) write(cluster, 1);
+  cluster.alter = () => undefined;
+  for (const send of held) send();
+  cluster.run(1_000);
+  assertOnRecord(cluster, ["0 otherRoot"]);
+});
+
+test("and though a certificate brings the right one afterwards", () => {
+  const cluster = started({ checkpointInstances: 8 });
+  cluster.alter = (from, to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (message.type !== "checkpoint") return undefined;
+    if (from === 0 && to === 3) return [encodeMessage(falseRoot(0, message.cid))];
+    return from === 3 || to === 3 ? [] : undefined;
+  };
+  const stable = () =>
+    cluster.traces.filter(({ event }) => event.kind === "checkpoint" && event.stable).length;
+  for (const before = stable(); stable() === before; ) write(cluster, 1);
+  // It sends its vote again, and is shown the certificate of the others.
+  cluster.alter = () => undefined;
+  cluster.run(6_000);
+  assertOnRecord(cluster, ["0 otherRoot"]);
 });
 
 test("a member with a flipped bit comes on record, mends itself and goes on", () => {

@@ -188,12 +188,12 @@ export class Checkpoints {
       if (waits && core.mayAnswer("checkpoint", from)) showCheckpoint(core, from);
       return;
     }
-    if (this.#signed[from]!.some((signed) => signed.cid === cid)) return;
+    const first = this.#signed[from]!.find((signed) => signed.cid === cid);
+    if (first !== undefined && (first.other !== undefined || equalBytes(first.root, root))) return;
     if (!core.checker.signedBy(from, checkpointStatement(core.membership.digest, cid, root), signature)) {
       core.report("falseSignature", from, "checkpoint with a bad signature");
-      return;
-    }
-    this.#add(from, { cid, root, signature });
+    } else if (first === undefined) this.#add(from, { cid, root, signature });
+    else first.other = { cid, root, signature };
   }
 
   /** Others have found this checkpoint stable: the signatures in its certificate count here, too. */
@@ -219,7 +219,7 @@ export class Checkpoints {
       const isNews = before === undefined || (equalBytes(root, own.root) && !equalBytes(root, before.root));
       if (kept === undefined || !isNews || !core.checker.signedBy(member, statement, signature)) continue;
       if (before !== undefined) kept.splice(kept.indexOf(before), 1);
-      this.#add(member, { cid, root, signature });
+      this.#add(member, { cid, root, signature, other: before });
     }
     // Those that can sign the decision again may be too few by now.
     if (this.#uncertified !== cid || decision.cid !== cid || !core.checker.decision(decision)) return;
@@ -285,7 +285,8 @@ export class Checkpoints {
     this.#keep({ certificate, decision });
     this.#cut();
     for (const [member, signed] of this.#signed.entries()) {
-      for (const one of signed) if (one.cid === certificate.cid) compareRoot(core, member, one, certificate);
+      for (const one of signed.flatMap((counted) => [counted, counted.other]))
+        if (one?.cid === certificate.cid) compareRoot(core, member, one, certificate);
     }
   }
 

@@ -5,6 +5,8 @@ export interface Signed {
   readonly cid: number;
   readonly root: Uint8Array;
   readonly signature: Uint8Array;
+  /** Another root that its member has signed there. It counts for nothing, but one of the two is false and comes on record. */
+  other?: Signed | undefined;
 }
 
 /**
