@@ -304,7 +304,11 @@ export class Cluster {
       engine,
       recovery,
       incarnation,
-      beginning: { operators: soleOperator(NO_OPERATOR), settings: {} },
+      beginning: {
+        operators: soleOperator(NO_OPERATOR),
+        settings: {},
+        rules: this.#options.firstExecutionRules,
+      },
       options: this.#options.consensus,
     });
   }
@@ -328,7 +332,11 @@ export class Cluster {
       engine,
       recovery,
       incarnation,
-      beginning: { operators: firstOperators(this.#signers), settings: {} },
+      beginning: {
+        operators: firstOperators(this.#signers),
+        settings: {},
+        rules: this.#options.firstExecutionRules,
+      },
       options: this.#options.consensus,
     });
     this.#successions.set(member, succession);

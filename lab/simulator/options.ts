@@ -101,6 +101,7 @@ export interface SimulationOptions {
   readonly views?: { readonly meanMs: number; readonly spares: number };
   /** Whether rules say who may change what (parties.ts). */
   readonly rules?: true;
+  readonly firstExecutionRules?: number;
   /** Two processes of each liar, and who is in touch with which. */
   readonly twins?: TwinRounds;
   /** When clients are watched for their pace, and how much of it they may lose. Nobody lies before the attack. */

@@ -65,7 +65,7 @@ export class Simulation implements HostObserver {
   readonly #court: Court;
   readonly #blame: BlameChecker;
   readonly #shutOut = new ShutOutChecker(this.#report);
-  readonly #leases = new LeaseNotes();
+  readonly #leases: LeaseNotes;
   /** Last revision whose events were read from each member. */
   readonly #readUpTo: number[];
   #regency = 1;
@@ -82,6 +82,7 @@ export class Simulation implements HostObserver {
     this.#options = options;
     this.#hooks = hooks;
     this.#leaders = new Leaders(options);
+    this.#leases = new LeaseNotes(options.firstExecutionRules);
     const prng = new Prng(options.seed + 0x5eed);
     this.#cluster = new Cluster(options, prng, this, (to, from, bytes) => {
       this.#fingerprint.delivered(this.#cluster.scheduler.nowMs, to, from, bytes);
@@ -95,11 +96,10 @@ export class Simulation implements HostObserver {
     const forgetful = options.faulty.filter(({ kind }) => kind !== "clock").map(({ member }) => member);
     this.#wire = new Wire(this.#cluster, new Set(forgetful), this.#report);
     this.#time = new AgreedTimeChecker(options, this.#report);
-    this.#court = new Court(this.#cluster, options.faulty, this.#report);
-    const { scheduler, clocks, network, doubts } = this.#cluster;
+    this.#court = new Court(this.#cluster, options.faulty, this.#report, options.firstExecutionRules);
+    const { scheduler, clocks, network, doubts, ring } = this.#cluster;
     const hosts = this.#cluster.hosts.slice(0, options.n);
     doubts.report = this.#report;
-    const { ring } = this.#cluster;
     if (ring !== undefined) ring.onCut = () => this.#leaders.cut(scheduler.nowMs);
     this.#bounds = new BoundsChecker(this.#cluster, options.consensus, this.#report);
     this.#faults = new Faults({

@@ -1,4 +1,5 @@
 /** What a worker is told to do and what it answers. One seed at a time. */
+import { EXECUTION_RULES } from "../../src/replica/cluster-state.ts";
 import { focusOf } from "../mutants/catalogue.ts";
 import { planted } from "../mutants/plant.ts";
 import type { Pace } from "./checkers/pace.ts";
@@ -31,7 +32,10 @@ export function optionsOf({
 }: Pick<Task, "seed" | "limits" | "siege">): SimulationOptions {
   if (siege !== undefined) return optionsOfSiege(siege, seed);
   if (limits.twins !== undefined) return twinOptions(seed, limits.twins);
-  const options = optionsOfSeed(seed, limits);
+  const drawn = optionsOfSeed(seed, limits);
+  // As new clusters begin. The others begin with rules 1 and are upgraded, unless a liar holds that back.
+  const options =
+    limits.schemes && seed % 4 !== 3 ? { ...drawn, firstExecutionRules: EXECUTION_RULES } : drawn;
   const focus = focusOf(limits.mutant);
   if (limits.rules || focus?.rules) return withRules(options);
   if (limits.views || focus?.views) return withViews(options);

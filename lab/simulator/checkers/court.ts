@@ -58,10 +58,11 @@ export class Court {
   readonly #convictedAtMs = new Map<MemberIndex, Map<MemberIndex, number>>();
   /** All that was put on record against anybody, in the words of the members. */
   readonly records = new Set<string>();
-  #rules = 1;
+  #rules: number;
   #last: Uint8Array | undefined;
 
-  constructor(world: World, faulty: readonly FaultyMember[], report: Report) {
+  constructor(world: World, faulty: readonly FaultyMember[], report: Report, firstRules = 1) {
+    this.#rules = firstRules;
     this.#world = world;
     this.#report = report;
     this.#excused = new Map(faulty.filter(({ kind }) => kind !== "clock").map((one) => [one.member, one]));

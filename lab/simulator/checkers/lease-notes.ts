@@ -21,6 +21,10 @@ export class LeaseNotes {
   readonly #changing = new Set<MemberIndex>();
   #graceFrom: number | undefined;
 
+  constructor(firstRules = 1) {
+    if (firstRules >= LEASE_GRACE_RULES) this.#graceFrom = 1;
+  }
+
   /** The instance with which the rule came into force that leases end a moment after their time, if it did. */
   get graceFrom(): number | undefined {
     return this.#graceFrom;
