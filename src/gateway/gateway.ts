@@ -76,7 +76,7 @@ export class Gateway {
   readonly #leaderStreams: LeaderStreams;
   readonly #health: HealthService;
   readonly #listener: Listener;
-  readonly #deadlines = new DeadlineQueue();
+  readonly #deadlines: DeadlineQueue;
   #monitor: NodeJS.Timeout | undefined;
   #memory: ClientMemory;
   readonly #endHeapWatch: () => void;
@@ -90,7 +90,10 @@ export class Gateway {
     this.registry = options.registry ?? new Registry();
     const context = new ServiceContext(options.backend, this.#limits, options.tokens);
     this.#context = context;
-    const turns = new Turns();
+    const onFault = (error: unknown) =>
+      options.logger?.error({ err: error }, "a connection met a fault of this process");
+    this.#deadlines = new DeadlineQueue(onFault);
+    const turns = new Turns(onFault);
     this.#hubs = new WatchHubs(context, turns);
     this.#health = new HealthService(context, turns);
     const etcdMethods: readonly Method[] = [
@@ -142,7 +145,7 @@ export class Gateway {
       onGrpc: (connection, stream, head) => dispatcher.dispatch(connection, stream, head),
       onJson: (exchange) => json.handle(exchange),
       isJsonStream: (path) => json.isStream(path),
-      onFault: (error) => options.logger?.error({ err: error }, "a connection met a fault of this process"),
+      onFault,
     });
     registerGatewayMetrics(this.registry, {
       context,

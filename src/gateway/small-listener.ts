@@ -39,7 +39,7 @@ export class SmallListener {
     this.#server.maxHeadersCount = HEADERS_MAX;
     // Node would parse all that it has read in one go, thousands of requests, also of a connection that was ended for the first ones.
     const [parse] = this.#server.listeners("connection");
-    const turns = new Turns();
+    const turns = new Turns(onFault);
     this.#server.removeAllListeners("connection").on("connection", (connection) => {
       // It closes then.
       connection.on("error", () => {});

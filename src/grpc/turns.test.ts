@@ -139,3 +139,17 @@ test("steps that are called off leave their lane at its next turn", async () => 
   await finished(log, 1);
   assert.ok(lane.steps.length > 0 && !lane.steps.includes(errand.step));
 });
+
+test("what a step throws is told once, at once or in a later turn, and its lane goes on", async () => {
+  const faults: unknown[] = [];
+  const [turns, lane] = [new Turns((error) => faults.push(error)), new Lane()];
+  const log: string[] = [];
+  turns.run(lane, () => assert.fail("now"));
+  turns.add(lane, () => assert.fail("later"));
+  turns.add(lane, parts("next", 2, 1, log));
+  await finished(log, 2);
+  assert.deepEqual(
+    faults.map((error) => (error as Error).message),
+    ["now", "later"],
+  );
+});

@@ -13,7 +13,7 @@ const LANE_MS = 1;
 /** So much work may go by before it is found out whether the turn is over. */
 const UNNOTICED_MS = 1;
 
-/** A part of some work; returns whether more is to come. Must not throw. */
+/** A part of some work; returns whether more is to come. It catches what it throws: only it knows whom to tell. */
 export interface Step {
   (): boolean;
   /** Its lane forgets it. */
@@ -96,6 +96,12 @@ export class Turns {
   readonly #first = new TransientMap<object, Lane>();
   /** Set while a step runs: what is begun within it is part of it. */
   #running = false;
+  readonly #onFault: ((error: unknown) => void) | undefined;
+
+  /** `onFault` gets what a step throws all the same. That step is over then, and all others go on. */
+  constructor(onFault?: (error: unknown) => void) {
+    this.#onFault = onFault;
+  }
 
   /** Whether clients have had their time in this turn. */
   get exhausted(): boolean {
@@ -151,6 +157,10 @@ export class Turns {
     const startedMs = performance.now();
     try {
       return step();
+    } catch (error) {
+      if (this.#onFault === undefined) throw error;
+      this.#onFault(error);
+      return false;
     } finally {
       this.#running = false;
       this.#spentMs += performance.now() - startedMs;

@@ -8,7 +8,7 @@ import { DeadlineQueue } from "./deadline.ts";
 test("calls that run out together are ended some at a time, each once, and none that was removed meanwhile", async (context) => {
   let nowMs = 1_000;
   context.mock.method(performance, "now", () => nowMs);
-  const queue = new DeadlineQueue();
+  const queue = new DeadlineQueue(assert.ifError);
   const ended: number[] = [];
   const calls = Array.from({ length: 100 }, (_, number) => ({
     deadlineSlot: -1,
@@ -32,7 +32,7 @@ test("calls that run out together are ended some at a time, each once, and none 
 test("a sweep does not take longer the longer some call has always been overdue", async (context) => {
   let nowMs = 1_000;
   context.mock.method(performance, "now", () => nowMs);
-  const queue = new DeadlineQueue();
+  const queue = new DeadlineQueue(assert.ifError);
   context.after(() => queue.stop());
   for (let i = 0; i < 1_000; i++) queue.add({ deadlineSlot: -1, expire() {} }, 1e6 + 100 * i);
   let endedCount = 0;
@@ -53,7 +53,7 @@ test("a sweep does not take longer the longer some call has always been overdue"
 });
 
 test("no number that a client chooses by its timeout is hashed", () => {
-  const queue = new DeadlineQueue();
+  const queue = new DeadlineQueue(assert.ifError);
   const call = { deadlineSlot: -1, expire() {} };
   const asked = askedOfMaps(() => {
     queue.add(call, 1e9);
@@ -61,4 +61,14 @@ test("no number that a client chooses by its timeout is hashed", () => {
   });
   queue.stop();
   assert.ok(asked.length > 0 && !asked.includes(call.deadlineSlot));
+});
+
+test("what a call throws as it runs out is told, and the next one runs out, too", async () => {
+  const faults: unknown[] = [];
+  const queue = new DeadlineQueue((error) => faults.push(error));
+  let isEnded = false;
+  queue.add({ deadlineSlot: -1, expire: () => assert.fail("of our own") }, 1);
+  queue.add({ deadlineSlot: -1, expire: () => (isEnded = true) }, 1);
+  while (!isEnded) await nextTurn();
+  assert.match(String(faults), /of our own/);
 });

@@ -50,6 +50,12 @@ export class DeadlineQueue {
   /** Slots up to that one that may still have calls, the oldest first. */
   readonly #due = new Set<number>();
   #isGoingOn = false;
+  readonly #onFault: (error: unknown) => void;
+
+  /** `onFault` gets what an `expire` throws. */
+  constructor(onFault: (error: unknown) => void) {
+    this.#onFault = onFault;
+  }
 
   /** Calls `expire` once `timeoutMs` are over, unless it is removed before. */
   add(item: Expiring, timeoutMs: number): void {
@@ -88,7 +94,11 @@ export class DeadlineQueue {
     for (const slot of this.#due) {
       for (const item of this.#slots.get(keyOf(slot)) ?? []) {
         this.remove(item);
-        item.expire();
+        try {
+          item.expire();
+        } catch (error) {
+          this.#onFault(error);
+        }
         if (performance.now() < untilMs) continue;
         this.#goOnSoon();
         return;
