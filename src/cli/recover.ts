@@ -134,9 +134,8 @@ async function recover(folder: string, options: RecoverOptions): Promise<void> {
       join(folder, RECOVERY_FILES.genesis),
       join(folder, RECOVERY_FILES.state),
     ];
-    const { clockBoundMs } = genesis;
     const nonce = randomId();
-    const next = { ...genesisAfter(current, quotaBytes, nonce), clockBoundMs };
+    const next = genesisAfter(genesis, current, quotaBytes, nonce);
     writeNew(genesisFile, formatGenesis(next));
     await saveSnapshot(best.client, stateFile, snapshotMaxBytes(quotaBytes)).catch((error: unknown) => {
       rmSync(folder, { recursive: true });

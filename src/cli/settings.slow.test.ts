@@ -7,7 +7,7 @@ import { type TestContext, test } from "node:test";
 import { EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { createIdentityKey } from "../node/pki.ts";
-import { EXECUTION_RULES, RESCUE_RULES } from "../replica/cluster-state.ts";
+import { EXECUTION_RULES } from "../replica/cluster-state.ts";
 import { parseChange } from "./settings.ts";
 import { type DemoLine, kmmr, startDemo, tlsOf } from "./testing/demo.ts";
 
@@ -86,8 +86,7 @@ test("the quota is changed on running masters by the operator alone, and outlive
     const settings = { quotaBytes: 2 ** 31, maxTxnOps: 128 };
     const { rules, ...shown } = JSON.parse(first.stdout);
     assert.deepEqual(shown, { version: 0, holdingBack: [], settings }, first.stderr);
-    // Newer ones are in force a moment after the start.
-    assert.ok(rules >= RESCUE_RULES && rules <= EXECUTION_RULES);
+    assert.equal(rules, EXECUTION_RULES);
 
     const lowered = await kmmr("settings", "set", "quota=1MiB", ...of);
     assert.match(lowered.stdout, /^quota +1.0 MiB .*\n(.*\n)+changed once;/m, lowered.stderr);

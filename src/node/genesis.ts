@@ -10,6 +10,7 @@ import { fromHex, toHex } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
 import { CLIENT_URLS_MAX, OPERATORS_MAX } from "../base/limits.ts";
 import { Membership, MembershipError } from "../consensus/membership.ts";
+import { EXECUTION_RULES } from "../replica/cluster-state.ts";
 import { INITIAL_SETTINGS } from "../replica/settings.ts";
 import type { Operators } from "../replica/signed-change.ts";
 
@@ -61,10 +62,10 @@ export interface Genesis {
 }
 
 /**
- * With these rules of execution (replica/cluster-state.ts) new clusters begin. Later ones wait for the word of every master, and a liar
- * must not keep away those by which it is convicted, a lost operator replaced, or a change of members made safe.
+ * New clusters begin with the newest rules of execution. Later ones wait for the word of every master, and a liar
+ * must not keep away those by which it is convicted, or its work is bounded.
  */
-export const FIRST_RULES = 11;
+export const FIRST_RULES: number = EXECUTION_RULES;
 
 /** With less, a proposal that a busy machine has held up would be taken for one with a false time. */
 export const CLOCK_BOUND_MS = { min: 1_000, max: 60_000 } as const;

@@ -17,6 +17,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
+import { EXECUTION_RULES } from "../replica/cluster-state.ts";
 import { withSignature } from "../replica/signed-change.ts";
 import { encodeViewChange } from "../replica/view-change.ts";
 import { Views } from "../replica/views.ts";
@@ -56,7 +57,7 @@ async function prepare(context: TestContext, alter = (next: Genesis) => next, qu
   const [genesisFile, stateFile] = [join(recovered, "genesis.json"), join(recovered, "state.db")];
   writeFileSync(stateFile, Buffer.concat([bytes, createHash("sha256").update(bytes).digest()]));
   const view = followViews(genesis, []);
-  writeFileSync(genesisFile, formatGenesis(alter(genesisAfter(view, quotaBytes, 1n))));
+  writeFileSync(genesisFile, formatGenesis(alter(genesisAfter(genesis, view, quotaBytes, 1n))));
   const change = encodeRecovery({
     clusterId: genesis.clusterId,
     revision: store.revision,
@@ -131,6 +132,13 @@ test("who makes a recovery cannot slip other operators, parties or rules into it
     (next: Genesis) => ({ ...next, clusterId: 7n }),
   ])
     await assert.rejects((await prepare(context, alter)).load(), /does not follow from the cluster/);
+});
+
+test("a new cluster begins with the newest rules, and a recovered one with those of its genesis", async (context) => {
+  const { genesis, view } = await prepare(context);
+  assert.equal(genesis.rules, EXECUTION_RULES);
+  const after = (rules: number | undefined) => genesisAfter({ ...genesis, rules }, view, 2 ** 31, 1n).rules;
+  assert.deepEqual([undefined, 11, 13].map(after), [11, 11, 13]);
 });
 
 test("a store that is full is recovered", async (context) => {

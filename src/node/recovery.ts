@@ -24,7 +24,7 @@ import { parseChange } from "./change-file.ts";
 import { hashOfOpenFile } from "./file-hash.ts";
 import { writeFirstStartMark } from "./first-start.ts";
 import { replaceFile } from "./folder.ts";
-import { FIRST_RULES, formatGenesis, type Genesis, parseGenesis } from "./genesis.ts";
+import { formatGenesis, type Genesis, parseGenesis } from "./genesis.ts";
 import { hasIncarnation } from "./incarnation.ts";
 import { knownViews } from "./known-views.ts";
 import { STATE_FOLDER } from "./member-state.ts";
@@ -38,6 +38,8 @@ import type { KnownView } from "./view-chain.ts";
 
 /** Clients may have seen revisions that are lost: none comes twice, and whoever watches begins anew. */
 const BUMP_REVISION = 1_000_000_000;
+/** The rules of execution of v0.1.0. */
+const LEAST_RULES = 11;
 /** Beside the config file. */
 const KEPT_GENESIS = "genesis.before-recovery.json";
 
@@ -48,6 +50,7 @@ function idAfter(before: bigint, nonce: bigint): bigint {
 
 /** The masters that there are, as the first ones of another cluster. */
 export function genesisAfter(
+  { rules = 1, clockBoundMs }: Genesis,
   { membership, members, operators }: KnownView,
   quotaBytes: number,
   nonce: bigint,
@@ -55,7 +58,9 @@ export function genesisAfter(
   const voters = members.filter(({ isLearner }) => isLearner !== true);
   return {
     clusterId: idAfter(membership.clusterId, nonce),
-    rules: FIRST_RULES,
+    // Not this program's newest: in the middle of an upgrade both versions have to load it, and the way back has to stay open.
+    rules: Math.max(rules, LEAST_RULES),
+    clockBoundMs,
     operators,
     quotaBytes,
     members: voters.map(({ number: _, isLearner: _none, ...member }) => member),
@@ -105,10 +110,7 @@ function checkRecovery(files: OpenRecovery, before: Genesis, known: readonly Sig
   }
   // Operators sign its hash, and are not shown what stands in it.
   const next = parseGenesis(genesis);
-  const expected = {
-    ...genesisAfter(current, quotaBytes, nonce),
-    clockBoundMs: before.clockBoundMs,
-  };
+  const expected = genesisAfter(before, current, quotaBytes, nonce);
   if (formatGenesis(expected) !== formatGenesis(next)) {
     throw new RestoreError(
       `${join(folder, RECOVERY_FILES.genesis)}: does not follow from the cluster that was. Load it nowhere: have another party run kmmr recover, with this version of kmmr`,
