@@ -219,7 +219,7 @@ export class Simulation implements HostObserver {
     // Votes, and what comes of them, no client of a record has asked for. A liar may change a bit of its own.
     const asked = changes.filter(({ events }) => !isMarked(events[0]!.kv.key, OWN_PREFIX));
     checkValidity(asked, records, byzantine, this.#report);
-    checkExactlyOnce(asked, records, this.#report);
+    checkExactlyOnce(asked, records, this.#report, this.#wire.log.broadcasts(byzantine));
     const run = {
       lastCid: this.#execution.highest,
       changes: this.#changes,

@@ -186,6 +186,24 @@ test("validity: a value that nobody asked for, too early, changed, or refused", 
   judged(forged, GOOD, [2])("validity", 1);
 });
 
+test("exactly once: a value may come again only for each other name under which liars alone have put it", () => {
+  const judged = (...ofLiars: boolean[]) => {
+    const { changes, report, expect } = history([...HISTORY, put(keyValue("k/00", 5, "c0.1"))]);
+    const { request } = GOOD[0]!;
+    assert(request.type === "write");
+    checkExactlyOnce(
+      changes.all(),
+      GOOD,
+      report,
+      ofLiars.map((isOfLiars) => ({ ...request, isOfLiars })),
+    );
+    return expect;
+  };
+  judged(false, true)("exactly-once", 0);
+  judged(true)("exactly-once", 1);
+  judged(false, false)("exactly-once", 1);
+});
+
 test("exactly once: a put at two revisions, a deletion that nobody is left to explain", () => {
   const judged = (events: readonly WatchEvent[], records: readonly ClientRecord[]) => {
     const { changes, report, expect } = history(events);

@@ -3,11 +3,12 @@
  * member executes them. PROPOSEs show values, bundles their operations; which value it was, correct members say.
  */
 import { toByteString } from "../../../src/base/bytes.ts";
-import { DecodeError } from "../../../src/base/codec.ts";
+import { DecodeError, readIf } from "../../../src/base/codec.ts";
 import { type Bundle, decodeBundle } from "../../../src/consensus/bundle.ts";
 import type { Membership } from "../../../src/consensus/membership.ts";
 import { decodeMessage } from "../../../src/consensus/messages.ts";
 import { decodeValue, type Value, valueDigest } from "../../../src/consensus/value.ts";
+import { decodeBroadcast, identityOf, isBroadcast } from "../../../src/replica/broadcast-request.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
 import { decodeOperation } from "../../../src/store/operation.ts";
 import type { Operation } from "../../../src/store/types.ts";
@@ -26,6 +27,11 @@ export interface DecidedBatch {
 /** The same, with the member in whose bundle each operation stood. */
 export interface AuthoredBatch extends DecidedBatch {
   readonly origins: readonly MemberIndex[];
+}
+
+export interface DecidedBroadcast {
+  readonly operation: Operation;
+  readonly isOfLiars: boolean;
 }
 
 export class DecidedLog {
@@ -65,6 +71,23 @@ export class DecidedLog {
   /** The agreed time of a decided instance. */
   timestampMs(cid: number): number | undefined {
     return this.#values.get(this.#decided.get(cid) ?? "")?.timestampMs;
+  }
+
+  /** The requests to all masters that were decided, each once, and whether these liars alone have brought it. */
+  broadcasts(liars: ReadonlySet<MemberIndex>): DecidedBroadcast[] {
+    const found = new Map<string, DecidedBroadcast>();
+    for (const { digest } of [...this.#decided.values()].flatMap(
+      (key) => this.#values.get(key)?.bundles ?? [],
+    )) {
+      const { operations = [], origin = -1 } = this.#bundles.get(toByteString(digest)) ?? {};
+      for (const bytes of operations.filter(isBroadcast)) {
+        const identity = toByteString(identityOf(bytes));
+        const operation = readIf(decodeBroadcast, bytes)?.operation;
+        const isOfLiars = liars.has(origin) && found.get(identity)?.isOfLiars !== false;
+        if (operation !== undefined) found.set(identity, { operation, isOfLiars });
+      }
+    }
+    return [...found.values()];
   }
 
   /** Undefined when it is not known to the last operation. */

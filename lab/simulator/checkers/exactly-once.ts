@@ -5,8 +5,9 @@
  */
 import type { ClientRecord, Report } from "../history.ts";
 import type { Change } from "./changes.ts";
+import type { DecidedBroadcast } from "./decided-log.ts";
 import { ownedRevision } from "./linearizability.ts";
-import { putsOf, valueTag } from "./validity.ts";
+import { putsIn, putsOf, valueTag } from "./validity.ts";
 
 /** Keys below this prefix are attached to leases; clients delete them by no other way. */
 export const LEASED_PREFIX = "l/";
@@ -15,27 +16,41 @@ export function checkExactlyOnce(
   changes: readonly Change[],
   records: readonly ClientRecord[],
   report: Report,
+  broadcasts: readonly DecidedBroadcast[] = [],
 ): void {
-  checkPutsOnce(changes, records, report);
+  checkPutsOnce(changes, records, broadcasts, report);
   checkDeletionsOnce(changes, records, report);
 }
 
-function checkPutsOnce(changes: readonly Change[], records: readonly ClientRecord[], report: Report): void {
+/** A liar sees requests to all masters, and may put their values under other names: each of those is a request of its own. */
+function timesAllowed(tag: string, broadcasts: readonly DecidedBroadcast[]): number {
+  const same = broadcasts.filter(({ operation }) =>
+    putsIn(operation).some(({ value }) => valueTag(value) === tag),
+  );
+  return Math.min(same.length, 1 + same.filter(({ isOfLiars }) => isOfLiars).length);
+}
+
+function checkPutsOnce(
+  changes: readonly Change[],
+  records: readonly ClientRecord[],
+  broadcasts: readonly DecidedBroadcast[],
+  report: Report,
+): void {
   const repeatable = new Set<string>();
   for (const record of records) {
     if (!record.trusted) for (const { tag } of putsOf(record)) repeatable.add(tag);
   }
-  const executedAt = new Map<string, number>();
+  const executedAt = new Map<string, Set<number>>();
   for (const change of changes) {
     for (const event of change.events) {
       if (event.type !== "put") continue;
       const tag = valueTag(event.kv.value);
-      const first = executedAt.get(tag);
-      if (first !== undefined && first !== change.revision && !tag.startsWith("z") && !repeatable.has(tag)) {
-        const message = `the operation that puts ${tag} was executed at revisions ${first} and ${change.revision}`;
-        report({ checker: "exactly-once", message });
-      }
-      executedAt.set(tag, change.revision);
+      if (tag.startsWith("z") || repeatable.has(tag)) continue;
+      const revisions = (executedAt.get(tag) ?? new Set<number>()).add(change.revision);
+      executedAt.set(tag, revisions);
+      if (revisions.size === 1 || revisions.size <= timesAllowed(tag, broadcasts)) continue;
+      const message = `the operation that puts ${tag} was executed at revisions ${[...revisions].join(" and ")}`;
+      report({ checker: "exactly-once", message });
     }
   }
 }

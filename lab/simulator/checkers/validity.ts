@@ -29,7 +29,8 @@ export function putsOf(record: ClientRecord): { readonly tag: string; readonly k
   return puts.map(({ key, value }) => ({ tag: valueTag(value), key }));
 }
 
-function putsIn(operation: Operation | RequestOp): PutRequest[] {
+/** All puts that it may do, in either branch. */
+export function putsIn(operation: Operation | RequestOp): PutRequest[] {
   if (operation.type === "put") return [operation.put];
   return operation.type === "txn" ? [...operation.txn.success, ...operation.txn.failure].flatMap(putsIn) : [];
 }
