@@ -218,7 +218,7 @@ export class Simulation implements HostObserver {
     const changes = this.#changes.all();
     // Votes, and what comes of them, no client of a record has asked for. A liar may change a bit of its own.
     const asked = changes.filter(({ events }) => !isMarked(events[0]!.kv.key, OWN_PREFIX));
-    checkValidity(asked, records, byzantine, this.#report);
+    checkValidity(asked, records, byzantine, this.#report, this.#wire.log.operationsOf(byzantine));
     checkExactlyOnce(asked, records, this.#report, this.#wire.log.broadcasts(byzantine));
     const run = {
       lastCid: this.#execution.highest,

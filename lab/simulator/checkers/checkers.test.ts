@@ -186,6 +186,21 @@ test("validity: a value that nobody asked for, too early, changed, or refused", 
   judged(forged, GOOD, [2])("validity", 1);
 });
 
+test("validity: a changed value is a liar's own only where just that stands in its bundles", () => {
+  const { request } = GOOD[0]!;
+  assert(request.type === "write" && request.operation.type === "put");
+  const asked = request.operation.put;
+  const value = fromByteString("c0.1|xx");
+  const judged = (ofLiar: Partial<typeof asked>) => {
+    const { changes, report, expect } = history([put({ ...FIRST, value }), ...HISTORY.slice(1)]);
+    checkValidity(changes.all(), GOOD, new Set([3]), report, [{ type: "put", put: { ...asked, ...ofLiar } }]);
+    return expect;
+  };
+  judged({ value })("validity", 0);
+  judged({})("validity", 1);
+  judged({ value, key: "k/01" })("validity", 1);
+});
+
 test("exactly once: a value may come again only for each other name under which liars alone have put it", () => {
   const judged = (...ofLiars: boolean[]) => {
     const { changes, report, expect } = history([...HISTORY, put(keyValue("k/00", 5, "c0.1"))]);

@@ -73,13 +73,24 @@ export class DecidedLog {
     return this.#values.get(this.#decided.get(cid) ?? "")?.timestampMs;
   }
 
+  #decidedBundles(): Pick<Bundle, "operations" | "origin">[] {
+    const named = [...this.#decided.values()].flatMap((key) => this.#values.get(key)?.bundles ?? []);
+    return named.flatMap(({ digest }) => this.#bundles.get(toByteString(digest)) ?? []);
+  }
+
+  /** What stands in the decided bundles of these members, requests to all masters included. */
+  operationsOf(origins: ReadonlySet<MemberIndex>): Operation[] {
+    return this.#decidedBundles()
+      .flatMap(({ origin, operations }) => (origins.has(origin) ? operations : []))
+      .flatMap(
+        (bytes) => (isBroadcast(bytes) ? readIf(decodeBroadcast, bytes)?.operation : decoded(bytes)) ?? [],
+      );
+  }
+
   /** The requests to all masters that were decided, each once, and whether these liars alone have brought it. */
   broadcasts(liars: ReadonlySet<MemberIndex>): DecidedBroadcast[] {
     const found = new Map<string, DecidedBroadcast>();
-    for (const { digest } of [...this.#decided.values()].flatMap(
-      (key) => this.#values.get(key)?.bundles ?? [],
-    )) {
-      const { operations = [], origin = -1 } = this.#bundles.get(toByteString(digest)) ?? {};
+    for (const { operations, origin } of this.#decidedBundles()) {
       for (const bytes of operations.filter(isBroadcast)) {
         const identity = toByteString(identityOf(bytes));
         const operation = readIf(decodeBroadcast, bytes)?.operation;

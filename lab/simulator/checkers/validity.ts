@@ -1,9 +1,9 @@
 /**
  * Checks that whatever was executed had been asked for: each change of a key comes from an operation that a
  * client had submitted by then, or from a lease. Byzantine members may submit what they like, under their own
- * mark (see `byzantineMark`), and nobody else's.
+ * mark (see `byzantineMark`), and nobody else's. What they have spoilt before they signed it is known by their bundles.
  */
-import { toByteString } from "../../../src/base/bytes.ts";
+import { equalBytes, toByteString } from "../../../src/base/bytes.ts";
 import type { Operation, PutRequest, RequestOp, WatchEvent } from "../../../src/store/types.ts";
 import type { ClientRecord, Report } from "../history.ts";
 import type { Change } from "./changes.ts";
@@ -40,19 +40,30 @@ export function checkValidity(
   records: readonly ClientRecord[],
   byzantine: ReadonlySet<number>,
   report: Report,
+  ofLiars: readonly Operation[] = [],
 ): void {
   const sources = new Map<string, { record: ClientRecord; key: string }>();
   for (const record of records) {
     for (const { tag, key } of putsOf(record)) sources.set(`${tag}\0${key}`, { record, key });
   }
   const marks = [...byzantine].map(byzantineMark);
+  const liarsPuts = ofLiars.flatMap(putsIn);
+  const asked = records.flatMap(({ request }) => (request.type === "write" ? putsIn(request.operation) : []));
+  // A client's own put is judged as that, whoever has brought it.
+  const isSpoilt = (event: WatchEvent) => isAmong(event, liarsPuts) && !isAmong(event, asked);
   for (const change of changes) {
     for (const event of change.events) {
       const wrong = event.type === "put" ? checkPut(event, change, sources, marks) : undefined;
-      if (wrong === undefined) continue;
+      if (wrong === undefined || isSpoilt(event)) continue;
       report({ checker: "validity", message: `revision ${change.revision}, key ${event.kv.key}: ${wrong}` });
     }
   }
+}
+
+function isAmong({ kv }: WatchEvent, puts: readonly PutRequest[]): boolean {
+  return puts.some(
+    ({ key, value, lease }) => key === kv.key && lease === kv.lease && equalBytes(value, kv.value),
+  );
 }
 
 /** Who changes one bit of what it signs may hit its own mark. Those of clients differ from it in more. */
