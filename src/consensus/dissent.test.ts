@@ -90,6 +90,26 @@ test("a false root comes on record though its signer has sent the right one befo
   assertOnRecord(cluster, ["0 otherRoot"]);
 });
 
+test("and though its signer sends many later ones", () => {
+  const cluster = started({ checkpointInstances: 8 });
+  const held: (() => void)[] = [];
+  let cid = 0;
+  cluster.alter = (from, to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (message.type !== "checkpoint") return undefined;
+    cid = message.cid;
+    if (from !== 0) held.push(() => cluster.send(from, to, message));
+    return [];
+  };
+  while (held.length === 0) write(cluster, 1);
+  cluster.alter = () => undefined;
+  for (let later = 0; later <= 12; later++)
+    for (const to of [1, 2, 3]) cluster.send(0, to, falseRoot(0, cid + 1_000 * later));
+  for (const send of held) send();
+  cluster.run(1_000);
+  assertOnRecord(cluster, ["0 otherRoot"]);
+});
+
 test("and though a certificate brings the right one afterwards", () => {
   const cluster = started({ checkpointInstances: 8 });
   cluster.alter = (from, to, bytes) => {

@@ -17,11 +17,9 @@ import { signDecided } from "../consensus/votes.ts";
 import type { Store } from "../store/store.ts";
 import { encodeCertified, showCheckpoint } from "./checkpoint-proof.ts";
 import type { SinceCheckpoint } from "./position-row.ts";
-import { isDisputed, type Signed } from "./signed-roots.ts";
+import { isDisputed, type Signed, trimmed } from "./signed-roots.ts";
 import { encodeRequest } from "./state-requests.ts";
 
-/** Instances for which one member's signatures are kept. */
-const KEPT_PER_MEMBER = 8;
 /**
  * With so many own checkpoints that are not stable, more than f equal roots do, the own among them. A quorum may never
  * come: one member is away, and a faulty one keeps its signatures back.
@@ -228,9 +226,9 @@ export class Checkpoints {
   }
 
   #add(member: number, signed: Signed): void {
-    const kept = this.#signed[member]!;
-    kept.push(signed);
-    if (kept.length > KEPT_PER_MEMBER) kept.shift();
+    const { self } = this.#host.core;
+    const awaited = member === self ? [] : this.#signed[self]!.map(({ cid }) => cid).concat(this.#computing);
+    this.#signed[member] = trimmed([...this.#signed[member]!, signed], new Set(awaited));
     this.#considerStable(signed.cid);
   }
 

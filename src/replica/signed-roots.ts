@@ -1,6 +1,9 @@
 /** What members have signed of checkpoints that are not stable yet. */
 import { equalBytes, toByteString } from "../base/bytes.ts";
 
+/** Instances for which one member's signatures are kept, beside those of this member's own checkpoints. */
+const KEPT_PER_MEMBER = 8;
+
 export interface Signed {
   readonly cid: number;
   readonly root: Uint8Array;
@@ -26,4 +29,10 @@ export function isDisputed(
     counts.set(key, (counts.get(key) ?? 0) + 1);
   }
   return [...counts.values()].some((count) => count > f);
+}
+
+/** The newest of one member's signatures, and all for `awaited` instances: else a liar would push its false root out with later ones. */
+export function trimmed(signed: readonly Signed[], awaited: ReadonlySet<number>): Signed[] {
+  const newest = signed.filter(({ cid }) => !awaited.has(cid)).slice(-KEPT_PER_MEMBER);
+  return signed.filter((one) => awaited.has(one.cid) || newest.includes(one));
 }
