@@ -241,6 +241,7 @@ export class Member {
       restraints: () => this.#backend.restraints,
       progress: () => this.#replica,
       pending: () => this.#backend.pendingCount,
+      overBudget: () => this.#replica.store.overBudget,
       isLogDirect: () => this.#log.isDirect,
       logBufferedBytes: () => this.#log.bufferedBytes,
     });

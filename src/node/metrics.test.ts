@@ -31,6 +31,7 @@ function sourceOf(names: readonly string[]): MetricsSource {
     progress: () => ({ lastDecided: 0, lastExecuted: 0, behind: 0 }),
     pending: zero,
     logBufferedBytes: zero,
+    overBudget: () => ({ operation: 0, share: 2 }),
     isLogDirect: () => true,
   };
 }
@@ -82,6 +83,8 @@ test("every series is there before anything has happened, and shows what the lin
   const lines = new Set((await metrics.text()).split("\n"));
   for (const line of [
     "kmmr_stops_total 0",
+    'kmmr_operations_over_budget_total{budget="operation"} 0',
+    'kmmr_operations_over_budget_total{budget="share"} 2',
     'kmmr_misbehaviour_total{member="m2",fault="untrue"} 0',
     'kmmr_complaints_total{member="m2",duty="voting"} 0',
     'kmmr_transfers_total{phase="failed"} 0',

@@ -40,6 +40,8 @@ export interface MetricsSource {
   /** Bytes of records that are not durable yet. */
   logBufferedBytes(): number;
   isLogDirect(): boolean;
+  /** Operations that execution has refused, by budget. */
+  overBudget(): Readonly<Record<string, number>>;
 }
 
 /** etcd's buckets of the log sync: 1 ms doubling to 8 s, and three finer ones for fast disks. */
@@ -120,6 +122,13 @@ export class Metrics {
       help: "Instances that all masters together decided in two steps; the others took three.",
       type: "counter",
       samples: () => [{ labels: {}, value: this.#fast }],
+    });
+    registerComputed(this.registry, {
+      name: "kmmr_operations_over_budget_total",
+      help: "Operations refused for more work than one operation may cause, or than was left of their master's share.",
+      type: "counter",
+      samples: () =>
+        Object.entries(source.overBudget()).map(([budget, value]) => ({ labels: { budget }, value })),
     });
     collectDefaultMetrics({
       register: this.registry,

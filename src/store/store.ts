@@ -121,6 +121,8 @@ export class Store {
   clockBoundMs: number = PAUSE_CLOCK_BOUND_MS;
   /** Users and roles; only read by others. */
   readonly auth: AuthBook;
+  /** Operations that were refused for their work since the start, by the budget that they went over. No part of the state. */
+  readonly overBudget = { operation: 0, share: 0 };
   readonly #hasher: Hasher;
   readonly #digest: StateDigest;
   readonly #check: StateCheck;
@@ -305,6 +307,8 @@ export class Store {
     const refused = this.auth.isEnabled ? this.#checkAuth(operation) : undefined;
     const result = refused === undefined ? this.#run(operation, wantResult) : refusal(refused);
     if (result.type === "error" && result.error === StoreErrorCode.permissionDenied) permits.noteDenied();
+    if (result.type === "error" && result.error === work.refusal)
+      this.overBudget[result.error === StoreErrorCode.requestTooLarge ? "operation" : "share"]++;
     // Not by the result: the master that answers may refuse an answer to what all have done.
     if (permits.hasVotes && this.revision !== revision) this.#putAgreed();
     const debtMaxMs = permits.paysForObjects ? DEBT_MAX_MS : Number.POSITIVE_INFINITY;

@@ -63,6 +63,7 @@ test("what one operation and one batch may touch is bounded, and refused without
   });
   store.endBatch();
   assert.deepEqual(byMember, ["txn", "txn", "tooManyRequests", "txn"]);
+  assert.deepEqual(store.overBudget, { operation: refused.length, share: 2 });
   assert.deepEqual(run(store, 1, op.delete("b", "c"), op.put("y", ""), op.delete("y")), [
     "deleteRange",
     "put",
