@@ -3,6 +3,9 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import http2 from "node:http2";
 import test from "node:test";
+import { Http2Connection } from "../grpc/http2/connection.ts";
+import { ConnectionMemory } from "../grpc/memory.ts";
+import { MethodStats } from "../grpc/server/method-stats.ts";
 import type { EtcdClient } from "./testing/client.ts";
 import { type Fixture, KV, LEASE, startGateway, until, WATCH } from "./testing/fixture.ts";
 
@@ -125,6 +128,45 @@ for (const looks of [0, 1]) {
     await assert.rejects(client.unary("/etcdserverpb.Maintenance/MoveLeader", { targetID: 5 }), /planted/);
   });
 }
+
+for (const name of ["range", "lock", "JSON put"]) {
+  test(`${name}: the client hears of the end of a call though it cannot be booked`, {
+    timeout: 20_000,
+  }, async (context) => {
+    const fixture = await startGateway(context);
+    const { mock } = context.mock.method(MethodStats.prototype, "end", () => assert.fail("planted"));
+    await WAYS[name]!(fixture);
+    assert.ok(mock.callCount() > 0);
+  });
+}
+
+test("a watch that reads up ends where the backend throws between two slices, and the next one is served", async (context) => {
+  const { backend, client } = await startGateway(context);
+  await client.unary(`${KV}/Put`, { key: "a" });
+  const readUp = async () => {
+    const watch = client.duplex(WATCH);
+    watch.send({ create_request: { key: "a", start_revision: 1 } });
+    await watch.next();
+    return watch.next();
+  };
+  const { mock } = context.mock.method(backend, "unavailable", () => {
+    assert.ok(!new Error().stack!.includes("catch-up.ts"), "planted");
+  });
+  await assert.rejects(readUp(), /planted/);
+  mock.restore();
+  assert.equal((await readUp()).events.length, 1);
+});
+
+test("a connection is forgotten though its memory cannot be given back", async (context) => {
+  const { client, gateway } = await startGateway(context);
+  await client.unary(`${KV}/Put`, { key: "a" });
+  const { mock } = context.mock.method(ConnectionMemory.prototype, "close", () => assert.fail("planted"));
+  client.close();
+  await until(() => mock.callCount() > 0);
+  const farewell = context.mock.method(Http2Connection.prototype, "goAway");
+  await gateway.close();
+  assert.equal(farewell.mock.callCount(), 0);
+});
 
 const COUNTED = { put: "submit", range: "fence", "stream of keep-alives": "submit" } as const;
 

@@ -153,3 +153,14 @@ test("what a step throws is told once, at once or in a later turn, and its lane 
     ["now", "later"],
   );
 });
+
+test("an item that throws costs no other one its turn", async () => {
+  const log: string[] = [];
+  new Turns(() => log.push("fault")).forEach(
+    new Lane(),
+    () => ["last", "bad", "first"],
+    (item) => (item === "bad" ? assert.fail() : log.push(item)),
+  );
+  await finished(log, 3);
+  assert.deepEqual(log, ["first", "fault", "last"]);
+});

@@ -136,7 +136,11 @@ export class Turns {
     const left = lane.queued ? [] : items();
     if (left.length === 0) return;
     this.run(lane, () => {
-      work(left.pop()!);
+      try {
+        work(left.pop()!);
+      } catch (error) {
+        this.#fault(error);
+      }
       return left.length > 0;
     });
   }
@@ -158,14 +162,18 @@ export class Turns {
     try {
       return step();
     } catch (error) {
-      if (this.#onFault === undefined) throw error;
-      this.#onFault(error);
+      this.#fault(error);
       return false;
     } finally {
       this.#running = false;
       this.#spentMs += performance.now() - startedMs;
       if (this.#spentMs >= UNNOTICED_MS) this.#scheduleTurn();
     }
+  }
+
+  #fault(error: unknown): void {
+    if (this.#onFault === undefined) throw error;
+    this.#onFault(error);
   }
 
   #scheduleTurn(): void {

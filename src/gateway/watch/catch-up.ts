@@ -31,6 +31,8 @@ export interface CatchUpOptions {
   readonly delivered: () => number | undefined;
   /** The watcher has all that others have. */
   readonly caughtUp: (watcher: Watcher) => void;
+  /** Something was thrown that is no single stream's: all of them are to be closed, or they would wait for ever. */
+  readonly failed: (error: unknown) => void;
 }
 
 interface Turn {
@@ -96,12 +98,16 @@ export class CatchUp {
   }
 
   readonly #step = (): boolean => {
-    // While the process may not answer nothing is read; the door calls when it may again.
-    if (this.#options.backend.unavailable() !== undefined) {
-      this.#turn?.parts.return();
-      this.#turn = undefined;
-      this.#streams.clear();
-    } else this.#goOnFeeding();
+    try {
+      // While the process may not answer nothing is read; the door calls when it may again.
+      if (this.#options.backend.unavailable() !== undefined) {
+        this.#turn?.parts.return();
+        this.#turn = undefined;
+        this.#streams.clear();
+      } else this.#goOnFeeding();
+    } catch (error) {
+      this.#options.failed(error);
+    }
     this.#running = this.#turn !== undefined || this.#streams.size > 0;
     if (!this.#running) this.#shared = undefined;
     return this.#running;

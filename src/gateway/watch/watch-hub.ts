@@ -96,6 +96,7 @@ export class WatchHub {
       // Half of what ends a connection: else whoever deletes much at once could cut all that watch it off, at each new try.
       revisionSizeBytesMax: limits.clientMemorySizeBytesMax / 4,
       delivered: () => (this.isDelivering ? undefined : this.#delivered),
+      failed: (error) => this.#fail(error),
       caughtUp: (watcher) => this.#follow(watcher),
     });
   }
@@ -308,14 +309,14 @@ export class WatchHub {
       // Some watchers may have got an event and others not: all begin anew, from what they know they have.
       this.#delivery = undefined;
       this.#delivered = this.#context.revision;
-      for (const stream of [...this.#streams]) {
-        stream.attempt(() => {
-          throw error;
-        });
-      }
+      this.#fail(error);
     }
     return false;
   };
+
+  #fail(error: unknown): void {
+    for (const stream of [...this.#streams]) stream.failWith(error);
+  }
 
   /** Delivers a slice; gives whether there was more. */
   *#deliver(): Generator<void, boolean, void> {

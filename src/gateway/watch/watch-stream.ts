@@ -191,6 +191,13 @@ export class WatchStream implements StreamHandler {
     this.#call.attempt(work);
   }
 
+  /** Ends the call as if its own work had thrown this. */
+  failWith(error: unknown): void {
+    this.attempt(() => {
+      throw error;
+    });
+  }
+
   /**
    * Sends the pending events of all watchers, in one write; they have to be whole revisions. Where there is no room for them, as when
    * many streams get one large value, they are read again later.

@@ -393,8 +393,11 @@ export class Http2Connection {
     if (this.#isCleared) return false;
     this.#isCleared = true;
     this.#eachStream((stream) => this.forget(stream));
-    this.memory.close();
-    this.#events.closed();
+    try {
+      this.memory.close();
+    } finally {
+      this.#events.closed();
+    }
     return false;
   };
 

@@ -169,13 +169,22 @@ export abstract class CallWork<M extends Method> implements Call {
     }
   }
 
-  /** Books the end of the call, once. */
+  /** Gives back what this kind of call holds, at its end. */
+  protected abstract free(): void;
+
+  /** Books the end of the call, once. Never throws: nobody could tell the client any more that the call is over. */
   protected settle(code: GrpcCode): void {
     this.finished = true;
-    for (const errand of this.#errands ?? []) errand.cancel();
-    this.noteRequest();
-    this.method.stats.end(code, this.tookMs);
-    this.letGo();
-    this.whenOver?.();
+    try {
+      for (const errand of this.#errands ?? []) errand.cancel();
+      this.free();
+      this.noteRequest();
+      this.letGo();
+      this.method.stats.end(code, this.tookMs);
+    } catch (error) {
+      // For the log.
+      this.context.statusOfThrown(error, this.method);
+    }
+    if (this.whenOver !== undefined) this.attempt(this.whenOver);
   }
 }

@@ -138,10 +138,9 @@ abstract class Http2Call<M extends Method> extends CallWork<M> implements Expiri
     );
   }
 
-  protected override settle(code: GrpcCode): void {
+  protected free(): void {
     if (this.deadlineSlot >= 0) this.context.deadlines.remove(this);
     this.assembler?.clear();
-    super.settle(code);
   }
 
   /** Puts chunks together. */
@@ -362,7 +361,7 @@ export class StreamHttp2Call extends Http2Call<StreamMethod> implements StreamCa
   }
 
   #close(): void {
-    this.#whenClosed?.();
+    if (this.#whenClosed !== undefined) this.attempt(this.#whenClosed);
     if (this.#over || this.#handler === undefined) return;
     this.#over = true;
     try {

@@ -127,10 +127,9 @@ export class InnerUnaryCall extends CallWork<UnaryMethod> implements UnaryCall {
     this.heldBytes = sizeBytes;
   }
 
-  protected override settle(code: GrpcCode): void {
+  protected free(): void {
     this.hold(0);
     this.seat.memory.forget(this);
-    super.settle(code);
   }
 }
 
@@ -210,9 +209,12 @@ export class InnerStreamCall extends CallWork<StreamMethod> implements StreamCal
     this.#reader.resume();
   }
 
-  protected override settle(code: GrpcCode): void {
+  protected free(): void {
     this.#assembler.clear();
     this.seat.memory.forget(this);
+  }
+
+  protected override settle(code: GrpcCode): void {
     super.settle(code);
     this.#close();
   }
@@ -221,6 +223,6 @@ export class InnerStreamCall extends CallWork<StreamMethod> implements StreamCal
     if (this.#isClosed || this.#handler === undefined) return;
     this.#isClosed = true;
     this.attempt(() => this.#handler!.close());
-    this.count(-this.heldBytes);
+    this.attempt(() => this.count(-this.heldBytes));
   }
 }
