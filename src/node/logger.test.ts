@@ -30,6 +30,7 @@ test("metrics have etcd's names, and count leader changes but not the first lead
     pending: () => 3,
     logBufferedBytes: () => 0,
     isLogDirect: () => true,
+    overBudget: () => ({}),
   });
   metrics.trace({ kind: "regency", regency: 1, leader: 0 });
   metrics.trace({ kind: "regency", regency: 2, leader: 1 });
