@@ -110,6 +110,27 @@ test("and though its signer sends many later ones", () => {
   assertOnRecord(cluster, ["0 otherRoot"]);
 });
 
+test("and though the checkpoint was stable by fewer than a quorum, or is not the newest any more", () => {
+  for (const isLate of [false, true]) {
+    const cluster = started({ checkpointInstances: 8 });
+    const held: (() => void)[] = [];
+    const cids = new Set<number>();
+    cluster.alter = (from, to, bytes) => {
+      const message = decodeMessage(bytes);
+      if (message.type !== "checkpoint") return undefined;
+      cids.add(message.cid);
+      if (from !== 0) held.push(() => cluster.send(from, to, message));
+      return [];
+    };
+    while (cids.size < 4) write(cluster, 1);
+    cluster.alter = () => undefined;
+    const lie = () => cluster.send(0, 1, falseRoot(0, [...cids][0]!));
+    for (const send of isLate ? [...held, lie] : [lie, ...held]) send();
+    cluster.run(1_000);
+    assertOnRecord(cluster, ["0 otherRoot"]);
+  }
+});
+
 test("and though a certificate brings the right one afterwards", () => {
   const cluster = started({ checkpointInstances: 8 });
   cluster.alter = (from, to, bytes) => {

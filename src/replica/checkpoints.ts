@@ -17,6 +17,7 @@ import { signDecided } from "../consensus/votes.ts";
 import type { Store } from "../store/store.ts";
 import { encodeCertified, showCheckpoint } from "./checkpoint-proof.ts";
 import type { SinceCheckpoint } from "./position-row.ts";
+import { RootLedger } from "./root-ledger.ts";
 import { isDisputed, type Signed, trimmed } from "./signed-roots.ts";
 import { encodeRequest } from "./state-requests.ts";
 
@@ -52,6 +53,7 @@ export interface CheckpointHost {
 export class Checkpoints {
   readonly #host: CheckpointHost;
   readonly #signed: Signed[][];
+  readonly #ledger: RootLedger;
   /** Checkpoints whose roots are not known yet, oldest first; of some they never will be. */
   #computing: number[] = [];
   #sinceInstances = 0;
@@ -73,6 +75,7 @@ export class Checkpoints {
 
   constructor(host: CheckpointHost) {
     this.#host = host;
+    this.#ledger = new RootLedger(host.core);
     // A learner has a place of its own, in which nothing is ever signed.
     const { membership, self } = host.core;
     this.#signed = Array.from({ length: Math.max(membership.n, self + 1) }, () => []);
@@ -153,6 +156,7 @@ export class Checkpoints {
     const { cid, root } = computed;
     this.#host.trace(cid, root, false);
     this.#unconfirmed = cid;
+    this.#ledger.open(cid, root, this.#signed);
     if (core.checkpoint?.cid === cid) this.#executedAgain(root, core.checkpoint);
     this.#sign(cid, root);
   }
@@ -180,6 +184,7 @@ export class Checkpoints {
     const { cid, root, signature } = message;
     const waits = cid <= this.#reached[from]! || cid === core.viewStart;
     this.#reached[from] = Math.max(this.#reached[from]!, cid);
+    this.#ledger.take(from, message);
     if (cid <= (core.checkpoint?.cid ?? 0)) {
       if (cid === core.checkpoint?.cid) compareRoot(core, from, message, core.checkpoint);
       // It still waits for a quorum: somebody gave its signature to some members only. At a view's start its votes wait, too.
@@ -217,7 +222,7 @@ export class Checkpoints {
       const isNews = before === undefined || (equalBytes(root, own.root) && !equalBytes(root, before.root));
       if (kept === undefined || !isNews || !core.checker.signedBy(member, statement, signature)) continue;
       if (before !== undefined) kept.splice(kept.indexOf(before), 1);
-      this.#add(member, { cid, root, signature, other: before });
+      this.#add(member, { cid, root, signature });
     }
     // Those that can sign the decision again may be too few by now.
     if (this.#uncertified !== cid || decision.cid !== cid || !core.checker.decision(decision)) return;
@@ -226,9 +231,8 @@ export class Checkpoints {
   }
 
   #add(member: number, signed: Signed): void {
-    const { self } = this.#host.core;
-    const awaited = member === self ? [] : this.#signed[self]!.map(({ cid }) => cid).concat(this.#computing);
-    this.#signed[member] = trimmed([...this.#signed[member]!, signed], new Set(awaited));
+    this.#ledger.take(member, signed);
+    this.#signed[member] = trimmed([...this.#signed[member]!, signed], new Set(this.#computing));
     this.#considerStable(signed.cid);
   }
 
@@ -282,10 +286,6 @@ export class Checkpoints {
     core.checkpointDecision = decision;
     this.#keep({ certificate, decision });
     this.#cut();
-    for (const [member, signed] of this.#signed.entries()) {
-      for (const one of signed.flatMap((counted) => [counted, counted.other]))
-        if (one?.cid === certificate.cid) compareRoot(core, member, one, certificate);
-    }
   }
 
   /**

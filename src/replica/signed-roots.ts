@@ -1,7 +1,7 @@
 /** What members have signed of checkpoints that are not stable yet. */
 import { equalBytes, toByteString } from "../base/bytes.ts";
 
-/** Instances for which one member's signatures are kept, beside those of this member's own checkpoints. */
+/** Instances for which one member's signatures are kept, beside those whose roots this member is computing. */
 const KEPT_PER_MEMBER = 8;
 
 export interface Signed {
