@@ -52,8 +52,8 @@ export class Court {
   readonly #given = new Map<MemberIndex, Map<MemberIndex, string>>();
   readonly #witnesses = new Map<MemberIndex, { readonly viewId: number; readonly witness: Witness }>();
   readonly #witnessed = new Set<MemberIndex>();
-  /** Who has caused somebody more work than it may: not all that it says is read. */
-  readonly #overspent = new Set<MemberIndex>();
+  /** Who has caused each member more work than it may, in its present life: that one has not read all that it said. */
+  readonly #overspent = new Map<MemberIndex, Set<MemberIndex>>();
   /** When each member first executed the conviction of another, by the convicted one. */
   readonly #convictedAtMs = new Map<MemberIndex, Map<MemberIndex, number>>();
   /** All that was put on record against anybody, in the words of the members. */
@@ -133,7 +133,8 @@ export class Court {
         this.#rules = Math.max(this.#rules, event.rules);
         break;
       case "misbehaviour":
-        if (event.fault === "overspent") this.#overspent.add(event.member);
+        if (event.fault === "overspent")
+          this.#overspent.set(by, (this.#overspent.get(by) ?? new Set<MemberIndex>()).add(event.member));
         if (event.fault !== "contradiction" && !this.#convictsAlone(event)) break;
         this.#witnessed.add(event.member);
         this.#found.set(by, (this.#found.get(by) ?? new Map()).set(event.member, event.what));
@@ -195,6 +196,7 @@ export class Court {
   restarted(member: MemberIndex): void {
     this.#found.delete(member);
     this.#given.delete(member);
+    this.#overspent.delete(member);
     this.#witnesses.delete(member);
   }
 
@@ -207,7 +209,7 @@ export class Court {
       message: `member ${by} has a proof against ${member}, which is not convicted: ${what}`,
     }));
     const given = open(this.#given.get(by))
-      .filter(([member]) => !this.#overspent.has(member))
+      .filter(([member]) => !this.#overspent.get(by)?.has(member))
       .map(([member, what]) => ({
         checker: "witness",
         message: `member ${by} got from ${member}, which is not convicted, ${what}`,
