@@ -2,12 +2,13 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import http2 from "node:http2";
-import test from "node:test";
+import test, { type TestContext } from "node:test";
 import { Http2Connection } from "../grpc/http2/connection.ts";
 import { ConnectionMemory } from "../grpc/memory.ts";
 import { MethodStats } from "../grpc/server/method-stats.ts";
 import type { EtcdClient } from "./testing/client.ts";
 import { type Fixture, KV, LEASE, startGateway, until, WATCH } from "./testing/fixture.ts";
+import { WatchStream } from "./watch/watch-stream.ts";
 
 const TIMEOUT_MS = 3_000;
 /** More than any request here asks of the backend. */
@@ -140,21 +141,63 @@ for (const name of ["range", "lock", "JSON put"]) {
   });
 }
 
-test("a watch that reads up ends where the backend throws between two slices, and the next one is served", async (context) => {
-  const { backend, client } = await startGateway(context);
+/** Has the backend throw whenever `caller` is on the stack. */
+function plantUnder(context: TestContext, { backend }: Fixture, caller: string) {
+  return context.mock.method(backend, "unavailable", () => {
+    assert.ok(!new Error().stack!.includes(caller), "planted");
+  }).mock;
+}
+
+/** The first events of a watch from this revision on, behind which something is written. */
+async function watched({ client }: Fixture, revision: number) {
+  const watch = client.duplex(WATCH);
+  watch.send({ create_request: { key: "a", start_revision: revision } });
+  await watch.next();
   await client.unary(`${KV}/Put`, { key: "a" });
-  const readUp = async () => {
-    const watch = client.duplex(WATCH);
-    watch.send({ create_request: { key: "a", start_revision: 1 } });
-    await watch.next();
-    return watch.next();
-  };
-  const { mock } = context.mock.method(backend, "unavailable", () => {
-    assert.ok(!new Error().stack!.includes("catch-up.ts"), "planted");
+  return (await watch.next()).events;
+}
+
+async function figureOf({ gateway }: Fixture, name: string): Promise<number> {
+  return Number(new RegExp(`^${name} (.+)$`, "m").exec(await gateway.registry.metrics())?.[1]);
+}
+
+for (const [caller, revision] of Object.entries({ "watch-service.ts": 0, runPump: 0, "catch-up.ts": 1 })) {
+  test(`a watch ends and is forgotten where the backend throws in ${caller}`, async (context) => {
+    const fixture = await startGateway(context);
+    const planted = plantUnder(context, fixture, caller);
+    await assert.rejects(watched(fixture, revision), /planted/);
+    planted.restore();
+    assert.equal(await figureOf(fixture, "etcd_debugging_mvcc_watch_stream_total"), 0);
+    assert.ok((await watched(fixture, revision)).length > 0);
   });
-  await assert.rejects(readUp(), /planted/);
-  mock.restore();
-  assert.equal((await readUp()).events.length, 1);
+}
+
+for (const method of ["close", "failWith"] as const) {
+  test(`reading up neither spins nor stands still where a stream's ${method} throws, too`, async (context) => {
+    const fixture = await startGateway(context);
+    const planted = plantUnder(context, fixture, "catch-up.ts");
+    const { mock } = context.mock.method(WatchStream.prototype, method, () => assert.fail("planted"));
+    const first = watched(fixture, 1).catch(() => {});
+    await until(() => mock.callCount() > 0);
+    const before = planted.callCount();
+    for (let turn = 0; turn < 200; turn++) await new Promise(setImmediate);
+    assert.ok(planted.callCount() - before < 100);
+    context.mock.restoreAll();
+    assert.ok((await watched(fixture, 1)).length > 0);
+    await first;
+  });
+}
+
+test("a request counts no longer though its answer's memory cannot be given back", async (context) => {
+  const fixture = await startGateway(context);
+  const { mock } = context.mock.method(ConnectionMemory.prototype, "addRequest");
+  context.mock
+    .method(ConnectionMemory.prototype, "forget")
+    .mock.mockImplementationOnce(() => assert.fail("planted"));
+  await WAYS["JSON put"]!(fixture);
+  await until(
+    () => mock.callCount() > 0 && mock.calls.reduce((sum, call) => sum + call.arguments[0], 0) === 0,
+  );
 });
 
 test("a connection is forgotten though its memory cannot be given back", async (context) => {

@@ -13,8 +13,8 @@ export class WatchService {
   constructor(context: ServiceContext, hubs: WatchHubs) {
     this.methods = [
       streaming(PATH, (call) => {
-        const stream = hubs.open(call);
         const reason = context.backend.unavailable();
+        const stream = hubs.open(call);
         if (reason !== undefined) call.finish(BACKEND_STATUS[reason]);
         return stream;
       }),

@@ -106,7 +106,12 @@ export class CatchUp {
         this.#streams.clear();
       } else this.#goOnFeeding();
     } catch (error) {
+      this.#turn = undefined;
+      this.#shared = undefined;
+      this.#streams.clear();
+      this.#running = false;
       this.#options.failed(error);
+      return false;
     }
     this.#running = this.#turn !== undefined || this.#streams.size > 0;
     if (!this.#running) this.#shared = undefined;

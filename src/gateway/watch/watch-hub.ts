@@ -269,12 +269,14 @@ export class WatchHub {
 
   readonly #runPump = (): void => {
     this.#pumpScheduled = false;
-    this.pump();
+    try {
+      this.pump();
+    } catch (error) {
+      this.#fail(error);
+    }
   };
 
-  /**
-   * Gives synced watchers what has happened. What takes long goes on by itself. Never throws.
-   */
+  /** Gives synced watchers what has happened. What takes long goes on by itself. */
   pump(): void {
     if (this.isDelivering || this.#closed || this.#context.revision === this.#delivered) return;
     if (this.#context.backend.unavailable() !== undefined) return;
@@ -320,8 +322,7 @@ export class WatchHub {
 
   /** Delivers a slice; gives whether there was more. */
   *#deliver(): Generator<void, boolean, void> {
-    const { revision } = this.#context;
-    this.#deliveredSoon = revision;
+    const revision = (this.#deliveredSoon = this.#context.revision);
     if (this.#synced.size > 0) {
       const slice = this.#slices.readRecent(this.#delivered + 1, revision);
       if (slice === undefined) yield* this.#overtaken(revision);

@@ -177,9 +177,10 @@ export abstract class CallWork<M extends Method> implements Call {
     this.finished = true;
     try {
       for (const errand of this.#errands ?? []) errand.cancel();
-      this.free();
       this.noteRequest();
+      // First: what else it holds goes with its connection at the latest.
       this.letGo();
+      this.free();
       this.method.stats.end(code, this.tookMs);
     } catch (error) {
       // For the log.
