@@ -6,7 +6,7 @@ export const DETECTION: readonly OldHole[] = [
     "Dissent, a false root comes on no record",
     "consensus/dissent.test.ts",
     "false roots, before or after",
-    patch("consensus/dissent.ts", "if (equalBytes(root, stable.root)) return false;", "return false;"),
+    patch("consensus/dissent.ts", "if (equalBytes(root, stable.root)) return;", "return;"),
   ),
   hole(
     "Dissent, a false execution comes on no record",

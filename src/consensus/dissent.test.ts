@@ -5,6 +5,7 @@ import { DISSENT_RULES } from "../replica/proof-rules.ts";
 import { put, TestCluster, testHasher, testSigner, testVerifier } from "../replica/testing/cluster.ts";
 import { againstQuorum, decodeEvidence, type Evidence, encodeEvidence, isProven } from "./evidence.ts";
 import type { SignedStatement } from "./fault.ts";
+import type { Message } from "./messages.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
 import { checkpointStatement, decidedStatement } from "./statements.ts";
 
@@ -129,6 +130,30 @@ test("and though the checkpoint was stable by fewer than a quorum, or is not the
     cluster.run(1_000);
     assertOnRecord(cluster, ["0 otherRoot"]);
   }
+});
+
+test("and though its signer's first signature of the right one was junk; a replay is not proven anew", (context) => {
+  const cluster = started({ checkpointInstances: 8 });
+  const votes = new Map<number, Message & { type: "checkpoint" }>();
+  cluster.alter = (from, _to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (message.type !== "checkpoint") return undefined;
+    votes.set(from, message);
+    return [];
+  };
+  while (votes.size < 4) write(cluster, 1);
+  const right = votes.get(0)!;
+  const lie = falseRoot(0, right.cid);
+  for (const message of [{ ...right, signature: lie.signature }, right, lie]) cluster.send(0, 1, message);
+  cluster.send(2, 1, votes.get(2)!);
+  cluster.run(1_000);
+  assertOnRecord(cluster, ["0 otherRoot"]);
+  cluster.alter = () => undefined;
+  write(cluster, 40);
+  const { mock } = context.mock.method(testVerifier, "verify");
+  cluster.send(0, 1, lie);
+  cluster.run(10);
+  assert.equal(mock.callCount(), 0);
 });
 
 test("and though a certificate brings the right one afterwards", () => {

@@ -21,17 +21,17 @@ export interface Doubt {
   readonly sinceMs: number;
 }
 
-/** What a member signed for the instance of a checkpoint that others have signed. Gives whether that makes a proof. */
+/** What a member signed for the instance of a checkpoint that others have signed. */
 export function compareRoot(
   core: Core,
   member: number,
   { root, signature }: { readonly root: Uint8Array; readonly signature: Uint8Array },
   stable: CheckpointCertificate,
-): boolean {
-  if (equalBytes(root, stable.root)) return false;
+): void {
+  if (equalBytes(root, stable.root)) return;
   const of = (one: Uint8Array) => checkpointStatement(core.membership.digest, stable.cid, one).slice();
   const others = stable.signatures.map((other) => ({ ...other, statement: of(stable.root) }));
-  return record(core, { member, statement: of(root), signature }, others);
+  record(core, { member, statement: of(root), signature }, others);
 }
 
 /** What a member says of its execution in a vote. */
@@ -73,13 +73,11 @@ function votesThatSay(core: Core, { executedCid, executionHash }: ExecutionRepor
   return [...found.values()];
 }
 
-function record(core: Core, signed: SignedStatement, others: readonly SignedStatement[]): boolean {
+function record(core: Core, signed: SignedStatement, others: readonly SignedStatement[]): void {
   const isSigned = (one: SignedStatement) => core.checker.signedBy(one.member, one.statement, one.signature);
-  if (core.isLearner || others.length < core.quorum || !isSigned(signed)) return false;
+  if (core.isLearner || others.length < core.quorum || !isSigned(signed)) return;
   // A certificate that came with a state is as its sender made it, and may name a member twice.
   const byMember = new Map(others.filter(isSigned).map((one) => [one.member, one]));
   const quorum = [...byMember.values()].slice(0, core.quorum);
-  if (quorum.length < core.quorum) return false;
-  core.application.caught(againstQuorum(signed, quorum));
-  return true;
+  if (quorum.length === core.quorum) core.application.caught(againstQuorum(signed, quorum));
 }

@@ -13,7 +13,7 @@ const CHECKPOINTS_KEPT = 8;
 interface Page {
   readonly cid: number;
   readonly root: Uint8Array;
-  /** Signatures of the own root, by member. They are checked only where somebody differs. */
+  /** Signatures of the own root, by member; a quorum of them at most. */
   readonly agreeing: Map<number, Uint8Array>;
   /** The first other root that a member has signed. */
   readonly differing: Map<number, Signed>;
@@ -37,24 +37,22 @@ export class RootLedger {
     }
   }
 
-  /** What came over this member's own link, or was checked. Once a quorum agrees, those that differ come on record. */
+  /** Takes what `member` may have signed. Once a quorum agrees, those that differ come on record. */
   take(member: number, signed: Signed): void {
     const core = this.#core;
     const page = this.#pages.find(({ cid }) => cid === signed.cid);
     if (page === undefined) return;
     const { cid, root, agreeing, differing } = page;
     const agrees = equalBytes(root, signed.root);
-    if ((agrees ? agreeing : differing).has(member)) return;
+    if (agrees ? agreeing.has(member) || agreeing.size >= core.quorum : differing.has(member)) return;
+    const statement = checkpointStatement(core.membership.digest, cid, signed.root);
+    if (!core.checker.signedBy(member, statement, signed.signature)) return;
     if (agrees) agreeing.set(member, signed.signature);
-    else {
-      const statement = checkpointStatement(core.membership.digest, cid, signed.root);
-      if (!core.checker.signedBy(member, statement, signed.signature)) return;
-      differing.set(member, signed);
-    }
-    if (agreeing.size < core.quorum || differing.size === 0) return;
+    else differing.set(member, signed);
+    if (agreeing.size < core.quorum) return;
     const signatures = Array.from(agreeing, ([signer, signature]) => ({ member: signer, signature }));
     for (const [signer, other] of differing) {
-      if (compareRoot(core, signer, other, { cid, root, signatures })) differing.delete(signer);
+      if (agrees || signer === member) compareRoot(core, signer, other, { cid, root, signatures });
     }
   }
 }
