@@ -112,3 +112,28 @@ test("a restarted member counts its own WRITE again that others still have, and 
   assert.equal(acceptsAfter({ ...own, signature: new Uint8Array(64) }, value), 0);
   assert.equal(acceptsAfter(own, other), 0);
 });
+
+test("the limit: where nobody reminds it, a disk put back brings the very report that a plain restart has to bring", () => {
+  const reportAfterRestart = (solo: Solo) => {
+    solo.restart();
+    solo.receive(0, { type: "authority", authority: solo.forge.authority(2, [0, 1, 2]) });
+    return solo.said("stopData")[0]!;
+  };
+  const solo = new Solo();
+  const { forge, self } = solo;
+  const copy = { log: [...solo.log], durable: solo.durable };
+  const bundle = forge.bundle(0, 1);
+  const value = forge.value([bundle]);
+  solo.receive(0, bundle.message, forge.propose(1, value));
+  for (const member of [0, 1, 2]) solo.receive(member, forge.write(member, 1, 1, value.digest));
+  const [accept] = solo.said("accept");
+  Object.assign(solo, copy);
+  const report = reportAfterRestart(solo);
+  assert.deepEqual(report, reportAfterRestart(new Solo()));
+  // And so it is what a liar sends that hides its ACCEPT.
+  const leader = new Solo({ self: 1 });
+  leader.receive(self, accept!);
+  leader.receive(0, { type: "authority", authority: forge.authority(2, [0, 2, 3]) });
+  leader.receive(self, report);
+  assert.ok(leader.traces.some((event) => event.kind === "misbehaviour" && event.fault === "contradiction"));
+});
