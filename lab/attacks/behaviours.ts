@@ -9,6 +9,7 @@ import { BEHAVIOUR_VARIABLE } from "./behaving.ts";
 import { calling, moveLead, unanswered } from "./calls.ts";
 import { replaceProcess } from "./replaced.ts";
 import { expectTransfer, outgrowLogs } from "./states.ts";
+import { bringAcceptsAbout } from "./taken-over.ts";
 
 const BEHAVING = new URL("./behaving.ts", import.meta.url);
 /** These give correct members a proof in every run. Others draw their lies, or need votes that are still open. */
@@ -58,6 +59,7 @@ function behaving(name: BehaviourName): Attack {
       liar.kill("SIGUSR2");
       if (occasion === "turns") await takeTurns(arena);
       if (occasion === "return") await returnWithoutState(arena);
+      if (name === "falseExecution") await bringAcceptsAbout(arena);
       while (arena.going()) await sleep(50);
       if (!hasActed) arena.delays.add("the lie was never told");
     },

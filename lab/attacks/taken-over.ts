@@ -22,6 +22,7 @@ import { type CutRequest, type Mishap, SCHEME_VARIABLE, type Uneven } from "./li
 import { replaceProcess, stopAttacker } from "./replaced.ts";
 
 const LIAR = new URL("./liar.ts", import.meta.url);
+const LATE = { times: 4, intervalMs: 1_000, durationMs: 60 };
 const FAILING_LINKS = new URL("./failing-links.ts", import.meta.url);
 const FLOODER = fileURLToPath(new URL("./flooder.ts", import.meta.url));
 /** A master of the demo loads its lie when it is told to. */
@@ -116,6 +117,17 @@ async function order({ target }: Arena, request: Omit<ControlRequest, "master">)
   if (!ok) throw new Error(text);
 }
 
+/** While all masters are quick nobody sends an ACCEPT, and so nobody can lie in one: the last master is late a few times. */
+export async function bringAcceptsAbout({ cluster }: Arena): Promise<void> {
+  const pid = cluster.members.at(-1)!.pid!;
+  for (let count = 0; count < LATE.times; count++) {
+    await sleep(LATE.intervalMs);
+    process.kill(pid, "SIGSTOP");
+    await sleep(LATE.durationMs);
+    process.kill(pid, "SIGCONT");
+  }
+}
+
 /** A lie of `kmmr demo lie`, told by the leader, which goes on with it once it is none any more. */
 export function demoLie(how: LieName): Attack {
   const takesOver = LIES[how].needs === "newLead";
@@ -136,6 +148,7 @@ export function demoLie(how: LieName): Attack {
         // It may be caught before anybody has said that it leads.
         await moveLead(cluster, target).catch(unanswered);
       }
+      if (how === "bad-accepts") await bringAcceptsAbout(arena);
       // The next checkpoint may else come after the attack.
       if (how === "false-state")
         await calling(cluster, cluster.members[0]!, (client) => client.call(kmmrRpcs.signState, {}));
