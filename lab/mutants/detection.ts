@@ -6,13 +6,13 @@ export const DETECTION: readonly OldHole[] = [
     "Dissent, a false root comes on no record",
     "consensus/dissent.test.ts",
     "false roots, before or after",
-    patch("consensus/dissent.ts", "if (equalBytes(root, stable.root)) return;", "return;"),
+    patch("consensus/dissent.ts", "statement: of(root), signature", "statement: of(agreed.root), signature"),
   ),
   hole(
     "Dissent, a false execution comes on no record",
     "consensus/dissent.test.ts",
     "a member with a flipped bit comes on record",
-    patch("consensus/dissent.ts", "record(core, signed, others);", ""),
+    patch("consensus/dissent.ts", "record(core, provable.signed, votesThatSay(core, provable.own));", ""),
   ),
   hole(
     "Divergence, a wrong root goes unnoticed",

@@ -3,11 +3,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DISSENT_RULES } from "../replica/proof-rules.ts";
 import { put, TestCluster, testHasher, testSigner, testVerifier } from "../replica/testing/cluster.ts";
+import { Forge } from "../replica/testing/forge.ts";
 import { againstQuorum, decodeEvidence, type Evidence, encodeEvidence, isProven } from "./evidence.ts";
 import type { SignedStatement } from "./fault.ts";
 import type { Message } from "./messages.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
-import { checkpointStatement, decidedStatement } from "./statements.ts";
+import { acceptStatement, checkpointStatement, decidedStatement } from "./statements.ts";
+import { EXECUTION_REPORT_DISTANCE } from "./votes.ts";
+import { WorkBudget } from "./work-budget.ts";
+
+type Accept = Extract<Message, { type: "accept" }>;
 
 const { membership } = new TestCluster();
 const hashOf = (byte: number) => new Uint8Array(32).fill(byte);
@@ -145,12 +150,16 @@ test("and though its signer's first signature of the right one was junk; a repla
   const right = votes.get(0)!;
   const lie = falseRoot(0, right.cid);
   for (const message of [{ ...right, signature: lie.signature }, right, lie]) cluster.send(0, 1, message);
+  cluster.run(10);
+  const { mock } = context.mock.method(testVerifier, "verify");
   cluster.send(2, 1, votes.get(2)!);
   cluster.run(1_000);
+  const checks = mock.calls.filter(({ stack }) => stack.stack!.includes("root-ledger.ts"));
+  assert.equal(checks.length, 1, "who completes the quorum pays for its own signature alone");
   assertOnRecord(cluster, ["0 otherRoot"]);
   cluster.alter = () => undefined;
   write(cluster, 40);
-  const { mock } = context.mock.method(testVerifier, "verify");
+  mock.resetCalls();
   cluster.send(0, 1, lie);
   cluster.run(10);
   assert.equal(mock.callCount(), 0);
@@ -171,6 +180,57 @@ test("and though a certificate brings the right one afterwards", () => {
   cluster.alter = () => undefined;
   cluster.run(6_000);
   assertOnRecord(cluster, ["0 otherRoot"]);
+});
+
+/** Member 3 signs a false hash in each ACCEPT, behind what `before` makes of that. */
+function behindDecoys(cluster: TestCluster, before: (lie: Accept) => Message[]): void {
+  cluster.alter = (from, _to, bytes) => {
+    const vote = decodeMessage(bytes);
+    if (from !== 3 || vote.type !== "accept") return undefined;
+    const lie = falseAccept(vote);
+    return [...before(lie), lie].map((one) => encodeMessage(one).slice());
+  };
+  write(cluster, 10);
+  cluster.run(1_000);
+  assertOnRecord(cluster, ["3 otherExecution"]);
+}
+
+function falseAccept(vote: Accept): Accept {
+  const { regency, cid, digest, executedCid } = vote;
+  const statement = acceptStatement(membership.digest, regency, cid, digest, executedCid, hashOf(1));
+  return { ...vote, executionHash: hashOf(1), signature: signed(3, statement).signature };
+}
+
+test("a false execution comes on record though an unsigned one goes before each, which is reported", () => {
+  const cluster = started({ certifyInstances: 1 });
+  write(cluster, 3);
+  behindDecoys(cluster, (lie) => [{ ...lie, cid: lie.cid + 1_000 }]);
+  assert.ok(
+    cluster.traces.some(({ event }) => event.kind === "misbehaviour" && event.fault === "falseSignature"),
+  );
+});
+
+test("and though a signed one goes before each that no quorum speaks against", () => {
+  const cluster = started({ certifyInstances: 1 });
+  write(cluster, 3);
+  // In one instance only the leader names an execution.
+  let unnamed = 0;
+  cluster.alter = (from, _to, bytes) => {
+    const vote = decodeMessage(bytes);
+    if (from === 0 || (vote.type !== "accept" && vote.type !== "write")) return undefined;
+    const { regency, cid, digest } = vote;
+    unnamed = cid - EXECUTION_REPORT_DISTANCE;
+    return [encodeMessage(new Forge(membership)[vote.type](from, regency, cid, digest))];
+  };
+  write(cluster, 1);
+  behindDecoys(cluster, (lie) => [falseAccept({ ...lie, cid: lie.cid + 1_000, executedCid: unnamed })]);
+});
+
+test("and though its signer has nothing left to pay for the check with", (context) => {
+  const cluster = started({ certifyInstances: 1 });
+  write(cluster, 3);
+  context.mock.method(WorkBudget.prototype, "allows", (member: number) => member !== 3);
+  behindDecoys(cluster, () => []);
 });
 
 test("a member with a flipped bit comes on record, mends itself and goes on", () => {

@@ -11,8 +11,10 @@ import type { CheckpointCertificate, ExecutionReport } from "./messages.ts";
 import { checkpointStatement } from "./statements.ts";
 import { EXECUTION_REPORT_DISTANCE } from "./votes.ts";
 
-/** One vote of a member is looked into in this time, and waits as long for those of a quorum. */
+/** One proof against a member is made in this time, and its vote waits as long for those of a quorum. */
 const DOUBT_MS = 1_000;
+/** Of each member the votes about so many instances wait, the newest ones: a decoy that proves nothing takes one place alone. */
+const DOUBTS_MAX = 8;
 
 /** A vote that names another execution than this member's own. */
 export interface Doubt {
@@ -21,17 +23,40 @@ export interface Doubt {
   readonly sinceMs: number;
 }
 
-/** What a member signed for the instance of a checkpoint that others have signed. */
+type SignedRoot = { readonly root: Uint8Array; readonly signature: Uint8Array };
+
+/** What a member signed for the instance of a stable checkpoint. */
 export function compareRoot(
   core: Core,
   member: number,
-  { root, signature }: { readonly root: Uint8Array; readonly signature: Uint8Array },
+  said: SignedRoot,
   stable: CheckpointCertificate,
 ): void {
-  if (equalBytes(root, stable.root)) return;
-  const of = (one: Uint8Array) => checkpointStatement(core.membership.digest, stable.cid, one).slice();
-  const others = stable.signatures.map((other) => ({ ...other, statement: of(stable.root) }));
-  record(core, { member, statement: of(root), signature }, others);
+  if (equalBytes(said.root, stable.root)) return;
+  const { signed, others } = rootStatements(core, member, said, stable);
+  record(core, signed, others);
+}
+
+/** Another root than that of exactly a quorum, where all the signatures have been checked. */
+export function recordRoot(
+  core: Core,
+  member: number,
+  said: SignedRoot,
+  agreed: CheckpointCertificate,
+): void {
+  const { signed, others } = rootStatements(core, member, said, agreed);
+  if (!core.isLearner) core.application.caught(againstQuorum(signed, others));
+}
+
+function rootStatements(
+  core: Core,
+  member: number,
+  { root, signature }: SignedRoot,
+  agreed: CheckpointCertificate,
+): { signed: SignedStatement; others: SignedStatement[] } {
+  const of = (one: Uint8Array) => checkpointStatement(core.membership.digest, agreed.cid, one).slice();
+  const others = agreed.signatures.map((other) => ({ ...other, statement: of(agreed.root) }));
+  return { signed: { member, statement: of(root), signature }, others };
 }
 
 /** What a member says of its execution in a vote. */
@@ -39,20 +64,31 @@ export function compareExecution(core: Core, member: number, vote: VoteMessage, 
   const { executedCid } = said;
   const executionHash = core.application.executionHash(executedCid);
   if (executionHash === undefined || equalBytes(executionHash, said.executionHash)) return;
-  if (!core.mayAnswer("doubt", member, DOUBT_MS)) return;
+  const { doubts, doubtSettledAtMs } = core.peers[member]!;
+  if (core.monotonicMs - doubtSettledAtMs < DOUBT_MS) return;
+  const at = doubts.findLastIndex(({ own }) => own.executedCid >= executedCid) + 1;
+  if (at === DOUBTS_MAX || doubts[at - 1]?.own.executedCid === executedCid) return;
   const signed = signedVote(core, member, vote);
-  core.peers[member]!.doubt = { signed, own: { executedCid, executionHash }, sinceMs: core.monotonicMs };
+  if (!core.checker.signedBy(member, signed.statement, signed.signature)) {
+    core.suspect(member, "bad signature on a vote that names another execution");
+    return;
+  }
+  doubts.splice(at, 0, { signed, own: { executedCid, executionHash }, sinceMs: core.monotonicMs });
+  doubts.splice(DOUBTS_MAX);
 }
 
 /** On ticks: whether the votes of a quorum have come that say what this member has. */
 export function settleDoubts(core: Core): void {
   for (const peer of core.peers) {
-    if (peer.doubt === undefined) continue;
-    const { signed, own, sinceMs } = peer.doubt;
-    const others = votesThatSay(core, own);
-    if (others.length < core.quorum && core.monotonicMs - sinceMs < DOUBT_MS) continue;
-    peer.doubt = undefined;
-    record(core, signed, others);
+    if (peer.doubts.length === 0) continue;
+    const provable = peer.doubts.findLast(({ own }) => votesThatSay(core, own).length >= core.quorum);
+    if (provable === undefined) {
+      peer.doubts = peer.doubts.filter(({ sinceMs }) => core.monotonicMs - sinceMs < DOUBT_MS);
+      continue;
+    }
+    peer.doubts = [];
+    peer.doubtSettledAtMs = core.monotonicMs;
+    record(core, provable.signed, votesThatSay(core, provable.own));
   }
 }
 

@@ -57,8 +57,9 @@ export class Peer {
   strayReport: Uint8Array | undefined;
   /** Its newest DECIDEDs, one for each instance; unchecked. */
   readonly lastDecideds: Extract<Message, { type: "decided" }>[] = [];
-  /** A vote of it that is looked into. */
-  doubt: Doubt | undefined;
+  /** Votes of it that are looked into, that about the newest instance first. */
+  doubts: Doubt[] = [];
+  doubtSettledAtMs = Number.NEGATIVE_INFINITY;
   /** Its PROPOSE that does not follow the decision before, or its own SYNC, until a certificate shows that. */
   offChain: RefusedProposal | undefined;
   /** Convicted: see shut-out.ts. */

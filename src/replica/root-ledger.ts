@@ -4,7 +4,7 @@
  */
 import { equalBytes } from "../base/bytes.ts";
 import type { Core } from "../consensus/core.ts";
-import { compareRoot } from "../consensus/dissent.ts";
+import { recordRoot } from "../consensus/dissent.ts";
 import { checkpointStatement } from "../consensus/statements.ts";
 import type { Signed } from "./signed-roots.ts";
 
@@ -52,7 +52,7 @@ export class RootLedger {
     if (agreeing.size < core.quorum) return;
     const signatures = Array.from(agreeing, ([signer, signature]) => ({ member: signer, signature }));
     for (const [signer, other] of differing) {
-      if (agrees || signer === member) compareRoot(core, signer, other, { cid, root, signatures });
+      if (agrees || signer === member) recordRoot(core, signer, other, { cid, root, signatures });
     }
   }
 }
