@@ -182,11 +182,11 @@ test("and though a certificate brings the right one afterwards", () => {
   assertOnRecord(cluster, ["0 otherRoot"]);
 });
 
-/** Member 3 signs a false hash in each ACCEPT, behind what `before` makes of that. */
+/** Member 3 signs a false hash in each ACCEPT for members 0 and 1, behind what `before` makes of that. */
 function behindDecoys(cluster: TestCluster, before: (lie: Accept) => Message[]): void {
-  cluster.alter = (from, _to, bytes) => {
+  cluster.alter = (from, to, bytes) => {
     const vote = decodeMessage(bytes);
-    if (from !== 3 || vote.type !== "accept") return undefined;
+    if (from !== 3 || to > 1 || vote.type !== "accept") return undefined;
     const lie = falseAccept(vote);
     return [...before(lie), lie].map((one) => encodeMessage(one).slice());
   };
@@ -226,7 +226,37 @@ test("and though a signed one goes before each that no quorum speaks against", (
   behindDecoys(cluster, (lie) => [falseAccept({ ...lie, cid: lie.cid + 1_000, executedCid: unnamed })]);
 });
 
-test("and though its signer has nothing left to pay for the check with", (context) => {
+test("and though one goes before each whose quorum has an unsigned vote", () => {
+  const cluster = started({ certifyInstances: 1 });
+  write(cluster, 3);
+  let spoilt = 0;
+  cluster.alter = (from, _to, bytes) => {
+    const vote = decodeMessage(bytes);
+    if (from < 2 || vote.type !== "accept") return undefined;
+    spoilt = vote.cid - EXECUTION_REPORT_DISTANCE;
+    const unnamed = new Forge(membership).accept(from, vote.regency, vote.cid, vote.digest);
+    return [encodeMessage(from === 2 ? unnamed : { ...vote, signature: new Uint8Array(64) })];
+  };
+  write(cluster, 1);
+  behindDecoys(cluster, (lie) => [falseAccept({ ...lie, cid: lie.cid + 1_000, executedCid: spoilt })]);
+});
+
+test("of the false executions that their signer cannot pay for, few are checked", (context) => {
+  const cluster = started();
+  write(cluster, 100);
+  context.mock.method(WorkBudget.prototype, "allows", (member: number) => member !== 3);
+  const vote = new Forge(membership).accept(3, 999, 9_999, hashOf(2));
+  const lies = Array.from({ length: 100 }, (_, i) => falseAccept({ ...vote, executedCid: i + 1 }));
+  const { mock } = context.mock.method(testVerifier, "verify");
+  for (const lie of lies) cluster.send(3, 1, encodeMessage(lie));
+  cluster.run(5);
+  const checked = lies.filter((lie) =>
+    mock.calls.some((call) => Buffer.compare(call.arguments[2], lie.signature) === 0),
+  );
+  assert.equal(checked.length, 8);
+});
+
+test("one comes on record though its signer has nothing left to pay for the check with", (context) => {
   const cluster = started({ certifyInstances: 1 });
   write(cluster, 3);
   context.mock.method(WorkBudget.prototype, "allows", (member: number) => member !== 3);

@@ -21,6 +21,8 @@ export interface Doubt {
   readonly signed: SignedStatement;
   readonly own: ExecutionReport;
   readonly sinceMs: number;
+  /** Votes against it before a proof is tried: a quorum, and more once some of those were not signed. */
+  votesNeeded: number;
 }
 
 type SignedRoot = { readonly root: Uint8Array; readonly signature: Uint8Array };
@@ -68,12 +70,18 @@ export function compareExecution(core: Core, member: number, vote: VoteMessage, 
   if (core.monotonicMs - doubtSettledAtMs < DOUBT_MS) return;
   const at = doubts.findLastIndex(({ own }) => own.executedCid >= executedCid) + 1;
   if (at === DOUBTS_MAX || doubts[at - 1]?.own.executedCid === executedCid) return;
+  if (doubts.length === DOUBTS_MAX && !core.budget.allows(member, core.monotonicMs)) return;
   const signed = signedVote(core, member, vote);
   if (!core.checker.signedBy(member, signed.statement, signed.signature)) {
     core.suspect(member, "bad signature on a vote that names another execution");
     return;
   }
-  doubts.splice(at, 0, { signed, own: { executedCid, executionHash }, sinceMs: core.monotonicMs });
+  doubts.splice(at, 0, {
+    signed,
+    own: { executedCid, executionHash },
+    sinceMs: core.monotonicMs,
+    votesNeeded: core.quorum,
+  });
   doubts.splice(DOUBTS_MAX);
 }
 
@@ -81,15 +89,19 @@ export function compareExecution(core: Core, member: number, vote: VoteMessage, 
 export function settleDoubts(core: Core): void {
   for (const peer of core.peers) {
     if (peer.doubts.length === 0) continue;
-    const provable = peer.doubts.findLast(({ own }) => votesThatSay(core, own).length >= core.quorum);
-    if (provable === undefined) {
-      peer.doubts = peer.doubts.filter(({ sinceMs }) => core.monotonicMs - sinceMs < DOUBT_MS);
-      continue;
-    }
-    peer.doubts = [];
-    peer.doubtSettledAtMs = core.monotonicMs;
-    record(core, provable.signed, votesThatSay(core, provable.own));
+    if (peer.doubts.toReversed().some((doubt) => proves(core, doubt))) {
+      peer.doubts = [];
+      peer.doubtSettledAtMs = core.monotonicMs;
+    } else peer.doubts = peer.doubts.filter(({ sinceMs }) => core.monotonicMs - sinceMs < DOUBT_MS);
   }
+}
+
+function proves(core: Core, doubt: Doubt): boolean {
+  const others = votesThatSay(core, doubt.own);
+  if (others.length < doubt.votesNeeded) return false;
+  doubt.votesNeeded = others.length + 1;
+  core.budget.chargeWithoutDebt(doubt.signed.member, 1 + others.length);
+  return record(core, doubt.signed, others);
 }
 
 /** One of each member at most; unchecked. */
@@ -109,11 +121,14 @@ function votesThatSay(core: Core, { executedCid, executionHash }: ExecutionRepor
   return [...found.values()];
 }
 
-function record(core: Core, signed: SignedStatement, others: readonly SignedStatement[]): void {
+/** Returns whether they made a proof. */
+function record(core: Core, signed: SignedStatement, others: readonly SignedStatement[]): boolean {
   const isSigned = (one: SignedStatement) => core.checker.signedBy(one.member, one.statement, one.signature);
-  if (core.isLearner || others.length < core.quorum || !isSigned(signed)) return;
+  if (core.isLearner || others.length < core.quorum || !isSigned(signed)) return false;
   // A certificate that came with a state is as its sender made it, and may name a member twice.
   const byMember = new Map(others.filter(isSigned).map((one) => [one.member, one]));
   const quorum = [...byMember.values()].slice(0, core.quorum);
-  if (quorum.length === core.quorum) core.application.caught(againstQuorum(signed, quorum));
+  if (quorum.length < core.quorum) return false;
+  core.application.caught(againstQuorum(signed, quorum));
+  return true;
 }
