@@ -12,7 +12,7 @@ export const DETECTION: readonly OldHole[] = [
     "Dissent, a false execution comes on no record",
     "consensus/dissent.test.ts",
     "a member with a flipped bit comes on record",
-    patch("consensus/dissent.ts", "record(core, provable.signed, votesThatSay(core, provable.own));", ""),
+    patch("consensus/dissent.ts", "return record(core, doubt.signed, others);", "return true;"),
   ),
   hole(
     "Divergence, a wrong root goes unnoticed",
@@ -80,6 +80,22 @@ export const DETECTION: readonly OldHole[] = [
       "consensus/unfit-values.ts",
       "!equalBytes(decidedBefore(write.cid + 1, parts.slice(1), view), write.digest)",
       "true",
+    ),
+  ),
+  hole(
+    "Context, too many bundles convict nobody",
+    "consensus/unfit-values.test.ts",
+    "a leader that tells one member, and says nothing else",
+    patch("consensus/refused-proposals.ts", 'yield ["bundles", []];', ""),
+  ),
+  hole(
+    "Context, a full value convicts",
+    "consensus/unfit-values.test.ts",
+    "not for as many as a value may have",
+    patch(
+      "consensus/unfit-values.ts",
+      "loadBytes > MAX_BODIES_SIZE_BYTES",
+      "loadBytes >= MAX_BODIES_SIZE_BYTES",
     ),
   ),
 ];

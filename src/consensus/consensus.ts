@@ -33,7 +33,7 @@ import { askForInstance, onBundleRequest, onValueRequest } from "./missing-parts
 import { laneFor } from "./outbox.ts";
 import { linkDown, linkUp, onHeartbeat, sayHeld, tick } from "./progress.ts";
 import { accuseDoubtful } from "./proposal-check.ts";
-import { proveOffChain, refuseMisnamed } from "./refused-proposals.ts";
+import { proveOffChain, refuseByBodies } from "./refused-proposals.ts";
 import { onReminder } from "./reminder.ts";
 import { askForUnburned, onStop, settleAccusation } from "./stops.ts";
 import { moveOn } from "./turns.ts";
@@ -89,7 +89,7 @@ export class Consensus {
     askForUnburned(core);
     moveOn(core);
     settleDoubts(core);
-    refuseMisnamed(core);
+    refuseByBodies(core);
     proveOffChain(core);
     // A learner takes whole instances alone.
     if (!core.isLearner) askForInstance(core);

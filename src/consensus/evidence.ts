@@ -21,7 +21,7 @@ import type { SignedStatement } from "./fault.ts";
 import { flawOfValue, isFalsePart, nameOfPart } from "./flaws.ts";
 import type { Membership } from "./membership.ts";
 import { decodeStopDataBody, type StopDataBody } from "./messages.ts";
-import { type Context, decodeContext, isUnfit, MISFITS, writeContext } from "./unfit-values.ts";
+import { type Context, decodeContext, isUnfit, MISFITS, misfitOf, writeContext } from "./unfit-values.ts";
 import { valueDigest } from "./value.ts";
 
 const DIGEST_SIZE_BYTES = 32;
@@ -85,6 +85,11 @@ export function inContext({ member, ...first }: SignedStatement, context: Contex
 /** Whether it is evidence of that kind. */
 export function hasContext({ second: { statement } }: Evidence): boolean {
   return equalBytes(statement.subarray(0, CONTEXT.length), CONTEXT);
+}
+
+/** Of evidence that has a context, without reading the rest; undefined where it names none. */
+export function misfitIn({ second: { statement } }: Evidence): Context["misfit"] | undefined {
+  return misfitOf(statement[CONTEXT.length] ?? -1);
 }
 
 /** Throws DecodeError. */

@@ -1,5 +1,6 @@
 /** What members do that no correct one does, as it is told where it is noticed. */
 import { toHex } from "../base/bytes.ts";
+import type { Context } from "./unfit-values.ts";
 
 /** A statement as it was signed (statements.ts), with its signer: anybody who has the genesis can check it. */
 export interface SignedStatement {
@@ -52,5 +53,5 @@ export interface Fault {
   /** Where its one statement is wrong in itself, and so convicts (flaws.ts). */
   readonly isFlaw?: true;
   /** Where it convicts beside its context (unfit-values.ts). */
-  readonly isUnfit?: true;
+  readonly misfit?: Context["misfit"];
 }

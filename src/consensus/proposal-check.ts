@@ -1,12 +1,12 @@
 /** Whether a correct leader can have sent a proposal, and whether this member's clock agrees with it. */
 
 import { equalBytes } from "../base/bytes.ts";
-import { BUNDLES_IN_FLIGHT_MAX, MAX_BODIES_SIZE_BYTES } from "../base/limits.ts";
+import { MAX_BODIES_SIZE_BYTES } from "../base/limits.ts";
 import { type Bundle, loadBytesOf } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { isOversized } from "./flaws.ts";
 import type { KeptValue, Proposal } from "./instance.ts";
-import type { Value } from "./value.ts";
+import { hasTooManyOfOne } from "./unfit-values.ts";
 
 /**
  * Each value adds a millisecond at least, so that more than 1,000 a second would drive agreed time ahead of the clocks without end.
@@ -42,14 +42,6 @@ export function faultOf(core: Core, proposal: Proposal): string | undefined {
     return "repeats or leaves out bundles of an origin";
   if (hasTooManyOfOne(value)) return "of more bundles than one origin has on their way";
   return value.timestampMs <= core.lastTimestampMs ? "time does not grow" : undefined;
-}
-
-/** No flaw that convicts: correct leaders of earlier versions have proposed such values. */
-function hasTooManyOfOne({ bundles }: Value): boolean {
-  if (bundles.length <= BUNDLES_IN_FLIGHT_MAX) return false;
-  const counts: number[] = [];
-  for (const { origin } of bundles) counts[origin] = (counts[origin] ?? 0) + 1;
-  return counts.some((count) => count > BUNDLES_IN_FLIGHT_MAX);
 }
 
 /** Why this member votes for the proposal only where others do, or undefined. */

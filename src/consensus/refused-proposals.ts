@@ -2,7 +2,7 @@
 import { equalBytes, toByteString } from "../base/bytes.ts";
 import { Writer } from "../base/codec.ts";
 import { CONTEXT_PARTS_MAX, CONTEXT_SIZE_MAX_BYTES } from "../base/limits.ts";
-import type { Bundle } from "./bundle.ts";
+import { type Bundle, loadBytesOf } from "./bundle.ts";
 import { completeCertificate } from "./certifying.ts";
 import type { Core } from "./core.ts";
 import { inContext } from "./evidence.ts";
@@ -11,7 +11,7 @@ import { flawOfValue } from "./flaws.ts";
 import type { Proposal } from "./instance.ts";
 import { writeCertificate } from "./messages.ts";
 import { writeStatement } from "./statements.ts";
-import { type Context, isUnfit, MISFITS, misnames, outOfOrderAfter } from "./unfit-values.ts";
+import { type Context, isOverloaded, isUnfit, MISFITS, misnames, outOfOrderAfter } from "./unfit-values.ts";
 import { decodeValue, type Value } from "./value.ts";
 
 /** A PROPOSE that its leader has signed. */
@@ -52,6 +52,25 @@ function* candidates(core: Core, value: Value): Iterable<[Context["misfit"], Uin
   yield ["order", before.slice(0, outOfOrderAfter(value, before.map(decodeValue)) + 1)];
   const body = misnamedBody(core, value);
   if (body !== undefined) yield ["body", [body.encoded]];
+  yield ["bundles", []];
+  yield ["operations", densest(bodiesHere(core, value))];
+}
+
+function bodiesHere({ instance }: Core, { bundles }: Value): Bundle[] {
+  return bundles.flatMap(({ digest }) => instance.bodies.get(toByteString(digest)) ?? []);
+}
+
+/** The bodies with the most operations for their bytes, as many as fit a proof. */
+function densest(bodies: readonly Bundle[]): Uint8Array[] {
+  const density = (body: Bundle) => loadBytesOf(body) / body.encoded.length;
+  const parts: Uint8Array[] = [];
+  let leftBytes = CONTEXT_SIZE_MAX_BYTES;
+  for (const body of bodies.toSorted((a, b) => density(b) - density(a)).slice(0, CONTEXT_PARTS_MAX)) {
+    if (density(body) === 1 || body.encoded.length > leftBytes) continue;
+    leftBytes -= body.encoded.length;
+    parts.push(body.encoded);
+  }
+  return parts;
 }
 
 /** The first of the bodies that have come which the value names wrongly. A liar may see to it that another one never does. */
@@ -64,11 +83,14 @@ function misnamedBody({ instance }: Core, { bundles }: Value): Bundle | undefine
 }
 
 /** On ticks, for a value that still lacks bodies; complete ones are checked before the vote. */
-export function refuseMisnamed(core: Core): void {
+export function refuseByBodies(core: Core): void {
   const { instance, regency } = core;
   const proposal = instance.writtenIn < regency ? instance.find(regency)?.proposal : undefined;
-  if (proposal?.verdict === "valid" && misnamedBody(core, proposal.value!) !== undefined)
-    refuse(core, proposal, "names a bundle wrongly");
+  if (proposal?.verdict !== "valid") return;
+  const value = proposal.value!;
+  if (misnamedBody(core, value) !== undefined) refuse(core, proposal, "names a bundle wrongly");
+  else if (isOverloaded(value, bodiesHere(core, value)))
+    refuse(core, proposal, "of more operations than a value may have");
 }
 
 /** So many decided values from this instance downwards, as far as they are here and fit a proof. */
@@ -120,7 +142,7 @@ function convicts(
   if (!isUnfit(refused, context, core)) return false;
   const signed = { member, statement, signature };
   const what = `PROPOSE of ${MISFITS[misfit]}`;
-  const fault = { fault: "unsound", member, what, proof: [signed], isUnfit: true } as const;
+  const fault = { fault: "unsound", member, what, proof: [signed], misfit } as const;
   core.effects.push({ type: "trace", event: { kind: "misbehaviour", ...fault } });
   core.application.caught(inContext(signed, context));
   return true;

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { crc32 } from "node:zlib";
 import fc from "fast-check";
 import { Writer } from "../base/codec.ts";
-import { CONTEXT_RULES } from "../replica/proof-rules.ts";
+import { CONTEXT_RULES, EXCESS_RULES, rulesForMisfit } from "../replica/proof-rules.ts";
 import { put, TestCluster, testHasher, testVerifier } from "../replica/testing/cluster.ts";
 import { Forge, type ForgedValue } from "../replica/testing/forge.ts";
 import { Solo } from "../replica/testing/solo.ts";
@@ -42,12 +42,22 @@ const LIES: readonly (readonly [Context["misfit"], (value: Value) => Partial<Val
     }),
     ", beside one that never comes",
   ],
+  [
+    "bundles",
+    ({ bundles: [one] }) => ({
+      bundles: Array.from({ length: 9 }, (_, i) => ({
+        ...one!,
+        seq: one!.seq + i,
+        digest: NOWHERE.with(0, i),
+      })),
+    }),
+  ],
 ];
 
 for (const [misfit, change, how = ""] of LIES) {
   test(`a leader that tells one member, and says nothing else, is convicted for ${MISFITS[misfit]}${how}`, () => {
     // Fast instances, which leave no certificates.
-    const cluster = new TestCluster(4, { certifyInstances: 32 }, [], undefined, CONTEXT_RULES);
+    const cluster = new TestCluster(4, { certifyInstances: 32 }, [], undefined, rulesForMisfit(misfit));
     cluster.run(200);
     for (const origin of [1, 2, 2, 3]) {
       cluster.submit(origin, put("key", "value"));
@@ -170,26 +180,75 @@ test("nothing that was said, or that liars can make, convicts for a right value"
   );
 });
 
+/** Bundles of one origin, with so many operations each. */
+function bundlesOf(...counts: number[]) {
+  return counts.map((length, i) =>
+    forge.bundle(0, i + 1, { operations: Array.from({ length }, () => Uint8Array.of(1)) }),
+  );
+}
+
+test("a leader is convicted for too many operations, also beside a bundle that never comes or fits no proof", () => {
+  const large = forge.bundle(1, 1, { operations: [new Uint8Array(1 << 20)] });
+  const withheld = forge.bundle(2, 1);
+  for (const named of [
+    bundlesOf(256, 256, 1),
+    [withheld, ...bundlesOf(256, 256)],
+    [large, ...bundlesOf(256)],
+  ]) {
+    const solo = new Solo({ self: 3 });
+    solo.receive(0, forge.propose(1, forge.value(named)));
+    for (const one of named) if (one !== withheld) solo.receive(one.reference.origin, one.message);
+    solo.run(50);
+    const [proof] = solo.sent.flatMap(({ message }) => (message.type === "proof" ? [message.evidence] : []));
+    const evidence = decodeEvidence(proof!);
+    assert.equal(
+      readEvidence(evidence, membership).what,
+      `signed ${MISFITS.operations} in instance 1, regency 1`,
+    );
+    assert.ok(holds(evidence));
+  }
+});
+
+test("not for as many as a value may have, whatever bundles are shown, and how often", () => {
+  const all = bundlesOf(256, 256, 256);
+  const parts = [...all, ...all].map(({ encoded }) => encoded);
+  assert.ok(!holds(against(forge.value(all.slice(0, 2)), "operations", parts)));
+});
+
+const nine = bundlesOf(...new Array(9).fill(1));
+const PROOFS_AND_SLANDERS = [
+  [
+    CONTEXT_RULES,
+    against(forge.value([], { previous: first, timestampMs: 1 }), "time", [first.encoded]),
+    against(second, "time", [first.encoded]),
+  ],
+  [
+    EXCESS_RULES,
+    against(forge.value(nine), "bundles", []),
+    against(forge.value([...nine.slice(0, 8), bundles[0]]), "bundles", []),
+  ],
+] as const;
+
 test("such a proof counts once all but the accused know its rules, and until all do a slander is refused as of old", () => {
-  const proof = against(forge.value([], { previous: first, timestampMs: 1 }), "time", [first.encoded]);
-  const slander = against(second, "time", [first.encoded]);
-  const refusals = (old: number) => {
-    const cluster = new TestCluster(4, {}, [], undefined, CONTEXT_RULES - 1);
-    for (const member of [0, 1, 2, 3]) {
-      cluster.kill(member);
-      if (member !== old) cluster.rules[member] = CONTEXT_RULES;
-      cluster.start(member);
-      cluster.run(500);
-    }
-    // One that really runs the old version cannot execute its conviction.
-    if (old === 1) cluster.kill(old);
-    return [slander, proof].map((evidence) => {
-      const id = cluster.submit(3, { type: "convict", evidence });
-      cluster.run(1_000);
-      return cluster.clusterResults.get(id)!.refusal;
-    });
-  };
-  assert.deepEqual(refusals(2), ["malformed", "malformed"]);
-  assert.deepEqual(refusals(1), ["malformed", undefined]);
-  assert.deepEqual(refusals(-1), ["badSignature", undefined]);
+  for (const [rules, proof, slander] of PROOFS_AND_SLANDERS) {
+    const refusals = (old: number) => {
+      const cluster = new TestCluster(4, {}, [], undefined, rules - 1);
+      for (const member of [0, 1, 2, 3]) {
+        cluster.kill(member);
+        if (member !== old) cluster.rules[member] = rules;
+        cluster.start(member);
+        cluster.run(500);
+      }
+      // One that really runs the old version cannot execute its conviction.
+      if (old === 1) cluster.kill(old);
+      return [slander, proof].map((evidence) => {
+        const id = cluster.submit(3, { type: "convict", evidence });
+        cluster.run(1_000);
+        return cluster.clusterResults.get(id)!.refusal;
+      });
+    };
+    assert.deepEqual(refusals(2), ["malformed", "malformed"]);
+    assert.deepEqual(refusals(1), ["malformed", undefined]);
+    assert.deepEqual(refusals(-1), ["badSignature", undefined]);
+  }
 });

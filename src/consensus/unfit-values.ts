@@ -6,9 +6,14 @@
 import { equalBytes, toByteString } from "../base/bytes.ts";
 import { DecodeError, Reader, type Writer } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
-import { CONTEXT_PARTS_MAX, MAX_VALUE_SIZE_BYTES } from "../base/limits.ts";
+import {
+  BUNDLES_IN_FLIGHT_MAX,
+  CONTEXT_PARTS_MAX,
+  MAX_BODIES_SIZE_BYTES,
+  MAX_VALUE_SIZE_BYTES,
+} from "../base/limits.ts";
 import { settledBy } from "./bindings.ts";
-import { type Bundle, decodeBundle } from "./bundle.ts";
+import { type Bundle, decodeBundle, loadBytesOf } from "./bundle.ts";
 import type { CertificateChecker } from "./certificates.ts";
 import { follows } from "./flaws.ts";
 import type { Membership } from "./membership.ts";
@@ -28,6 +33,10 @@ export const MISFITS = {
   body: "a value that names a bundle wrongly",
   // The signer's SYNC, as a message; then, as for a predecessor, what shows the decision of this instance.
   binding: "another value than its own leader change had bound",
+  // None.
+  bundles: "a value with more bundles than one origin has on their way",
+  // Enough of its bundles.
+  operations: "a value with more operations than one may have",
 } as const;
 const KINDS = Object.keys(MISFITS) as readonly Context["misfit"][];
 
@@ -42,10 +51,15 @@ export function writeContext({ misfit, value, parts }: Context, w: Writer): void
   w.list(parts, (part) => w.bytes(part));
 }
 
+/** By the first byte of a context; undefined where that names none. */
+export function misfitOf(code: number): Context["misfit"] | undefined {
+  return KINDS[code];
+}
+
 /** Throws DecodeError. */
 export function decodeContext(bytes: Uint8Array): Context {
   const r = new Reader(bytes);
-  const misfit = KINDS[r.u8()];
+  const misfit = misfitOf(r.u8());
   if (misfit === undefined) throw new DecodeError("it names no rule for values");
   const value = r.bytes(MAX_VALUE_SIZE_BYTES);
   const parts = r.list(CONTEXT_PARTS_MAX, () => r.bytes());
@@ -71,11 +85,19 @@ interface Write {
 export function isUnfit(write: Write, { misfit, value: encoded, parts }: Context, view: View): boolean {
   const { hasher, membership } = view;
   const [first] = parts;
-  if (first === undefined || !equalBytes(valueDigest(hasher, encoded), write.digest)) return false;
+  if (!equalBytes(valueDigest(hasher, encoded), write.digest)) return false;
   if (parts.length > 1 && (misfit === "time" || misfit === "body")) return false;
   try {
     const value = decodeValue(encoded);
+    if (first === undefined) return misfit === "bundles" && hasTooManyOfOne(value);
     switch (misfit) {
+      case "bundles":
+        return false;
+      case "operations":
+        return isOverloaded(
+          value,
+          parts.map((part) => decodeBundle(hasher, membership.digest, part)),
+        );
       case "predecessor":
         return !equalBytes(decidedBefore(write.cid, parts, view), value.previousDigest);
       case "time":
@@ -136,6 +158,22 @@ export function outOfOrderAfter({ bundles }: Value, before: readonly Value[]): n
       return !follows(first, last);
     }),
   );
+}
+
+/** Whether it has more bundles of one origin than a correct leader takes (`limitAhead`). */
+export function hasTooManyOfOne({ bundles }: Value): boolean {
+  if (bundles.length <= BUNDLES_IN_FLIGHT_MAX) return false;
+  const counts = new Map<number, number>();
+  for (const { origin } of bundles) counts.set(origin, (counts.get(origin) ?? 0) + 1);
+  return [...counts.values()].some((count) => count > BUNDLES_IN_FLIGHT_MAX);
+}
+
+/** Whether it has too many operations. A bundle that is not shown counts with its named size, the least that it can take. */
+export function isOverloaded({ bundles }: Value, shown: readonly Bundle[]): boolean {
+  const loads = new Map(shown.map((body) => [toByteString(body.digest), loadBytesOf(body)]));
+  let loadBytes = 0;
+  for (const { digest, sizeBytes } of bundles) loadBytes += loads.get(toByteString(digest)) ?? sizeBytes;
+  return loadBytes > MAX_BODIES_SIZE_BYTES;
 }
 
 /** Whether a value says something else of a bundle than that does. */

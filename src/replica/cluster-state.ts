@@ -17,7 +17,7 @@ import {
 } from "./cluster-operation.ts";
 import { type ConvictionRecord, Convictions } from "./convictions.ts";
 import { decodeExecutionChoice, type ExecutionChoice } from "./execution-choice.ts";
-import { CONTEXT_RULES, DISSENT_RULES, isLong, rulesFor } from "./proof-rules.ts";
+import { DISSENT_RULES, isLong, rulesFor } from "./proof-rules.ts";
 import {
   decodeSettingsChange,
   INITIAL_SETTINGS,
@@ -41,7 +41,7 @@ import { type WitnessedChange, Witnesses } from "./witnesses.ts";
  * The newest rules of execution that this program knows. Whoever changes what an operation does, or which are refused,
  * adds one, and leaves what was before in place for `ClusterState.rules` below it: masters are upgraded one by one.
  */
-export const EXECUTION_RULES = 16;
+export const EXECUTION_RULES = 17;
 /** The first rules with users and roles. */
 const AUTH_RULES = 2;
 /** The first rules by which a lease ends a moment after its time. */
@@ -294,7 +294,7 @@ export class ClusterState {
     // Nobody waits for the word of one that is shut out.
     if (typeof record !== "string") this.#raiseRules();
     // A slandered member may run an older version, and all must answer as that does.
-    else if (hasContext(evidence) && this.#rules < CONTEXT_RULES) return "malformed";
+    else if (hasContext(evidence) && this.#rules < rulesFor(evidence)) return "malformed";
     return record;
   }
 

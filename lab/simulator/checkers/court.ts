@@ -6,7 +6,7 @@
 import type { Fault } from "../../../src/consensus/fault.ts";
 import type { Membership } from "../../../src/consensus/membership.ts";
 import type { MemberIndex, TraceEvent } from "../../../src/replica/contract.ts";
-import { CONTEXT_RULES, FLAW_RULES } from "../../../src/replica/proof-rules.ts";
+import { FLAW_RULES, rulesForMisfit } from "../../../src/replica/proof-rules.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Report, Violation } from "../history.ts";
 import { kindOf, ofView } from "../message-kinds.ts";
@@ -175,8 +175,8 @@ export class Court {
     }
   }
 
-  #convictsAlone({ isFlaw, isUnfit }: Fault): boolean {
-    return isFlaw ? this.#rules >= FLAW_RULES : isUnfit === true && this.#rules >= CONTEXT_RULES;
+  #convictsAlone({ isFlaw, misfit }: Fault): boolean {
+    return isFlaw ? this.#rules >= FLAW_RULES : misfit !== undefined && this.#rules >= rulesForMisfit(misfit);
   }
 
   #convicted(by: MemberIndex, member: MemberIndex, what: string): void {

@@ -1,6 +1,7 @@
 /** The judge's part for values that do not fit what was decided, proposed or sent before them. It has the whole past of one view. */
 import { equalBytes, toByteString } from "../../../src/base/bytes.ts";
-import type { Bundle } from "../../../src/consensus/bundle.ts";
+import { BUNDLES_IN_FLIGHT_MAX, MAX_BODIES_SIZE_BYTES } from "../../../src/base/limits.ts";
+import { type Bundle, loadBytesOf } from "../../../src/consensus/bundle.ts";
 import { type BundleReference, decodeValue, type Value } from "../../../src/consensus/value.ts";
 
 interface Proposed {
@@ -13,7 +14,7 @@ interface Proposed {
 export class ValueJudge {
   readonly #decided = new Map<number, Uint8Array>();
   readonly #values = new Map<string, Proposed>();
-  readonly #bundles = new Map<string, Omit<BundleReference, "digest">>();
+  readonly #bundles = new Map<string, Omit<BundleReference, "digest"> & { readonly loadBytes: number }>();
   #hasMisfits = false;
 
   /** A correct member has decided this. */
@@ -21,8 +22,15 @@ export class ValueJudge {
     this.#decided.set(cid, digest);
   }
 
-  bundle({ origin, incarnation, seq, digest, encoded }: Bundle): void {
-    this.#bundles.set(toByteString(digest), { origin, incarnation, seq, sizeBytes: encoded.length });
+  bundle(bundle: Bundle): void {
+    const { origin, incarnation, seq, digest, encoded } = bundle;
+    this.#bundles.set(toByteString(digest), {
+      origin,
+      incarnation,
+      seq,
+      sizeBytes: encoded.length,
+      loadBytes: loadBytesOf(bundle),
+    });
   }
 
   /** Somebody proposes this value, which has no flaw in itself. */
@@ -30,7 +38,7 @@ export class ValueJudge {
     const value = decodeValue(encoded);
     const before = this.#values.get(toByteString(value.previousDigest));
     const lasts = [...(before?.lasts ?? [])];
-    let misfit = this.#misfitAfter(before, value);
+    let misfit = this.#misfitAfter(before, value) ?? this.#excessOf(value);
     for (const bundle of value.bundles) {
       if (isOutOfOrder(bundle, lasts[bundle.origin])) misfit = "a value with a bundle out of order";
       if (this.#isMisnamed(bundle)) misfit = "a value with a misnamed bundle";
@@ -52,6 +60,15 @@ export class ValueJudge {
     const decided = this.#decided.get(cid - 1);
     if (decided !== undefined && !equalBytes(decided, previousDigest)) return "a value behind no decision";
     return before !== undefined && timestampMs <= before.timestampMs ? "a value of no later time" : undefined;
+  }
+
+  #excessOf({ bundles }: Value): string | undefined {
+    let loadBytes = 0;
+    for (const { digest, sizeBytes } of bundles)
+      loadBytes += this.#bundles.get(toByteString(digest))?.loadBytes ?? sizeBytes;
+    if (loadBytes > MAX_BODIES_SIZE_BYTES) return "a value of too many operations";
+    const runs = Map.groupBy(bundles, ({ origin }) => origin).values();
+    return runs.some((run) => run.length > BUNDLES_IN_FLIGHT_MAX) ? "a value of too many bundles" : undefined;
   }
 
   #isMisnamed({ origin, incarnation, seq, sizeBytes, digest }: BundleReference): boolean {
