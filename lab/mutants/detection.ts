@@ -15,6 +15,22 @@ export const DETECTION: readonly OldHole[] = [
     patch("consensus/dissent.ts", "return record(core, doubt.signed, others);", "return true;"),
   ),
   hole(
+    "Dissent, a false root is forgotten with the next checkpoint",
+    "consensus/dissent.test.ts",
+    "or is not the newest any more",
+    patch("replica/root-ledger.ts", ".slice(1 - CHECKPOINTS_KEPT)", ".slice(0, 0)"),
+  ),
+  hole(
+    "Dissent, a decoy settles all doubts",
+    "consensus/dissent.test.ts",
+    "whose quorum has an unsigned vote",
+    patch(
+      "consensus/dissent.ts",
+      "if (quorum.length < core.quorum) return false;",
+      "if (quorum.length < core.quorum) return true;",
+    ),
+  ),
+  hole(
     "Divergence, a wrong root goes unnoticed",
     "replica/divergence.test.ts",
     "a record that went wrong where no vote shows it",
@@ -97,5 +113,11 @@ export const DETECTION: readonly OldHole[] = [
       "loadBytes > MAX_BODIES_SIZE_BYTES",
       "loadBytes >= MAX_BODIES_SIZE_BYTES",
     ),
+  ),
+  hole(
+    "Context, too many operations convict nobody",
+    "consensus/unfit-values.test.ts",
+    "a leader is convicted for too many operations",
+    patch("consensus/refused-proposals.ts", "parts.push(body.encoded);", ""),
   ),
 ];

@@ -222,6 +222,8 @@ interface Totals {
   liars: number;
   witnessed: number;
   convicted: number;
+  /** The witnessed ones that were not, by the reason. */
+  readonly escaped: Record<string, number>;
   /** How often each behaviour of Byzantine members did something, in all seeds together. */
   readonly acted: Record<string, number>;
 }
@@ -239,6 +241,7 @@ async function runSeeds(args: Arguments): Promise<number> {
     liars: 0,
     witnessed: 0,
     convicted: 0,
+    escaped: {},
     acted: {},
   };
   const perMinute = () => Math.round((totals.seeds / (performance.now() - startedMs)) * 60_000);
@@ -251,10 +254,11 @@ async function runSeeds(args: Arguments): Promise<number> {
     totals.answered += result.counts?.answered ?? 0;
     totals.virtualMs += result.counts?.virtualMs ?? 0;
     totals.transfers += result.counts?.transfers ?? 0;
-    for (const { isWitnessed, isolatedAfterMs } of result.counts?.liars ?? []) {
+    for (const { isWitnessed, isolatedAfterMs, escape: why } of result.counts?.liars ?? []) {
       totals.liars++;
       if (isWitnessed) totals.witnessed++;
       if (isolatedAfterMs !== undefined) totals.convicted++;
+      if (why !== undefined) totals.escaped[why] = (totals.escaped[why] ?? 0) + 1;
     }
     for (const [name, times] of Object.entries(result.counts?.acted ?? {})) {
       totals.acted[name] = (totals.acted[name] ?? 0) + times;
@@ -288,6 +292,8 @@ async function runSeeds(args: Arguments): Promise<number> {
         `${Math.round(totals.virtualMs / 60_000)} virtual minutes in ${summary.elapsedSeconds} s, ` +
         `${summary.seedsPerMinute} seeds a minute`,
     );
+    for (const [why, count] of Object.entries(totals.escaped))
+      print(`${count} not convicted in spite of a proof: ${why}`);
   }
   return totals.failed > 0 ? 1 : 0;
 }

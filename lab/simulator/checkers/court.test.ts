@@ -7,9 +7,7 @@ import type { FaultyMember } from "../options.ts";
 import { Scheduler } from "../scheduler.ts";
 import { Court } from "./court.ts";
 
-/** What is reported of a run in which member 1 says this. */
-function judged(faulty: readonly FaultyMember[], ...events: TraceEvent[]): Violation[] {
-  const found: Violation[] = [];
+function opened(faulty: readonly FaultyMember[], found: Violation[] = []): Court {
   const unused = () => assert.fail("nothing is sent");
   const world = {
     scheduler: new Scheduler(),
@@ -18,7 +16,13 @@ function judged(faulty: readonly FaultyMember[], ...events: TraceEvent[]): Viola
     makeWitness: unused,
     positionOf: unused,
   };
-  const court = new Court(world, faulty, (violation) => found.push(violation));
+  return new Court(world, faulty, (violation) => found.push(violation));
+}
+
+/** What is reported of a run in which member 1 says this. */
+function judged(faulty: readonly FaultyMember[], ...events: TraceEvent[]): Violation[] {
+  const found: Violation[] = [];
+  const court = opened(faulty, found);
   for (const event of events) court.traced(1, event);
   court.close([{ member: 1 }]);
   return found;
@@ -40,4 +44,15 @@ test("a proof that was logged before its rules has to convict once those are in 
   assert.deepEqual(under(7), [
     { checker: "court", message: "member 1 has logged a proof against 2, which is not convicted" },
   ]);
+});
+
+test("it is told why a proof has convicted nobody", () => {
+  const court = opened([]);
+  court.traced(1, { kind: "proofLogged", member: 2, rules: 7 });
+  court.traced(1, { kind: "misbehaviour", fault: "contradiction", member: 3, what: "two WRITEs", proof: [] });
+  court.restarted(1);
+  assert.deepEqual(
+    [0, 2, 3].map((member) => court.escapeOf(member)),
+    [undefined, "rules were held back", "the holder restarted"],
+  );
 });

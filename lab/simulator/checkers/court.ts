@@ -23,7 +23,15 @@ export interface Liar {
   readonly isWitnessed: boolean;
   /** From then until the last member that executed its conviction had done so; undefined where none did. */
   readonly isolatedAfterMs: number | undefined;
+  /** Why one that is witnessed is not convicted. */
+  readonly escape: Escape | undefined;
 }
+
+export type Escape =
+  | "rules were held back"
+  | "it had overspent"
+  | "the holder restarted"
+  | "the holder failed or left";
 
 type World = Pick<Cluster, "viewOf" | "makeJudge" | "makeWitness" | "positionOf" | "scheduler">;
 
@@ -52,6 +60,8 @@ export class Court {
   readonly #given = new Map<MemberIndex, Map<MemberIndex, string>>();
   readonly #witnesses = new Map<MemberIndex, { readonly viewId: number; readonly witness: Witness }>();
   readonly #witnessed = new Set<MemberIndex>();
+  /** Against whom somebody had a proof as it restarted. */
+  readonly #forgotten = new Set<MemberIndex>();
   /** Who has caused each member more work than it may, in its present life: that one has not read all that it said. */
   readonly #overspent = new Map<MemberIndex, Set<MemberIndex>>();
   /** When each member first executed the conviction of another, by the convicted one. */
@@ -72,8 +82,20 @@ export class Court {
     return [...this.#lies].map(([member, { what, atMs }]) => {
       const times = this.#convictedAtMs.get(member);
       const isWitnessed = this.#witnessed.has(member);
-      return { what, isWitnessed, isolatedAfterMs: times && Math.max(...times.values()) - atMs };
+      const isolatedAfterMs = times && Math.max(...times.values()) - atMs;
+      return { what, isWitnessed, isolatedAfterMs, escape: this.escapeOf(member) };
     });
+  }
+
+  /** For a run in which `close` has found nothing. Undefined where the member is convicted, or nobody had a proof. */
+  escapeOf(member: MemberIndex): Escape | undefined {
+    if (!this.#witnessed.has(member) || this.#convictedAtMs.has(member)) return undefined;
+    if ([...this.#logged.values()].some((logged) => (logged.get(member) ?? 0) > this.#rules))
+      return "rules were held back";
+    if ([...this.#given].some(([by, given]) => given.has(member) && this.#overspent.get(by)?.has(member)))
+      return "it had overspent";
+    // All else is held by members that `close` does not ask, or whose disks do not count.
+    return this.#forgotten.has(member) ? "the holder restarted" : "the holder failed or left";
   }
 
   /** Anybody sends this. */
@@ -194,6 +216,8 @@ export class Court {
 
   /** What had not reached its disk is gone. */
   restarted(member: MemberIndex): void {
+    for (const proofs of [this.#found, this.#given])
+      for (const liar of proofs.get(member)?.keys() ?? []) this.#forgotten.add(liar);
     this.#found.delete(member);
     this.#given.delete(member);
     this.#overspent.delete(member);

@@ -67,7 +67,7 @@ export class ValueJudge {
     for (const { digest, sizeBytes } of bundles)
       loadBytes += this.#bundles.get(toByteString(digest))?.loadBytes ?? sizeBytes;
     if (loadBytes > MAX_BODIES_SIZE_BYTES) return "a value of too many operations";
-    const runs = Map.groupBy(bundles, ({ origin }) => origin).values();
+    const runs = [...Map.groupBy(bundles, ({ origin }) => origin).values()];
     return runs.some((run) => run.length > BUNDLES_IN_FLIGHT_MAX) ? "a value of too many bundles" : undefined;
   }
 
