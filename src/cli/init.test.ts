@@ -167,3 +167,14 @@ test("a number of masters that is not 3f+1 is told what it bears", async (contex
   assert.equal(await said("a,b,c,d"), `4 ${one}`);
   assert.equal(await said("a,b,c,d,e,f"), `6 ${one} So would 4; for one more, 7 are needed.`);
 });
+
+test("every master gets a page, on its loopback also where clients come from elsewhere", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-init-test-"));
+  context.after(() => rmSync(folder, { recursive: true }));
+  context.mock.method(console, "log", () => {});
+  const [out, masters] = [join(folder, "cluster"), ["a", "b", "c", "d"]];
+  const args = [`--masters=${masters}`, `--out=${out}`, "--client-listen=0.0.0.0", "--output=json"];
+  assert.equal(await refusal(...args), undefined);
+  for (const name of masters)
+    assert.equal(loadConfig(join(out, name, "kmmr.yaml")).console.listen, "http://127.0.0.1:2382");
+});

@@ -311,3 +311,30 @@ test("a liar does not set the lag of the others", () => {
   assert.deepEqual(lags(behind, liar), [10, 0]);
   assert.deepEqual(lags(behind), [10]);
 });
+
+test("one caught of seven: only one more may fail", () => {
+  const members = [1, 2, 3, 4, 5, 6, 7].map((index) => ({
+    id: BigInt(index),
+    name: `m${index}`,
+    clientUrls: [`http://127.0.0.1:${index}`],
+    isLearner: false,
+  }));
+  const answers = members.map(({ clientUrls }, i) => ({
+    ...against(1, { m3: "lied" }),
+    endpoint: clientUrls[0]!,
+    status: status(i + 1),
+    members,
+  }));
+  assert.deepEqual(statusText(summarize(answers)).split("\n").slice(-3, -1), [
+    "6 of 7 masters healthy, the quorum of 5 holds",
+    "m3 is shut out; until replaced (kmmr member replace), only 1 more may fail",
+  ]);
+});
+
+test("two caught of four: nothing is certain any more", () => {
+  const seen = summarize([1, 2, 3, 4].map((index) => against(index, { m3: "lied", m4: "lied" })));
+  assert.match(
+    statusText(seen),
+    /\nm3, m4 were caught lying, more than these masters bear: nothing they say is certain any more\n$/,
+  );
+});
