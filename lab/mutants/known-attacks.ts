@@ -360,7 +360,7 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
     without: patch(
       "src/replica/proofs.ts",
       "} else this.#keep(conviction, evidence, core.monotonicMs);",
-      "} else this.#proofs.set(nameOf(conviction), { conviction, evidence, orderedAtMs: core.monotonicMs });",
+      "} else this.#proofs.set(nameOf(conviction, evidence), { conviction, evidence, orderedAtMs: core.monotonicMs });",
     ),
   },
   {

@@ -210,20 +210,23 @@ test("a false execution comes on record though an unsigned one goes before each,
   );
 });
 
-test("and though a signed one goes before each that no quorum speaks against", () => {
+test("and though signed ones go before each that no quorum speaks against, and nothing is paid for", (context) => {
   const cluster = started({ certifyInstances: 1 });
   write(cluster, 3);
-  // In one instance only the leader names an execution.
-  let unnamed = 0;
+  // In eight instances only the leader names an execution.
+  const unnamed = new Set<number>();
   cluster.alter = (from, _to, bytes) => {
     const vote = decodeMessage(bytes);
     if (from === 0 || (vote.type !== "accept" && vote.type !== "write")) return undefined;
     const { regency, cid, digest } = vote;
-    unnamed = cid - EXECUTION_REPORT_DISTANCE;
+    unnamed.add(cid - EXECUTION_REPORT_DISTANCE);
     return [encodeMessage(new Forge(membership)[vote.type](from, regency, cid, digest))];
   };
-  write(cluster, 1);
-  behindDecoys(cluster, (lie) => [falseAccept({ ...lie, cid: lie.cid + 1_000, executedCid: unnamed })]);
+  write(cluster, 8);
+  context.mock.method(WorkBudget.prototype, "allows", (member: number) => member !== 3);
+  behindDecoys(cluster, (lie) =>
+    [...unnamed].map((executedCid) => falseAccept({ ...lie, cid: lie.cid + 1_000, executedCid })),
+  );
 });
 
 test("and though one goes before each whose quorum has an unsigned vote", () => {
@@ -241,12 +244,14 @@ test("and though one goes before each whose quorum has an unsigned vote", () => 
   behindDecoys(cluster, (lie) => [falseAccept({ ...lie, cid: lie.cid + 1_000, executedCid: spoilt })]);
 });
 
-test("of the false executions that their signer cannot pay for, few are checked", (context) => {
+test("of the false executions that their signer cannot pay for, few are checked again", (context) => {
   const cluster = started();
   write(cluster, 100);
   context.mock.method(WorkBudget.prototype, "allows", (member: number) => member !== 3);
   const vote = new Forge(membership).accept(3, 999, 9_999, hashOf(2));
   const lies = Array.from({ length: 100 }, (_, i) => falseAccept({ ...vote, executedCid: i + 1 }));
+  for (const lie of lies) cluster.send(3, 1, encodeMessage(lie));
+  cluster.run(2_000);
   const { mock } = context.mock.method(testVerifier, "verify");
   for (const lie of lies) cluster.send(3, 1, encodeMessage(lie));
   cluster.run(5);

@@ -66,11 +66,14 @@ export function compareExecution(core: Core, member: number, vote: VoteMessage, 
   const { executedCid } = said;
   const executionHash = core.application.executionHash(executedCid);
   if (executionHash === undefined || equalBytes(executionHash, said.executionHash)) return;
-  const { doubts, doubtSettledAtMs } = core.peers[member]!;
+  const peer = core.peers[member]!;
+  const { doubts, doubtSettledAtMs } = peer;
   if (core.monotonicMs - doubtSettledAtMs < DOUBT_MS) return;
   const at = doubts.findLastIndex(({ own }) => own.executedCid >= executedCid) + 1;
   if (at === DOUBTS_MAX || doubts[at - 1]?.own.executedCid === executedCid) return;
-  if (doubts.length === DOUBTS_MAX && !core.budget.allows(member, core.monotonicMs)) return;
+  // One check for each instance is free, so that no debt hides a lie.
+  const isFree = doubts.length < DOUBTS_MAX || executedCid > peer.doubtedCid;
+  if (!isFree && !core.budget.allows(member, core.monotonicMs)) return;
   const signed = signedVote(core, member, vote);
   if (!core.checker.signedBy(member, signed.statement, signed.signature)) {
     core.suspect(member, "bad signature on a vote that names another execution");
@@ -83,6 +86,7 @@ export function compareExecution(core: Core, member: number, vote: VoteMessage, 
     votesNeeded: core.quorum,
   });
   doubts.splice(DOUBTS_MAX);
+  peer.doubtedCid = Math.max(peer.doubtedCid, executedCid);
 }
 
 /** On ticks: whether the votes of a quorum have come that say what this member has. */

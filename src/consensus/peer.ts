@@ -59,6 +59,8 @@ export class Peer {
   readonly lastDecideds: Extract<Message, { type: "decided" }>[] = [];
   /** Votes of it that are looked into, that about the newest instance first. */
   doubts: Doubt[] = [];
+  /** The newest instance that one was ever about. */
+  doubtedCid = 0;
   doubtSettledAtMs = Number.NEGATIVE_INFINITY;
   /** Its PROPOSE that does not follow the decision before, or its own SYNC, until a certificate shows that. */
   offChain: RefusedProposal | undefined;

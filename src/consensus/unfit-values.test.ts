@@ -211,8 +211,24 @@ test("a leader is convicted for too many operations, also beside a bundle that n
 
 test("not for as many as a value may have, whatever bundles are shown, and how often", () => {
   const all = bundlesOf(256, 256, 256);
-  const parts = [...all, ...all].map(({ encoded }) => encoded);
-  assert.ok(!holds(against(forge.value(all.slice(0, 2)), "operations", parts)));
+  for (const shown of [
+    [0, 1],
+    [0, 1, 2],
+    [0, 1, 1],
+  ]) {
+    const parts = shown.map((i) => all[i]!.encoded);
+    assert.ok(!holds(against(forge.value(all.slice(0, 2)), "operations", parts)));
+  }
+});
+
+test("a slander is read no further than to a bundle that is foreign, or comes again", (context) => {
+  const [one] = bundlesOf(230);
+  const slanders = [[], [one!]].map((named) =>
+    against(forge.value(named), "operations", new Array(200).fill(one!.encoded)),
+  );
+  const { mock } = context.mock.method(testHasher, "hash");
+  assert.ok(!slanders.some(holds));
+  assert.ok(mock.callCount() < 20, `${mock.callCount()} hashes`);
 });
 
 const nine = bundlesOf(...new Array(9).fill(1));
@@ -251,4 +267,15 @@ test("such a proof counts once all but the accused know its rules, and until all
     assert.deepEqual(refusals(1), ["malformed", undefined]);
     assert.deepEqual(refusals(-1), ["badSignature", undefined]);
   }
+});
+
+test("a proof that waits for its rules does not shield its signer from one that counts", () => {
+  const cluster = new TestCluster(4, {}, [], undefined, CONTEXT_RULES);
+  cluster.run(500);
+  const shutOut = PROOFS_AND_SLANDERS.toReversed().map(([, proof]) => {
+    cluster.send(3, 2, encodeMessage({ type: "proof", evidence: encodeEvidence(proof) }));
+    cluster.run(2_000);
+    return [...cluster.nodes[0]!.replica.cluster.convictions.shutOut];
+  });
+  assert.deepEqual(shutOut, [[], [1]]);
 });

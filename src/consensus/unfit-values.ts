@@ -94,10 +94,7 @@ export function isUnfit(write: Write, { misfit, value: encoded, parts }: Context
       case "bundles":
         return false;
       case "operations":
-        return isOverloaded(
-          value,
-          parts.map((part) => decodeBundle(hasher, membership.digest, part)),
-        );
+        return isOverloaded(value, readBundles(parts, view));
       case "predecessor":
         return !equalBytes(decidedBefore(write.cid, parts, view), value.previousDigest);
       case "time":
@@ -168,12 +165,24 @@ export function hasTooManyOfOne({ bundles }: Value): boolean {
   return [...counts.values()].some((count) => count > BUNDLES_IN_FLIGHT_MAX);
 }
 
-/** Whether it has too many operations. A bundle that is not shown counts with its named size, the least that it can take. */
-export function isOverloaded({ bundles }: Value, shown: readonly Bundle[]): boolean {
-  const loads = new Map(shown.map((body) => [toByteString(body.digest), loadBytesOf(body)]));
-  let loadBytes = 0;
-  for (const { digest, sizeBytes } of bundles) loadBytes += loads.get(toByteString(digest)) ?? sizeBytes;
-  return loadBytes > MAX_BODIES_SIZE_BYTES;
+/**
+ * Whether these of its bundles show that it has too many operations; the others count with their named size, the least that they take.
+ * A foreign or repeated one ends the reading, so that a slander costs no more than a value.
+ */
+export function isOverloaded({ bundles }: Value, shown: Iterable<Bundle>): boolean {
+  const unseen = new Set(bundles.map(({ digest }) => toByteString(digest)));
+  let loadBytes = bundles.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  for (const body of shown) {
+    if (!unseen.delete(toByteString(body.digest))) return false;
+    loadBytes += loadBytesOf(body) - body.encoded.length;
+    if (loadBytes > MAX_BODIES_SIZE_BYTES) return true;
+  }
+  return false;
+}
+
+/** Throws DecodeError. */
+function* readBundles(parts: readonly Uint8Array[], { hasher, membership }: View): Iterable<Bundle> {
+  for (const part of parts) yield decodeBundle(hasher, membership.digest, part);
 }
 
 /** Whether a value says something else of a bundle than that does. */

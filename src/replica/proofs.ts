@@ -78,7 +78,7 @@ export class Proofs {
       // A member that has lost its state knows no view but its own.
       const conviction = readIf(() => convictions.read(evidence), bytes);
       if (conviction === undefined || convictions.has(conviction)) continue;
-      this.#proofs.set(nameOf(conviction), {
+      this.#proofs.set(nameOf(conviction, evidence), {
         conviction,
         evidence,
         orderedAtMs: 0,
@@ -116,10 +116,10 @@ export class Proofs {
       core.report("unsound", member, `what it signed makes no proof: ${error.message}`, proof, exhibit);
       return;
     }
-    if (this.#isKnown(conviction, encodeEvidence(evidence).length)) return;
+    if (this.#isKnown(conviction, evidence, encodeEvidence(evidence).length)) return;
     if (isDissent(evidence)) {
       // Nothing hangs on it: it is ordered with a tick.
-      this.#proofs.set(nameOf(conviction), { conviction, evidence, orderedAtMs: 0 });
+      this.#proofs.set(nameOf(conviction, evidence), { conviction, evidence, orderedAtMs: 0 });
       return;
     }
     this.#keep(conviction, evidence, 0);
@@ -139,7 +139,7 @@ export class Proofs {
   /** @param orderedAtMs when somebody was about to order it, 0 for nobody */
   #keep(conviction: Conviction, evidence: Evidence, orderedAtMs: number): void {
     const { core, cluster } = this.#host;
-    this.#proofs.set(nameOf(conviction), { conviction, evidence, orderedAtMs });
+    this.#proofs.set(nameOf(conviction, evidence), { conviction, evidence, orderedAtMs });
     // Else a liar would get away where all that have it crash before it is ordered.
     core.disk.whenDurable(this.#log(evidence), () =>
       this.#host.trace({
@@ -157,9 +157,9 @@ export class Proofs {
   }
 
   /** A large proof is of no use beside another one: a liar could have all order hundreds of kilobytes of each kind against itself. */
-  #isKnown(conviction: Conviction, sizeBytes: number): boolean {
+  #isKnown(conviction: Conviction, shown: Evidence, sizeBytes: number): boolean {
     const { cluster } = this.#host;
-    if (this.#proofs.has(nameOf(conviction)) || cluster.convictions.has(conviction)) return true;
+    if (this.#proofs.has(nameOf(conviction, shown)) || cluster.convictions.has(conviction)) return true;
     if (sizeBytes <= VOTE_LANE_SIZE_BYTES) return false;
     if (cluster.convictions.records.some(({ member }) => member === conviction.member)) return true;
     return [...this.#proofs.values()].some(
@@ -185,7 +185,7 @@ export class Proofs {
     // It deposes no leader, and tells nobody that it is shut out.
     if (isDissent(evidence)) return;
     const isOwn = conviction.member === core.membership.numberOf(core.self);
-    if (isOwn ? this.#shownBy.has(from) : this.#isKnown(conviction, bytes.length)) return;
+    if (isOwn ? this.#shownBy.has(from) : this.#isKnown(conviction, evidence, bytes.length)) return;
     core.budget.charge(from, 1 + core.membership.n + Math.floor(bytes.length / PROOF_BYTES_PER_UNIT));
     if (!convictions.isProven(evidence)) core.report("untrue", from, "shows a proof that is none");
     else if (isOwn) {
@@ -231,6 +231,7 @@ export class Proofs {
   }
 }
 
-function nameOf({ member, offence }: Conviction): string {
-  return `${member} ${offence}`;
+/** With the rules, so that a proof that has to wait for them takes no other's place. */
+function nameOf({ member, offence }: Conviction, evidence: Evidence): string {
+  return `${member} ${offence} ${rulesFor(evidence)}`;
 }
