@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { BORNE_SCHEMES } from "../simulator/schemes/catalogue.ts";
+import { BEHAVIOUR_ATTACKS } from "./behaviours.ts";
 import { ATTACKS } from "./catalogue.ts";
 import { KNOWN } from "./known.ts";
 
@@ -45,7 +46,7 @@ test("each guard that docs/holes.md names exists", () => {
 
 test("each attack has been measured on real processes, and was borne or is known", () => {
   const lines = read("docs/attacks.md").split("\n");
-  for (const { name } of ATTACKS) {
+  for (const { name } of [...ATTACKS, ...BEHAVIOUR_ATTACKS]) {
     const row = lines.find((line) => line.includes(`(\`${name}\`) | KmMR |`));
     assert.ok(row !== undefined, `no row: npm run attacks -- --write ${name}`);
     const harm = row.split("|").at(-3)!.trim();

@@ -111,7 +111,7 @@ export async function measure(
     const attacking = attack.run(arena);
     await sleep(attackMs);
     // As much again as masters were down.
-    while (restarts.nowMs < fromMs + attackMs) await sleep(fromMs + attackMs - restarts.nowMs);
+    while (restarts.nowMs < fromMs + attackMs) await sleep(Math.max(1, fromMs + attackMs - restarts.nowMs));
     const toMs = restarts.nowMs;
     going = false;
     // A master that is restarted late takes its state after the attack's time.
