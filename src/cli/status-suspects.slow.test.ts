@@ -37,6 +37,6 @@ test("a leader that proposes nothing is shown as passed over, as suspected when 
   assert.equal((await kmmr("demo", "lie", name, "no-proposals", ...target)).code, 0);
   await shown((row) => row.name === name && row.barred);
   assert.equal((await kmmr("demo", "flood", name, ...target)).code, 0);
-  const { caught } = await shown((row) => row.name === name && row.suspected);
+  const { caught } = await shown((row) => row.name === name && row.suspected?.includes("too much work"));
   assert.equal(caught, false);
 });

@@ -38,7 +38,7 @@ export const FAULT_KINDS = [
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
 /** What a member may fail in without a lie: it is dead, slow or cut off, or whoever complains is. */
-export const DUTIES = ["leading", "voting"] as const;
+export const DUTIES = ["leading", "voting", "sending"] as const;
 export type Duty = (typeof DUTIES)[number];
 
 export interface Fault {

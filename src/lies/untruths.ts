@@ -152,7 +152,11 @@ const flood: Lie = {
     if (message.type !== "heartbeat") return undefined;
     return [
       message,
-      ...Array.from({ length: FLOOD_COUNT }, (_, nonce): Message => ({ type: "fence", nonce })),
+      ...Array.from(
+        { length: FLOOD_COUNT },
+        (_, nonce): Message =>
+          nonce % 2 === 0 ? { type: "fence", nonce } : { type: "acceptRequest", cid: nonce },
+      ),
     ];
   },
 };

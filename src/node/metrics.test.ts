@@ -14,6 +14,7 @@ const LANE: LaneStats = {
   droppedMessages: 0,
   queuedBytes: 0,
   throttled: 0,
+  isThrottled: false,
   connects: 0,
 };
 

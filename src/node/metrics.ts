@@ -69,7 +69,7 @@ export class Metrics {
   );
   readonly #complained = this.#counter(
     "kmmr_complaints_total",
-    "Times that another master led badly, or gave no vote in 64 ballots in a row.",
+    "Times that another master led badly, gave no vote in 64 ballots in a row, or kept sending too much.",
     ["member", "duty"],
   );
   readonly #transfers = this.#counter("kmmr_transfers_total", "State transfers, by phase.", ["phase"]);

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "node:tls";
 import type { TraceEvent } from "../replica/contract.ts";
 import { makeLinkCredentials } from "../transport/credentials.fixture.ts";
@@ -13,7 +14,8 @@ import { createLogger } from "./logger.ts";
 import { PeerLinks } from "./peer-links.ts";
 import type { Roster } from "./roster.ts";
 
-test("a malformed frame, which never reaches the replica, is traced as misbehaviour of its sender", async (context) => {
+/** The links of member 3, and a socket at them that has greeted as member 2. */
+async function linked(context: TestContext) {
   const [own, other] = [await makeLinkCredentials(), await makeLinkCredentials()];
   const host = "127.0.0.1";
   const probe = createServer().listen(0, host);
@@ -36,10 +38,37 @@ test("a malformed frame, which never reaches the replica, is traced as misbehavi
   const socket = connect({ ...tlsOptions(other), host, port, rejectUnauthorized: false });
   socket.on("error", () => {}).resume();
   const hello = encodeHello("vote");
-  const tooLarge = encodeFrameHeader(LINK_LIMITS.vote.maxFrameBytes + 1);
-  socket.write(Buffer.concat([encodeFrames([hello], hello.length + 4), tooLarge]));
+  socket.write(encodeFrames([hello], hello.length + 4));
+  context.after(() => socket.destroy());
+  return { peerLinks, socket, traced };
+}
+
+test("a malformed frame, which never reaches the replica, is traced as misbehaviour of its sender", async (context) => {
+  const { socket, traced } = await linked(context);
+  socket.write(encodeFrameHeader(LINK_LIMITS.vote.maxFrameBytes + 1));
   await new Promise((resolve) => socket.once("close", resolve));
   assert.deepEqual(traced, [
     { kind: "misbehaviour", fault: "malformed", member: 2, what: "malformed frame", proof: [] },
   ]);
+});
+
+test("a member whose link is slowed down second after second is complained of, until that ends", async (context) => {
+  const { peerLinks, socket, traced } = await linked(context);
+  const lane = () => peerLinks.links.stats().peers[0]!.vote;
+  let nowMs = 0;
+  const complainsInNextSecond = () => {
+    nowMs += 1_000;
+    peerLinks.ration({ takeRations: () => new Map() }, nowMs);
+    return traced.splice(0).some((event) => event.kind === "complaint" && event.member === 2);
+  };
+  const burst = encodeFrames(new Array(20_000).fill(Uint8Array.of(1)), 100_000);
+  for (let sent = 0; !lane().isThrottled; await sleep(1)) {
+    if (lane().receivedMessages < sent) continue;
+    socket.write(burst);
+    sent += 20_000;
+  }
+  assert.deepEqual([1, 2, 3, 4].map(complainsInNextSecond), [false, false, true, true]);
+  while (lane().isThrottled) await sleep(5);
+  complainsInNextSecond();
+  assert.equal(complainsInNextSecond(), false);
 });

@@ -9,6 +9,8 @@ import type { Roster } from "./roster.ts";
 
 /** For so long after a change of members the links to those that are none any more are kept. */
 const FAREWELL_MS = 60_000;
+/** Who has to be slowed down in so many seconds in a row floods; what a correct member had queued is over sooner. */
+const FLOOD_SECONDS = 3;
 
 export interface PeerLinksOptions {
   /** Number of this member. */
@@ -28,6 +30,9 @@ export class PeerLinks {
   /** The other members of the view in force. */
   #peers: readonly LinkPeer[];
   #rationedAtMs = 0;
+  #floodsNotedAtMs = 0;
+  /** By member: how often it was slowed down in all, and in how many seconds in a row. */
+  #throttled = new Map<number, { readonly count: number; readonly seconds: number }>();
   #farewell: NodeJS.Timeout | undefined;
 
   constructor(options: PeerLinksOptions) {
@@ -76,11 +81,33 @@ export class PeerLinks {
     this.#farewell = setTimeout(() => this.links.replacePeers(peers), FAREWELL_MS).unref();
   }
 
-  /** On ticks: gives the others what they have earned. */
+  /** On ticks: gives the others what they have earned, and complains of those that keep sending more. */
   ration(replica: Pick<Replica, "takeRations">, monotonicMs: number): void {
     for (const [peer, ration] of replica.takeRations(monotonicMs - this.#rationedAtMs))
       this.links.allow(peer, ration);
     this.#rationedAtMs = monotonicMs;
+    if (monotonicMs - this.#floodsNotedAtMs < 1_000) return;
+    this.#floodsNotedAtMs = monotonicMs;
+    this.#noteFloods();
+  }
+
+  #noteFloods(): void {
+    const earlier = this.#throttled;
+    this.#throttled = new Map();
+    for (const { index: member, vote, bulk } of this.links.stats().peers) {
+      const count = vote.throttled + bulk.throttled;
+      const before = earlier.get(member) ?? { count: 0, seconds: 0 };
+      // A large message is paid for with one pause of several seconds.
+      const seconds = count > before.count || vote.isThrottled || bulk.isThrottled ? before.seconds + 1 : 0;
+      this.#throttled.set(member, { count, seconds });
+      if (seconds >= FLOOD_SECONDS)
+        this.#options.trace({
+          kind: "complaint",
+          member,
+          duty: "sending",
+          what: "it sends more than it may",
+        });
+    }
   }
 
   async close(): Promise<void> {

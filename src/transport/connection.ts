@@ -205,6 +205,10 @@ export class Connection {
     return this.#throttled;
   }
 
+  get isThrottled(): boolean {
+    return this.#pause !== undefined;
+  }
+
   /**
    * Sends a message, not empty and of at most the lane's frame size, which must not be changed afterwards.
    * Only once `ready` was called; lost when the connection is closed.

@@ -23,6 +23,8 @@ export interface LaneStats {
   readonly queuedBytes: number;
   /** Times it was not read for a moment because the peer sent too much. */
   readonly throttled: number;
+  /** Whether that is so now. */
+  readonly isThrottled: boolean;
   /** Times it was connected. */
   readonly connects: number;
 }
@@ -92,6 +94,7 @@ class LaneState {
       droppedMessages: this.#dropped + (this.connection?.dropped ?? 0),
       queuedBytes: this.connection?.queuedBytes ?? 0,
       throttled: this.#throttled + (this.connection?.throttled ?? 0),
+      isThrottled: this.connection?.isThrottled ?? false,
       connects: this.connects,
     };
   }
