@@ -221,6 +221,13 @@ test("not for as many as a value may have, whatever bundles are shown, and how o
   }
 });
 
+test("bundles are read until they show too much: who changes these verdicts needs new rules of execution", () => {
+  const all = bundlesOf(256, 256, 256);
+  const parts = all.map(({ encoded }) => encoded);
+  assert.ok(holds(against(forge.value(all), "operations", [...parts, NOWHERE])));
+  assert.ok(!holds(against(forge.value(all), "operations", [parts[0]!, ...parts])));
+});
+
 test("a slander is read no further than to a bundle that is foreign, or comes again", (context) => {
   const [one] = bundlesOf(230);
   const slanders = [[], [one!]].map((named) =>

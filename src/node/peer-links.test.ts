@@ -4,6 +4,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "node:tls";
+import type { Ration } from "../consensus/rations.ts";
 import type { TraceEvent } from "../replica/contract.ts";
 import { makeLinkCredentials } from "../transport/credentials.fixture.ts";
 import { encodeFrameHeader, encodeFrames } from "../transport/frame.ts";
@@ -56,9 +57,10 @@ test("a member whose link is slowed down second after second is complained of, u
   const { peerLinks, socket, traced } = await linked(context);
   const lane = () => peerLinks.links.stats().peers[0]!.vote;
   let nowMs = 0;
+  const rations = new Map<number, Ration>();
   const complainsInNextSecond = () => {
     nowMs += 1_000;
-    peerLinks.ration({ takeRations: () => new Map() }, nowMs);
+    peerLinks.ration({ takeRations: () => rations }, nowMs);
     return traced.splice(0).some((event) => event.kind === "complaint" && event.member === 2);
   };
   const burst = encodeFrames(new Array(20_000).fill(Uint8Array.of(1)), 100_000);
@@ -68,6 +70,9 @@ test("a member whose link is slowed down second after second is complained of, u
     sent += 20_000;
   }
   assert.deepEqual([1, 2, 3, 4].map(complainsInNextSecond), [false, false, true, true]);
+  rations.set(2, { sizeBytes: Number.POSITIVE_INFINITY, timeMs: 1 });
+  assert.ok(![1, 2, 3, 4].some(complainsInNextSecond), "not by a member that catches up");
+  rations.clear();
   while (lane().isThrottled) await sleep(5);
   complainsInNextSecond();
   assert.equal(complainsInNextSecond(), false);

@@ -32,7 +32,7 @@ export class PeerLinks {
   #rationedAtMs = 0;
   #floodsNotedAtMs = 0;
   /** By member: how often it was slowed down in all, and in how many seconds in a row. */
-  #throttled = new Map<number, { readonly count: number; readonly seconds: number }>();
+  #throttled = new Map<number, { readonly count: number; seconds: number }>();
   #farewell: NodeJS.Timeout | undefined;
 
   constructor(options: PeerLinksOptions) {
@@ -83,8 +83,12 @@ export class PeerLinks {
 
   /** On ticks: gives the others what they have earned, and complains of those that keep sending more. */
   ration(replica: Pick<Replica, "takeRations">, monotonicMs: number): void {
-    for (const [peer, ration] of replica.takeRations(monotonicMs - this.#rationedAtMs))
+    for (const [peer, ration] of replica.takeRations(monotonicMs - this.#rationedAtMs)) {
       this.links.allow(peer, ration);
+      // A member that is behind rations time, and so slows down what it has asked for.
+      const throttled = this.#throttled.get(peer);
+      if (throttled !== undefined && Number.isFinite(ration.timeMs)) throttled.seconds = 0;
+    }
     this.#rationedAtMs = monotonicMs;
     if (monotonicMs - this.#floodsNotedAtMs < 1_000) return;
     this.#floodsNotedAtMs = monotonicMs;
