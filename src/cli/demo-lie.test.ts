@@ -83,7 +83,9 @@ test("a leader that proposes two values is replaced, named by all, and convicted
     writeFileSync(proofs, (await kmmr("evidence", "list", "--output=json", ...target)).stdout);
     const genesis = join(dirname(masters[0]!.dataDir), "genesis.json");
     const verified = await kmmr("evidence", "verify", proofs, "--genesis", genesis);
-    assert.match(verified.stdout, new RegExp(`^proven: ${liar} voted for two values in instance \\d+`));
+    // Its two values name two bundles under one number, and either proof may be ordered first.
+    const lies = "voted for two values in instance|gave two bundles the number";
+    assert.match(verified.stdout, new RegExp(`^proven: ${liar} (${lies}) \\d+`));
     assert.equal(verified.code, 0);
 
     // The demo says the same, and what clients saw of it.
