@@ -1,6 +1,4 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "node:tls";
@@ -19,15 +17,11 @@ import type { Roster } from "./roster.ts";
 async function linked(context: TestContext) {
   const [own, other] = [await makeLinkCredentials(), await makeLinkCredentials()];
   const host = "127.0.0.1";
-  const probe = createServer().listen(0, host);
-  await once(probe, "listening");
-  const { port } = probe.address() as AddressInfo;
-  await once(probe.close(), "close");
   const peer = { index: 2, host, port: 1, tlsKeyFingerprint: certificateFingerprint(other.cert) };
   const traced: TraceEvent[] = [];
   const peerLinks = new PeerLinks({
     self: 3,
-    listen: { host, port },
+    listen: { host, port: 0 },
     tls: own,
     roster: { peersOf: () => [peer], nameOf: String } as unknown as Roster,
     logger: createLogger("error"),
@@ -36,6 +30,7 @@ async function linked(context: TestContext) {
   });
   context.after(() => peerLinks.close());
   await peerLinks.links.listen();
+  const { port } = peerLinks.links;
   const socket = connect({ ...tlsOptions(other), host, port, rejectUnauthorized: false });
   socket.on("error", () => {}).resume();
   const hello = encodeHello("vote");
