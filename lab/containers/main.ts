@@ -28,6 +28,8 @@ const IMAGE_MAX_BYTES = 150e6;
 const PROGRAMS = ["podman", "runc", "catatonit"];
 const START_TIMEOUT_MS = 180_000;
 const DATA_FOLDER = "/var/lib/kmmr";
+/** podman joins the names of pod and container. */
+const POD_CONTAINER = "kmmr-kmmr";
 const root = resolve(import.meta.dirname, "../..");
 
 const { values: options } = parseArgs({
@@ -177,7 +179,8 @@ async function main(): Promise<void> {
   const running = names.filter((name) => name !== "unit" || hasSystemd());
   for (const name of running) {
     await untilServing(urlOf(name), tls, START_TIMEOUT_MS, () => false).catch((error: Error) => {
-      throw new Error(`${name} does not serve: ${error.message}`);
+      const words = machine.lastWords(name === "pod" ? POD_CONTAINER : name);
+      throw new Error(`${name} does not serve: ${error.message}\n${words}`);
     });
     etcdctl(name, "put", name, "1");
     say(`ok   ${name} serves`);

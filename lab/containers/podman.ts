@@ -63,6 +63,18 @@ network_config_dir = "${networks}"
     return ["--network", this.#network, "--ip", address];
   }
 
+  /** A container's state and the last lines of its log, for who has to find out why it does not serve. Never throws. */
+  lastWords(container: string): string {
+    const said = (...parameters: readonly string[]) => {
+      const all = [...this.#options, ...parameters, container];
+      const { stdout, stderr } = spawnSync("podman", all, { env: this.#environment, encoding: "utf8" });
+      return `${stdout}${stderr}`.trim();
+    };
+    const state =
+      "{{.State.Status}}, exit code {{.State.ExitCode}}, {{.RestartCount}} restarts {{.State.Error}}";
+    return `${said("inspect", "--format", state)}\n${said("logs", "--tail=4")}`;
+  }
+
   /** Ends and removes all that was made; never throws. */
   removeAll(): void {
     const remove = (...parameters: readonly string[]) =>
