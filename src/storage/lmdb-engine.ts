@@ -82,7 +82,12 @@ export class LmdbEngine implements Engine {
     this.#writeSizeBytes = options.writeSizeBytes ?? WRITE_SIZE_BYTES;
     this.#onError = options.onError ?? (() => {});
     makeDirectory(options.path);
-    const encodings = { encoding: "binary", keyEncoding: "binary" } as const;
+    // As "binary" each value of a range would get a buffer of its own, which costs more than to read it.
+    const encoder = {
+      encode: (value: Uint8Array) => value,
+      decode: (lent: Uint8Array) => this.#copyOfLent(lent),
+    };
+    const encodings = { encoder, keyEncoding: "binary" } as const;
     let root: RootDatabase<Buffer, Uint8Array> | undefined;
     try {
       root = open<Buffer, Uint8Array>({
@@ -119,12 +124,12 @@ export class LmdbEngine implements Engine {
     }
     const stored = this.#databases[table]!.getBinaryFast(key);
     if (stored === undefined) return undefined;
-    // LMDB reads into a buffer of its own that the next read overwrites; its length is that of this value.
-    return this.#rows.value(
-      table,
-      key,
-      this.#copyOf(new Uint8Array(stored.buffer, stored.byteOffset, stored.length)),
-    );
+    return this.#rows.value(table, key, this.#copyOfLent(stored));
+  }
+
+  /** LMDB reads into a buffer of its own that the next read overwrites; its `length` is made to be that of the value. */
+  #copyOfLent({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
+    return this.#copyOf(new Uint8Array(buffer, byteOffset, length));
   }
 
   #copyOf(bytes: Uint8Array): Uint8Array {
