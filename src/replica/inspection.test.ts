@@ -213,6 +213,24 @@ test("while requests come without a pause a pass takes four times as long, and e
   assert.ok(ratio > 3 && ratio < 5, `${ratio}`);
 });
 
+test("a master whose request waits for slow disks is under load, though nobody asks for more", () => {
+  const checkedBytes = (isWaiting: boolean) => {
+    const cluster = new TestCluster(4, { checkpointInstances: 8, inspectionRateMib: 8 });
+    for (let i = 0; i < 64; i++) write(cluster, `k${i}`, "v".repeat(128 * 1024));
+    const { inspection } = cluster.nodes[0]!.replica;
+    cluster.run(2_000);
+    for (let i = 0; i < 2_000 && inspection.report.checkedBytes >= inspection.report.totalBytes; i++)
+      cluster.run(10);
+    const before = inspection.report.checkedBytes;
+    for (const member of cluster.nodes.keys()) cluster.stallDisk(member, true);
+    if (isWaiting) cluster.submit(0, put("waits", "v"));
+    cluster.run(800);
+    return inspection.report.checkedBytes - before;
+  };
+  const [waiting, atRest] = [checkedBytes(true), checkedBytes(false)];
+  assert.ok(waiting > 0 && waiting < atRest / 2, `${waiting} and ${atRest}`);
+});
+
 test("a pass that begins while a snapshot keeps garbage on the disk waits, and does not call all right", () => {
   const cluster = new TestCluster(4, { checkpointInstances: 8 });
   for (let i = 0; i < 30; i++) write(cluster, `k${i}`);

@@ -33,7 +33,7 @@ export interface InspectionHost {
   readonly outputs: Outputs;
   /** What is looked at in a second when nobody waits for it; 0: nothing. A value counts for 1 KiB more than it has. */
   readonly rateMib: number;
-  /** Whether requests come without a pause. */
+  /** Whether requests come without a pause, or wait for their decision. */
   isLoaded(): boolean;
   /** Whether the state is whole as far as anybody knows, and not being replaced. */
   isSettled(): boolean;

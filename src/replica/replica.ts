@@ -266,7 +266,8 @@ export class Replica {
       store,
       outputs,
       rateMib: config.inspectionRateMib ?? INSPECTION_RATE_MIB,
-      isLoaded: () => this.#spareTime.isLoaded(core.monotonicMs),
+      // By the time alone a master would seem at rest just when it has most to do, and its turns are long.
+      isLoaded: () => !core.pool.isEmpty || this.#spareTime.isLoaded(core.monotonicMs),
       isSettled: () => this.#mayExecute(),
       damaged: (damage) => this.#divergence.damaged(damage),
     });
