@@ -15,8 +15,10 @@ enableCompileCache(cache);
 process.env.NODE_COMPILE_CACHE ??= cache;
 
 // Before the program is loaded, or a master would do that twice while its kube-apiserver waits.
-if (process.argv[2] === "node" && !process.argv.includes("--supervised")) {
-  (await import("../node/v8-flags.ts")).startAgainWithFlags();
+if (process.argv[2] === "node") {
+  const { keepShapeOfTicks, startAgainWithFlags } = await import("../node/v8-flags.ts");
+  if (!process.argv.includes("--supervised")) startAgainWithFlags();
+  keepShapeOfTicks();
 }
 
 const { run } = await import("./run.ts");

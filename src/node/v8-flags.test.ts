@@ -70,10 +70,12 @@ test("a master's process starts once more, with its heap's limit and the allocat
   rmSync(dirname(file), { recursive: true });
 });
 
-test("ticks keep their shape over collections, without which V8 makes each one the slow way", () => {
+test("from a master's very start ticks keep their shape over collections, without which V8 makes each one the slow way", () => {
   const program = `
-    import { setV8Flags } from "./src/node/v8-flags.ts";
-    setV8Flags();
+    // Ends long before a master's code is loaded.
+    process.argv = [process.execPath, "kmmr", "node", "--supervised", "--help"];
+    process.exit = () => {};
+    await import("./src/cli/main.ts");
     for (let i = 0; i < 3; i++) {
       for (let k = 0; k < 20; k++) await new Promise(process.nextTick);
       await new Promise(setImmediate);
@@ -87,7 +89,7 @@ test("ticks keep their shape over collections, without which V8 makes each one t
   assert.doesNotMatch(printed, /DefineKeyedOwnPropertyInLiteral MEGAMORPHIC/);
 });
 
-test("the best compiler takes up a master's code sooner while it serves, and not while it catches up", () => {
+test("the best compiler takes up a master's code sooner while it serves few, and not while it catches up or has a crowd", () => {
   const program = `
     import { paceCompiler, setV8Flags } from "./src/node/v8-flags.ts";
     setV8Flags();
@@ -99,11 +101,12 @@ test("the best compiler takes up a master's code sooner while it serves, and not
       while (!isTurbofanned(work) && calls < 20_000) Reflect.apply(work, undefined, [calls++]);
       return calls;
     };
-    const taken = [true, false].map((isServing, salt) => (paceCompiler(isServing), callsTaken(salt)));
+    const moments = [[true, 1, 0], [false, 0, 0], [true, 64, 0], [true, 0, 1_000], [true, 0, 60_000]];
+    const taken = moments.map((moment, salt) => (paceCompiler(...moment), callsTaken(salt)));
     console.log(JSON.stringify(taken));`;
   const flags = ["--allow-natives-syntax", "--no-concurrent-recompilation", "--input-type=module-typescript"];
   const cwd = fileURLToPath(new URL("../..", import.meta.url));
   const printed = execFileSync(process.execPath, [...flags, "-e", program], { cwd, encoding: "utf8" });
-  const [serving, catchingUp] = JSON.parse(printed) as [number, number];
-  assert.ok(serving < 1_000 && catchingUp > 2_000, printed);
+  const areSoon = (JSON.parse(printed) as number[]).map((calls) => calls < 1_500);
+  assert.deepEqual(areSoon, [true, false, false, false, true], printed);
 });

@@ -22,13 +22,17 @@ const RUNTIME_FLAGS = [
  */
 const keptTicks: object[] = [];
 
+/** To be called before the program is loaded: the first collection comes while it is. */
+export function keepShapeOfTicks(): void {
+  process.nextTick(() => keptTicks.push(executionAsyncResource()));
+}
+
 /**
  * Sets what can be set in a running process. To be called before the work begins. A V8 without one of these flags says
  * so on stderr ("Error: unrecognized flag ...") and goes on.
  */
 export function setV8Flags(): void {
   for (const flag of RUNTIME_FLAGS) setFlagsFromString(flag);
-  process.nextTick(() => keptTicks.push(executionAsyncResource()));
   // Node has these behind getters, which compiled code calls at each use: 1 % of a master's time.
   for (const name of ["Buffer", "performance", "process"] as const) {
     Object.defineProperty(globalThis, name, { value: globalThis[name], writable: true });
@@ -36,15 +40,20 @@ export function setV8Flags(): void {
 }
 
 /** Calls after which V8 hands a function to Turbofan, its best compiler; the first is V8's own number. */
-const TURBOFAN_AFTER_CALLS = { catchingUp: 3000, serving: 500 } as const;
-let turbofanAfterCalls: number = TURBOFAN_AFTER_CALLS.catchingUp;
+const TURBOFAN_AFTER_CALLS = { busy: 3000, serving: 500 } as const;
+/** A master at which so many requests wait at once counts as busy, and for so long. */
+const CROWD = { requests: 8, lastsMs: 5000 } as const;
+let turbofanAfterCalls: number = TURBOFAN_AFTER_CALLS.busy;
+let crowdedUntilMs = 0;
 
 /**
- * A master that serves has its code made quick soon: with one client, half of it would else be in the slower form for minutes.
- * Not one that catches up: Turbofan then took nearly half of its processor time, and a restart under load twice as long.
+ * A master that serves few clients has its code made quick soon: with one, half of it would else be in the slower form for minutes.
+ * Not one that catches up, or has a crowd to serve: Turbofan then took half of its processor time, and what is hot there has
+ * its calls soon enough.
  */
-export function paceCompiler(isServing: boolean): void {
-  const calls = TURBOFAN_AFTER_CALLS[isServing ? "serving" : "catchingUp"];
+export function paceCompiler(isServing: boolean, waitingRequests: number, nowMs: number): void {
+  if (waitingRequests >= CROWD.requests) crowdedUntilMs = nowMs + CROWD.lastsMs;
+  const calls = TURBOFAN_AFTER_CALLS[isServing && nowMs >= crowdedUntilMs ? "serving" : "busy"];
   if (calls !== turbofanAfterCalls) setFlagsFromString(`--invocation-count-for-turbofan=${calls}`);
   turbofanAfterCalls = calls;
 }
