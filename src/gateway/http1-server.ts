@@ -1,6 +1,6 @@
 /** The client port's requests by HTTP/1.1: pages, calls in JSON and WebSockets. Connections come as Http1Socket. */
 
-import http from "node:http";
+import type http from "node:http";
 import type net from "node:net";
 import type { CallSeat } from "../grpc/server/method.ts";
 import type { HttpResponse } from "./http-endpoints.ts";
@@ -15,6 +15,7 @@ import {
 } from "./json/exchange.ts";
 import { isJsonPath } from "./json/json-gateway.ts";
 import { asksForWebSocket, type Upgraded, WebSocketExchange } from "./json/websocket-exchange.ts";
+import { createHttpServer } from "./node-http.ts";
 import { askPage, type PageContext } from "./page-call.ts";
 
 export interface Http1Options extends PageContext {
@@ -83,7 +84,7 @@ export function createHttp1Server(
     };
     socket.whenOver(response, askPage(options, seat, { method, target: url, asker }, send, fail));
   };
-  const server = http.createServer(settings, onRequest);
+  const server = createHttpServer(settings, onRequest);
   server.on("checkExpectation", (request, response) => onRequest(request, response, 417));
   // Only who sends requests behind the answer that closes gets here.
   server.on("dropRequest", (_, socket) => socket.destroy());

@@ -1,8 +1,9 @@
 /** A small web server beside the client port, for short requests of few: probes, metrics, the page of a master. */
-import { createServer, type RequestListener, type Server } from "node:http";
+import type { RequestListener, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { Lane, Turns } from "../grpc/turns.ts";
 import { HEADERS_MAX, Http1Socket } from "./http1-socket.ts";
+import { createHttpServer } from "./node-http.ts";
 
 const REQUEST_TIMEOUT_MS = 10_000;
 /** How often connections are looked at that are too slow. */
@@ -35,7 +36,7 @@ export class SmallListener {
       response.once("close", () => unanswered.set(socket, unanswered.get(socket)! - 1));
       answer(request, response);
     };
-    this.#server = createServer(options, onRequest).on("checkExpectation", onRequest);
+    this.#server = createHttpServer(options, onRequest).on("checkExpectation", onRequest);
     this.#server.maxHeadersCount = HEADERS_MAX;
     // Node would parse all that it has read in one go, thousands of requests, also of a connection that was ended for the first ones.
     const [parse] = this.#server.listeners("connection");
