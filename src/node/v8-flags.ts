@@ -2,6 +2,7 @@
 import { executionAsyncResource } from "node:async_hooks";
 import { totalmem } from "node:os";
 import { setFlagsFromString } from "node:v8";
+import { containerMemoryBytes } from "./container-memory.ts";
 
 /** Without it V8 collects the whole heap for every 64 MiB of buffers, which is every 64 large values. */
 const MANY_BUFFERS_FLAG = "--external-memory-accounted-in-global-limit";
@@ -90,7 +91,7 @@ export function heapLimitMib(machineBytes: number, containerBytes: number): numb
 
 /** What Node has to be told when a master's process starts. */
 export function memberNodeFlags(): string[] {
-  const limitMib = heapLimitMib(totalmem(), process.constrainedMemory());
+  const limitMib = heapLimitMib(totalmem(), containerMemoryBytes());
   // Nothing here uses AsyncLocalStorage, for which Node would do some work at each callback.
   return [...YOUNG_GENERATION_FLAGS, "--no-async-context-frame", `--max-old-space-size=${limitMib}`];
 }
