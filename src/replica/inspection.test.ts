@@ -1,7 +1,9 @@
 /** A master whose state was changed behind its back finds that out by itself, serves nothing of it, and mends it. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { fromByteString, toByteString } from "../base/bytes.ts";
+import { concatBytes, fromByteString, toByteString } from "../base/bytes.ts";
+import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
+import { encodeBundleBody } from "../consensus/bundle.ts";
 import type { Difference } from "../store/differences.ts";
 import { EngineCorruptError, type EngineEntry, Table } from "../store/engine.ts";
 import { op, rangeOf } from "../store/test-kit.ts";
@@ -213,21 +215,28 @@ test("while requests come without a pause a pass takes four times as long, and e
   assert.ok(ratio > 3 && ratio < 5, `${ratio}`);
 });
 
-test("a master whose request waits for slow disks is under load, though nobody asks for more", () => {
-  const checkedBytes = (isWaiting: boolean) => {
-    const cluster = new TestCluster(4, { checkpointInstances: 8, inspectionRateMib: 8 });
-    for (let i = 0; i < 64; i++) write(cluster, `k${i}`, "v".repeat(128 * 1024));
-    const { inspection } = cluster.nodes[0]!.replica;
-    cluster.run(2_000);
-    for (let i = 0; i < 2_000 && inspection.report.checkedBytes >= inspection.report.totalBytes; i++)
-      cluster.run(10);
+test("a request that waits for slow disks is load, and a bundle that nobody can propose is none", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 8, inspectionRateMib: 4 });
+  for (let i = 0; i < 64; i++) write(cluster, `k${i}`, "v".repeat(128 * 1024));
+  const { inspection } = cluster.nodes[0]!.replica;
+  cluster.run(2_000);
+  for (let i = 0; i < 2_000 && inspection.report.checkedBytes >= inspection.report.totalBytes; i++)
+    cluster.run(10);
+  const checkedBytes = () => {
     const before = inspection.report.checkedBytes;
-    for (const member of cluster.nodes.keys()) cluster.stallDisk(member, true);
-    if (isWaiting) cluster.submit(0, put("waits", "v"));
-    cluster.run(800);
+    cluster.run(600);
     return inspection.report.checkedBytes - before;
   };
-  const [waiting, atRest] = [checkedBytes(true), checkedBytes(false)];
+  const atRest = checkedBytes();
+
+  const behindGap = concatBytes([encodeBundleBody(3, 1, 1_000, []), new Uint8Array(SIGNATURE_SIZE_BYTES)]);
+  cluster.send(3, 0, { type: "bundle", bundle: behindGap });
+  const liedTo = checkedBytes();
+  assert.ok(liedTo > atRest / 2, `${liedTo} and ${atRest}`);
+
+  for (const member of cluster.nodes.keys()) cluster.stallDisk(member, true);
+  cluster.submit(0, put("waits", "v"));
+  const waiting = checkedBytes();
   assert.ok(waiting > 0 && waiting < atRest / 2, `${waiting} and ${atRest}`);
 });
 

@@ -267,7 +267,7 @@ export class Replica {
       outputs,
       rateMib: config.inspectionRateMib ?? INSPECTION_RATE_MIB,
       // By the time alone a master would seem at rest just when it has most to do, and its turns are long.
-      isLoaded: () => !core.pool.isEmpty || this.#spareTime.isLoaded(core.monotonicMs),
+      isLoaded: () => core.pool.hasProposable() || this.#spareTime.isLoaded(core.monotonicMs),
       isSettled: () => this.#mayExecute(),
       damaged: (damage) => this.#divergence.damaged(damage),
     });

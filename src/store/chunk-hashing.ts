@@ -1,6 +1,7 @@
 /** Hashes the chunks that a checkpoint has to look at: of what lies in the engine, or was hashed when it was written. */
 import { concatBytes } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
+import { unshared } from "../base/slab.ts";
 import type { ChunkReader } from "./chunk-reader.ts";
 import { isIndexed } from "./compaction.ts";
 import { changedParts, type Job, type OpenGroup, putGroup, putRows } from "./digest-job.ts";
@@ -110,7 +111,8 @@ export class ChunkHashing {
       const isGarbage =
         mayHaveGarbage && !isIndexed(this.#parts.space, decodeRecord(record, this.#parts.space));
       if (isGarbage) keys.push(keyOfRecord(record));
-      else if (job.type === "checkpoint") open.leaves.add(record);
+      // Kept until the group is hashed, which the garbage that was read with it need not be.
+      else if (job.type === "checkpoint") open.leaves.add(mayHaveGarbage ? unshared(record) : record);
     }
     if (keys.length > 0 && !open.isAgain) job.garbage.push({ group: open.group, keys: concatBytes(keys) });
     return records.length + sizeBytes / BYTES_PER_RECORD;
