@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -15,4 +16,21 @@ test("tests that are skipped without etcd run in CI after it was built", () => {
   assert.ok(needing.length > 0);
   const neverRun = needing.filter((file) => !named.some((path) => file.startsWith(path)));
   assert.deepEqual(neverRun, []);
+});
+
+test("suites that need Kubernetes run in CI only where there was time to build it", () => {
+  const run = read(".ci/run");
+  const suitesRun = (leftOut: string) => {
+    const standIns = `
+      go() { :; }; finish() { :; }; passed=0
+      suite() { [ "$1" = "${leftOut}" ] || { passed=$((passed + 1)); echo "$1"; }; }
+      script_suite() { suite "$@"; }; smoke() { suite "$@"; }\n`;
+    const script = standIns + run.slice(run.indexOf('smoke "failover"'));
+    return execFileSync("bash", ["-c", script], { encoding: "utf8" });
+  };
+  const [all, withoutBuild] = [suitesRun(""), suitesRun("Kubernetes")];
+  for (const needing of [/kube-apiserver/, /control planes/, /a hub/]) {
+    assert.match(all, needing);
+    assert.doesNotMatch(withoutBuild, needing);
+  }
 });
