@@ -22,4 +22,8 @@ test("a container's memory is its limit, and not what was reserved for it", (con
   assert.equal(containerMemoryBytes(root), 5e9, "as a container sees it");
   write("sys/fs/cgroup/memory/pod/memory.limit_in_bytes", 4e9);
   assert.equal(containerMemoryBytes(root), 4e9, "as a unit of systemd sees it");
+  write("sys/fs/cgroup/memory/pod/memory.stat", `rss 1\nhierarchical_memory_limit ${3e9}`);
+  assert.equal(containerMemoryBytes(root), 3e9, "in a slice that has less");
+  write("proc/self/cgroup", "4:cpu,memory:/pod");
+  assert.equal(containerMemoryBytes(root), 3e9, "where controllers share their groups");
 });

@@ -17,9 +17,13 @@ function textOf(...path: readonly string[]): string | undefined {
  * @param root the folder that has `proc` and `sys`
  */
 export function containerMemoryBytes(root = "/"): number {
-  const group = /^\d+:memory:(.*)$/m.exec(textOf(root, "proc/self/cgroup") ?? "")?.[1];
-  const limitOf = (folder: string) => textOf(root, "sys/fs/cgroup/memory", folder, "memory.limit_in_bytes");
-  // Most containers see their own group at the top, whatever its name is.
-  const limit = group === undefined ? undefined : (limitOf(group) ?? limitOf(""));
-  return limit === undefined ? process.constrainedMemory() : Number(limit);
+  const group = /^\d+:[^:]*\bmemory\b[^:]*:(.*)$/m.exec(textOf(root, "proc/self/cgroup") ?? "")?.[1];
+  if (group === undefined) return process.constrainedMemory();
+  const fileOf = (name: string) => {
+    const top = join(root, "sys/fs/cgroup/memory");
+    // Most containers see their own group at the top, whatever its name is.
+    return textOf(top, group, name) ?? textOf(top, name);
+  };
+  const withParents = /^hierarchical_memory_limit (\d+)$/m.exec(fileOf("memory.stat") ?? "")?.[1];
+  return Number(withParents ?? fileOf("memory.limit_in_bytes") ?? process.constrainedMemory());
 }

@@ -15,6 +15,7 @@ export class EngineCorruptError extends Error {
   override name = "EngineCorruptError";
 }
 
+/** A value that is read may share its memory with others: who keeps a few of many takes them `unshared` (base/slab.ts). */
 export interface Engine {
   /** The value as written last (also when not committed yet), or undefined. Callers do not modify it. */
   get(table: Table, key: Uint8Array): Uint8Array | undefined;
