@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
@@ -84,7 +84,13 @@ test("from a master's very start ticks keep their shape over collections, withou
     new Function("f", "%DebugPrint(f)")(process.nextTick);`;
   const flags = ["--expose-gc", "--allow-natives-syntax", "--input-type=module-typescript"];
   const cwd = fileURLToPath(new URL("../..", import.meta.url));
-  const printed = execFileSync(process.execPath, [...flags, "-e", program], { cwd, encoding: "utf8" });
+  // No pipe: once Node has written to one, V8 drops what does not fit in.
+  const file = join(mkdtempSync(join(tmpdir(), "kmmr-flags-")), "printed");
+  const output = openSync(file, "w");
+  execFileSync(process.execPath, [...flags, "-e", program], { cwd, stdio: ["ignore", output, "inherit"] });
+  closeSync(output);
+  const printed = readFileSync(file, "utf8");
+  rmSync(dirname(file), { recursive: true });
   assert.match(printed, /DefineKeyedOwnPropertyInLiteral MONOMORPHIC/);
   assert.doesNotMatch(printed, /DefineKeyedOwnPropertyInLiteral MEGAMORPHIC/);
 });
