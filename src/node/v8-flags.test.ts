@@ -113,6 +113,7 @@ test("the best compiler takes up a master's code sooner while it serves few, and
   const flags = ["--allow-natives-syntax", "--no-concurrent-recompilation", "--input-type=module-typescript"];
   const cwd = fileURLToPath(new URL("../..", import.meta.url));
   const printed = execFileSync(process.execPath, [...flags, "-e", program], { cwd, encoding: "utf8" });
-  const areSoon = (JSON.parse(printed) as number[]).map((calls) => calls < 1_500);
-  assert.deepEqual(areSoon, [true, false, false, false, true], printed);
+  const [serving, catchingUp, crowded, justAfter, longAfter] = JSON.parse(printed);
+  assert.ok(serving < 1_000 && catchingUp > 2_000, printed);
+  assert.ok(crowded > 2_000 && justAfter > 2_000 && longAfter < 1_000, printed);
 });
