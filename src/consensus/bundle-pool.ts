@@ -86,10 +86,6 @@ export class BundlePool {
     return this.#byDigest.get(digestKey);
   }
 
-  get isEmpty(): boolean {
-    return this.#byDigest.size === 0;
-  }
-
   /** All that are held, of whatever origin. */
   bundles(): Iterable<Bundle> {
     return this.#byDigest.values();

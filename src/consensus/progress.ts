@@ -109,7 +109,7 @@ export function isAtRest(core: Core): boolean {
   const isQuiet = now - Math.max(core.timers.lastDecidedAtMs, core.installed.readyAtMs) > REST_AFTER_MS;
   if (!isQuiet || core.installed.isSyncing || core.promises.probation !== undefined || wantsStop(core))
     return false;
-  if (!core.pool.isEmpty || core.outbox.sizeBytes > 0 || instance.proposalSeenAtMs > 0) return false;
+  if (core.pool.hasProposable() || core.outbox.sizeBytes > 0 || instance.proposalSeenAtMs > 0) return false;
   if (peers.some(({ decided }) => decided > lastDecided)) return false;
   const silentMs = now - core.timers.leaderHeardAtMs;
   const isHeard = peers[leader]!.linked && silentMs < LATE_HEARTBEATS_MAX * options.heartbeatIntervalMs;

@@ -28,7 +28,7 @@ export class RoundTrips {
 
   /** Called on ticks. Asks while something waits for a leader. */
   ask(core: Core): void {
-    if (core.isLeader || core.isLearner || core.pool.isEmpty) return;
+    if (core.isLeader || core.isLearner || !core.pool.hasProposable()) return;
     if (!core.mayAnswer("roundTrip", core.self, ASK_INTERVAL_MS)) return;
     // A liar that could answer before it is asked would seem near, and the leader beside it slow.
     this.#secret = core.hasher.hash(this.#secret ?? core.pen.secret(core.incarnation));

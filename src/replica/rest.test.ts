@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { concatBytes } from "../base/bytes.ts";
+import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
+import { encodeBundleBody } from "../consensus/bundle.ts";
 import { decodeMessage } from "../consensus/messages.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
 
@@ -55,4 +58,16 @@ test("a request that waits, a read, and a leader that is silent or cut off end t
   assert.deepEqual(atRest(cluster), [true, true, true, true]);
   cluster.kill(0);
   assert.deepEqual(atRest(cluster).slice(1), [false, false, false]);
+});
+
+test("a bundle that nobody can propose keeps nobody awake", () => {
+  const cluster = quietCluster();
+  const behindGap = concatBytes([encodeBundleBody(3, 1, 1_000, []), new Uint8Array(SIGNATURE_SIZE_BYTES)]);
+  for (const to of [0, 1, 2]) cluster.send(3, to, { type: "bundle", bundle: behindGap });
+  const sent = new Set<string>();
+  cluster.observe = (_, output) => {
+    if (output.type === "send") sent.add(decodeMessage(output.bytes).type);
+  };
+  cluster.run(3_000);
+  assert.deepEqual([atRest(cluster), [...sent]], [[true, true, true, true], ["heartbeat"]]);
 });
