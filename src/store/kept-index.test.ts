@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import fc from "fast-check";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { type EngineEntry, Table } from "./engine.ts";
-import { metaKey, numberedMetaKey } from "./meta-keys.ts";
+import { metaKey, numberedMeta, numberedMetaKey } from "./meta-keys.ts";
 import { Store } from "./store.ts";
 import { leaseOf, op, rangeOf, weakHasher } from "./test-kit.ts";
 
@@ -72,12 +73,33 @@ test("a store that was closed in order opens without reading its records, once",
 
 test("an index that is damaged, or of another state, is not taken", () => {
   const row = numberedMetaKey("store/index/", 0);
+  const changeRow = (change: (bytes: Buffer) => void) => (engine: CountingEngine) => {
+    const bytes = Buffer.from(engine.get(Table.meta, row)!);
+    change(bytes);
+    engine.put(Table.meta, row, bytes);
+  };
   const damages: ((engine: CountingEngine) => void)[] = [
     (engine) => engine.delete(Table.meta, row),
     (engine) => engine.put(Table.meta, row, engine.get(Table.meta, row)!.slice(0, -1)),
     (engine) => engine.put(Table.meta, metaKey("store/index"), new Uint8Array(3)),
-    // The revision of the first entry, behind its key and that of its creation, is one to come.
-    (engine) => engine.put(Table.meta, row, engine.get(Table.meta, row)!.with(4 + "key 0".length + 8 + 4, 1)),
+    // The revision of the first entry, behind the head of its block and that of its creation, is one to come, or none at all.
+    ...[5_000, -1, 2.5, Number.NaN].map((revision) =>
+      changeRow((bytes) => bytes.writeDoubleLE(revision, 1 + 4 + 8)),
+    ),
+    // No look-up would show this one, but ranges would be wrong.
+    changeRow((bytes) => bytes.write("key 101key 100", bytes.indexOf("key 100key 101"))),
+    changeRow((bytes) => bytes.write("key 100key 100", bytes.indexOf("key 100key 101"))),
+    (engine) => {
+      const blocks = engine.get(Table.meta, row)!;
+      engine.put(Table.meta, row, Buffer.concat([blocks, blocks]));
+    },
+    // Of a program that lays blocks out otherwise.
+    (engine) =>
+      engine.put(
+        Table.meta,
+        metaKey("store/index"),
+        engine.get(Table.meta, metaKey("store/index"))!.with(4, 0),
+      ),
     // An older version of this program does not know of it, and leaves it there.
     (engine) => {
       const head = engine.get(Table.meta, metaKey("store/index"))!;
@@ -113,4 +135,50 @@ test("while a compaction is half done nothing is kept: the records that it leave
   while (store.work(10));
   for (const _ of store.keepIndex());
   assert.ok(open(engine).recordsRead > 3_000);
+});
+
+test("a store goes on with its kept index as one that was never closed", () => {
+  // Around the lengths at which keys are hashed in part, and no longer packed.
+  const key = fc
+    .tuple(
+      fc.constantFrom(1, 62, 126),
+      fc.string({ unit: fc.constantFrom("\0", "a", "k", "\xff"), maxLength: 6 }),
+    )
+    .map(([length, end]) => "k".repeat(length) + end);
+  const changes = fc.array(fc.tuple(key, fc.nat(3)), { maxLength: 1_500, size: "max" });
+  const goesOn = fc.property(fc.array(changes, { minLength: 2, maxLength: 3 }), (lives) => {
+    const engine = new CountingEngine();
+    const stores = [open(new CountingEngine()).store, open(engine).store];
+    for (const life of lives) {
+      const revisionBefore = stores[0]!.revision;
+      const operations = life.map(([name, kind]) => (kind === 0 ? op.delete(name) : op.put(name, "v")));
+      for (const store of stores) execute(store, 1, ...operations);
+      Array.from(stores[1]!.keepIndex());
+      const again = open(engine);
+      assert.equal(again.recordsRead, 0);
+      stores[1] = again.store;
+      for (const revision of [0, revisionBefore]) {
+        const [never, closed] = stores.map((store) => store.range(rangeOf("a", "\0", { revision })));
+        assert.deepEqual(closed, never);
+      }
+    }
+  });
+  fc.assert(goesOn, { numRuns: 15 });
+});
+
+test("long keys are kept in rows of about a megabyte, of which none may be missing and none is left", () => {
+  for (const missing of [undefined, 1]) {
+    const engine = new CountingEngine();
+    const { store } = open(engine);
+    for (let i = 0; i < 50; i++) execute(store, 1, op.put(`k${i}`.padEnd(100_000), "v"));
+    Array.from(store.keepIndex());
+    const sizesBytes = () => Array.from(numberedMeta(engine, "store/index/"), ({ row }) => row.value.length);
+    assert.ok(Math.max(...sizesBytes()) < 1.5 * 2 ** 20);
+    engine.put(Table.meta, numberedMetaKey("store/index/", 99), new Uint8Array(0));
+    if (missing !== undefined) engine.delete(Table.meta, numberedMetaKey("store/index/", missing));
+    const again = open(engine);
+    assert.equal(again.recordsRead, missing === undefined ? 0 : 50);
+    assert.deepEqual(again.store.range(rangeOf("a", "\0")), store.range(rangeOf("a", "\0")));
+    assert.deepEqual(sizesBytes(), []);
+  }
 });

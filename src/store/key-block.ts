@@ -3,8 +3,10 @@
  * a million keys took 230 MB, and V8 followed each of them whenever it looked for garbage.
  */
 import { toByteString } from "../base/bytes.ts";
+import { DecodeError, type Reader, type Writer } from "../base/codec.ts";
 import type { KeyEntry } from "./key-index.ts";
 import type { Block } from "./ordered-map.ts";
+import { readSparse, writeSparse } from "./sparse-list.ts";
 
 const KEYS_MAX = 256;
 const SPARE_MIN = 8;
@@ -34,6 +36,9 @@ const Short = {
 /** So many bytes at the end of a key tell it from its neighbours. */
 const HASHED_SIZE_BYTES = 64;
 
+/** What is written as one block ends behind so many bytes of long keys and older versions. */
+const WRITTEN_APART_BYTES = 1 << 18;
+
 type Versions = number[] | undefined;
 
 /** The same number. V8 takes all from a Float64Array for fractions, and keeps those in a box of their own in each object. */
@@ -46,6 +51,14 @@ function hashOf(key: string): number {
   for (let i = Math.max(0, key.length - HASHED_SIZE_BYTES); i < key.length; i++) {
     hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
   }
+  return (hash ^ (hash >>> 16)) & 0xffff;
+}
+
+/** The same of a key that is packed. */
+function hashOfText(text: Uint8Array, start: number, end: number): number {
+  let hash = end - start;
+  for (let i = Math.max(start, end - HASHED_SIZE_BYTES); i < end; i++)
+    hash = Math.imul(hash ^ text[i]!, 0x01000193);
   return (hash ^ (hash >>> 16)) & 0xffff;
 }
 
@@ -305,5 +318,64 @@ export class KeyBlock implements Block<KeyEntry> {
       this.#short[short + Short.start] = end;
       end += length;
     }
+  }
+
+  /** Writes entries from a place on as they lie, in this machine's byte order; gives the place of the first that is left. */
+  write(writer: Writer, from: number): number {
+    let to = from;
+    for (let apartBytes = 0; to < this.#size && apartBytes < WRITTEN_APART_BYTES; to++) {
+      apartBytes += (this.#unpacked?.[to]?.length ?? 0) + 8 * (this.#histories?.[to]?.length ?? 0);
+    }
+    const entries = this.#short.slice(from * Short.count, to * Short.count);
+    for (let at = Short.start; at < entries.length; at += Short.count) entries[at] = 0;
+    writer.bytes(new Uint8Array(entries.buffer));
+    for (let at = from; at < to; at++) {
+      const start = this.#short[at * Short.count + Short.start]!;
+      writer.raw(this.#text.subarray(start, start + this.#short[at * Short.count + Short.length]!));
+    }
+    writeSparse(writer, this.#unpacked?.slice(from, to), (key) => writer.byteString(key));
+    writeSparse(writer, this.#histories?.slice(from, to), (all) => writer.list(all, (n) => writer.u53(n)));
+    return to;
+  }
+
+  /** Fills an empty block with what `write` wrote. Throws DecodeError, also for keys out of order or of a later revision. */
+  read(reader: Reader, revisionMax: number): void {
+    const entries = reader.bytes(KEYS_MAX * ENTRY_SIZE_BYTES);
+    const size = entries.length / ENTRY_SIZE_BYTES;
+    if (size === 0 || !Number.isInteger(size)) throw new DecodeError("a block without whole entries");
+    this.#setCapacity(size);
+    this.#size = size;
+    new Uint8Array(this.#long.buffer).set(entries);
+    this.#text = new Uint8Array(reader.raw(this.#countText()));
+    this.#textEnd = this.#usedBytes = this.#text.length;
+    this.#unpacked = readSparse(reader, size, () => reader.byteString());
+    this.#histories = readSparse(reader, size, () => reader.list(reader.remaining, () => reader.u53()));
+    for (let at = 0, start = 0; at < size; at++) {
+      const end = start + this.#short[at * Short.count + Short.length]!;
+      const unpacked = this.#unpacked?.[at];
+      this.#short[at * Short.count + Short.start] = start;
+      this.#hashes[at] = unpacked === undefined ? hashOfText(this.#text, start, end) : hashOf(unpacked);
+      if (at > 0 && !this.#ascends(at, start, end)) throw new DecodeError("keys out of order");
+      if (!this.#hasNumbers(at, revisionMax)) throw new DecodeError("an entry that no record has made");
+      start = end;
+    }
+  }
+
+  /** Whether the key is above the one before it, whose text ends where its own starts. */
+  #ascends(at: number, start: number, end: number): boolean {
+    if (this.#unpacked !== undefined) return this.keyAt(at - 1) < this.keyAt(at);
+    const text = this.#text;
+    let before = this.#short[(at - 1) * Short.count + Short.start]!;
+    let own = start;
+    for (; before < start && own < end && text[before] === text[own]; before++) own++;
+    return own < end && (before === start || text[before]! < text[own]!);
+  }
+
+  #hasNumbers(at: number, revisionMax: number): boolean {
+    for (let i = at * Long.count; i <= at * Long.count + Long.version; i++) {
+      if (!Number.isSafeInteger(this.#long[i]) || this.#long[i]! < 0) return false;
+    }
+    // The check of the state would take a later one for the work of an execution.
+    return this.#long[at * Long.count + Long.modRevision]! <= revisionMax;
   }
 }

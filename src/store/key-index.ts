@@ -2,6 +2,7 @@
  * The index of keys in memory: what is current of each key, where its older versions lie, and which keys a
  * range holds. Values are not in it.
  */
+import { DecodeError, type Reader, type Writer } from "../base/codec.ts";
 import { KeyBlock } from "./key-block.ts";
 import { OrderedMap } from "./ordered-map.ts";
 
@@ -69,7 +70,7 @@ export class KeyIndex {
     this.#orderOf(entry).set(entry.key, entry);
   }
 
-  #orderOf({ tombstone }: KeyEntry): OrderedMap<KeyEntry, KeyBlock> {
+  #orderOf({ tombstone }: Pick<KeyEntry, "tombstone">): OrderedMap<KeyEntry, KeyBlock> {
     return tombstone ? this.#deleted : this.#live;
   }
 
@@ -81,6 +82,26 @@ export class KeyIndex {
   clear(): void {
     this.#live.clear();
     this.#deleted.clear();
+  }
+
+  /** Writes a block of keys at each step. Nothing may change meanwhile. */
+  *writeBlocks(writer: Writer): Generator<void, void> {
+    for (const order of [this.#live, this.#deleted]) {
+      for (const block of order.blocks) {
+        for (let at = 0; at < block.size; ) {
+          at = block.write(writer.boolean(order === this.#deleted), at);
+          yield;
+        }
+      }
+    }
+  }
+
+  /** Takes the next one of those, of a state at this revision. Throws DecodeError. */
+  readBlock(reader: Reader, revision: number): void {
+    const tombstone = reader.boolean();
+    const block = new KeyBlock(tombstone);
+    block.read(reader, revision);
+    if (!this.#orderOf({ tombstone }).append(block)) throw new DecodeError("blocks out of order");
   }
 
   /** Visits the keys that exist with from <= key < to in order until `visit` returns false. */

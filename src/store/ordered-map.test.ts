@@ -116,7 +116,7 @@ test("keys that come in order are packed densely, ascending and descending, at t
       const key = keyOf(100_000 + order * i);
       map.set(key, entryOf(key, i));
     }
-    assert.ok(map.blockCount < 220, `${map.blockCount} blocks for ${map.size} keys`);
+    assert.ok(map.blocks.length < 220, `${map.blocks.length} blocks for ${map.size} keys`);
   }
 });
 
@@ -135,7 +135,7 @@ test("keys that are left of many blocks do not keep a block each", () => {
     const map = new OrderedMap<KeyEntry>(() => new KeyBlock(false));
     for (const i of numbers) map.set(nameOf(i), entryOf(nameOf(i), i));
     for (const i of order) if (i % 256 !== 100) map.delete(nameOf(i));
-    assert.equal(map.blockCount, 1);
+    assert.equal(map.blocks.length, 1);
     for (const i of numbers) {
       assert.deepEqual(map.get(nameOf(i)), i % 256 === 100 ? entryOf(nameOf(i), i) : undefined);
     }

@@ -46,8 +46,20 @@ export class OrderedMap<V, B extends Block<V> = Block<V>> {
     return this.#size;
   }
 
-  get blockCount(): number {
-    return this.#blocks.length;
+  /** In order; none is empty. */
+  get blocks(): readonly B[] {
+    return this.#blocks;
+  }
+
+  /** Takes a whole block, which is not empty; false, and not taken, where its keys are not behind all others. */
+  append(block: B): boolean {
+    const first = block.keyAt(0);
+    const last = this.#blocks.at(-1);
+    if (last !== undefined && last.keyAt(last.size - 1) >= first) return false;
+    this.#blocks.push(block);
+    this.#firsts.push(first);
+    this.#size += block.size;
+    return true;
   }
 
   /** Index of the block in which the key is or belongs; 0 when it is before all. */
