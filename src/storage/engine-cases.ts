@@ -144,6 +144,11 @@ function compare(engine: Engine, model: ReadonlyMap<string, Uint8Array>): void {
       part,
       inPart.slice(0, 3).map((entry) => entry.key),
     );
+    assert.deepEqual(engine.keys(at, bytes(1), bytes(2, 2), 3).map(asArray), part);
+    assert.deepEqual(
+      engine.keys(at, bytes(), END, 1000).map(asArray),
+      expected.map((entry) => entry.key),
+    );
     let sizeBytes = 0;
     const reaching = expected.findIndex(({ value }) => (sizeBytes += value.length) >= 50);
     const sized = engine.range(at, bytes(), END, Number.POSITIVE_INFINITY, 50);

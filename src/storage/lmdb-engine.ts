@@ -51,6 +51,14 @@ interface BufferedRows {
   readonly cleared: boolean;
 }
 
+/** Who gets the rows of a range, until `take` returns false. */
+interface Taker {
+  readonly hasValues: boolean;
+  readonly take: (key: Uint8Array, value: Uint8Array) => boolean;
+}
+
+const UNREAD = new Uint8Array(0);
+
 export class LmdbEngine implements Engine {
   readonly #root: RootDatabase<Buffer, Uint8Array>;
   readonly #databases: readonly Database<Buffer, Uint8Array>[];
@@ -164,18 +172,28 @@ export class LmdbEngine implements Engine {
       sizeBytes += value.length;
       return entries.length < limit && sizeBytes < sizeMaxBytes;
     };
+    this.#scan(table, from, to, limit, { hasValues: true, take });
+    return entries;
+  }
+
+  keys(table: Table, from: Uint8Array, to: Uint8Array, limit: number): Uint8Array[] {
+    const keys: Uint8Array[] = [];
+    this.#scan(table, from, to, limit, { hasValues: false, take: (key) => keys.push(key) < limit });
+    return keys;
+  }
+
+  #scan(table: Table, from: Uint8Array, to: Uint8Array, limit: number, taker: Taker): void {
     const end = toByteString(to);
     let start: Uint8Array | undefined = limit > 0 ? from : undefined;
     for (let rowsMax = limit + FIRST_ROWS_EXTRA; start !== undefined; rowsMax *= 2) {
       const buffered = this.#buffered(table, toByteString(start), end, rowsMax);
       try {
-        if (!this.#merge(table, start, buffered.until ?? to, buffered, take)) break;
+        if (!this.#merge(table, start, buffered.until ?? to, buffered, taker)) break;
       } catch (error) {
         throw this.#found(error);
       }
       start = buffered.until;
     }
-    return entries;
   }
 
   /** Hands on what lies in [from, to), of which memory holds the rows given; false as soon as `take` wants no more. */
@@ -184,22 +202,25 @@ export class LmdbEngine implements Engine {
     from: Uint8Array,
     to: Uint8Array,
     { rows, cleared }: BufferedRows,
-    take: (key: Uint8Array, value: Uint8Array) => boolean,
+    { hasValues, take }: Taker,
   ): boolean {
     let at = 0;
     const takeBuffered = (): boolean => {
       const { key, value } = rows[at++]!;
-      return value === undefined || take(key.slice(), this.#copyOf(value));
+      return value === undefined || take(key.slice(), hasValues ? this.#copyOf(value) : UNREAD);
     };
+    const [database, span] = [this.#databases[table]!, { start: from, end: to }];
+    const stored = hasValues ? database.getRange(span) : database.getKeys(span);
     // Drained here and now: a range that stays open holds a snapshot and lets the file grow.
-    for (const { key, value } of cleared ? [] : this.#databases[table]!.getRange({ start: from, end: to })) {
+    for (const row of cleared ? [] : stored) {
+      const { key, value } = row instanceof Uint8Array ? { key: row, value: UNREAD } : row;
       const name = at < rows.length ? toByteString(key) : "";
       while (at < rows.length && rows[at]!.name < name) if (!takeBuffered()) return false;
       if (rows[at]?.name === name) {
         if (!takeBuffered()) return false;
         continue;
       }
-      const sound = this.#rows.value(table, key, value);
+      const sound = hasValues ? this.#rows.value(table, key, value) : value;
       if (sound !== undefined && !take(key, sound)) return false;
     }
     while (at < rows.length) if (!takeBuffered()) return false;

@@ -58,6 +58,13 @@ export class MemoryEngine implements Engine {
     return entries;
   }
 
+  keys(table: Table, from: Uint8Array, to: Uint8Array, limit: number): Uint8Array[] {
+    const keys: Uint8Array[] = [];
+    if (limit > 0)
+      this.#tables[table]!.scan(toByteString(from), toByteString(to), ({ key }) => keys.push(key) < limit);
+    return keys;
+  }
+
   put(table: Table, key: Uint8Array, value: Uint8Array): void {
     const name = toByteString(key);
     const row = { key, value };

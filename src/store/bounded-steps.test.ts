@@ -5,7 +5,7 @@ import { HASHED_LENGTH_MAX } from "../base/bytes.ts";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { ChunkReader } from "./chunk-reader.ts";
-import type { Engine, EngineEntry } from "./engine.ts";
+import { type Engine, type EngineEntry, Table } from "./engine.ts";
 import { KeyIndex } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { LeaseBook } from "./lease-book.ts";
@@ -30,6 +30,12 @@ class CountingEngine extends MemoryEngine {
     const entries = super.range(...of);
     for (const { value } of entries) this.readBytes += value.length;
     return entries;
+  }
+
+  override get(...of: Parameters<Engine["get"]>): Uint8Array | undefined {
+    const value = super.get(...of);
+    this.readBytes += value?.length ?? 0;
+    return value;
   }
 
   /** Runs all steps; gives the most that one of them has read. */
@@ -317,4 +323,20 @@ test("staged chunks are gone through some at a time, also where they are empty",
   assert.ok([...dropStaged(engine, () => true)].length >= 1);
   switchOver(engine);
   assert.ok([...installStaged(engine)].length >= 5);
+});
+
+test("what a compaction removes is not read for that", () => {
+  // Groups that are one chunk, and groups in parts.
+  for (const sizeBytes of [5_000, 40_000]) {
+    const engine = new CountingEngine();
+    const store = open(engine);
+    for (let i = 0; i < 500; i++)
+      run(store, op.put(i % 25 === 0 ? `stays${i}` : "goes", "v".repeat(sizeBytes)));
+    keep(store, 1);
+    run(store, op.compact(store.revision));
+    engine.readBytes = 0;
+    keep(store, 2);
+    assert.ok(engine.readBytes < 50 * sizeBytes, `${engine.readBytes / sizeBytes} of 500 records`);
+    assert.equal(engine.keys(Table.record, NOTHING, Uint8Array.of(255), 1000).length, 21);
+  }
 });

@@ -84,7 +84,8 @@ export class ChunkHashing {
       if (known !== undefined) leaves.put(known);
       return known === undefined;
     });
-    job.open = { group, parts, isAgain, steps: this.#parts.reader.stepsOf(unread, job.revision), leaves };
+    const steps = this.#parts.reader.stepsOf(unread, job.revision, job.collector);
+    job.open = { group, parts, isAgain, steps, leaves };
   }
 
   /** Reads some more records of a group, and hashes them for a checkpoint; gives how much work that was. */
@@ -107,6 +108,10 @@ export class ChunkHashing {
     const keys: Uint8Array[] = [];
     let sizeBytes = 0;
     for (const record of records) {
+      if (!(record instanceof Uint8Array)) {
+        keys.push(record.garbage);
+        continue;
+      }
       sizeBytes += record.length;
       const isGarbage =
         mayHaveGarbage && !isIndexed(this.#parts.space, decodeRecord(record, this.#parts.space));

@@ -3,6 +3,7 @@
 import { compareBytes, readU32, readU53 } from "../base/bytes.ts";
 import { Reader } from "../base/codec.ts";
 import { CHUNK_READ_MAX_BYTES } from "../base/limits.ts";
+import type { GarbageCollector } from "./compaction.ts";
 import { type Engine, type EngineEntry, Table } from "./engine.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { RECORD_KEY_SIZE_BYTES, recordKey } from "./record.ts";
@@ -14,6 +15,7 @@ import {
   keyOfRecord,
   lastRevisionOf,
   partOf,
+  type RecordSpan,
   spanOf,
 } from "./record-chunks.ts";
 import { rowKey } from "./rows.ts";
@@ -107,11 +109,29 @@ export function* storedEntries(
     const sizeBytes = entries.reduce((sum, { value }) => sum + value.length, 0);
     yield entries;
     if (entries.length < countMax && sizeBytes < stepSizeBytes) return;
-    const { key } = entries[entries.length - 1]!;
-    start = new Uint8Array(key.length + 1);
-    start.set(key);
+    start = keyBehind(entries.at(-1)!.key);
   }
 }
+
+function keyBehind(key: Uint8Array): Uint8Array {
+  const behind = new Uint8Array(key.length + 1);
+  behind.set(key);
+  return behind;
+}
+
+/** The keys of a chunk from a revision up to another. */
+function spanWithin(chunk: number, first: number, last: number): RecordSpan {
+  const { from, to } = spanOf(chunk);
+  const start = recordKey(first, 0);
+  const behindLast = recordKey(last + 1, 0);
+  return {
+    from: compareBytes(from, start) < 0 ? start : from,
+    to: compareBytes(to, behindLast) < 0 ? to : behindLast,
+  };
+}
+
+/** A record, or the key of one that is known to be garbage. */
+export type SiftedRecord = Uint8Array | { readonly garbage: Uint8Array };
 
 export class ChunkReader {
   readonly #space: Keyspace;
@@ -141,19 +161,47 @@ export class ChunkReader {
     if (next <= Math.min(last, lastRevisionOf(chunk))) yield* this.stored(chunk, last, next);
   }
 
-  /** The same of several chunks, one after the other. */
-  *stepsOf(chunks: readonly number[], revisionMax: number): Generator<readonly Uint8Array[], void> {
-    for (const chunk of chunks) yield* this.steps(chunk, revisionMax);
+  /** The same of several chunks, one after the other; what `collector` has dropped is not read. */
+  *stepsOf(
+    chunks: readonly number[],
+    revisionMax: number,
+    collector: GarbageCollector,
+  ): Generator<readonly SiftedRecord[], void> {
+    for (const chunk of chunks) {
+      if (collector.groups.has(groupOf(chunk))) yield* this.#sifted(chunk, revisionMax, collector);
+      else yield* this.steps(chunk, revisionMax);
+    }
   }
 
-  /** The same of what lies in the engine alone, from a revision on. */
+  *#sifted(chunk: number, revisionMax: number, collector: GarbageCollector): Generator<SiftedRecord[], void> {
+    const span = spanWithin(chunk, 2, revisionMax);
+    for (let { from } = span; ; ) {
+      const keys = this.#engine.keys(Table.record, from, span.to, STEP_COUNT);
+      let records: SiftedRecord[] = [];
+      let sizeBytes = 0;
+      for (const key of keys) {
+        const record = collector.hasDropped(key) ? { garbage: key } : this.#engine.get(Table.record, key);
+        if (record !== undefined) records.push(record);
+        if (record instanceof Uint8Array) sizeBytes += record.length;
+        if (sizeBytes < STEP_SIZE_BYTES) continue;
+        yield records;
+        records = [];
+        sizeBytes = 0;
+      }
+      yield records;
+      if (keys.length < STEP_COUNT) return;
+      from = keyBehind(keys.at(-1)!);
+    }
+  }
+
+  /** As `steps`, of what lies in the engine alone, from a revision on. */
   *stored(
     chunk: number,
     revisionMax: number,
     revisionMin: number = firstRevisionOf(chunk),
   ): Generator<readonly Uint8Array[], void> {
-    for (const entries of this.#stored(chunk, revisionMin, revisionMax))
-      yield entries.map(({ value }) => value);
+    const { from, to } = spanWithin(chunk, revisionMin, revisionMax);
+    for (const entries of storedRecords(this.#engine, from, to)) yield entries.map(({ value }) => value);
   }
 
   /** What memory has of a chunk from a revision on; gives the first revision that it has not (any more). */
@@ -178,17 +226,6 @@ export class ChunkReader {
     }
     yield records;
     return end + 1;
-  }
-
-  #stored(chunk: number, first: number, last: number): Generator<readonly EngineEntry[], void> {
-    const { from, to } = spanOf(chunk);
-    const start = recordKey(first, 0);
-    const behindLast = recordKey(last + 1, 0);
-    return storedRecords(
-      this.#engine,
-      compareBytes(from, start) < 0 ? start : from,
-      compareBytes(to, behindLast) < 0 ? to : behindLast,
-    );
   }
 
   /** All records of a chunk, garbage among them, as the engine has them now; undefined where that is more than a chunk has. */

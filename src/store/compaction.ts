@@ -3,12 +3,18 @@
  * once; the records go later (state-digest.ts), oldest first, so that a crash in between never brings a
  * deleted key back.
  */
+import { readU32, readU53 } from "../base/bytes.ts";
 import type { KeyEntry } from "./key-index.ts";
 import { lastVersionAt, weightOf } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
-import type { StoredRecord } from "./record.ts";
+import { RECORD_KEY_SIZE_BYTES, type StoredRecord } from "./record.ts";
 import { partOf } from "./record-chunks.ts";
 import { CHUNK_ROWS } from "./state-tree.ts";
+
+/** Bits of a number that V8 keeps without a box. */
+const WORD_BITS = 30;
+/** Some 10 MB, for up to 8 million revisions. */
+const DROPPED_WORDS_MAX = 1 << 18;
 
 /** Whether the index still names this record; once garbage was collected, the others are garbage. */
 export function isIndexed(space: Keyspace, record: StoredRecord): boolean {
@@ -33,6 +39,8 @@ export class GarbageCollector {
   readonly #space: Keyspace;
   readonly #revision: number;
   readonly #split: ReadonlySet<number>;
+  /** A bit for each revision whose first record the index has forgotten, as far as there is room. */
+  readonly #dropped = new Map<number, number>();
   #next = "";
   #left = 0;
 
@@ -67,6 +75,14 @@ export class GarbageCollector {
     return more;
   }
 
+  /** True where the record under this key is garbage for sure, and need not be read. Of the others `isIndexed` tells. */
+  hasDropped(key: Uint8Array): boolean {
+    // Most revisions have one record, and in Kubernetes nearly all.
+    if (key.length !== RECORD_KEY_SIZE_BYTES || readU32(key, 8) !== 0) return false;
+    const revision = readU53(key, 0);
+    return ((this.#dropped.get(Math.floor(revision / WORD_BITS)) ?? 0) & (1 << (revision % WORD_BITS))) !== 0;
+  }
+
   /** Collects the versions of one key that go; gives what is left, undefined when all of it goes. */
   #collect(entry: KeyEntry): KeyEntry | undefined {
     const { history } = entry;
@@ -93,6 +109,10 @@ export class GarbageCollector {
 
   #dropVersion(revision: number, sub: number): void {
     this.#left--;
+    if (sub === 0 && this.#dropped.size < DROPPED_WORDS_MAX) {
+      const word = Math.floor(revision / WORD_BITS);
+      this.#dropped.set(word, (this.#dropped.get(word) ?? 0) | (1 << (revision % WORD_BITS)));
+    }
     const group = Math.floor(revision / CHUNK_ROWS);
     this.groups.add(group);
     if (!this.#split.has(group)) return;

@@ -1,7 +1,7 @@
 /** What the state digest (state-digest.ts) works on: a checkpoint on its way, and those that are computed. */
 import { equalBytes } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
-import { type FoundChunk, storedParts } from "./chunk-reader.ts";
+import { type FoundChunk, type SiftedRecord, storedParts } from "./chunk-reader.ts";
 import type { GarbageCollector } from "./compaction.ts";
 import type { Engine } from "./engine.ts";
 import type { ChunkGarbage } from "./garbage-removal.ts";
@@ -36,7 +36,7 @@ export interface OpenGroup {
   readonly parts: readonly number[] | undefined;
   /** Its garbage is known already. */
   readonly isAgain: boolean;
-  readonly steps: Iterator<readonly Uint8Array[], void>;
+  readonly steps: Iterator<readonly SiftedRecord[], void>;
   readonly leaves: GroupLeaves;
 }
 

@@ -24,6 +24,8 @@ export interface Engine {
    * with which their values have `sizeMaxBytes`.
    */
   range(table: Table, from: Uint8Array, to: Uint8Array, limit: number, sizeMaxBytes?: number): EngineEntry[];
+  /** The keys of such a range. No value is read, so damaged ones are among them. */
+  keys(table: Table, from: Uint8Array, to: Uint8Array, limit: number): Uint8Array[];
   /** Both arrays belong to the engine from here on: the caller must not change them. */
   put(table: Table, key: Uint8Array, value: Uint8Array): void;
   delete(table: Table, key: Uint8Array): void;

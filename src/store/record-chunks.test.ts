@@ -149,6 +149,11 @@ test("what a checkpoint takes over from the one before is what one from nothing 
 test("one record that is removed has few others read again, however many were written beside it", () => {
   class CountingEngine extends MemoryEngine {
     readCount = 0;
+    override keys(...parameters: Parameters<MemoryEngine["keys"]>) {
+      const keys = super.keys(...parameters);
+      this.readCount += keys.length;
+      return keys;
+    }
     override range(...parameters: Parameters<MemoryEngine["range"]>) {
       const entries = super.range(...parameters);
       this.readCount += entries.length;
