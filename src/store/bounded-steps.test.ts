@@ -340,3 +340,13 @@ test("what a compaction removes is not read for that", () => {
     assert.equal(engine.keys(Table.record, NOTHING, Uint8Array.of(255), 1000).length, 21);
   }
 });
+
+test("what outlives a compaction is read a few megabytes at a step", () => {
+  const engine = new CountingEngine();
+  const store = open(engine);
+  for (let i = 0; i < 30; i++) run(store, op.put(`key${i % 29}`, LARGE));
+  run(store, op.compact(store.revision));
+  store.captureCheckpoint(1, NOTHING);
+  const mostBytes = engine.mostReadBytes({ next: () => ({ done: !store.work(1), value: undefined }) });
+  assert.ok(mostBytes > MIB && mostBytes < 6 * MIB, `${mostBytes} bytes`);
+});

@@ -133,6 +133,30 @@ function spanWithin(chunk: number, first: number, last: number): RecordSpan {
 /** A record, or the key of one that is known to be garbage. */
 export type SiftedRecord = Uint8Array | { readonly garbage: Uint8Array };
 
+/**
+ * A step of these, and where the next one begins. Undefined where a row is damaged: no checksum was held against these keys, and
+ * one that is out of order hides its neighbours from a look-up.
+ */
+function sift(
+  engine: Engine,
+  { from, to }: RecordSpan,
+  collector: GarbageCollector,
+): { readonly records: SiftedRecord[]; readonly next?: Uint8Array } | undefined {
+  const keys = engine.keys(Table.record, from, to, STEP_COUNT);
+  const records: SiftedRecord[] = [];
+  let sizeBytes = 0;
+  for (const [i, key] of keys.entries()) {
+    const ascends = i === 0 ? compareBytes(from, key) <= 0 : compareBytes(keys[i - 1]!, key) < 0;
+    const record = collector.hasDropped(key) ? { garbage: key } : engine.get(Table.record, key);
+    if (!ascends || record === undefined) return undefined;
+    records.push(record);
+    if (record instanceof Uint8Array) sizeBytes += record.length;
+    if (sizeBytes >= STEP_SIZE_BYTES || records.length === STEP_COUNT)
+      return { records, next: keyBehind(key) };
+  }
+  return { records };
+}
+
 export class ChunkReader {
   readonly #space: Keyspace;
   readonly #engine: Engine;
@@ -175,22 +199,15 @@ export class ChunkReader {
 
   *#sifted(chunk: number, revisionMax: number, collector: GarbageCollector): Generator<SiftedRecord[], void> {
     const span = spanWithin(chunk, 2, revisionMax);
-    for (let { from } = span; ; ) {
-      const keys = this.#engine.keys(Table.record, from, span.to, STEP_COUNT);
-      let records: SiftedRecord[] = [];
-      let sizeBytes = 0;
-      for (const key of keys) {
-        const record = collector.hasDropped(key) ? { garbage: key } : this.#engine.get(Table.record, key);
-        if (record !== undefined) records.push(record);
-        if (record instanceof Uint8Array) sizeBytes += record.length;
-        if (sizeBytes < STEP_SIZE_BYTES) continue;
-        yield records;
-        records = [];
-        sizeBytes = 0;
+    for (let from: Uint8Array | undefined = span.from; from !== undefined; ) {
+      const step = sift(this.#engine, { from, to: span.to }, collector);
+      if (step === undefined) {
+        for (const entries of storedRecords(this.#engine, from, span.to))
+          yield entries.map(({ value }) => value);
+        return;
       }
-      yield records;
-      if (keys.length < STEP_COUNT) return;
-      from = keyBehind(keys.at(-1)!);
+      yield step.records;
+      from = step.next;
     }
   }
 

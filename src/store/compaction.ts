@@ -109,7 +109,7 @@ export class GarbageCollector {
 
   #dropVersion(revision: number, sub: number): void {
     this.#left--;
-    if (sub === 0 && this.#dropped.size < DROPPED_WORDS_MAX) {
+    if (sub === 0 && revision > this.#space.keptIndexRevision && this.#dropped.size < DROPPED_WORDS_MAX) {
       const word = Math.floor(revision / WORD_BITS);
       this.#dropped.set(word, (this.#dropped.get(word) ?? 0) | (1 << (revision % WORD_BITS)));
     }

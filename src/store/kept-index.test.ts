@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { Writer } from "../base/codec.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { type EngineEntry, Table } from "./engine.ts";
 import { metaKey, numberedMeta, numberedMetaKey } from "./meta-keys.ts";
@@ -181,4 +182,30 @@ test("long keys are kept in rows of about a megabyte, of which none may be missi
     assert.deepEqual(again.store.range(rangeOf("a", "\0")), store.range(rangeOf("a", "\0")));
     assert.deepEqual(sizesBytes(), []);
   }
+});
+
+test("an older version that was made up in the kept index has no record of another key compacted", () => {
+  const listed = (history: number[]) =>
+    Buffer.from(new Writer().list(history, (n, w) => w.u53(n)).finish()).toString("latin1");
+  // The true one; one with a record that is there; and with one to come.
+  const roots = [
+    [3, 0],
+    [2, 1, 3, 0],
+    [3, 0, 5, 0],
+  ].map((history) => {
+    const engine = new CountingEngine();
+    const before = open(engine).store;
+    execute(before, 1, op.put("early", "v"), op.put("a", "1"), op.put("a", "2"));
+    Array.from(before.keepIndex());
+    const row = numberedMetaKey("store/index/", 0);
+    const text = Buffer.from(engine.get(Table.meta, row)!).toString("latin1");
+    assert.ok(text.includes(listed([3, 0])));
+    engine.put(Table.meta, row, Buffer.from(text.replace(listed([3, 0]), listed(history)), "latin1"));
+    const { store } = open(engine);
+    execute(store, 2, op.put("late", "v"), op.compact(5));
+    store.captureCheckpoint(1, new Uint8Array(0));
+    while (store.work(256));
+    return store.computedCheckpoint(1)!.root;
+  });
+  for (const root of roots) assert.deepEqual(root, roots[0]);
 });

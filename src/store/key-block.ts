@@ -375,6 +375,7 @@ export class KeyBlock implements Block<KeyEntry> {
     for (let i = at * Long.count; i <= at * Long.count + Long.version; i++) {
       if (!Number.isSafeInteger(this.#long[i]) || this.#long[i]! < 0) return false;
     }
+    if (this.#histories?.[at]?.some((number, i) => i % 2 === 0 && number > revisionMax)) return false;
     // The check of the state would take a later one for the work of an execution.
     return this.#long[at * Long.count + Long.modRevision]! <= revisionMax;
   }

@@ -61,6 +61,8 @@ export class Keyspace implements PreviousSource {
   loadCount = 0;
   /** Entries of the index up to this revision were kept on the disk, and nobody has held them against the records yet; 0 for none. */
   uncheckedRevision = 0;
+  /** Older versions up to this one are as the disk said: no check shows one that names the record of another key. */
+  keptIndexRevision = 0;
   #revision = 1;
   #compactRevision = -1;
   #changes: Uint8Array[] = [];
@@ -295,7 +297,7 @@ export class Keyspace implements PreviousSource {
     this.#compactRevision = compactRevision;
     this.sizes.reset(compactRevision);
     const isTaken = yield* takeIndex(this.#engine, this, state);
-    this.uncheckedRevision = isTaken ? revision : 0;
+    this.uncheckedRevision = this.keptIndexRevision = isTaken ? revision : 0;
     if (!isTaken) {
       this.index.clear();
       this.sizes.reset(compactRevision);

@@ -309,9 +309,10 @@ function counting(engine: MemoryEngine): { engine: Engine; records: () => number
     if (table === Table.record) records += entries.length;
     return entries;
   };
+  const keys: Engine["keys"] = (...of) => range(...of).map(({ key }) => key);
   const methods = ["get", "put", "delete", "commit", "clear", "sizeBytes"] as const;
   const bound = Object.fromEntries(methods.map((name) => [name, engine[name].bind(engine)]));
-  return { engine: { ...bound, range } as Engine, records: () => records };
+  return { engine: { ...bound, range, keys } as Engine, records: () => records };
 }
 
 test("the first checkpoint after a restart reads only what came after the kept one", () => {
