@@ -39,7 +39,7 @@ export async function measureByMembers(run: Run): Promise<void> {
       await pair.warm(workload);
       points.set(`${kmmr}/${etcd}`, await pair.round(workload, 1));
     };
-    await withPair(run, work, { kmmr, etcd });
+    await withPair(run, work, { kmmr: { members: kmmr }, etcd: { members: etcd } });
   }
   run.growths.push(growthOf("by-members", points));
 }

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { GOAL_SIZES, LOAD_CASES } from "./cases.ts";
 import { measureDisk } from "./disk.ts";
-import { type Measurement, memoryOf } from "./measurement.ts";
+import { type Measurement, measure, memoryOf } from "./measurement.ts";
 import { figuresOf, meanMib, type Pair, type Run, sizeOf, totalCpuMs, withPair } from "./pair.ts";
 import { formatRate } from "./report.ts";
 import { median } from "./summary.ts";
@@ -36,6 +36,7 @@ export async function measureLoaded(run: Run): Promise<void> {
     if (cases.has("disk")) findings.push(await measureDisk(run, pair));
     const all: Both<Measurement>[] = [];
     for (const workload of [...names].map(parseWorkload)) {
+      if (workload.largeValueBytes !== undefined) await dropHistory(run, pair, workload);
       const rounds = await pair.rounds(workload);
       all.push(...rounds);
       const name = LOAD_CASES.find((candidate) => candidate === workload.name);
@@ -43,6 +44,15 @@ export async function measureLoaded(run: Run): Promise<void> {
       if (name === "put-64") await measureTails(run, pair, rounds);
     }
     if (cases.has("memory-later")) findings.push(worstMemory(all, size));
+  });
+}
+
+/** Each round of large values ends with a compaction: the next one would else pay for the history of all cases before. */
+async function dropHistory({ options }: Run, pair: Pair, workload: Workload): Promise<void> {
+  await pair.each(async ({ session }) => {
+    await session.compact();
+    // Masters remove nothing before their next checkpoint, which writes bring.
+    await measure(session, workload, 0, { warmupMs: 0, durationMs: options.warmupMs });
   });
 }
 

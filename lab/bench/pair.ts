@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { ClusterOptions } from "../clusters/cluster.ts";
 import { startCluster } from "../clusters/start.ts";
 import { Contestant } from "./contestant.ts";
 import type { Growth } from "./growth.ts";
@@ -37,19 +38,17 @@ export function progress(line: string): void {
 export async function withPair(
   run: Run,
   work: (pair: Pair) => Promise<void>,
-  sizes = { kmmr: run.options.members, etcd: run.options.etcdMembers },
+  unusual: Both<Partial<ClusterOptions>> = {},
 ): Promise<void> {
   const { clusters, clientTls } = run.options;
   const folder = mkdtempSync(join(run.folder, "p"));
   const contestants: Contestant[] = [];
   try {
     for (const name of clusters) {
-      progress(`starting ${sizes[name]} members of ${name}`);
-      const cluster = await startCluster(name, {
-        members: sizes[name],
-        clientTls,
-        folder: join(folder, name),
-      });
+      const members = name === "kmmr" ? run.options.members : run.options.etcdMembers;
+      const options = { members, clientTls, folder: join(folder, name), ...unusual[name] };
+      progress(`starting ${options.members} members of ${name}`);
+      const cluster = await startCluster(name, options);
       run.descriptions[name] = cluster.description;
       contestants.push(new Contestant(cluster));
     }

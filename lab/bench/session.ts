@@ -35,6 +35,7 @@ export class Session {
   readonly connections: readonly (readonly Http2Connection[])[];
   readonly prng: Prng;
   readonly #large = new Map<number, Keyspace>();
+  #compactRevision = 0;
 
   private constructor(target: Cluster, connections: Http2Connection[][], options: SessionOptions) {
     this.target = target;
@@ -68,6 +69,8 @@ export class Session {
   /** Gives up old values: of large ones there would soon be more than a member may store. */
   async compact(): Promise<void> {
     const revision = await this.revision();
+    if (revision === this.#compactRevision) return;
+    this.#compactRevision = revision;
     await call(this.connections[0]![0]!, methodHeaders.compact, encodeCompact(revision));
   }
 

@@ -18,7 +18,7 @@ export interface ClusterMember {
   readonly clientUrl: string;
   /** Where the other members reach it; undefined where there are none. */
   readonly peerUrl?: string;
-  /** Where it listens instead, if it is the `hiddenMember`. */
+  /** Where it listens instead, if it is the `hiddenMember` or behind a `relay`. */
   readonly hiddenPeerPort?: number | undefined;
   /** Of `probePorts`. */
   readonly probePort?: number | undefined;
@@ -75,6 +75,8 @@ export interface ClusterOptions {
   readonly bcryptCost?: number;
   /** Only etcd: the place of a member that leaves the port of its `peerUrl` to whoever wants to stand in front of it. */
   readonly hiddenMember?: number;
+  /** Only etcd: all members are hidden, and this passes the port that the others know on to the one of each, before any starts. */
+  readonly relay?: { add(fromPort: number, toPort: number): Promise<void> };
   /** Only etcd: whether each member has a plain port for probes and metrics, as with kubeadm. */
   readonly probePorts?: boolean;
   /** Only etcd: whether it waits for its disk (true). A comparison of answers need not. */

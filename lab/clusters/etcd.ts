@@ -56,19 +56,22 @@ export async function startEtcd(options: ClusterOptions): Promise<Cluster> {
     commonName,
     await issueClientCertificate(authority, { commonName }),
   );
-  const ports = await freePorts(options.members * 3 + 1);
+  const ports = await freePorts(options.members * 4);
   const planned: Member[] = [];
   for (let index = 0; index < options.members; index++) {
     // As the masters of a KmMR demo, so that outputs can be compared.
     const name = `m${index + 1}`;
     const host = options.hosts?.[index];
     const address = host?.address ?? "127.0.0.1";
+    const isHidden = index === options.hiddenMember || options.relay !== undefined;
+    const hiddenPeerPort = isHidden ? ports[options.members * 3 + index] : undefined;
+    await options.relay?.add(ports[index * 2 + 1]!, hiddenPeerPort!);
     planned.push({
       name,
       enter: host?.enter ?? [],
       clientUrl: `${options.clientTls ? "https" : "http"}://${address}:${ports[index * 2]}`,
       peerUrl: `https://${address}:${ports[index * 2 + 1]}`,
-      hiddenPeerPort: index === options.hiddenMember ? ports.at(-1) : undefined,
+      hiddenPeerPort,
       probePort: options.probePorts ? ports[options.members * 2 + index] : undefined,
       dataDir: host?.dataDir ?? join(options.folder, name),
       server: writePair(
