@@ -49,8 +49,9 @@ export async function measureLoaded(run: Run): Promise<void> {
 
 /** Each round of large values ends with a compaction: the next one would else pay for the history of all cases before. */
 async function dropHistory({ options }: Run, pair: Pair, workload: Workload): Promise<void> {
-  await pair.each(async ({ session }) => {
-    await session.compact();
+  await pair.each(async ({ session, cluster }) => {
+    await session.compact(true);
+    if (cluster.name === "etcd") return;
     // Masters remove nothing before their next checkpoint, which writes bring.
     await measure(session, workload, 0, { warmupMs: 0, durationMs: options.warmupMs });
   });

@@ -23,6 +23,7 @@ export class WrongDataError extends Error {
 }
 
 const PRELOAD_IN_FLIGHT = 256;
+const REMOVAL_PATIENCE_MS = 120_000;
 const SAMPLE_KEYS = 400;
 /** Large values are written over again and again: their number is no matter here. */
 const LARGE_KEYS = 32;
@@ -66,12 +67,17 @@ export class Session {
     return keyspace;
   }
 
-  /** Gives up old values: of large ones there would soon be more than a member may store. */
-  async compact(): Promise<void> {
+  /** Gives up old values: of large ones there would soon be more than a member may store. `isPhysical`: etcd answers when they are gone. */
+  async compact(isPhysical = false): Promise<void> {
     const revision = await this.revision();
     if (revision === this.#compactRevision) return;
     this.#compactRevision = revision;
-    await call(this.connections[0]![0]!, methodHeaders.compact, encodeCompact(revision));
+    await call(
+      this.connections[0]![0]!,
+      methodHeaders.compact,
+      encodeCompact(revision, isPhysical),
+      isPhysical ? REMOVAL_PATIENCE_MS : undefined,
+    );
   }
 
   /** Writes every key from the `first` on once. `onProgress` gets the number done, now and then. */

@@ -104,9 +104,10 @@ export function encodeRange(options: RangeOptions): Buffer {
 }
 
 /** CompactionRequest. */
-export function encodeCompact(revision: number): Buffer {
+export function encodeCompact(revision: number, isPhysical: boolean): Buffer {
   writer.reset();
   writer.integer(1, revision);
+  if (isPhysical) writer.integer(2, 1);
   return writer.finish();
 }
 
