@@ -168,7 +168,7 @@ export const LOG_LINES: readonly Explanation[] = [
     action: "nothing",
   },
   { name: "the state is damaged: it is set aside", ...SET_ASIDE },
-  { name: "the disk failed to take the state", ...SET_ASIDE },
+  { name: "the disk failed to keep the state", ...SET_ASIDE },
   {
     name: "this master died while it had its state open",
     means: "it was killed, or it crashed: all of its state is read once before it goes on",

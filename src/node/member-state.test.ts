@@ -131,7 +131,7 @@ describe("the state of a member", () => {
   test("a state that the disk failed to take", async () => {
     const dataDir = await written("suspect");
     markSuspect(dataDir);
-    await assertSetAside(dataDir, /^the disk failed to take the state/);
+    await assertSetAside(dataDir, /^the disk failed to keep the state/);
     assert.ok(!existsSync(join(dataDir, "state-suspect")));
   });
 

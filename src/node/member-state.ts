@@ -6,6 +6,7 @@
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { LmdbEngine } from "../storage/lmdb-engine.ts";
+import { KeyOrderError } from "../storage/lmdb-order.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { EngineCorruptError } from "../store/engine.ts";
 import { installStaged } from "../store/staging.ts";
@@ -50,7 +51,7 @@ export async function openState<T>(
   const mark = new StateMark(dataDir);
   if (existsSync(join(dataDir, SUSPECT_FILE))) {
     setAside(dataDir);
-    logger.warn("the disk failed to take the state: it is set aside, and taken from the others", {
+    logger.warn("the disk failed to keep the state: it is set aside, and taken from the others", {
       setAside: join(dataDir, DAMAGED_FOLDER),
     });
     mark.clear();
@@ -101,8 +102,11 @@ async function openOnce<T>(
     path,
     onError: (error) => {
       failure = error;
-      if (makesSuspect(error)) markSuspect(dataDir);
-      onError(error);
+      try {
+        if (makesSuspect(error)) markSuspect(dataDir);
+      } finally {
+        onError(error);
+      }
     },
   });
   try {
@@ -129,14 +133,14 @@ async function openOnce<T>(
  * process, pages that never came there, and the next sync says that all is well.
  */
 export function makesSuspect(error: unknown): boolean {
-  // The next start finds by itself what is damaged, if it still is.
-  if (error instanceof EngineCorruptError) return false;
+  // The next start finds by itself what is damaged, if it still is; but its searches may pass a key that is out of order.
+  if (error instanceof EngineCorruptError) return error instanceof KeyOrderError;
   return !HARMLESS_CODES.has(errorCode(error));
 }
 
 /** Has the next start set the state aside. */
 export function markSuspect(dataDir: string): void {
-  const why = "The disk failed to take the state: the next start drops it.\n";
+  const why = "The disk failed to keep the state: the next start drops it.\n";
   writeFileSync(join(dataDir, SUSPECT_FILE), why, { mode: 0o600, flush: true });
   syncDirectory(dataDir);
 }

@@ -5,7 +5,6 @@
 import { spawn } from "node:child_process";
 import { renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { compareBytes } from "../base/bytes.ts";
 import { LmdbEngine } from "../storage/lmdb-engine.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { storedEntries } from "../store/chunk-reader.ts";
@@ -84,16 +83,8 @@ const END = new Uint8Array(64).fill(255);
 
 /** Copies all rows of a table, some at a time. */
 export async function copyTable(table: Table, from: LmdbEngine, to: LmdbEngine): Promise<void> {
-  let start = new Uint8Array(0);
-  for (const rows of storedEntries(from, table, start, END)) {
-    for (const { key, value } of rows) {
-      // A damaged tree may lead back to where it came from.
-      if (compareBytes(key, start) < 0) throw new EngineCorruptError("the rows are not in order");
-      to.put(table, key, value);
-      // The smallest key behind this one.
-      start = new Uint8Array(key.length + 1);
-      start.set(key);
-    }
+  for (const rows of storedEntries(from, table, new Uint8Array(0), END)) {
+    for (const { key, value } of rows) to.put(table, key, value);
     to.commit();
     if (to.isBehind) await to.flushed();
   }

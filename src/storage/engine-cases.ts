@@ -149,6 +149,7 @@ function compare(engine: Engine, model: ReadonlyMap<string, Uint8Array>): void {
       engine.keys(at, bytes(), END, 1000).map(asArray),
       expected.map((entry) => entry.key),
     );
+    assert.deepEqual(engine.range(at, bytes(), bytes(), 1000), []);
     let sizeBytes = 0;
     const reaching = expected.findIndex(({ value }) => (sizeBytes += value.length) >= 50);
     const sized = engine.range(at, bytes(), END, Number.POSITIVE_INFINITY, 50);

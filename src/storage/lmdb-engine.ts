@@ -16,6 +16,7 @@ import { type Engine, EngineCorruptError, type EngineEntry, Table } from "../sto
 import { CheckedRows } from "./checked-rows.ts";
 import { causeOf, named } from "./lmdb-errors.ts";
 import { Generation, type Row, TABLE_NAMES } from "./lmdb-generation.ts";
+import { orderedRows, UNREAD } from "./lmdb-order.ts";
 import { makeDirectory, syncDirectory } from "./log-segment.ts";
 
 /** Addresses, not memory. Each time that the file outgrows its map it gets another one, and pages stay in the old ones, too. */
@@ -56,8 +57,6 @@ interface Taker {
   readonly hasValues: boolean;
   readonly take: (key: Uint8Array, value: Uint8Array) => boolean;
 }
-
-const UNREAD = new Uint8Array(0);
 
 export class LmdbEngine implements Engine {
   readonly #root: RootDatabase<Buffer, Uint8Array>;
@@ -209,11 +208,8 @@ export class LmdbEngine implements Engine {
       const { key, value } = rows[at++]!;
       return value === undefined || take(key.slice(), hasValues ? this.#copyOf(value) : UNREAD);
     };
-    const [database, span] = [this.#databases[table]!, { start: from, end: to }];
-    const stored = hasValues ? database.getRange(span) : database.getKeys(span);
     // Drained here and now: a range that stays open holds a snapshot and lets the file grow.
-    for (const row of cleared ? [] : stored) {
-      const { key, value } = row instanceof Uint8Array ? { key: row, value: UNREAD } : row;
+    for (const { key, value } of cleared ? [] : orderedRows(this.#databases[table]!, from, to, hasValues)) {
       const name = at < rows.length ? toByteString(key) : "";
       while (at < rows.length && rows[at]!.name < name) if (!takeBuffered()) return false;
       if (rows[at]?.name === name) {

@@ -134,8 +134,8 @@ function spanWithin(chunk: number, first: number, last: number): RecordSpan {
 export type SiftedRecord = Uint8Array | { readonly garbage: Uint8Array };
 
 /**
- * A step of these, and where the next one begins. Undefined where a row is damaged: no checksum was held against these keys, and
- * one that is out of order hides its neighbours from a look-up.
+ * A step of these, and where the next one begins. Undefined where a listed row is not found: a damaged key
+ * beyond the span can hide it from a look-up.
  */
 function sift(
   engine: Engine,
@@ -145,10 +145,9 @@ function sift(
   const keys = engine.keys(Table.record, from, to, STEP_COUNT);
   const records: SiftedRecord[] = [];
   let sizeBytes = 0;
-  for (const [i, key] of keys.entries()) {
-    const ascends = i === 0 ? compareBytes(from, key) <= 0 : compareBytes(keys[i - 1]!, key) < 0;
+  for (const key of keys) {
     const record = collector.hasDropped(key) ? { garbage: key } : engine.get(Table.record, key);
-    if (!ascends || record === undefined) return undefined;
+    if (record === undefined) return undefined;
     records.push(record);
     if (record instanceof Uint8Array) sizeBytes += record.length;
     if (sizeBytes >= STEP_SIZE_BYTES || records.length === STEP_COUNT)

@@ -1,0 +1,63 @@
+/**
+ * Rows as LMDB has them, with their order checked. A damaged key that is out of order misleads every search in its page: it hides
+ * sound rows, and cannot be found to be removed. So it is not mended as a damaged value is; the file is given up.
+ */
+import type { Database } from "lmdb";
+import { assert } from "../base/assert.ts";
+import { compareBytes, equalBytes } from "../base/bytes.ts";
+import { EngineCorruptError, type EngineEntry } from "../store/engine.ts";
+
+/** Stands for a value that was not asked for. */
+export const UNREAD: Uint8Array = new Uint8Array(0);
+/** The key at an end of a range, the one beyond that a search has stopped at, and one to hold that against. */
+const EDGE_COUNT = 3;
+/** LMDB's longest key, and a byte to come behind it. */
+const BOUND_SIZE_MAX_BYTES = 1978 + 1;
+
+/** Keys are out of order. */
+export class KeyOrderError extends EngineCorruptError {
+  constructor() {
+    super(
+      "keys of the state are out of order: the disk or a file was damaged; the next start takes the state from the other masters",
+    );
+  }
+}
+
+/** What lies in [from, to), each value with its checksum. To be drained or left at once. Throws KeyOrderError. */
+export function* orderedRows(
+  database: Database<Buffer, Uint8Array>,
+  from: Uint8Array,
+  to: Uint8Array,
+  hasValues: boolean,
+): Generator<EngineEntry, void> {
+  // LMDB takes an empty key for no bound, and leaves its cursor open behind one that is too long.
+  assert(Math.max(from.length, to.length) <= BOUND_SIZE_MAX_BYTES, "the bounds of a range are keys");
+  if (compareBytes(from, to) >= 0) return;
+  const [nearest] = from.length > 0 ? edgeKeys(database, from, true) : [];
+  const isFromThere = nearest !== undefined && equalBytes(nearest, from);
+  const span = { start: from, end: to };
+  let last: Uint8Array | undefined;
+  for (const found of hasValues ? database.getRange(span) : database.getKeys(span)) {
+    const row = found instanceof Uint8Array ? { key: found, value: UNREAD } : found;
+    if (last === undefined && isFromThere && !equalBytes(row.key, from)) break;
+    checkNext(from, last, row.key, false);
+    last = row.key;
+    yield row;
+  }
+  // A damaged key in a page above the rows has led the search past it.
+  if (last === undefined && isFromThere) throw new KeyOrderError();
+  edgeKeys(database, last ?? from, false);
+}
+
+/** The next few, checked: a range may begin too late, or end too soon, for a key just outside of it. */
+function edgeKeys(database: Database<Buffer, Uint8Array>, start: Uint8Array, reverse: boolean): Uint8Array[] {
+  const keys = [...database.getKeys({ start, reverse, limit: EDGE_COUNT })];
+  for (const [i, key] of keys.entries()) checkNext(start, keys[i - 1], key, reverse);
+  return keys;
+}
+
+/** Only the first key may be the one that was searched for. */
+function checkNext(start: Uint8Array, last: Uint8Array | undefined, key: Uint8Array, reverse: boolean): void {
+  const advance = compareBytes(key, last ?? start) * (reverse ? -1 : 1);
+  if (advance < 0 || (advance === 0 && last !== undefined)) throw new KeyOrderError();
+}
