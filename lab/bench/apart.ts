@@ -42,7 +42,7 @@ export async function measureApart(run: Run): Promise<void> {
 
 /**
  * A master's address is in the genesis: it ends, leaves that to the relay, and starts again elsewhere. etcd is behind the relay
- * from its first start: told of new addresses later, it goes on to use the old ones, also after a restart.
+ * from its first start: told of new addresses later, and restarted, it answered sooner than the distance allows.
  */
 async function moveMastersApart(contestant: Contestant, relay: Relay): Promise<void> {
   const { cluster } = contestant;
