@@ -4,6 +4,7 @@
  */
 
 import { DecodeError } from "../base/codec.ts";
+import { HISTORY_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { decidedByOthers } from "../consensus/catch-up.ts";
 import { Consensus, type CoreMessage } from "../consensus/consensus.ts";
 import type { Core } from "../consensus/core.ts";
@@ -71,6 +72,8 @@ const LEARNER_LAG_MAX = 256;
 const LEARNER_SILENT_MAX_MS = 5_000;
 /** Of digest work in one turn, where nothing goes on without it: some milliseconds. */
 const URGENT_SLICES = 8;
+/** With so much that no checkpoint covers, its digest makes no pauses: slow writes are better than none. */
+const PRESSING_SIZE_BYTES = HISTORY_SIZE_BYTES_MAX / 2;
 
 /** How a view ended, as those show it who know it to those that are late. */
 export interface Ending {
@@ -576,14 +579,20 @@ export class Replica {
 
   #workInSpareTime(): void {
     this.#spareTime.noteAsked(this.#core.timers.lastDecidedAtMs);
+    const { monotonicMs, history } = this.#core;
+    this.#spareTime.noteStep(monotonicMs);
     if (!this.store.hasWork) return;
-    const { monotonicMs } = this.#core;
     // All writes wait for it then.
     const isUrgent = this.#core.awaitsFirstState;
     const slices = isUrgent ? URGENT_SLICES : this.#spareTime.take(monotonicMs);
     if (slices > 0) this.#checkpoints.work(slices);
+    if (!this.store.hasWork) return;
     // While others ask, their next request or tick is soon enough.
-    if (this.store.hasWork && (isUrgent || !this.#spareTime.isBusy(monotonicMs))) this.#outputs.workLater();
+    if (isUrgent || !this.#spareTime.isBusy(monotonicMs)) this.#outputs.workLater();
+    else if (slices > 0 && history.sizeBytes < PRESSING_SIZE_BYTES) {
+      this.#spareTime.pause();
+      this.#outputs.push({ type: "moreWork", when: "now" });
+    }
   }
 
   /** Whether a lease waits for agreed time to go on. */

@@ -1,7 +1,13 @@
 /** What can wait gets its share of the time, and no more, while others wait for answers. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
+import { HISTORY_SIZE_BYTES_MAX } from "../base/limits.ts";
+import { DecisionHistory } from "../consensus/decision-history.ts";
+import { Store } from "../store/store.ts";
+import type { ReplicaOutput } from "./contract.ts";
 import { SpareTime } from "./spare-time.ts";
+import { WALL_START_MS } from "./testing/forge.ts";
+import { Solo } from "./testing/solo.ts";
 
 /** Slices within a second in which there is a turn every so many milliseconds. */
 function slicesIn(spare: SpareTime, turnMs: number, isAsked: boolean): number {
@@ -26,4 +32,58 @@ test("while nobody asks each turn has a slice, soon after the last answer", () =
   spare.noteAsked(0);
   assert.ok(spare.isBusy(50));
   assert.ok(!spare.isBusy(200));
+});
+
+/** What part of ten busy seconds goes to slices that take so long each, and how many they are. */
+function withPauses(sliceMs: number): { share: number; slices: number } {
+  const spare = new SpareTime();
+  let [slices, nowMs] = [0, 0];
+  for (; nowMs < 10_000; nowMs += 0.25) {
+    spare.noteAsked(nowMs);
+    const taken = spare.take(nowMs);
+    if (taken === 0) continue;
+    spare.pause();
+    slices += taken;
+    nowMs += taken * sliceMs;
+    spare.noteStep(nowMs);
+  }
+  return { share: (slices * sliceMs) / nowMs, slices };
+}
+
+test("slices that outlast their interval leave half of the time to others, and quick ones lose nothing", () => {
+  for (const sliceMs of [5, 10, 50]) {
+    const { share } = withPauses(sliceMs);
+    assert.ok(share > 0.45 && share < 0.52, `slices of ${sliceMs} ms: ${share}`);
+  }
+  assert.ok(withPauses(2).slices > 1_240);
+});
+
+test("a process that stood still within a slice does not pause for as long", () => {
+  assert.ok(withPauses(1_000).share > 0.9);
+});
+
+/** Of 100 turns of a millisecond, each with a request, those in which a replica gives 20 ms more to its store. */
+function longTurns(context: TestContext): number {
+  const solo = new Solo();
+  context.mock.getter(Store.prototype, "hasWork", () => true);
+  const { mock } = context.mock.method(Store.prototype, "work", () => {
+    solo.now += 20;
+    return true;
+  });
+  for (let id = 0; id < 100; id++, solo.now++) {
+    solo.step({ type: "fence", id });
+    const out: ReplicaOutput[] = [];
+    solo.replica.step({ type: "work" }, { monotonicMs: solo.now, wallMs: WALL_START_MS + solo.now }, out);
+    if (out.some((each) => each.type === "moreWork" && each.when === "now")) solo.step({ type: "work" });
+  }
+  return mock.callCount();
+}
+
+test("a replica answers for as long as its last slices took before it does the next", (context) => {
+  assert.equal(longTurns(context), 5);
+});
+
+test("it makes no pauses where writes would soon be refused for want of a checkpoint", (context) => {
+  context.mock.getter(DecisionHistory.prototype, "sizeBytes", () => HISTORY_SIZE_BYTES_MAX / 2);
+  assert.equal(longTurns(context), 100);
 });
