@@ -6,6 +6,7 @@ import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { ChunkReader } from "./chunk-reader.ts";
 import { type Engine, type EngineEntry, Table } from "./engine.ts";
+import { KeyBlock } from "./key-block.ts";
 import { KeyIndex } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { LeaseBook } from "./lease-book.ts";
@@ -349,4 +350,28 @@ test("what outlives a compaction is read a few megabytes at a step", () => {
   store.captureCheckpoint(1, NOTHING);
   const mostBytes = engine.mostReadBytes({ next: () => ({ done: !store.work(1), value: undefined }) });
   assert.ok(mostBytes > MIB && mostBytes < 6 * MIB, `${mostBytes} bytes`);
+});
+
+test("neither a checkpoint nor the check reads large values to find their parts", () => {
+  const engine = new CountingEngine();
+  const store = open(engine, 2 * MIB);
+  for (let i = 0; i < 2; i++) run(store, op.put("k", LARGE));
+  keep(store, 1);
+  for (const key of keysOf(24, 8)) run(store, op.put(key, LARGE));
+  run(store, op.compact(store.revision));
+  engine.readBytes = 0;
+  keep(store, 2);
+  assert.ok(engine.readBytes < 2 * MIB, `${engine.readBytes} bytes`);
+  for (const _ of store.check());
+  assert.ok(engine.readBytes < 32 * MIB, `${engine.readBytes} bytes`);
+});
+
+test("a compaction passes keys without older versions by the block", (context) => {
+  const store = open();
+  const keys = keysOf(5_000, 8);
+  for (const key of [...keys, keys[2_500]!]) run(store, op.put(key, ""));
+  run(store, op.compact(store.revision));
+  const { mock } = context.mock.method(KeyBlock.prototype, "nextWithHistory");
+  keep(store, 1);
+  assert.ok(mock.callCount() > 0 && mock.callCount() < 50, `${mock.callCount()} calls`);
 });

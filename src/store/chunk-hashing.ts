@@ -64,7 +64,7 @@ export class ChunkHashing {
     const { done, value } = job.search.next();
     if (done !== true) {
       job.chunks.push(group);
-      return value / BYTES_PER_RECORD;
+      return 1;
     }
     job.search = undefined;
     this.#open(job, group, value, false);

@@ -57,20 +57,20 @@ export function* storedChunks(
   }
 }
 
-/** Parts of groups in which the engine has records, from a revision up to another. */
+/** Parts of groups in which the engine has records, damaged ones too, from a revision up to another. No value is read. */
 export function* storedParts(
   engine: Engine,
   firstRevision: number,
   lastRevision: number,
-): Generator<FoundChunk, void> {
+): Generator<number, void> {
   if (firstRevision > lastRevision) return;
   let from = recordKey(firstRevision, 0);
   const to = recordKey(lastRevision + 1, 0);
   for (;;) {
-    const [entry] = engine.range(Table.record, from, to, 1);
-    if (entry === undefined) return;
-    const part = partOfKey(entry.key);
-    yield { chunk: part, readBytes: entry.value.length };
+    const [key] = engine.keys(Table.record, from, to, 1);
+    if (key === undefined) return;
+    const part = partOfKey(key);
+    yield part;
     from = spanOf(part).to;
   }
 }

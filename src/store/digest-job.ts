@@ -52,7 +52,7 @@ export interface Job extends Capture {
   /** Then groups that no checkpoint before has had. */
   newGroups: Iterator<FoundChunk, void> | undefined;
   /** `changedParts` of the group that is looked at next, where that is begun. */
-  search: Iterator<number, number[]> | undefined;
+  search: Iterator<void, number[]> | undefined;
   open: OpenGroup | undefined;
   readonly leaves: Map<number, Child | undefined>;
   /** Once all leaves are there: the steps that hash the nodes above them, and write those. */
@@ -86,13 +86,13 @@ export function mayLeaveGarbage(job: Job | undefined, computed: readonly Compute
   return hasFound || computed.some(({ garbage }) => garbage.length > 0);
 }
 
-/** Chunks of a group of several that are new since the checkpoint before, or have garbage. Each step gives the bytes that it has read. */
-export function* changedParts(engine: Engine, job: Job, group: number): Generator<number, number[]> {
+/** Chunks of a group of several that are new since the checkpoint before, or have garbage. Each step finds one. */
+export function* changedParts(engine: Engine, job: Job, group: number): Generator<void, number[]> {
   const parts = new Set(job.collector.parts.get(group));
   const newest = Math.min(job.revision, lastRevisionOf(group));
-  for (const { chunk, readBytes } of storedParts(engine, job.hashedRevision + 1, newest)) {
-    parts.add(chunk);
-    yield readBytes;
+  for (const part of storedParts(engine, job.hashedRevision + 1, newest)) {
+    parts.add(part);
+    yield;
   }
   return [...parts].sort((a, b) => a - b);
 }

@@ -99,12 +99,23 @@ export class KeyBlock implements Block<KeyEntry> {
     return this.#long.byteLength + this.#hashes.byteLength + this.#text.byteLength;
   }
 
-  /** Whether the key has older versions. */
-  hasHistory(at: number): boolean {
-    return this.#histories?.[at] !== undefined;
+  /** The first key in [from, end) that has older versions, or `end`. A compaction passes a million others in one step. */
+  nextWithHistory(from: number, end: number): number {
+    const histories = this.#histories;
+    if (histories === undefined) return end;
+    let at = from;
+    while (at < end && histories[at] === undefined) at++;
+    return at;
   }
 
-  hasLease(at: number): boolean {
+  /** The same of those that have a lease. */
+  nextWithLease(from: number, end: number): number {
+    let at = from;
+    while (at < end && !this.#hasLease(at)) at++;
+    return at;
+  }
+
+  #hasLease(at: number): boolean {
     const lease = at * Short.count + Short.lease;
     return (this.#short[lease]! | this.#short[lease + 1]!) !== 0;
   }
@@ -125,7 +136,7 @@ export class KeyBlock implements Block<KeyEntry> {
       modRevision: asInteger(this.#long[long + Long.modRevision]!),
       sub: this.#short[short + Short.sub]!,
       version: asInteger(this.#long[long + Long.version]!),
-      lease: this.hasLease(at) ? this.#leases[long + Long.lease]! : 0n,
+      lease: this.#hasLease(at) ? this.#leases[long + Long.lease]! : 0n,
       owner: this.#short[short + Short.owner]!,
       author: this.#short[short + Short.author]!,
       tombstone: this.#areDeleted,

@@ -4,7 +4,7 @@
  */
 import { DecodeError, type Reader, type Writer } from "../base/codec.ts";
 import { KeyBlock } from "./key-block.ts";
-import { OrderedMap } from "./ordered-map.ts";
+import { type NextWanted, OrderedMap } from "./ordered-map.ts";
 
 /** One key with its newest version, as it was when it was read; a deleted key stays until compaction passes it. */
 export interface KeyEntry {
@@ -111,7 +111,7 @@ export class KeyIndex {
 
   /** The same from a key on, of those that have a lease. */
   scanLeased(from: string, visit: Visit): void {
-    this.#live.cursor(from).visitUntil(undefined, visit, (block, at) => block.hasLease(at));
+    this.#live.cursor(from).visitUntil(undefined, visit, (block, at, end) => block.nextWithLease(at, end));
   }
 
   /** As `scan`, with deleted keys among them. */
@@ -121,20 +121,15 @@ export class KeyIndex {
 
   /** Visits, as `scanAll`, deleted keys and those that have older versions. */
   scanChanged(from: string, visit: Visit): void {
-    this.#merge(from, undefined, visit, (block, at) => block.hasHistory(at));
+    this.#merge(from, undefined, visit, (block, at, end) => block.nextWithHistory(at, end));
   }
 
-  #merge(
-    from: string,
-    to: string | undefined,
-    visit: Visit,
-    isWanted?: (block: KeyBlock, at: number) => boolean,
-  ): void {
+  #merge(from: string, to: string | undefined, visit: Visit, nextWanted?: NextWanted<KeyBlock>): void {
     const live = this.#live.cursor(from);
     for (const at = this.#deleted.cursor(from); ; at.next()) {
       const deleted = at.value;
       const isInside = deleted !== undefined && (to === undefined || deleted.key < to);
-      if (!live.visitUntil(isInside ? deleted.key : to, visit, isWanted) || !isInside || !visit(deleted))
+      if (!live.visitUntil(isInside ? deleted.key : to, visit, nextWanted) || !isInside || !visit(deleted))
         return;
     }
   }

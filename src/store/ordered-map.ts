@@ -207,6 +207,9 @@ export class OrderedMap<V, B extends Block<V> = Block<V>> {
   }
 }
 
+/** The first place in [from, end) of a block that is of interest, or `end`. */
+export type NextWanted<B> = (block: B, from: number, end: number) => number;
+
 /** A place in an ordered map, in front of a value or behind all. */
 export class Cursor<V, B extends Block<V> = Block<V>> {
   readonly #blocks: readonly B[];
@@ -242,19 +245,16 @@ export class Cursor<V, B extends Block<V> = Block<V>> {
   }
 
   /**
-   * Visits all values up to a key (`undefined`: to the end) and stands behind them; false once `visit` says so. Where `isWanted`
-   * is given, values of which it is false are passed without being made.
+   * Visits all values up to a key (`undefined`: to the end) and stands behind them; false once `visit` says so. Where `nextWanted`
+   * is given, only the values at its places are made and visited.
    */
-  visitUntil(
-    to: string | undefined,
-    visit: (value: V) => boolean,
-    isWanted?: (block: B, at: number) => boolean,
-  ): boolean {
+  visitUntil(to: string | undefined, visit: (value: V) => boolean, nextWanted?: NextWanted<B>): boolean {
     for (; this.#index < this.#blocks.length; this.#index++, this.#at = 0) {
       const block = this.#blocks[this.#index]!;
       const end = to === undefined ? block.size : block.lowerBound(to, this.#at);
       for (; this.#at < end; this.#at++) {
-        if (isWanted !== undefined && !isWanted(block, this.#at)) continue;
+        if (nextWanted !== undefined) this.#at = nextWanted(block, this.#at, end);
+        if (this.#at === end) break;
         if (!visit(block.valueAt(this.#at))) return false;
       }
       if (end < block.size) return true;

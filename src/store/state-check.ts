@@ -248,11 +248,11 @@ export class StateCheck {
       yield ROW_COST_BYTES + readBytes;
       yield* this.#certified();
       if (!isFree(group)) continue;
-      for (const { chunk: part, readBytes } of storedParts(engine, first, Math.min(last, lastRevision))) {
+      for (const part of storedParts(engine, first, Math.min(last, lastRevision))) {
         yield* this.#certified();
         const [found] = isFree(group, part) ? reader.stored(part, certified()!.kept.revision) : [];
         if (found !== undefined && found.length > 0) return differs(part);
-        yield ROW_COST_BYTES + readBytes;
+        yield ROW_COST_BYTES;
       }
     }
     for (const { chunk, readBytes } of storedChunks(engine, Table.row)) {

@@ -377,8 +377,12 @@ export class StateInstaller {
     for (const group of storedChunks(this.#engine, Table.record)) {
       const isSplit =
         !this.#leaves.has(group.chunk) && leavesBelow(tree, ...nodesOfParts(group.chunk)).length > 0;
-      if (isSplit) yield* storedParts(this.#engine, ...revisionsOf(group.chunk));
-      else yield group;
+      const chunks = isSplit ? storedParts(this.#engine, ...revisionsOf(group.chunk)) : [group.chunk];
+      let { readBytes } = group;
+      for (const chunk of chunks) {
+        yield { chunk, readBytes };
+        readBytes = 0;
+      }
     }
   }
 }
