@@ -14,6 +14,7 @@ export class GroupLeaves {
   #part = 0;
   #isSplit: boolean;
   readonly #leaves = new Map<number, Child>();
+  #expected: Map<number, Child> | undefined;
 
   /** `isSplit`: the group has several chunks, whatever is added here. */
   constructor(hasher: Hasher, group: number, sizeMaxBytes: number, isSplit: boolean) {
@@ -25,6 +26,12 @@ export class GroupLeaves {
 
   get isSplit(): boolean {
     return this.#isSplit;
+  }
+
+  /** The leaf that the records of the next part will have, if the group comes to have parts. */
+  expect(leaf: Child): void {
+    this.#expected ??= new Map();
+    this.#expected.set(leaf.number, leaf);
   }
 
   add(record: Uint8Array): void {
@@ -51,7 +58,7 @@ export class GroupLeaves {
 
   #close(chunk: number): void {
     if (this.#records.length === 0) return;
-    this.put(leafOfRows(this.#hasher, chunk, this.#records));
+    this.put(this.#expected?.get(chunk) ?? leafOfRows(this.#hasher, chunk, this.#records));
     this.#records = [];
   }
 

@@ -191,7 +191,7 @@ export class Keyspace implements PreviousSource {
     const bytes = this.#encoder.encode(fields, this.origin, value);
     this.#engine.put(Table.record, keyOfRecord(bytes), bytes);
     this.#changes.push(bytes);
-    this.#digest.addRecord(bytes);
+    this.#digest.addRecord(bytes, this.permits.executionRules);
   }
 
   /** Makes the record the newest version of its key, which had this entry before. */

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { MemoryEngine } from "../storage/memory-engine.ts";
+import { LEAF_RULES } from "./change-digest.ts";
 import { chunkBytes, leafOf, leafOfRows } from "./state-tree.ts";
 import { Store } from "./store.ts";
 import { op, weakHasher } from "./test-kit.ts";
@@ -82,5 +83,43 @@ test("the state has the same hash for who was there all the time and for who sta
       }
     }),
     { numRuns: 60, endOnFailure: true },
+  );
+});
+
+/** The root behind these batches, and how many bytes were hashed for it and for the execution. */
+function hashed(batches: readonly Operation[][], rules: number): { root: Uint8Array; sizeBytes: number } {
+  let sizeBytes = 0;
+  const hash = (...parts: Uint8Array[]) => {
+    for (const part of parts) sizeBytes += part.length;
+    return weakHasher.hash(...parts);
+  };
+  const store = new Store({ engine: new MemoryEngine(), hasher: { hash }, groupSizeMaxBytes: 100_000 });
+  store.permits.executionRules = rules;
+  for (const batch of batches) {
+    store.beginBatch(1);
+    for (const each of batch) store.execute(each);
+    store.takeBatchDigest();
+    store.endBatch();
+  }
+  store.captureCheckpoint(1, new Uint8Array(0));
+  while (store.work(256));
+  return { root: store.computedCheckpoint(1)!.root, sizeBytes };
+}
+
+test("a large value is hashed once for the execution and the state, and twice by earlier rules", () => {
+  const batches = Array.from({ length: 100 }, (_, i) => [op.put(`k${i}`, "v".repeat(20_000))]);
+  const timesOf = (rules: number) => (hashed(batches, rules).sizeBytes / 2_000_000).toFixed(1);
+  assert.deepEqual([timesOf(LEAF_RULES), timesOf(LEAF_RULES - 1)], ["1.0", "2.0"]);
+});
+
+test("the state has the same hash where leaves come from the execution", () => {
+  const puts = fc
+    .array(fc.constantFrom(0, 5_000, 17_000), { minLength: 1, maxLength: 2 })
+    .map((sizes) => op.txn({ success: sizes.map((size, i) => op.put(`k${i}`, "v".repeat(size))) }));
+  fc.assert(
+    fc.property(fc.array(fc.array(puts), { maxLength: 20, size: "max" }), (batches) => {
+      assert.deepEqual(hashed(batches, LEAF_RULES).root, hashed(batches, LEAF_RULES - 1).root);
+    }),
+    { numRuns: 20 },
   );
 });

@@ -29,15 +29,15 @@ export class NewLeaves {
     this.#groupSizeMaxBytes = groupSizeMaxBytes;
   }
 
-  /** Takes what was written since the last call, up to this revision. */
-  follow(recent: RecentRecords, revision: number): void {
+  /** Takes what was written since the last call, up to this revision. `known` are `ChangeDigest.leaves`. */
+  follow(recent: RecentRecords, revision: number, known: ReadonlyMap<number, Child>): void {
     const first = Math.max(this.#revision + 1, recent.firstRevision);
     if (first !== this.#revision + 1) this.#forget(Math.floor(this.#revision / CHUNK_ROWS));
-    for (let next = first; next <= revision; next++) this.#add(next, recent);
+    for (let next = first; next <= revision; next++) this.#add(next, recent, known.get(next));
     this.#revision = revision;
   }
 
-  #add(revision: number, recent: RecentRecords): void {
+  #add(revision: number, recent: RecentRecords, ofFirst: Child | undefined): void {
     const group = Math.floor(revision / CHUNK_ROWS);
     const [first, last] = revisionsOf(group);
     if (revision === Math.max(first, FIRST_REVISION + 1) && this.#groups.size < GROUPS_MAX) {
@@ -45,7 +45,9 @@ export class NewLeaves {
     }
     const leaves = this.#groups.get(group);
     if (leaves === undefined) return;
-    for (const bytes of recent.recordsOf(revision)!) leaves.add(bytes);
+    const records = recent.recordsOf(revision)!;
+    if (ofFirst !== undefined && records.length === 1) leaves.expect(ofFirst);
+    for (const bytes of records) leaves.add(bytes);
     if (leaves.isSplit || revision === last) leaves.finish();
   }
 

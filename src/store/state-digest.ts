@@ -44,6 +44,7 @@ import type { CertifiedState } from "./state-check.ts";
 import {
   BYTES_PER_RECORD,
   CHUNK_ROWS,
+  type Child,
   chunkBytes,
   encodeManifest,
   encodeNode,
@@ -124,9 +125,9 @@ export class StateDigest {
 
   // Computing
 
-  /** A batch has ended. */
-  follow(): void {
-    this.#newLeaves.follow(this.#space.recent, this.#space.revision);
+  /** A batch has ended; `known` are its `ChangeDigest.leaves`. */
+  follow(known: ReadonlyMap<number, Child>): void {
+    this.#newLeaves.follow(this.#space.recent, this.#space.revision, known);
   }
 
   /**

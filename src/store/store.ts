@@ -241,7 +241,7 @@ export class Store {
       if (timeMs - beforeMs > this.#pauseMinMs) this.#space.permits.resumedAtMs = timeMs;
       this.#space.origin.timeMs = timeMs;
     }
-    this.#changes.addTime(this.timeMs);
+    this.#changes.beginBatch(this.timeMs);
     this.#space.origin.author = 0;
     this.#space.work.beginBatch();
     this.#space.answers.beginBatch();
@@ -260,7 +260,7 @@ export class Store {
   endBatch(): void {
     assert(this.#inBatch, "a batch was begun");
     this.#inBatch = false;
-    this.#digest.follow();
+    this.#digest.follow(this.#changes.leaves);
     putStateRow(this.#engine, this.#misc(NO_EXTRA));
     this.#engine.commit();
   }
