@@ -8,14 +8,10 @@ const LOADED_MS = 10;
 const BUSY_INTERVAL_MS = 8;
 /** Where it comes later than that it is larger, up to so many times. */
 const BUSY_SLICES_MAX = 3;
-/** The pause behind slices is as long as they were, up to this. */
-const PAUSE_MAX_MS = 60;
 
 export class SpareTime {
   #askedAtMs = Number.NEGATIVE_INFINITY;
-  /** From when the interval until the next slice counts. */
   #workedAtMs = Number.NEGATIVE_INFINITY;
-  #isPauseDue = false;
 
   /** Somebody asked for something at this time, or was answered. */
   noteAsked(nowMs: number): void {
@@ -28,21 +24,6 @@ export class SpareTime {
 
   isLoaded(nowMs: number): boolean {
     return nowMs - this.#askedAtMs < LOADED_MS;
-  }
-
-  /**
-   * The slices just taken are to be followed by a pause. Slices that outlast the interval would else be in every turn, and at their
-   * largest. Time stands still within a step, so the caller asks for another one at once, and calls `noteStep` in it.
-   */
-  pause(): void {
-    this.#isPauseDue = true;
-  }
-
-  noteStep(nowMs: number): void {
-    if (!this.#isPauseDue) return;
-    this.#isPauseDue = false;
-    const pauseMs = Math.min(nowMs - this.#workedAtMs, PAUSE_MAX_MS);
-    this.#workedAtMs = Math.max(this.#workedAtMs, nowMs + pauseMs - BUSY_INTERVAL_MS);
   }
 
   /** How many slices of such work may be done now: 0 where the last ones were just before. */

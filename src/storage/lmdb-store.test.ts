@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { Prng } from "../base/prng.ts";
+import { Table } from "../store/engine.ts";
+import { recordKey } from "../store/record.ts";
 import { installStaged } from "../store/staging.ts";
 import { StateInstaller } from "../store/state-transfer.ts";
 import { Store } from "../store/store.ts";
-import { answer, finishAll, give, op, rangeOf, weakHasher } from "../store/test-kit.ts";
+import { answer, fetchAll, finishAll, give, op, rangeOf, weakHasher } from "../store/test-kit.ts";
 import type { Operation } from "../store/types.ts";
 import { LmdbEngine } from "./lmdb-engine.ts";
 import { MemoryEngine } from "./memory-engine.ts";
@@ -150,4 +152,31 @@ test("a large state is installed without all of it in memory, also at a start be
     engine.commit();
     await engine.close();
   }
+});
+
+test("a damaged record that the new state has not goes with the old state, also where nobody had read it", async () => {
+  const path = join(base, "left");
+  const engine = new LmdbEngine({ path });
+  const [source, target] = [open(new MemoryEngine()), open(engine)];
+  for (const store of [source, target]) {
+    store.beginBatch(1);
+    for (let i = 2; i < 64; i++) store.execute(op.put(`k${i}`, `mark ${i}!`.padEnd(30_000)));
+    if (store === source) for (const each of [op.put("k30", ""), op.compact(64)]) store.execute(each);
+    store.endBatch();
+  }
+  source.captureCheckpoint(1, new Uint8Array(0));
+  while (source.work(1000));
+  source.keepCheckpoint(1, new Uint8Array(0));
+  await engine.flushed();
+  const file = openSync(join(path, "data.mdb"), "r+");
+  const at = readFileSync(file).indexOf("mark 30!");
+  assert.ok(at > 0);
+  writeSync(file, "X", at);
+  closeSync(file);
+  const installer = new StateInstaller(target, source.checkpoint()!.root);
+  fetchAll(installer, source, 1 << 20);
+  finishAll(installer, 1, new Uint8Array(0));
+  const left = engine.keys(Table.record, recordKey(30, 0), recordKey(31, 0), 1);
+  await engine.close();
+  assert.deepEqual({ left, isDamaged: target.isDamaged }, { left: [], isDamaged: false });
 });

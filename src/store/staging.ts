@@ -7,7 +7,6 @@
  * after a crash; whoever opens the store does that first of all. Whoever moves them lets the engine write between
  * the units, for what it has not written it holds in memory.
  */
-import { storedEntries } from "./chunk-reader.ts";
 import { type Engine, Table } from "./engine.ts";
 import { metaKey, numberedMeta, numberedMetaKey } from "./meta-keys.ts";
 import { keyOfRecord, spanOf } from "./record-chunks.ts";
@@ -108,9 +107,12 @@ function* clear(engine: Engine, chunk: number): Generator<number, void> {
   const span = isRows
     ? { from: rowKey(chunk * CHUNK_ROWS), to: rowKey((chunk + 1) * CHUNK_ROWS) }
     : spanOf(chunk);
-  for (const found of storedEntries(engine, table, span.from, span.to, REMOVED_AT_ONCE)) {
-    for (const { key } of found) engine.delete(table, key);
-    // The engine reads the values, too.
-    yield found.reduce((sum, { value }) => sum + Math.max(value.length, REMOVAL_SIZE_BYTES), 0);
+  for (let { from } = span; ; ) {
+    // By keys, so that damaged rows go, too.
+    const keys = engine.keys(table, from, span.to, REMOVED_AT_ONCE);
+    for (const key of keys) engine.delete(table, key);
+    yield keys.length * REMOVAL_SIZE_BYTES;
+    if (keys.length < REMOVED_AT_ONCE) return;
+    from = keys.at(-1)!;
   }
 }
