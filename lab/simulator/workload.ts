@@ -15,6 +15,8 @@ import { plainRange } from "./store-view.ts";
 const LEASES_MAX = 4;
 /** Part of the requests that are about a lease of another member, once there are rules. */
 const FOREIGN_SHARE = 0.06;
+/** The longest values that are drawn, in one run of twenty, are made so long that they are hashed apart (store/change-digest.ts). */
+const ENLARGED = { fromBytes: 3_000, toBytes: 17_000 };
 
 export class Workload {
   readonly #client: number;
@@ -153,7 +155,8 @@ export class Workload {
 
   #putRequest(key: string, lease: bigint): PutRequest {
     const tag = `${this.#mark}c${this.#client}.${++this.#counter}|`;
-    const padding = ".".repeat(this.#prng.below(Math.max(1, this.#options.valueSizeBytesMax - tag.length)));
+    const sizeBytes = this.#prng.below(Math.max(1, this.#options.valueSizeBytesMax - tag.length));
+    const padding = ".".repeat(sizeBytes < ENLARGED.fromBytes ? sizeBytes : ENLARGED.toBytes);
     // What a liar puts begins with its mark, and so is never an object.
     const isObject = this.#options.triesRules && this.#mark === "" && isForObjects(key);
     const value = fromByteString(isObject ? drawObject(this.#prng, tag, key) : tag + padding);

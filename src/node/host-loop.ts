@@ -65,6 +65,13 @@ function clock(): Now {
   return { monotonicMs: performance.now(), wallMs: Date.now() };
 }
 
+/** Does some work, and gives the milliseconds that it took. */
+export function timed(work: () => void): number {
+  const startMs = performance.now();
+  work();
+  return performance.now() - startMs;
+}
+
 const WORK: ReplicaInput = { type: "work" };
 const TICK: ReplicaInput = { type: "tick" };
 

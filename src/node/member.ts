@@ -28,7 +28,7 @@ import { useFirstStartMark } from "./first-start.ts";
 import { gatewayLimitsOf } from "./gateway-limits.ts";
 import { beginningOf, consensusOptionsOf } from "./genesis.ts";
 import { handOver } from "./hand-over.ts";
-import { HostLoop } from "./host-loop.ts";
+import { HostLoop, timed } from "./host-loop.ts";
 import { nextIncarnation, outlived } from "./incarnation.ts";
 import { registerLinkMetrics } from "./link-metrics.ts";
 import { holdUntilServing, listening, openDoor } from "./listening.ts";
@@ -128,6 +128,7 @@ export class Member {
         options: consensusOptionsOf(genesis),
         rules: Math.min(config.executionRulesMax ?? EXECUTION_RULES, EXECUTION_RULES),
         inspectionRateMib: config.limits.checkMibPerSecond,
+        timed,
         isObserver: config.role === "observer",
       });
     });

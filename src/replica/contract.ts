@@ -4,6 +4,7 @@
  *
  * The host calls `step(input, now, out)` one input at a time and then carries out the outputs in order.
  */
+
 import type { Hasher, Signer, Verifier } from "../base/crypto.ts";
 import type { ConsensusEffect, ConsensusTrace } from "../consensus/effects.ts";
 import type { Membership } from "../consensus/membership.ts";
@@ -15,6 +16,7 @@ import type { Store } from "../store/store.ts";
 import type { BackendErrorCode, OperationResult } from "../store/types.ts";
 import type { AnyOperation, ClusterResult } from "./cluster-operation.ts";
 import type { Beginning } from "./cluster-state.ts";
+import type { Timed } from "./spare-time.ts";
 import type { Miswrite } from "./write-trail.ts";
 
 export type { Lane } from "../consensus/effects.ts";
@@ -52,6 +54,8 @@ export interface ReplicaConfig {
   readonly rules?: number;
   /** How much of the state is looked at in a second (inspection.ts). */
   readonly inspectionRateMib?: number;
+  /** For work that can wait. What it says decides when more of that is done, and nothing else. */
+  readonly timed?: Timed | undefined;
   /** While it is a learner, it lets nobody promote it. */
   readonly isObserver?: boolean;
 }

@@ -46,7 +46,7 @@ import { type Overview, overviewOf } from "./overview.ts";
 import { OwnOperations } from "./own-operations.ts";
 import { Probe } from "./probe.ts";
 import { Reads } from "./reads.ts";
-import { SpareTime } from "./spare-time.ts";
+import { inNoTime, SpareTime, type Timed } from "./spare-time.ts";
 import { StateSync } from "./state-sync.ts";
 import { type View, Views } from "./views.ts";
 import { WriteTrail } from "./write-trail.ts";
@@ -99,6 +99,7 @@ export class Replica {
   readonly #probe: Probe;
   readonly #stateSync: StateSync;
   readonly #spareTime = new SpareTime();
+  readonly #timed: Timed;
   /** Looks at what lies here, and at once where it is asked to. */
   readonly inspection: Inspection;
   readonly holdings = (): Holdings => holdingsOf(this.#core);
@@ -119,6 +120,7 @@ export class Replica {
 
   constructor(config: ReplicaConfig) {
     const { membership, self, hasher, signer, verifier, engine, incarnation } = config;
+    this.#timed = config.timed ?? inNoTime;
     this.store = config.store ?? new Store({ engine, hasher });
     this.#consensus = new Consensus({
       membership,
@@ -579,20 +581,17 @@ export class Replica {
 
   #workInSpareTime(): void {
     this.#spareTime.noteAsked(this.#core.timers.lastDecidedAtMs);
-    const { monotonicMs, history } = this.#core;
-    this.#spareTime.noteStep(monotonicMs);
     if (!this.store.hasWork) return;
+    const { monotonicMs, history } = this.#core;
     // All writes wait for it then.
     const isUrgent = this.#core.awaitsFirstState;
     const slices = isUrgent ? URGENT_SLICES : this.#spareTime.take(monotonicMs);
-    if (slices > 0) this.#checkpoints.work(slices);
-    if (!this.store.hasWork) return;
-    // While others ask, their next request or tick is soon enough.
-    if (isUrgent || !this.#spareTime.isBusy(monotonicMs)) this.#outputs.workLater();
-    else if (slices > 0 && history.sizeBytes < PRESSING_SIZE_BYTES) {
-      this.#spareTime.pause();
-      this.#outputs.push({ type: "moreWork", when: "now" });
+    if (slices > 0) {
+      const durationMs = this.#timed(() => this.#checkpoints.work(slices));
+      if (!isUrgent && history.sizeBytes < PRESSING_SIZE_BYTES) this.#spareTime.pauseAfter(durationMs);
     }
+    // While others ask, their next request or tick is soon enough.
+    if (this.store.hasWork && (isUrgent || !this.#spareTime.isBusy(monotonicMs))) this.#outputs.workLater();
   }
 
   /** Whether a lease waits for agreed time to go on. */

@@ -4,9 +4,8 @@ import { type TestContext, test } from "node:test";
 import { HISTORY_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { DecisionHistory } from "../consensus/decision-history.ts";
 import { Store } from "../store/store.ts";
-import type { ReplicaOutput } from "./contract.ts";
+import { Execution } from "./execution.ts";
 import { SpareTime } from "./spare-time.ts";
-import { WALL_START_MS } from "./testing/forge.ts";
 import { Solo } from "./testing/solo.ts";
 
 /** Slices within a second in which there is a turn every so many milliseconds. */
@@ -42,10 +41,9 @@ function withPauses(sliceMs: number): { share: number; slices: number } {
     spare.noteAsked(nowMs);
     const taken = spare.take(nowMs);
     if (taken === 0) continue;
-    spare.pause();
     slices += taken;
     nowMs += taken * sliceMs;
-    spare.noteStep(nowMs);
+    spare.pauseAfter(taken * sliceMs);
   }
   return { share: (slices * sliceMs) / nowMs, slices };
 }
@@ -62,19 +60,20 @@ test("a process that stood still within a slice does not pause for as long", () 
   assert.ok(withPauses(1_000).share > 0.9);
 });
 
-/** Of 100 turns of a millisecond, each with a request, those in which a replica gives 20 ms more to its store. */
-function longTurns(context: TestContext): number {
+/** Of 100 turns with a request each, those that have slices. Beside these and the execution a turn takes a millisecond. */
+function longTurns(context: TestContext, slicesMs = 20, executionMs = 0): number {
   const solo = new Solo();
+  context.mock.method(Execution.prototype, "run", () => {
+    solo.now += executionMs;
+  });
   context.mock.getter(Store.prototype, "hasWork", () => true);
   const { mock } = context.mock.method(Store.prototype, "work", () => {
-    solo.now += 20;
+    solo.now += slicesMs;
     return true;
   });
   for (let id = 0; id < 100; id++, solo.now++) {
     solo.step({ type: "fence", id });
-    const out: ReplicaOutput[] = [];
-    solo.replica.step({ type: "work" }, { monotonicMs: solo.now, wallMs: WALL_START_MS + solo.now }, out);
-    if (out.some((each) => each.type === "moreWork" && each.when === "now")) solo.step({ type: "work" });
+    solo.step({ type: "work" });
   }
   return mock.callCount();
 }
@@ -86,4 +85,8 @@ test("a replica answers for as long as its last slices took before it does the n
 test("it makes no pauses where writes would soon be refused for want of a checkpoint", (context) => {
   context.mock.getter(DecisionHistory.prototype, "sizeBytes", () => HISTORY_SIZE_BYTES_MAX / 2);
   assert.equal(longTurns(context), 100);
+});
+
+test("long executions earn no pause: a client could hold checkpoints up with them", (context) => {
+  assert.equal(longTurns(context, 1, 20), 100);
 });

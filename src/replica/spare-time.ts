@@ -8,9 +8,21 @@ const LOADED_MS = 10;
 const BUSY_INTERVAL_MS = 8;
 /** Where it comes later than that it is larger, up to so many times. */
 const BUSY_SLICES_MAX = 3;
+/** The pause behind slices is as long as they were, up to this. */
+const PAUSE_MAX_MS = 60;
+
+/** Does some work, and gives the milliseconds that it took. */
+export type Timed = (work: () => void) => number;
+
+/** As in simulated time. */
+export const inNoTime: Timed = (work) => {
+  work();
+  return 0;
+};
 
 export class SpareTime {
   #askedAtMs = Number.NEGATIVE_INFINITY;
+  /** From when the interval until the next slice counts. */
   #workedAtMs = Number.NEGATIVE_INFINITY;
 
   /** Somebody asked for something at this time, or was answered. */
@@ -24,6 +36,14 @@ export class SpareTime {
 
   isLoaded(nowMs: number): boolean {
     return nowMs - this.#askedAtMs < LOADED_MS;
+  }
+
+  /**
+   * The slices just taken took so long: other work gets as much time before the next ones. Slices that outlast the interval would
+   * else be in every turn, and at their largest.
+   */
+  pauseAfter(durationMs: number): void {
+    this.#workedAtMs += Math.max(0, durationMs + Math.min(durationMs, PAUSE_MAX_MS) - BUSY_INTERVAL_MS);
   }
 
   /** How many slices of such work may be done now: 0 where the last ones were just before. */

@@ -3,6 +3,8 @@ import { test } from "node:test";
 import { concatBytes } from "../base/bytes.ts";
 import { NodeHasher } from "../node/crypto.ts";
 import { ChangeDigest, LEAF_RULES } from "./change-digest.ts";
+import { partOf } from "./record-chunks.ts";
+import { chunkBytes, leafOf } from "./state-tree.ts";
 
 const hasher = new NodeHasher();
 
@@ -61,4 +63,14 @@ test("each byte of a record that is noted as its leaf counts, and so does its pl
     ...[0, 8, 12, 10_000, 19_999].map((at) => digestOf(small, middle, large.with(at, 1))),
   ];
   assert.equal(new Set(digests).size, digests.length);
+});
+
+test("rules 18 note a record of 16 KiB as its leaf, and none that is shorter: versions must agree on that", () => {
+  const [shorter, long] = [record(16_383, 0), record(16_384, 0)];
+  const changes = new ChangeDigest(hasher);
+  for (const each of [shorter, long]) changes.addRecord(each, 18);
+  const leaf = leafOf(hasher, partOf(0, 0), chunkBytes([long]));
+  assert.deepEqual(changes.take(), hasher.hash(shorter, Uint8Array.of(0x85), leaf.hash));
+  changes.addRecord(long, 17);
+  assert.deepEqual(changes.take(), hasher.hash(long));
 });

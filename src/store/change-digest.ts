@@ -10,7 +10,7 @@ import { type Child, leafOfRows } from "./state-tree.ts";
 
 /** The first rules of execution by which a large record is noted as its leaf, so that the state digest need not hash it again. */
 export const LEAF_RULES = 18;
-/** A group of such records has a chunk for each revision (record-chunks.ts). */
+/** A group of such records has a chunk for each revision (record-chunks.ts). Part of those rules: another size gives other hashes. */
 const LEAF_SIZE_MIN_BYTES = 16 * 1024;
 
 const KIND_TIME = 0x81;

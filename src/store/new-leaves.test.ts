@@ -37,6 +37,10 @@ const stretch = fc.record({
   compactBehind: fc.option(fc.nat({ max: 60 }), { freq: 2 }),
   isKept: fc.boolean(),
   hasMany: fc.boolean(),
+  large: fc.array(
+    key.map((k) => op.put(k, "v".repeat(17_000))),
+    { maxLength: 1 },
+  ),
 });
 
 test("rows have the leaf of their chunk's bytes, be they large or small", () => {
@@ -55,7 +59,7 @@ test("the state has the same hash for who was there all the time and for who sta
       const always = open(new MemoryEngine());
       let restarted = open(engine);
       let cid = 0;
-      for (const { changes, compactBehind, isKept, hasMany } of stretches) {
+      for (const { changes, compactBehind, isKept, hasMany, large } of stretches) {
         const compact = always.revision - (compactBehind ?? 0);
         const compaction: Operation[] =
           compactBehind !== null && compact > always.compactRevision && compact > 0
@@ -63,7 +67,7 @@ test("the state has the same hash for who was there all the time and for who sta
             : [];
         cid++;
         for (const store of [always, restarted]) {
-          for (const each of [...changes, ...(hasMany ? [manyPuts] : []), ...compaction]) {
+          for (const each of [...large, ...changes, ...(hasMany ? [manyPuts] : []), ...compaction]) {
             store.beginBatch(cid);
             store.execute(each);
             store.endBatch();

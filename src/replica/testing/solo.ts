@@ -63,6 +63,11 @@ export class Solo {
       beginning: { operators: soleOperator(OPERATOR_KEY), settings: {} },
       recovery: { records: [...this.log], nextSequence: (this.log.at(-1)?.sequence ?? 0) + 1, state },
       options,
+      timed: (work) => {
+        const startMs = this.now;
+        work();
+        return this.now - startMs;
+      },
     });
   }
 
