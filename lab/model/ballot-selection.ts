@@ -68,6 +68,12 @@ export const BROKEN_SELECTIONS = {
     );
     return byLogged.length === 1 ? byLogged : [];
   },
+  // What would make an origin's own ballot cheap (docs/performance.md): a liar makes up the collision.
+  "two logged WRITEs that collide set the leader free": (reports, quorum) => {
+    const collide = VALUES.every((value) => reports.some(({ logged }) => logged?.value === value));
+    const counted = collide ? reports.map(({ accepted }) => ({ accepted, logged: null })) : reports;
+    return protocolSelection()(counted, quorum);
+  },
 } as const satisfies Record<string, Selection>;
 
 /** The report with its logged WRITE in the next ballot. */
