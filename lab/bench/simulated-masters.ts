@@ -2,11 +2,13 @@
  * The replicas of some masters in one process, with links and disks that take a simulated time: what agreement does then is the
  * same on every machine, however busy that is.
  */
+
 import type { Hasher, Signer, Verifier } from "../../src/base/crypto.ts";
 import { Membership } from "../../src/consensus/membership.ts";
 import type { ReplicaInput, ReplicaOutput, TraceEvent } from "../../src/replica/contract.ts";
 import { soleOperator } from "../../src/replica/signed-change.ts";
 import { Succession } from "../../src/replica/succession.ts";
+import { timedAs } from "../../src/replica/testing/timed.ts";
 import { MemoryEngine } from "../../src/storage/memory-engine.ts";
 import type { Operation, OperationResult } from "../../src/store/types.ts";
 
@@ -57,6 +59,7 @@ export class SimulatedMasters {
     this.#replicas = keys.map(
       (signer, self) =>
         new Succession({
+          timed: timedAs(0),
           genesis,
           self,
           signer,

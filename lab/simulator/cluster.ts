@@ -1,4 +1,5 @@
 /** A whole simulated cluster, put together from its options: members, links, disks, clocks and clients. */
+
 import { fromByteString } from "../../src/base/bytes.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import { Membership } from "../../src/consensus/membership.ts";
@@ -7,6 +8,7 @@ import { Replica } from "../../src/replica/replica.ts";
 import { soleOperator } from "../../src/replica/signed-change.ts";
 import { Succession } from "../../src/replica/succession.ts";
 import type { SuccessionConfig } from "../../src/replica/succession-config.ts";
+import { timedAs } from "../../src/replica/testing/timed.ts";
 import { MemoryEngine } from "../../src/storage/memory-engine.ts";
 import { Broadcaster } from "./broadcaster.ts";
 import { ByzantineMind } from "./byzantine/behaviour.ts";
@@ -294,22 +296,22 @@ export class Cluster {
     return replica;
   }
 
+  #configOf(self: MemberIndex, engine: MemoryEngine, recovery: LogRecovery, incarnation: number) {
+    const { consensus: options, seed } = this.#options;
+    const crypto = { signer: this.#signers[self]!, verifier: this.#verifier, hasher: this.#hasher };
+    // Work on checkpoints counts as quick in some runs, and as slow enough for pauses in others.
+    return { self, ...crypto, engine, recovery, incarnation, options, timed: timedAs(seed % 16) };
+  }
+
   #makeReal(member: MemberIndex, engine: MemoryEngine, recovery: LogRecovery, incarnation: number): Replica {
     return new Replica({
       membership: this.membership,
-      self: member,
-      signer: this.#signers[member]!,
-      verifier: this.#verifier,
-      hasher: this.#hasher,
-      engine,
-      recovery,
-      incarnation,
+      ...this.#configOf(member, engine, recovery, incarnation),
       beginning: {
         operators: soleOperator(NO_OPERATOR),
         settings: {},
         rules: this.#options.firstExecutionRules,
       },
-      options: this.#options.consensus,
     });
   }
 
@@ -325,19 +327,12 @@ export class Cluster {
       genesis: this.membership,
       told: this.operator?.told.get(member),
       makeReplica: liar && this.#bent(liar),
-      self: member,
-      signer: this.#signers[member]!,
-      verifier: this.#verifier,
-      hasher: this.#hasher,
-      engine,
-      recovery,
-      incarnation,
+      ...this.#configOf(member, engine, recovery, incarnation),
       beginning: {
         operators: firstOperators(this.#signers),
         settings: {},
         rules: this.#options.firstExecutionRules,
       },
-      options: this.#options.consensus,
     });
     this.#successions.set(member, succession);
     return {

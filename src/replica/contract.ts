@@ -55,7 +55,7 @@ export interface ReplicaConfig {
   /** How much of the state is looked at in a second (inspection.ts). */
   readonly inspectionRateMib?: number;
   /** For work that can wait. What it says decides when more of that is done, and nothing else. */
-  readonly timed?: Timed | undefined;
+  readonly timed: Timed;
   /** While it is a learner, it lets nobody promote it. */
   readonly isObserver?: boolean;
 }

@@ -46,7 +46,7 @@ import { type Overview, overviewOf } from "./overview.ts";
 import { OwnOperations } from "./own-operations.ts";
 import { Probe } from "./probe.ts";
 import { Reads } from "./reads.ts";
-import { inNoTime, SpareTime, type Timed } from "./spare-time.ts";
+import { SpareTime, type Timed } from "./spare-time.ts";
 import { StateSync } from "./state-sync.ts";
 import { type View, Views } from "./views.ts";
 import { WriteTrail } from "./write-trail.ts";
@@ -72,7 +72,7 @@ const LEARNER_LAG_MAX = 256;
 const LEARNER_SILENT_MAX_MS = 5_000;
 /** Of digest work in one turn, where nothing goes on without it: some milliseconds. */
 const URGENT_SLICES = 8;
-/** With so much that no checkpoint covers, its digest makes no pauses: slow writes are better than none. */
+/** With so many bytes of decisions kept, a digest that is late makes no pauses: slow writes are better than none. */
 const PRESSING_SIZE_BYTES = HISTORY_SIZE_BYTES_MAX / 2;
 
 /** How a view ended, as those show it who know it to those that are late. */
@@ -120,7 +120,7 @@ export class Replica {
 
   constructor(config: ReplicaConfig) {
     const { membership, self, hasher, signer, verifier, engine, incarnation } = config;
-    this.#timed = config.timed ?? inNoTime;
+    this.#timed = config.timed;
     this.store = config.store ?? new Store({ engine, hasher });
     this.#consensus = new Consensus({
       membership,
@@ -582,13 +582,16 @@ export class Replica {
   #workInSpareTime(): void {
     this.#spareTime.noteAsked(this.#core.timers.lastDecidedAtMs);
     if (!this.store.hasWork) return;
-    const { monotonicMs, history } = this.#core;
+    const { monotonicMs, history, pool } = this.#core;
+    // Somebody still waits, be it for the last slices.
+    if (pool.hasProposable()) this.#spareTime.noteAsked(monotonicMs);
     // All writes wait for it then.
     const isUrgent = this.#core.awaitsFirstState;
     const slices = isUrgent ? URGENT_SLICES : this.#spareTime.take(monotonicMs);
     if (slices > 0) {
       const durationMs = this.#timed(() => this.#checkpoints.work(slices));
-      if (!isUrgent && history.sizeBytes < PRESSING_SIZE_BYTES) this.#spareTime.pauseAfter(durationMs);
+      const isPressed = this.store.isDigestLate && history.sizeBytes >= PRESSING_SIZE_BYTES;
+      this.#spareTime.pauseAfter(slices, isUrgent || isPressed ? 0 : durationMs);
     }
     // While others ask, their next request or tick is soon enough.
     if (this.store.hasWork && (isUrgent || !this.#spareTime.isBusy(monotonicMs))) this.#outputs.workLater();

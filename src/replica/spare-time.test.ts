@@ -43,7 +43,7 @@ function withPauses(sliceMs: number): { share: number; slices: number } {
     if (taken === 0) continue;
     slices += taken;
     nowMs += taken * sliceMs;
-    spare.pauseAfter(taken * sliceMs);
+    spare.pauseAfter(taken, taken * sliceMs);
   }
   return { share: (slices * sliceMs) / nowMs, slices };
 }
@@ -75,7 +75,9 @@ function longTurns(context: TestContext, slicesMs = 20, executionMs = 0): number
     solo.step({ type: "fence", id });
     solo.step({ type: "work" });
   }
-  return mock.callCount();
+  const count = mock.callCount();
+  context.mock.reset();
+  return count;
 }
 
 test("a replica answers for as long as its last slices took before it does the next", (context) => {
@@ -83,10 +85,39 @@ test("a replica answers for as long as its last slices took before it does the n
 });
 
 test("it makes no pauses where writes would soon be refused for want of a checkpoint", (context) => {
-  context.mock.getter(DecisionHistory.prototype, "sizeBytes", () => HISTORY_SIZE_BYTES_MAX / 2);
-  assert.equal(longTurns(context), 100);
+  const turnsOf = (keptBytes: number, isLate: boolean) => {
+    context.mock.getter(DecisionHistory.prototype, "sizeBytes", () => keptBytes);
+    context.mock.getter(Store.prototype, "isDigestLate", () => isLate);
+    return longTurns(context);
+  };
+  assert.equal(turnsOf(HISTORY_SIZE_BYTES_MAX / 2, true), 100);
+  assert.equal(turnsOf(HISTORY_SIZE_BYTES_MAX / 2, false), 5, "as much is kept for a silent member");
+  assert.equal(turnsOf(0, true), 5);
 });
 
 test("long executions earn no pause: a client could hold checkpoints up with them", (context) => {
   assert.equal(longTurns(context, 1, 20), 100);
+});
+
+test("slow slices are not made larger for coming late", () => {
+  const spare = new SpareTime();
+  const taken = [30, 4, 1, 1].map((sliceMs, i) => {
+    spare.noteAsked(1_000 * i);
+    const slices = spare.take(1_000 * i);
+    spare.pauseAfter(slices, slices * sliceMs);
+    return slices;
+  });
+  assert.deepEqual(taken, [3, 1, 2, 3]);
+});
+
+test("a replica without clients pauses, too, while a bundle waits, however long its slices were", (context) => {
+  const solo = new Solo();
+  solo.receive(1, { type: "bundle", bundle: solo.forge.bundle(1, 1).encoded });
+  context.mock.getter(Store.prototype, "hasWork", () => true);
+  const { mock } = context.mock.method(Store.prototype, "work", () => {
+    solo.now += 150;
+    return true;
+  });
+  for (let turn = 0; turn < 50; turn++, solo.now++) solo.step({ type: "work" });
+  assert.equal(mock.callCount(), 1);
 });

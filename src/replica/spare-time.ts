@@ -14,16 +14,12 @@ const PAUSE_MAX_MS = 60;
 /** Does some work, and gives the milliseconds that it took. */
 export type Timed = (work: () => void) => number;
 
-/** As in simulated time. */
-export const inNoTime: Timed = (work) => {
-  work();
-  return 0;
-};
-
 export class SpareTime {
   #askedAtMs = Number.NEGATIVE_INFINITY;
   /** From when the interval until the next slice counts. */
   #workedAtMs = Number.NEGATIVE_INFINITY;
+  /** As many as fit into the interval, by what the last ones took. */
+  #slicesMax = BUSY_SLICES_MAX;
 
   /** Somebody asked for something at this time, or was answered. */
   noteAsked(nowMs: number): void {
@@ -42,7 +38,8 @@ export class SpareTime {
    * The slices just taken took so long: other work gets as much time before the next ones. Slices that outlast the interval would
    * else be in every turn, and at their largest.
    */
-  pauseAfter(durationMs: number): void {
+  pauseAfter(slices: number, durationMs: number): void {
+    this.#slicesMax = Math.min(Math.max(1, (slices * BUSY_INTERVAL_MS) / durationMs), BUSY_SLICES_MAX);
     this.#workedAtMs += Math.max(0, durationMs + Math.min(durationMs, PAUSE_MAX_MS) - BUSY_INTERVAL_MS);
   }
 
@@ -52,6 +49,6 @@ export class SpareTime {
     const isBusy = this.isBusy(nowMs);
     if (isBusy && intervals < 1) return 0;
     this.#workedAtMs = nowMs;
-    return isBusy ? Math.min(intervals, BUSY_SLICES_MAX) : 1;
+    return isBusy ? Math.min(intervals, this.#slicesMax) : 1;
   }
 }

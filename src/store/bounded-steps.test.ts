@@ -342,14 +342,14 @@ test("what a compaction removes is not read for that", () => {
   }
 });
 
-test("what outlives a compaction is read a few megabytes at a step", () => {
+test("what outlives a compaction is read one large value at a step", () => {
   const engine = new CountingEngine();
   const store = open(engine);
   for (let i = 0; i < 30; i++) run(store, op.put(`key${i % 29}`, LARGE));
   run(store, op.compact(store.revision));
   store.captureCheckpoint(1, NOTHING);
   const mostBytes = engine.mostReadBytes({ next: () => ({ done: !store.work(1), value: undefined }) });
-  assert.ok(mostBytes > MIB && mostBytes < 6 * MIB, `${mostBytes} bytes`);
+  assert.ok(mostBytes > MIB && mostBytes < 2 * MIB, `${mostBytes} bytes`);
 });
 
 test("neither a checkpoint nor the check reads large values to find their parts", () => {
@@ -374,4 +374,14 @@ test("a compaction passes keys without older versions by the block", (context) =
   const { mock } = context.mock.method(KeyBlock.prototype, "nextWithHistory");
   keep(store, 1);
   assert.ok(mock.callCount() > 0 && mock.callCount() < 50, `${mock.callCount()} calls`);
+});
+
+test("a digest is late while the next checkpoint waits for it", () => {
+  const store = open();
+  store.captureCheckpoint(1, NOTHING);
+  assert.equal(store.isDigestLate, false);
+  store.captureCheckpoint(2, NOTHING);
+  assert.equal(store.isDigestLate, true);
+  while (store.work(256));
+  assert.equal(store.isDigestLate, false);
 });

@@ -25,6 +25,8 @@ const KEYS_END = new Uint8Array(13).fill(255);
 /** Records read in one step; it ends sooner behind the one with which they have so many bytes. */
 const STEP_COUNT = 256;
 const STEP_SIZE_BYTES = 4 * 1024 * 1024;
+/** The same for records that are hashed between votes: 4 MiB took 0.1 to 0.2 s where four masters share two processors. */
+const HASHED_SIZE_BYTES = 512 * 1024;
 /** Records that `all` reads at most, with what is garbage: the largest chunk has some thousand (record-chunks.ts). */
 export const ALL_COUNT_MAX = 32_768;
 
@@ -150,7 +152,7 @@ function sift(
     if (record === undefined) return undefined;
     records.push(record);
     if (record instanceof Uint8Array) sizeBytes += record.length;
-    if (sizeBytes >= STEP_SIZE_BYTES || records.length === STEP_COUNT)
+    if (sizeBytes >= HASHED_SIZE_BYTES || records.length === STEP_COUNT)
       return { records, next: keyBehind(key) };
   }
   return { records };
@@ -201,8 +203,7 @@ export class ChunkReader {
     for (let from: Uint8Array | undefined = span.from; from !== undefined; ) {
       const step = sift(this.#engine, { from, to: span.to }, collector);
       if (step === undefined) {
-        for (const entries of storedRecords(this.#engine, from, span.to))
-          yield entries.map(({ value }) => value);
+        yield* this.#values({ from, to: span.to });
         return;
       }
       yield step.records;
@@ -216,8 +217,12 @@ export class ChunkReader {
     revisionMax: number,
     revisionMin: number = firstRevisionOf(chunk),
   ): Generator<readonly Uint8Array[], void> {
-    const { from, to } = spanWithin(chunk, revisionMin, revisionMax);
-    for (const entries of storedRecords(this.#engine, from, to)) yield entries.map(({ value }) => value);
+    yield* this.#values(spanWithin(chunk, revisionMin, revisionMax));
+  }
+
+  *#values({ from, to }: RecordSpan): Generator<Uint8Array[], void> {
+    for (const entries of storedRecords(this.#engine, from, to, STEP_COUNT, HASHED_SIZE_BYTES))
+      yield entries.map(({ value }) => value);
   }
 
   /** What memory has of a chunk from a revision on; gives the first revision that it has not (any more). */
@@ -228,7 +233,7 @@ export class ChunkReader {
     let records: Uint8Array[] = [];
     let sizeBytes = 0;
     for (let revision = first; revision <= end; revision++) {
-      if (records.length >= STEP_COUNT || sizeBytes >= STEP_SIZE_BYTES) {
+      if (records.length >= STEP_COUNT || sizeBytes >= HASHED_SIZE_BYTES) {
         yield records;
         records = [];
         sizeBytes = 0;

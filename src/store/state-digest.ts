@@ -119,6 +119,10 @@ export class StateDigest {
     return !this.#paused && this.removal.isEmpty && !mayLeaveGarbage(this.#job, this.#computed);
   }
 
+  get isLate(): boolean {
+    return this.#next !== undefined;
+  }
+
   get hasWork(): boolean {
     return !this.#paused && (this.#job !== undefined || this.#parts.isDue || this.removal.isDue);
   }

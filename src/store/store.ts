@@ -657,6 +657,11 @@ export class Store {
     this.#digest.capture(cid, encodeMisc(this.#misc(extra)), isNeeded);
   }
 
+  /** Whether a checkpoint waits for the digest of the one before. */
+  get isDigestLate(): boolean {
+    return this.#digest.isLate;
+  }
+
   #misc(extra: Uint8Array): StateMisc {
     const { revision, compactRevision, timeMs, permits } = this;
     const { resumedAtMs } = permits;

@@ -2,6 +2,7 @@
  * A small cluster in one process for unit tests: messages arrive in order after one millisecond, logs are
  * durable at once. The simulator (simulator/) is the place for everything else.
  */
+
 import { assert } from "../../base/assert.ts";
 import { toByteString, toHex } from "../../base/bytes.ts";
 import type { Hasher, Signer, Verifier } from "../../base/crypto.ts";
@@ -15,6 +16,7 @@ import type { LogRecord, LogRecovery, ReplicaOutput, TraceEvent } from "../contr
 import type { Replica } from "../replica.ts";
 import { type Operators, type SignedChange, soleOperator } from "../signed-change.ts";
 import { Succession } from "../succession.ts";
+import { timedAs } from "./timed.ts";
 
 /** A quick 32-byte hash without cryptographic strength. */
 export const testHasher: Hasher = {
@@ -149,6 +151,7 @@ export class TestCluster {
     const quotaBytes = this.quotaBytes[self];
     const { replica, inspectionRateMib, ...options } = this.#options(self);
     return new Succession({
+      timed: timedAs(0),
       genesis: this.membership,
       makeReplica: replica && ((config) => new replica(config)),
       told: node.told,
