@@ -60,6 +60,8 @@ export class KeptDecision {
   certificate: DecisionCertificate | undefined;
   #accepts: (AcceptSignature | undefined)[] | undefined;
   #packed: Uint8Array | undefined;
+  /** Sum of `sizeBytes` up to and with this one, from some earlier decision on. */
+  readonly endBytes: number;
 
   get sizeBytes(): number {
     return this.bodies.reduce(
@@ -68,7 +70,7 @@ export class KeptDecision {
     );
   }
 
-  constructor(entry: BareDecision, bodies: readonly Uint8Array[]) {
+  constructor(entry: BareDecision, bodies: readonly Uint8Array[], startBytes: number) {
     this.cid = entry.cid;
     this.regency = entry.regency;
     this.digest = entry.digest;
@@ -78,6 +80,7 @@ export class KeptDecision {
     this.loggedIn = entry.loggedIn;
     this.certificate = entry.certificate;
     this.#accepts = entry.accepts;
+    this.endBytes = startBytes + this.sizeBytes;
   }
 
   /** ACCEPTs of the deciding ballot, and DECIDEDs, by member, as received. */
@@ -146,6 +149,12 @@ export class DecisionHistory {
     return this.#sizeBytes;
   }
 
+  /** The same of those behind an instance. */
+  sizeBytesAfter(cid: number): number {
+    if (cid >= this.last) return 0;
+    return cid <= this.#base ? this.#sizeBytes : this.get(this.last)!.endBytes - this.get(cid)!.endBytes;
+  }
+
   get last(): number {
     return this.#base + this.#entries.length;
   }
@@ -193,7 +202,7 @@ export class DecisionHistory {
   /** The same for one that is not among the recent ones, so that its bodies need not be read. They are kept as they are. */
   addOld(entry: BareDecision, bodies: readonly Uint8Array[]): void {
     assert(entry.cid === this.last + 1, "decisions are kept in order");
-    const kept = new KeptDecision(entry, bodies);
+    const kept = new KeptDecision(entry, bodies, this.#entries.at(-1)?.endBytes ?? 0);
     this.#entries.push(kept);
     this.#sizeBytes += kept.sizeBytes;
     if (entry.certificate !== undefined) this.#noteCertified(entry.cid);

@@ -138,7 +138,7 @@ export class Checkpoints {
   work(slices: number): void {
     const { core, store } = this.#host;
     const behind = this.#computing.length > 1 ? BEHIND_FACTOR : 1;
-    const hurry = 1 + Math.floor(core.history.sizeBytes / HURRY_SIZE_BYTES);
+    const hurry = 1 + Math.floor(core.history.sizeBytesAfter(core.checkpoint?.cid ?? 0) / HURRY_SIZE_BYTES);
     store.work(Math.floor(WORK_BUDGET_RECORDS * slices * Math.max(behind, hurry)));
     this.#announce();
   }

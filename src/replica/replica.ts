@@ -72,7 +72,7 @@ const LEARNER_LAG_MAX = 256;
 const LEARNER_SILENT_MAX_MS = 5_000;
 /** Of digest work in one turn, where nothing goes on without it: some milliseconds. */
 const URGENT_SLICES = 8;
-/** With so many bytes of decisions kept, a digest that is late makes no pauses: slow writes are better than none. */
+/** With so many bytes of decisions that no stable checkpoint covers, a late digest makes no pauses: slow writes are better than none. */
 const PRESSING_SIZE_BYTES = HISTORY_SIZE_BYTES_MAX / 2;
 
 /** How a view ended, as those show it who know it to those that are late. */
@@ -582,7 +582,7 @@ export class Replica {
   #workInSpareTime(): void {
     this.#spareTime.noteAsked(this.#core.timers.lastDecidedAtMs);
     if (!this.store.hasWork) return;
-    const { monotonicMs, history, pool } = this.#core;
+    const { monotonicMs, checkpoint, history, pool } = this.#core;
     // Somebody still waits, be it for the last slices.
     if (pool.hasProposable()) this.#spareTime.noteAsked(monotonicMs);
     // All writes wait for it then.
@@ -590,8 +590,9 @@ export class Replica {
     const slices = isUrgent ? URGENT_SLICES : this.#spareTime.take(monotonicMs);
     if (slices > 0) {
       const durationMs = this.#timed(() => this.#checkpoints.work(slices));
-      const isPressed = this.store.isDigestLate && history.sizeBytes >= PRESSING_SIZE_BYTES;
-      this.#spareTime.pauseAfter(slices, isUrgent || isPressed ? 0 : durationMs);
+      const isPressed =
+        this.store.isDigestLate && history.sizeBytesAfter(checkpoint?.cid ?? 0) >= PRESSING_SIZE_BYTES;
+      this.#spareTime.noteWorked(slices, durationMs, !isUrgent && !isPressed);
     }
     // While others ask, their next request or tick is soon enough.
     if (this.store.hasWork && (isUrgent || !this.#spareTime.isBusy(monotonicMs))) this.#outputs.workLater();

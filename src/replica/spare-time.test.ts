@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { HISTORY_SIZE_BYTES_MAX } from "../base/limits.ts";
-import { DecisionHistory } from "../consensus/decision-history.ts";
+import { DecisionHistory, KeptDecision } from "../consensus/decision-history.ts";
 import { Store } from "../store/store.ts";
 import { Execution } from "./execution.ts";
 import { SpareTime } from "./spare-time.ts";
+import { put, TestCluster } from "./testing/cluster.ts";
 import { Solo } from "./testing/solo.ts";
 
 /** Slices within a second in which there is a turn every so many milliseconds. */
@@ -43,7 +44,7 @@ function withPauses(sliceMs: number): { share: number; slices: number } {
     if (taken === 0) continue;
     slices += taken;
     nowMs += taken * sliceMs;
-    spare.pauseAfter(taken, taken * sliceMs);
+    spare.noteWorked(taken, taken * sliceMs);
   }
   return { share: (slices * sliceMs) / nowMs, slices };
 }
@@ -85,13 +86,13 @@ test("a replica answers for as long as its last slices took before it does the n
 });
 
 test("it makes no pauses where writes would soon be refused for want of a checkpoint", (context) => {
-  const turnsOf = (keptBytes: number, isLate: boolean) => {
-    context.mock.getter(DecisionHistory.prototype, "sizeBytes", () => keptBytes);
+  const turnsOf = (uncoveredBytes: number, isLate: boolean) => {
+    context.mock.method(DecisionHistory.prototype, "sizeBytesAfter", () => uncoveredBytes);
     context.mock.getter(Store.prototype, "isDigestLate", () => isLate);
     return longTurns(context);
   };
   assert.equal(turnsOf(HISTORY_SIZE_BYTES_MAX / 2, true), 100);
-  assert.equal(turnsOf(HISTORY_SIZE_BYTES_MAX / 2, false), 5, "as much is kept for a silent member");
+  assert.equal(turnsOf(HISTORY_SIZE_BYTES_MAX / 2, false), 5);
   assert.equal(turnsOf(0, true), 5);
 });
 
@@ -99,15 +100,37 @@ test("long executions earn no pause: a client could hold checkpoints up with the
   assert.equal(longTurns(context, 1, 20), 100);
 });
 
-test("slow slices are not made larger for coming late", () => {
-  const spare = new SpareTime();
-  const taken = [30, 4, 1, 1].map((sliceMs, i) => {
-    spare.noteAsked(1_000 * i);
-    const slices = spare.take(1_000 * i);
-    spare.pauseAfter(slices, slices * sliceMs);
-    return slices;
+test("slow slices are made larger only where others have had much more time, with pauses or without", () => {
+  for (const mayPause of [true, false]) {
+    const taken = [20, 80, 200].map((othersMs) => {
+      const spare = new SpareTime();
+      assert.equal(spare.take(0), 1);
+      spare.noteWorked(1, 20, mayPause);
+      spare.noteAsked(20 + othersMs);
+      return spare.take(20 + othersMs);
+    });
+    assert.deepEqual(taken, [1, 2, 3]);
+  }
+});
+
+test("what is kept for a silent member does not hurry the digest", (context) => {
+  const cluster = new TestCluster(4, { checkpointInstances: 1, certifyInstances: 1 });
+  cluster.submit(0, put("key", "first"));
+  cluster.run(500);
+  cluster.kill(3);
+  // Each byte counts as 512.
+  const real = Object.getOwnPropertyDescriptor(KeptDecision.prototype, "sizeBytes")!.get!;
+  context.mock.getter(KeptDecision.prototype, "sizeBytes", function (this: KeptDecision) {
+    return 512 * real.call(this);
   });
-  assert.deepEqual(taken, [3, 1, 2, 3]);
+  const { mock } = context.mock.method(Store.prototype, "work");
+  const budgets = [100, 100, 100, 100, 100, 100, 150].map((sizeKb) => {
+    mock.resetCalls();
+    cluster.submit(0, put("key", "x".repeat(1_000 * sizeKb)));
+    cluster.run(200);
+    return Math.max(...mock.calls.map((call) => call.arguments[0]));
+  });
+  assert.deepEqual(budgets, [768, 768, 768, 768, 768, 768, 2 * 768]);
 });
 
 test("a replica without clients pauses, too, while a bundle waits, however long its slices were", (context) => {

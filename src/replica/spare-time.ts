@@ -18,8 +18,9 @@ export class SpareTime {
   #askedAtMs = Number.NEGATIVE_INFINITY;
   /** From when the interval until the next slice counts. */
   #workedAtMs = Number.NEGATIVE_INFINITY;
-  /** As many as fit into the interval, by what the last ones took. */
-  #slicesMax = BUSY_SLICES_MAX;
+  /** When the last slices ended, and what each of them took. */
+  #endedAtMs = Number.NEGATIVE_INFINITY;
+  #sliceMs = 0;
 
   /** Somebody asked for something at this time, or was answered. */
   noteAsked(nowMs: number): void {
@@ -38,8 +39,10 @@ export class SpareTime {
    * The slices just taken took so long: other work gets as much time before the next ones. Slices that outlast the interval would
    * else be in every turn, and at their largest.
    */
-  pauseAfter(slices: number, durationMs: number): void {
-    this.#slicesMax = Math.min(Math.max(1, (slices * BUSY_INTERVAL_MS) / durationMs), BUSY_SLICES_MAX);
+  noteWorked(slices: number, durationMs: number, mayPause = true): void {
+    this.#sliceMs = durationMs / slices;
+    this.#endedAtMs = this.#workedAtMs + durationMs;
+    if (!mayPause) return;
     this.#workedAtMs += Math.max(0, durationMs + Math.min(durationMs, PAUSE_MAX_MS) - BUSY_INTERVAL_MS);
   }
 
@@ -49,6 +52,9 @@ export class SpareTime {
     const isBusy = this.isBusy(nowMs);
     if (isBusy && intervals < 1) return 0;
     this.#workedAtMs = nowMs;
-    return isBusy ? Math.min(intervals, this.#slicesMax) : 1;
+    if (!isBusy) return 1;
+    // Slow ones do not make up for being late, unless other work has had twice as long.
+    const fitting = Math.max(BUSY_INTERVAL_MS, (nowMs - this.#endedAtMs) / 2) / this.#sliceMs;
+    return Math.min(intervals, Math.max(1, fitting), BUSY_SLICES_MAX);
   }
 }

@@ -229,6 +229,7 @@ test("the check of a state says of each step at least what it has read", () => {
     keep(store, 1);
     engine.readBytes = 0;
     for (const costBytes of store.check()) {
+      assert.notEqual(costBytes, 0, "it waits for nothing");
       assert.ok(costBytes >= engine.readBytes, `${costBytes} for ${engine.readBytes} bytes`);
       engine.readBytes = 0;
     }

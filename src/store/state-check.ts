@@ -162,7 +162,8 @@ export class StateCheck {
         records.push(record);
         costBytes += record.length + ROW_COST_BYTES;
       }
-      yield costBytes;
+      // The last step may be empty, and 0 says that the check waits.
+      yield Math.max(costBytes, 1);
       if (isAnother()) return "again";
     }
     const found = leafOfRows(hasher, leaf.number, records);
