@@ -136,7 +136,10 @@ test("what is written over again and again leaves the disk soon, however small t
 /** What the store is asked to work off at once, with so much history and so many checkpoints that wait. */
 function budgetOf(historyMib: number, waiting: number): number {
   let budget = 0;
-  const core = { membership: { n: 4 }, history: { sizeBytes: historyMib << 20 } } as unknown as Core;
+  const core = {
+    membership: { n: 4 },
+    history: { sizeBytesAfter: () => historyMib << 20 },
+  } as unknown as Core;
   const store = {
     hasWork: false,
     captureCheckpoint: () => {},
