@@ -958,7 +958,8 @@ return readRange(this.#space, request);`,
         replace: "return bytes.subarray(IDENTITY_AT, IDENTITY_AT + CLIENT_ID_SIZE_BYTES + 16);",
       },
     ],
-    focus: { behaviours: ["forgeBundles"], ambushes: [], broadcasts: true },
+    // Lies that are hard to prove: once it is convicted, nothing that a liar hands in is done.
+    focus: { behaviours: ["wrongAnswers"], ambushes: [], broadcasts: true },
   },
   {
     name: "liarsAloneBelieved",
