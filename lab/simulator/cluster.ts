@@ -300,7 +300,10 @@ export class Cluster {
     const { consensus: options, seed } = this.#options;
     const crypto = { signer: this.#signers[self]!, verifier: this.#verifier, hasher: this.#hasher };
     // Work on checkpoints counts as quick in some runs, and as slow enough for pauses in others.
-    return { self, ...crypto, engine, recovery, incarnation, options, timed: timedAs(seed % 16) };
+    const timed = timedAs(seed % 16);
+    // Twins share one log, in which neither finds its records.
+    const log = this.byzantine.has(self) ? undefined : this.hosts[self]!.log;
+    return { self, ...crypto, engine, recovery, log, incarnation, options, timed };
   }
 
   #makeReal(member: MemberIndex, engine: MemoryEngine, recovery: LogRecovery, incarnation: number): Replica {

@@ -6,6 +6,7 @@ import { assert } from "../../src/base/assert.ts";
 import { RECORD_SIZE_BYTES_MAX } from "../../src/base/limits.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import { Slab } from "../../src/base/slab.ts";
+import type { LogReader } from "../../src/consensus/past-bodies.ts";
 import type { LogRecord, LogRecovery } from "../../src/replica/contract.ts";
 import type { Scheduler } from "./scheduler.ts";
 
@@ -44,7 +45,7 @@ function copyOf(record: Uint8Array): Uint8Array {
   return copy;
 }
 
-export class SimulatedLog {
+export class SimulatedLog implements LogReader {
   readonly #scheduler: Scheduler;
   readonly #prng: Prng;
   readonly #options: DiskOptions;
@@ -77,6 +78,15 @@ export class SimulatedLog {
 
   get durableSequence(): number {
     return this.#durableSequence;
+  }
+
+  get firstSequence(): number {
+    return this.#records[0]?.sequence ?? this.#nextSequence;
+  }
+
+  read(sequence: number): Uint8Array | undefined {
+    assert(sequence <= this.#durableSequence, `record ${sequence} is read before it is on disk`);
+    return this.#records[sequence - this.firstSequence]?.record;
   }
 
   get size(): number {

@@ -27,6 +27,8 @@ const DECISIONS_INTERVAL_MS = 5;
 const COST_KEPT = 0.8;
 /** What a run costs its sender that is not taken, in signature checks: to find that out may take 8 MiB of hashing. */
 const UNUSED_RUN_UNITS = 128;
+/** Of the same units: what it takes to read a decision from the log, beside its bytes. */
+const LOG_READ_UNITS = 1 / 8;
 /** A member this far behind asks at once. */
 const FAR_BEHIND = 64;
 /** So does one that trails for so many times its usual wait: a liar can feed it one decision at a time. */
@@ -180,8 +182,8 @@ function giveDecisions(core: Core, from: number, first: number): boolean {
   let last = first;
   let sizeBytes = 0;
   for (; last <= core.lastDecided && last - first < DECISIONS_COUNT; last++) {
-    const { encodedValue, bodies } = core.history.get(last)!;
-    sizeBytes += bodies.reduce((sum, body) => sum + body.length, encodedValue.length);
+    const { encodedValue, bodiesSizeBytes } = core.history.get(last)!;
+    sizeBytes += encodedValue.length + bodiesSizeBytes;
     if (sizeBytes > DECISIONS_SIZE_BYTES && last > first) break;
   }
   // The certificate is of the last instance; values are chained to it. Walk back to one that is complete.
@@ -206,7 +208,7 @@ function sayDecided(core: Core, to: number, cid: number): void {
   if (message !== undefined) core.send(to, message);
 }
 
-/** Sends the instances from `first` to `end`, and the values from there on to the certificate's. */
+/** Sends the instances from `first` to `end`, and the values from there on to the certificate's; a checkpoint where the log has lost one. */
 function sendDecisions(
   core: Core,
   to: number,
@@ -216,8 +218,14 @@ function sendDecisions(
 ): void {
   const instances: DecidedInstance[] = [];
   for (let cid = first; cid <= end; cid++) {
-    const { encodedValue, bodies } = core.history.get(cid)!;
-    instances.push({ value: encodedValue, bundles: bodies });
+    const kept = core.history.get(cid)!;
+    if (kept.bodies === undefined) core.budget.charge(to, LOG_READ_UNITS);
+    const bundles = core.pastBodies.of(kept);
+    if (bundles === undefined) {
+      offerCheckpoint(core, to);
+      return;
+    }
+    instances.push({ value: kept.encodedValue, bundles });
   }
   const links: Uint8Array[] = [];
   for (let cid = end + 1; cid <= certificate.cid; cid++) links.push(core.history.get(cid)!.encodedValue);

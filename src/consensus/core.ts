@@ -38,6 +38,7 @@ import type { ConsensusOptions } from "./options.ts";
 import { INCARNATION_AHEAD_MAX_MS, OriginTable } from "./origin-table.ts";
 import { laneFor, Outbox } from "./outbox.ts";
 import { Pace } from "./pace.ts";
+import { type LogReader, PastBodies } from "./past-bodies.ts";
 import { Patience } from "./patience.ts";
 import { Peer } from "./peer.ts";
 import { Pen } from "./pen.ts";
@@ -84,6 +85,8 @@ export interface CoreConfig {
   readonly incarnation: number;
   readonly options: ConsensusOptions;
   readonly application: Application;
+  /** Gives records as this core appended them. Left out, the bodies of all kept decisions stay in memory. */
+  readonly log?: LogReader | undefined;
   /** A learner that wants no vote. It means nothing for one that has a vote. */
   readonly isObserver?: boolean | undefined;
 }
@@ -151,6 +154,7 @@ export class Core {
   readonly table: OriginTable;
   readonly pool: BundlePool;
   readonly history: DecisionHistory;
+  readonly pastBodies: PastBodies;
   /** What peers may make this member do. */
   readonly budget: WorkBudget;
   /**
@@ -273,7 +277,8 @@ export class Core {
     this.checker = new CertificateChecker(config.membership, config.verifier);
     this.table = new OriginTable(n);
     this.pool = new BundlePool(n, this.table, config.options.poolSizeBytesPerOrigin);
-    this.history = new DecisionHistory(config.membership, this.checker, (member) => {
+    this.pastBodies = new PastBodies(config.log, config.options.heldBodiesSizeBytes);
+    this.history = new DecisionHistory(config.membership, this.checker, this.pastBodies, (member) => {
       this.suspect(member, "bad signature on a counted ACCEPT");
     });
     this.budget = new WorkBudget(seats);

@@ -7,6 +7,7 @@ import { Forge, type ForgedValue } from "../replica/testing/forge.ts";
 import { decodeBundle } from "./bundle.ts";
 import { CertificateChecker } from "./certificates.ts";
 import { type DecidedEntry, DecisionHistory } from "./decision-history.ts";
+import { PastBodies } from "./past-bodies.ts";
 
 const membership = testMembership(4);
 const forge = new Forge(membership);
@@ -20,7 +21,9 @@ function historyOf(...signers: number[][]): {
   caught: number[];
 } {
   const caught: number[] = [];
-  const history = new DecisionHistory(membership, checker, (member) => caught.push(member));
+  const history = new DecisionHistory(membership, checker, new PastBodies(undefined, 0), (member) =>
+    caught.push(member),
+  );
   let previous: ForgedValue | undefined;
   const entries = signers.map((members, i): DecidedEntry => {
     const bundle = forge.bundle(0, i + 1);
@@ -40,7 +43,7 @@ function historyOf(...signers: number[][]): {
       certificate: undefined,
     };
   });
-  for (const entry of entries) history.add(entry);
+  for (const entry of entries) history.add(entry, entry.cid);
   return { history, entries, caught };
 }
 

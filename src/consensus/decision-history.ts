@@ -17,6 +17,7 @@ import {
   type WriteSignature,
   writeAcceptSignature,
 } from "./messages.ts";
+import type { KeptBodies, PastBodies } from "./past-bodies.ts";
 import type { Value } from "./value.ts";
 
 /** Newest decisions whose bundles stay at hand, for members that lack a body. */
@@ -45,16 +46,17 @@ export interface DecidedEntry {
 export type BareDecision = Omit<DecidedEntry, "value" | "bundles">;
 
 /**
- * A decision as the history keeps it, for thousands of instances: value and bodies as they are sent, and once a
- * certificate covers it, its ACCEPTs in one array.
+ * A decision as the history keeps it, for thousands of instances: its value as it is sent, and once a certificate covers it, its
+ * ACCEPTs in one array.
  */
-export class KeptDecision {
+export class KeptDecision implements KeptBodies {
   readonly cid: number;
   readonly regency: number;
   readonly digest: Uint8Array;
   readonly encodedValue: Uint8Array;
-  /** Encoded bundles, in the value's order. */
-  readonly bodies: readonly Uint8Array[];
+  bodies: readonly Uint8Array[] | undefined;
+  readonly bodiesSizeBytes: number;
+  readonly bodySequence: number;
   claim: DecidedEntry["claim"];
   loggedIn: number;
   certificate: DecisionCertificate | undefined;
@@ -64,18 +66,17 @@ export class KeptDecision {
   readonly endBytes: number;
 
   get sizeBytes(): number {
-    return this.bodies.reduce(
-      (sum, body) => sum + body.length,
-      DECISION_SIZE_BYTES + this.encodedValue.length,
-    );
+    return DECISION_SIZE_BYTES + this.encodedValue.length + this.bodiesSizeBytes;
   }
 
-  constructor(entry: BareDecision, bodies: readonly Uint8Array[], startBytes: number) {
+  constructor(entry: BareDecision, bodies: readonly Uint8Array[], bodySequence: number, startBytes: number) {
     this.cid = entry.cid;
     this.regency = entry.regency;
     this.digest = entry.digest;
     this.encodedValue = unshared(entry.encodedValue);
     this.bodies = bodies;
+    this.bodiesSizeBytes = bodies.reduce((sum, body) => sum + body.length, 0);
+    this.bodySequence = bodySequence;
     this.claim = entry.claim;
     this.loggedIn = entry.loggedIn;
     this.certificate = entry.certificate;
@@ -122,8 +123,8 @@ export class DecisionHistory {
   readonly #membership: Membership;
   readonly #checker: CertificateChecker;
   readonly #onBadSignature: (member: number) => void;
+  readonly #bodies: PastBodies;
   #entries: KeptDecision[] = [];
-  #sizeBytes = 0;
   /** Bundles of the newest decisions, oldest decision first. */
   #recent: (readonly Bundle[])[] = [];
   /** The same by digest, since the last time that somebody asked. */
@@ -138,21 +139,27 @@ export class DecisionHistory {
   /** A checkpoint's instance: it needs a certificate of its own, though one of a later instance covers it; 0 for none. */
   wanted = 0;
 
-  constructor(membership: Membership, checker: CertificateChecker, onBadSignature: (member: number) => void) {
+  constructor(
+    membership: Membership,
+    checker: CertificateChecker,
+    bodies: PastBodies,
+    onBadSignature: (member: number) => void,
+  ) {
+    this.#bodies = bodies;
     this.#membership = membership;
     this.#checker = checker;
     this.#onBadSignature = onBadSignature;
   }
 
-  /** Memory that the decisions take, about. */
+  /** What the decisions take in the log, about, and in memory at a start. */
   get sizeBytes(): number {
-    return this.#sizeBytes;
+    return this.sizeBytesAfter(this.#base);
   }
 
   /** The same of those behind an instance. */
   sizeBytesAfter(cid: number): number {
-    if (cid >= this.last) return 0;
-    return cid <= this.#base ? this.#sizeBytes : this.get(this.last)!.endBytes - this.get(cid)!.endBytes;
+    const first = this.get(Math.max(cid, this.#base) + 1);
+    return first === undefined ? 0 : this.#entries.at(-1)!.endBytes - first.endBytes + first.sizeBytes;
   }
 
   get last(): number {
@@ -187,12 +194,16 @@ export class DecisionHistory {
     return this.#recentByDigest.get(digestKey);
   }
 
-  /** @param isOfView false for the last one of the view before: the origins of its bundles are places that others have now */
-  add(entry: DecidedEntry, isOfView = true): void {
+  /**
+   * @param bodySequence the record of the log that has its bodies
+   * @param isOfView false for the last one of the view before: the origins of its bundles are places that others have now
+   */
+  add(entry: DecidedEntry, bodySequence: number, isOfView = true): void {
     // Own ones lie among other messages, of which a peer can have any number made.
     this.addOld(
       entry,
       entry.bundles.map((bundle) => unshared(bundle.encoded)),
+      bodySequence,
     );
     this.#recent.push(isOfView ? entry.bundles : []);
     if (this.#recent.length > RECENT_DECISIONS) this.#recent.shift();
@@ -200,18 +211,17 @@ export class DecisionHistory {
   }
 
   /** The same for one that is not among the recent ones, so that its bodies need not be read. They are kept as they are. */
-  addOld(entry: BareDecision, bodies: readonly Uint8Array[]): void {
+  addOld(entry: BareDecision, bodies: readonly Uint8Array[], bodySequence: number): void {
     assert(entry.cid === this.last + 1, "decisions are kept in order");
-    const kept = new KeptDecision(entry, bodies, this.#entries.at(-1)?.endBytes ?? 0);
+    const kept = new KeptDecision(entry, bodies, bodySequence, this.#entries.at(-1)?.endBytes ?? 0);
     this.#entries.push(kept);
-    this.#sizeBytes += kept.sizeBytes;
+    this.#bodies.add(kept);
     if (entry.certificate !== undefined) this.#noteCertified(entry.cid);
   }
 
   /** Starts anew behind a checkpoint. */
   reset(base: number, certificate: DecisionCertificate | undefined): void {
     this.#entries = [];
-    this.#sizeBytes = 0;
     this.#recent = [];
     this.#recentByDigest = undefined;
     this.#base = base;
@@ -225,7 +235,7 @@ export class DecisionHistory {
   dropUpTo(cid: number): void {
     if (cid <= this.#base || cid > this.last) return;
     this.#baseCertificate = this.get(cid)!.certificate;
-    for (const { sizeBytes } of this.#entries.splice(0, cid - this.#base)) this.#sizeBytes -= sizeBytes;
+    this.#entries.splice(0, cid - this.#base);
     this.#base = cid;
   }
 

@@ -108,12 +108,9 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   const promised = promisedIn(core.instance, digestKey);
   const { proposalSeenAtMs, bodiesHereAtMs, wasKeptBack, wasDoubtful } = core.instance;
   const isFromLeader = core.instance.find(core.regency)?.proposal?.signature !== undefined;
+  const body = bodyToLog(core, digestKey, entry.encodedValue, entry.bundles);
   const sequence = core.disk.append(
-    {
-      type: "decision",
-      certificate: entry.certificate ?? rawCertificate(entry),
-      body: bodyToLog(core, digestKey, entry.encodedValue, entry.bundles),
-    },
+    { type: "decision", certificate: entry.certificate ?? rawCertificate(entry), body },
     promised === undefined,
   );
   core.disk.noteRecord(entry.cid, sequence);
@@ -126,7 +123,7 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
     peer.decidedSizeBytes += bundle.encoded.length;
     peer.handedOnBytes.takeOff(bundle.encoded.length, core.monotonicMs);
   }
-  install(core, entry);
+  install(core, entry, body === undefined ? core.instance.bodyLogged!.sequence : sequence);
   spendTime(core, entry.value.timestampMs);
   core.effects.push({
     type: "trace",
@@ -194,9 +191,10 @@ function rawCertificate(entry: DecidedEntry): DecisionCertificate {
   return { cid, regency, digest, accepts: entry.accepts.filter((accept) => accept !== undefined) };
 }
 
-/** The part of a decision that recovery repeats from the log. */
-export function install(core: Core, entry: DecidedEntry): void {
-  core.history.add(entry);
+/** The part of a decision that recovery repeats from the log, which has its bodies in the record `bodySequence`. */
+export function install(core: Core, entry: DecidedEntry, bodySequence: number): void {
+  core.history.add(entry, bodySequence);
+  core.pastBodies.release(core.disk.durableSequence);
   core.table.advance(entry.value.bundles);
   core.pool.prune(entry.value.bundles);
   core.lastDecided = entry.cid;

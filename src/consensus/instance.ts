@@ -193,8 +193,8 @@ export class Instance {
   hasPromised = false;
   /** What members say they have decided. */
   readonly decided: VoteSet<AcceptSignature>;
-  /** Digest whose body this member's log holds, as a byte string. */
-  bodyLogged = "";
+  /** The value whose body this member's log holds, by its digest as a byte string, and in which record. */
+  bodyLogged: { readonly digestKey: string; readonly sequence: number } | undefined;
   /** Since when something for a WRITE or a decision is missing; 0 when nothing is. */
   missingSinceMs = 0;
   /** When the last body came that was not here with its proposal; 0 where all were. */

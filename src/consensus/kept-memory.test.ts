@@ -9,6 +9,7 @@ import { CertificateChecker } from "./certificates.ts";
 import { DecisionHistory } from "./decision-history.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
 import { OriginTable } from "./origin-table.ts";
+import { PastBodies } from "./past-bodies.ts";
 
 const membership = testMembership(4);
 const forge = new Forge(membership);
@@ -27,24 +28,32 @@ test("a bundle that was received keeps no other message in memory", () => {
 });
 
 test("a decision keeps nothing in memory but its own value and bodies", () => {
-  const history = new DecisionHistory(membership, new CertificateChecker(membership, testVerifier), () => {});
+  const history = new DecisionHistory(
+    membership,
+    new CertificateChecker(membership, testVerifier),
+    new PastBodies(undefined, 0),
+    () => {},
+  );
   const bundle = forge.bundle(0, 1);
   const { value, digest, encoded } = forge.value([bundle]);
-  history.add({
-    cid: value.cid,
-    regency: 1,
-    digest,
-    encodedValue: inLargeArray(encoded),
-    value,
-    bundles: [decodeBundle(testHasher, membership.digest, inLargeArray(bundle.encoded))],
-    accepts: [],
-    claim: undefined,
-    loggedIn: 0,
-    certificate: undefined,
-  });
+  history.add(
+    {
+      cid: value.cid,
+      regency: 1,
+      digest,
+      encodedValue: inLargeArray(encoded),
+      value,
+      bundles: [decodeBundle(testHasher, membership.digest, inLargeArray(bundle.encoded))],
+      accepts: [],
+      claim: undefined,
+      loggedIn: 0,
+      certificate: undefined,
+    },
+    1,
+  );
   const { encodedValue, bodies } = history.get(value.cid)!;
-  assert.deepEqual([encodedValue, ...bodies], [encoded, bundle.encoded]);
-  for (const kept of [encodedValue, ...bodies]) assert.equal(kept.buffer.byteLength, kept.length);
+  assert.deepEqual([encodedValue, ...bodies!], [encoded, bundle.encoded]);
+  for (const kept of [encodedValue, ...bodies!]) assert.equal(kept.buffer.byteLength, kept.length);
 });
 
 test("the pool counts what each operation takes in memory, also one without bytes, and gives it back", () => {

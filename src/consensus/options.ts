@@ -1,4 +1,9 @@
-import { MAX_BODIES_SIZE_BYTES, MAX_BUNDLES_PER_VALUE, POOL_SIZE_BYTES_PER_ORIGIN } from "../base/limits.ts";
+import {
+  DECISIONS_SIZE_BYTES,
+  MAX_BODIES_SIZE_BYTES,
+  MAX_BUNDLES_PER_VALUE,
+  POOL_SIZE_BYTES_PER_ORIGIN,
+} from "../base/limits.ts";
 
 /** Times and bounds of the protocol. Times are milliseconds of monotonic time unless named wall. */
 export interface ConsensusOptions {
@@ -56,8 +61,10 @@ export interface ConsensusOptions {
    * when all have.
    */
   readonly keptCheckpoints: number;
+  /** Bodies of the newest decisions that stay in memory; older ones are read from the log (past-bodies.ts). */
+  readonly heldBodiesSizeBytes: number;
   /**
-   * A member that no quorum answers takes no decisions beyond so many bytes of them in memory (alone.ts). Twice this leaves room
+   * A member that no quorum answers takes no decisions beyond so many bytes of them (alone.ts). Twice this leaves room
    * for some checkpoints below the size at which it would refuse its clients' writes (replica/bundling.ts).
    */
   readonly aloneHistorySizeBytes: number;
@@ -84,5 +91,6 @@ export const DEFAULT_OPTIONS: ConsensusOptions = {
   checkpointInstances: 4096,
   checkpointSizeBytes: 16 << 20,
   keptCheckpoints: 4,
+  heldBodiesSizeBytes: DECISIONS_SIZE_BYTES,
   aloneHistorySizeBytes: 200 << 20,
 };

@@ -94,7 +94,8 @@ interface LogContent {
   /** Own ACCEPTs by instance, newest regency last. */
   readonly accepts: Map<number, AcceptEntry[]>;
   readonly decisions: Map<number, DecisionEntry>;
-  readonly bodies: Map<string, InstanceBody>;
+  /** Each with the record that has it. */
+  readonly bodies: Map<string, InstanceBody & { readonly sequence: number }>;
   readonly proofs: Uint8Array[];
   stopData: Extract<LogEntry, { type: "stopData" }> | undefined;
   state: Extract<LogEntry, { type: "state" }> | undefined;
@@ -170,7 +171,7 @@ function readLog(core: Core, log: Recovered): LogContent {
     empty: true,
   };
   const keep = (cid: number, digest: Uint8Array, body: InstanceBody | undefined, sequence: number) => {
-    if (body !== undefined) content.bodies.set(`${cid}:${toByteString(digest)}`, body);
+    if (body !== undefined) content.bodies.set(`${cid}:${toByteString(digest)}`, { ...body, sequence });
     core.disk.noteRecord(cid, sequence);
   };
   const enter = (authority: { readonly regency: number } & Parameters<typeof setRegency>[1]) => {
@@ -227,9 +228,10 @@ function append<T>(byInstance: Map<number, T[]>, cid: number, item: T): void {
 
 interface LoggedDecision extends Omit<DecidedEntry, "bundles"> {
   readonly bodies: readonly Uint8Array[];
+  readonly bodySequence: number;
 }
 
-function withBundles(core: Core, { bodies, ...entry }: LoggedDecision): DecidedEntry {
+function withBundles(core: Core, { bodies, bodySequence: _, ...entry }: LoggedDecision): DecidedEntry {
   return { ...entry, bundles: bodies.map((body) => decodeBundle(core.hasher, core.membership.digest, body)) };
 }
 
@@ -258,6 +260,8 @@ function entryOf(
     encodedValue: body.value,
     value: decodeValue(body.value),
     bodies: body.bundles,
+    // The decision that begins a view stands in the log as the end of the one before.
+    bodySequence: cid > core.viewStart ? body.sequence : 0,
     accepts,
     claim: own && { regency: own.regency, writes: own.writes },
     loggedIn: logged?.regency ?? 0,
@@ -279,9 +283,11 @@ function restoreHistory(core: Core, content: LogContent): void {
   const decision = core.checkpointDecision;
   core.history.reset(cid, decision !== undefined && decision.cid === cid ? decision : undefined);
   for (const entry of entries.reverse()) {
-    if (entry.cid <= core.lastDecided - RECENT_DECISIONS) core.history.addOld(entry, entry.bodies);
-    else core.history.add(withBundles(core, entry), entry.cid > core.viewStart);
+    const { cid, bodies, bodySequence } = entry;
+    if (cid <= core.lastDecided - RECENT_DECISIONS) core.history.addOld(entry, bodies, bodySequence);
+    else core.history.add(withBundles(core, entry), bodySequence, cid > core.viewStart);
   }
+  core.pastBodies.release(core.disk.durableSequence);
 }
 
 /**
@@ -306,7 +312,7 @@ function replayDecisions(core: Core, content: LogContent): void {
     const decision = content.decisions.get(cid);
     const entry = decision && entryOf(core, content, cid, decision.certificate.digest);
     if (entry === undefined || !equalBytes(entry.value.previousDigest, core.lastDigest)) return;
-    install(core, withBundles(core, entry));
+    install(core, withBundles(core, entry), entry.bodySequence);
   }
 }
 
@@ -334,7 +340,7 @@ function restoreClaims(core: Core, content: LogContent): void {
       own(vote, digestKey);
       if (body === undefined) continue;
       core.restoreBody(body);
-      instance.bodyLogged = digestKey;
+      instance.bodyLogged = { digestKey, sequence: body.sequence };
     }
   };
   const onDisk = { sequence: 0, durable: true };

@@ -29,7 +29,7 @@ export function bodyToLog(
   value: Uint8Array,
   bundles: readonly Bundle[],
 ): InstanceBody | undefined {
-  if (core.instance.bodyLogged === digestKey) return undefined;
+  if (core.instance.bodyLogged?.digestKey === digestKey) return undefined;
   return { value, bundles: bundles.map((bundle) => bundle.encoded) };
 }
 
@@ -48,7 +48,7 @@ export function appendVote(
   const sequence = core.disk.append({ ...vote, cid, digest, body }, true);
   core.pen.promise({ type: vote.type, regency: vote.regency, cid, digest });
   core.disk.noteRecord(cid, sequence);
-  core.instance.bodyLogged = digestKey;
+  if (body !== undefined) core.instance.bodyLogged = { digestKey, sequence };
   return sequence;
 }
 

@@ -101,18 +101,17 @@ export class Member {
     const { dataDir } = config;
     const logFolder = join(dataDir, "log");
     const cluster = toHex(new Writer(8).i64(genesis.clusterId).finish());
-    if (!useFirstStartMark({ configFolder: dirname(configFile), dataDir, logFolder, cluster })) {
+    if (!useFirstStartMark({ configFolder: dirname(configFile), dataDir, logFolder, cluster }))
       logger.warn("first-start had come back and is removed: this master has been started before");
-    }
     const incarnation = nextIncarnation(dataDir, Date.now());
     const { log, recovery, finding } = openLog(logFolder, {
       owner: new Writer(16).i64(genesis.clusterId).i64(memberId).finish(),
       onFailure: fatal,
+      onUnreadable: (path, err) => logger.warn("the log cannot be read: check the disk", { path, err }),
     });
     if (finding !== undefined) logger.warn("the end of the log was cut", { finding });
-    if (recovery.state === "lost") {
+    if (recovery.state === "lost")
       logger.warn("there is no log here: this master may have lost it, and catches up before it votes");
-    }
     const state = await openState({ dataDir, onError: fatal, logger }, (opened) => {
       return new Succession({
         genesis: membership,
@@ -123,6 +122,7 @@ export class Member {
         hasher: new NodeHasher(),
         engine: opened,
         recovery,
+        log: log.reader,
         incarnation,
         beginning: beginningOf(genesis),
         options: consensusOptionsOf(genesis),

@@ -9,6 +9,7 @@ import type { Hasher, Signer, Verifier } from "../base/crypto.ts";
 import type { ConsensusEffect, ConsensusTrace } from "../consensus/effects.ts";
 import type { Membership } from "../consensus/membership.ts";
 import type { ConsensusOptions } from "../consensus/options.ts";
+import type { LogReader } from "../consensus/past-bodies.ts";
 import type { Difference } from "../store/differences.ts";
 import type { Engine } from "../store/engine.ts";
 import type { Damage } from "../store/state-check.ts";
@@ -45,6 +46,8 @@ export interface ReplicaConfig {
   /** What stands on that engine, where it is open already. */
   readonly store?: Store;
   readonly recovery: LogRecovery;
+  /** Left out, the bodies of all kept decisions stay in memory. */
+  readonly log?: LogReader | undefined;
   /** Larger than at any start before; durable before the replica is made. */
   readonly incarnation: number;
   readonly options?: Partial<ConsensusOptions>;

@@ -4,12 +4,13 @@
  */
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
-import { type Bundle, decodeBundle } from "../consensus/bundle.ts";
+import type { Bundle } from "../consensus/bundle.ts";
 import type { Core } from "../consensus/core.ts";
 import type { DecidedEntry } from "../consensus/decision-history.ts";
 import { isDissent } from "../consensus/evidence.ts";
 import type { ExecutionReport } from "../consensus/messages.ts";
 import { OriginTable } from "../consensus/origin-table.ts";
+import { decidedBundles } from "../consensus/past-bodies.ts";
 import type { AppliedPosition } from "../consensus/recovery.ts";
 import { shutOut } from "../consensus/shut-out.ts";
 import { takeMove } from "../consensus/turns.ts";
@@ -99,11 +100,9 @@ export class Execution {
     this.#beginning = standingAtFirst(host.core.membership, host.store, host.hasher, host.cluster.encoded);
   }
 
-  /** What was to be done in a decided instance, while that is in memory. */
+  /** What was to be done in a decided instance, while the history has that. */
   operationsOf(cid: number): string[] {
-    const { core, hasher } = this.#host;
-    const bodies = core.history.get(cid)?.bodies ?? [];
-    return namesOf(bodies.map((body) => decodeBundle(hasher, core.membership.digest, body)));
+    return namesOf(decidedBundles(this.#host.core, cid) ?? []);
   }
 
   /** The last executed instance. */
@@ -363,17 +362,16 @@ export class Execution {
    * instance that it does not have any more; undefined when all is there.
    */
   continueFrom(position: AppliedPosition): number | undefined {
-    const { core, hasher } = this.#host;
-    const { n, digest } = core.membership;
-    const table = new OriginTable(n);
+    const { core } = this.#host;
+    const table = new OriginTable(core.membership.n);
     table.read(new Reader(position.table));
     this.#decided = [];
     const decided: Executable[] = [];
     for (let cid = position.cid + 1; cid <= core.lastDecided; cid++) {
-      const kept = core.history.get(cid);
-      if (kept === undefined) return cid;
+      const bundles = decidedBundles(core, cid);
+      if (bundles === undefined) return cid;
+      const kept = core.history.get(cid)!;
       const value = decodeValue(kept.encodedValue);
-      const bundles = kept.bodies.map((body) => decodeBundle(hasher, digest, body));
       table.advance(value.bundles);
       const w = new Writer(64);
       table.write(w);

@@ -10,7 +10,7 @@ export interface Holding {
 }
 
 export interface Holdings {
-  /** Decisions for members that are late; the size is what they take in memory, about. */
+  /** Decisions for members that are late; the size is what they take in the log, about. */
   readonly decisions: Holding;
   /** Bundles that wait for their decision, by origin. */
   readonly pooled: readonly Holding[];

@@ -130,6 +130,7 @@ export class Replica {
       verifier,
       incarnation,
       isObserver: config.isObserver,
+      log: config.log,
       options: { ...DEFAULT_OPTIONS, ...config.options },
       application: {
         decided: (entry, proposedAtMs) => this.#execution.decided(entry, proposedAtMs),
@@ -298,8 +299,9 @@ export class Replica {
     const core = this.#core;
     const certificate = nextView && core.history.certify(nextView.startCid);
     if (nextView === undefined || certificate === undefined) return undefined;
-    const { encodedValue: value, bodies: bundles } = core.history.get(nextView.startCid)!;
-    return { nextView, instance: { value, bundles }, certificate };
+    // The newest decision is in memory.
+    const { encodedValue: value, bodies } = core.history.get(nextView.startCid)!;
+    return { nextView, instance: { value, bundles: bodies! }, certificate };
   }
 
   /** Whether another life of this member may have promised something in a later view, and the disk does not say so. */
@@ -355,8 +357,9 @@ export class Replica {
 
   /** Whether decisions from this instance on can be had here. */
   hasDecisionsFrom(cid: number): boolean {
-    const { history, viewStart } = this.#core;
-    return cid > viewStart && cid >= history.first && cid <= history.last;
+    const { history, pastBodies, viewStart } = this.#core;
+    const kept = history.get(cid);
+    return cid > viewStart && kept !== undefined && pastBodies.has(kept);
   }
 
   /** Whether it has a certified state of this view for members that need one. */

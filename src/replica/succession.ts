@@ -21,7 +21,7 @@ import { type Ending, Replica } from "./replica.ts";
 import type { Operators, SignedChange } from "./signed-change.ts";
 import type { SuccessionConfig } from "./succession-config.ts";
 import { decodeViewChange, type MemberCard, membershipOf } from "./view-change.ts";
-import { ViewLog } from "./view-log.ts";
+import { readerOfView, ViewLog } from "./view-log.ts";
 import { Views } from "./views.ts";
 
 /** For so long after a view has ended its decisions are kept for members that are late. */
@@ -124,8 +124,8 @@ export class Succession {
   ): Seat {
     const { makeReplica = (of) => new Replica(of), told, ...config } = this.#config;
     const self = membership.seatOf(config.self);
-    const replica = makeReplica({ ...config, membership, self, store: this.store, recovery });
-    return { membership, signed, members, replica };
+    const ofView = { membership, self, recovery, log: readerOfView(config.log, membership.viewId) };
+    return { membership, signed, members, replica: makeReplica({ ...config, ...ofView, store: this.store }) };
   }
 
   /**

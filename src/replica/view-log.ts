@@ -1,6 +1,8 @@
 /** The log of one master through all its views: what each of them wrote, and how the view before the newest one ended. */
 import { assert } from "../base/assert.ts";
+import { readIf } from "../base/codec.ts";
 import { probationIn } from "../consensus/log-records.ts";
+import type { LogReader } from "../consensus/past-bodies.ts";
 import type { Store } from "../store/store.ts";
 import type { LogRecord, ReplicaConfig } from "./contract.ts";
 import { certifiedEnd, unsignedEnd, unwrap, wrapEnding } from "./envelope.ts";
@@ -10,6 +12,21 @@ import { ROW_NAME } from "./position-row.ts";
 import type { Views } from "./views.ts";
 
 type LogConfig = Pick<ReplicaConfig, "hasher" | "verifier" | "recovery">;
+
+/** Gives the records of one view as its replica wrote them. */
+export function readerOfView(log: LogReader | undefined, viewId: number): LogReader | undefined {
+  if (log === undefined) return undefined;
+  return {
+    get firstSequence() {
+      return log.firstSequence;
+    },
+    read(sequence) {
+      const record = log.read(sequence);
+      const envelope = record && readIf(unwrap, record);
+      return envelope?.type === "ofView" && envelope.viewId === viewId ? envelope.bytes : undefined;
+    },
+  };
+}
 
 export class ViewLog {
   readonly #config: LogConfig;

@@ -5,8 +5,8 @@
  */
 import { equalBytes } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
-import { decodeBundle } from "../consensus/bundle.ts";
 import type { Core } from "../consensus/core.ts";
+import { decidedBundles } from "../consensus/past-bodies.ts";
 import { decodeValue } from "../consensus/value.ts";
 import { type Difference, marksOf } from "../store/differences.ts";
 import { EngineCorruptError } from "../store/engine.ts";
@@ -127,7 +127,7 @@ export class WriteTrail {
 
   /** Undefined where not all of it is in memory: what follows from a wrong write differs, too, and is not to blame. */
   #putAside(cid: number): Doubt | undefined {
-    const { history, membership } = this.#core;
+    const { history } = this.#core;
     const all = this.#steps();
     const base = all.findLast((step) => step.cid <= this.#rightTo);
     const last = history.get(cid);
@@ -140,16 +140,15 @@ export class WriteTrail {
       ?.filter((record) => record.timeMs <= timeMs);
     if (records === undefined) return undefined;
     let decoded = { cid: 0, operations: [] as readonly Uint8Array[] };
-    const steps = all
-      .filter((step) => step.cid > this.#rightTo && step.cid <= cid)
-      .map((step) => {
-        if (decoded.cid !== step.cid) {
-          const { bodies } = history.get(step.cid)!;
-          const bundles = bodies.map((body) => decodeBundle(this.#hasher, membership.digest, body));
-          decoded = { cid: step.cid, operations: bundles.flatMap(({ operations }) => operations) };
-        }
-        return { ...step, bytes: decoded.operations[step.index]!, count: decoded.operations.length };
-      });
+    const steps: Doubt["steps"][number][] = [];
+    for (const step of all.filter((one) => one.cid > this.#rightTo && one.cid <= cid)) {
+      if (decoded.cid !== step.cid) {
+        const bundles = decidedBundles(this.#core, step.cid);
+        if (bundles === undefined) return undefined;
+        decoded = { cid: step.cid, operations: bundles.flatMap(({ operations }) => operations) };
+      }
+      steps.push({ ...step, bytes: decoded.operations[step.index]!, count: decoded.operations.length });
+    }
     const written = records.map((record) => this.#written(record));
     const sizeBytes = records.reduce((sum, { bytes }) => sum + bytes.length, 0);
     return { cid, timeMs, fromRevision, steps, written, sizeBytes };

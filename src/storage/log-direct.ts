@@ -1,5 +1,5 @@
 /**
- * Batches go past the system's page cache (O_DIRECT) where file system and disk allow it. Nobody reads them before the next start,
+ * Batches go past the system's page cache (O_DIRECT) where file system and disk allow it. They are seldom read,
  * and through the cache a batch of one sector costs the disk a whole page, and often the inode, too.
  */
 import { constants, openSync } from "node:fs";

@@ -2,7 +2,8 @@
 import { close, closeSync, unlink } from "node:fs";
 import { openForDirectWrites } from "./log-direct.ts";
 import { markOf, payloadSizeMaxBytes, SECTOR_SIZE_BYTES } from "./log-format.ts";
-import type { RecoveredSegment } from "./log-recovery.ts";
+import { RecordReader } from "./log-reader.ts";
+import { type RecoveredSegment, unusedSegment } from "./log-recovery.ts";
 import { newSegmentHeader, openForDurableWrites } from "./log-segment.ts";
 import { SparePreparation } from "./log-spare.ts";
 
@@ -14,6 +15,8 @@ const SPARES_MAX = 3;
 
 /** Keeps a segment ready ahead of need. The caller writes at `offset` of `fd` and says so with `advance`. */
 export class LogFiles {
+  /** Of what `advance` was told, and what was there before. */
+  readonly reader: RecordReader;
   readonly #directory: string;
   readonly #owner: Uint8Array;
   readonly #segmentSizeBytes: number;
@@ -39,11 +42,13 @@ export class LogFiles {
     segmentSizeBytes: number,
     segments: readonly RecoveredSegment[],
     activeIndex: number,
+    onUnreadable: (path: string, error: unknown) => void,
   ) {
     this.#directory = directory;
     this.#owner = owner;
     this.#segmentSizeBytes = segmentSizeBytes;
     this.#segments = [...segments];
+    this.reader = new RecordReader(this.#segments, onUnreadable);
     this.#activeIndex = activeIndex;
     this.#fd = this.#open(this.#active.path);
     this.#offset = this.#active.endOffset;
@@ -101,8 +106,9 @@ export class LogFiles {
     return this.#offset + sizeBytes <= this.#active.header.sizeBytes;
   }
 
-  /** A batch that starts with `firstSequence` was written at `offset`. */
-  advance(sizeBytes: number, firstSequence: number): void {
+  /** A batch that starts with `firstSequence`, and has records of these sizes, was written at `offset`. */
+  advance(sizeBytes: number, firstSequence: number, recordSizes: readonly number[]): void {
+    this.#active.places.addBatch(this.#offset, recordSizes);
     if (this.#active.firstSequence === undefined) {
       this.#segments[this.#activeIndex] = { ...this.#active, firstSequence };
     }
@@ -155,6 +161,7 @@ export class LogFiles {
       if (following === undefined || following > sequence) return;
       const removed = this.#segments.shift()!;
       this.#activeIndex--;
+      this.reader.close();
       const isWanted = this.#spareCount + this.#reusable.length < SPARES_MAX;
       if (isWanted && removed.header.sizeBytes === this.#segmentSizeBytes) {
         this.#reusable.push(removed);
@@ -178,6 +185,7 @@ export class LogFiles {
   /** Not while a write is under way. `done` is called when no file is touched any more. */
   close(done: () => void): void {
     closeSync(this.#fd);
+    this.reader.close();
     if (this.#spareFd !== undefined) closeSync(this.#spareFd);
     this.#spareFd = undefined;
     for (const segment of this.#reusable) this.#remove(segment);
@@ -215,7 +223,7 @@ export class LogFiles {
     this.#preparation = new SparePreparation(options, (error, spare) => {
       this.#preparation = undefined;
       if (spare) {
-        this.#segments.push({ ...spare, firstSequence: undefined, endOffset: SECTOR_SIZE_BYTES });
+        this.#segments.push(unusedSegment(spare, spare.header));
         if (this.#spareFd === undefined) this.#openSpare();
         this.#prepareSpare();
       } else if (used !== undefined) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { CHAIN_START, encodeBatch, parseBatchHeader, recordsFit, recordsOf } from "./log-format.ts";
+import { CHAIN_START, encodeBatch, parseBatchHeader, recordSizes, recordsOf } from "./log-format.ts";
 
 const nonce = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8);
 
@@ -11,10 +11,10 @@ test("records fill their batch and come back as they were, wherever a sector's m
     const bytes = Buffer.alloc(16_384);
     encodeBatch(bytes, { records, nonce, firstSequence: 1, keptFrom: 1, previousChain: CHAIN_START });
     const header = parseBatchHeader(bytes, 0, nonce)!;
-    assert.ok(recordsFit(bytes, 0, header));
+    assert.deepEqual(recordSizes(bytes, 0, header), sizes);
     assert.deepEqual([...recordsOf(bytes, 0, header)], records);
     for (const recordCount of [sizes.length - 1, sizes.length + 1])
-      assert.ok(!recordsFit(bytes, 0, { ...header, recordCount }));
+      assert.equal(recordSizes(bytes, 0, { ...header, recordCount }), undefined);
   };
   // The second length at each place of two sectors.
   for (let size = 0; size < 1_024; size++) roundTrip([size, 300]);

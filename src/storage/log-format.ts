@@ -222,26 +222,41 @@ export function* recordsOf(bytes: Buffer, at: number, header: BatchHeader): Gene
   }
 }
 
-/** Whether the records' lengths fill the payload exactly. */
-export function recordsFit(
+/** The sizes of the records of a batch; undefined unless they fill its payload exactly. */
+export function recordSizes(
   bytes: Buffer,
   at: number,
   { recordCount, payloadSizeBytes }: BatchHeader,
-): boolean {
+): number[] | undefined {
+  const sizes: number[] = [];
   let position = 0;
   for (let i = 0; i < recordCount; i++) {
-    if (position + RECORD_HEADER_SIZE_BYTES > payloadSizeBytes) return false;
+    if (position + RECORD_HEADER_SIZE_BYTES > payloadSizeBytes) return undefined;
     let sizeBytes = 0;
     // Byte by byte, for a mark may stand inside a length.
     for (let k = 0; k < RECORD_HEADER_SIZE_BYTES; k++)
       sizeBytes = 256 * sizeBytes + bytes[at + offsetOf(position++)]!;
     position += sizeBytes;
+    sizes.push(sizeBytes);
   }
-  return position === payloadSizeBytes;
+  return position === payloadSizeBytes ? sizes : undefined;
+}
+
+/** So many bytes of a payload that begin at this offset of a segment. `read` fills its buffer from there on, marks and all. */
+export function withoutMarks(offset: number, sizeBytes: number, read: (into: Buffer) => void): Uint8Array {
+  const inFirst = SECTOR_SIZE_BYTES - (offset % SECTOR_SIZE_BYTES);
+  const marks = Math.ceil(Math.max(sizeBytes - inFirst, 0) / SECTOR_CONTENT_BYTES);
+  const bytes = Buffer.allocUnsafe(sizeBytes + marks * MARK_SIZE_BYTES);
+  read(bytes);
+  for (let mark = 0; mark < marks; mark++) {
+    const from = inFirst + mark * SECTOR_SIZE_BYTES + MARK_SIZE_BYTES;
+    bytes.copyWithin(inFirst + mark * SECTOR_CONTENT_BYTES, from, from + SECTOR_CONTENT_BYTES);
+  }
+  return new Uint8Array(bytes.buffer, bytes.byteOffset, sizeBytes);
 }
 
 /** Where in its batch a byte of the payload stands after `spread`. */
-function offsetOf(position: number): number {
+export function offsetOf(position: number): number {
   const content = BATCH_HEADER_SIZE_BYTES - MARK_SIZE_BYTES + position;
   return content + MARK_SIZE_BYTES * (1 + Math.floor(content / SECTOR_CONTENT_BYTES));
 }

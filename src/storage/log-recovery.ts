@@ -21,11 +21,12 @@ import {
   LOG_FORMAT_VERSION,
   parseBatchHeader,
   parseSegmentHeader,
-  recordsFit,
+  recordSizes,
   recordsOf,
   SECTOR_SIZE_BYTES,
   type SegmentHeader,
 } from "./log-format.ts";
+import { RecordPlaces } from "./log-reader.ts";
 import { listSegments, readSegment, type SegmentFile } from "./log-segment.ts";
 
 /** How the readable part of a segment ends. */
@@ -43,6 +44,7 @@ interface SegmentScan {
   readonly batches: number;
   /** Sequence of the first batch, undefined when there is none. */
   readonly firstSequence: number | undefined;
+  readonly places: RecordPlaces;
   readonly nextSequence: number;
   readonly chain: number;
   readonly keptFrom: number;
@@ -56,6 +58,18 @@ export interface RecoveredSegment extends SegmentFile {
   readonly header: SegmentHeader;
   readonly firstSequence: number | undefined;
   readonly endOffset: number;
+  readonly places: RecordPlaces;
+}
+
+/** One that has no batch yet. */
+export function unusedSegment(file: SegmentFile, header: SegmentHeader): RecoveredSegment {
+  return {
+    ...file,
+    header,
+    firstSequence: undefined,
+    endOffset: SECTOR_SIZE_BYTES,
+    places: new RecordPlaces(),
+  };
 }
 
 /** The readable log. */
@@ -111,7 +125,8 @@ export function recoverLog(directory: string, owner: Uint8Array): RecoveredLog {
       if (scan.batches > 0) position = { nextSequence: scan.nextSequence, chain: scan.chain };
       keptFrom = Math.max(keptFrom, scan.keptFrom);
     }
-    segments.push({ ...file, header, firstSequence: scan.firstSequence, endOffset: scan.endOffset });
+    const { firstSequence, endOffset, places } = scan;
+    segments.push({ ...file, header, firstSequence, endOffset, places });
   }
   checkStart(segments, keptFrom);
   const ending = open?.scan.ending;
@@ -210,6 +225,7 @@ function scanSegment(bytes: Buffer, segment: SegmentHeader, from: Position | und
   let firstSequence: number | undefined;
   let batches = 0;
   let keptFrom = 1;
+  const places = new RecordPlaces();
   let ending: Ending | undefined;
   while (ending === undefined) {
     const header = parseBatchHeader(bytes, at, segment.nonce);
@@ -219,6 +235,7 @@ function scanSegment(bytes: Buffer, segment: SegmentHeader, from: Position | und
       break;
     }
     firstSequence ??= header.firstSequence;
+    places.addBatch(at, recordSizes(bytes, at, header)!);
     keptFrom = Math.max(keptFrom, header.keptFrom);
     position = { nextSequence: header.firstSequence + header.recordCount, chain: header.chain };
     batches++;
@@ -230,6 +247,7 @@ function scanSegment(bytes: Buffer, segment: SegmentHeader, from: Position | und
     endOffset: at,
     batches,
     firstSequence,
+    places,
     nextSequence: position?.nextSequence ?? 1,
     chain: position?.chain ?? CHAIN_START,
     keptFrom,
@@ -247,7 +265,7 @@ function faultOf(
 ): string | undefined {
   if (at + batchSizeBytes(header.payloadSizeBytes) > bytes.length) return "the file ends within a batch";
   if (batchChain(bytes, at, header.payloadSizeBytes) !== header.chain) return "a batch's checksum is wrong";
-  if (!recordsFit(bytes, at, header)) return "a batch's records do not fill it";
+  if (recordSizes(bytes, at, header) === undefined) return "a batch's records do not fill it";
   if (!from) return undefined;
   if (header.firstSequence !== from.nextSequence) {
     return `a batch starts with record ${header.firstSequence} where ${from.nextSequence} is due`;

@@ -8,29 +8,15 @@
  */
 import { assert } from "../base/assert.ts";
 import { LOG_BUFFER_SIZE_BYTES, SEGMENT_SIZE_BYTES } from "../base/limits.ts";
+import type { LogReader } from "../consensus/past-bodies.ts";
 import { pageAlignedBuffer, refusesDirect } from "./log-direct.ts";
 import { type LogError, LogLimitError, LogWriteError } from "./log-errors.ts";
 import { LogFiles } from "./log-files.ts";
 import { batchSizeBytes, encodeBatch, RECORD_HEADER_SIZE_BYTES } from "./log-format.ts";
 import type { LogMarks } from "./log-marks.ts";
+import type { LogOptions } from "./log-options.ts";
 import type { RecoveredSegment } from "./log-recovery.ts";
-import { type WriteFunction, WriteThread, type WriteThreadOptions } from "./write-thread.ts";
-
-/** How a log is opened. */
-export interface LogOptions extends WriteThreadOptions {
-  /** Cluster and member that this log belongs to, at most 64 bytes: a log of another one is refused. */
-  readonly owner: Uint8Array;
-  /** The disk failed: nothing is acknowledged any more, and the process must stop. Called once. */
-  readonly onFailure: (error: LogError) => void;
-  /** Size of a segment file, 16 MiB by default; a multiple of 512. */
-  readonly segmentSizeBytes?: number;
-  /** All that may wait in memory for the disk, 128 MiB by default; `append` throws beyond. */
-  readonly maxBufferedBytes?: number;
-  /** Records that nobody syncs are made durable after about this time, 50 ms by default. */
-  readonly writeDelayMs?: number;
-  /** After at least this idle time a marker proves the last write to be durable, 10 ms by default. */
-  readonly markerDelayMs?: number;
-}
+import { type WriteFunction, WriteThread } from "./write-thread.ts";
 
 /** Where writing goes on. */
 export interface LogStart {
@@ -113,7 +99,8 @@ export class Log {
     this.#maxBufferedBytes = options.maxBufferedBytes ?? LOG_BUFFER_SIZE_BYTES;
     this.#writeDelayMs = options.writeDelayMs ?? 50;
     const { directory, segments, activeIndex } = start;
-    this.#files = new LogFiles(directory, options.owner, segmentSizeBytes, segments, activeIndex);
+    const { owner, onUnreadable = () => {} } = options;
+    this.#files = new LogFiles(directory, owner, segmentSizeBytes, segments, activeIndex, onUnreadable);
     this.#maxPayloadBytes = this.#files.payloadMaxBytes;
     this.#buffer = pageAlignedBuffer(batchSizeBytes(this.#maxPayloadBytes));
     this.#chain = start.chain;
@@ -133,6 +120,11 @@ export class Log {
   /** Whether batches go past the page cache (log-direct.ts): until the system refuses that. */
   get isDirect(): boolean {
     return this.#files.isDirect;
+  }
+
+  /** Of durable records. */
+  get reader(): LogReader {
+    return this.#files.reader;
   }
 
   /** Last sequence that is durable. */
@@ -273,6 +265,7 @@ export class Log {
     const sizeBytes = batchSizeBytes(payload);
     if (!this.#files.fits(sizeBytes) && !this.#rotate()) return;
     const records = this.#takePending(count);
+    const recordSizes = records.map(({ length }) => length);
     const keptFrom = this.#keptFrom;
     const firstSequence = this.#durableSequence + 1;
     const { chain } = encodeBatch(this.#buffer, {
@@ -291,7 +284,7 @@ export class Log {
       this.#writtenAtMs = performance.now();
       if (calling) this.#thread.note(this.#writtenAtMs - startedMs, this.#writtenAtMs);
       this.#chain = chain;
-      this.#files.advance(sizeBytes, firstSequence);
+      this.#files.advance(sizeBytes, firstSequence, recordSizes);
       this.#durableSequence += count;
       this.#bufferedBytes -= payload;
       this.#writes++;

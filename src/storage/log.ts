@@ -12,7 +12,14 @@ import type { LogRecovery } from "../replica/contract.ts";
 import { LogForeignError } from "./log-errors.ts";
 import { LOG_ID_SIZE_BYTES, SECTOR_SIZE_BYTES } from "./log-format.ts";
 import { LogMarks, markFresh } from "./log-marks.ts";
-import { type RecoveredLog, type RecoveredSegment, readRecords, recoverLog } from "./log-recovery.ts";
+import type { LogOptions } from "./log-options.ts";
+import {
+  type RecoveredLog,
+  type RecoveredSegment,
+  readRecords,
+  recoverLog,
+  unusedSegment,
+} from "./log-recovery.ts";
 import {
   createSegment,
   makeDirectory,
@@ -21,10 +28,11 @@ import {
   writeAgain,
   zeroTail,
 } from "./log-segment.ts";
-import { Log, type LogOptions } from "./log-writer.ts";
+import { Log } from "./log-writer.ts";
 
 export { LogDamagedError, LogError, LogForeignError, LogLimitError, LogWriteError } from "./log-errors.ts";
-export { Log, type LogOptions, type LogStats } from "./log-writer.ts";
+export type { LogOptions } from "./log-options.ts";
+export { Log, type LogStats } from "./log-writer.ts";
 export { markFresh };
 
 /** An open log and what was found in it. */
@@ -74,8 +82,7 @@ export function openLog(directory: string, options: LogOptions): OpenedLog {
 function firstSegment(directory: string, options: LogOptions): RecoveredSegment {
   const logId = new Uint8Array(randomBytes(LOG_ID_SIZE_BYTES));
   const header = newSegmentHeader(1, options.segmentSizeBytes ?? SEGMENT_SIZE_BYTES, logId, options.owner);
-  const file = createSegment(directory, header);
-  return { ...file, header, firstSequence: undefined, endOffset: SECTOR_SIZE_BYTES };
+  return unusedSegment(createSegment(directory, header), header);
 }
 
 /**

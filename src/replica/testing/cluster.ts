@@ -9,6 +9,7 @@ import type { Hasher, Signer, Verifier } from "../../base/crypto.ts";
 import { type Member, Membership } from "../../consensus/membership.ts";
 import { encodeMessage, type Message } from "../../consensus/messages.ts";
 import type { ConsensusOptions } from "../../consensus/options.ts";
+import type { LogReader } from "../../consensus/past-bodies.ts";
 import { MemoryEngine } from "../../storage/memory-engine.ts";
 import type { Operation, OperationResult } from "../../store/types.ts";
 import type { AnyOperation, ClusterResult } from "../cluster-operation.ts";
@@ -70,7 +71,7 @@ export function testMembership(n: number): Membership {
   return new Membership(1n, 1, members, testHasher);
 }
 
-class Node {
+class Node implements LogReader {
   succession!: Succession;
   engine = new MemoryEngine();
   log: LogRecord[] = [];
@@ -83,6 +84,18 @@ class Node {
   incarnation = 1;
   /** With what it began, where it came later. */
   told: SignedChange | undefined;
+
+  /** Records that were read again. */
+  readCount = 0;
+
+  get firstSequence(): number {
+    return this.log[0]?.sequence ?? 1;
+  }
+
+  read(sequence: number): Uint8Array | undefined {
+    this.readCount++;
+    return this.log.find((record) => record.sequence === sequence)?.record;
+  }
 
   /** The one of the newest view. */
   get replica(): Replica {
@@ -160,6 +173,7 @@ export class TestCluster {
       verifier: testVerifier,
       hasher: testHasher,
       engine: node.engine,
+      log: node,
       incarnation: node.incarnation,
       beginning: {
         operators: this.#operators,
@@ -170,7 +184,7 @@ export class TestCluster {
       ...(inspectionRateMib === undefined ? {} : { inspectionRateMib }),
       recovery: { records: [...node.log], nextSequence: (node.log.at(-1)?.sequence ?? 0) + 1, state },
       // The least: transfers of states begin soonest. No fast instances, where a test does not ask for them.
-      options: { keptCheckpoints: 1, certifyInstances: 1, ...options },
+      options: { keptCheckpoints: 1, heldBodiesSizeBytes: 0, certifyInstances: 1, ...options },
     });
   }
 
