@@ -13,7 +13,7 @@ export function drawConsensus(prng: Prng, focus: Focus | undefined, isAbsent: bo
   const drawn = {
     ...DEFAULT_OPTIONS,
     // Simulated clients write too little for the real bound.
-    heldBodiesSizeBytes: 256,
+    heldBodiesSizeBytes: 4096,
     heartbeatIntervalMs: Math.max(40, scaled(DEFAULT_OPTIONS.heartbeatIntervalMs)),
     leaderTimeoutMs: scaled(DEFAULT_OPTIONS.leaderTimeoutMs),
     leaderUnlinkedTimeoutMs: scaled(DEFAULT_OPTIONS.leaderUnlinkedTimeoutMs),

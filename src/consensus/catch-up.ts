@@ -27,8 +27,9 @@ const DECISIONS_INTERVAL_MS = 5;
 const COST_KEPT = 0.8;
 /** What a run costs its sender that is not taken, in signature checks: to find that out may take 8 MiB of hashing. */
 const UNUSED_RUN_UNITS = 128;
-/** Of the same units: what it takes to read a decision from the log, beside its bytes. */
+/** Of the same units: what it takes to read a decision from the log, and one more for so many bytes, for which the disk may be waited. */
 const LOG_READ_UNITS = 1 / 8;
+const LOG_READ_BYTES_PER_UNIT = 32 * 1024;
 /** A member this far behind asks at once. */
 const FAR_BEHIND = 64;
 /** So does one that trails for so many times its usual wait: a liar can feed it one decision at a time. */
@@ -219,7 +220,8 @@ function sendDecisions(
   const instances: DecidedInstance[] = [];
   for (let cid = first; cid <= end; cid++) {
     const kept = core.history.get(cid)!;
-    if (kept.bodies === undefined) core.budget.charge(to, LOG_READ_UNITS);
+    if (kept.bodies === undefined)
+      core.budget.charge(to, LOG_READ_UNITS + kept.bodiesSizeBytes / LOG_READ_BYTES_PER_UNIT);
     const bundles = core.pastBodies.of(kept);
     if (bundles === undefined) {
       offerCheckpoint(core, to);

@@ -61,7 +61,7 @@ export interface ConsensusOptions {
    * when all have.
    */
   readonly keptCheckpoints: number;
-  /** Bodies of the newest decisions that stay in memory; older ones are read from the log (past-bodies.ts). */
+  /** So many bytes of the newest decisions keep their bodies in memory; older ones are read from the log (past-bodies.ts). */
   readonly heldBodiesSizeBytes: number;
   /**
    * A member that no quorum answers takes no decisions beyond so many bytes of them (alone.ts). Twice this leaves room

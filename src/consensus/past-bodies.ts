@@ -22,7 +22,8 @@ export interface KeptBodies {
   readonly encodedValue: Uint8Array;
   /** Encoded bundles in the value's order, while they are in memory. */
   bodies: readonly Uint8Array[] | undefined;
-  readonly bodiesSizeBytes: number;
+  /** What the whole decision takes: one without bundles is held here, too. */
+  readonly sizeBytes: number;
   /** The record of the log that has them; 0 where none can be read. */
   readonly bodySequence: number;
 }
@@ -34,7 +35,7 @@ export class PastBodies {
   readonly #log: LogReader | undefined;
   readonly #heldSizeMaxBytes: number;
   /** From `#head` on those in memory that the log has too, oldest first. */
-  #held: KeptBodies[] = [];
+  #held: (KeptBodies | undefined)[] = [];
   #head = 0;
   #heldSizeBytes = 0;
 
@@ -48,7 +49,7 @@ export class PastBodies {
   add(kept: KeptBodies): void {
     if (this.#log === undefined || kept.bodySequence === 0) return;
     this.#held.push(kept);
-    this.#heldSizeBytes += kept.bodiesSizeBytes;
+    this.#heldSizeBytes += kept.sizeBytes;
   }
 
   /** Lets the oldest leave memory that are on disk, down to the bound. The newest stays: it may end the view. */
@@ -57,8 +58,8 @@ export class PastBodies {
       const oldest = this.#held[this.#head]!;
       if (oldest.bodySequence > durableSequence) break;
       oldest.bodies = undefined;
-      this.#heldSizeBytes -= oldest.bodiesSizeBytes;
-      this.#head++;
+      this.#heldSizeBytes -= oldest.sizeBytes;
+      this.#held[this.#head++] = undefined;
     }
     if (this.#head < PASSED_MIN || 2 * this.#head < this.#held.length) return;
     this.#held = this.#held.slice(this.#head);

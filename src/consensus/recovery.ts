@@ -278,7 +278,8 @@ function restoreHistory(core: Core, content: LogContent): void {
     const entry = entryOf(core, content, cid, digest);
     if (entry === undefined) break;
     entries.push(entry);
-    digest = entry.value.previousDigest;
+    // A view would keep the whole batch of the log in memory.
+    digest = entry.value.previousDigest.slice();
   }
   const decision = core.checkpointDecision;
   core.history.reset(cid, decision !== undefined && decision.cid === cid ? decision : undefined);

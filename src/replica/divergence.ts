@@ -60,6 +60,8 @@ export interface DivergenceHost {
   readonly outputs: Outputs;
   readonly trail: WriteTrail;
   lastExecuted(): number;
+  /** Whether what was decided right behind the state cannot be had here: an idle cluster has no newer one unless it is asked. */
+  isTooOld(): boolean;
   operationsOf(cid: number): string[];
   /** Answers from here on would be wrong ones. */
   stopAnswering(): void;
@@ -248,7 +250,8 @@ export class Divergence {
     if (store.isDamaged && !stateSync.isTransferring) this.damaged(UNREADABLE);
     // The one of a restored state, too, which can be had of nobody before.
     const isUncertified = checkpoint === undefined && this.#isConfirmed && beginningOf(store) !== undefined;
-    if (isUncertified || (stateSync.active && this.#redoneTo > 0)) this.#askCheckpoint(monotonicMs);
+    const needsNewer = stateSync.active && (this.#redoneTo > 0 || this.#host.isTooOld());
+    if (isUncertified || needsNewer) this.#askCheckpoint(monotonicMs);
     this.markAgain();
     if (stateSync.active) return;
     if (this.#wrongAt > 0) {

@@ -2,24 +2,30 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Core } from "../consensus/core.ts";
+import { KeptDecision } from "../consensus/decision-history.ts";
 import { decodeMessage } from "../consensus/messages.ts";
-import { decidedBundles } from "../consensus/past-bodies.ts";
+import { decidedBundles, PastBodies } from "../consensus/past-bodies.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
+import { changeTo } from "./testing/operator.ts";
 
 const LATE = 3;
 const WRITES = 30;
 const VALUE_SIZE_BYTES = 1000;
-const HELD_SIZE_BYTES = 5 * VALUE_SIZE_BYTES;
+const HELD_SIZE_BYTES = 10 * VALUE_SIZE_BYTES;
+
+function write(cluster: TestCluster, count: number, sizeBytes = 0): void {
+  for (let i = 0; i < count; i++) {
+    cluster.submit(0, put(`key${i}`, "x".repeat(sizeBytes)));
+    cluster.run(10);
+  }
+}
 
 /** One member was away for all writes. */
 function afterWrites(): TestCluster {
   const cluster = new TestCluster(4, { heldBodiesSizeBytes: HELD_SIZE_BYTES });
   cluster.run(50);
   cluster.kill(LATE);
-  for (let i = 0; i < WRITES; i++) {
-    cluster.submit(0, put(`key${i}`, "x".repeat(VALUE_SIZE_BYTES)));
-    cluster.run(20);
-  }
+  write(cluster, WRITES, VALUE_SIZE_BYTES);
   return cluster;
 }
 
@@ -49,7 +55,9 @@ test("only the newest bodies stay in memory, also after a restart", () => {
     const core = coreOf(cluster, 1);
     assert.ok(core.history.sizeBytes > WRITES * VALUE_SIZE_BYTES, life);
     const held = heldSizeBytes(core);
-    assert.ok(held > HELD_SIZE_BYTES / 2 && held <= HELD_SIZE_BYTES, `${held} bytes in its ${life} life`);
+    assert.ok(held > VALUE_SIZE_BYTES && held <= HELD_SIZE_BYTES, `${held} bytes in its ${life} life`);
+    const { digest } = core.history.get(2)!;
+    assert.equal(digest.buffer.byteLength, digest.length, "no digest keeps a record of the log in memory");
     cluster.kill(1);
     cluster.start(1);
   }
@@ -88,23 +96,65 @@ test("what a disk has changed in a log is executed by nobody, and a late member 
   assert.ok(!cluster.traces.some(({ event }) => event.kind === "diverged" || event.kind === "convicted"));
 });
 
-test("whoever asks for old decisions again and again pays for each that is read", () => {
-  const cluster = new TestCluster();
+test("a member that is mended, and cannot read what it has to execute again, gets a newer state of an idle cluster", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 16 });
   cluster.run(50);
-  for (let i = 0; i < 300; i++) {
-    cluster.submit(0, put("key", ""));
-    cluster.run(8);
-  }
-  let answers = 0;
-  cluster.drop = (from, to, bytes) => {
-    const isAnswer = from === 1 && to === LATE && decodeMessage(bytes).type === "decisions";
-    if (isAnswer) answers++;
-    return isAnswer;
-  };
-  for (let i = 0; i < 600; i++) {
-    cluster.send(LATE, 1, { type: "decisionsRequest", from: 1 });
-    cluster.run(6);
-  }
-  // What was saved up, and earned in these seconds, at some 35 units for 256 decisions.
-  assert.ok(answers > 200 && answers < 400, `${answers} answers`);
+  write(cluster, 20);
+  const node = cluster.nodes[1]!;
+  node.read = () => undefined;
+  cluster.drop = (_, to, bytes) =>
+    to === 1 && ["checkpointCertificate", "stateReply"].includes(decodeMessage(bytes).type);
+  node.replica.store.noteDamage();
+  write(cluster, 20);
+  cluster.drop = () => false;
+  cluster.run(10_000);
+  assert.ok(node.replica.serving);
 });
+
+test("who missed a change of members is led to the new view when the log of the old one is cut", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 8 });
+  cluster.run(50);
+  cluster.kill(LATE);
+  write(cluster, 3);
+  cluster.submit(0, { type: "changeMembers", ...changeTo(cluster.membership, [0, 1, 2, 3]) });
+  cluster.run(300);
+  write(cluster, 40);
+  cluster.start(LATE);
+  cluster.run(2_000);
+  assert.equal(cluster.nodes[LATE]!.replica.store.revision, 44);
+});
+
+test("decisions without bundles, of which a leader can have any number made, do not pile up", () => {
+  const past = new PastBodies({ firstSequence: 1, read: () => undefined }, HELD_SIZE_BYTES);
+  const none = { accepts: [], claim: undefined, loggedIn: 0, certificate: undefined };
+  const entry = { regency: 1, digest: new Uint8Array(32), encodedValue: new Uint8Array(52), ...none };
+  const all = Array.from({ length: 100 }, (_, i) => {
+    return new KeptDecision({ ...entry, cid: i + 1 }, [], i + 1, 0);
+  });
+  for (const kept of all) past.add(kept);
+  past.release(all.length);
+  assert.ok(all.filter(({ bodies }) => bodies !== undefined).length <= 10);
+});
+
+// What was saved up, and earned in these seconds, at some 35 units for 256 small decisions and for one of 1 MB.
+for (const [what, count, sizeBytes] of [
+  ["small", 300, 0],
+  ["large", 3, 1_000_000],
+] as const) {
+  test(`whoever asks for ${what} old decisions again and again pays for what is read`, () => {
+    const cluster = new TestCluster();
+    cluster.run(50);
+    write(cluster, count, sizeBytes);
+    let answers = 0;
+    cluster.alter = (from, to, bytes) => {
+      if (from !== 1 || to !== LATE || bytes.length < 10_000) return undefined;
+      answers++;
+      return [];
+    };
+    for (let i = 0; i < 600; i++) {
+      cluster.send(LATE, 1, { type: "decisionsRequest", from: 1 });
+      cluster.run(6);
+    }
+    assert.ok(answers > 200 && answers < 400, `${answers} answers`);
+  });
+}

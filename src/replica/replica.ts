@@ -259,11 +259,12 @@ export class Replica {
         this.#bundling.giveUp(() => true);
       },
       lastExecuted: () => this.#execution.last,
+      isTooOld: () => this.#isTooOld,
       operationsOf: (cid) => this.#execution.operationsOf(cid),
       startOver: () => this.#onStateInstalled(this.#execution.reset(), []),
       askCheckpoint: () => {
         // Where nothing is executed, what is decided would hold up what comes behind it.
-        if (this.#divergence.at !== undefined) this.#own.giveUpDecided();
+        if (this.#divergence.at !== undefined || this.#isTooOld) this.#own.giveUpDecided();
         this.#own.askCheckpoint();
       },
     });

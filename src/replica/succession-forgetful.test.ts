@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
+import { DEFAULT_OPTIONS } from "../consensus/options.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Divergence } from "./divergence.ts";
 import { isPlain, unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
@@ -17,7 +18,15 @@ function read(bytes: Uint8Array): (Message & { readonly viewId: number }) | unde
 }
 
 function open(n: number, checkpointInstances = n === 4 ? 8 : 4_096) {
-  const cluster = new TestCluster(n, { certifyInstances: 4, checkpointInstances }, [], undefined, 10);
+  // So that the view before has its decisions when the log is cut.
+  const { heldBodiesSizeBytes } = DEFAULT_OPTIONS;
+  const cluster = new TestCluster(
+    n,
+    { certifyInstances: 4, checkpointInstances, heldBodiesSizeBytes },
+    [],
+    undefined,
+    10,
+  );
   cluster.run(300);
   const write = (count: number) => {
     for (let i = 0; i < count; i++) {

@@ -24,7 +24,7 @@ import { decodeViewChange, type MemberCard, membershipOf } from "./view-change.t
 import { readerOfView, ViewLog } from "./view-log.ts";
 import { Views } from "./views.ts";
 
-/** For so long after a view has ended its decisions are kept for members that are late. */
+/** For so long after a view has ended its decisions are kept for members that are late, as far as memory or log have them. */
 const KEPT_MS = 60_000;
 /** A member that is late is told so this often. */
 const ANNOUNCE_INTERVAL_MS = 100;

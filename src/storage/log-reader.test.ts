@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, rmSync, truncateSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -7,12 +7,13 @@ import fc from "fast-check";
 import { Prng } from "../base/prng.ts";
 import { type Log, type LogOptions, openLog } from "./log.ts";
 
+const OWNER = new Uint8Array(1);
 const root = mkdtempSync(join(tmpdir(), "kmmr-log-reader-"));
 after(() => rmSync(root, { recursive: true, force: true }));
 
 function open(directory: string, options: Partial<LogOptions> = {}): Log {
   const fail = (error: unknown) => assert.fail(String(error));
-  const usual = { owner: new Uint8Array(1), segmentSizeBytes: 8192, onFailure: fail, onUnreadable: fail };
+  const usual = { owner: OWNER, segmentSizeBytes: 8192, onFailure: fail, onUnreadable: fail };
   return openLog(directory, { ...usual, ...options }).log;
 }
 
@@ -56,6 +57,23 @@ test("what is cut is not read, though its segment is used again", async () => {
   assert.equal(log.reader.read(firstSequence)?.length, 3000);
   assert.equal(log.reader.read(firstSequence - 1), undefined);
   await log.close();
+});
+
+test("a segment that was cut, and that a crash has left, gives the next start no record that it could not read again", async () => {
+  const directory = mkdtempSync(join(root, "log"));
+  let log = open(directory);
+  for (let i = 0; i < 5; i++) await write(log, [3000]);
+  await log.close();
+  const first = join(directory, readdirSync(directory).sort()[0]!);
+  cpSync(first, join(root, "left"));
+  log = open(directory);
+  log.truncateBefore(3);
+  await log.close();
+  cpSync(join(root, "left"), first);
+  const opened = openLog(directory, { owner: OWNER, onFailure: assert.fail });
+  const sequences = [...opened.recovery.records].map(({ sequence }) => sequence);
+  await opened.log.close();
+  assert.deepEqual(sequences, [3, 4, 5]);
 });
 
 test("a file that cannot be read is told of once, and the log goes on", async () => {

@@ -70,8 +70,12 @@ export function openLog(directory: string, options: LogOptions): OpenedLog {
   confirmLast(recovered);
   for (const { path } of recovered.leftovers) rmSync(path, { force: true });
   const segments = recovered.segments.length > 0 ? recovered.segments : [firstSegment(directory, options)];
+  // A crash may have left segments that were cut. They go with the next write, and could not be read again.
+  const kept = recovered.segments.filter(
+    (_, i, all) => (all[i + 1]?.firstSequence ?? Number.POSITIVE_INFINITY) > recovered.keptFrom,
+  );
   const recovery: LogRecovery = {
-    records: { [Symbol.iterator]: () => readRecords(recovered.segments) },
+    records: { [Symbol.iterator]: () => readRecords(kept) },
     nextSequence: recovered.nextSequence,
     state: stateOf(marks, recovered),
   };
