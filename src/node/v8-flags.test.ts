@@ -52,6 +52,24 @@ test("buffers that come and go do not have the whole heap collected", () => {
   assert.ok(Number(printed.split(" ")[0]) <= 8, `${printed} whole collections for 2,000 MiB of buffers`);
 });
 
+test("garbage that has grown old is collected long before it is three times what is alive", () => {
+  const program = `
+    import { setV8Flags } from "./src/node/v8-flags.ts";
+    setV8Flags();
+    const alive = [];
+    let peakBytes = 0;
+    for (let i = 0; i < 4_000; i++) {
+      alive[i % 800] = new Array(32_768).fill(i);
+      peakBytes = Math.max(peakBytes, process.memoryUsage().heapUsed);
+      await new Promise((resolve) => (i % 4 === 0 ? setTimeout(resolve) : resolve()));
+    }
+    console.log(peakBytes / (800 * 32_768 * 8));`;
+  const cwd = fileURLToPath(new URL("../..", import.meta.url));
+  const flags = ["--max-old-space-size=4096", "--input-type=module-typescript"];
+  const printed = execFileSync(process.execPath, [...flags, "-e", program], { cwd, encoding: "utf8" });
+  assert.ok(Number(printed) < 2, `${printed} times what is alive`);
+});
+
 test("a master's process starts once more, with its heap's limit and the allocator's settings, unless it has them", () => {
   const program = `
     import { startAgainWithFlags } from "./src/node/v8-flags.ts";

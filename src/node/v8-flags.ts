@@ -15,6 +15,8 @@ const RUNTIME_FLAGS = [
   MANY_BUFFERS_FLAG,
   // After one burst in which requests wait for long V8 would make all later ones old at once, and with them all that they refer to.
   "--no-allocation-site-pretenuring",
+  // With a limit of gigabytes V8 lets garbage grow to three times what is alive, buffers included, and malloc keeps the peak.
+  "--heap-growing-percent=50",
 ] as const;
 
 /**
