@@ -399,10 +399,10 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
     test: "three removed members of four make up another history",
     without: patch(
       "src/replica/succession.ts",
-      "const replica = makeReplica({ ...config, membership,",
+      "const ofView = { membership,",
       `const oldKeys = config.genesis.members.map(({ publicKey }) => publicKey);
       const verify = (key, ...signed) => [key, ...oldKeys].some((one) => config.verifier.verify(one, ...signed));
-      const replica = makeReplica({ ...config, verifier: { verify }, membership,`,
+      const ofView = { verifier: { verify }, membership,`,
     ),
   },
   {

@@ -163,6 +163,12 @@ export const LOG_LINES: readonly Explanation[] = [
     action: "see that dataDir is mounted. If the disk is lost, nothing: it catches up before it votes",
   },
   {
+    name: "the log cannot be read",
+    means:
+      "a master that was away asked for past writes, and this one could not read them. It gets them from another one",
+    action: "look at the disk, and at the limit of open files",
+  },
+  {
     name: "the end of the log was cut",
     means: "a write was not finished when the machine stopped",
     action: "nothing",

@@ -217,11 +217,13 @@ function sendDecisions(
   end: number,
   certificate: DecisionCertificate,
 ): void {
+  // It asks the next member then.
+  if (core.history.get(first)!.bodies === undefined && !core.logBudget.allows(to, core.monotonicMs)) return;
   const instances: DecidedInstance[] = [];
   for (let cid = first; cid <= end; cid++) {
     const kept = core.history.get(cid)!;
     if (kept.bodies === undefined)
-      core.budget.charge(to, LOG_READ_UNITS + kept.bodiesSizeBytes / LOG_READ_BYTES_PER_UNIT);
+      core.logBudget.charge(to, LOG_READ_UNITS + kept.bodiesSizeBytes / LOG_READ_BYTES_PER_UNIT);
     const bundles = core.pastBodies.of(kept);
     if (bundles === undefined) {
       offerCheckpoint(core, to);

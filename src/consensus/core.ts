@@ -164,6 +164,8 @@ export class Core {
   readonly originBudget: WorkBudget;
   /** Bundles that they may ask for and that no value here names. Apart, too: a correct member may be ahead of this one. */
   readonly unnamedBudget: WorkBudget;
+  /** Decisions that are read from the log for them. Apart, too: a correct member that is far behind uses it up, and still has to be heard. */
+  readonly logBudget: WorkBudget;
 
   /** Clocks of the step in progress. */
   monotonicMs = 0;
@@ -284,6 +286,7 @@ export class Core {
     this.budget = new WorkBudget(seats);
     this.originBudget = new WorkBudget(n);
     this.unnamedBudget = new WorkBudget(n);
+    this.logBudget = new WorkBudget(seats);
     this.fastPolicy = new FastPolicy(n, config.options.fastWaitMs);
     this.watch = new LeaderWatch(n);
     this.pace = new Pace(n, this.membership.f, this.options.paceLoadBytes, this.application.effortBytesOf);

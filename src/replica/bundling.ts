@@ -61,7 +61,7 @@ export interface BundlingHost {
   pausesUntilMs(): number;
   /** Records that this member will read to answer the operation; `max` and more are the same. */
   recordsToRead(operation: Operation, max: number): number;
-  /** Memory that the decisions take that are kept for others. */
+  /** Bytes of the decisions that are kept for others. */
   historySizeBytes(): number;
 }
 

@@ -281,6 +281,8 @@ export class Divergence {
     const intervalMs = this.#askedCount < ASKED_OFTEN ? ASK_INTERVAL_MS : ASK_LATER_INTERVAL_MS;
     if (monotonicMs - this.#askedAtMs < intervalMs) return;
     this.#askedAtMs = monotonicMs;
+    // The first questions may all have come too soon after another checkpoint, and single ones take half an hour to the next.
+    if (this.#askedCount >= ASKED_OFTEN && this.#host.isTooOld()) this.#askedCount = 0;
     this.#askedCount += 1;
     this.#host.askCheckpoint();
   }

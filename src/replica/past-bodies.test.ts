@@ -111,6 +111,21 @@ test("a member that is mended, and cannot read what it has to execute again, get
   assert.ok(node.replica.serving);
 });
 
+test("also where its first questions for one come too soon after the last checkpoint", () => {
+  const cluster = new TestCluster(4, { certifyInstances: 32 });
+  cluster.run(50);
+  cluster.submit(2, { type: "askCheckpoint" });
+  write(cluster, 45);
+  const node = cluster.nodes[1]!;
+  const [read, lastLost] = [node.read.bind(node), node.durable];
+  node.read = (sequence) => (sequence > lastLost ? read(sequence) : undefined);
+  node.replica.store.noteDamage();
+  cluster.run(30_000);
+  assert.ok(!node.replica.serving);
+  cluster.run(45_000);
+  assert.ok(node.replica.serving);
+});
+
 test("who missed a change of members is led to the new view when the log of the old one is cut", () => {
   const cluster = new TestCluster(4, { checkpointInstances: 8 });
   cluster.run(50);
@@ -156,5 +171,6 @@ for (const [what, count, sizeBytes] of [
       cluster.run(6);
     }
     assert.ok(answers > 200 && answers < 400, `${answers} answers`);
+    assert.equal(coreOf(cluster, 1).budget.refused(LATE), 0, "what else it says is heard");
   });
 }
