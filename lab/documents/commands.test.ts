@@ -46,7 +46,7 @@ test("every printed command names scripts and files that are there", () => {
 });
 
 test("every printed option of kmmr is one", async () => {
-  const kmmr = createProgram();
+  const kmmr = await createProgram();
   for (const command of commands) {
     // What stands in quotes is for another program.
     const words = command.text

@@ -63,7 +63,7 @@ test("fish completes the same", { skip: without("fish") }, async () => {
 });
 
 test("the manual page has every command with its examples", async () => {
-  const program = createProgram();
+  const program = await createProgram();
   const page = manualPage(program, "1.2.3");
   const check = (command: Command, path: string): void => {
     for (const child of command.commands) {

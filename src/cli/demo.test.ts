@@ -303,6 +303,11 @@ test("a master runs without the demo and its lies being loaded", async () => {
   assert.match(node, /\/cli\/node\.ts/);
   assert.doesNotMatch(node, lies);
   assert.match(await loaded("demo", "--help"), lies);
+  assert.doesNotMatch(
+    await loaded("get", "--help"),
+    /\/cli\/(demo|node|init)\.ts/,
+    "nor does a client load more than itself",
+  );
 });
 
 test("the help of node lists the keys of its config", async () => {

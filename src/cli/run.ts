@@ -1,13 +1,8 @@
 /** From the words of the command line to the exit code. */
-import { Command, CommanderError } from "commander";
+import { type Command, CommanderError } from "commander";
 import { CommandError, ExitCode } from "./exit-code.ts";
 import { onWrapperEnded } from "./parent-watch.ts";
-
-/** A master loads no other command: its kube-apiserver waits meanwhile, and with the demo would come its lies. */
-async function programFor(word: string | undefined): Promise<Command> {
-  if (word === "node") return new Command("kmmr").addCommand((await import("./node.ts")).nodeCommand());
-  return (await import("./program.ts")).createProgram();
-}
+import { createProgram } from "./program.ts";
 
 /** Makes wrong use end with its own exit code in every command. */
 function withExitOverride(command: Command, path = command.name()): Command {
@@ -20,7 +15,7 @@ function withExitOverride(command: Command, path = command.name()): Command {
 export async function run(argv: readonly string[]): Promise<void> {
   onWrapperEnded(() => process.kill(process.pid, "SIGTERM"));
   try {
-    await withExitOverride(await programFor(argv[2])).parseAsync(argv);
+    await withExitOverride(await createProgram(argv[2])).parseAsync(argv);
   } catch (error) {
     if (error instanceof CommanderError) {
       process.exitCode = error.exitCode === 0 ? ExitCode.ok : ExitCode.usage;
