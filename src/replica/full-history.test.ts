@@ -18,10 +18,14 @@ function write(cluster: TestCluster, value = "x"): unknown {
 
 /** All checkpoints are lost on their way. Each byte counts as 1,024: half a gibibyte of real decisions would take too long. */
 function full(context: TestContext, checkpointInstances: number): TestCluster {
-  const real = Object.getOwnPropertyDescriptor(DecisionHistory.prototype, "sizeBytes")!.get!;
-  context.mock.getter(DecisionHistory.prototype, "sizeBytes", function (this: DecisionHistory) {
-    return 1024 * real.call(this);
+  const real = Object.getOwnPropertyDescriptor(DecisionHistory.prototype, "sizeBytes")!;
+  // No mock, which would keep the stack of each call.
+  Object.defineProperty(DecisionHistory.prototype, "sizeBytes", {
+    get() {
+      return 1024 * real.get!.call(this);
+    },
   });
+  context.after(() => Object.defineProperty(DecisionHistory.prototype, "sizeBytes", real));
   const cluster = new TestCluster(4, { checkpointInstances, certifyInstances: 1 });
   cluster.run(50);
   cluster.drop = (_from, _to, bytes) => isCheckpoint(bytes);

@@ -4,7 +4,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { toByteString, toHex } from "../../base/bytes.ts";
+import { equalBytes, fromByteString, toByteString } from "../../base/bytes.ts";
 import type { Hasher, Signer, Verifier } from "../../base/crypto.ts";
 import { type Member, Membership } from "../../consensus/membership.ts";
 import { encodeMessage, type Message } from "../../consensus/messages.ts";
@@ -19,15 +19,22 @@ import { type Operators, type SignedChange, soleOperator } from "../signed-chang
 import { Succession } from "../succession.ts";
 import { timedAs } from "./timed.ts";
 
+const HASH_START = Int32Array.of(0x9e3779b9, 0x85ebca6b, 0xc2b2ae35, 0x27d4eb2f, 1, 2, 3, 4);
+/** One for all calls: a buffer of its own would cost each of them more than the hash. */
+const state = new Int32Array(new ArrayBuffer(HASH_START.byteLength));
+const stateBytes = new Uint8Array(state.buffer);
+
 /** A quick 32-byte hash without cryptographic strength. */
 export const testHasher: Hasher = {
   hash(...parts) {
-    const state = new Uint32Array([0x9e3779b9, 0x85ebca6b, 0xc2b2ae35, 0x27d4eb2f, 1, 2, 3, 4]);
+    state.set(HASH_START);
     let lane = 0;
+    let last = state[0]!;
     for (const part of parts) {
-      for (const byte of part) {
+      for (let i = 0; i < part.length; i++) {
         lane = (lane + 1) & 7;
-        state[lane] = Math.imul(state[lane]! ^ byte, 0x01000193) + state[(lane + 7) & 7]!;
+        last = (Math.imul(state[lane]! ^ part[i]!, 0x01000193) + last) | 0;
+        state[lane] = last;
       }
     }
     for (let round = 0; round < 32; round++) {
@@ -35,7 +42,7 @@ export const testHasher: Hasher = {
       const mixed = state[i]! ^ (state[(i + 7) & 7]! >>> 15);
       state[i] = Math.imul(mixed, 0x85ebca6b) ^ (mixed >>> 13);
     }
-    return new Uint8Array(state.buffer.slice(0));
+    return stateBytes.slice();
   },
 };
 
@@ -53,7 +60,7 @@ export function testSigner(member: number): Signer {
 
 export const testVerifier: Verifier = {
   verify(publicKey, statement, signature) {
-    return toHex(testSigner(publicKey[0]!).sign(statement)) === toHex(signature);
+    return equalBytes(testSigner(publicKey[0]!).sign(statement), signature);
   },
 };
 
@@ -340,7 +347,7 @@ export function put(key: string, value: string): Operation {
     type: "put",
     put: {
       key,
-      value: Uint8Array.from(value, (c) => c.charCodeAt(0)),
+      value: fromByteString(value),
       lease: 0n,
       prevKv: false,
       ignoreValue: false,

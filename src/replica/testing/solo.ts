@@ -3,6 +3,7 @@
  * this one answers.
  */
 
+import { toByteString } from "../../base/bytes.ts";
 import { decodeMessage, encodeMessage, type Message } from "../../consensus/messages.ts";
 import { MemoryEngine } from "../../storage/memory-engine.ts";
 import type { LogRecord, LogRecovery, ReplicaInput, ReplicaOutput, TraceEvent } from "../contract.ts";
@@ -168,8 +169,9 @@ export class Solo {
     const seen = new Set<string>();
     const said: MessageOf<T>[] = [];
     for (const { message, bytes } of this.sent) {
-      const key = bytes.join();
-      if (message.type !== type || seen.has(key)) continue;
+      if (message.type !== type) continue;
+      const key = toByteString(bytes);
+      if (seen.has(key)) continue;
       seen.add(key);
       said.push(message as MessageOf<T>);
     }
