@@ -6,7 +6,9 @@ import { put, TestCluster, testHasher, testSigner } from "../replica/testing/clu
 import { Forge } from "../replica/testing/forge.ts";
 import { encodeOperation } from "../store/operation.ts";
 import { op } from "../store/test-kit.ts";
+import type { Bundle } from "./bundle.ts";
 import type { Message } from "./messages.ts";
+import { Pace } from "./pace.ts";
 
 const paceLoadBytes = 64 * OPERATION_LOAD_BYTES;
 const GREEDY = 16;
@@ -100,6 +102,51 @@ test("large values that go on after a pause get less than their first burst", ()
   // Ten a period at first.
   assert.ok(ids.length > 40 && ids.length < 70, `${ids.length}`);
   assert.deepEqual(accusers(cluster), new Set());
+});
+
+test("a stream of large values that stays just below what is free in each period gets no more than one that pauses", () => {
+  const cluster = new TestCluster(4, { paceLoadBytes });
+  const large = put("k", "x".repeat(paceLoadBytes / 20));
+  const ids: number[] = [];
+  cluster.run(200);
+  for (let ms = 0; ms < 3_000; ms++) {
+    if (ms % 100 === 0) for (const member of [1, 2]) cluster.submit(member, put("k", ""));
+    if (ms % 25 === 0 && (ms === 0 || cluster.results.has(ids.at(-1)!))) ids.push(cluster.submit(3, large));
+    cluster.run(1);
+  }
+  // Eight a period are asked for; four are what lasts.
+  assert.ok(ids.length > 55 && ids.length < 85, `${ids.length}`);
+  assert.deepEqual(accusers(cluster), new Set());
+});
+
+/** Of an origin, with one operation of so many bytes, which count twice. */
+function bundleOf(origin: number, sizeBytes: number): Bundle {
+  return { origin, encoded: new Uint8Array(sizeBytes) } as Bundle;
+}
+const newPace = () => new Pace(4, 1, paceLoadBytes, ({ encoded }) => 2 * encoded.length);
+
+test("an origin pauses also where each of its values takes longer than a period, and few others get into one", () => {
+  for (const tookMs of [250, 450]) {
+    const pace = newPace();
+    const pauses = Array.from({ length: 9 }, (_, i) => {
+      pace.note([bundleOf(3, 0.48 * paceLoadBytes), bundleOf(i % 3, 10)], i * tookMs, (i + 1) * tookMs);
+      return pace.pausesUntilMs(3) > (i + 1) * tookMs;
+    });
+    assert.deepEqual(pauses.slice(2), new Array(7).fill(true), `${tookMs} ms`);
+  }
+});
+
+test("a member that starts in a stream of large values reckons its pauses as the others do two seconds later", () => {
+  const [old, restarted] = [newPace(), newPace()];
+  let pauses = 0;
+  for (let ms = 0; ms < 6_000; ms += 50) {
+    const bundles = [bundleOf(1, 10), bundleOf(2, 10)];
+    if (old.pausesUntilMs(3) <= ms) bundles.push(bundleOf(3, 0.48 * paceLoadBytes));
+    for (const pace of ms < 2_000 ? [old] : [old, restarted]) pace.note(bundles, ms, ms);
+    if (ms >= 4_000) assert.equal(restarted.pausesUntilMs(3), old.pausesUntilMs(3), `at ${ms} ms`);
+    if (old.pausesUntilMs(3) > ms) pauses++;
+  }
+  assert.ok(pauses > 60);
 });
 
 test("a leader that lets its own flood through is replaced", () => {

@@ -12,15 +12,22 @@ const PERIOD_MS = 200;
 const USUAL_TIMES = 3;
 
 /**
- * Of an origin that goes on right after a pause each byte counts so many times more. Disks take a burst into their caches, but a lasting
- * stream keeps each sync of a vote waiting.
+ * Of an origin that has had a full value's bytes within the last second each further one counts so many times more. Disks take a burst
+ * into their caches, but a lasting stream keeps each sync of a vote waiting. Whether it has paused is no matter: it can stay just below that.
  */
 const LASTING_BYTE_WEIGHT = 3;
+const LASTING_PERIODS = 5;
+/** An origin in one of so many values of that second still asks for something: slow values leave its clients no turn in each period. */
+const ASKING_VALUES = 4;
 
 interface OriginPace {
   /** Decided in this period, and in the one before. */
   loadBytes: number;
   beforeBytes: number;
+  /** Bytes of its bundles in this period, and in each of the lasting ones before. */
+  readonly sizesBytes: number[];
+  /** Number of the last value that had something of it, among those counted here. */
+  lastValue: number;
   /** What of `loadBytes` it has paused for. */
   paidBytes: number;
   /** Its largest part of one value while nobody had to be spared, less what was free since. */
@@ -31,18 +38,25 @@ interface OriginPace {
   pausesUntilMs: number;
 }
 
+function lastingSizeBytes({ sizesBytes }: OriginPace): number {
+  return sizesBytes.reduce((sum, sizeBytes) => sum + sizeBytes, 0);
+}
+
 export class Pace {
   readonly #origins: OriginPace[];
   readonly #f: number;
   readonly #freeBytes: number;
   readonly #loadBytesOf: (bundle: Bundle) => number;
   #period = 0;
+  #values = 0;
 
   /** @param freeBytes load that an origin may have in each period, whatever the others have */
   constructor(n: number, f: number, freeBytes: number, loadBytesOf: (bundle: Bundle) => number) {
     this.#origins = Array.from({ length: n }, () => ({
       loadBytes: 0,
       beforeBytes: 0,
+      sizesBytes: new Array<number>(LASTING_PERIODS).fill(0),
+      lastValue: 0,
       paidBytes: 0,
       aloneBytes: 0,
       resumesAtMs: 0,
@@ -75,13 +89,17 @@ export class Pace {
   note(bundles: readonly Bundle[], timestampMs: number, nowMs: number): number {
     this.#enter(Math.floor(timestampMs / PERIOD_MS));
     for (const origin of this.#origins) if (origin.resumesAtMs <= timestampMs) origin.pausesUntilMs = 0;
+    this.#values++;
     let earlyMs = 0;
     for (const bundle of bundles) {
       const origin = this.#origins[bundle.origin]!;
       earlyMs = Math.max(earlyMs, origin.pausesUntilMs - nowMs);
       origin.loadBytes += this.#loadBytesOf(bundle);
-      const goesOn = timestampMs < origin.resumesAtMs + PERIOD_MS;
-      if (goesOn) origin.loadBytes += LASTING_BYTE_WEIGHT * bundle.encoded.length;
+      const { length } = bundle.encoded;
+      origin.sizesBytes[0]! += length;
+      origin.lastValue = this.#values;
+      const lastingBytes = Math.min(length, lastingSizeBytes(origin) - this.#freeBytes / 2);
+      if (lastingBytes > 0) origin.loadBytes += LASTING_BYTE_WEIGHT * lastingBytes;
     }
     const usualBytes = this.#usualBytes();
     for (const origin of this.#origins) {
@@ -108,6 +126,8 @@ export class Pace {
     for (const origin of this.#origins) {
       origin.beforeBytes = period === this.#period + 1 ? origin.loadBytes : 0;
       origin.loadBytes = 0;
+      const passed = Math.min(period - this.#period, LASTING_PERIODS);
+      origin.sizesBytes.copyWithin(passed, 0).fill(0, 0, passed);
       origin.paidBytes = 0;
       origin.aloneBytes = Math.max(0, origin.aloneBytes - (period - this.#period) * this.#freeBytes);
     }
@@ -120,7 +140,10 @@ export class Pace {
    */
   #usualBytes(): number {
     const loads = this.#origins
-      .map(({ loadBytes, beforeBytes }) => Math.max(loadBytes, beforeBytes))
+      .map((origin) => {
+        const isAsking = this.#values - origin.lastValue < ASKING_VALUES && lastingSizeBytes(origin) > 0;
+        return Math.max(origin.loadBytes, origin.beforeBytes, isAsking ? 1 : 0);
+      })
       .sort((a, b) => b - a);
     return (loads[this.#f + 1] ?? 0) > 0 ? loads[this.#f]! : Number.POSITIVE_INFINITY;
   }
