@@ -129,10 +129,43 @@ test("an origin pauses also where each of its values takes longer than a period,
   for (const tookMs of [250, 450]) {
     const pace = newPace();
     const pauses = Array.from({ length: 9 }, (_, i) => {
-      pace.note([bundleOf(3, 0.48 * paceLoadBytes), bundleOf(i % 3, 10)], i * tookMs, (i + 1) * tookMs);
+      pace.note([bundleOf(3, 0.6 * paceLoadBytes), bundleOf(i % 3, 10)], i * tookMs, (i + 1) * tookMs);
       return pace.pausesUntilMs(3) > (i + 1) * tookMs;
     });
     assert.deepEqual(pauses.slice(2), new Array(7).fill(true), `${tookMs} ms`);
+  }
+});
+
+test("a leader gains nothing for its own stream by dating all values at the end of their period", () => {
+  const pace = newPace();
+  let sizeBytes = 0;
+  for (let ms = 0; ms < 4_000; ms += 10) {
+    const bundles = [bundleOf(1, 10), bundleOf(2, 10)];
+    if (pace.pausesUntilMs(0) <= ms) bundles.push(bundleOf(0, 0.21 * paceLoadBytes));
+    pace.note(bundles, ms - (ms % 200) + 180 + (ms % 200) / 10, ms);
+    if (ms >= 1_000) sizeBytes += bundles[2]?.encoded.length ?? 0;
+  }
+  assert.ok(
+    sizeBytes / 3 < 1.5 * paceLoadBytes,
+    `${sizeBytes / 3 / paceLoadBytes} of the free load a second`,
+  );
+});
+
+test("where three write much, the first one after a stall is not taken for the only one", () => {
+  const pace = newPace();
+  for (let i = 0; i < 60; i++) {
+    const ms = 50 * i + (i < 40 ? 0 : 400);
+    pace.note([bundleOf(i % 3, 0.4 * paceLoadBytes)], ms, ms);
+    for (const origin of [0, 1, 2]) assert.ok(pace.pausesUntilMs(origin) <= ms, `${origin} at ${ms} ms`);
+  }
+});
+
+test("objects of a quarter of the free load, three a second, meet no pause", () => {
+  const pace = newPace();
+  for (let ms = 0; ms < 3_000; ms += 110) {
+    const large = ms % 330 === 0 ? [bundleOf(3, paceLoadBytes / 4)] : [];
+    pace.note([bundleOf(1, 10), bundleOf(2, 10), ...large], ms, ms);
+    assert.equal(pace.pausesUntilMs(3), 0, `at ${ms} ms`);
   }
 });
 

@@ -12,7 +12,7 @@ const PERIOD_MS = 200;
 const USUAL_TIMES = 3;
 
 /**
- * Of an origin that has had a full value's bytes within the last second each further one counts so many times more. Disks take a burst
+ * Of an origin that has had the bytes of two full values within the last second each further one counts so many times more. Disks take a burst
  * into their caches, but a lasting stream keeps each sync of a vote waiting. Whether it has paused is no matter: it can stay just below that.
  */
 const LASTING_BYTE_WEIGHT = 3;
@@ -26,10 +26,13 @@ interface OriginPace {
   beforeBytes: number;
   /** Bytes of its bundles in this period, and in each of the lasting ones before. */
   readonly sizesBytes: number[];
-  /** Number of the last value that had something of it, among those counted here. */
+  /** Number of the last value that had something of it, among those counted here, and its `loadBytes` then. */
   lastValue: number;
+  lastLoadBytes: number;
   /** What of `loadBytes` it has paused for. */
   paidBytes: number;
+  /** When the rest of it began, by agreed time. */
+  unpaidSinceMs: number;
   /** Its largest part of one value while nobody had to be spared, less what was free since. */
   aloneBytes: number;
   /** When its pause ends, by agreed time. */
@@ -57,7 +60,9 @@ export class Pace {
       beforeBytes: 0,
       sizesBytes: new Array<number>(LASTING_PERIODS).fill(0),
       lastValue: 0,
+      lastLoadBytes: 0,
       paidBytes: 0,
+      unpaidSinceMs: 0,
       aloneBytes: 0,
       resumesAtMs: 0,
       pausesUntilMs: 0,
@@ -94,12 +99,7 @@ export class Pace {
     for (const bundle of bundles) {
       const origin = this.#origins[bundle.origin]!;
       earlyMs = Math.max(earlyMs, origin.pausesUntilMs - nowMs);
-      origin.loadBytes += this.#loadBytesOf(bundle);
-      const { length } = bundle.encoded;
-      origin.sizesBytes[0]! += length;
-      origin.lastValue = this.#values;
-      const lastingBytes = Math.min(length, lastingSizeBytes(origin) - this.#freeBytes / 2);
-      if (lastingBytes > 0) origin.loadBytes += LASTING_BYTE_WEIGHT * lastingBytes;
+      this.#count(origin, bundle, timestampMs);
     }
     const usualBytes = this.#usualBytes();
     for (const origin of this.#origins) {
@@ -115,10 +115,21 @@ export class Pace {
       const periods = unpaidBytes / (this.#freeBytes + USUAL_TIMES * usualBytes);
       if (periods < 1) continue;
       origin.paidBytes = origin.loadBytes;
-      origin.resumesAtMs = (this.#period + periods) * PERIOD_MS;
+      // From the start of the period, a leader that dates all values at its end would have pauses of a moment.
+      origin.resumesAtMs = Math.max(origin.unpaidSinceMs, this.#period * PERIOD_MS) + periods * PERIOD_MS;
       origin.pausesUntilMs = nowMs + origin.resumesAtMs - timestampMs;
     }
     return Math.min(earlyMs, PERIOD_MS);
+  }
+
+  #count(origin: OriginPace, bundle: Bundle, timestampMs: number): void {
+    if (origin.loadBytes === origin.paidBytes) origin.unpaidSinceMs = timestampMs;
+    const { length } = bundle.encoded;
+    origin.sizesBytes[0]! += length;
+    const lastingBytes = Math.max(0, Math.min(length, lastingSizeBytes(origin) - this.#freeBytes));
+    origin.loadBytes += this.#loadBytesOf(bundle) + LASTING_BYTE_WEIGHT * lastingBytes;
+    origin.lastValue = this.#values;
+    origin.lastLoadBytes = origin.loadBytes;
   }
 
   #enter(period: number): void {
@@ -142,7 +153,7 @@ export class Pace {
     const loads = this.#origins
       .map((origin) => {
         const isAsking = this.#values - origin.lastValue < ASKING_VALUES && lastingSizeBytes(origin) > 0;
-        return Math.max(origin.loadBytes, origin.beforeBytes, isAsking ? 1 : 0);
+        return Math.max(origin.loadBytes, origin.beforeBytes, isAsking ? origin.lastLoadBytes : 0);
       })
       .sort((a, b) => b - a);
     return (loads[this.#f + 1] ?? 0) > 0 ? loads[this.#f]! : Number.POSITIVE_INFINITY;
