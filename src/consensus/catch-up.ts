@@ -28,7 +28,7 @@ const COST_KEPT = 0.8;
 /** What a run costs its sender that is not taken, in signature checks: to find that out may take 8 MiB of hashing. */
 const UNUSED_RUN_UNITS = 128;
 /** Of the same units: what it takes to read a decision from the log, and one more for so many bytes, for which the disk may be waited. */
-const LOG_READ_UNITS = 1 / 8;
+const LOG_READ_UNITS = 1 / 2;
 const LOG_READ_BYTES_PER_UNIT = 32 * 1024;
 /** A member this far behind asks at once. */
 const FAR_BEHIND = 64;

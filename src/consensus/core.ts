@@ -49,7 +49,7 @@ import { Lag, Timers } from "./timers.ts";
 import { Turns } from "./turns.ts";
 import { decodeValue, type Value, valueDigest } from "./value.ts";
 import { VoteArchive } from "./vote-archive.ts";
-import { WorkBudget } from "./work-budget.ts";
+import { UNITS_PER_SECOND, WorkBudget } from "./work-budget.ts";
 
 /** What the core asks of, and tells, the replica around it. */
 export interface Application {
@@ -286,7 +286,8 @@ export class Core {
     this.budget = new WorkBudget(seats);
     this.originBudget = new WorkBudget(n);
     this.unnamedBudget = new WorkBudget(n);
-    this.logBudget = new WorkBudget(seats);
+    // What is saved up can be spent at once, between votes.
+    this.logBudget = new WorkBudget(seats, UNITS_PER_SECOND);
     this.fastPolicy = new FastPolicy(n, config.options.fastWaitMs);
     this.watch = new LeaderWatch(n);
     this.pace = new Pace(n, this.membership.f, this.options.paceLoadBytes, this.application.effortBytesOf);

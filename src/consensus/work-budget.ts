@@ -8,16 +8,19 @@
 /** Saved up at most: several leader changes of the largest cluster, one right after the other. */
 const CAPACITY_UNITS = 8192;
 /** Earned in a second: about a tenth of a processor. */
-const UNITS_PER_SECOND = 1024;
+export const UNITS_PER_SECOND = 1024;
 
 export class WorkBudget {
+  readonly #capacityUnits: number;
   /** What each peer has left; below zero when its last message cost more. */
   readonly #left: number[];
   readonly #countedAtMs: number[];
   readonly #refused: number[];
 
-  constructor(n: number) {
-    this.#left = new Array(n).fill(CAPACITY_UNITS);
+  /** @param capacityUnits saved up at most */
+  constructor(n: number, capacityUnits: number = CAPACITY_UNITS) {
+    this.#capacityUnits = capacityUnits;
+    this.#left = new Array(n).fill(capacityUnits);
     this.#countedAtMs = new Array(n).fill(0);
     this.#refused = new Array(n).fill(0);
   }
@@ -31,7 +34,7 @@ export class WorkBudget {
   allows(peer: number, monotonicMs: number): boolean {
     const earned = ((monotonicMs - this.#countedAtMs[peer]!) * UNITS_PER_SECOND) / 1000;
     this.#countedAtMs[peer] = monotonicMs;
-    this.#left[peer] = Math.min(CAPACITY_UNITS, this.#left[peer]! + Math.max(earned, 0));
+    this.#left[peer] = Math.min(this.#capacityUnits, this.#left[peer]! + Math.max(earned, 0));
     if (this.#left[peer]! > 0) return true;
     this.#refused[peer]! += 1;
     return false;

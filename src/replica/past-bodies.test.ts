@@ -151,10 +151,10 @@ test("decisions without bundles, of which a leader can have any number made, do 
   assert.ok(all.filter(({ bodies }) => bodies !== undefined).length <= 10);
 });
 
-// What was saved up, and earned in these seconds, at some 35 units for 256 small decisions and for one of 1 MB.
-for (const [what, count, sizeBytes] of [
-  ["small", 300, 0],
-  ["large", 3, 1_000_000],
+// What was saved up, and earned in these seconds, at 129 units for 256 small decisions, and 31 for one of 1 MB.
+for (const [what, count, sizeBytes, answersMax] of [
+  ["small", 300, 0, 45],
+  ["large", 3, 1_000_000, 170],
 ] as const) {
   test(`whoever asks for ${what} old decisions again and again pays for what is read`, () => {
     const cluster = new TestCluster();
@@ -170,7 +170,7 @@ for (const [what, count, sizeBytes] of [
       cluster.send(LATE, 1, { type: "decisionsRequest", from: 1 });
       cluster.run(6);
     }
-    assert.ok(answers > 200 && answers < 400, `${answers} answers`);
+    assert.ok(answers > answersMax / 2 && answers < answersMax, `${answers} answers`);
     assert.equal(coreOf(cluster, 1).budget.refused(LATE), 0, "what else it says is heard");
   });
 }
