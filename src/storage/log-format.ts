@@ -166,19 +166,6 @@ function spread(into: Buffer, sizeBytes: number, mark: number): void {
   }
 }
 
-/** The records of a batch as they were before `spread`, each behind its length. */
-function gathered(bytes: Buffer, at: number, payloadSizeBytes: number): Buffer {
-  const payload = Buffer.allocUnsafe(payloadSizeBytes);
-  let done = 0;
-  for (let from = at + BATCH_HEADER_SIZE_BYTES; done < payloadSizeBytes; ) {
-    const count = Math.min(SECTOR_SIZE_BYTES - (from % SECTOR_SIZE_BYTES), payloadSizeBytes - done);
-    bytes.copy(payload, done, from, from + count);
-    done += count;
-    from += count + MARK_SIZE_BYTES;
-  }
-  return payload;
-}
-
 /** The batch header at `at`, or undefined when no whole and valid one of that segment is there. */
 export function parseBatchHeader(bytes: Buffer, at: number, nonce: Uint8Array): BatchHeader | undefined {
   if (at + BATCH_HEADER_SIZE_BYTES > bytes.length) return undefined;
@@ -213,12 +200,13 @@ export function isUnwritten(bytes: Buffer, at: number, { previousMark }: Segment
 
 /** The records of a batch that was checked before: in one copy of it, so that they do not keep the segment in memory. */
 export function* recordsOf(bytes: Buffer, at: number, header: BatchHeader): Generator<Uint8Array> {
-  const payload = gathered(bytes, at, header.payloadSizeBytes);
+  const from = at + BATCH_HEADER_SIZE_BYTES;
+  const payload = withoutMarks(from, header.payloadSizeBytes, (into) => bytes.copy(into, 0, from));
   let position = 0;
   for (let i = 0; i < header.recordCount; i++) {
     const start = position + RECORD_HEADER_SIZE_BYTES;
-    position = start + payload.readUInt32BE(position);
-    yield new Uint8Array(payload.buffer, payload.byteOffset + start, position - start);
+    position = start + readU32(payload, position);
+    yield payload.subarray(start, position);
   }
 }
 

@@ -1,7 +1,8 @@
 /** Reads single records of an open log again, so that what is on disk need not stay in memory. */
-import { closeSync, openSync, readSync } from "node:fs";
+import { closeSync, openSync } from "node:fs";
 import type { LogReader } from "../consensus/past-bodies.ts";
 import { offsetOf, RECORD_HEADER_SIZE_BYTES, withoutMarks } from "./log-format.ts";
+import { readInto } from "./log-segment.ts";
 
 const FIRST_CAPACITY = 1024;
 
@@ -70,7 +71,9 @@ export class RecordReader implements LogReader {
     const { offset, sizeBytes } = segment.places.at(index);
     try {
       const fd = this.#descriptorOf(segment.path);
-      return withoutMarks(offset, sizeBytes, (into) => readAll(fd, into, offset));
+      return withoutMarks(offset, sizeBytes, (into) => {
+        if (readInto(fd, into, offset) < into.length) throw new Error("the file ends within a record");
+      });
     } catch (error) {
       if (this.#toldOf !== segment.path) this.#onUnreadable(segment.path, error);
       this.#toldOf = segment.path;
@@ -88,13 +91,5 @@ export class RecordReader implements LogReader {
   close(): void {
     if (this.#open !== undefined) closeSync(this.#open.fd);
     this.#open = undefined;
-  }
-}
-
-function readAll(fd: number, into: Buffer, offset: number): void {
-  for (let at = 0; at < into.length; ) {
-    const count = readSync(fd, into, at, into.length - at, offset + at);
-    if (count === 0) throw new Error("the file ends within a record");
-    at += count;
   }
 }

@@ -229,13 +229,17 @@ function scanSegment(bytes: Buffer, segment: SegmentHeader, from: Position | und
   let ending: Ending | undefined;
   while (ending === undefined) {
     const header = parseBatchHeader(bytes, at, segment.nonce);
-    const finding = header ? faultOf(bytes, at, header, position) : missingBatch(bytes, at, segment);
-    if (finding !== undefined || !header) {
-      ending = endingAt(bytes, at, segment, header, finding, position);
+    if (header === undefined) {
+      ending = endingAt(bytes, at, segment, header, missingBatch(bytes, at, segment), position);
+      break;
+    }
+    const sizes = checkedSizes(bytes, at, header, position);
+    if (typeof sizes === "string") {
+      ending = endingAt(bytes, at, segment, header, sizes, position);
       break;
     }
     firstSequence ??= header.firstSequence;
-    places.addBatch(at, recordSizes(bytes, at, header)!);
+    places.addBatch(at, sizes);
     keptFrom = Math.max(keptFrom, header.keptFrom);
     position = { nextSequence: header.firstSequence + header.recordCount, chain: header.chain };
     batches++;
@@ -256,21 +260,22 @@ function scanSegment(bytes: Buffer, segment: SegmentHeader, from: Position | und
   };
 }
 
-/** What is wrong with a batch whose header is valid, or undefined. */
-function faultOf(
+/** The sizes of the records of a batch whose header is valid, or what is wrong with it. */
+function checkedSizes(
   bytes: Buffer,
   at: number,
   header: BatchHeader,
   from: Position | undefined,
-): string | undefined {
+): number[] | string {
   if (at + batchSizeBytes(header.payloadSizeBytes) > bytes.length) return "the file ends within a batch";
   if (batchChain(bytes, at, header.payloadSizeBytes) !== header.chain) return "a batch's checksum is wrong";
-  if (recordSizes(bytes, at, header) === undefined) return "a batch's records do not fill it";
-  if (!from) return undefined;
+  const sizes = recordSizes(bytes, at, header);
+  if (sizes === undefined) return "a batch's records do not fill it";
+  if (!from) return sizes;
   if (header.firstSequence !== from.nextSequence) {
     return `a batch starts with record ${header.firstSequence} where ${from.nextSequence} is due`;
   }
-  return header.previousChain === from.chain ? undefined : "a batch does not continue the one before";
+  return header.previousChain === from.chain ? sizes : "a batch does not continue the one before";
 }
 
 /** What is wrong where no valid header is: nothing when all that follows was never written. */

@@ -65,16 +65,21 @@ export function readSegment(path: string): Buffer {
   const bytes = Buffer.allocUnsafe(statSync(path).size);
   const fd = openSync(path, "r");
   try {
-    let at = 0;
-    while (at < bytes.length) {
-      const count = readSync(fd, bytes, at, bytes.length - at, at);
-      if (count === 0) return bytes.subarray(0, at);
-      at += count;
-    }
-    return bytes;
+    return bytes.subarray(0, readInto(fd, bytes, 0));
   } finally {
     closeSync(fd);
   }
+}
+
+/** Fills `into` from that offset of the file on. Returns the count of bytes, which is less only where the file ends. */
+export function readInto(fd: number, into: Buffer, offset: number): number {
+  let at = 0;
+  while (at < into.length) {
+    const count = readSync(fd, into, at, into.length - at, offset + at);
+    if (count === 0) break;
+    at += count;
+  }
+  return at;
 }
 
 /** A descriptor whose every write is durable when it returns: one system call where write and sync are two. */
@@ -87,11 +92,7 @@ export function writeAgain(path: string, from: number, to: number): void {
   const fd = openForDurableWrites(path);
   try {
     const bytes = Buffer.allocUnsafe(to - from);
-    for (let at = 0; at < bytes.length; ) {
-      const count = readSync(fd, bytes, at, bytes.length - at, from + at);
-      assert(count > 0, "the file has what was read from it before");
-      at += count;
-    }
+    assert(readInto(fd, bytes, from) === bytes.length, "the file has what was read from it before");
     for (let at = 0; at < bytes.length; ) at += writeSync(fd, bytes, at, bytes.length - at, from + at);
   } finally {
     closeSync(fd);
