@@ -1,5 +1,6 @@
 /** Attacks on checkpoints, and on a master that needs the state of the others. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { DEFAULT_OPTIONS } from "../../src/consensus/options.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
 import { markSuspect } from "../../src/node/member-state.ts";
@@ -10,8 +11,10 @@ import { putOp, txnOf } from "./requests.ts";
 import { lyingMaster } from "./taken-over.ts";
 
 const LARGE = { key: "large", value: "x".repeat(1_000_000) };
-/** Of those: several checkpoints and segments of the log. */
-const LARGE_COUNT = 100;
+/** Of those: a checkpoint, and a segment of the log. */
+const LARGE_COUNT = 17;
+/** Logs are cut by stable checkpoints alone, and where one comes too quickly after the other some never are. */
+const STABLE_COUNT = DEFAULT_OPTIONS.keptCheckpoints + 2;
 /** When the liar of `slowParts` has begun to keep its checkpoints to itself, and the master is still away. */
 const PRIVATE_CHECKPOINT_MS = 2_200;
 
@@ -21,7 +24,13 @@ const PRIVATE_CHECKPOINT_MS = 2_200;
  */
 export async function outgrowLogs({ cluster, target }: Arena): Promise<void> {
   await calling(cluster, target, async (client) => {
-    for (let i = 0; i < LARGE_COUNT; i++) await client.call(rpcs.put, LARGE);
+    const lastStable = async () => (await client.call(kmmrRpcs.signedState, {})).instance;
+    for (let stable = 0; stable < STABLE_COUNT; stable++) {
+      const before = await lastStable();
+      for (let i = 0; i < LARGE_COUNT; i++) await client.call(rpcs.put, LARGE);
+      // Not each instance may have a checkpoint behind it.
+      while ((await lastStable()) === before) await client.call(rpcs.put, { ...LARGE, value: "" });
+    }
     const { header } = await client.call(rpcs.put, { ...LARGE, value: "" });
     await client.call(rpcs.compact, { revision: header?.revision ?? 0 });
     await client.call(kmmrRpcs.signState, {});
@@ -32,8 +41,9 @@ export async function outgrowLogs({ cluster, target }: Arena): Promise<void> {
 /** Where it got by without a transfer there was nothing to attack. */
 export async function expectTransfer({ cluster, delays }: Arena): Promise<void> {
   const last = cluster.members.at(-1)!;
-  const done = await metricOf(cluster, last, 'kmmr_transfers_total{phase="done"}');
-  if (!(done > 0)) delays.add(`${last.name} has taken no state`);
+  const count = (phase: string) => metricOf(cluster, last, `kmmr_transfers_total{phase="${phase}"}`);
+  if (!((await count("done")) > 0))
+    delays.add(`${last.name} has taken no state, and begun ${await count("start")} transfers`);
 }
 
 /** So many bytes that a checkpoint is due every two or three seconds. */
@@ -71,7 +81,9 @@ export const slowParts: Attack = lyingMaster(
       await sleep(PRIVATE_CHECKPOINT_MS);
       // A checkpoint is due after so many bytes.
       await calling(cluster, cluster.members[0]!, (client) =>
-        Promise.all(Array.from({ length: 17 }, () => client.call(rpcs.put, LARGE).catch(unanswered))),
+        Promise.all(
+          Array.from({ length: LARGE_COUNT }, () => client.call(rpcs.put, LARGE).catch(unanswered)),
+        ),
       );
     },
   },

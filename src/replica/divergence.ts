@@ -165,7 +165,8 @@ export class Divergence {
   }
 
   #settle(): void {
-    if (this.#redoneTo > 0) this.#host.stateSync.repair(undefined);
+    // One that is right, but cannot go on, still needs a newer one.
+    if (this.#redoneTo > 0 && !this.#host.isTooOld()) this.#host.stateSync.repair(undefined);
     this.#redoneTo = 0;
   }
 

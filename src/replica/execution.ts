@@ -49,6 +49,8 @@ import type { WriteTrail } from "./write-trail.ts";
 /** Bytes executed in one go, and instances: a member that has much to execute hears others in between. */
 const SLICE_SIZE_BYTES = 1 << 20;
 const SLICE_INSTANCES = 256;
+/** So many checkpoints' worth of decisions wait in memory. While a state is on its way hundreds of megabytes may come. */
+const WAITING_CHECKPOINTS = 2;
 const scratch = new Writer(512);
 
 export interface ExecutionHost {
@@ -70,10 +72,13 @@ export interface ExecutionHost {
   chosen(choice: ExecutionChoice): void;
   /** `durationMs` is the time since the proposal was seen, where it was. */
   executed(cid: number, hash: Uint8Array, durationMs: number | undefined): void;
+  /** This instance is the next, and cannot be had here any more: only a newer state helps. */
+  lost(cid: number): void;
 }
 
-interface Executable {
-  readonly entry: Pick<DecidedEntry, "cid" | "digest" | "value" | "bundles">;
+interface Executable extends Pick<DecidedEntry, "cid" | "digest" | "value"> {
+  /** Undefined in a long queue: they are taken from the history, or its log, when their turn comes. */
+  readonly bundles: readonly Bundle[] | undefined;
   /** Encoded origin table as of this instance. */
   readonly table: Uint8Array;
   /** When its proposal was seen, by the clock of timers; 0 where it was learned otherwise. */
@@ -127,19 +132,26 @@ export class Execution {
   get waitsForProof(): boolean {
     const { core, cluster } = this.#host;
     if (!core.isEnding || core.isEndProven || this.#last + 1 < core.lastDecided) return false;
-    const next = this.#decided.at(-1)?.entry;
+    const next = this.#decided.at(-1);
     if (next === undefined) return false;
     // Messages come meanwhile, and each asks again.
     if (this.#awaited?.cid !== next.cid) {
-      this.#awaited = { cid: next.cid, endsView: cluster.endsView(next.bundles) };
+      this.#awaited = { cid: next.cid, endsView: cluster.endsView(this.#bundlesOf(next) ?? []) };
     }
     return this.#awaited.endsView;
   }
 
   /** The next instance is decided. */
-  decided(entry: DecidedEntry, proposedAtMs: number): void {
-    this.#host.core.table.write(scratch);
-    this.#decided.push({ entry, table: scratch.finishShared(), proposedAtMs });
+  decided({ cid, digest, value, bundles }: DecidedEntry, proposedAtMs: number): void {
+    const { table, history, options } = this.#host.core;
+    const isSoon = history.sizeBytesAfter(this.#last) <= WAITING_CHECKPOINTS * options.checkpointSizeBytes;
+    table.write(scratch);
+    const held = isSoon ? bundles : undefined;
+    this.#decided.push({ cid, digest, value, bundles: held, table: scratch.finishShared(), proposedAtMs });
+  }
+
+  #bundlesOf({ cid, bundles }: Executable): readonly Bundle[] | undefined {
+    return bundles ?? decidedBundles(this.#host.core, cid);
   }
 
   /** Executes some of what is decided, while `mayGoOn`. */
@@ -150,7 +162,13 @@ export class Execution {
     let sizeBytes = 0;
     while (count < Math.min(this.#decided.length, SLICE_INSTANCES) && sizeBytes < SLICE_SIZE_BYTES) {
       if (!mayGoOn()) break;
-      sizeBytes += this.#execute(this.#decided[count]!);
+      const next = this.#decided[count]!;
+      const bundles = this.#bundlesOf(next);
+      if (bundles === undefined) {
+        this.#host.lost(next.cid);
+        break;
+      }
+      sizeBytes += this.#execute(next, bundles);
       count += 1;
     }
     this.#decided.splice(0, count);
@@ -158,9 +176,8 @@ export class Execution {
   }
 
   /** Returns the bytes that it was about: those of the bodies or, where that is more, of what they changed, and read. */
-  #execute({ entry, table, proposedAtMs }: Executable): number {
+  #execute({ cid, digest, value, table, proposedAtMs }: Executable, bundles: readonly Bundle[]): number {
     const { core, store, hasher, checkpoints, cluster, outputs } = this.#host;
-    const { cid, digest, value, bundles } = entry;
     // Leases expire by the batch's time, the same everywhere; never by a clock of this machine.
     store.beginBatch(value.timestampMs);
     this.#host.broadcasts.beginBatch();
@@ -357,31 +374,30 @@ export class Execution {
     return this.#beginning.position;
   }
 
-  /**
-   * From now on what was decided behind this position is to be executed, as the history has it. Returns the first
-   * instance that it does not have any more; undefined when all is there.
-   */
-  continueFrom(position: AppliedPosition): number | undefined {
+  /** From now on what was decided behind this position is to be executed, as the history has it. */
+  continueFrom(position: AppliedPosition): void {
     const { core } = this.#host;
     const table = new OriginTable(core.membership.n);
     table.read(new Reader(position.table));
     this.#decided = [];
-    const decided: Executable[] = [];
     for (let cid = position.cid + 1; cid <= core.lastDecided; cid++) {
-      const bundles = decidedBundles(core, cid);
-      if (bundles === undefined) return cid;
-      const kept = core.history.get(cid)!;
+      const kept = core.history.get(cid);
+      if (kept === undefined) {
+        this.#host.lost(cid);
+        return;
+      }
       const value = decodeValue(kept.encodedValue);
       table.advance(value.bundles);
-      const w = new Writer(64);
-      table.write(w);
-      decided.push({
-        entry: { cid, digest: kept.digest, value, bundles },
-        table: w.finish(),
+      table.write(scratch);
+      const origins = scratch.finishShared();
+      this.#decided.push({
+        cid,
+        digest: kept.digest,
+        value,
+        bundles: undefined,
+        table: origins,
         proposedAtMs: 0,
       });
     }
-    this.#decided = decided;
-    return undefined;
   }
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Core } from "../consensus/core.ts";
 import { KeptDecision } from "../consensus/decision-history.ts";
-import { decodeMessage } from "../consensus/messages.ts";
+import { decodeMessage, type Message } from "../consensus/messages.ts";
 import { decidedBundles, PastBodies } from "../consensus/past-bodies.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
 import { changeTo } from "./testing/operator.ts";
@@ -124,6 +124,62 @@ test("also where its first questions for one come too soon after the last checkp
   assert.ok(!node.replica.serving);
   cluster.run(45_000);
   assert.ok(node.replica.serving);
+});
+
+test("also where what it could execute again is found right only after that", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 16 });
+  cluster.run(50);
+  write(cluster, 20);
+  const node = cluster.nodes[1]!;
+  const late: [number, Message][] = [];
+  let takesState = false;
+  cluster.drop = (from, to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (to !== 1 || message.type === "checkpointCertificate") return false;
+    if (message.type === "stateReply") return !takesState;
+    // Votes say what came of the instance before theirs. Those for later ones make it write its log.
+    if (from === 0 || (message.type === "write" && message.cid > 24)) return false;
+    late.push([from, message]);
+    return true;
+  };
+  node.replica.store.noteDamage();
+  write(cluster, 3);
+  cluster.run(1_000);
+  const [read, lastKept] = [node.read.bind(node), node.replica.nextSequence - 1];
+  node.read = (sequence) => (sequence > lastKept ? undefined : read(sequence));
+  write(cluster, 1);
+  cluster.run(1_000);
+  write(cluster, 3);
+  takesState = true;
+  for (let i = 0; i < 5_000 && !cluster.traces.some(({ event }) => event.kind === "mended"); i++)
+    cluster.run(1);
+  cluster.run(2);
+  assert.equal(node.replica.store.revision, 24);
+  cluster.drop = () => false;
+  for (const [from, message] of late) cluster.send(from, 1, message);
+  cluster.run(20_000);
+  assert.equal(node.replica.store.revision, 28);
+});
+
+test("what was decided while a state was on its way is read a little in each turn", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 16 });
+  cluster.run(50);
+  write(cluster, 20);
+  const node = cluster.nodes[1]!;
+  cluster.drop = (_, to, bytes) => to === 1 && decodeMessage(bytes).type === "stateReply";
+  node.replica.store.noteDamage();
+  write(cluster, 6, 1_000_000);
+  let [readBefore, readAtOnce] = [node.readCount, 0];
+  cluster.observe = (member) => {
+    if (member !== 1) return;
+    readAtOnce = Math.max(readAtOnce, node.readCount - readBefore);
+    readBefore = node.readCount;
+  };
+  cluster.drop = () => false;
+  cluster.run(5_000);
+  assert.equal(node.replica.store.revision, 27);
+  assert.ok(node.readCount >= 5);
+  assert.ok(readAtOnce <= 6, `${readAtOnce} records in one turn`);
 });
 
 test("who missed a change of members is led to the new view when the log of the old one is cut", () => {

@@ -215,6 +215,10 @@ export class Replica {
         if (id >= 0) outputs.push({ type: "clusterResult", id, result });
       },
       chosen: (choice) => this.#divergence.chosen(choice),
+      lost: (cid) => {
+        this.#isTooOld = true;
+        this.#stateSync.repair(cid);
+      },
       executed: (cid, hash, durationMs) => {
         this.#divergence.executed(cid, hash);
         // Behind the end of the view others may have acknowledged what is not executed here: reads ask again in the next.
@@ -700,10 +704,8 @@ export class Replica {
     this.#divergence.begin(position.cid, position.executionHash);
     this.#divergence.replaced(position.cid, differences);
     this.#reads.restart();
-    const missing = this.#execution.continueFrom(position);
-    // The history begins later than this state ends: only a newer state helps.
-    this.#isTooOld = missing !== undefined;
-    if (missing !== undefined) this.#stateSync.repair(missing);
+    this.#isTooOld = false;
+    this.#execution.continueFrom(position);
     this.#own.giveUpDecided();
     this.#outputs.trace({ kind: "transfer", cid: position.cid, phase: "done" });
     this.#outputs.push({ type: "revision", revision: this.store.revision });
