@@ -25,6 +25,8 @@ const DECISIONS_WAIT_MAX_MS = 2000;
 const DECISIONS_INTERVAL_MS = 5;
 /** What is left of a member's cost each time that another one is asked. */
 const COST_KEPT = 0.8;
+/** One that gave no answer is passed over for so many times that wait, at most: a liar with late answers would else seem better. */
+const PASSED_OVER_WAITS = 5;
 /** What a run costs its sender that is not taken, in signature checks: to find that out may take 8 MiB of hashing. */
 const UNUSED_RUN_UNITS = 128;
 /** Of the same units: what it takes to read a decision from the log, and one more for so many bytes, for which the disk may be waited. */
@@ -96,6 +98,7 @@ export function askDecisions(core: Core): void {
     // A learner's question waits there while there is nothing to tell.
     const waitedMs = now - Math.max(peer.decisionsAskedAtMs, core.lag.behindSinceMs);
     peer.decisionCostMs = Math.max(peer.decisionCostMs, waitedMs);
+    peer.passedOverForMs = PASSED_OVER_WAITS * waitedMs;
   }
   core.lag.decisionsAskedAtMs = now;
   const { n } = core.membership;
@@ -142,15 +145,44 @@ export function onDecisionsRequest(core: Core, from: number, first: number): voi
     return;
   }
   if (first > core.lastDecided || !core.mayAnswer("decisions", from, DECISIONS_INTERVAL_MS)) return;
-  if (giveDecisions(core, from, first)) return;
+  answerMember(core, from, first);
+}
+
+function answerMember(core: Core, to: number, first: number): void {
+  // Without any answer it would take this member for a slow one, and a liar for the best.
+  const waits = waitsForLog(core, to, first);
+  core.peers[to]!.wantsFromLog = waits ? first : 0;
+  if (waits || giveDecisions(core, to, first)) return;
   completeCertificate(core);
-  sayDecided(core, from, first);
+  sayDecided(core, to, first);
+}
+
+/** Whether decisions from `first` on would be read from the log, and that peer has had its share of that for now. */
+function waitsForLog({ history, logBudget, monotonicMs }: Core, to: number, first: number): boolean {
+  const kept = history.get(first) ?? history.get(first + 1);
+  return kept !== undefined && kept.bodies === undefined && !logBudget.allows(to, monotonicMs);
+}
+
+/** On ticks: answers what has waited for a budget of reads. */
+export function answerFromLog(core: Core): void {
+  for (const [to, { wantsFromLog: from, isShutOut }] of core.peers.entries()) {
+    if (from > 0 && !isShutOut) chargeAnswer(core, to, from, () => answerMember(core, to, from));
+  }
+}
+
+/** For an answer that is given later than its question came. */
+function chargeAnswer(core: Core, to: number, from: number, answer: () => void): void {
+  const sentBefore = core.sentSizeBytes;
+  answer();
+  if (core.sentSizeBytes > sentBefore)
+    core.charge(to, { type: "decisionsRequest", from }, 0, core.sentSizeBytes - sentBefore);
 }
 
 /** A learner's question waits here: it hears of a decision as soon as that can be proven, and members that nobody follows do nothing. */
 function answerLearner(core: Core, to: number, learner: Learner): void {
   if (learner.wants === 0 || learner.wants > core.lastDecided) return;
   if (core.monotonicMs - learner.answeredAtMs < LEARNER_INTERVAL_MS) return;
+  if (waitsForLog(core, to, learner.wants)) return;
   if (!giveDecisions(core, to, learner.wants)) {
     completeCertificate(core, LEARNER_INTERVAL_MS);
     return;
@@ -163,10 +195,7 @@ function answerLearner(core: Core, to: number, learner: Learner): void {
 export function answerLearners(core: Core): void {
   for (const [i, learner] of core.learners.entries()) {
     const to = core.membership.n + i;
-    const question = { type: "decisionsRequest", from: learner.wants } as const;
-    const sentBefore = core.sentSizeBytes;
-    answerLearner(core, to, learner);
-    if (core.sentSizeBytes > sentBefore) core.charge(to, question, 0, core.sentSizeBytes - sentBefore);
+    chargeAnswer(core, to, learner.wants, () => answerLearner(core, to, learner));
   }
 }
 
@@ -217,8 +246,6 @@ function sendDecisions(
   end: number,
   certificate: DecisionCertificate,
 ): void {
-  // It asks the next member then.
-  if (core.history.get(first)!.bodies === undefined && !core.logBudget.allows(to, core.monotonicMs)) return;
   const instances: DecidedInstance[] = [];
   for (let cid = first; cid <= end; cid++) {
     const kept = core.history.get(cid)!;
@@ -264,7 +291,7 @@ export function onDecisions(
   if (core.lag.decisionsAskedAtMs > 0) {
     // Answers may be large and links slow: asked too early, each member sends the same.
     const tookMs = core.monotonicMs - core.lag.decisionsAskedAtMs;
-    if (wasAsked) core.peers[from]!.decisionCostMs = tookMs / (last - core.lastDecided);
+    if (wasAsked) noteAnswer(core, from, tookMs, last - core.lastDecided);
     core.lag.decisionsWaitMs = Math.min(
       Math.max(2 * tookMs, core.options.resendIntervalMs),
       DECISIONS_WAIT_MAX_MS,
@@ -294,6 +321,16 @@ export function onDecisions(
     if (decidedByOthers(core) > core.lastDecided) askDecisions(core);
     else if (isFollowed) askFor(core, from);
   });
+}
+
+/** The member that was asked has taken so long for so many decisions. */
+function noteAnswer({ peers }: Core, from: number, tookMs: number, count: number): void {
+  for (const peer of peers) {
+    if (peer.passedOverForMs > 0 && peer.passedOverForMs <= tookMs) peer.decisionCostMs = 0;
+    peer.passedOverForMs = Math.max(0, peer.passedOverForMs - tookMs);
+  }
+  peers[from]!.decisionCostMs = tookMs / count;
+  peers[from]!.passedOverForMs = 0;
 }
 
 interface CheckedInstance {

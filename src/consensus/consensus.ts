@@ -10,7 +10,13 @@ import { JUMP_MIN_MS } from "./agreed-clock.ts";
 import { advance, presign } from "./agreement.ts";
 import { askWhoHears } from "./alone.ts";
 import { bundleDigest, encodeBundleBody, readBundle } from "./bundle.ts";
-import { answerLearners, askForDecisions, onDecisions, onDecisionsRequest } from "./catch-up.ts";
+import {
+  answerFromLog,
+  answerLearners,
+  askForDecisions,
+  onDecisions,
+  onDecisionsRequest,
+} from "./catch-up.ts";
 import { keepCertified, onAcceptRequest, signCertifying } from "./certifying.ts";
 import { Core, type CoreConfig } from "./core.ts";
 import { settleDoubts } from "./dissent.ts";
@@ -99,6 +105,7 @@ export class Consensus {
     signCertifying(core, true);
     keepCertified(core);
     answerLearners(core);
+    answerFromLog(core);
   }
 
   /** What may be done while the disk and the others work. */

@@ -30,9 +30,13 @@ export class Peer {
   held: readonly HeldRun[] = [];
   /** What each decision that was learned from it took, or how long it left a question for them without an answer. */
   decisionCostMs = 0;
+  /** After it gave no answer: for how long others may still keep this member waiting before it is tried again. */
+  passedOverForMs = 0;
   decisionsAskedAtMs = 0;
   /** Whether it has not answered that yet. */
   owesDecisions = false;
+  /** The first of the decisions that it has asked for, while that waits for its budget of reads; else 0. */
+  wantsFromLog = 0;
   /** Values that it had to ask this member for: with more of them the leader seems to leave it out (left-out.ts). */
   readonly valueRequests = new Fading(REQUESTS_HALVE_MS);
   /** Bytes of its bundles that were decided since rations were last given (rations.ts). */
