@@ -179,6 +179,7 @@ class Executor {
       giveUp() {},
       chosen() {},
       executed() {},
+      lost() {},
     });
     this.#execution.load();
   }

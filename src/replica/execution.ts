@@ -2,7 +2,7 @@
  * Executes what is decided, in order, on the store: the same on every member. What decides an execution beside the
  * operations is part of the state, as is how far it goes (position-row.ts).
  */
-import { DecodeError, Reader, Writer } from "../base/codec.ts";
+import { DecodeError, Reader } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
 import type { Bundle } from "../consensus/bundle.ts";
 import type { Core } from "../consensus/core.ts";
@@ -14,7 +14,6 @@ import { decidedBundles } from "../consensus/past-bodies.ts";
 import type { AppliedPosition } from "../consensus/recovery.ts";
 import { shutOut } from "../consensus/shut-out.ts";
 import { takeMove } from "../consensus/turns.ts";
-import { decodeValue } from "../consensus/value.ts";
 import type { Store } from "../store/store.ts";
 import type { OperationResult } from "../store/types.ts";
 import { isBroadcast } from "./broadcast-request.ts";
@@ -29,6 +28,7 @@ import {
   isClusterOperation,
 } from "./cluster-operation.ts";
 import type { ClusterState } from "./cluster-state.ts";
+import { bundlesOf, type Executable, executablesAfter, newExecutable } from "./executables.ts";
 import type { ExecutionChoice } from "./execution-choice.ts";
 import { namesOf } from "./operation-names.ts";
 import type { Outputs } from "./outputs.ts";
@@ -49,9 +49,6 @@ import type { WriteTrail } from "./write-trail.ts";
 /** Bytes executed in one go, and instances: a member that has much to execute hears others in between. */
 const SLICE_SIZE_BYTES = 1 << 20;
 const SLICE_INSTANCES = 256;
-/** So many checkpoints' worth of decisions wait in memory. While a state is on its way hundreds of megabytes may come. */
-const WAITING_CHECKPOINTS = 2;
-const scratch = new Writer(512);
 
 export interface ExecutionHost {
   readonly core: Core;
@@ -74,15 +71,6 @@ export interface ExecutionHost {
   executed(cid: number, hash: Uint8Array, durationMs: number | undefined): void;
   /** This instance is the next, and cannot be had here any more: only a newer state helps. */
   lost(cid: number): void;
-}
-
-interface Executable extends Pick<DecidedEntry, "cid" | "digest" | "value"> {
-  /** Undefined in a long queue: they are taken from the history, or its log, when their turn comes. */
-  readonly bundles: readonly Bundle[] | undefined;
-  /** Encoded origin table as of this instance. */
-  readonly table: Uint8Array;
-  /** When its proposal was seen, by the clock of timers; 0 where it was learned otherwise. */
-  readonly proposedAtMs: number;
 }
 
 export class Execution {
@@ -136,22 +124,14 @@ export class Execution {
     if (next === undefined) return false;
     // Messages come meanwhile, and each asks again.
     if (this.#awaited?.cid !== next.cid) {
-      this.#awaited = { cid: next.cid, endsView: cluster.endsView(this.#bundlesOf(next) ?? []) };
+      this.#awaited = { cid: next.cid, endsView: cluster.endsView(bundlesOf(core, next) ?? []) };
     }
     return this.#awaited.endsView;
   }
 
   /** The next instance is decided. */
-  decided({ cid, digest, value, bundles }: DecidedEntry, proposedAtMs: number): void {
-    const { table, history, options } = this.#host.core;
-    const isSoon = history.sizeBytesAfter(this.#last) <= WAITING_CHECKPOINTS * options.checkpointSizeBytes;
-    table.write(scratch);
-    const held = isSoon ? bundles : undefined;
-    this.#decided.push({ cid, digest, value, bundles: held, table: scratch.finishShared(), proposedAtMs });
-  }
-
-  #bundlesOf({ cid, bundles }: Executable): readonly Bundle[] | undefined {
-    return bundles ?? decidedBundles(this.#host.core, cid);
+  decided(entry: DecidedEntry, proposedAtMs: number): void {
+    this.#decided.push(newExecutable(this.#host.core, entry, this.#last, proposedAtMs));
   }
 
   /** Executes some of what is decided, while `mayGoOn`. */
@@ -163,7 +143,7 @@ export class Execution {
     while (count < Math.min(this.#decided.length, SLICE_INSTANCES) && sizeBytes < SLICE_SIZE_BYTES) {
       if (!mayGoOn()) break;
       const next = this.#decided[count]!;
-      const bundles = this.#bundlesOf(next);
+      const bundles = bundlesOf(this.#host.core, next);
       if (bundles === undefined) {
         this.#host.lost(next.cid);
         break;
@@ -376,28 +356,8 @@ export class Execution {
 
   /** From now on what was decided behind this position is to be executed, as the history has it. */
   continueFrom(position: AppliedPosition): void {
-    const { core } = this.#host;
-    const table = new OriginTable(core.membership.n);
-    table.read(new Reader(position.table));
-    this.#decided = [];
-    for (let cid = position.cid + 1; cid <= core.lastDecided; cid++) {
-      const kept = core.history.get(cid);
-      if (kept === undefined) {
-        this.#host.lost(cid);
-        return;
-      }
-      const value = decodeValue(kept.encodedValue);
-      table.advance(value.bundles);
-      table.write(scratch);
-      const origins = scratch.finishShared();
-      this.#decided.push({
-        cid,
-        digest: kept.digest,
-        value,
-        bundles: undefined,
-        table: origins,
-        proposedAtMs: 0,
-      });
-    }
+    const decided = executablesAfter(this.#host.core, position);
+    this.#decided = decided ?? [];
+    if (decided === undefined) this.#host.lost(position.cid + 1);
   }
 }
