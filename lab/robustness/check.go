@@ -8,10 +8,16 @@ import (
 )
 
 // check finds out what became of requests without an answer, and whether all answers fit one order. The workers stopped at endedAt.
-func check(workers []*worker, watchers []*watcher, last, endedAt int64) report {
+func check(workers []*worker, watchers []*watcher, asked compactions, last, endedAt int64) report {
 	wrong := complaints{}
 	h := readHistory(watchers, last, &wrong)
+	h.compactions = asked
 	result := report{Revisions: last}
+	for _, c := range asked {
+		if c.acknowledged {
+			result.Compactions++
+		}
+	}
 	owners := map[int64]bool{}
 	var operations []porcupine.Operation
 	var acknowledged []int64
@@ -22,12 +28,7 @@ func check(workers []*worker, watchers []*watcher, last, endedAt int64) report {
 		}
 		for _, s := range w.watches {
 			checkWatch(h, s, &wrong)
-			result.Watches++
-			result.WatchEvents += len(s.events)
-			result.Resumed += s.resumed
-			if s.progress > 0 {
-				result.Progressed++
-			}
+			result.countWatch(s)
 		}
 		for _, op := range w.done {
 			result.Asked++
@@ -38,6 +39,8 @@ func check(workers []*worker, watchers []*watcher, last, endedAt int64) report {
 			if op.ranged != nil {
 				// It has no name to be found by; checkRange looks at its revision.
 				revision, written = op.revision, op.wrote
+				checkReadable(h, op, &wrong)
+				result.countRead(op)
 			}
 			switch {
 			case op.wrote && !written:
@@ -55,7 +58,7 @@ func check(workers []*worker, watchers []*watcher, last, endedAt int64) report {
 				// Without an answer, and done: at the latest when somebody saw it.
 				result.Unknown++
 				op.wrote, op.revision, op.back = true, revision, h.seenAt[revision]
-			case op.refused:
+			case op.refused, op.ranged != nil && op.ranged.isCompacted():
 				continue
 			case op.revision == 0:
 				result.Failed++

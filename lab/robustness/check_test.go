@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -16,12 +17,13 @@ var onlyA, all = span{a, false}, span{ours, true}
 
 // story is what one client and one watcher saw of a store that a test plays. Each request takes a second.
 type story struct {
-	worker   worker
-	watcher  watcher
-	others   []*watcher
-	keys     map[string]*mvccpb.KeyValue
-	revision int64
-	now      int64
+	worker      worker
+	watcher     watcher
+	others      []*watcher
+	compactions compactions
+	keys        map[string]*mvccpb.KeyValue
+	revision    int64
+	now         int64
 }
 
 // change: a deletion has no value.
@@ -79,6 +81,7 @@ func (s *story) watched(watch shortWatch, seen ...int) *shortWatch {
 	for _, i := range seen {
 		event := s.watcher.events[i]
 		watch.events = append(watch.events, &clientv3.Event{Type: event.Type, Kv: event.Kv})
+		watch.at = append(watch.at, s.now)
 		if watch.prevKv {
 			watch.events[len(watch.events)-1].PrevKv = event.PrevKv
 		}
@@ -89,7 +92,7 @@ func (s *story) watched(watch shortWatch, seen ...int) *shortWatch {
 
 // answer is that of a range read, or with deletes of a DeleteRange.
 func answer(of span, deletes bool, kvs ...*mvccpb.KeyValue) operation {
-	return operation{ranged: &ranged{of, deletes, kvs, int64(len(kvs))}}
+	return operation{ranged: &ranged{span: of, deletes: deletes, kvs: kvs, count: int64(len(kvs))}}
 }
 
 // deleted notes a DeleteRange that was answered with these keys, and for which the store makes these changes.
@@ -111,7 +114,7 @@ func judge(play func(s *story)) report {
 	s := &story{keys: map[string]*mvccpb.KeyValue{}, revision: 1}
 	s.ask(operation{name: "0", puts: []string{a, b}, lease: 7}, change{a, "0", 7}, change{b, "0", 7})
 	play(s)
-	return check([]*worker{&s.worker}, append([]*watcher{&s.watcher}, s.others...), s.revision, s.now)
+	return check([]*worker{&s.worker}, append([]*watcher{&s.watcher}, s.others...), s.compactions, s.revision, s.now)
 }
 
 func TestRightHistoryPasses(t *testing.T) {
@@ -141,7 +144,7 @@ func TestRightRangesAndWatchesPass(t *testing.T) {
 		s.watched(shortWatch{span: onlyA, earliest: 3, start: 5}, 3, 4)
 		s.watched(shortWatch{span: onlyA, start: 7, progress: 7})
 	})
-	if len(result.Violations) > 0 || len(untried(result)) > 0 || result.Watches != 5 || result.WatchEvents != 11 {
+	if len(result.Violations) > 0 || result.Resumed != 1 || result.Progressed != 1 || result.Watches != 5 || result.WatchEvents != 11 {
 		t.Fatalf("%+v", result)
 	}
 }
@@ -161,11 +164,12 @@ func TestDeletesWithoutAnAnswerMayBeDone(t *testing.T) {
 	}
 }
 
-func TestARunWithoutWatchesFails(t *testing.T) {
-	if said := untried(report{Watches: 1}); len(said) != 3 {
+func TestARunThatTriedTooLittleFails(t *testing.T) {
+	if said := untried(report{Watches: 1}); len(said) != 8 {
 		t.Error(said)
 	}
-	if said := untried(report{Watches: 1, WatchEvents: 1, Progressed: 1}); !slices.Equal(said, complaints{"no watch was resumed"}) {
+	result := report{WatchEvents: 1, Progressed: 1, Compactions: 1, CompactedWatches: 1, CompactedReads: 1, PastReads: 1, Streams: 1}
+	if said := untried(result); !slices.Equal(said, complaints{"no watch was resumed"}) {
 		t.Error(said)
 	}
 }
@@ -175,7 +179,7 @@ func TestWhatComesAfterTheEndDoesNotCount(t *testing.T) {
 	s.ask(operation{name: "0", puts: []string{a}}, change{a, "0", 0})
 	slow := &watcher{events: s.watcher.events, at: s.watcher.at}
 	s.store(change{"of a liar", "1", 0})
-	if result := check([]*worker{&s.worker}, []*watcher{&s.watcher, slow}, 2, s.now); len(result.Violations) > 0 {
+	if result := check([]*worker{&s.worker}, []*watcher{&s.watcher, slow}, nil, 2, s.now); len(result.Violations) > 0 {
 		t.Fatal(result.Violations)
 	}
 }
@@ -198,9 +202,77 @@ func TestManyRequestsAtOnceAreJudgedSoon(t *testing.T) {
 }
 
 func TestAStoreThatNeverAnswersFails(t *testing.T) {
-	result := check(nil, []*watcher{{}}, 1, int64(25*time.Second))
+	result := check(nil, []*watcher{{}}, nil, 1, int64(25*time.Second))
 	if len(result.Violations) != 1 || result.LongestMs != 25_000 {
 		t.Fatalf("%+v", result)
+	}
+}
+
+// Each case comes after threePuts and these compactions: at 3 acknowledged, at 4 without an answer, at 5 only later.
+func TestWhatCompactionsExcuseAndWhatNot(t *testing.T) {
+	refused := func(r ranged) func(s *story) {
+		return func(s *story) { s.worker.done = append(s.worker.done, operation{call: s.now, back: s.now, ranged: &r}) }
+	}
+	finds := func(past int64, event int) func(s *story) {
+		return func(s *story) {
+			op := answer(onlyA, false, s.watcher.events[event].Kv)
+			op.ranged.past = past
+			s.ask(op)
+		}
+	}
+	ended := func(start, told, needed int64, seen ...int) func(s *story) {
+		return func(s *story) {
+			s.watched(shortWatch{span: onlyA, start: start, overtaken: &overtaken{told, s.now, needed}}, seen...)
+		}
+	}
+	prevKv := func(of int, kv *mvccpb.KeyValue) func(s *story) {
+		return func(s *story) {
+			s.watched(shortWatch{span: onlyA, start: 4, prevKv: true}, 3, 4).events[of].PrevKv = kv
+		}
+	}
+	gone := rpctypes.ErrCompacted
+	for name, each := range map[string]struct {
+		play func(s *story)
+		// said is empty where all is right.
+		said string
+	}{
+		"a read at the compact revision":            {finds(3, 2), ""},
+		"a read of what is compacted":               {finds(2, 0), "was answered after"},
+		"a read of the past that finds the present": {finds(4, 4), "and held"},
+		"a refusal of what may be compacted":        {refused(ranged{past: 3, err: gone}), ""},
+		"a refusal too soon":                        {refused(ranged{past: 4, err: gone}), "refused as compacted"},
+		"a refusal of the present":                  {refused(ranged{known: 3, err: gone}), "refused as compacted"},
+		"a stream that is overtaken":                {refused(ranged{known: 3, streamed: true, err: gone}), ""},
+		"a stream that nothing overtook":            {refused(ranged{known: 4, streamed: true, err: gone}), "refused as compacted"},
+		"a stream without a header":                 {refused(ranged{streamed: true, err: errNoHeader}), "without a revision"},
+		"a past that is called future":              {refused(ranged{past: 4, err: rpctypes.ErrFutureRev}), "future revision"},
+		"a watch that is overtaken":                 {ended(2, 4, 3, 0), ""},
+		"a watch ended at the compact revision":     {ended(4, 4, 4), "needed nothing before"},
+		"a watch ended too soon":                    {ended(4, 5, 4), "nobody had asked"},
+		"a compact revision that is made up":        {ended(1, 2, 1), "nobody had asked"},
+		"a watch that skips what is compacted":      {ended(2, 4, 2, 2), "as change 0"},
+		"no prev_kv at the compact revision":        {prevKv(0, nil), ""},
+		"no prev_kv above it":                       {prevKv(1, nil), "as change 1"},
+		"a wrong prev_kv at the compact revision":   {prevKv(0, &mvccpb.KeyValue{}), "as change 0"},
+	} {
+		said := strings.Join(judge(func(s *story) {
+			s.threePuts()
+			later := s.now + int64(time.Minute)
+			s.compactions = compactions{{3, s.now, s.now, true}, {4, s.now, s.now, false}, {5, later, later, true}}
+			each.play(s)
+		}).Violations, "\n")
+		if !strings.Contains(said, each.said) || each.said == "" && said != "" {
+			t.Errorf("%s: wanted %q, got %q", name, each.said, said)
+		}
+	}
+}
+
+func TestHashesAreComparedAtOneCompaction(t *testing.T) {
+	for other, wanted := range map[hashed]string{{"b", 1, 3}: "", {"b", 2, 3}: "states of members", {"b", 2, 4}: "stay compacted"} {
+		said := strings.Join(checkHashes([]hashed{{"a", 1, 3}, other}, 5), "")
+		if !strings.Contains(said, wanted) || wanted == "" && said != "" {
+			t.Errorf("wanted %q, got %q", wanted, said)
+		}
 	}
 }
 

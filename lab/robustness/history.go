@@ -24,6 +24,8 @@ type history struct {
 	changes map[int64][]*clientv3.Event
 	// foreign: revisions at which somebody else wrote keys that are not ours.
 	foreign map[int64]bool
+	// compactions that were asked for. No watcher sees them.
+	compactions compactions
 }
 
 type complaints []string

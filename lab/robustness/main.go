@@ -4,6 +4,7 @@
 // each member. At the end every acknowledged write must be there and have done what it asked, all answers must fit one order that keeps to real time
 // (porcupine), and all watchers must have seen the same changes, each once, in order, with what was there before.
 // Short random watches go from member to member, and must have seen their part of these changes.
+// One client compacts close behind: watches and reads of the past may fail for that, and for nothing else.
 package main
 
 import (
@@ -46,6 +47,13 @@ type report struct {
 	WatchEvents int `json:"watchEvents"`
 	Resumed     int `json:"resumed"`
 	Progressed  int `json:"progressed"`
+	// Compactions that were acknowledged, and the watches and reads that were told of one.
+	Compactions      int `json:"compactions"`
+	CompactedWatches int `json:"compactedWatches"`
+	CompactedReads   int `json:"compactedReads"`
+	// Reads that were answered: at a past revision, and by RangeStream.
+	PastReads int `json:"pastReads"`
+	Streams   int `json:"streams"`
 	// Of clients that know all members: requests that failed, and the longest that one took.
 	RoamingFailed    int      `json:"roamingFailed"`
 	RoamingLongestMs int64    `json:"roamingLongestMs"`
@@ -117,9 +125,11 @@ func run(s settings) {
 	}
 	working, stopWorking := context.WithCancel(context.Background())
 	var done sync.WaitGroup
+	compacting := &compactor{now: now}
+	done.Go(func() { compacting.work(working, members, watchers, s.seed) })
 	workers := make([]*worker, 0, len(s.endpoints)*s.clientsPerPoint)
 	begin := func(endpoints ...string) *worker {
-		w := newWorker(len(workers), connect(s, endpoints...), now, s)
+		w := newWorker(len(workers), connect(s, endpoints...), now, compacting, s)
 		workers = append(workers, w)
 		done.Go(func() { w.work(working) })
 		done.Go(func() { w.watch(working, members, s.seed) })
@@ -151,7 +161,7 @@ func run(s settings) {
 	}
 	stopWatching()
 	watched.Wait()
-	result := check(workers, watchers, last, endedAt)
+	result := check(workers, watchers, compacting.done, last, endedAt)
 	result.Violations = append(result.Violations, untried(result)...)
 	result.Violations = append(result.Violations, compareHashes(s, last)...)
 	result.Violations = append(result.Violations, slices.Concat(ofLeases...)...)
@@ -185,24 +195,4 @@ func settle(s settings) (int64, error) {
 		client.Close()
 	}
 	return last, nil
-}
-
-// compareHashes asks each member for the hash of all that was ever written up to a revision.
-func compareHashes(s settings, revision int64) []string {
-	hashes := map[uint32]string{}
-	for _, endpoint := range s.endpoints {
-		client := connect(s, endpoint)
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		response, err := client.HashKV(ctx, endpoint, revision)
-		cancel()
-		client.Close()
-		if err != nil {
-			return []string{fmt.Sprintf("%s gives no hash of its state: %v", endpoint, err)}
-		}
-		hashes[response.Hash] = endpoint
-	}
-	if len(hashes) > 1 {
-		return []string{fmt.Sprintf("the states of members differ at revision %d: %v", revision, hashes)}
-	}
-	return nil
 }

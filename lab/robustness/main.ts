@@ -1,8 +1,8 @@
 /**
- * `npm run robustness`: etcd's own client in Go puts, gets, deletes, compares, uses leases and watches, while members are
+ * `npm run robustness`: etcd's own client in Go puts, gets, deletes, compares, uses leases, watches and compacts, while members are
  * killed, paused, cut off, have full disks and wrong clocks, and lie;
  * then all that it saw is checked for one order that fits (porcupine, as in etcd's own robustness tests).
- * Exits with 1 when something does not fit, no random watch saw an event or was resumed, or the liar told no lie;
+ * Exits with 1 when something does not fit, watches, compactions or streams were left untried, or the liar told no lie;
  * 2 when the troubles cannot be had, 3 when another one never came or writes waited too long.
  */
 import { json } from "node:stream/consumers";
@@ -43,6 +43,11 @@ const reportSchema = z.object({
   watchEvents: z.int(),
   resumed: z.int(),
   progressed: z.int(),
+  compactions: z.int(),
+  compactedWatches: z.int(),
+  compactedReads: z.int(),
+  pastReads: z.int(),
+  streams: z.int(),
   roamingFailed: z.int(),
   roamingLongestMs: z.int(),
   violations: z.array(z.string()),
@@ -150,11 +155,14 @@ function missingForStore({ store, trouble, members }: Options): string | undefin
 function print(report: Report, missed: readonly string[]): void {
   const { asked, failed, unknownDone, revisions, expired, longestWithoutWriteMs, violations } = report;
   const { watches, watchEvents, resumed, progressed, roamingFailed, roamingLongestMs } = report;
+  const { compactions, compactedWatches, compactedReads, pastReads, streams } = report;
   process.stdout.write(
     `${asked} requests, ${failed} failed, ${unknownDone} done without an answer; ${revisions} revisions, ${expired} by the ` +
       `end of leases; longest time without an acknowledged write: ${longestWithoutWriteMs} ms\n` +
       `${watches} random watches saw ${watchEvents} events, and were resumed at another member ${resumed} times; ` +
       `${progressed} were told how far they are\n` +
+      `${compactions} compactions ended ${compactedWatches} watches and refused ${compactedReads} reads; ` +
+      `${pastReads} reads at past revisions and ${streams} streams were answered\n` +
       `of clients that know all members ${roamingFailed} requests failed; the longest took ${roamingLongestMs} ms\n`,
   );
   for (const miss of missed) process.stdout.write(`missed: ${miss}\n`);

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -30,16 +31,14 @@ type ranged struct {
 	deletes bool
 	kvs     []*mvccpb.KeyValue
 	count   int64
+	// Of a read. past: the revision that it asked for, or 0. known: the store had got so far before it began.
+	past, known int64
+	streamed    bool
+	err         error
 }
 
-func (w *worker) readRange(ctx context.Context, of span) {
-	op := operation{client: w.id, call: w.now(), ranged: &ranged{span: of}}
-	response, err := w.client.Get(ctx, of.key, of.options()...)
-	op.back = w.now()
-	if err == nil {
-		op.revision, op.ranged.kvs, op.ranged.count = response.Header.Revision, response.Kvs, response.Count
-	}
-	w.done = append(w.done, op)
+func (r *ranged) String() string {
+	return fmt.Sprintf("%+v (revision %d, streamed %v)", r.span, r.past, r.streamed)
 }
 
 // deleteRange is a read where there is nothing to delete.
@@ -69,14 +68,16 @@ func (h *history) within(of span, revision int64) []*mvccpb.KeyValue {
 	return kvs
 }
 
-// checkRange holds the answer against the keys as they were at its revision, or just before it where it deleted them.
+// checkRange holds the answer against the keys as they were at its revision, or the one that it asked for, or just before it deleted them.
 func checkRange(h *history, op operation, wrong *complaints) {
 	r, revision := op.ranged, op.revision
 	if op.wrote {
 		revision--
+	} else if r.past > 0 {
+		revision = r.past
 	}
 	if was := h.within(r.span, revision); r.count != int64(len(was)) || !slices.EqualFunc(r.kvs, was, sameKv) {
-		wrong.add("the range %+v at revision %d was answered with %d keys, %v, and held %v", r.span, revision, r.count, r.kvs, was)
+		wrong.add("the range %v at revision %d was answered with %d keys, %v, and held %v", r, revision, r.count, r.kvs, was)
 	}
 	if op.wrote && !empties(h, r.span, op.revision) {
 		wrong.add("revision %d was asked to delete %+v and did %v", op.revision, r.span, h.changes[op.revision])

@@ -66,11 +66,13 @@ type worker struct {
 	ended  []revocation
 	// watches are written by watch alone, which runs beside work.
 	watches []*shortWatch
+	// compactor is shared by all.
+	compactor *compactor
 }
 
-func newWorker(id int, client *clientv3.Client, now func() int64, s settings) *worker {
+func newWorker(id int, client *clientv3.Client, now func() int64, c *compactor, s settings) *worker {
 	random := rand.New(rand.NewSource(s.seed + int64(id)))
-	return &worker{id: id, client: client, now: now, random: random, pause: s.pause, seen: map[string]int64{}}
+	return &worker{id: id, client: client, now: now, compactor: c, random: random, pause: s.pause, seen: map[string]int64{}}
 }
 
 func (w *worker) work(ctx context.Context) {
@@ -99,10 +101,12 @@ func (w *worker) one() {
 	defer cancel()
 	key := randomKey(w.random)
 	switch choice := w.random.Intn(100); {
-	case choice < 25:
+	case choice < 18:
 		w.read(ctx, key)
+	case choice < 27:
+		w.readRange(ctx, span{randomSpan(w.random).key, true}, 0)
 	case choice < 35:
-		w.readRange(ctx, span{randomSpan(w.random).key, true})
+		w.readRange(ctx, randomSpan(w.random), w.pastRevision())
 	case choice < 60:
 		name := w.newName()
 		w.write(operation{name: name, puts: []string{key}}, func() (int64, error) {
