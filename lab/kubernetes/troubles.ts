@@ -3,7 +3,10 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
+import { moveLead, unanswered } from "../attacks/calls.ts";
+import type { Cluster } from "../clusters/cluster.ts";
 import { runKmmr } from "../clusters/command.ts";
+import { leaderOf } from "../clusters/leader.ts";
 import { LASTING_LIE, Nemesis } from "../robustness/nemesis.ts";
 import { type Api, ApiError } from "./api.ts";
 import { until } from "./flow.ts";
@@ -16,18 +19,39 @@ type Trouble = (session: Session, apis: readonly Api[]) => Promise<() => Promise
 const STATUS_MS = 60_000;
 /** Longer than a store keeps a request waiting (7 s), and than the apiservers' own writes are apart (10 s): else chance says which errors come. */
 const OUTAGE_MS = 20_000;
+const MOVE_INTERVAL_MS = 3_000;
 const calmInstead = async () => console.log("etcd cannot be told to lie: that was calm");
 
-/** They befall the last master, whose apiserver no flow asks, or whoever leads. Lies come last: a liar stays one. */
+/**
+ * They befall whoever leads. For those that last that is made the last master, whose apiserver no flow asks. Lies come last: a
+ * liar stays one.
+ */
 export const TROUBLES: Readonly<Record<string, Trouble>> = {
   none: async () => async () => {},
+  async move({ store }) {
+    const leaders = new Set<string | undefined>();
+    let isOver = false;
+    const moving = (async () => {
+      for (; !isOver; await sleep(MOVE_INTERVAL_MS)) leaders.add(await handOn(store));
+    })();
+    return async () => {
+      isOver = true;
+      await moving;
+      assert.ok(
+        store.members.filter(({ name }) => leaders.has(name)).length > 2,
+        "the lead has not gone round",
+      );
+    };
+  },
   async kill({ store }, apis) {
+    await untilLastLeads(store);
     const { name } = store.members.at(-1)!;
     store.kill(name);
     await untilUnready(apis.at(-1)!);
     return () => store.restart(name);
   },
   async pause({ store }, apis) {
+    await untilLastLeads(store);
     const pid = store.members.at(-1)!.pid!;
     process.kill(pid, "SIGSTOP");
     await untilUnready(apis.at(-1)!);
@@ -52,6 +76,7 @@ export const TROUBLES: Readonly<Record<string, Trouble>> = {
     const { store, folder } = session;
     if (store.name === "etcd") return calmInstead;
     const { name } = store.members.at(-1)!;
+    await untilLastLeads(store);
     await runKmmr(folder, "demo", "lie", name, LASTING_LIE);
     await until(`${name} lies`, async () => store.events!.some((told) => told.startsWith(`${name} lies: `)));
     return async () => assert.ok(!(await isLastShutOut(session)), "the lie has not lasted");
@@ -60,10 +85,30 @@ export const TROUBLES: Readonly<Record<string, Trouble>> = {
     const { store, folder } = session;
     if (store.name === "etcd") return calmInstead;
     const { name } = store.members.at(-1)!;
+    await untilLastLeads(store);
     await runKmmr(folder, "demo", "lie", name);
     return () => until(`${name} has lied and is shut out`, () => isLastShutOut(session));
   },
 };
+
+/** By MoveLeader, to the next in turn. Gives the name of the master that led, if one did. */
+async function handOn(store: Cluster): Promise<string | undefined> {
+  const leader = await leaderOf(store);
+  if (leader === undefined) return undefined;
+  const { members } = store;
+  const next = members[(members.findIndex(({ name }) => name === leader.name) + 1) % members.length]!;
+  await moveLead(store, next).catch(unanswered);
+  return leader.name;
+}
+
+function untilLastLeads(store: Cluster): Promise<void> {
+  const { name } = store.members.at(-1)!;
+  return until(`${name} leads`, async () => {
+    if ((await leaderOf(store))?.name === name) return true;
+    await handOn(store);
+    return false;
+  });
+}
 
 /** The troubles in which the last master lies. */
 export const LIES: readonly string[] = ["lie", "caught"];
