@@ -83,6 +83,10 @@ export interface ClusterOptions {
   readonly sync?: boolean;
   /** Only etcd: how much it stores (8 GiB). */
   readonly quotaBytes?: number;
+  /** Only KmMR without hosts: each a `KEY=VALUE` of `kmmr demo --set`. */
+  readonly settings?: readonly string[];
+  /** Not for KmMR on hosts: users get JSON Web Tokens that are signed with this key. */
+  readonly jwt?: { readonly method: string; readonly privateKeyFile: string };
   /** Only etcd: a file of `etcdctl snapshot save` to begin with. */
   readonly snapshot?: string;
   /** How often watches without events are told the revision (5,000). */

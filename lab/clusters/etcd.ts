@@ -159,6 +159,7 @@ function startMember(
     sync = true,
     progressNotifyMs = 5_000,
     quotaBytes = QUOTA_BYTES,
+    jwt,
   }: ClusterOptions,
 ): ChildProcess {
   const { server, client, peerUrl, hiddenPeerPort, probePort } = member;
@@ -182,6 +183,9 @@ function startMember(
     `--quota-backend-bytes=${quotaBytes}`,
     `--bcrypt-cost=${bcryptCost}`,
     "--log-level=error",
+    ...(jwt === undefined
+      ? []
+      : [`--auth-token=jwt,sign-method=${jwt.method},priv-key=${jwt.privateKeyFile}`]),
     ...(probePort === undefined ? [] : [`--listen-metrics-urls=http://127.0.0.1:${probePort}`]),
     ...(sync ? [] : ["--unsafe-no-fsync"]),
     ...(clientTls

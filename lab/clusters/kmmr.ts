@@ -50,6 +50,8 @@ export async function startKmmr(options: ClusterOptions): Promise<Cluster & { re
     `--client-tls=${options.clientTls ? "on" : "off"}`,
     "--output=json",
     ...(options.bcryptCost === undefined ? [] : [`--set=bcryptCost=${options.bcryptCost}`]),
+    ...(options.settings ?? []).map((setting) => `--set=${setting}`),
+    ...Object.entries(options.jwt ?? {}).map(([key, value]) => `--set=jwt.${key}=${value}`),
     ...(options.progressNotifyMs === undefined
       ? []
       : [`--set=limits.progressNotifyIntervalMs=${options.progressNotifyMs}`]),

@@ -66,7 +66,7 @@ test("a full store shows in /health, unless that alarm is left out, and in the e
   for (const query of ["", "?serializable=true", "?exclude=CORRUPT"])
     assert.deepEqual(await health(query), [503, { health: "false", reason: "ALARM NOSPACE" }], query);
   assert.deepEqual(await health("?exclude=NOSPACE"), well);
-  assert.deepEqual(await errors(), [`memberID:${backend.memberId} alarm:NOSPACE `]);
+  assert.deepEqual(await errors(), [`memberID:${backend.memberId} alarm:NOSPACE`]);
   backend.execute({ type: "compact", revision: backend.store.revision });
   assert.deepEqual([await health(), await errors()], [well, []]);
 });

@@ -365,7 +365,8 @@ export class LmdbEngine implements Engine {
 
   sizeBytes(): { readonly total: number; readonly inUse: number } {
     const root = this.#root.getStats() as PageStats;
-    let pages = 0;
+    // LMDB's two own ones: an etcd never says 0.
+    let pages = 2;
     for (const database of this.#databases) {
       const stats = database.getStats() as PageStats;
       pages += stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages;

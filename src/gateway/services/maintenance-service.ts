@@ -90,7 +90,7 @@ export class MaintenanceService {
     const errors = [...status.errors];
     const { isLearner } = status;
     if (!isLearner && !backend.hasLeader() && !errors.includes(NO_LEADER)) errors.push(NO_LEADER);
-    for (const _ of backend.store.alarms()) errors.push(`memberID:${backend.memberId} alarm:NOSPACE `);
+    for (const _ of backend.store.alarms()) errors.push(`memberID:${backend.memberId} alarm:NOSPACE`);
     call.reply(
       encodeFrame(rpcs.status.response, {
         header: this.#context.responseHeader(revision),
