@@ -25,7 +25,7 @@ const DECISIONS_WAIT_MAX_MS = 2000;
 const DECISIONS_INTERVAL_MS = 5;
 /** What is left of a member's cost each time that another one is asked. */
 const COST_KEPT = 0.8;
-/** One that gave no answer is passed over for so many times that wait, at most: a liar with late answers would else seem better. */
+/** A member is passed over for so many times the last wait for it, at most: a liar with late answers could else seem better for long. */
 const PASSED_OVER_WAITS = 5;
 /** What a run costs its sender that is not taken, in signature checks: to find that out may take 8 MiB of hashing. */
 const UNUSED_RUN_UNITS = 128;
@@ -330,7 +330,7 @@ function noteAnswer({ peers }: Core, from: number, tookMs: number, count: number
     peer.passedOverForMs = Math.max(0, peer.passedOverForMs - tookMs);
   }
   peers[from]!.decisionCostMs = tookMs / count;
-  peers[from]!.passedOverForMs = 0;
+  peers[from]!.passedOverForMs = PASSED_OVER_WAITS * tookMs;
 }
 
 interface CheckedInstance {

@@ -30,7 +30,7 @@ export class Peer {
   held: readonly HeldRun[] = [];
   /** What each decision that was learned from it took, or how long it left a question for them without an answer. */
   decisionCostMs = 0;
-  /** After it gave no answer: for how long others may still keep this member waiting before it is tried again. */
+  /** For how long the answers of others may still take before that cost is forgotten, and it is tried again. */
   passedOverForMs = 0;
   decisionsAskedAtMs = 0;
   /** Whether it has not answered that yet. */

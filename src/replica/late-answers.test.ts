@@ -9,11 +9,16 @@ const [LIAR, LATE] = [2, 3];
 const VOTES: ReadonlySet<string> = new Set(["write", "accept", "decided", "propose"]);
 const WAIT_MS = DEFAULT_OPTIONS.resendIntervalMs;
 
-function afterMissed(missedCount: number): TestCluster {
+/** The first writes have values of these sizes. */
+function afterMissed(missedCount: number, firstSizesBytes: readonly number[] = []): TestCluster {
   const cluster = new TestCluster();
   for (const node of cluster.nodes) node.read = (sequence) => node.log[sequence - node.firstSequence]?.record;
   cluster.run(50);
   cluster.kill(LATE);
+  for (const sizeBytes of firstSizesBytes) {
+    cluster.submit(0, put("large", "x".repeat(sizeBytes)));
+    cluster.run(10);
+  }
   while (cluster.nodes[0]!.replica.lastDecided < missedCount) {
     cluster.submit(0, put("key", "value"));
     cluster.run(2);
@@ -42,20 +47,21 @@ test("a member that has read a peer's share of its log answers before that one g
   assert.ok(longestMs > WAIT_MS / 2, "its share was used up");
 });
 
-test("correct members whose answers were lost once are soon asked again", () => {
-  const cluster = afterMissed(2_560);
-  const answered = [0, 0];
-  let held: { readonly atMs: number; readonly bytes: Uint8Array } | undefined;
+/** From the late member's start to the first write. The first answer of each correct member takes `firstMs`. */
+function withoutWriteMs(cluster: TestCluster, firstMs: number): number {
+  const answered = new Set<number>();
+  const held: { readonly from: number; readonly atMs: number; readonly bytes: Uint8Array }[] = [];
   let delayMs = 0;
   cluster.alter = (from, to, bytes) => {
     const { type } = decodeMessage(bytes);
     if (from === LATE && to !== LIAR && type === "decisionsRequest") delayMs = 0;
-    if (from === LIAR && VOTES.has(type)) return [];
-    if (type !== "decisions" || to !== LATE) return undefined;
-    if (from !== LIAR) return answered[from]!++ === 0 ? [] : undefined;
+    // It keeps out of sight until the correct ones have been asked.
+    if (from === LIAR && (VOTES.has(type) || (to === LATE && answered.size < 2))) return [];
+    if (type !== "decisions" || to !== LATE || answered.has(from)) return undefined;
     // The wait is twice what the last answer took.
-    delayMs = Math.min(Math.max(WAIT_MS, 2 * delayMs), 2_000) - 20;
-    held = { atMs: cluster.now + delayMs, bytes: bytes.slice() };
+    if (from === LIAR) delayMs = Math.min(Math.max(WAIT_MS, 2 * delayMs), 2_000) - 20;
+    else answered.add(from);
+    held.push({ from, atMs: cluster.now + (from === LIAR ? delayMs : firstMs), bytes: bytes.slice() });
     return [];
   };
   cluster.start(LATE);
@@ -63,7 +69,17 @@ test("correct members whose answers were lost once are soon asked again", () => 
   const id = cluster.submit(0, put("probe", "value"));
   while (!cluster.results.has(id)) {
     cluster.run(1);
-    if (held?.atMs === cluster.now) cluster.send(LIAR, LATE, held.bytes);
+    for (const { from, atMs, bytes } of held) if (atMs === cluster.now) cluster.send(from, LATE, bytes);
   }
-  assert.ok(cluster.now - fromMs < 2_500, `${cluster.now - fromMs} ms without a write`);
+  return cluster.now - fromMs;
+}
+
+test("correct members whose answers were lost once are soon asked again", () => {
+  const ms = withoutWriteMs(afterMissed(2_560), Number.POSITIVE_INFINITY);
+  assert.ok(ms < 2_500, `${ms} ms without a write`);
+});
+
+test("so are those that seemed slow for a single large decision", () => {
+  const ms = withoutWriteMs(afterMissed(2_560, [1_100_000]), 120);
+  assert.ok(ms < 1_000, `${ms} ms without a write`);
 });
