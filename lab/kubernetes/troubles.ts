@@ -19,6 +19,8 @@ type Trouble = (session: Session, apis: readonly Api[]) => Promise<() => Promise
 const STATUS_MS = 60_000;
 /** Longer than a store keeps a request waiting (7 s), and than the apiservers' own writes are apart (10 s): else chance says which errors come. */
 const OUTAGE_MS = 20_000;
+/** Longer than an apiserver takes to ping a silent store (30 s) and give it up (10 s): else the flows' speed says whether it does. */
+const PAUSE_MS = 45_000;
 const MOVE_INTERVAL_MS = 3_000;
 const calmInstead = async () => console.log("etcd cannot be told to lie: that was calm");
 
@@ -54,10 +56,11 @@ export const TROUBLES: Readonly<Record<string, Trouble>> = {
     await untilLastLeads(store);
     const pid = store.members.at(-1)!.pid!;
     process.kill(pid, "SIGSTOP");
+    const lasting = sleep(PAUSE_MS);
     await untilUnready(apis.at(-1)!);
     // For these it connects anew, which else meets a paused master by chance, on one store and not on the other.
     await apis.at(-1)!.once("GET", "/metrics");
-    return async () => process.kill(pid, "SIGCONT");
+    return () => lasting.then(() => process.kill(pid, "SIGCONT"));
   },
   async lead({ store: cluster, folder }) {
     const leaders = new Set<string>();
