@@ -46,6 +46,7 @@ export const SHORT_SET: readonly string[] = [
   "many-deletes",
   "settings",
   "unread-answers",
+  "older-disk",
 ];
 
 /** All attacks. */
