@@ -151,17 +151,13 @@ export const OLD_HOLES: readonly OldHole[] = [
     "A12, the newest checkpoint is taken, whoever offers it",
     "replica/state-sync.test.ts",
     "a checkpoint that more than f members offer takes",
-    patch("replica/checkpoint-offers.ts", "if (same.length <= this.#f) continue;", ""),
+    patch("replica/transfer.ts", "lively[newer] ?? all.at(-1)", "all[0]"),
   ),
   hole(
     "A12, any part keeps a transfer going",
     "replica/state-sync.test.ts",
     "a liar that hands its state out in a trickle",
-    patch(
-      "replica/state-sync.ts",
-      "Math.min(core.monotonicMs, transfer.progressAtMs + boughtMs)",
-      "core.monotonicMs",
-    ),
+    patch("replica/transfer.ts", "Math.min(monotonicMs, this.#progressAtMs + boughtMs)", "monotonicMs"),
   ),
   hole(
     "A13, nobody remembers whose bodies are missing",
@@ -174,35 +170,39 @@ export const OLD_HOLES: readonly OldHole[] = [
     "A14, what was found equal is compared again",
     "store/state-transfer.test.ts",
     "a transfer to a newer state takes over",
-    patch("store/state-transfer.ts", "else this.#gathered.chunks.set(chunk, { hash, isStaged: false });", ""),
+    patch(
+      "store/gathered-state.ts",
+      "if (known !== undefined) return known;",
+      "if (known?.staged.length) return known;",
+    ),
   ),
   hole(
     "A14, what was fetched is compared again",
     "store/state-transfer.test.ts",
     "a transfer to a newer state takes over",
-    patch("store/state-transfer.ts", "this.#gathered.chunks.set(chunk, { hash, isStaged: true });", ""),
+    patch(
+      "store/gathered-state.ts",
+      "if (known !== undefined) return known;",
+      "if (known?.staged.length === 0) return known;",
+    ),
   ),
   hole(
     "A14, each checkpoint begins the transfer anew",
     "replica/state-sync-compared.test.ts",
     "what was compared for one checkpoint",
-    patch("replica/state-sync.ts", "certificate.root, this.#transfer?.installer)", "certificate.root)"),
+    patch("replica/transfer.ts", "certificate.root, this.#gathered, from)", "certificate.root)"),
   ),
   hole(
     "A14, comparing goes on at ticks only",
     "replica/state-sync-compared.test.ts",
     "a long comparison goes on in each turn",
-    patch("replica/state-sync.ts", "else if (this.#transfer?.isComparing === true) this.#advance();", ""),
+    patch("replica/transfer.ts", "this.#noteProgress(source, STALL_MS);", "this.#host.workAhead();"),
   ),
   hole(
     "A14, comparing asks for no turn of work",
     "replica/state-sync-compared.test.ts",
     "a long comparison goes on in each turn",
-    patch(
-      "replica/state-sync.ts",
-      "transfer.progressAtMs = core.monotonicMs;\n      this.#host.workAhead();",
-      "transfer.progressAtMs = core.monotonicMs;",
-    ),
+    patch("replica/transfer.ts", "this.#host.workAhead();", ""),
   ),
   hole(
     "A15, a member that may not vote tells nobody",

@@ -1,6 +1,6 @@
 /**
- * Which checkpoint to take of those that members say they keep. One that more than f of them offer is kept, and handed
- * out, by a correct member; a faulty one may offer newer ones without end that nobody else has.
+ * The checkpoints that members say they keep, and whether that is reason enough to take a state. A member that does so executes
+ * nothing meanwhile, and a faulty one may offer checkpoints without end that nobody hands out.
  */
 import { equalBytes } from "../base/bytes.ts";
 import type { Core } from "../consensus/core.ts";
@@ -8,8 +8,8 @@ import type { CheckpointCertificate, DecisionCertificate } from "../consensus/me
 
 /** An offer of a member is forgotten after this long, unless it comes again. */
 const HOLDS_MS = 5000;
-/** After this long without one that more than f members offer, what single members offer is tried. */
-const ALONE_AFTER_MS = 2000;
+/** After this long the offers of f members or fewer are tried, too. */
+export const ALONE_AFTER_MS = 2000;
 
 /** For so long, and twice as long each further time, nothing is taken of a member alone whose checkpoint came to nothing. */
 const DISTRUST_MS = 10_000;
@@ -23,19 +23,12 @@ export interface Offer {
   readonly atMs: number;
 }
 
-/** Offers to begin with, in this order, until one is found sound. */
-export interface Choice {
-  readonly offers: readonly Offer[];
-  /** Whether more than f members offer it. */
-  readonly isShared: boolean;
-}
-
 export class CheckpointOffers {
   readonly #f: number;
   /** What each member offered last. */
   readonly #offers = new Map<number, Offer>();
-  /** Since when there are offers, and none of them is that of more than f members; 0 while that is not so. */
-  #undecidedSinceMs = 0;
+  /** Since when there are offers, and those of no more than f members; 0 while that is not so. */
+  #fewSinceMs = 0;
 
   readonly #distrusted = new Map<number, { readonly untilMs: number; readonly forMs: number }>();
 
@@ -71,7 +64,15 @@ export class CheckpointOffers {
     this.#distrusted.set(member, { untilMs: nowMs + forMs, forMs });
   }
 
-  trustAll(): void {
+  /** A transfer is given up: the next one takes new offers. */
+  clear(): void {
+    this.#offers.clear();
+    this.#fewSinceMs = 0;
+  }
+
+  /** A state has come: decisions get their chance before what a liar offers. */
+  noteTaken(): void {
+    this.#fewSinceMs = 0;
     this.#distrusted.clear();
   }
 
@@ -80,25 +81,18 @@ export class CheckpointOffers {
     for (const [member, { certificate, atMs }] of this.#offers) {
       if (nowMs - atMs > HOLDS_MS || !passes(certificate.cid)) this.#offers.delete(member);
     }
-    if (this.isEmpty) this.#undecidedSinceMs = 0;
+    if (this.isEmpty) this.#fewSinceMs = 0;
   }
 
-  /**
-   * The newest checkpoint that more than f members offer; where there is none for a while, members keep different ones,
-   * and those of single members follow, newest first.
-   */
-  choose(nowMs: number): Choice | undefined {
-    const offers = this.newestFirst();
-    for (const { certificate } of offers) {
-      const same = offers.filter((other) => isSame(certificate, other.certificate));
-      if (same.length <= this.#f) continue;
-      this.#undecidedSinceMs = 0;
-      return { offers: same, isShared: true };
+  /** Whether to begin a transfer: at once where a correct member is among those that offer something, else after a while. */
+  areEnough(nowMs: number): boolean {
+    if (this.#offers.size > this.#f) {
+      this.#fewSinceMs = 0;
+      return true;
     }
-    if (this.#undecidedSinceMs === 0) this.#undecidedSinceMs = nowMs;
-    if (nowMs - this.#undecidedSinceMs < ALONE_AFTER_MS) return undefined;
-    const trusted = offers.filter(({ from }) => nowMs >= (this.#distrusted.get(from)?.untilMs ?? 0));
-    return trusted.length === 0 ? undefined : { offers: trusted, isShared: false };
+    if (this.#fewSinceMs === 0) this.#fewSinceMs = nowMs;
+    if (nowMs - this.#fewSinceMs < ALONE_AFTER_MS) return false;
+    return [...this.#offers.keys()].some((from) => nowMs >= (this.#distrusted.get(from)?.untilMs ?? 0));
   }
 }
 

@@ -19,7 +19,7 @@ import { encodeCertified, showCheckpoint } from "./checkpoint-proof.ts";
 import type { SinceCheckpoint } from "./position-row.ts";
 import { RootLedger } from "./root-ledger.ts";
 import { isDisputed, type Signed, trimmed } from "./signed-roots.ts";
-import { encodeRequest } from "./state-requests.ts";
+import { rollCall } from "./state-requests.ts";
 
 /**
  * With so many own checkpoints that are not stable, more than f equal roots do, the own among them. A quorum may never
@@ -379,7 +379,7 @@ export class Checkpoints {
     if (this.#unconfirmed <= (core.checkpoint?.cid ?? 0)) return;
     if (core.monotonicMs - this.#sentAtMs < core.options.resendIntervalMs) return;
     this.#sentAtMs = core.monotonicMs;
-    core.broadcast({ type: "stateRequest", cid: 0, request: encodeRequest({ type: "manifest" }) });
+    core.broadcast(rollCall());
   }
 
   /**

@@ -1,6 +1,7 @@
 /** What one member asks of another's state, in bytes, and the replies. */
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { STATE_PART_SIZE_BYTES } from "../base/limits.ts";
+import type { Message } from "../consensus/messages.ts";
 import type { StateInstaller, TransferRequest } from "../store/state-transfer.ts";
 import type { Store } from "../store/store.ts";
 
@@ -19,6 +20,14 @@ export function encodeRequest(request: TransferRequest): Uint8Array {
   if (request.type === "node") w.u8(request.level).u53(request.number);
   if (request.type === "chunkPart") w.u53(request.chunk).u53(request.offsetBytes);
   return w.finish();
+}
+
+/**
+ * Asks for a part of no checkpoint. A member answers with the one that it keeps, and with an empty reply that repeats `round`: behind
+ * its replies to all that it was asked before.
+ */
+export function rollCall(round = 0): Message {
+  return { type: "stateRequest", cid: 0, request: encodeRequest({ type: "node", level: 0, number: round }) };
 }
 
 /** Undefined for bytes that are no request. */

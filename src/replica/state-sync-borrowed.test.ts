@@ -44,7 +44,7 @@ function standstillMs(cluster: TestCluster, { liars, ahead, delayMs, switchMs }:
   cluster.alter = (from, to, bytes) => {
     if (liars.includes(from)) return [];
     const message = decodeMessage(bytes);
-    // As if the correct members could keep no other checkpoint: turns are for that case.
+    // As if the correct members could keep no other checkpoint.
     if (from === victim && message.type === "checkpointCertificate") return [];
     if (from === victim && message.type === "stateRequest" && ![0, fetched.cid].includes(message.cid))
       fetched = { cid: message.cid, sinceMs: cluster.now };
@@ -70,7 +70,7 @@ function standstillMs(cluster: TestCluster, { liars, ahead, delayMs, switchMs }:
   return cluster.now - startMs;
 }
 
-test("two liars do not hand the turn to each other with the checkpoints of correct members", () => {
+test("two liars that offer the checkpoints of correct members by turns hold no transfer up", () => {
   const cluster = new TestCluster(7, { checkpointInstances: 4 });
   cluster.run(50);
   cluster.kill(6);
@@ -81,10 +81,10 @@ test("two liars do not hand the turn to each other with the checkpoints of corre
     delayMs: 20,
     switchMs: 0,
   });
-  assert.ok(waitedMs < 4_000, `${waitedMs} ms`);
+  assert.ok(waitedMs < 1_500, `${waitedMs} ms`);
 });
 
-test("a liar that always offers the other checkpoint does not keep the turns too short for either", () => {
+test("a liar that always offers the other checkpoint delays neither", () => {
   const cluster = new TestCluster(4, { checkpointInstances: 16 });
   cluster.run(50);
   cluster.kill(3);
@@ -106,10 +106,10 @@ test("a liar that always offers the other checkpoint does not keep the turns too
     delayMs: 80,
     switchMs: 900,
   });
-  assert.ok(waitedMs < 20_000, `${waitedMs} ms`);
+  assert.ok(waitedMs < 2_000, `${waitedMs} ms`);
 });
 
-test("a liar that repeats the offer of a member whose link has failed since does not keep the others from their turns", () => {
+test("a liar that repeats the offer of a member whose link has failed since does not keep the others from being asked", () => {
   const cluster = new TestCluster(4, { checkpointInstances: 4 });
   cluster.run(50);
   cluster.kill(3);

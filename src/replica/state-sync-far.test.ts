@@ -1,4 +1,4 @@
-/** State transfer in turns over a link on which each answer takes long. */
+/** State transfer over a link on which each answer takes long. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage } from "../consensus/messages.ts";
@@ -7,7 +7,7 @@ import { overwriteKeys } from "./testing/writes.ts";
 
 const LIAR = 2;
 const VICTIM = 3;
-/** Of each answer to the victim: in time, but parts come more slowly than they buy time. */
+/** Of each answer to the victim. */
 const DELAY_MS = 450;
 
 /** How long a write waits. `canMoveOn`: whether correct members can keep a checkpoint that the victim shows them. */
@@ -53,9 +53,10 @@ function standstillMs(revisions: number, canMoveOn: boolean): number {
 
 test("over a slow link one checkpoint is fetched, not two that differ in each chunk", () => {
   const waitedMs = standstillMs(16_000, true);
-  assert.ok(waitedMs < 20_000, `${waitedMs} ms`);
+  assert.ok(waitedMs < 5_000, `${waitedMs} ms`);
 });
 
-test("turns in which parts come slowly grow until one is long enough", () => {
-  standstillMs(11_000, false);
+test("where the correct members stay with two that differ in each chunk, one of them comes at its full pace", () => {
+  const waitedMs = standstillMs(16_000, false);
+  assert.ok(waitedMs < 6_000, `${waitedMs} ms`);
 });

@@ -10,6 +10,7 @@ const [LIAR, HOLDER, VICTIM] = [0, 1, 3];
 for (const [checkpointInstances, answerMs] of [
   [16, 20],
   [48, 60],
+  [96, 200],
 ] as const) {
   // So it is the holder that seems slow.
   for (const deniesFirst of [false, true]) {

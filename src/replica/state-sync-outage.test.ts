@@ -1,4 +1,4 @@
-/** State transfer in turns, after a long time in which offers came and no parts. */
+/** State transfer after a long time in which offers came and no parts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
@@ -9,7 +9,7 @@ const LIAR = 2;
 const VICTIM = 3;
 const OUTAGE_MS = 120_000;
 
-test("the turn of a checkpoint that nobody hands out does not grow with an outage before it", () => {
+test("the wait for a checkpoint that nobody hands out does not grow with an outage before it", () => {
   const cluster = new TestCluster(4, { checkpointInstances: 4 });
   cluster.run(50);
   cluster.kill(VICTIM);
@@ -28,7 +28,7 @@ test("the turn of a checkpoint that nobody hands out does not grow with an outag
   let isOut = true;
   cluster.alter = (from, to, bytes) => {
     const message = decodeMessage(bytes);
-    // As if the correct members could keep no other checkpoint: turns are for that case.
+    // As if the correct members could keep no other checkpoint.
     if (from === VICTIM && message.type === "checkpointCertificate") return [];
     if (from !== LIAR) return isOut && message.type === "stateReply" ? [] : undefined;
     if (to !== VICTIM || message.type !== "checkpointCertificate") return [];
@@ -38,15 +38,15 @@ test("the turn of a checkpoint that nobody hands out does not grow with an outag
   };
   cluster.start(VICTIM);
   cluster.run(OUTAGE_MS);
-  // The outage ends as the liar's turn begins.
-  const turns = () =>
+  // The outage ends as the liar's checkpoint is begun.
+  const starts = () =>
     cluster.traces.filter(({ event }) => event.kind === "transfer" && event.cid === own).length;
-  const before = turns();
-  for (let i = 0; i < 2_000 && turns() === before; i++) cluster.run(100);
-  assert.ok(turns() > before);
+  const before = starts();
+  for (let i = 0; i < 2_000 && starts() === before; i++) cluster.run(100);
+  assert.ok(starts() > before);
   isOut = false;
   const startMs = cluster.now;
   const id = cluster.submit(0, put("after", "v"));
   while (typeof cluster.results.get(id) !== "object" && cluster.now - startMs < 20_000) cluster.run(100);
-  assert.ok(cluster.now - startMs < 15_000, `${cluster.now - startMs} ms`);
+  assert.ok(cluster.now - startMs < 2_000, `${cluster.now - startMs} ms`);
 });

@@ -51,20 +51,19 @@ test("a liar does not spoil a chunk with each further chance that it gets", () =
   assert.equal(typeof cluster.results.get(id), "object", `${spoiled} chunks were spoiled`);
 });
 
-test("a liar that ends another member's chunk with too short a part is blamed for that", () => {
+test("a liar that ends a chunk with too short a part is blamed for that", () => {
   const cluster = new TestCluster(4, { checkpointInstances: 4 });
   cluster.run(50);
   cluster.kill(VICTIM);
   cluster.submit(1, put("large", "x".repeat(2 * STATE_PART_SIZE_BYTES)));
   writeKeys(cluster, 64);
-  // Its own beginning of the chunk is lost, and so are the ends that the others send.
+  // The ends that the others send are lost.
   cluster.alter = (from, _to, bytes) => {
     const message = decodeMessage(bytes);
     if (message.type !== "stateReply") return undefined;
     const request = decodeRequest(message.request);
     if (request?.type !== "chunkPart") return undefined;
-    if (request.offsetBytes === 0)
-      return from === LIAR && message.reply.length === STATE_PART_SIZE_BYTES ? [] : undefined;
+    if (request.offsetBytes === 0) return undefined;
     return from === LIAR ? [encodeMessage({ ...message, reply: new Uint8Array(1) }).slice()] : [];
   };
   cluster.start(VICTIM);

@@ -1,4 +1,4 @@
-/** State transfer with liars that let the turn of their own checkpoint stall. */
+/** State transfer with liars that offer a third checkpoint, and hand out nothing. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
@@ -11,7 +11,7 @@ const SHOWER = 4;
 const SCAPEGOAT = 5;
 const LIARS = [SHOWER, SCAPEGOAT];
 const VICTIM = 6;
-/** Of each answer to the victim: a checkpoint takes longer than a turn of 8 s. */
+/** Of each answer to the victim. */
 const DELAY_MS = 250;
 
 /** Members 0 and 1 keep one checkpoint, 2 and 3 one that differs in each chunk, and the liars a third. */
@@ -36,7 +36,7 @@ function withThreeCheckpoints(): TestCluster {
   return cluster;
 }
 
-test("liars whose turn stalls do not have all turns begin anew", () => {
+test("liars that change their offers all the time have nothing begin anew", () => {
   const cluster = withThreeCheckpoints();
   const shown = new Map<number, Shown>();
   const held: { readonly untilMs: number; readonly from: number; readonly bytes: Uint8Array }[] = [];
@@ -44,7 +44,7 @@ test("liars whose turn stalls do not have all turns begin anew", () => {
     const message = decodeMessage(bytes);
     if (to === VICTIM && message.type === "checkpointCertificate" && !shown.has(from))
       shown.set(from, decodeMessage(bytes.slice()) as Shown);
-    // As if the correct members could keep no other checkpoint: turns are for that case.
+    // As if the correct members could keep no other checkpoint.
     if (from === VICTIM && message.type === "checkpointCertificate") return [];
     if (LIARS.includes(from)) return [];
     if (to !== VICTIM || message.type !== "stateReply") return undefined;
@@ -61,20 +61,13 @@ test("liars whose turn stalls do not have all turns begin anew", () => {
   const own: Shown = { type: "checkpointCertificate", certificate: { ...certificate, signatures }, decision };
   const other: Shown = { ...own, certificate: { ...own.certificate, root: new Uint8Array(32) } };
   const offer = (liar: number, message: Shown) => cluster.send(liar, VICTIM, encodeMessage(message).slice());
-  let turn = { cid: 0, sinceMs: 0 };
-  let seen = 0;
-  while (typeof cluster.results.get(id) !== "object" && cluster.now - startMs < 100_000) {
-    for (const { event } of cluster.traces.slice(seen))
-      if (event.kind === "transfer") turn = { cid: event.cid, sinceMs: cluster.now };
-    seen = cluster.traces.length;
-    const ownMs = turn.cid === certificate.cid ? cluster.now - turn.sinceMs : -1;
-    if (ownMs === 7_980) {
-      // For a moment more than f members offer one: then no turn ends for 2 s, and the one that showed theirs steps aside.
+  while (typeof cluster.results.get(id) !== "object" && cluster.now - startMs < 4_000) {
+    if ((cluster.now - startMs) % 200 === 100) {
+      // For a moment more than f members offer one, and the one that showed theirs steps aside.
       offer(SCAPEGOAT, shown.get(0)!);
       offer(SCAPEGOAT, own);
       offer(SHOWER, other);
-    } else if (ownMs < 7_000 && (cluster.now - startMs) % 500 === 0)
-      for (const liar of LIARS) offer(liar, own);
+    } else if ((cluster.now - startMs) % 200 === 0) for (const liar of LIARS) offer(liar, own);
     cluster.run(10);
     for (; held.length > 0 && held[0]!.untilMs <= cluster.now; held.shift())
       cluster.send(held[0]!.from, VICTIM, held[0]!.bytes);

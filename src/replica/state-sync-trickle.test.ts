@@ -114,5 +114,5 @@ test("a liar that has left the correct members with different checkpoints does n
     () => false,
     (whole) => ({ ...whole, signatures: whole.signatures.filter(({ member }) => member !== 2) }),
   );
-  assert.ok(waitedMs < 4_000, `${waitedMs} ms`);
+  assert.ok(waitedMs < 1_000, `${waitedMs} ms`);
 });

@@ -116,8 +116,8 @@ test("once a transfer is given up, the own state is looked after again", (contex
   const cluster = shownInVain();
   const runUntil = (phase: string) => {
     for (let i = 0; transfers(cluster, phase) === 0; i++) {
-      assert.ok(i < 1_000, phase);
-      cluster.run(20);
+      assert.ok(i < 20_000, phase);
+      cluster.run(1);
     }
   };
   const { drop } = cluster;

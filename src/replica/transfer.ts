@@ -1,130 +1,241 @@
-/** One transfer of a state, as far as it is (state-sync.ts). */
-import type { CheckpointCertificate, DecisionCertificate } from "../consensus/messages.ts";
-import {
-  type StateInstaller,
-  type TransferError,
-  type TransferRequest,
-  WrongChunkError,
-} from "../store/state-transfer.ts";
-import { isSame, type Offer } from "./checkpoint-offers.ts";
+/**
+ * One transfer of a state (state-sync.ts). Nobody is chosen and nobody is waited for: each member is asked for the checkpoint that it
+ * offers, at its own pace, and the first one that is complete is taken. What one has sent is not asked of the others
+ * (store/gathered-state.ts). So whatever liars offer, send or keep back, it takes no more round trips than from one correct member alone.
+ */
+import type { Core } from "../consensus/core.ts";
+import type { Message } from "../consensus/messages.ts";
+import { transferMs } from "../consensus/outbox.ts";
+import { GatheredState } from "../store/gathered-state.ts";
+import { StateInstaller, TransferError, type TransferRequest } from "../store/state-transfer.ts";
+import type { Store } from "../store/store.ts";
+import { ALONE_AFTER_MS, isSame, type Offer } from "./checkpoint-offers.ts";
+import { decodeRequest, encodeRequest, keyOf, takeReply } from "./state-requests.ts";
 
-/** An unanswered request goes to another member after this long. */
-export const ANSWER_TIMEOUT_MS = 500;
-/** Where no member has the checkpoint all are asked again after this long. */
-const TRY_AGAIN_MS = 50;
-/** Checkpoints that single members offer are fetched in turns, for such a member alone sets the pace. */
-const FIRST_TURN_MS = 1000;
+/** Requests under way to each member; fewer where parts are large (store/state-transfer.ts). */
+const REQUESTS_MAX = 32;
+/** A transfer without progress for this long is given up; the next certificate starts another. */
+const STALL_MS = 10_000;
+/**
+ * Each part that comes lets a transfer go on for this long, and for the time that its bytes take on a slow link: a trickle
+ * of parts keeps none going.
+ */
+const PART_BUYS_MS = 50;
+/** The checkpoint of a member that has handed out nothing for this long makes no other one outdated: its link may have failed. */
+const SILENT_MS = 5_000;
+/** Chunks that are gone through in the time of one unit of work (consensus/work-budget.ts). */
+const CHUNKS_PER_UNIT = 256;
 
-interface Asked {
-  readonly member: number;
-  readonly atMs: number;
+export interface TransferHost {
+  readonly core: Core;
+  readonly store: Store;
+  started(cid: number): void;
+  /** `work` has something to do. */
+  workAhead(): void;
 }
 
-export interface Transfer {
-  /** Who showed the checkpoint. */
-  readonly from: number;
-  readonly certificate: CheckpointCertificate;
-  readonly decision: DecisionCertificate;
-  /**
-   * The newest checkpoint that more than f members have offered, during this transfer or those whose place it took; 0 for none.
-   * Only a newer such one takes its place before its turn has ended.
-   */
-  sharedCid: number;
+/** A checkpoint whose certificates are sound, with what has come of it. */
+export interface Fetched extends Offer {
   readonly installer: StateInstaller;
-  /** Requests under way, by their bytes in hexadecimal. */
-  readonly asked: Map<string, Asked>;
-  /** Members that said that they do not have this checkpoint (any more), lied about it, or were too slow. */
-  readonly useless: Set<number>;
-  /** By member, the longest wait for one of its answers; halved each time that another checkpoint takes this one's place. */
-  readonly waitedMs: Map<number, number>;
-  /** Who sent the parts of a chunk that are here; -1 for several members, none of which is to blame then. */
-  readonly suppliers: Map<number, number>;
-  /** By chunk, who sent its first part, each time that it was begun. */
-  readonly beginners: Map<number, readonly number[]>;
-  /** When it gives way to what another member offers, unless more than f members offer it then. */
-  readonly turn: { readonly endsAtMs: number; readonly lengthMs: number };
-  readonly begunAtMs: number;
+}
+
+interface Source {
+  /** What the member offers now. */
+  offer: Offer;
+  /** What it is asked for: an earlier offer while parts of that are on their way, which a slow link would else carry in vain. */
+  fetched: Fetched;
+  /**
+   * Requests under way, by their keys, with the round in which they were sent. One that was refused or answered wrongly keeps its place
+   * until the next round, so that such a member is not asked without end.
+   */
+  readonly asked: Map<string, { readonly round: number; isOpen: boolean }>;
+  /** The newest checkpoint that this member has offered. */
+  newestCid: number;
   progressAtMs: number;
-  /** When members that were of no use were last given another chance. */
-  triedAtMs: number;
-  /** There is nothing to ask for before more of the local state has been compared. */
-  isComparing: boolean;
-  /** The rest of putting the state in place, once all of it is here; none of it can be given up. */
-  installing: Generator<boolean, Uint8Array> | undefined;
 }
 
-/** Notes for how long a request was under way, whatever came of it. */
-export function noteWait({ waitedMs }: Transfer, { member, atMs }: Asked, nowMs: number): void {
-  waitedMs.set(member, Math.max(waitedMs.get(member) ?? 0, nowMs - atMs));
-}
+export class Transfer {
+  readonly #host: TransferHost;
+  readonly #round: () => number;
+  readonly #gathered: GatheredState;
+  /** By member. */
+  readonly #sources = new Map<number, Source>();
+  /** Members that may have to be asked for more, in the order in which `work` comes to them. */
+  readonly #due = new Set<number>();
+  readonly #begunAtMs: number;
+  #progressAtMs: number;
 
-/** The waits with which the transfer begins that takes this one's place. */
-export function waitsAfter(transfer: Transfer | undefined, nowMs: number): Map<number, number> {
-  if (transfer === undefined) return new Map();
-  for (const asked of transfer.asked.values()) noteWait(transfer, asked, nowMs);
-  return new Map([...transfer.waitedMs].map(([member, ms]) => [member, ms / 2]));
-}
+  /** @param round that of the last `rollCall` (state-requests.ts) */
+  constructor(host: TransferHost, round: () => number) {
+    this.#host = host;
+    this.#round = round;
+    this.#gathered = new GatheredState(host.store);
+    this.#begunAtMs = host.core.monotonicMs;
+    this.#progressAtMs = host.core.monotonicMs;
+  }
 
-/**
- * The f members that were waited for longest: one that is silent, or answers just in time, could else keep each transfer from
- * its end until the next checkpoint. No more than f, or a liar might be the only one left to ask.
- */
-export function slowest(waitedMs: ReadonlyMap<number, number>, f: number): number[] {
-  return [...waitedMs.keys()].sort((a, b) => waitedMs.get(b)! - waitedMs.get(a)!).slice(0, f);
-}
+  get suppliers(): number[] {
+    return [...this.#sources.keys()];
+  }
 
-/**
- * The first of these members that owes the fewest answers; one that was of no use only when nobody else is left. Who has begun
- * a chunk more often comes last for it: a liar could else spoil it with each further chance, and leave the end to another.
- */
-export function leastAsked(transfer: Transfer, members: readonly number[], request: TransferRequest): number {
-  const { asked, useless } = transfer;
-  const beginners = request.type === "chunkPart" ? (transfer.beginners.get(request.chunk) ?? []) : [];
-  const begun = (member: number) => beginners.filter((each) => each === member).length;
-  const owed = (member: number) => [...asked.values()].filter((each) => each.member === member).length;
-  const useful = members.filter((member) => !useless.has(member));
-  return useful.sort((a, b) => begun(a) - begun(b) || owed(a) - owed(b))[0] ?? members[0]!;
-}
+  get isStalled(): boolean {
+    return this.#host.core.monotonicMs - this.#progressAtMs > STALL_MS;
+  }
 
-/** Gives those that were of no use another chance where that is due; false while there is nobody to ask. */
-export function hasWhomToAsk(transfer: Transfer, { n, f }: { n: number; f: number }, nowMs: number): boolean {
-  const left = n - 1 - transfer.useless.size;
-  if (left > f) return true;
-  // One correct member alone may have it. A silent liar that is asked again at once would hold each transfer up until the next checkpoint.
-  if (left > 0 && nowMs - transfer.begunAtMs < ANSWER_TIMEOUT_MS) return true;
-  // With none left another checkpoint is shown soon. Up to f may all be liars: correct members, too, drop requests when they get too many.
-  if (nowMs - transfer.triedAtMs < (left > 0 ? ANSWER_TIMEOUT_MS : TRY_AGAIN_MS)) return left > 0;
-  transfer.triedAtMs = nowMs;
-  transfer.useless.clear();
-  return true;
-}
+  /**
+   * The oldest checkpoint that may be taken. One is outdated where more than f members hand out newer ones: a liar could else be
+   * first with one old state after the other, behind which the logs are cut. While offers may still be on their way, more than f
+   * members must have none that is newer.
+   */
+  get cid(): number {
+    const { membership, monotonicMs } = this.#host.core;
+    const all = [...this.#sources.values()].sort((a, b) => b.offer.certificate.cid - a.offer.certificate.cid);
+    const lively = all.filter(({ progressAtMs }) => monotonicMs - progressAtMs < SILENT_MS);
+    const isEarly = monotonicMs - this.#begunAtMs < ALONE_AFTER_MS;
+    const newer = isEarly ? Math.min(membership.f, all.length - 1 - membership.f) : membership.f;
+    return (lively[newer] ?? all.at(-1))?.offer.certificate.cid ?? 0;
+  }
 
-/** Each is twice as long as the one before, so that one is long enough for any state. */
-export function nextTurn(before: Transfer | undefined, nowMs: number): Transfer["turn"] {
-  const lengthMs = before === undefined ? FIRST_TURN_MS : 2 * before.turn.lengthMs;
-  return { endsAtMs: nowMs + lengthMs, lengthMs };
-}
+  /** The checkpoint of this instance, if it is fetched of anybody. */
+  find(cid: number): Offer | undefined {
+    return [...this.#sources.values()].find(({ offer }) => offer.certificate.cid === cid)?.offer;
+  }
 
-/** Other checkpoints than that of this transfer, the next member's first; none before its turn has ended. */
-export function inTurnAfter(current: Transfer, offers: readonly Offer[], nowMs: number): Offer[] {
-  if (nowMs < current.turn.endsAtMs) return [];
-  const others = offers.filter(({ certificate }) => !isSame(certificate, current.certificate));
-  const isLater = ({ from }: Offer) => Number(from > current.from);
-  return others.sort((a, b) => isLater(b) - isLater(a) || a.from - b.from);
-}
+  follows({ from, certificate }: Offer): boolean {
+    const source = this.#sources.get(from);
+    return source !== undefined && isSame(source.offer.certificate, certificate);
+  }
 
-/** Notes who sent a part of a chunk. */
-export function noteSupplier(transfer: Transfer, request: TransferRequest, from: number): void {
-  if (request.type !== "chunkPart") return;
-  const { beginners } = transfer;
-  if (request.offsetBytes === 0)
-    beginners.set(request.chunk, [...(beginners.get(request.chunk) ?? []), from]);
-  const before = request.offsetBytes === 0 ? from : transfer.suppliers.get(request.chunk);
-  transfer.suppliers.set(request.chunk, before === from ? from : -1);
-}
+  /** From now on that member is asked for this checkpoint, which must be sound. */
+  follow(offer: Offer): void {
+    const { core } = this.#host;
+    const { from } = offer;
+    const { cid } = offer.certificate;
+    const source = this.#sources.get(from) ?? {
+      offer,
+      fetched: this.#begin(offer),
+      asked: new Map(),
+      newestCid: 0,
+      progressAtMs: 0,
+    };
+    // To go to and fro between two is paid for, and fills no log.
+    if (cid <= source.newestCid)
+      core.budget.charge(from, source.fetched.installer.chunkCount / CHUNKS_PER_UNIT);
+    else if (this.find(cid) === undefined) this.#host.started(cid);
+    source.offer = offer;
+    source.newestCid = Math.max(source.newestCid, cid);
+    this.#sources.set(from, source);
+    this.#noteProgress(source, 0);
+  }
 
-/** Whether this error is the fault of whoever has just answered: a wrong part in front of a right one is found out with the last one only. */
-export function isToBlame(transfer: Transfer, request: TransferRequest, error: TransferError): boolean {
-  const isMixed = request.type === "chunkPart" && transfer.suppliers.get(request.chunk) === -1;
-  return !(isMixed && error instanceof WrongChunkError);
+  #begin(offer: Offer): Fetched {
+    const { from, certificate } = offer;
+    return {
+      ...offer,
+      installer: new StateInstaller(this.#host.store, certificate.root, this.#gathered, from),
+    };
+  }
+
+  /** Whether a member can be asked for what it offers now. Behind its first refusal no more parts of the checkpoint before come. */
+  #hasMovedOn(source: Source): boolean {
+    const { offer, fetched, asked } = source;
+    if (isSame(offer.certificate, fetched.certificate)) return true;
+    if (asked.size > 0 && [...asked.values()].every(({ isOpen }) => isOpen)) return false;
+    source.fetched = this.#begin(offer);
+    asked.clear();
+    return true;
+  }
+
+  /** Fetches no more the checkpoints that do not pass. */
+  keepOnly(passes: (cid: number) => boolean): void {
+    for (const [member, { offer }] of this.#sources) {
+      if (!passes(offer.certificate.cid)) this.#sources.delete(member);
+    }
+  }
+
+  /** What one member has sent may complete another's checkpoint, and what was outdated may be so no more. */
+  tick(): void {
+    for (const member of this.#sources.keys()) this.#lookAt(member);
+  }
+
+  onReply(from: number, message: Extract<Message, { type: "stateReply" }>): void {
+    const source = this.#sources.get(from);
+    // First: other bytes may be megabytes, and their key is text of four times that.
+    const request = decodeRequest(message.request);
+    if (source === undefined || request === undefined) return;
+    if (message.cid === 0 && request.type === "node") this.#onRollCall(source, request.number);
+    else if (message.cid === source.fetched.certificate.cid)
+      this.#onPart(source, keyOf(message.request), request, message.reply);
+  }
+
+  /** Replies come in order: what was asked before this round is lost. So no timer asks twice for what a slow link still carries. */
+  #onRollCall({ asked }: Source, answeredRound: number): void {
+    if (answeredRound > this.#round()) return;
+    for (const [key, { round }] of asked) if (round < answeredRound) asked.delete(key);
+  }
+
+  #onPart(source: Source, key: string, request: TransferRequest, part: Uint8Array): void {
+    const { core } = this.#host;
+    const asked = source.asked.get(key);
+    if (asked?.isOpen !== true) return;
+    asked.isOpen = false;
+    if (part.length === 0) return;
+    try {
+      takeReply(source.fetched.installer, request, part);
+    } catch (error) {
+      if (!(error instanceof TransferError)) throw error;
+      core.report("untrue", source.offer.from, `state transfer: ${error.message}`);
+      return;
+    }
+    source.asked.delete(key);
+    this.#noteProgress(source, PART_BUYS_MS + transferMs(part.length));
+  }
+
+  #noteProgress(source: Source, boughtMs: number): void {
+    const { monotonicMs } = this.#host.core;
+    source.progressAtMs = monotonicMs;
+    this.#progressAtMs = Math.min(monotonicMs, this.#progressAtMs + boughtMs);
+    this.#lookAt(source.offer.from);
+  }
+
+  #lookAt(member: number): void {
+    this.#due.add(member);
+    this.#host.workAhead();
+  }
+
+  /** Asks members for more, until one slice of comparing is done. Gives a checkpoint of which all is here. */
+  work(): Fetched | undefined {
+    const { cid } = this;
+    for (const member of this.#due) {
+      this.#due.delete(member);
+      const source = this.#sources.get(member);
+      if (source === undefined) continue;
+      if (source.offer.certificate.cid < cid) {
+        // Who is not asked is not silent.
+        source.progressAtMs = this.#host.core.monotonicMs;
+        continue;
+      }
+      if (!this.#hasMovedOn(source)) continue;
+      const { installer } = source.fetched;
+      const requests = installer.requests(REQUESTS_MAX);
+      if (installer.isComplete) return source.fetched;
+      this.#ask(source, requests);
+      if (requests.length > 0 && !installer.isComparing) continue;
+      this.#noteProgress(source, STALL_MS);
+      break;
+    }
+    return undefined;
+  }
+
+  #ask({ fetched: { from, certificate }, asked }: Source, requests: readonly TransferRequest[]): void {
+    for (const each of requests) {
+      // What another member has sent first still takes its room on this one's link.
+      if (asked.size >= requests.length) return;
+      const request = encodeRequest(each);
+      const key = keyOf(request);
+      if (asked.has(key)) continue;
+      asked.set(key, { round: this.#round(), isOpen: true });
+      this.#host.core.send(from, { type: "stateRequest", cid: certificate.cid, request });
+    }
+  }
 }

@@ -11,7 +11,7 @@ import { KeyIndex } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { LeaseBook } from "./lease-book.ts";
 import { RecentRecords } from "./recent-records.ts";
-import { dropStaged, installStaged, stageChunk, switchOver } from "./staging.ts";
+import { installStaged, sortStaged, stageChunk, switchOver } from "./staging.ts";
 import { StateInstaller } from "./state-transfer.ts";
 import { Store } from "./store.ts";
 import { askedOfMaps, fetchAll, leaseOf, op, rangeOf } from "./test-kit.ts";
@@ -322,7 +322,7 @@ test("a master that takes a state of many parts hashes, writes and reads few nod
 test("staged chunks are gone through some at a time, also where they are empty", () => {
   const engine = new MemoryEngine();
   for (let i = 0; i < 10_000; i++) stageChunk(engine, i, NOTHING);
-  assert.ok([...dropStaged(engine, () => true)].length >= 1);
+  assert.ok([...sortStaged(engine, () => 0)].length >= 1);
   switchOver(engine);
   assert.ok([...installStaged(engine)].length >= 5);
 });

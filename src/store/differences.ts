@@ -88,6 +88,8 @@ export class Differences {
     const named = right ?? found;
     if (named === undefined || this.list.length >= DIFFERENCES_MAX) return;
     const { key, modRevision: revision } = named;
+    // Several states that are fetched may each have its chunk in another version.
+    if (this.list.some((known) => known.key === key && known.revision === revision)) return;
     this.list.push({ key, revision, ...marksOf(found?.value, right?.value, this.#hasher) });
   }
 }

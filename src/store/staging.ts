@@ -6,14 +6,16 @@
  * staged chunks are the state. They are moved into place in bounded units, each of which can be done again
  * after a crash; whoever opens the store does that first of all. Whoever moves them lets the engine write between
  * the units, for what it has not written it holds in memory.
+ *
+ * Several states are fetched side by side, so each version of a chunk has a shelf of its own. Only the first shelf is put in place.
  */
+import { MAX_MEMBERS } from "../base/limits.ts";
 import { type Engine, Table } from "./engine.ts";
 import { metaKey, numberedMeta, numberedMetaKey } from "./meta-keys.ts";
 import { keyOfRecord, spanOf } from "./record-chunks.ts";
 import { isRowChunk, rowKey } from "./rows.ts";
 import { CHUNK_ROWS, rowsOfChunk } from "./state-tree.ts";
 
-const STAGE_PREFIX = "store/stage/";
 const SWITCH_KEY: Uint8Array = metaKey("store/install");
 const SWITCHED = new Uint8Array(0);
 /** Bytes of chunks moved in one unit, about. */
@@ -26,34 +28,46 @@ const CHUNK_COST_BYTES = 4096;
 /** To read is quicker than to move. */
 const READ_AT_ONCE_BYTES = 8 * UNIT_SIZE_BYTES;
 
-function stageKey(chunk: number): Uint8Array {
-  return numberedMetaKey(STAGE_PREFIX, chunk);
+function shelfName(shelf: number): string {
+  return shelf === 0 ? "store/stage/" : `store/stage/${shelf}/`;
 }
 
 /** Keeps the bytes of a chunk; empty bytes mean that the chunk is to be without records. */
-export function stageChunk(engine: Engine, chunk: number, bytes: Uint8Array): void {
-  engine.put(Table.meta, stageKey(chunk), bytes);
+export function stageChunk(engine: Engine, chunk: number, bytes: Uint8Array, shelf = 0): void {
+  engine.put(Table.meta, numberedMetaKey(shelfName(shelf), chunk), bytes);
 }
 
-export function stagedChunk(engine: Engine, chunk: number): Uint8Array | undefined {
-  return engine.get(Table.meta, stageKey(chunk));
+export function stagedChunk(engine: Engine, chunk: number, shelf = 0): Uint8Array | undefined {
+  return engine.get(Table.meta, numberedMetaKey(shelfName(shelf), chunk));
 }
 
 /** The staged chunks, one at a time: each may be large. */
-function stagedRows(engine: Engine) {
-  return numberedMeta(engine, STAGE_PREFIX, 1);
+function stagedRows(engine: Engine, shelf = 0) {
+  return numberedMeta(engine, shelfName(shelf), 1);
 }
 
-/** Drops staged chunks that are not wanted (left over from a transfer of another state), some at each step. */
-export function* dropStaged(engine: Engine, isWanted: (chunk: number) => boolean): Generator<void, void> {
-  let readBytes = 0;
-  for (const { number, row } of stagedRows(engine)) {
-    if (!isWanted(number)) engine.delete(Table.meta, row.key);
-    readBytes += row.value.length + CHUNK_COST_BYTES;
-    if (readBytes < READ_AT_ONCE_BYTES) continue;
-    engine.commit();
-    readBytes = 0;
-    yield;
+/**
+ * Leaves the chunks of one state, all on the first shelf, and drops those of others; some at each step.
+ *
+ * @param shelfOf where that state's version of a chunk lies; undefined where it needs none
+ */
+export function* sortStaged(
+  engine: Engine,
+  shelfOf: (chunk: number) => number | undefined,
+): Generator<void, void> {
+  let units = 0;
+  for (let shelf = 0; shelf < MAX_MEMBERS; shelf++) {
+    for (const { number, row } of stagedRows(engine, shelf)) {
+      const isWanted = shelfOf(number) === shelf;
+      const isMoved = isWanted && shelf > 0;
+      if (isMoved) stageChunk(engine, number, row.value.slice());
+      if (isMoved || !isWanted) engine.delete(Table.meta, row.key);
+      units += (row.value.length + CHUNK_COST_BYTES) / (isMoved ? UNIT_SIZE_BYTES : READ_AT_ONCE_BYTES);
+      if (units < 1) continue;
+      engine.commit();
+      units = 0;
+      yield;
+    }
   }
 }
 

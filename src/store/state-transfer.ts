@@ -1,24 +1,26 @@
 /**
- * Fetches a certified state from peers, part by part, and puts it in place of the local one.
+ * Fetches a certified state from one supplier, part by part, and puts it in place of the local one.
  *
  * The root comes from a certificate. The manifest is checked against it, each node against the one above, each
  * chunk against its leaf, before anything of them is used; so a lying peer can only make us ask again.
- * Chunks that the local state has already are not asked for. Complete chunks are kept in the engine, so that
- * an installer made anew after a break asks only for the rest. The local state stays as it is until `finish`.
+ * What the local state has, or another supplier has sent, is not asked for (gathered-state.ts). What another supplier is asked for
+ * comes last, and is not waited for. The local state stays as it is until `finish`.
  */
 import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
+import { STATE_PART_SIZE_BYTES } from "../base/limits.ts";
 import { inSlices } from "../base/steps.ts";
 import { type FoundChunk, storedChunks, storedParts } from "./chunk-reader.ts";
-import type { Difference, Differences } from "./differences.ts";
+import type { Difference } from "./differences.ts";
 import { type Engine, Table } from "./engine.ts";
+import { GatheredState, type Wanted } from "./gathered-state.ts";
 import { changeTree, type HashTree, leavesBelow } from "./hash-tree.ts";
 import { putKeptRows, putNodes } from "./kept-parts.ts";
 import { firstRevisionOf, nodesOfParts, revisionsOf } from "./record-chunks.ts";
 import { isRowChunk } from "./rows.ts";
-import { dropStaged, installStaged, stageChunk, stagedChunk, switchOver } from "./staging.ts";
+import { installStaged, sortStaged, stageChunk, stagedChunk, switchOver } from "./staging.ts";
 import {
   CHUNK_ROWS,
   type Child,
@@ -39,22 +41,22 @@ export class TransferError extends Error {
   override name = "TransferError";
 }
 
-/** A whole chunk is not the certified one: any of its parts may be the wrong one. */
-export class WrongChunkError extends TransferError {}
-
 /** What to ask a peer for; the answers come from the methods of the same name of its Store. */
 export type TransferRequest =
   | { readonly type: "manifest" }
   | { readonly type: "node"; readonly level: number; readonly number: number }
-  /** The parts of one chunk are best asked of one peer: only all of them together can be checked. */
   | { readonly type: "chunkPart"; readonly chunk: number; readonly offsetBytes: number };
 
 /** Chunks of the local state that one call of `requests` compares at most. */
 const COMPARED_MAX = 64;
 /** And it ends behind so many bytes of them. */
 const COMPARED_SIZE_BYTES = 4 * 1024 * 1024;
+/** Or behind so many that need not be read. */
+const EXAMINED_MAX = 4096;
 /** Chunks are asked for side by side up to this size together; a larger one comes alone. */
-const WANTED_SIZE_MAX_BYTES = 64 * 1024 * 1024;
+const WANTED_SIZE_MAX_BYTES = 32 * 1024 * 1024;
+/** And as far as one part of each comes to no more than this. */
+const ASKED_SIZE_MAX_BYTES = 8 * STATE_PART_SIZE_BYTES;
 
 /** Chunks of the local state that are held against the list of the new one's in one step. */
 const CHUNKS_AT_ONCE = 1024;
@@ -62,25 +64,6 @@ const CHUNKS_AT_ONCE = 1024;
 const RECORDS_AT_ONCE = 4096;
 /** For so many bytes that are read to find it, a chunk counts once more. */
 const BYTES_PER_CHUNK = 4096;
-/** Chunks of which some parts are here that are kept for the next transfer. */
-const BEGUN_MAX = 16;
-
-interface Wanted {
-  readonly leaf: Child;
-  readonly bytes: Uint8Array;
-  receivedBytes: number;
-}
-
-/** What is here already for a state, while the local one stays as it is: it serves for a later state, too. */
-interface Gathered {
-  /** Children of the nodes that are here, by level, then by number, with the node's hash. */
-  readonly nodes: readonly Map<number, { readonly hash: Uint8Array; readonly children: readonly Child[] }>[];
-  /** Hashes of chunks that need not come: the local state has them, or they are staged. */
-  readonly chunks: Map<number, { readonly hash: Uint8Array; readonly isStaged: boolean }>;
-  /** Chunks of which some parts are here. */
-  readonly begun: Map<number, Wanted>;
-  readonly differences: Differences;
-}
 
 export class StateInstaller {
   readonly #store: Store;
@@ -88,65 +71,76 @@ export class StateInstaller {
   readonly #engine: Engine;
   readonly #hasher: Hasher;
   readonly #root: Uint8Array;
-  readonly #localRevision: number;
+  readonly #gathered: GatheredState;
+  readonly #supplier: number;
   #manifest: Manifest | undefined;
   #misc: StateMisc | undefined;
   /** Nodes to fetch, by level, then by number. */
   readonly #nodes: readonly Map<number, Child>[] = Array.from({ length: TOP_LEVEL + 1 }, () => new Map());
+  /** Leaves, node by node: all suppliers share these lists. */
+  readonly #found: (readonly Child[])[] = [];
+  /** The same by number, once this state is the one that is put in place. */
   readonly #leaves = new Map<number, Child>();
-  /** Leaves not yet held against the local state. */
-  #unexamined: Child[] = [];
+  /** Leaves not yet held against what is here. */
+  readonly #unexamined: Child[] = [];
+  /** Leaves that another supplier was asked for. */
+  readonly #leftToOthers: Child[] = [];
   /** Chunks to fetch, with what there is of them. */
-  readonly #wanted = new Map<number, Wanted>();
-  readonly #staged = new Set<number>();
-  readonly #gathered: Gathered;
+  readonly #wanted: Map<number, Wanted>;
+  #isComparing = false;
 
   /**
    * Prepares to replace the state of `store` by the one with this certified root. Until `finish` (or until the
    * transfer is given up) the store must execute nothing.
    *
-   * @param before a transfer that this one takes the place of, with nothing executed since it began: what it has
-   *   fetched and compared is not fetched and compared again
+   * @param gathered shared with the installers of other suppliers
+   * @param supplier below MAX_MEMBERS; an earlier installer with this one must not be used any more
    */
-  constructor(store: Store, root: Uint8Array, before?: StateInstaller) {
+  constructor(
+    store: Store,
+    root: Uint8Array,
+    gathered: GatheredState = new GatheredState(store),
+    supplier = 0,
+  ) {
     this.#store = store;
-    this.#target = store.installTarget();
+    this.#target = gathered.target;
     this.#engine = this.#target.engine;
     this.#hasher = this.#target.hasher;
     this.#root = root;
-    this.#localRevision = this.#target.revision();
-    assert(
-      before === undefined || before.#localRevision === this.#localRevision,
-      "nothing was executed since the transfer before",
-    );
-    const nodes = this.#nodes.map(() => new Map());
-    const { differences } = this.#target;
-    const nothing = { nodes, chunks: new Map(), begun: new Map(), differences };
-    this.#gathered = before === undefined ? nothing : before.#gathered;
+    this.#gathered = gathered;
+    this.#supplier = supplier;
+    this.#wanted = gathered.begin(supplier);
   }
 
   /** What was wrong in the local state, by what has come so far. */
   get differences(): readonly Difference[] {
-    return this.#gathered.differences.list;
+    return this.#target.differences.list;
+  }
+
+  /** Chunks that the state is known to have so far: the work that it took to go through them. */
+  get chunkCount(): number {
+    return this.#found.reduce((sum, { length }) => sum + length, 0);
+  }
+
+  /** Whether `requests` has stopped in the middle of comparing, and is to be called again soon. */
+  get isComparing(): boolean {
+    return this.#isComparing;
   }
 
   /** Whether everything is here, so that `finish` can be called. */
   get isComplete(): boolean {
-    return (
-      this.#manifest !== undefined &&
-      this.#nodes.every((level) => level.size === 0) &&
-      this.#unexamined.length === 0 &&
-      this.#wanted.size === 0
-    );
+    return this.#hasTree && this.#unexamined.length + this.#leftToOthers.length + this.#wanted.size === 0;
   }
 
-  /**
-   * What to ask for now, at most `countMax`; the same again until it has come. May be empty although the
-   * transfer is not complete (the comparison with the local state goes in slices): then call again soon.
-   */
+  get #hasTree(): boolean {
+    return this.#manifest !== undefined && this.#nodes.every((level) => level.size === 0);
+  }
+
+  /** What to ask for now, at most `countMax`; the same again until it has come. May be empty while it `isComparing`. */
   requests(countMax: number): TransferRequest[] {
     if (this.#manifest === undefined) return [{ type: "manifest" }];
-    this.#examine(countMax);
+    this.#takeFromOthers(countMax);
+    this.#isComparing = !this.#examine(countMax);
     const requests: TransferRequest[] = [];
     for (const [chunk, { receivedBytes }] of this.#wanted) {
       if (requests.length >= countMax) return requests;
@@ -181,73 +175,72 @@ export class StateInstaller {
   }
 
   #expect(level: number, children: readonly Child[]): void {
+    if (level === 0) this.#found.push(children);
     for (const child of children) {
-      if (level === 0) {
-        this.#leaves.set(child.number, child);
-        const here = this.#gathered.chunks.get(child.number);
-        if (here === undefined || !equalBytes(here.hash, child.hash)) this.#unexamined.push(child);
-        else if (here.isStaged) this.#staged.add(child.number);
-        continue;
-      }
-      const known = this.#gathered.nodes[level]!.get(child.number);
-      if (known !== undefined && equalBytes(known.hash, child.hash)) this.#expect(level - 1, known.children);
+      if (level === 0) this.#unexamined.push(child);
       else this.#nodes[level]!.set(child.number, child);
     }
   }
 
-  /** Takes a node. Throws TransferError when it is not what the one above says. */
-  addNode(level: number, number: number, bytes: Uint8Array): void {
-    const nodes = this.#nodes[level];
-    const node = nodes?.get(number);
-    if (nodes === undefined || node === undefined) return;
-    if (!equalBytes(this.#hasher.hash(bytes), node.hash)) {
-      throw new TransferError(`node ${number} of level ${level} does not have the certified hash`);
+  /** Wants no more what has come meanwhile, or for an earlier state; of nodes as far as they would be asked for. */
+  #takeFromOthers(countMax: number): void {
+    for (const [chunk, { leaf }] of this.#wanted) {
+      if (this.#gathered.claim(this.#supplier, leaf)) this.#wanted.delete(chunk);
     }
-    const children = refusing(() => decodeNode(level, number, bytes));
-    nodes.delete(number);
-    this.#gathered.nodes[level]!.set(number, { hash: node.hash, children });
+    for (let level = TOP_LEVEL; level > 0; level--) {
+      let missing = 0;
+      for (const node of this.#nodes[level]!.values()) {
+        const children = this.#gathered.childrenOf(level, node);
+        if (children !== undefined) this.#open(level, node, children);
+        else if (++missing === countMax) break;
+      }
+    }
+  }
+
+  #open(level: number, node: Child, children: readonly Child[]): void {
+    this.#nodes[level]!.delete(node.number);
+    this.#gathered.keepNode(this.#supplier, level, node, children);
     this.#expect(level - 1, children);
   }
 
-  /**
-   * Holds some chunks against the local state and against what is staged, and wants those that differ: no more of
-   * them than are asked for at once, since each has its memory from here on.
-   */
-  #examine(wantedMax: number): void {
-    let wantedBytes = 0;
-    for (const { leaf } of this.#wanted.values()) wantedBytes += leaf.sizeBytes;
-    let comparedBytes = 0;
-    for (let i = 0; i < COMPARED_MAX && this.#wanted.size < wantedMax; i++) {
-      if (comparedBytes > COMPARED_SIZE_BYTES) return;
-      const leaf = this.#unexamined.at(-1);
-      if (leaf === undefined) return;
-      if (this.#wanted.size > 0 && wantedBytes + leaf.sizeBytes > WANTED_SIZE_MAX_BYTES) return;
-      this.#unexamined.pop();
-      const { number: chunk, sizeBytes, hash } = leaf;
-      const local = this.#target.chunkNow(chunk);
-      comparedBytes += local.length;
-      if (local.length === sizeBytes && equalBytes(leafOf(this.#hasher, chunk, local).hash, hash)) {
-        // Rows go on to change: those of the checkpoint are kept beside them, so these are put there like others.
-        if (isRowChunk(chunk)) this.#stage(chunk, local, hash);
-        else this.#gathered.chunks.set(chunk, { hash, isStaged: false });
-        continue;
-      }
-      const staged = stagedChunk(this.#engine, chunk);
-      if (staged !== undefined && equalBytes(leafOf(this.#hasher, chunk, staged).hash, hash)) {
-        this.#noteStaged(chunk, hash);
-        continue;
-      }
-      const { begun } = this.#gathered;
-      let wanted = begun.get(chunk);
-      if (wanted === undefined || !equalBytes(wanted.leaf.hash, hash)) {
-        // The size is certified, so this is no more memory than the chunk needs.
-        wanted = { leaf, bytes: new Uint8Array(sizeBytes), receivedBytes: 0 };
-        begun.set(chunk, wanted);
-        if (begun.size > BEGUN_MAX) begun.delete(begun.keys().next().value!);
-      }
-      this.#wanted.set(chunk, wanted);
-      wantedBytes += sizeBytes;
+  /** Takes a node. Throws TransferError when it is not what the one above says. */
+  addNode(level: number, number: number, bytes: Uint8Array): void {
+    const node = this.#nodes[level]?.get(number);
+    if (node === undefined) return;
+    if (!equalBytes(this.#hasher.hash(bytes), node.hash)) {
+      throw new TransferError(`node ${number} of level ${level} does not have the certified hash`);
     }
+    const known = this.#gathered.childrenOf(level, node);
+    this.#open(level, node, known ?? refusing(() => decodeNode(level, number, bytes)));
+  }
+
+  /**
+   * Holds some chunks against what is here, and wants those that are not: no more of them than are asked for at once. False where
+   * its slice has ended before that.
+   */
+  #examine(wantedMax: number): boolean {
+    const { read } = this.#gathered;
+    const end = { chunks: read.chunks + COMPARED_MAX, sizeBytes: read.sizeBytes + COMPARED_SIZE_BYTES };
+    for (let i = 0; i < EXAMINED_MAX && read.chunks < end.chunks && read.sizeBytes <= end.sizeBytes; i++) {
+      const isRest = this.#unexamined.length === 0 && this.#hasTree;
+      const leaves = isRest ? this.#leftToOthers : this.#unexamined;
+      const leaf = leaves.at(-1);
+      if (leaf === undefined || this.#wanted.size >= wantedMax) return true;
+      if (!this.#gathered.claim(this.#supplier, leaf)) {
+        if (!isRest && this.#gathered.isWanted(leaf)) this.#leftToOthers.push(leaf);
+        else if (this.#hasRoomFor(leaf)) this.#gathered.want(this.#supplier, leaf);
+        else return true;
+      }
+      leaves.pop();
+    }
+    return false;
+  }
+
+  #hasRoomFor(next: Child): boolean {
+    const sizes = [next.sizeBytes, ...Array.from(this.#wanted.values(), ({ leaf }) => leaf.sizeBytes)];
+    const wantedBytes = sizes.reduce((sum, size) => sum + size, 0);
+    const askedBytes = sizes.reduce((sum, size) => sum + Math.min(size, STATE_PART_SIZE_BYTES), 0);
+    return sizes.length === 1 || (wantedBytes <= WANTED_SIZE_MAX_BYTES && askedBytes <= ASKED_SIZE_MAX_BYTES);
   }
 
   /**
@@ -259,6 +252,8 @@ export class StateInstaller {
   addChunkPart(chunk: number, offsetBytes: number, part: Uint8Array, sizeMinBytes = 0): void {
     const wanted = this.#wanted.get(chunk);
     if (wanted === undefined || offsetBytes !== wanted.receivedBytes || part.length === 0) return;
+    // The size is certified, so this is no more memory than the chunk needs.
+    if (wanted.bytes.length === 0) wanted.bytes = new Uint8Array(wanted.leaf.sizeBytes);
     const { leaf, bytes } = wanted;
     if (offsetBytes + part.length > bytes.length) {
       wanted.receivedBytes = 0;
@@ -273,25 +268,14 @@ export class StateInstaller {
     const isSound = equalBytes(leafOf(this.#hasher, chunk, bytes).hash, leaf.hash);
     if (!isSound) {
       wanted.receivedBytes = 0;
-      throw new WrongChunkError(`chunk ${chunk} does not have the hash of its leaf`);
+      throw new TransferError(`chunk ${chunk} does not have the hash of its leaf`);
     }
-    if (!isRowChunk(chunk) && firstRevisionOf(chunk) <= this.#localRevision) {
-      this.#gathered.differences.add(this.#target.chunkNow(chunk), bytes, this.#misc!);
-    }
-    this.#stage(chunk, bytes, leaf.hash);
-    this.#gathered.begun.delete(chunk);
     this.#wanted.delete(chunk);
-  }
-
-  #stage(chunk: number, bytes: Uint8Array, hash: Uint8Array): void {
-    stageChunk(this.#engine, chunk, bytes);
-    this.#engine.commit();
-    this.#noteStaged(chunk, hash);
-  }
-
-  #noteStaged(chunk: number, hash: Uint8Array): void {
-    this.#gathered.chunks.set(chunk, { hash, isStaged: true });
-    this.#staged.add(chunk);
+    if (this.#gathered.claim(this.#supplier, leaf)) return;
+    if (!isRowChunk(chunk) && firstRevisionOf(chunk) <= this.#gathered.localRevision) {
+      this.#target.differences.add(this.#target.chunkNow(chunk), bytes, this.#misc!);
+    }
+    this.#gathered.stage(this.#supplier, leaf, bytes);
   }
 
   /**
@@ -311,16 +295,23 @@ export class StateInstaller {
       "the transfer is complete",
     );
     // What was compared must be what is replaced.
-    assert(this.#target.revision() === this.#localRevision, "nothing was executed during the transfer");
+    assert(
+      this.#target.revision() === this.#gathered.localRevision,
+      "nothing was executed during the transfer",
+    );
     const misc = this.#misc;
     const manifest = encodeManifest(this.#manifest);
+    for (const _ of inSlices(this.#listLeaves(), 16 * EXAMINED_MAX)) yield false;
+    const shelfOf = (chunk: number) =>
+      this.#leaves.has(chunk) ? this.#gathered.shelfOf(this.#supplier, chunk) : undefined;
+    for (const _ of sortStaged(this.#engine, shelfOf)) yield* this.#letWrite();
+    this.#engine.commit();
     const making = inSlices(this.#putParts(), RECORDS_AT_ONCE);
     let made = making.next();
     for (; made.done !== true; made = making.next()) yield* this.#letWrite();
     const tree = made.value;
     yield* this.#letWrite();
     for (const _ of this.#stageRemovals(tree)) yield false;
-    for (const _ of dropStaged(this.#engine, (chunk) => this.#staged.has(chunk))) yield false;
     this.#engine.commit();
     this.#engine.dropDamaged();
     switchOver(this.#engine);
@@ -334,6 +325,14 @@ export class StateInstaller {
     return misc.extra;
   }
 
+  /** Yields how many. */
+  *#listLeaves(): Generator<number, void> {
+    for (const leaves of this.#found) {
+      for (const leaf of leaves) this.#leaves.set(leaf.number, leaf);
+      yield leaves.length;
+    }
+  }
+
   /** Ends the unit, and the step; the next one waits until the engine is not behind. */
   *#letWrite(): Generator<boolean, void> {
     this.#engine.commit();
@@ -345,12 +344,9 @@ export class StateInstaller {
   *#putParts(): Generator<number, HashTree> {
     const tree = yield* changeTree(this.#hasher, [], this.#leaves);
     yield* putNodes(this.#engine, tree, []);
-    for (const chunk of this.#staged) {
-      const leaf = isRowChunk(chunk) ? this.#leaves.get(chunk) : undefined;
-      const bytes = leaf && stagedChunk(this.#engine, chunk);
-      yield leaf === undefined || bytes === undefined
-        ? 1 / CHUNK_ROWS
-        : putKeptRows(this.#engine, leaf, bytes);
+    for (const [chunk, leaf] of this.#leaves) {
+      const bytes = isRowChunk(chunk) ? stagedChunk(this.#engine, chunk) : undefined;
+      yield bytes === undefined ? 1 / CHUNK_ROWS : putKeptRows(this.#engine, leaf, bytes);
     }
     return tree;
   }
@@ -367,7 +363,6 @@ export class StateInstaller {
       }
       if (this.#leaves.has(chunk)) continue;
       stageChunk(this.#engine, chunk, new Uint8Array(0));
-      this.#staged.add(chunk);
     }
   }
 

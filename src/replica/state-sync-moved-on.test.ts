@@ -1,4 +1,4 @@
-/** State transfer with a liar that moves each correct member on to another checkpoint during its turn. */
+/** State transfer with a liar that moves each correct member on to another checkpoint, again and again. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage } from "../consensus/messages.ts";
@@ -20,11 +20,8 @@ function standstillMs(canMoveOn: boolean): number {
   let newest = 0;
   let signs = true;
   let votes = true;
-  const offered = new Set<number>();
-  let fetched = 0;
   cluster.alter = (from, to, bytes) => {
     const message = decodeMessage(bytes);
-    if (from === VICTIM && message.type === "stateRequest" && message.cid > 0) fetched = message.cid;
     if (from === VICTIM && message.type === "checkpointCertificate" && (votes || !canMoveOn)) return [];
     if (to === LIAR && message.type.startsWith("checkpoint")) return [];
     // As long as it votes, a transfer takes longer than the correct members keep a checkpoint.
@@ -33,10 +30,7 @@ function standstillMs(canMoveOn: boolean): number {
         ? []
         : undefined;
     if (from !== LIAR) return undefined;
-    if (message.type === "checkpointCertificate") {
-      offered.add(message.certificate.cid);
-      return to === VICTIM ? undefined : [];
-    }
+    if (message.type === "checkpointCertificate") return to === VICTIM ? undefined : [];
     if (message.type !== "checkpoint") return votes ? undefined : [];
     if (message.cid > newest) signed += 1;
     newest = Math.max(newest, message.cid);
@@ -51,9 +45,8 @@ function standstillMs(canMoveOn: boolean): number {
     }
   };
   const longEnoughAtMs = cluster.now + 8_000;
-  writeUntil(() => cluster.now > longEnoughAtMs && !offered.has(fetched));
-  writeUntil(() => offered.has(fetched));
-  // Its own turn has just begun. The signature of one more goes to nobody, so that the correct members stay with different ones.
+  writeUntil(() => cluster.now > longEnoughAtMs);
+  // The signature of one more goes to nobody, so that the correct members stay with different ones.
   signs = false;
   const last = signed;
   writeUntil(() => signed > last);
@@ -64,12 +57,12 @@ function standstillMs(canMoveOn: boolean): number {
   return cluster.now - startMs;
 }
 
-test("a liar that has made the turns long loses its own once the correct members are shown the same checkpoint", () => {
+test("a liar that has moved the correct members on holds no write up where they are shown the same checkpoint", () => {
   const waitedMs = standstillMs(true);
   assert.ok(waitedMs < 1_500, `${waitedMs} ms`);
 });
 
-test("a silent liar that has made the turns long keeps its own no longer than a stall takes", () => {
+test("nor where they stay with different ones", () => {
   const waitedMs = standstillMs(false);
-  assert.ok(waitedMs < 15_000, `${waitedMs} ms`);
+  assert.ok(waitedMs < 1_500, `${waitedMs} ms`);
 });

@@ -1,0 +1,158 @@
+/**
+ * What is here already of the states that are being fetched (state-transfer.ts), while the local one stays as it is. Each supplier
+ * hands out a state of its own. Parts are known by their hashes, so what came for one state serves for every other that has it; and
+ * what a supplier's state needs is not pushed out by what other suppliers send.
+ */
+import { assert } from "../base/assert.ts";
+import { equalBytes } from "../base/bytes.ts";
+import { isRowChunk } from "./rows.ts";
+import { stageChunk, stagedChunk } from "./staging.ts";
+import { type Child, leafOf, TOP_LEVEL } from "./state-tree.ts";
+import type { InstallTarget, Store } from "./store.ts";
+
+/** A chunk that one supplier is asked for. */
+export interface Wanted {
+  readonly leaf: Child;
+  /** Empty until the first part has come. */
+  bytes: Uint8Array;
+  receivedBytes: number;
+}
+
+/** What outlasts a supplier's change to another state. */
+interface Supply {
+  /** The nodes that its states had last, by level, then by number. */
+  readonly nodes: readonly Map<number, { readonly hash: Uint8Array; readonly children: readonly Child[] }>[];
+  wanted: Map<number, Wanted>;
+  /** Chunks of an earlier state of which some parts are here. */
+  begun: Wanted[];
+}
+
+/** The versions of one chunk that are here. Kept small, for a state may have some hundred thousand chunks. */
+interface Versions {
+  /** Undefined where the local state has no such chunk. */
+  readonly localHash: Uint8Array | undefined;
+  /** By shelf (staging.ts), with a bit for each supplier whose state has it. So there are no more shelves than suppliers. */
+  staged: readonly { readonly hash: Uint8Array; neededBy: number }[];
+}
+
+export class GatheredState {
+  readonly target: InstallTarget;
+  readonly localRevision: number;
+  /** What was read of the engine to find out what is here; whoever asks for that does it in slices. */
+  readonly read = { chunks: 0, sizeBytes: 0 };
+  readonly #supplies = new Map<number, Supply>();
+  readonly #chunks = new Map<number, Versions>();
+
+  /** Until a state is put in place, or the transfer is given up, the store must execute nothing. */
+  constructor(store: Store) {
+    this.target = store.installTarget();
+    this.localRevision = this.target.revision();
+  }
+
+  /** A supplier goes on to another state. Gives the map in which to keep the chunks that it is asked for. */
+  begin(supplier: number): Map<number, Wanted> {
+    assert(this.target.revision() === this.localRevision, "nothing was executed since the transfer began");
+    assert(supplier < 32, "a supplier has a bit");
+    const before = this.#supplies.get(supplier);
+    const begun = [...(before?.wanted.values() ?? [])].filter(({ receivedBytes }) => receivedBytes > 0);
+    const supply: Supply = {
+      nodes: before?.nodes ?? Array.from({ length: TOP_LEVEL + 1 }, () => new Map()),
+      wanted: new Map(),
+      begun: begun.length > 0 ? begun : (before?.begun ?? []),
+    };
+    this.#supplies.set(supplier, supply);
+    return supply.wanted;
+  }
+
+  /** Of a node that any supplier has sent. */
+  childrenOf(level: number, { number, hash }: Child): readonly Child[] | undefined {
+    for (const { nodes } of this.#supplies.values()) {
+      const known = nodes[level]!.get(number);
+      if (known !== undefined && equalBytes(known.hash, hash)) return known.children;
+    }
+    return undefined;
+  }
+
+  keepNode(supplier: number, level: number, { number, hash }: Child, children: readonly Child[]): void {
+    this.#supplies.get(supplier)!.nodes[level]!.set(number, { hash, children });
+  }
+
+  /** Whether any supplier is asked for this chunk. */
+  isWanted({ number, hash }: Child): boolean {
+    for (const { wanted } of this.#supplies.values()) {
+      const leaf = wanted.get(number)?.leaf;
+      if (leaf !== undefined && equalBytes(leaf.hash, hash)) return true;
+    }
+    return false;
+  }
+
+  /** The supplier is asked for a chunk, from where it has stopped. */
+  want(supplier: number, leaf: Child): void {
+    const { wanted, begun } = this.#supplies.get(supplier)!;
+    const at = begun.findIndex((each) => equalBytes(each.leaf.hash, leaf.hash));
+    const from = at < 0 ? { leaf, bytes: new Uint8Array(0), receivedBytes: 0 } : begun.splice(at, 1)[0]!;
+    wanted.set(leaf.number, from);
+  }
+
+  /** Whether a chunk is here, in the local state or staged. It then stays for as long as the supplier's state has it. */
+  claim(supplier: number, leaf: Child): boolean {
+    const { localHash, staged } = this.#versionsOf(leaf);
+    for (const version of staged) version.neededBy &= ~(1 << supplier);
+    const same = staged.find(({ hash }) => equalBytes(hash, leaf.hash));
+    if (same !== undefined) {
+      same.neededBy |= 1 << supplier;
+      return true;
+    }
+    if (localHash === undefined || !equalBytes(localHash, leaf.hash)) return false;
+    // Rows go on to change: those of the checkpoint are kept beside them, so these are put there like others.
+    if (isRowChunk(leaf.number)) this.stage(supplier, leaf, this.#readLocal(leaf.number));
+    return true;
+  }
+
+  /** Keeps the checked bytes of a chunk that could not be claimed. */
+  stage(supplier: number, leaf: Child, bytes: Uint8Array): void {
+    const versions = this.#versionsOf(leaf);
+    const free = versions.staged.findIndex(({ neededBy }) => neededBy === 0);
+    const shelf = free < 0 ? versions.staged.length : free;
+    stageChunk(this.target.engine, leaf.number, bytes, shelf);
+    this.target.engine.commit();
+    versions.staged = versions.staged.toSpliced(shelf, 1, { hash: leaf.hash, neededBy: 1 << supplier });
+  }
+
+  /** Where a chunk lies that was claimed or staged for a supplier; undefined where it is that of the local state. */
+  shelfOf(supplier: number, chunk: number): number | undefined {
+    const shelf = this.#chunks.get(chunk)!.staged.findIndex(({ neededBy }) => neededBy & (1 << supplier));
+    return shelf < 0 ? undefined : shelf;
+  }
+
+  #versionsOf({ number: chunk, hash }: Child): Versions {
+    const known = this.#chunks.get(chunk);
+    if (known !== undefined) return known;
+    const { engine, hasher } = this.target;
+    const hashOf = (bytes: Uint8Array) => {
+      const found = leafOf(hasher, chunk, bytes).hash;
+      // The leaf's is in memory anyway.
+      return equalBytes(found, hash) ? hash : found;
+    };
+    const local = this.#readLocal(chunk);
+    const versions: Versions = { localHash: local.length === 0 ? undefined : hashOf(local), staged: [] };
+    // What a transfer has left that was broken off.
+    for (
+      let left = stagedChunk(engine, chunk);
+      left;
+      left = stagedChunk(engine, chunk, versions.staged.length)
+    ) {
+      this.read.sizeBytes += left.length;
+      versions.staged = versions.staged.concat({ hash: hashOf(left), neededBy: 0 });
+    }
+    this.#chunks.set(chunk, versions);
+    return versions;
+  }
+
+  #readLocal(chunk: number): Uint8Array {
+    const bytes = this.target.chunkNow(chunk);
+    this.read.chunks += 1;
+    this.read.sizeBytes += bytes.length;
+    return bytes;
+  }
+}
