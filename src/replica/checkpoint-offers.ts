@@ -9,7 +9,10 @@ import type { CheckpointCertificate, DecisionCertificate } from "../consensus/me
 /** An offer of a member is forgotten after this long, unless it comes again. */
 const HOLDS_MS = 5000;
 /** After this long the offers of f members or fewer are tried, too. */
-export const ALONE_AFTER_MS = 2000;
+const ALONE_AFTER_MS = 2000;
+/** A state that another transfer follows within this time was of little use. */
+const USEFUL_MS = 30_000;
+const PATIENCE_MAX_MS = 300_000;
 
 /** For so long, and twice as long each further time, nothing is taken of a member alone whose checkpoint came to nothing. */
 const DISTRUST_MS = 10_000;
@@ -29,6 +32,8 @@ export class CheckpointOffers {
   readonly #offers = new Map<number, Offer>();
   /** Since when there are offers, and those of no more than f members; 0 while that is not so. */
   #fewSinceMs = 0;
+  #takenAtMs = Number.NEGATIVE_INFINITY;
+  #patienceMs = ALONE_AFTER_MS;
 
   readonly #distrusted = new Map<number, { readonly untilMs: number; readonly forMs: number }>();
 
@@ -71,9 +76,20 @@ export class CheckpointOffers {
   }
 
   /** A state has come: decisions get their chance before what a liar offers. */
-  noteTaken(): void {
+  noteTaken(nowMs: number): void {
+    this.#takenAtMs = nowMs;
     this.#fewSinceMs = 0;
     this.#distrusted.clear();
+  }
+
+  /**
+   * For how long the transfer that begins now leaves out what may be older than the checkpoint of every correct member. Where one of those
+   * is not heard, a liar could else have one old state after the other taken.
+   */
+  nextPatienceMs(nowMs: number): number {
+    const isAgain = nowMs - this.#takenAtMs < USEFUL_MS;
+    this.#patienceMs = isAgain ? Math.min(2 * this.#patienceMs, PATIENCE_MAX_MS) : ALONE_AFTER_MS;
+    return this.#patienceMs;
   }
 
   /** Forgets what is old and what does not pass. */

@@ -133,7 +133,7 @@ export class StateSync {
     if (!this.#offers.areEnough(monotonicMs)) return;
     const offers = this.#offers.newestFirst().filter((offer) => this.#isSound(offer));
     if (!this.#offers.areEnough(monotonicMs)) return;
-    this.#transfer = new Transfer(this.#host, () => this.#round);
+    this.#transfer = new Transfer(this.#host, () => this.#round, this.#offers.nextPatienceMs(monotonicMs));
     for (const offer of offers) this.#transfer.follow(offer);
   }
 
@@ -212,7 +212,7 @@ export class StateSync {
     this.#installing = undefined;
     const { position } = readStanding(store, extra);
     this.#repairFrom = 0;
-    this.#offers.noteTaken();
+    this.#offers.noteTaken(core.monotonicMs);
     // The log may be cut behind a newer one, which alone stands for the votes that went with it.
     if ((core.checkpoint?.cid ?? 0) <= Math.max(certificate.cid, core.lastDecided)) {
       core.checkpoint = certificate;

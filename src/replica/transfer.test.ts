@@ -27,7 +27,11 @@ function withoutVictim(count: number, sizeBytes: number): TestCluster {
 }
 
 /** Starts the victim, and runs until it has a state. `arrivalMs` says when each message to it arrives, or gives another one for now. */
-function takeState(cluster: TestCluster, arrivalMs: (from: number, message: Message) => number | Message) {
+function takeState(
+  cluster: TestCluster,
+  arrivalMs: (from: number, message: Message) => number | Message,
+  cidMin = 1,
+) {
   let held: { readonly atMs: number; readonly from: number; readonly message: Message }[] = [];
   cluster.alter = (from, to, bytes) => {
     if (to !== VICTIM) return undefined;
@@ -40,7 +44,7 @@ function takeState(cluster: TestCluster, arrivalMs: (from: number, message: Mess
   cluster.start(VICTIM);
   const { store } = cluster.nodes[VICTIM]!.replica;
   const startMs = cluster.now;
-  while (store.checkpoint() === undefined && cluster.now - startMs < 30_000) {
+  while ((store.checkpoint()?.cid ?? 0) < cidMin && cluster.now - startMs < 30_000) {
     cluster.run(2);
     for (const { atMs, from, message } of held) if (atMs <= cluster.now) cluster.send(from, VICTIM, message);
     held = held.filter(({ atMs }) => atMs > cluster.now);
@@ -76,23 +80,83 @@ test("members share the work, and send nothing twice because their links are slo
   assert.ok(tookMs < 10_000, `${tookMs} ms`);
 });
 
-test("a liar does not get an old state taken by being quicker than the others' offers and parts", () => {
-  const cluster = withoutVictim(0, 0);
+/** So many checkpoints that the liar has saved up, all long ago. */
+function savedUp(cluster: TestCluster, count: number): Store[] {
   const { store } = cluster.nodes[LIAR]!.replica;
-  const { cid: oldCid, root, proof } = store.checkpoint()!;
-  const old = new Store({ engine: new MemoryEngine(), hasher: testHasher });
-  const copy = new StateInstaller(old, root);
-  fetchAll(copy, store);
-  finishAll(copy, oldCid, proof);
-  overwriteKeys(cluster, 40);
-  const { cid } = takeState(cluster, (from, message) => {
-    if (message.type === "checkpointCertificate")
-      return from === LIAR ? decodeMessage(proof) : cluster.now + (from === FAR ? 900 : 0);
-    if (message.type !== "stateReply") return 0;
-    if (from !== LIAR) return cluster.now + 1_500;
-    return message.cid === oldCid ? { ...message, reply: replyTo(old, decodeRequest(message.request)!)! } : 0;
+  const saved = Array.from({ length: count }, () => {
+    const { cid, root, proof } = store.checkpoint()!;
+    const old = new Store({ engine: new MemoryEngine(), hasher: testHasher });
+    const copy = new StateInstaller(old, root);
+    fetchAll(copy, store);
+    finishAll(copy, cid, proof);
+    overwriteKeys(cluster, 8);
+    return old;
   });
-  assert.ok(cid! >= oldCid + 36, `${cid} after ${oldCid}`);
+  overwriteKeys(cluster, 32);
+  return saved;
+}
+
+/** The liar offers the oldest that the victim has not taken, and hands it out at once. */
+function fromSaved(cluster: TestCluster, saved: readonly Store[], message: Message): Message | number {
+  const old = saved.find((each) => each.checkpoint()!.cid > cluster.nodes[VICTIM]!.replica.lastDecided);
+  if (old === undefined) return Number.POSITIVE_INFINITY;
+  if (message.type === "checkpointCertificate") return decodeMessage(old.checkpoint()!.proof);
+  if (message.type !== "stateReply" || message.cid === 0) return 0;
+  return { ...message, reply: replyTo(old, decodeRequest(message.request)!) ?? new Uint8Array(0) };
+}
+
+function transfers(cluster: TestCluster, phase: string): number {
+  return cluster.traces.filter(({ event }) => event.kind === "transfer" && event.phase === phase).length;
+}
+
+for (const [what, offerMs, takenMax] of [
+  ["no old state taken by being quicker than the others' offers and parts", 900, 1],
+  ["few old states taken where one correct member is not heard", Number.POSITIVE_INFINITY, 3],
+] as const) {
+  test(`a liar gets ${what}`, () => {
+    const cluster = withoutVictim(0, 0);
+    const saved = savedUp(cluster, 8);
+    const newest = cluster.nodes[FAR]!.replica.store.checkpoint()!.cid;
+    const arrivalMs = (from: number, message: Message) => {
+      if (from === LIAR) return fromSaved(cluster, saved, message);
+      if (message.type === "checkpointCertificate" && from === FAR) return cluster.now + offerMs;
+      return message.type === "stateReply" ? cluster.now + 1_500 : 0;
+    };
+    assert.ok(takeState(cluster, arrivalMs, newest).cid! >= newest);
+    cluster.run(20);
+    assert.ok(transfers(cluster, "done") <= takenMax, `${transfers(cluster, "done")} states`);
+  });
+}
+
+test("a liar keeps no transfer going with the manifests of two checkpoints by turns", () => {
+  const cluster = withoutVictim(0, 0);
+  const saved = savedUp(cluster, 2).map((store) => store.checkpoint()!);
+  cluster.alter = (_from, to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (message.type !== "stateReply")
+      return to === VICTIM && message.type === "checkpointCertificate" ? [] : undefined;
+    const reply = saved.find(({ cid }) => cid === message.cid)?.manifest;
+    const isManifest = decodeRequest(message.request)?.type === "manifest";
+    return reply && [encodeMessage({ ...message, reply: isManifest ? reply : new Uint8Array(0) }).slice()];
+  };
+  cluster.start(VICTIM);
+  for (let i = 0; i < 350; i++) {
+    cluster.send(LIAR, VICTIM, saved[i % 2]!.proof);
+    cluster.run(40);
+  }
+  assert.equal(transfers(cluster, "failed"), 1);
+});
+
+test("members whose answers share one link do not each send all of the last chunks", () => {
+  const cluster = withoutVictim(8, 800_000);
+  let [freeAtMs, sizeBytes] = [0, 0];
+  takeState(cluster, (_from, message) => {
+    if (message.type !== "stateReply") return 0;
+    sizeBytes += message.reply.length;
+    freeAtMs = Math.max(freeAtMs, cluster.now) + message.reply.length / 12_500;
+    return freeAtMs;
+  });
+  assert.ok(sizeBytes > 6_400_000 && sizeBytes < 1.6 * 6_400_000, `${sizeBytes} bytes`);
 });
 
 test("a member that refuses each part, or answers wrongly, is asked again twice a second", () => {

@@ -1,7 +1,7 @@
 /**
  * One transfer of a state (state-sync.ts). Nobody is chosen and nobody is waited for: each member is asked for the checkpoint that it
  * offers, at its own pace, and the first one that is complete is taken. What one has sent is not asked of the others
- * (store/gathered-state.ts). So whatever liars offer, send or keep back, it takes no more round trips than from one correct member alone.
+ * (store/gathered-state.ts). So whatever liars offer, send or keep back, it takes few more round trips than from one correct member alone.
  */
 import type { Core } from "../consensus/core.ts";
 import type { Message } from "../consensus/messages.ts";
@@ -9,7 +9,7 @@ import { transferMs } from "../consensus/outbox.ts";
 import { GatheredState } from "../store/gathered-state.ts";
 import { StateInstaller, TransferError, type TransferRequest } from "../store/state-transfer.ts";
 import type { Store } from "../store/store.ts";
-import { ALONE_AFTER_MS, isSame, type Offer } from "./checkpoint-offers.ts";
+import { isSame, type Offer } from "./checkpoint-offers.ts";
 import { decodeRequest, encodeRequest, keyOf, takeReply } from "./state-requests.ts";
 
 /** Requests under way to each member; fewer where parts are large (store/state-transfer.ts). */
@@ -51,6 +51,8 @@ interface Source {
   readonly asked: Map<string, { readonly round: number; isOpen: boolean }>;
   /** The newest checkpoint that this member has offered. */
   newestCid: number;
+  /** It has gone back to an older one, and can hand out the same again and again: that keeps no transfer going. */
+  hasGoneBack: boolean;
   progressAtMs: number;
 }
 
@@ -62,15 +64,18 @@ export class Transfer {
   readonly #sources = new Map<number, Source>();
   /** Members that may have to be asked for more, in the order in which `work` comes to them. */
   readonly #due = new Set<number>();
-  readonly #begunAtMs: number;
+  readonly #earlyUntilMs: number;
   #progressAtMs: number;
 
-  /** @param round that of the last `rollCall` (state-requests.ts) */
-  constructor(host: TransferHost, round: () => number) {
+  /**
+   * @param round that of the last `rollCall` (state-requests.ts)
+   * @param patienceMs for how long offers may still be on their way
+   */
+  constructor(host: TransferHost, round: () => number, patienceMs: number) {
     this.#host = host;
     this.#round = round;
     this.#gathered = new GatheredState(host.store);
-    this.#begunAtMs = host.core.monotonicMs;
+    this.#earlyUntilMs = host.core.monotonicMs + patienceMs;
     this.#progressAtMs = host.core.monotonicMs;
   }
 
@@ -91,7 +96,7 @@ export class Transfer {
     const { membership, monotonicMs } = this.#host.core;
     const all = [...this.#sources.values()].sort((a, b) => b.offer.certificate.cid - a.offer.certificate.cid);
     const lively = all.filter(({ progressAtMs }) => monotonicMs - progressAtMs < SILENT_MS);
-    const isEarly = monotonicMs - this.#begunAtMs < ALONE_AFTER_MS;
+    const isEarly = monotonicMs < this.#earlyUntilMs;
     const newer = isEarly ? Math.min(membership.f, all.length - 1 - membership.f) : membership.f;
     return (lively[newer] ?? all.at(-1))?.offer.certificate.cid ?? 0;
   }
@@ -116,6 +121,7 @@ export class Transfer {
       fetched: this.#begin(offer),
       asked: new Map(),
       newestCid: 0,
+      hasGoneBack: false,
       progressAtMs: 0,
     };
     // To go to and fro between two is paid for, and fills no log.
@@ -123,6 +129,7 @@ export class Transfer {
       core.budget.charge(from, source.fetched.installer.chunkCount / CHUNKS_PER_UNIT);
     else if (this.find(cid) === undefined) this.#host.started(cid);
     source.offer = offer;
+    source.hasGoneBack ||= cid <= source.newestCid;
     source.newestCid = Math.max(source.newestCid, cid);
     this.#sources.set(from, source);
     this.#noteProgress(source, 0);
@@ -194,7 +201,7 @@ export class Transfer {
   #noteProgress(source: Source, boughtMs: number): void {
     const { monotonicMs } = this.#host.core;
     source.progressAtMs = monotonicMs;
-    this.#progressAtMs = Math.min(monotonicMs, this.#progressAtMs + boughtMs);
+    if (!source.hasGoneBack) this.#progressAtMs = Math.min(monotonicMs, this.#progressAtMs + boughtMs);
     this.#lookAt(source.offer.from);
   }
 

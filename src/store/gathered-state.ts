@@ -5,10 +5,17 @@
  */
 import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
+import { STATE_PART_SIZE_BYTES } from "../base/limits.ts";
 import { isRowChunk } from "./rows.ts";
 import { stageChunk, stagedChunk } from "./staging.ts";
 import { type Child, leafOf, TOP_LEVEL } from "./state-tree.ts";
 import type { InstallTarget, Store } from "./store.ts";
+
+/** One supplier is asked for chunks side by side up to this size together; a larger one comes alone. */
+const WANTED_SIZE_MAX_BYTES = 32 * 1024 * 1024;
+/** And as far as one part of each comes to no more than this. */
+const ASKED_SIZE_MAX_BYTES = 8 * STATE_PART_SIZE_BYTES;
+const FIRST_RACE_SIZE_BYTES = 64 * 1024;
 
 /** A chunk that one supplier is asked for. */
 export interface Wanted {
@@ -16,6 +23,8 @@ export interface Wanted {
   /** Empty until the first part has come. */
   bytes: Uint8Array;
   receivedBytes: number;
+  /** Whether another supplier was asked for it before. */
+  readonly isRace: boolean;
 }
 
 /** What outlasts a supplier's change to another state. */
@@ -25,6 +34,11 @@ interface Supply {
   wanted: Map<number, Wanted>;
   /** Chunks of an earlier state of which some parts are here. */
   begun: Wanted[];
+  /**
+   * So much it may be asked for at once that others are asked for, too, and always one chunk. It grows by each that it hands out first,
+   * and is halved by each other: a liar is soon overtaken, and suppliers that share one link do not fill it with the same bytes.
+   */
+  raceSizeBytes: number;
 }
 
 /** The versions of one chunk that are here. Kept small, for a state may have some hundred thousand chunks. */
@@ -59,6 +73,7 @@ export class GatheredState {
       nodes: before?.nodes ?? Array.from({ length: TOP_LEVEL + 1 }, () => new Map()),
       wanted: new Map(),
       begun: begun.length > 0 ? begun : (before?.begun ?? []),
+      raceSizeBytes: before?.raceSizeBytes ?? FIRST_RACE_SIZE_BYTES,
     };
     this.#supplies.set(supplier, supply);
     return supply.wanted;
@@ -77,13 +92,33 @@ export class GatheredState {
     this.#supplies.get(supplier)!.nodes[level]!.set(number, { hash, children });
   }
 
-  /** Whether any supplier is asked for this chunk. */
-  isWanted({ number, hash }: Child): boolean {
+  /** How many suppliers are asked for this chunk. */
+  askedFor({ number, hash }: Child): number {
+    let count = 0;
     for (const { wanted } of this.#supplies.values()) {
       const leaf = wanted.get(number)?.leaf;
-      if (leaf !== undefined && equalBytes(leaf.hash, hash)) return true;
+      if (leaf !== undefined && equalBytes(leaf.hash, hash)) count++;
     }
-    return false;
+    return count;
+  }
+
+  /** Whether a supplier may be asked for this chunk, too. */
+  hasRoom(supplier: number, next: Child): boolean {
+    const { wanted, raceSizeBytes } = this.#supplies.get(supplier)!;
+    const sizes = [next.sizeBytes, ...Array.from(wanted.values(), ({ leaf }) => leaf.sizeBytes)];
+    const wantedBytes = sizes.reduce((sum, size) => sum + size, 0);
+    const askedBytes = sizes.reduce((sum, size) => sum + Math.min(size, STATE_PART_SIZE_BYTES), 0);
+    const wantedMaxBytes = this.askedFor(next) > 0 ? raceSizeBytes : WANTED_SIZE_MAX_BYTES;
+    return wanted.size === 0 || (wantedBytes <= wantedMaxBytes && askedBytes <= ASKED_SIZE_MAX_BYTES);
+  }
+
+  /** A chunk that a supplier was asked for is here: from that one first, or from another. */
+  arrived(supplier: number, { leaf, isRace }: Wanted, isFirst: boolean): void {
+    const supply = this.#supplies.get(supplier)!;
+    supply.wanted.delete(leaf.number);
+    if (!isRace) return;
+    const grownBytes = Math.min(supply.raceSizeBytes + 2 * leaf.sizeBytes, WANTED_SIZE_MAX_BYTES);
+    supply.raceSizeBytes = isFirst ? grownBytes : supply.raceSizeBytes / 2;
   }
 
   /** The supplier is asked for a chunk, from where it has stopped. */
@@ -91,7 +126,7 @@ export class GatheredState {
     const { wanted, begun } = this.#supplies.get(supplier)!;
     const at = begun.findIndex((each) => equalBytes(each.leaf.hash, leaf.hash));
     const from = at < 0 ? { leaf, bytes: new Uint8Array(0), receivedBytes: 0 } : begun.splice(at, 1)[0]!;
-    wanted.set(leaf.number, from);
+    wanted.set(leaf.number, { ...from, isRace: this.askedFor(leaf) > 0 });
   }
 
   /** Whether a chunk is here, in the local state or staged. It then stays for as long as the supplier's state has it. */

@@ -10,7 +10,6 @@ import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
-import { STATE_PART_SIZE_BYTES } from "../base/limits.ts";
 import { inSlices } from "../base/steps.ts";
 import { type FoundChunk, storedChunks, storedParts } from "./chunk-reader.ts";
 import type { Difference } from "./differences.ts";
@@ -53,10 +52,6 @@ const COMPARED_MAX = 64;
 const COMPARED_SIZE_BYTES = 4 * 1024 * 1024;
 /** Or behind so many that need not be read. */
 const EXAMINED_MAX = 4096;
-/** Chunks are asked for side by side up to this size together; a larger one comes alone. */
-const WANTED_SIZE_MAX_BYTES = 32 * 1024 * 1024;
-/** And as far as one part of each comes to no more than this. */
-const ASKED_SIZE_MAX_BYTES = 8 * STATE_PART_SIZE_BYTES;
 
 /** Chunks of the local state that are held against the list of the new one's in one step. */
 const CHUNKS_AT_ONCE = 1024;
@@ -83,7 +78,7 @@ export class StateInstaller {
   readonly #leaves = new Map<number, Child>();
   /** Leaves not yet held against what is here. */
   readonly #unexamined: Child[] = [];
-  /** Leaves that another supplier was asked for. */
+  /** Leaves that another supplier is asked for. */
   readonly #leftToOthers: Child[] = [];
   /** Chunks to fetch, with what there is of them. */
   readonly #wanted: Map<number, Wanted>;
@@ -141,6 +136,7 @@ export class StateInstaller {
     if (this.#manifest === undefined) return [{ type: "manifest" }];
     this.#takeFromOthers(countMax);
     this.#isComparing = !this.#examine(countMax);
+    if (this.#hasTree && this.#unexamined.length === 0) this.#race(countMax);
     const requests: TransferRequest[] = [];
     for (const [chunk, { receivedBytes }] of this.#wanted) {
       if (requests.length >= countMax) return requests;
@@ -184,9 +180,11 @@ export class StateInstaller {
 
   /** Wants no more what has come meanwhile, or for an earlier state; of nodes as far as they would be asked for. */
   #takeFromOthers(countMax: number): void {
-    for (const [chunk, { leaf }] of this.#wanted) {
-      if (this.#gathered.claim(this.#supplier, leaf)) this.#wanted.delete(chunk);
+    const gathered = this.#gathered;
+    for (const wanted of this.#wanted.values()) {
+      if (gathered.claim(this.#supplier, wanted.leaf)) gathered.arrived(this.#supplier, wanted, false);
     }
+    for (const leaf of this.#leftToOthers.splice(0)) this.#unexamined.push(leaf);
     for (let level = TOP_LEVEL; level > 0; level--) {
       let missing = 0;
       for (const node of this.#nodes[level]!.values()) {
@@ -222,25 +220,26 @@ export class StateInstaller {
     const { read } = this.#gathered;
     const end = { chunks: read.chunks + COMPARED_MAX, sizeBytes: read.sizeBytes + COMPARED_SIZE_BYTES };
     for (let i = 0; i < EXAMINED_MAX && read.chunks < end.chunks && read.sizeBytes <= end.sizeBytes; i++) {
-      const isRest = this.#unexamined.length === 0 && this.#hasTree;
-      const leaves = isRest ? this.#leftToOthers : this.#unexamined;
-      const leaf = leaves.at(-1);
+      const leaf = this.#unexamined.at(-1);
       if (leaf === undefined || this.#wanted.size >= wantedMax) return true;
       if (!this.#gathered.claim(this.#supplier, leaf)) {
-        if (!isRest && this.#gathered.isWanted(leaf)) this.#leftToOthers.push(leaf);
-        else if (this.#hasRoomFor(leaf)) this.#gathered.want(this.#supplier, leaf);
+        if (this.#gathered.askedFor(leaf) > 0) this.#leftToOthers.push(leaf);
+        else if (this.#gathered.hasRoom(this.#supplier, leaf)) this.#gathered.want(this.#supplier, leaf);
         else return true;
       }
-      leaves.pop();
+      this.#unexamined.pop();
     }
     return false;
   }
 
-  #hasRoomFor(next: Child): boolean {
-    const sizes = [next.sizeBytes, ...Array.from(this.#wanted.values(), ({ leaf }) => leaf.sizeBytes)];
-    const wantedBytes = sizes.reduce((sum, size) => sum + size, 0);
-    const askedBytes = sizes.reduce((sum, size) => sum + Math.min(size, STATE_PART_SIZE_BYTES), 0);
-    return sizes.length === 1 || (wantedBytes <= WANTED_SIZE_MAX_BYTES && askedBytes <= ASKED_SIZE_MAX_BYTES);
+  /** Nothing else is left: wants what others are asked for, first that for which the fewest are. */
+  #race(wantedMax: number): void {
+    const gathered = this.#gathered;
+    const leaves = this.#leftToOthers.sort((a, b) => gathered.askedFor(b) - gathered.askedFor(a));
+    for (let leaf = leaves.at(-1); leaf && this.#wanted.size < wantedMax; leaf = leaves.at(-1)) {
+      if (!gathered.hasRoom(this.#supplier, leaf)) return;
+      gathered.want(this.#supplier, leaves.pop()!);
+    }
   }
 
   /**
@@ -270,8 +269,9 @@ export class StateInstaller {
       wanted.receivedBytes = 0;
       throw new TransferError(`chunk ${chunk} does not have the hash of its leaf`);
     }
-    this.#wanted.delete(chunk);
-    if (this.#gathered.claim(this.#supplier, leaf)) return;
+    const isFirst = !this.#gathered.claim(this.#supplier, leaf);
+    this.#gathered.arrived(this.#supplier, wanted, isFirst);
+    if (!isFirst) return;
     if (!isRowChunk(chunk) && firstRevisionOf(chunk) <= this.#gathered.localRevision) {
       this.#target.differences.add(this.#target.chunkNow(chunk), bytes, this.#misc!);
     }
