@@ -8,6 +8,7 @@ import { Store } from "../store/store.ts";
 import { fetchAll, finishAll } from "../store/test-kit.ts";
 import { decodeRequest, replyTo } from "./state-requests.ts";
 import { put, TestCluster, testHasher } from "./testing/cluster.ts";
+import { Forge } from "./testing/forge.ts";
 import { overwriteKeys } from "./testing/writes.ts";
 
 const [FAR, LIAR, VICTIM] = [0, 2, 3];
@@ -169,4 +170,35 @@ test("a member that refuses each part, or answers wrongly, is asked again twice 
   });
   for (const count of asked.slice(1))
     assert.ok(count > 2 && count <= 2 + tookMs / 500, `${count} in ${tookMs} ms`);
+});
+
+test("a liar that hands out each chunk just before a correct member's copy arrives is overtaken all the same", () => {
+  const cluster = withoutVictim(64, 40_000);
+  const keptBack = new Map<string, Message>();
+  const { tookMs } = takeState(cluster, (from, message) => {
+    if (message.type !== "stateReply") return 0;
+    const key = message.request.join();
+    if (from !== LIAR) {
+      if (keptBack.has(key)) cluster.send(LIAR, VICTIM, keptBack.get(key)!);
+      return cluster.now + 200;
+    }
+    if (message.cid > 0 && decodeRequest(message.request)?.type !== "chunkPart") return 0;
+    keptBack.set(key, message);
+    return Number.POSITIVE_INFINITY;
+  });
+  assert.ok(tookMs < 2_000, `${tookMs} ms`);
+});
+
+test("the root of a wrong execution that a liar has signed, too, is not fetched beside the right one", () => {
+  const cluster = withoutVictim(0, 0);
+  const forge = new Forge(cluster.membership);
+  let [offered, asked] = [0, 0];
+  const { cid } = takeState(cluster, (from, message) => {
+    if (from !== LIAR) return 0;
+    if (message.type === "stateReply" && message.cid > 0) asked += 1;
+    if (message.type !== "checkpointCertificate") return 0;
+    offered = message.certificate.cid;
+    return { ...message, certificate: forge.checkpoint([LIAR, VICTIM], offered, new Uint8Array(32)) };
+  });
+  assert.deepEqual([cid, asked], [offered, 0]);
 });

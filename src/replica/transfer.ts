@@ -101,6 +101,13 @@ export class Transfer {
     return (lively[newer] ?? all.at(-1))?.offer.certificate.cid ?? 0;
   }
 
+  /** Liars can certify the root of a member that has executed wrongly. Of two roots only one that more than f members offer is taken. */
+  #isDisputed({ certificate }: Offer): boolean {
+    const all = [...this.#sources.values()].filter(({ offer }) => offer.certificate.cid === certificate.cid);
+    const same = all.filter(({ offer }) => isSame(offer.certificate, certificate));
+    return same.length < all.length && same.length <= this.#host.core.membership.f;
+  }
+
   /** The checkpoint of this instance, if it is fetched of anybody. */
   find(cid: number): Offer | undefined {
     return [...this.#sources.values()].find(({ offer }) => offer.certificate.cid === cid)?.offer;
@@ -217,7 +224,7 @@ export class Transfer {
       this.#due.delete(member);
       const source = this.#sources.get(member);
       if (source === undefined) continue;
-      if (source.offer.certificate.cid < cid) {
+      if (source.offer.certificate.cid < cid || this.#isDisputed(source.offer)) {
         // Who is not asked is not silent.
         source.progressAtMs = this.#host.core.monotonicMs;
         continue;

@@ -27,7 +27,7 @@ export interface Wanted {
   readonly isRace: boolean;
 }
 
-/** What outlasts a supplier's change to another state. */
+/** What one supplier has sent, and is asked for. */
 interface Supply {
   /** The nodes that its states had last, by level, then by number. */
   readonly nodes: readonly Map<number, { readonly hash: Uint8Array; readonly children: readonly Child[] }>[];
@@ -35,8 +35,8 @@ interface Supply {
   /** Chunks of an earlier state of which some parts are here. */
   begun: Wanted[];
   /**
-   * So much it may be asked for at once that others are asked for, too, and always one chunk. It grows by each that it hands out first,
-   * and is halved by each other: a liar is soon overtaken, and suppliers that share one link do not fill it with the same bytes.
+   * So much it may be asked for at once that others are asked for, too, and always one chunk. It grows with each of these that
+   * comes, from whomever: a liar is overtaken in a few round trips, and suppliers that share one link do not fill it with the same bytes.
    */
   raceSizeBytes: number;
 }
@@ -73,7 +73,7 @@ export class GatheredState {
       nodes: before?.nodes ?? Array.from({ length: TOP_LEVEL + 1 }, () => new Map()),
       wanted: new Map(),
       begun: begun.length > 0 ? begun : (before?.begun ?? []),
-      raceSizeBytes: before?.raceSizeBytes ?? FIRST_RACE_SIZE_BYTES,
+      raceSizeBytes: FIRST_RACE_SIZE_BYTES,
     };
     this.#supplies.set(supplier, supply);
     return supply.wanted;
@@ -112,13 +112,12 @@ export class GatheredState {
     return wanted.size === 0 || (wantedBytes <= wantedMaxBytes && askedBytes <= ASKED_SIZE_MAX_BYTES);
   }
 
-  /** A chunk that a supplier was asked for is here: from that one first, or from another. */
-  arrived(supplier: number, { leaf, isRace }: Wanted, isFirst: boolean): void {
+  /** A chunk that a supplier was asked for is here, from that one or from another. */
+  arrived(supplier: number, { leaf, isRace }: Wanted): void {
     const supply = this.#supplies.get(supplier)!;
     supply.wanted.delete(leaf.number);
-    if (!isRace) return;
-    const grownBytes = Math.min(supply.raceSizeBytes + 2 * leaf.sizeBytes, WANTED_SIZE_MAX_BYTES);
-    supply.raceSizeBytes = isFirst ? grownBytes : supply.raceSizeBytes / 2;
+    if (isRace)
+      supply.raceSizeBytes = Math.min(supply.raceSizeBytes + 2 * leaf.sizeBytes, WANTED_SIZE_MAX_BYTES);
   }
 
   /** The supplier is asked for a chunk, from where it has stopped. */

@@ -182,7 +182,7 @@ export class StateInstaller {
   #takeFromOthers(countMax: number): void {
     const gathered = this.#gathered;
     for (const wanted of this.#wanted.values()) {
-      if (gathered.claim(this.#supplier, wanted.leaf)) gathered.arrived(this.#supplier, wanted, false);
+      if (gathered.claim(this.#supplier, wanted.leaf)) gathered.arrived(this.#supplier, wanted);
     }
     for (const leaf of this.#leftToOthers.splice(0)) this.#unexamined.push(leaf);
     for (let level = TOP_LEVEL; level > 0; level--) {
@@ -269,9 +269,8 @@ export class StateInstaller {
       wanted.receivedBytes = 0;
       throw new TransferError(`chunk ${chunk} does not have the hash of its leaf`);
     }
-    const isFirst = !this.#gathered.claim(this.#supplier, leaf);
-    this.#gathered.arrived(this.#supplier, wanted, isFirst);
-    if (!isFirst) return;
+    this.#gathered.arrived(this.#supplier, wanted);
+    if (this.#gathered.claim(this.#supplier, leaf)) return;
     if (!isRowChunk(chunk) && firstRevisionOf(chunk) <= this.#gathered.localRevision) {
       this.#target.differences.add(this.#target.chunkNow(chunk), bytes, this.#misc!);
     }
