@@ -15,18 +15,13 @@ import { endsGap } from "./log-gap.ts";
 import type { DecidedInstance, DecisionCertificate, Message } from "./messages.ts";
 import { missingSizeBytes } from "./missing-parts.ts";
 import { lateMs } from "./outbox.ts";
+import { DECISIONS_WAIT_MAX_MS } from "./sources.ts";
 import { decodeValue, type Value, valueDigest } from "./value.ts";
 import { signDecided } from "./votes.ts";
 
 const DECISIONS_COUNT = 256;
-/** Longest time that an answer with decisions may take before the next member is asked, however long the last one took. */
-const DECISIONS_WAIT_MAX_MS = 2000;
 /** A member answers no two questions for decisions of one peer within so long. */
 const DECISIONS_INTERVAL_MS = 5;
-/** What is left of a member's cost each time that another one is asked. */
-const COST_KEPT = 0.8;
-/** A member is passed over for so many times the last wait for it, at most: a liar with late answers could else seem better for long. */
-const PASSED_OVER_WAITS = 5;
 /** What a run costs its sender that is not taken, in signature checks: to find that out may take 8 MiB of hashing. */
 const UNUSED_RUN_UNITS = 128;
 /** Of the same units: what it takes to read a decision from the log, and one more for so many bytes, for which the disk may be waited. */
@@ -73,13 +68,18 @@ export function askForDecisions(core: Core): void {
   const stalled = now - Math.max(core.lag.behindSinceMs, core.timers.lastDecidedAtMs) >= waitMs;
   const trails = core.lag.trailingMs(core.lastDecided, ahead, now) > TRAILING_WAITS * waitMs;
   if (!stalled && !trails && ahead - core.lastDecided < FAR_BEHIND) return;
+  if (!core.lag.awaitsDisk && !awaitsAnswer(core)) askDecisions(core);
+}
+
+/** Whether the member that was asked still has time. */
+function awaitsAnswer(core: Core): boolean {
+  const { question } = core.sources;
+  if (question === undefined || question.isStanding) return false;
+  const waitedMs = core.monotonicMs - question.atMs;
   // It still asks now and then: the answer may be a checkpoint.
-  if (isFullAndAlone(core) && now - core.lag.decisionsAskedAtMs < DECISIONS_WAIT_MAX_MS) return;
-  const hasAsked =
-    core.lag.decisionsAskedAtMs > 0 && now - core.lag.decisionsAskedAtMs < core.lag.decisionsWaitMs;
+  if (isFullAndAlone(core)) return waitedMs < DECISIONS_WAIT_MAX_MS;
   // One that cannot prove the decision has said what it is: more than f that say so will do, and the next is asked at once.
-  if (hasAsked && !core.peers.some((peer, member) => peer.owesDecisions && saysDecided(core, member))) return;
-  askDecisions(core);
+  return waitedMs < core.sources.waitMs(membersAhead(core)) && !saysDecided(core, question.member);
 }
 
 /** Whether a member has said what the instance in progress comes to. */
@@ -87,49 +87,36 @@ function saysDecided(core: Core, member: number): boolean {
   return core.instance.decided.votes[member] !== undefined;
 }
 
-/** Asks a member that is ahead for decisions: the one from which they come fastest. */
-export function askDecisions(core: Core): void {
-  const { monotonicMs: now, peers } = core;
-  for (const peer of peers) {
-    if (!peer.owesDecisions) continue;
-    peer.owesDecisions = false;
-    // Whoever keeps a member waiting that the others need is asked seldom from now on, whatever it says in the end.
-    if (core.lag.behindSinceMs === 0) continue;
-    // A learner's question waits there while there is nothing to tell.
-    const waitedMs = now - Math.max(peer.decisionsAskedAtMs, core.lag.behindSinceMs);
-    peer.decisionCostMs = Math.max(peer.decisionCostMs, waitedMs);
-    peer.passedOverForMs = PASSED_OVER_WAITS * waitedMs;
-  }
-  core.lag.decisionsAskedAtMs = now;
-  const { n } = core.membership;
-  const turn = core.lag.catchUpTurn++;
-  const ahead = Array.from({ length: n }, (_, i) => (turn + i) % n).filter(
-    (member) =>
-      member !== core.self &&
-      !peers[member]!.isShutOut &&
-      Math.max(peers[member]!.decided, core.knownDecision?.cid ?? 0) > core.lastDecided,
-  );
-  if (ahead.length === 0) return;
-  const unheard = ahead.filter((member) => !saysDecided(core, member));
-  // One that was asked in vain may know no more than how this view ended, and that takes more than f to believe.
-  const isNew = unheard.some((member) => peers[member]!.decisionsAskedAtMs <= core.timers.lastDecidedAtMs);
-  const candidates = isNew || (unheard.length > 0 && turn % 2 === 0) ? unheard : ahead;
-  const target = candidates.reduce((a, b) => (peers[b]!.decisionCostMs < peers[a]!.decisionCostMs ? b : a));
-  const asked = peers[target]!;
-  if (now - asked.decisionsAskedAtMs < DECISIONS_INTERVAL_MS && !core.isLearner) {
-    // It would not answer; the next tick asks.
-    core.lag.decisionsAskedAtMs = 0;
-    return;
-  }
-  // All may have been slow once, and are tried again.
-  for (const peer of peers) if (peer !== asked) peer.decisionCostMs *= COST_KEPT;
-  askFor(core, target);
+/** Those that may have the next decision; another one is the first each time. */
+function membersAhead({ peers, self, lag, knownDecision, lastDecided }: Core): number[] {
+  return peers
+    .map((_, i) => (lag.catchUpTurn + i) % peers.length)
+    .filter((member) => member !== self && !peers[member]!.isShutOut)
+    .filter((member) => Math.max(peers[member]!.decided, knownDecision?.cid ?? 0) > lastDecided);
 }
 
-function askFor(core: Core, member: number): void {
-  core.peers[member]!.owesDecisions = true;
-  core.peers[member]!.decisionsAskedAtMs = core.monotonicMs;
-  core.send(member, { type: "decisionsRequest", from: core.lastDecided + 1 });
+/** Asks the member for decisions whose turn it is (sources.ts). */
+export function askDecisions(core: Core): void {
+  const { monotonicMs: now, sources } = core;
+  const ahead = membersAhead(core);
+  // It may be a question of long ago, that nobody has waited for since.
+  if (sources.question !== undefined)
+    sources.endTurn(Math.min(now - sources.question.atMs, sources.waitMs(ahead)));
+  const turn = core.lag.catchUpTurn++;
+  if (ahead.length === 0) return;
+  sources.level(ahead);
+  const unheard = ahead.filter((member) => !saysDecided(core, member));
+  // One that was asked in vain may know no more than how this view ended, and that takes more than f to believe.
+  const isNew = unheard.some((member) => sources.askedAtMs(member) <= core.timers.lastDecidedAtMs);
+  const target = sources.next(isNew || (unheard.length > 0 && turn % 2 === 0) ? unheard : ahead);
+  // Else it would not answer; the next tick asks.
+  if (now - sources.askedAtMs(target) >= DECISIONS_INTERVAL_MS || core.isLearner) askFor(core, target, false);
+}
+
+function askFor(core: Core, member: number, isStanding: boolean): void {
+  const first = core.lastDecided + 1;
+  core.sources.beginTurn({ member, first, atMs: core.monotonicMs, isStanding });
+  core.send(member, { type: "decisionsRequest", from: first });
 }
 
 /** Shows a member that is too far behind for the log the checkpoint that it can take over from here. */
@@ -269,33 +256,43 @@ export function onDecisions(
   from: number,
   message: Extract<Message, { type: "decisions" }>,
 ): void {
-  const { first, instances, links, certificate } = message;
+  const { first, instances, certificate } = message;
   compareCertified(core, certificate);
   const last = first + instances.length - 1;
   // Without the certificate of its last instance this member cannot leave the view, and the others may have left it.
   if (core.isEnding && certificate.cid === core.lastDecided && core.history.certified < core.lastDecided) {
     if (core.checker.decision(certificate)) core.history.prove(certificate);
   }
-  const wasAsked = core.peers[from]!.owesDecisions;
-  // Whoever tells a learner things unasked, and first, would else be the one that it waits for from then on.
-  const isFollowed = core.isLearner && (wasAsked || !core.peers.some(({ owesDecisions }) => owesDecisions));
-  if (last <= core.lastDecided && isFollowed) askFor(core, from);
-  if (last <= core.lastDecided || first > core.lastDecided + 1 || core.disk.isBehind) return;
+  const { sources } = core;
+  const { question } = sources;
+  sources.noteRun(from, first, core.monotonicMs);
+  const isNews = last > core.lastDecided;
+  if (isNews && !takeRun(core, from, message)) return;
+  // Only the member that was asked ends its turn, and it does so also where another one has brought the same before.
+  const goesOn =
+    question === undefined ? isNews || core.isLearner : question.member === from && last >= question.first;
+  if (!goesOn || core.lag.awaitsDisk) return;
+  // More may be there; ask on without waiting for a tick, but for the disk: what waits for that lies in memory.
+  core.lag.awaitsDisk = true;
+  core.disk.whenDurable(core.promises.previousSequence, () => {
+    core.lag.awaitsDisk = false;
+    if (sources.question !== question) return;
+    if (question?.isStanding === false) sources.endTurn(core.monotonicMs - question.atMs);
+    sources.question = undefined;
+    if (decidedByOthers(core) > core.lastDecided) askDecisions(core);
+    else if (core.isLearner) askFor(core, from, true);
+  });
+}
+
+/** Adopts a run that goes beyond what is decided here. Returns whether it did. */
+function takeRun(core: Core, from: number, message: Extract<Message, { type: "decisions" }>): boolean {
+  const { first, links, certificate } = message;
+  if (first > core.lastDecided + 1 || core.disk.isBehind) return false;
   const run = checkRun(core, message);
   if (run === undefined) core.report("unsound", from, "run of decisions that is none");
   if (run === undefined || isFullAndAlone(core, core.application.mayEndView(run.at(-1)!.bundles))) {
     core.budget.charge(from, UNUSED_RUN_UNITS);
-    return;
-  }
-  core.peers[from]!.owesDecisions = false;
-  if (core.lag.decisionsAskedAtMs > 0) {
-    // Answers may be large and links slow: asked too early, each member sends the same.
-    const tookMs = core.monotonicMs - core.lag.decisionsAskedAtMs;
-    if (wasAsked) noteAnswer(core, from, tookMs, last - core.lastDecided);
-    core.lag.decisionsWaitMs = Math.min(
-      Math.max(2 * tookMs, core.options.resendIntervalMs),
-      DECISIONS_WAIT_MAX_MS,
-    );
+    return false;
   }
   // It is not of an instance that the history will hold now, and covers what is adopted all the same.
   if (links.length > 0) core.learnDecision(certificate);
@@ -314,23 +311,7 @@ export function onDecisions(
       certificate: isLast ? certificate : undefined,
     });
   }
-  // More may be there; ask on without waiting for a tick, but for the disk: what waits for that lies in memory.
-  core.disk.whenDurable(core.promises.previousSequence, () => {
-    // That was the answer: whoever falls behind again need not wait as for one that was lost.
-    core.lag.decisionsAskedAtMs = 0;
-    if (decidedByOthers(core) > core.lastDecided) askDecisions(core);
-    else if (isFollowed) askFor(core, from);
-  });
-}
-
-/** The member that was asked has taken so long for so many decisions. */
-function noteAnswer({ peers }: Core, from: number, tookMs: number, count: number): void {
-  for (const peer of peers) {
-    if (peer.passedOverForMs > 0 && peer.passedOverForMs <= tookMs) peer.decisionCostMs = 0;
-    peer.passedOverForMs = Math.max(0, peer.passedOverForMs - tookMs);
-  }
-  peers[from]!.decisionCostMs = tookMs / count;
-  peers[from]!.passedOverForMs = PASSED_OVER_WAITS * tookMs;
+  return true;
 }
 
 interface CheckedInstance {

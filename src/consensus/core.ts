@@ -44,6 +44,7 @@ import { Peer } from "./peer.ts";
 import { Pen } from "./pen.ts";
 import { Promises } from "./promises.ts";
 import { Regency } from "./regency.ts";
+import { Sources } from "./sources.ts";
 import { bundleStatement } from "./statements.ts";
 import { Lag, Timers } from "./timers.ts";
 import { Turns } from "./turns.ts";
@@ -214,7 +215,8 @@ export class Core {
 
   // Progress.
   readonly timers = new Timers();
-  readonly lag: Lag;
+  readonly lag = new Lag();
+  readonly sources: Sources;
   readonly watch: LeaderWatch;
   readonly pace: Pace;
   readonly lateBodies: LateBodies;
@@ -298,7 +300,7 @@ export class Core {
     this.installed = new Regency(config.hasher, config.membership.digest);
     this.instance = new Instance(1, n);
     this.peers = Array.from({ length: n }, () => new Peer());
-    this.lag = new Lag(config.options.resendIntervalMs);
+    this.sources = new Sources(n, this.membership.f, config.options.resendIntervalMs);
   }
 
   /** Number of the installed regency. */

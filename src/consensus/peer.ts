@@ -28,13 +28,6 @@ export class Peer {
   execution: ExecutionReport | undefined;
   /** What it said last that it holds of every origin. */
   held: readonly HeldRun[] = [];
-  /** What each decision that was learned from it took, or how long it left a question for them without an answer. */
-  decisionCostMs = 0;
-  /** For how long the answers of others may still take before that cost is forgotten, and it is tried again. */
-  passedOverForMs = 0;
-  decisionsAskedAtMs = 0;
-  /** Whether it has not answered that yet. */
-  owesDecisions = false;
   /** The first of the decisions that it has asked for, while that waits for its budget of reads; else 0. */
   wantsFromLog = 0;
   /** Values that it had to ask this member for: with more of them the leader seems to leave it out (left-out.ts). */

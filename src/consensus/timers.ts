@@ -21,20 +21,15 @@ export class Lag {
   behindSinceMs = 0;
   /** An instance that others had decided at that time, and this member had not. */
   #goal = { cid: 0, sinceMs: 0 };
-  decisionsAskedAtMs = 0;
+  /** An answer has come, and the next question waits until that is on disk. */
+  awaitsDisk = false;
   /** From a state transfer until this member decides by itself. Meanwhile it asks for decisions at once: others may cut their logs sooner than it would wait. */
   isRejoining = false;
-  /** How long the answer may take before another member is asked. */
-  decisionsWaitMs: number;
   certificateAskedAtMs = 0;
   /** The last certifying instance whose DECIDED went to all. That one is signed says nothing of it: a liar may have asked for it. */
   toldDecided = 0;
   /** Counts the members that were asked, so that each has its turn. */
   catchUpTurn = 0;
-
-  constructor(decisionsWaitMs: number) {
-    this.decisionsWaitMs = decisionsWaitMs;
-  }
 
   /** For how long this member has been on its way to where the others were then; they are at `ahead` now. */
   trailingMs(lastDecided: number, ahead: number, nowMs: number): number {
