@@ -49,6 +49,8 @@ import type { WriteTrail } from "./write-trail.ts";
 /** Bytes executed in one go, and instances: a member that has much to execute hears others in between. */
 const SLICE_SIZE_BYTES = 1 << 20;
 const SLICE_INSTANCES = 256;
+/** Between two tries to read what the log did not give: a failing disk may hold the thread each time. */
+const READ_AGAIN_MS = 1_000;
 
 export interface ExecutionHost {
   readonly core: Core;
@@ -69,7 +71,7 @@ export interface ExecutionHost {
   chosen(choice: ExecutionChoice): void;
   /** `durationMs` is the time since the proposal was seen, where it was. */
   executed(cid: number, hash: Uint8Array, durationMs: number | undefined): void;
-  /** This instance is the next, and cannot be had here any more: only a newer state helps. */
+  /** This instance is the next, and cannot be had here: a newer state helps, unless `findsLost` does. */
   lost(cid: number): void;
 }
 
@@ -80,6 +82,7 @@ export class Execution {
   /** Decided and not executed, in order. */
   #decided: Executable[] = [];
   #last = 0;
+  #readFailedAtMs = 0;
   /** Whether the next instance ends the view, as far as that was looked at. */
   #awaited: { readonly cid: number; readonly endsView: boolean } | undefined;
   /** Chained over all values so far and every change they made. */
@@ -145,6 +148,7 @@ export class Execution {
       const next = this.#decided[count]!;
       const bundles = bundlesOf(this.#host.core, next);
       if (bundles === undefined) {
+        this.#readFailedAtMs = this.#host.core.monotonicMs;
         this.#host.lost(next.cid);
         break;
       }
@@ -153,6 +157,17 @@ export class Execution {
     }
     this.#decided.splice(0, count);
     if (store.revision !== revisionBefore) outputs.push({ type: "revision", revision: store.revision });
+  }
+
+  /** Tries now and then whether the instance that was lost can be read after all. */
+  findsLost(): boolean {
+    const { core } = this.#host;
+    const next = this.#decided[0];
+    // Where the history lacks it, those that wait here are later ones.
+    if (next?.cid !== this.#last + 1 || core.monotonicMs - this.#readFailedAtMs < READ_AGAIN_MS) return false;
+    if (bundlesOf(core, next) !== undefined) return true;
+    this.#readFailedAtMs = core.monotonicMs;
+    return false;
   }
 
   /** Returns the bytes that it was about: those of the bodies or, where that is more, of what they changed, and read. */

@@ -161,6 +161,46 @@ test("also where what it could execute again is found right only after that", ()
   assert.equal(node.replica.store.revision, 28);
 });
 
+test("a read of the log that fails is tried again, after a pause", () => {
+  const cluster = new TestCluster(4, { certifyInstances: 32 });
+  cluster.run(50);
+  cluster.submit(2, { type: "askCheckpoint" });
+  write(cluster, 45);
+  const node = cluster.nodes[1]!;
+  const read = node.read.bind(node);
+  const failedAtMs: number[] = [];
+  node.read = (sequence) => {
+    if (cluster.now - (failedAtMs[0] ?? cluster.now) >= 2_500) return read(sequence);
+    failedAtMs.push(cluster.now);
+    return undefined;
+  };
+  node.replica.store.noteDamage();
+  cluster.run(5_000);
+  assert.ok(node.replica.serving);
+  assert.equal(node.replica.store.revision, 46);
+  assert.ok(failedAtMs.length > 1 && failedAtMs.length <= 5, `${failedAtMs.length} reads failed`);
+});
+
+test("also where its state was found right before that read", () => {
+  const cluster = new TestCluster(4, { certifyInstances: 32 });
+  cluster.run(50);
+  cluster.submit(2, { type: "askCheckpoint" });
+  write(cluster, 45);
+  const node = cluster.nodes[1]!;
+  const [read, lastKept] = [node.read.bind(node), node.replica.nextSequence + 8];
+  node.read = (sequence) => (sequence > lastKept ? undefined : read(sequence));
+  cluster.drop = (_, to, bytes) => to === 1 && decodeMessage(bytes).type === "stateReply";
+  node.replica.store.noteDamage();
+  write(cluster, 12);
+  cluster.drop = () => false;
+  cluster.run(3_000);
+  assert.ok(node.replica.store.revision > 46 && node.replica.store.revision < 58);
+  node.read = read;
+  cluster.run(2_000);
+  assert.equal(node.replica.store.revision, 58);
+  assert.ok(node.replica.serving);
+});
+
 test("what was decided while a state was on its way is read a little in each turn", () => {
   const cluster = new TestCluster(4, { checkpointInstances: 16 });
   cluster.run(50);

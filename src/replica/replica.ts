@@ -562,6 +562,7 @@ export class Replica {
     this.#probe.tick();
     this.#broadcasts.tick();
     this.#checkpoints.tick();
+    if (this.#isTooOld) this.#readAgain();
     this.#divergence.tick();
     this.#stateSync.tick();
     this.inspection.tick();
@@ -697,6 +698,14 @@ export class Replica {
   }
 
   // ---- states that take the place of another
+
+  /** A read of the log may fail for a moment, and a newer state can be a minute away. */
+  #readAgain(): void {
+    if (this.#divergence.isWrong || this.#stateSync.isTransferring || !this.#execution.findsLost()) return;
+    this.#isTooOld = false;
+    // Who executes something again looks for a state until that is found right.
+    if (this.#divergence.at === undefined) this.#stateSync.repair(undefined);
+  }
 
   #onStateInstalled(position: AppliedPosition, differences: readonly Difference[]): void {
     this.#checkpoints.restart();
