@@ -9,7 +9,7 @@ import { isFullAndAlone } from "./alone.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
 import { completeCertificate, LEARNER_INTERVAL_MS } from "./certifying.ts";
 import { compareCertified } from "./contradictions.ts";
-import type { Core, Learner } from "./core.ts";
+import type { Core } from "./core.ts";
 import { adopt } from "./decision.ts";
 import { endsGap } from "./log-gap.ts";
 import type { DecidedInstance, DecisionCertificate, Message } from "./messages.ts";
@@ -125,23 +125,34 @@ export function offerCheckpoint(core: Core, to: number): void {
 }
 
 export function onDecisionsRequest(core: Core, from: number, first: number): void {
-  const learner = core.learners[from - core.membership.n];
-  if (learner !== undefined) {
-    learner.wants = first;
-    answerLearner(core, from, learner);
+  const isMember = from < core.membership.n;
+  if (isMember && (first > core.lastDecided || !core.mayAnswer("decisions", from, DECISIONS_INTERVAL_MS)))
     return;
-  }
-  if (first > core.lastDecided || !core.mayAnswer("decisions", from, DECISIONS_INTERVAL_MS)) return;
-  answerMember(core, from, first);
+  core.askedFrom[from] = first;
+  answer(core, from);
 }
 
-function answerMember(core: Core, to: number, first: number): void {
-  // Without any answer it would take this member for a slow one, and a liar for the best.
-  const waits = waitsForLog(core, to, first);
-  core.peers[to]!.wantsFromLog = waits ? first : 0;
-  if (waits || giveDecisions(core, to, first)) return;
-  completeCertificate(core);
-  sayDecided(core, to, first);
+/**
+ * Answers the question of this seat, or lets it wait: for its budget of reads, and a learner's also for a decision that can be
+ * proven. So that one hears of it at once, and members that nobody follows do nothing.
+ */
+function answer(core: Core, to: number): void {
+  const first = core.askedFrom[to]!;
+  const learner = core.learners[to - core.membership.n];
+  if (first > core.lastDecided) return;
+  if (learner !== undefined && (first === 0 || core.monotonicMs - learner.answeredAtMs < LEARNER_INTERVAL_MS))
+    return;
+  if (waitsForLog(core, to, first)) return;
+  if (giveDecisions(core, to, first)) {
+    if (learner !== undefined) learner.answeredAtMs = core.monotonicMs;
+  } else if (learner === undefined) {
+    completeCertificate(core);
+    sayDecided(core, to, first);
+  } else {
+    completeCertificate(core, LEARNER_INTERVAL_MS);
+    return;
+  }
+  core.askedFrom[to] = 0;
 }
 
 /** Whether decisions from `first` on would be read from the log, and that peer has had its share of that for now. */
@@ -150,39 +161,15 @@ function waitsForLog({ history, logBudget, monotonicMs }: Core, to: number, firs
   return kept !== undefined && kept.bodies === undefined && !logBudget.allows(to, monotonicMs);
 }
 
-/** On ticks: answers what has waited for a budget of reads. */
-export function answerFromLog(core: Core): void {
-  for (const [to, { wantsFromLog: from, isShutOut }] of core.peers.entries()) {
-    if (from > 0 && !isShutOut) chargeAnswer(core, to, from, () => answerMember(core, to, from));
-  }
-}
-
-/** For an answer that is given later than its question came. */
-function chargeAnswer(core: Core, to: number, from: number, answer: () => void): void {
-  const sentBefore = core.sentSizeBytes;
-  answer();
-  if (core.sentSizeBytes > sentBefore)
-    core.charge(to, { type: "decisionsRequest", from }, 0, core.sentSizeBytes - sentBefore);
-}
-
-/** A learner's question waits here: it hears of a decision as soon as that can be proven, and members that nobody follows do nothing. */
-function answerLearner(core: Core, to: number, learner: Learner): void {
-  if (learner.wants === 0 || learner.wants > core.lastDecided) return;
-  if (core.monotonicMs - learner.answeredAtMs < LEARNER_INTERVAL_MS) return;
-  if (waitsForLog(core, to, learner.wants)) return;
-  if (!giveDecisions(core, to, learner.wants)) {
-    completeCertificate(core, LEARNER_INTERVAL_MS);
-    return;
-  }
-  learner.wants = 0;
-  learner.answeredAtMs = core.monotonicMs;
-}
-
-/** Gives learners what they wait for, where that is there by now. */
-export function answerLearners(core: Core): void {
-  for (const [i, learner] of core.learners.entries()) {
-    const to = core.membership.n + i;
-    chargeAnswer(core, to, learner.wants, () => answerLearner(core, to, learner));
+/** Answers the questions that wait here, where that can be done by now. */
+export function answerWaiting(core: Core): void {
+  for (let to = 0; to < core.askedFrom.length; to++) {
+    const from = core.askedFrom[to]!;
+    if (from === 0 || core.peers[to]?.isShutOut) continue;
+    const sentBefore = core.sentSizeBytes;
+    answer(core, to);
+    if (core.sentSizeBytes > sentBefore)
+      core.charge(to, { type: "decisionsRequest", from }, 0, core.sentSizeBytes - sentBefore);
   }
 }
 

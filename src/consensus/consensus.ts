@@ -10,13 +10,7 @@ import { JUMP_MIN_MS } from "./agreed-clock.ts";
 import { advance, presign } from "./agreement.ts";
 import { askWhoHears } from "./alone.ts";
 import { bundleDigest, encodeBundleBody, readBundle } from "./bundle.ts";
-import {
-  answerFromLog,
-  answerLearners,
-  askForDecisions,
-  onDecisions,
-  onDecisionsRequest,
-} from "./catch-up.ts";
+import { answerWaiting, askForDecisions, onDecisions, onDecisionsRequest } from "./catch-up.ts";
 import { keepCertified, onAcceptRequest, signCertifying } from "./certifying.ts";
 import { Core, type CoreConfig } from "./core.ts";
 import { settleDoubts } from "./dissent.ts";
@@ -104,8 +98,7 @@ export class Consensus {
     core.watch.roundTrips.ask(core);
     signCertifying(core, true);
     keepCertified(core);
-    answerLearners(core);
-    answerFromLog(core);
+    answerWaiting(core);
   }
 
   /** What may be done while the disk and the others work. */
@@ -118,7 +111,7 @@ export class Consensus {
   workBehind(): void {
     signCertifying(this.core, false);
     keepCertified(this.core);
-    answerLearners(this.core);
+    answerWaiting(this.core);
   }
 
   /** Whether something waits for the next `workAhead`. */
@@ -200,7 +193,7 @@ export class Consensus {
       case "decided":
         onInstanceMessage(core, from, message);
         // It may be what was missing of a certificate.
-        answerLearners(core);
+        answerWaiting(core);
         break;
       case "stop":
         onStop(core, from, message);

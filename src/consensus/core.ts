@@ -97,8 +97,6 @@ export class Learner {
   heardAtMs = 0;
   /** How far it is. */
   executed = 0;
-  /** It waits for decisions from this one on; 0 while it waits for none. */
-  wants = 0;
   answeredAtMs = 0;
 }
 
@@ -217,6 +215,8 @@ export class Core {
   readonly timers = new Timers();
   readonly lag = new Lag();
   readonly sources: Sources;
+  /** By seat: the first decision that a member or learner has asked for, while that question waits here; else 0. */
+  readonly askedFrom: number[];
   readonly watch: LeaderWatch;
   readonly pace: Pace;
   readonly lateBodies: LateBodies;
@@ -300,6 +300,7 @@ export class Core {
     this.installed = new Regency(config.hasher, config.membership.digest);
     this.instance = new Instance(1, n);
     this.peers = Array.from({ length: n }, () => new Peer());
+    this.askedFrom = new Array(seats).fill(0);
     this.sources = new Sources(n, this.membership.f, config.options.resendIntervalMs);
   }
 

@@ -28,8 +28,6 @@ export class Peer {
   execution: ExecutionReport | undefined;
   /** What it said last that it holds of every origin. */
   held: readonly HeldRun[] = [];
-  /** The first of the decisions that it has asked for, while that waits for its budget of reads; else 0. */
-  wantsFromLog = 0;
   /** Values that it had to ask this member for: with more of them the leader seems to leave it out (left-out.ts). */
   readonly valueRequests = new Fading(REQUESTS_HALVE_MS);
   /** Bytes of its bundles that were decided since rations were last given (rations.ts). */
