@@ -16,6 +16,7 @@ export class WorkBudget {
   readonly #left: number[];
   readonly #countedAtMs: number[];
   readonly #refused: number[];
+  readonly #usedUp: number[];
 
   /** @param capacityUnits saved up at most */
   constructor(n: number, capacityUnits: number = CAPACITY_UNITS) {
@@ -23,11 +24,17 @@ export class WorkBudget {
     this.#left = new Array(n).fill(capacityUnits);
     this.#countedAtMs = new Array(n).fill(0);
     this.#refused = new Array(n).fill(0);
+    this.#usedUp = new Array(n).fill(0);
   }
 
   /** Times that a peer had nothing left. */
   refused(peer: number): number {
     return this.#refused[peer]!;
+  }
+
+  /** Times that a peer took the last of what it had. Unlike `refused` it does not grow while one question waits. */
+  usedUp(peer: number): number {
+    return this.#usedUp[peer]!;
   }
 
   /** Whether the peer has anything left. */
@@ -42,7 +49,9 @@ export class WorkBudget {
 
   /** Takes what a message of the peer has cost. */
   charge(peer: number, units: number): void {
-    this.#left[peer]! -= units;
+    const left = this.#left[peer]!;
+    if (left > 0 && units >= left) this.#usedUp[peer]! += 1;
+    this.#left[peer] = left - units;
   }
 
   /**

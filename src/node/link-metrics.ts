@@ -5,6 +5,7 @@
 import type { Registry } from "prom-client";
 import type { Sample } from "../base/duration-histogram.ts";
 import { registerComputed } from "../gateway/metrics.ts";
+import type { BudgetCounts } from "../replica/overview.ts";
 import type { LinksStats } from "../transport/links.ts";
 import type { LaneStats, PeerStats } from "../transport/peer-link.ts";
 
@@ -12,8 +13,7 @@ export interface LinkMetricsSource {
   /** Name of a member by its index. */
   readonly nameOf: (index: number) => string;
   readonly stats: () => LinksStats;
-  /** Messages of a member that were not looked at because it had caused too much work. */
-  readonly refusedWork: (index: number) => number;
+  readonly budgets: (index: number) => BudgetCounts;
 }
 
 type Figure<T> = readonly [name: string, help: string, read: (stats: T) => number];
@@ -68,7 +68,7 @@ const both = (read: (lane: LaneStats) => number) => (peer: PeerStats) => read(pe
 
 /** Registers them all. */
 export function registerLinkMetrics(registry: Registry, source: LinkMetricsSource): void {
-  const { nameOf, stats, refusedWork } = source;
+  const { nameOf, stats, budgets } = source;
   const perPeer = (label: string, read: (peer: PeerStats) => number) => (): Sample[] =>
     stats().peers.map((peer) => ({ labels: { [label]: nameOf(peer.index) }, value: read(peer) }));
   const register = (type: "counter" | "gauge", name: string, help: string, samples: () => Sample[]) =>
@@ -91,7 +91,13 @@ export function registerLinkMetrics(registry: Registry, source: LinkMetricsSourc
     "counter",
     "kmmr_link_refused_work_total",
     "Messages of a master that were not looked at because it had caused too much work.",
-    perPeer("member", (peer) => refusedWork(peer.index)),
+    perPeer("member", (peer) => budgets(peer.index).refusedWork),
+  );
+  register(
+    "counter",
+    "kmmr_link_log_reads_throttled_total",
+    "Times that a master or learner used up its share of old decisions from the log; its next question waits.",
+    perPeer("member", (peer) => budgets(peer.index).logReadsUsedUp),
   );
   register(
     "counter",

@@ -182,7 +182,7 @@ export class Member {
     registerLinkMetrics(this.#metrics.registry, {
       nameOf: (index) => this.#nameOf(index),
       stats: () => this.#peerLinks.links.stats(),
-      refusedWork: (index) => this.#refusedWork(index),
+      budgets: (index) => this.#replica.budgetCounts(index),
     });
     this.#loop = this.#createLoop();
     const listen = parseEndpoint(config.client.listen)!;
@@ -223,11 +223,6 @@ export class Member {
   /** The one of the newest view. */
   get #replica(): Replica {
     return this.#succession.replica;
-  }
-
-  #refusedWork(member: number): number {
-    const place = this.#succession.membership.placeOf(member);
-    return place < 0 ? 0 : this.#replica.overview().members[place]!.refusedWork;
   }
 
   #createMetrics(): Metrics {

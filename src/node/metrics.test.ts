@@ -80,7 +80,11 @@ test("every series is there before anything has happened, and shows what the lin
     oversizedMessages: 0,
   };
   const nameOf = (index: number) => names[index]!;
-  registerLinkMetrics(metrics.registry, { nameOf, stats: () => stats, refusedWork: () => 3 });
+  registerLinkMetrics(metrics.registry, {
+    nameOf,
+    stats: () => stats,
+    budgets: () => ({ refusedWork: 3, logReadsUsedUp: 0 }),
+  });
   const lines = new Set((await metrics.text()).split("\n"));
   for (const line of [
     "kmmr_stops_total 0",
@@ -101,6 +105,7 @@ test("every series is there before anything has happened, and shows what the lin
     "kmmr_log_direct_writes 1",
     'kmmr_link_throttled_total{member="m2",lane="vote"} 0',
     'kmmr_link_dropped_messages_total{member="m2",lane="bulk"} 0',
+    'kmmr_link_log_reads_throttled_total{member="m2"} 0',
     'kmmr_link_refused_work_total{member="m2"} 3',
     'etcd_network_peer_sent_bytes_total{To="m2"} 0',
   ]) {

@@ -52,6 +52,27 @@ function unlinkedOf({ peers, self, membership }: Core): number[] {
     .map((place) => membership.numberOf(place));
 }
 
+/** What the budgets of a master or a learner have counted in this view. */
+export interface BudgetCounts {
+  /** As in `MemberOverview`; 0 for a learner. */
+  readonly refusedWork: number;
+  /** Times that it has used up its share of reads of the log. */
+  readonly logReadsUsedUp: number;
+}
+
+function refusedWorkOf({ budget, originBudget, unnamedBudget }: Core, place: number): number {
+  return budget.refused(place) + originBudget.refused(place) + unnamedBudget.refused(place);
+}
+
+/** By its number; all 0 for one that is not in the view. */
+export function budgetCountsOf(core: Core, number: number): BudgetCounts {
+  const seat = core.membership.seatOf(number);
+  return {
+    refusedWork: seat < 0 || seat >= core.membership.n ? 0 : refusedWorkOf(core, seat),
+    logReadsUsedUp: seat < 0 ? 0 : core.logBudget.usedUp(seat),
+  };
+}
+
 export function overviewOf(core: Core): Overview {
   return {
     restraints: restraintsOf(core),
@@ -65,10 +86,7 @@ export function overviewOf(core: Core): Overview {
         decided,
         agrees: own && execution && equalBytes(own, execution.executionHash),
         isSuspect: suspect,
-        refusedWork:
-          core.budget.refused(member) +
-          core.originBudget.refused(member) +
-          core.unnamedBudget.refused(member),
+        refusedWork: refusedWorkOf(core, member),
       };
     }),
   };

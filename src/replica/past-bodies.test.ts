@@ -268,5 +268,8 @@ for (const [what, count, sizeBytes, answersMax] of [
     }
     assert.ok(answers > answersMax / 2 && answers < answersMax, `${answers} answers`);
     assert.equal(coreOf(cluster, 1).budget.refused(LATE), 0, "what else it says is heard");
+    const usedUp = (member: number) => cluster.nodes[1]!.replica.budgetCounts(member).logReadsUsedUp;
+    assert.ok(usedUp(LATE) > answers / 2 && usedUp(LATE) <= answers, `counted ${usedUp(LATE)} times`);
+    assert.deepEqual([usedUp(0), usedUp(9)], [0, 0]);
   });
 }

@@ -42,7 +42,7 @@ import { Execution } from "./execution.ts";
 import { type Holdings, holdingsOf } from "./holdings.ts";
 import { INSPECTION_RATE_MIB, Inspection } from "./inspection.ts";
 import { Outputs } from "./outputs.ts";
-import { type Overview, overviewOf } from "./overview.ts";
+import { type BudgetCounts, budgetCountsOf, type Overview, overviewOf } from "./overview.ts";
 import { OwnOperations } from "./own-operations.ts";
 import { Probe } from "./probe.ts";
 import { Reads } from "./reads.ts";
@@ -106,6 +106,7 @@ export class Replica {
   readonly ballotView = (): BallotView => ballotViewOf(this.#core);
   readonly isPooled = (digestKey: string): boolean => this.#core.pool.get(digestKey) !== undefined;
   readonly overview = (): Overview => overviewOf(this.#core);
+  readonly budgetCounts = (number: number): BudgetCounts => budgetCountsOf(this.#core, number);
   readonly #mayExecute = () =>
     this.cluster.nextView === undefined &&
     !this.#divergence.isWrong &&
