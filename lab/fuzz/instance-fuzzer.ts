@@ -6,7 +6,8 @@
 import { toHex } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { type Bundle, decodeBundle } from "../../src/consensus/bundle.ts";
-import { type Application, Core } from "../../src/consensus/core.ts";
+import { Core } from "../../src/consensus/core.ts";
+import type { Application } from "../../src/consensus/core-config.ts";
 import type { DecidedEntry } from "../../src/consensus/decision-history.ts";
 import type { Membership } from "../../src/consensus/membership.ts";
 import { DEFAULT_OPTIONS } from "../../src/consensus/options.ts";

@@ -320,7 +320,7 @@ sendLogged(core, cid, logged);`,
       // Eight bundles of one origin fit a record.
       { file: "src/consensus/proposal-check.ts", find: "if (hasTooManyOfOne(value))", replace: "if (false)" },
       {
-        file: "src/consensus/core.ts",
+        file: "src/consensus/kept-values.ts",
         find: "if (!mayBeVotedFor) return false;",
         replace: "",
       },
@@ -441,9 +441,9 @@ return readRange(this.#space, request);`,
     rule: "a decision is believed on the word of f+1 members",
     patches: [
       {
-        file: "src/consensus/core.ts",
-        find: "return this.instance.decided.winner(this.membership.f + 1);",
-        replace: "return this.instance.decided.winner(this.membership.f);",
+        file: "src/consensus/endorsed.ts",
+        find: "return core.instance.decided.winner(core.membership.f + 1);",
+        replace: "return core.instance.decided.winner(core.membership.f);",
       },
     ],
     focus: { behaviours: ["falseDecisionClaim"], ambushes: ["narrow"] },

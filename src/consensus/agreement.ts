@@ -11,6 +11,7 @@ import type { Core } from "./core.ts";
 import { completeValue, considerDecision } from "./decision.ts";
 import { isFast, logWrite, mayOfferFast, waitsForAll } from "./fast-path.ts";
 import type { KeptValue, OwnAccept, Proposal } from "./instance.ts";
+import { keepValue } from "./kept-values.ts";
 import { isSpread, limitAhead, sendAhead } from "./late-bodies.ts";
 import { followVoters, showLeftOut } from "./left-out.ts";
 import { doubtAbout, faultOf, faultOfBodies, isLeap, noteTime, outrunsClock } from "./proposal-check.ts";
@@ -107,7 +108,7 @@ function nextValue(core: Core): KeptValue | undefined {
     timestampMs: Math.max(core.lastTimestampMs + 1, core.timeMs),
     bundles,
   };
-  const kept = core.keepValue(encodeValue(value), value);
+  const kept = keepValue(core, encodeValue(value), value);
   // The digest does not cover the signature: by a value of its own a liar can have left another copy here than the one that was checked.
   for (const { digest } of bundles) {
     const key = toByteString(digest);

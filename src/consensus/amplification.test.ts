@@ -10,7 +10,7 @@ import {
 import { testHasher } from "../replica/testing/cluster.ts";
 import { Solo } from "../replica/testing/solo.ts";
 import { BundlePool } from "./bundle-pool.ts";
-import { Core } from "./core.ts";
+import type { Core } from "./core.ts";
 import { type DecidedInstance, decodeMessage, encodeMessage } from "./messages.ts";
 
 const LEADER = 0;
@@ -46,9 +46,8 @@ test("a short run that has the bodies of a long value looked for is paid for", (
 });
 
 test("a bundle just short of what a unit pays for costs nearly one", (context) => {
-  const { mock } = context.mock.method(Core.prototype, "admits");
   const solo = new Solo({ self: 1 });
-  const { budget } = mock.calls[0]!.this as Core;
+  const { budget } = solo.replica.seat as Core;
   const large = solo.forge.bundle(LIAR, 3, { content: "x".repeat(299_000) });
   solo.receive(LIAR, large.message);
   const charges = context.mock.method(budget, "charge").mock;

@@ -1,9 +1,10 @@
 /** What this member waits for in the instance in progress, of all that values there name. */
 import type { Core } from "./core.ts";
+import { endorsedValues } from "./endorsed.ts";
 
 /** Digests of values that a vote, a decision or a proposal of the own is waiting for. */
 export function wantedValues(core: Core): Set<string> {
-  const wanted = core.endorsedValues();
+  const wanted = endorsedValues(core);
   const proposal = core.instance.find(core.regency)?.proposal;
   if (proposal?.value !== undefined) wanted.add(proposal.digestKey);
   return wanted;

@@ -4,7 +4,7 @@ import { type TestContext, test } from "node:test";
 import { put, TestCluster, testHasher, testVerifier } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
 import { decodeBundle } from "./bundle.ts";
-import { Core } from "./core.ts";
+import type { Core } from "./core.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
 import { WorkBudget } from "./work-budget.ts";
 
@@ -86,10 +86,8 @@ test("an origin that asks for its own ordered bundles pays for each check", (con
  */
 function chargedFor(context: TestContext, askers: readonly number[], asksForEach: boolean): number {
   const cluster = new TestCluster(4);
-  const { mock } = context.mock.method(Core.prototype, "admits");
   cluster.run(300);
-  const leader = mock.calls.map((call) => call.this as Core).find(({ self }) => self === LEADER)!;
-  mock.restore();
+  const leader = cluster.nodes[LEADER]!.replica.seat as Core;
   const charges = context.mock.method(leader.originBudget, "charge").mock;
   const forge = new Forge(cluster.membership);
   // What is handed on would only make the test slow.

@@ -10,6 +10,7 @@ import { type Bundle, decodeBundle } from "./bundle.ts";
 import { completeCertificate, LEARNER_INTERVAL_MS } from "./certifying.ts";
 import { compareCertified } from "./contradictions.ts";
 import type { Core } from "./core.ts";
+import { chargeMessage } from "./costs.ts";
 import { adopt } from "./decision.ts";
 import { endsGap } from "./log-gap.ts";
 import type { DecidedInstance, DecisionCertificate, Message } from "./messages.ts";
@@ -169,7 +170,7 @@ export function answerWaiting(core: Core): void {
     const sentBefore = core.sentSizeBytes;
     answer(core, to);
     if (core.sentSizeBytes > sentBefore)
-      core.charge(to, { type: "decisionsRequest", from }, 0, core.sentSizeBytes - sentBefore);
+      chargeMessage(core, to, { type: "decisionsRequest", from }, 0, core.sentSizeBytes - sentBefore);
   }
 }
 

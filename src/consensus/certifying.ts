@@ -33,10 +33,10 @@ export function keepCertified(core: Core): void {
   // Who is left behind in a view that has ended gets this from those that are in the next one.
   if (core.isEnding) {
     completeCertificate(core);
-    core.logEnd();
+    logEnd(core);
   }
   if (core.lastDecided - core.promises.loggedCertificate >= CERTIFY_LAG) {
-    core.logCertificate();
+    logCertificate(core);
     if (core.lastDecided - core.promises.loggedCertificate >= CERTIFY_LAG) completeCertificate(core);
   }
   // A member on probation votes again when there is a certificate, and that may be the one thing it waits for.
@@ -69,4 +69,27 @@ export function onAcceptRequest(core: Core, from: number, cid: number): void {
   if (!core.mayAnswer("accept", from, LEARNER_INTERVAL_MS / 2)) return;
   const message = cid === core.instance.cid ? ownAccept(core) : signDecided(core, cid);
   if (message !== undefined) core.send(from, message);
+}
+
+/** Puts the newest certificate into the log, unless it is there. A decision's own record has its ACCEPTs unchecked. */
+export function logCertificate(core: Core): void {
+  const certificate = core.history.newestCertificate();
+  if (certificate === undefined || certificate.cid <= core.promises.loggedCertificate) return;
+  core.promises.loggedCertificate = certificate.cid;
+  core.disk.append({ type: "decision", certificate, body: undefined }, false);
+}
+
+/** Puts the certificate of the last decision into the log, where a view may have ended with it: others may have it from here alone. */
+export function logEnd(core: Core): void {
+  if (core.endRecord.cid === core.lastDecided) return;
+  const certificate = core.history.certify(core.lastDecided);
+  if (certificate === undefined) return;
+  const sequence = core.disk.append({ type: "decision", certificate, body: undefined }, true);
+  core.endRecord = { cid: core.lastDecided, sequence };
+}
+
+/** Whether that is on disk. */
+export function isEndProven(core: Core): boolean {
+  const { cid, sequence } = core.endRecord;
+  return cid === core.lastDecided && sequence <= core.disk.durableSequence;
 }

@@ -12,11 +12,13 @@ import { askWhoHears } from "./alone.ts";
 import { bundleDigest, encodeBundleBody, readBundle } from "./bundle.ts";
 import { answerWaiting, askForDecisions, onDecisions, onDecisionsRequest } from "./catch-up.ts";
 import { keepCertified, onAcceptRequest, signCertifying } from "./certifying.ts";
-import { Core, type CoreConfig } from "./core.ts";
+import { Core } from "./core.ts";
+import type { CoreConfig } from "./core-config.ts";
 import { settleDoubts } from "./dissent.ts";
 import type { EffectSink } from "./effects.ts";
 import { presignLogged } from "./fast-path.ts";
 import { onBundle, onInstanceMessage, onShown } from "./incoming.ts";
+import { keepBundle } from "./kept-values.ts";
 import { isLargeFirst } from "./late-bodies.ts";
 import {
   askAuthority,
@@ -157,7 +159,7 @@ export class Consensus {
     core.broadcastBytes(message, laneFor(encoded), core.leader);
     const bundle = readBundle(encoded, () => digest);
     core.made.add(bundle);
-    core.keepBundle(bundle);
+    keepBundle(core, bundle);
     return seq;
   }
 

@@ -6,6 +6,7 @@ import { equalBytes } from "../base/bytes.ts";
 import type { Bundle } from "./bundle.ts";
 import type { CheckedCollect } from "./change.ts";
 import type { Core } from "./core.ts";
+import { signedAtOwnCost } from "./costs.ts";
 import { hides, withExhibit } from "./evidence.ts";
 import type { SignedStatement } from "./fault.ts";
 import { flawOfValue } from "./flaws.ts";
@@ -164,7 +165,7 @@ export function compareWithVotes(core: Core, collect: Collect, report: StopDataB
     if (!isHidden(report, vote)) continue;
     const signed = signedVote(core, member, vote);
     // A liar may have left hundreds that it did not sign, and a correct leader brings its report.
-    const isSigned = core.signedAtOwnCost(signed);
+    const isSigned = signedAtOwnCost(core, signed);
     if (isSigned === true) core.contradiction(nameOfHiding(report), signedReport(core, collect), signed);
     if (isSigned !== false) return;
     if (!peer.suspect) core.suspect(member, "bad signature on a vote that its STOPDATA hides");
@@ -241,7 +242,7 @@ export function falseProposal(core: Core, member: number, proposed: Proposed): v
 /** Tells of a PROPOSE that convicts nobody, with its statement where that is signed. */
 export function unsoundProposal(core: Core, member: number, what: string, proposed: Proposed): void {
   const signed = signedProposal(core, member, proposed);
-  if (signed === undefined || !core.signedAtOwnCost(signed)) core.report("unsound", member, what);
+  if (signed === undefined || !signedAtOwnCost(core, signed)) core.report("unsound", member, what);
   else core.report("unsound", member, what, [signed], proposed.value);
 }
 

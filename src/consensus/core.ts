@@ -6,41 +6,40 @@
 
 import { assert } from "../base/assert.ts";
 import { toByteString } from "../base/bytes.ts";
-import { readIf } from "../base/codec.ts";
-import type { Hasher, Signer, Verifier } from "../base/crypto.ts";
-import { BUNDLES_IN_FLIGHT_MAX, MAX_BODIES_SIZE_BYTES, MAX_CLAIMS } from "../base/limits.ts";
+import type { Hasher } from "../base/crypto.ts";
+import { BUNDLES_IN_FLIGHT_MAX, MAX_CLAIMS } from "../base/limits.ts";
 import { TransientMap } from "../base/transient-map.ts";
 import { AgreedClock } from "./agreed-clock.ts";
-import { type Bundle, decodeBundle } from "./bundle.ts";
+import type { Bundle } from "./bundle.ts";
 import { BundlePool } from "./bundle-pool.ts";
 import { CertificateChecker } from "./certificates.ts";
+import { logCertificate } from "./certifying.ts";
 import { LeaderChange } from "./change.ts";
-import { type DecidedEntry, DecisionHistory } from "./decision-history.ts";
+import type { Application, CoreConfig } from "./core-config.ts";
+import { DecisionHistory } from "./decision-history.ts";
 import { Disk } from "./disk.ts";
 import type { EffectSink } from "./effects.ts";
-import type { Evidence } from "./evidence.ts";
 import { FastPolicy } from "./fast-policy.ts";
 import type { Duty, FaultKind, SignedStatement } from "./fault.ts";
-import { type Ballot, Instance, type KeptValue } from "./instance.ts";
-import { isLargeFirst, LateBodies } from "./late-bodies.ts";
+import { Instance, type KeptValue } from "./instance.ts";
+import { restoreBody } from "./kept-values.ts";
+import { LateBodies } from "./late-bodies.ts";
 import { LeaderWatch } from "./leader-watch.ts";
-import type { InstanceBody } from "./log-records.ts";
 import type { Membership } from "./membership.ts";
 import {
   type CertifiedCheckpoint,
   type CheckpointCertificate,
   type DecisionCertificate,
-  type ExecutionReport,
   encodeMessage,
   type Message,
 } from "./messages.ts";
 import type { ConsensusOptions } from "./options.ts";
-import { INCARNATION_AHEAD_MAX_MS, OriginTable } from "./origin-table.ts";
-import { laneFor, Outbox } from "./outbox.ts";
+import { OriginTable } from "./origin-table.ts";
+import { Outbox } from "./outbox.ts";
 import { Pace } from "./pace.ts";
-import { type LogReader, PastBodies } from "./past-bodies.ts";
+import { PastBodies } from "./past-bodies.ts";
 import { Patience } from "./patience.ts";
-import { Peer } from "./peer.ts";
+import { Learner, Peer } from "./peer.ts";
 import { Pen } from "./pen.ts";
 import { Promises } from "./promises.ts";
 import { Regency } from "./regency.ts";
@@ -48,93 +47,15 @@ import { Sources } from "./sources.ts";
 import { bundleStatement } from "./statements.ts";
 import { Lag, Timers } from "./timers.ts";
 import { Turns } from "./turns.ts";
-import { decodeValue, type Value, valueDigest } from "./value.ts";
+import type { Value } from "./value.ts";
 import { VoteArchive } from "./vote-archive.ts";
 import { UNITS_PER_SECOND, WorkBudget } from "./work-budget.ts";
-
-/** What the core asks of, and tells, the replica around it. */
-export interface Application {
-  /**
-   * The next instance is decided; executed later, in order. `proposedAtMs` is when its proposal was seen, 0 when it
-   * was not.
-   */
-  decided(entry: DecidedEntry, proposedAtMs: number): void;
-  /** Chained hash of the execution up to `cid`, or undefined when it is not executed (any more known). */
-  executionHash(cid: number): Uint8Array | undefined;
-  /** How far this member has executed, with that hash; undefined while it has nothing. */
-  newestExecution(): ExecutionReport | undefined;
-  /** A member's ACCEPT says that its execution up to `cid` has this hash. */
-  executionReported(member: number, cid: number, hash: Uint8Array): void;
-  /** Whether agreed time should move on (a lease is due) though nobody asks for anything. */
-  timeIsDue(timeMs: number): boolean;
-  /** This member holds what convicts another one. */
-  caught(evidence: Evidence): void;
-  /** What executing the bundle costs, as a load in bytes; the same on all members. */
-  effortBytesOf(bundle: Bundle): number;
-  /** Whether a value with these bundles may end the view, as its execution will tell. */
-  mayEndView(bundles: readonly Bundle[]): boolean;
-}
-
-export interface CoreConfig {
-  readonly membership: Membership;
-  /** Index of this member. */
-  readonly self: number;
-  readonly hasher: Hasher;
-  readonly signer: Signer;
-  readonly verifier: Verifier;
-  /** Of this start of the process; larger than that of any start before. */
-  readonly incarnation: number;
-  readonly options: ConsensusOptions;
-  readonly application: Application;
-  /** Gives records as this core appended them. Left out, the bodies of all kept decisions stay in memory. */
-  readonly log?: LogReader | undefined;
-  /** A learner that wants no vote. It means nothing for one that has a vote. */
-  readonly isObserver?: boolean | undefined;
-}
-
-/** What this member knows of a learner. */
-export class Learner {
-  heardAtMs = 0;
-  /** How far it is. */
-  executed = 0;
-  answeredAtMs = 0;
-}
-
-interface BallotWinner {
-  readonly digest: Uint8Array;
-  readonly digestKey: string;
-}
 
 /** Why a leader is replaced against which there is a proof. */
 export const CAUGHT = "the leader was caught lying";
 
-const COSTS_NOTHING: ReadonlySet<Message["type"]> = new Set([
-  "propose",
-  "write",
-  "accept",
-  "heartbeat",
-  "fence",
-  "fenceReply",
-]);
-/**
- * Units for messages that make this member read what it holds, beside those for long answers. A member that the leader leaves
- * out, or an origin, has to ask for parts in every instance.
- */
-const ANSWER_UNITS: Partial<Record<Message["type"], number>> = {
-  stateRequest: 1,
-  decisionsRequest: 1,
-  acceptRequest: 1,
-  bundleRequest: 0.25,
-  valueRequest: 0.25,
-  // Of a learner: as much as any client may ask of a master in a second, and more.
-  request: 0.1,
-};
 /** Half: where a link is slow, all the bundles of a busy correct member have to be handed on, some thousand a second. */
 const BUNDLE_OF_ORIGIN_UNITS = 0.5;
-/** Each is looked for, and answered in a message of its own. */
-const ASKED_BUNDLE_UNITS = 1 / 16;
-/** An answer costs one unit more for so many bytes: a part of a state (256 KiB and a little) is one. */
-const ANSWER_BYTES_PER_UNIT = 300_000;
 
 export class Core {
   readonly membership: Membership;
@@ -260,7 +181,8 @@ export class Core {
     accept?: Uint8Array;
   } = {};
   readonly #answeredAtMs = new Map<string, number>();
-  #checkedForOthers = 0;
+  /** Signatures that were checked at no cost to the sender of the message in hand. */
+  checkedForOthers = 0;
 
   constructor(config: CoreConfig) {
     this.membership = config.membership;
@@ -366,29 +288,6 @@ export class Core {
     );
   }
 
-  /** Puts the newest certificate into the log, unless it is there. A decision's own record has its ACCEPTs unchecked. */
-  logCertificate(): void {
-    const certificate = this.history.newestCertificate();
-    if (certificate === undefined || certificate.cid <= this.promises.loggedCertificate) return;
-    this.promises.loggedCertificate = certificate.cid;
-    this.disk.append({ type: "decision", certificate, body: undefined }, false);
-  }
-
-  /** Puts the certificate of the last decision into the log, where a view may have ended with it: others may have it from here alone. */
-  logEnd(): void {
-    if (this.endRecord.cid === this.lastDecided) return;
-    const certificate = this.history.certify(this.lastDecided);
-    if (certificate === undefined) return;
-    const sequence = this.disk.append({ type: "decision", certificate, body: undefined }, true);
-    this.endRecord = { cid: this.lastDecided, sequence };
-  }
-
-  /** Whether that is on disk. */
-  get isEndProven(): boolean {
-    const { cid, sequence } = this.endRecord;
-    return cid === this.lastDecided && sequence <= this.disk.durableSequence;
-  }
-
   /** Tells what a member did that no correct one does. */
   report(
     kind: FaultKind,
@@ -424,20 +323,6 @@ export class Core {
   }
 
   /**
-   * Whether its member signed what came over its own link. It pays for the check, whoever's message brings that about; undefined
-   * where it has nothing left to pay with.
-   */
-  signedAtOwnCost({ member, statement, signature }: SignedStatement): boolean | undefined {
-    if (!this.budget.allows(member, this.monotonicMs)) {
-      this.#overspent(member);
-      return undefined;
-    }
-    this.budget.charge(member, 1);
-    this.#checkedForOthers += 1;
-    return this.checker.signedBy(member, statement, signature);
-  }
-
-  /**
    * A member was caught with a bad signature, or with two votes: for a while its signatures are checked before they count, and
    * what was taken from it unchecked is checked now.
    */
@@ -452,7 +337,7 @@ export class Core {
     const checkedBefore = this.checker.checked;
     this.pool.keepOnly(member, (bundle) => bundle.seq < end && this.validBundle(bundle));
     // A correct member may have brought what shows it up.
-    this.#checkedForOthers += this.checker.checked - checkedBefore;
+    this.checkedForOthers += this.checker.checked - checkedBefore;
   }
 
   /** Whether the origin signed this bundle. */
@@ -483,14 +368,14 @@ export class Core {
     if (this.#paidFor.has(bundle)) return true;
     if (!this.validBundle(bundle)) return false;
     this.#paidFor.add(bundle);
-    this.#checkedForOthers += 1;
+    this.checkedForOthers += 1;
     this.originBudget.charge(bundle.origin, originsUnits);
     return true;
   }
 
   /** Signatures checked so far, but for those that their signers have paid for, and those of bundles that had to be handed on. */
   get checkedForSenders(): number {
-    return this.checker.checked - this.#checkedForOthers;
+    return this.checker.checked - this.checkedForOthers;
   }
 
   /** Asks for another leader at the end of this step. */
@@ -512,60 +397,7 @@ export class Core {
     return true;
   }
 
-  /**
-   * Whether to look at a message: not when the peer has caused more work than it may. Votes of members that were
-   * never caught with a bad signature are always taken, for they cost next to nothing.
-   */
-  admits(from: number, { type }: Message): boolean {
-    if (this.#isAlwaysHeard(from, type)) return true;
-    const allows = type !== "bundle" || this.originBudget.allows(from, this.monotonicMs);
-    if (allows && this.budget.allows(from, this.monotonicMs)) return true;
-    this.#overspent(from);
-    return false;
-  }
-
-  #overspent(member: number): void {
-    if (this.mayAnswer("overspent", member, 1000)) this.report("overspent", member, "causes too much work");
-  }
-
-  #isAlwaysHeard(from: number, type: Message["type"]): boolean {
-    // A learner is no peer.
-    return COSTS_NOTHING.has(type) && this.peers[from]?.suspect === false;
-  }
-
-  /** Notes what a message that was looked at has cost: signatures checked, and an answer of so many bytes. */
-  charge(from: number, message: Message, signatures: number, answeredSizeBytes: number): void {
-    const units = ANSWER_UNITS[message.type];
-    const long = answeredSizeBytes / ANSWER_BYTES_PER_UNIT;
-    // What is rounded off must not be more than the question costs.
-    const answer = units === undefined ? 0 : Math.max(units + Math.floor(long), long);
-    const asked = message.type === "bundleRequest" ? message.digests.length * ASKED_BUNDLE_UNITS : 0;
-    if (this.#isAlwaysHeard(from, message.type)) this.budget.chargeWithoutDebt(from, signatures);
-    else this.budget.charge(from, signatures + answer + asked);
-  }
-
-  /** Looks at a message that was kept for later: its sender pays now, whoever brings that about. */
-  atCostOf(from: number, message: Message, look: () => void): void {
-    if (this.peers[from]!.suspect && !this.admits(from, message)) return;
-    const checkedBefore = this.checkedForSenders;
-    look();
-    const signatures = this.checkedForSenders - checkedBefore;
-    this.#checkedForOthers += signatures;
-    this.charge(from, message, signatures, 0);
-  }
-
   // ---- voting rights
-
-  /**
-   * This member is shown a promise that its disk does not know of: it votes no more before the others are past all that it
-   * may have promised.
-   */
-  forget(what: string): void {
-    if (this.promises.probation !== undefined) return;
-    this.promises.probation = { limit: undefined };
-    this.appendState();
-    this.effects.push({ type: "trace", event: { kind: "forgotten", what } });
-  }
 
   /** Whether promises that this member has forgotten may reach beyond what is decided here. */
   get mayHaveForgotten(): boolean {
@@ -585,7 +417,7 @@ export class Core {
     this.promises.probation = undefined;
     // Said in the log too, or it would be on probation again after its next restart; and by what certificate, for
     // that must not be forgotten either.
-    this.logCertificate();
+    logCertificate(this);
     this.appendState();
     return this.isLearner;
   }
@@ -624,129 +456,6 @@ export class Core {
 
   // ---- values and bodies
 
-  /** Keeps a value of the instance in progress; undefined when the bytes are none. */
-  keepEncodedValue(encoded: Uint8Array): KeptValue | undefined {
-    const value = readIf(decodeValue, encoded);
-    return value && this.keepValue(encoded, value);
-  }
-
-  /** Keeps a value of the instance in progress. */
-  keepValue(encoded: Uint8Array, value: Value): KeptValue {
-    const digest = valueDigest(this.hasher, encoded);
-    const digestKey = toByteString(digest);
-    const before = this.instance.values.get(digestKey);
-    if (before !== undefined) return before;
-    const kept: KeptValue = { encoded, value, digest, digestKey, fetchedSizeBytes: 0 };
-    this.instance.values.set(digestKey, kept);
-    for (const reference of value.bundles) {
-      const key = toByteString(reference.digest);
-      if (this.instance.bodies.has(key)) continue;
-      const pooled = this.pool.get(key) ?? this.lateBodies.ahead(key);
-      if (pooled !== undefined) this.instance.bodies.set(key, pooled);
-      else this.wanted.set(key, (this.wanted.get(key) ?? new Set()).add(kept));
-    }
-    return kept;
-  }
-
-  /** Keeps a bundle for the values at hand that name it, and for values to come. */
-  keepBundle(bundle: Bundle): boolean {
-    const isNamed = this.keepForValues(bundle);
-    // No correct member may propose it, now or later: it is good for the value that names it alone.
-    if (bundle.incarnation > this.timeMs + INCARNATION_AHEAD_MAX_MS) return isNamed;
-    if (this.peers[bundle.origin]!.isShutOut) return isNamed;
-    if (isLargeFirst(bundle.seq, bundle.encoded.length)) return isNamed;
-    return this.pool.add(bundle, this.monotonicMs) || isNamed;
-  }
-
-  /**
-   * Keeps the bundle for the instance in progress, where a value names it that may still be voted for. No correct member
-   * votes for one of more bytes, and no leader may fill memory with what none may decide. Each value answers for its own
-   * bytes: a faulty member could else name a body first, in a value that is too large, and so keep it from all others.
-   */
-  keepForValues(bundle: Bundle): boolean {
-    const key = toByteString(bundle.digest);
-    const values = this.wanted.get(key);
-    if (values === undefined) return false;
-    const { missingSinceMs } = this.instance;
-    const ballot = this.instance.find(this.regency);
-    let mayBeVotedFor = false;
-    for (const value of values) {
-      // What a value of another regency names says nothing of this leader.
-      if (value.digestKey === ballot?.proposal?.digestKey) {
-        // Where others had it before, the leader has given it to them, and it is the link to this member that is slow.
-        // Not so for a small one of its own: that goes before the PROPOSE, in the same lane.
-        // But a value that came with the others' votes may overtake both.
-        const isOwnSmall = bundle.origin === this.leader && laneFor(bundle.encoded) === "vote";
-        this.instance.wasKeptBack ||= isOwnSmall && ballot.proposal.signature !== undefined;
-        this.instance.bodiesHereAtMs =
-          (!this.instance.wasKeptBack && ballot.bodiesVouchedAtMs) || this.monotonicMs;
-      }
-      value.fetchedSizeBytes += bundle.encoded.length;
-      if (value.fetchedSizeBytes <= MAX_BODIES_SIZE_BYTES) mayBeVotedFor = true;
-    }
-    if (missingSinceMs > 0) {
-      this.lateBodies.patience.noteWait(bundle.origin, missingSinceMs, this.monotonicMs);
-    }
-    if (!mayBeVotedFor) return false;
-    this.wanted.delete(key);
-    this.instance.bodies.set(key, bundle);
-    return true;
-  }
-
-  /** The value that a quorum accepted in a ballot of the instance in progress, or knows to be decided. */
-  acceptedIn(ballot: Ballot): BallotWinner | undefined {
-    const accepted = ballot.accepts.winner(this.quorum);
-    if (accepted !== undefined) return accepted;
-    for (const known of this.instance.decided.votes) {
-      if (known === undefined) continue;
-      const votes = this.instance.acceptsFor(ballot, known.digestKey);
-      if (votes.filter((vote) => vote !== undefined).length >= this.quorum) return known;
-    }
-    return undefined;
-  }
-
-  /** The value of the instance in progress that more than f members say they have decided: one of them is correct. */
-  get learned(): BallotWinner | undefined {
-    return this.instance.decided.winner(this.membership.f + 1);
-  }
-
-  /**
-   * Digests of values of the instance in progress that at least one correct member found right: a leader
-   * change bound them, more than f members voted for them, or a certificate names them.
-   */
-  endorsedValues(): Set<string> {
-    const endorsed = new Set<string>();
-    const binding = this.installed.sync?.bindings.get(this.instance.cid);
-    if (binding !== undefined) endorsed.add(binding.digestKey);
-    for (const { cid, digestKey } of this.change.sought)
-      if (cid === this.instance.cid) endorsed.add(digestKey);
-    if (this.learned !== undefined) endorsed.add(this.learned.digestKey);
-    if (this.knownDecision?.cid === this.instance.cid) endorsed.add(toByteString(this.knownDecision.digest));
-    for (const ballot of this.instance.ballots()) {
-      const decided = this.acceptedIn(ballot);
-      if (decided !== undefined) endorsed.add(decided.digestKey);
-      const written = ballot.writes.winner(this.membership.f + 1);
-      if (written !== undefined) endorsed.add(written.digestKey);
-    }
-    return endorsed;
-  }
-
-  /** Whether an endorsed value names this body: its digest then stands for it, whoever forwards it. */
-  isEndorsed(bundleKey: string): boolean {
-    if (!this.wanted.has(bundleKey)) return false;
-    for (const digestKey of this.endorsedValues()) {
-      const bundles = this.instance.values.get(digestKey)?.value.bundles ?? [];
-      if (bundles.some((reference) => toByteString(reference.digest) === bundleKey)) return true;
-    }
-    return false;
-  }
-
-  /** Whether a value of the instance in progress is here with all bodies. */
-  holds(digestKey: string): boolean {
-    const kept = this.instance.values.get(digestKey);
-    return kept !== undefined && this.bodiesOf(kept.value) !== undefined;
-  }
-
   /** Notes that something for a vote, a decision or a SYNC is missing: it is asked for soon (catch-up.ts). */
   noteMissing(): void {
     if (this.instance.missingSinceMs === 0) this.instance.missingSinceMs = this.monotonicMs;
@@ -763,14 +472,6 @@ export class Core {
     return bundles;
   }
 
-  /** Keeps a value of the instance in progress with its bodies, as the own log held them. */
-  restoreBody({ value, bundles }: InstanceBody): void {
-    this.keepEncodedValue(value);
-    for (const encoded of bundles) {
-      this.keepForValues(decodeBundle(this.hasher, this.membership.digest, encoded));
-    }
-  }
-
   /** Starts the next instance. */
   nextInstance(): void {
     this.archive.keep(this.instance);
@@ -780,7 +481,7 @@ export class Core {
     if (this.wanted.size > 0) this.wanted.clear();
     this.ownVotes = {};
     if (this.promises.looseBodies.size === 0) return;
-    for (const body of this.promises.looseBodies.get(this.instance.cid) ?? []) this.restoreBody(body);
+    for (const body of this.promises.looseBodies.get(this.instance.cid) ?? []) restoreBody(this, body);
     for (const cid of this.promises.looseBodies.keys())
       if (cid <= this.instance.cid) this.promises.looseBodies.delete(cid);
   }

@@ -4,6 +4,7 @@ import { isFullAndAlone } from "./alone.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import type { DecidedEntry } from "./decision-history.ts";
+import { acceptedIn, learnedValue } from "./endorsed.ts";
 import { decidedByAll, noteOutcome } from "./fast-path.ts";
 import { replayFuture } from "./incoming.ts";
 import type { Instance, KeptValue } from "./instance.ts";
@@ -45,13 +46,13 @@ export function considerDecision(core: Core): boolean {
   }
   for (const ballot of instance.ballots()) {
     const byAll = decidedByAll(core, ballot);
-    const winner = byAll ?? core.acceptedIn(ballot);
+    const winner = byAll ?? acceptedIn(core, ballot);
     if (winner === undefined) continue;
     const { digest, digestKey } = winner;
     const accepts = instance.acceptsFor(ballot, digestKey);
     return decide(core, { regency: ballot.regency, digest, digestKey, accepts, fast: byAll !== undefined });
   }
-  const { learned } = core;
+  const learned = learnedValue(core);
   if (learned === undefined) return false;
   // ACCEPTs for it help to prove it. Where none came its ballot is not known, and DECIDEDs alone will.
   const { digest, digestKey } = learned;

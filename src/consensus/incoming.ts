@@ -14,9 +14,12 @@ import {
   type VoteMessage,
 } from "./contradictions.ts";
 import type { Core } from "./core.ts";
+import { atCostOf } from "./costs.ts";
 import { compareExecution } from "./dissent.ts";
+import { isEndorsed } from "./endorsed.ts";
 import { helpLate } from "./fast-path.ts";
 import type { Ballot } from "./instance.ts";
+import { keepBundle, keepEncodedValue, keepForValues } from "./kept-values.ts";
 import { noteProposal } from "./leader-watch.ts";
 import { noteLateProposal, onValue } from "./left-out.ts";
 import type { AcceptSignature, Message } from "./messages.ts";
@@ -193,7 +196,7 @@ function recordProposal(core: Core, from: number, message: Propose, ballot: Ball
     return;
   }
   // One value a ballot is kept: a leader that proposes without end fills nobody's memory.
-  const kept = core.keepEncodedValue(message.value);
+  const kept = keepEncodedValue(core, message.value);
   const { value: encoded, authorityHash, fast, signature } = message;
   ballot.proposal = {
     encoded,
@@ -286,19 +289,19 @@ export function onBundle(core: Core, from: number, encoded: Uint8Array): boolean
   };
   if (!direct && !isValid()) {
     // That does not matter for a body that a correct member took from its origin, in the value that names it and no other.
-    if (core.isEndorsed(key)) return core.keepForValues(bundle);
+    if (isEndorsed(core, key)) return keepForValues(core, bundle);
     if (bundle.origin === from) core.report("falseSignature", from, "bad signature on a bundle");
     else checkOwnCopy(core, bundle);
     return false;
   }
   if (isAhead) core.lateBodies.keepAhead(bundle);
   const rival = core.pool.rivalOf(bundle);
-  const isKept = core.keepBundle(bundle);
+  const isKept = keepBundle(core, bundle);
   if (rival === undefined) return isKept;
   // This may end the trust in their origin, and then all that was taken unchecked is checked: nothing unchecked may come after that.
   twoBundles(core, rival, bundle);
   const hasGivenWay = core.pool.rivalOf(bundle) === undefined;
-  return (hasGivenWay && core.validBundle(bundle) && core.keepBundle(bundle)) || isKept;
+  return (hasGivenWay && core.validBundle(bundle) && keepBundle(core, bundle)) || isKept;
 }
 
 /**
@@ -335,5 +338,5 @@ export function replayFuture(core: Core): void {
   if (waiting === undefined) return;
   core.future.delete(cid);
   for (const { from, message } of waiting)
-    core.atCostOf(from, message, () => record(core, from, message as InstanceMessage, false));
+    atCostOf(core, from, message, () => record(core, from, message as InstanceMessage, false));
 }

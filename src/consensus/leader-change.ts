@@ -10,6 +10,7 @@ import type { CheckedCollect } from "./change.ts";
 import { compareReports, compareWithVotes, falseReport, isFirstSync, unsoundSync } from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import { falsePartOf, nameOfPart } from "./flaws.ts";
+import { holdsValue } from "./kept-values.ts";
 import {
   type AuthorityCertificate,
   type Collect,
@@ -282,7 +283,7 @@ function names({ claims, logged }: StopDataBody, { cid, digestKey }: BoundValue)
 /** Whether this member can hand out the value that reports bind in an instance. */
 function isAtHand(core: Core, { cid, digestKey }: BoundValue): boolean {
   // What reports bind in a decided instance is what was decided. To those ahead this member must come first.
-  return cid <= core.lastDecided || (cid === core.instance.cid && core.holds(digestKey));
+  return cid <= core.lastDecided || (cid === core.instance.cid && holdsValue(core, digestKey));
 }
 
 /** In a large cluster with much to report a SYNC fits no message among the votes. */

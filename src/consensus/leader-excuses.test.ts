@@ -7,6 +7,7 @@ import { encodeOperation } from "../store/operation.ts";
 import { op } from "../store/test-kit.ts";
 import { decodeBundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
+import { keepBundle } from "./kept-values.ts";
 import { decodeMessage, type Message } from "./messages.ts";
 import { valueDigest } from "./value.ts";
 
@@ -50,7 +51,7 @@ function floodFirst({ cluster, liar, take }: ReturnType<typeof open>, count: num
     return [++seq, ++seq].map((each) => {
       const { message, encoded, reference } = forge.bundle(0, each, { incarnation: 5, operations });
       for (const member of CORRECT) cluster.send(0, member, message);
-      liar.keepBundle(decodeBundle(testHasher, cluster.membership.digest, encoded));
+      keepBundle(liar, decodeBundle(testHasher, cluster.membership.digest, encoded));
       return reference;
     });
   };
@@ -149,7 +150,7 @@ for (const [what, smallCount, sizeBytes] of [
     const give = (members: readonly number[], valueSizeBytes: number) => {
       const operations = [encodeOperation(op.put("k", new Uint8Array(valueSizeBytes)))];
       const { message, encoded, reference } = forge.bundle(0, ++seq, { incarnation: 5, operations });
-      liar.keepBundle(decodeBundle(testHasher, cluster.membership.digest, encoded));
+      keepBundle(liar, decodeBundle(testHasher, cluster.membership.digest, encoded));
       for (const member of members) cluster.send(0, member, message);
       return reference;
     };

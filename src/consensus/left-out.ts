@@ -11,7 +11,9 @@ import { toByteString } from "../base/bytes.ts";
 import { VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
+import { endorsedValues } from "./endorsed.ts";
 import type { Ballot, KeptValue } from "./instance.ts";
+import { keepEncodedValue } from "./kept-values.ts";
 import { noteProposal } from "./leader-watch.ts";
 import { REQUESTS_MAX } from "./patience.ts";
 import { valueDigest } from "./value.ts";
@@ -61,7 +63,7 @@ export function helpersOf({ membership: { n, f }, peers, leader, instance }: Cor
 /** Takes a value that was asked for, or came with a vote. Of those that nobody else vouches for yet one a member is kept. */
 export function onValue(core: Core, from: number, encoded: Uint8Array): void {
   const digestKey = toByteString(valueDigest(core.hasher, encoded));
-  if (core.endorsedValues().has(digestKey)) core.keepEncodedValue(encoded);
+  if (endorsedValues(core).has(digestKey)) keepEncodedValue(core, encoded);
   else core.instance.offered.set(from, { encoded, digestKey });
 }
 
@@ -115,7 +117,7 @@ export function noteLateProposal(core: Core, { vouchedAtMs }: Ballot): void {
 
 function takeOffered(core: Core, digestKey: string): KeptValue | undefined {
   for (const offered of core.instance.offered.values()) {
-    if (offered.digestKey === digestKey) return core.keepEncodedValue(offered.encoded);
+    if (offered.digestKey === digestKey) return keepEncodedValue(core, offered.encoded);
   }
   return undefined;
 }

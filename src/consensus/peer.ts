@@ -62,3 +62,11 @@ export class Peer {
   /** Convicted: see shut-out.ts. */
   isShutOut = false;
 }
+
+/** What this member knows of a learner. */
+export class Learner {
+  heardAtMs = 0;
+  /** How far it is. */
+  executed = 0;
+  answeredAtMs = 0;
+}

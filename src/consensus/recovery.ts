@@ -10,6 +10,7 @@ import type { Core } from "./core.ts";
 import { install } from "./decision.ts";
 import { type DecidedEntry, RECENT_DECISIONS } from "./decision-history.ts";
 import { sendLogged } from "./fast-path.ts";
+import { restoreBody } from "./kept-values.ts";
 import { setRegency } from "./leader-change.ts";
 import { decodeLogEntry, type InstanceBody, type LogEntry } from "./log-records.ts";
 import type { AcceptSignature, CertifiedCheckpoint, DecisionCertificate } from "./messages.ts";
@@ -340,7 +341,7 @@ function restoreClaims(core: Core, content: LogContent): void {
       instance.hasPromised = true;
       own(vote, digestKey);
       if (body === undefined) continue;
-      core.restoreBody(body);
+      restoreBody(core, body);
       instance.bodyLogged = { digestKey, sequence: body.sequence };
     }
   };

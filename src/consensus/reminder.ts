@@ -42,7 +42,7 @@ export function onReminder(core: Core, from: number, said: readonly Uint8Array[]
       core.report("untrue", from, "shows this member a signature that it did not make");
       return;
     }
-    core.forget(`${message.type} that another member has of it`);
+    forget(core, `${message.type} that another member has of it`);
     return;
   }
 }
@@ -94,4 +94,15 @@ function isOwn(core: Core, message: Message): boolean {
     default:
       return false;
   }
+}
+
+/**
+ * This member is shown a promise that its disk does not know of: it votes no more before the others are past all that it
+ * may have promised.
+ */
+function forget(core: Core, what: string): void {
+  if (core.promises.probation !== undefined) return;
+  core.promises.probation = { limit: undefined };
+  core.appendState();
+  core.effects.push({ type: "trace", event: { kind: "forgotten", what } });
 }

@@ -5,6 +5,7 @@
 import { equalBytes } from "../base/bytes.ts";
 import { nameOfTwo, signedVote, type VoteFor, type VoteMessage } from "./contradictions.ts";
 import type { Core } from "./core.ts";
+import { signedAtOwnCost } from "./costs.ts";
 import type { Ballot, VoteSet } from "./instance.ts";
 import type { AcceptSignature, ExecutionReport, WriteSignature } from "./messages.ts";
 
@@ -27,7 +28,7 @@ function meet(core: Core, member: number, first: VoteMessage, second: VoteMessag
   if (isSameValue) {
     // A correct member does that after a restart, when it knows less of its execution. Nobody may make it pay by showing that.
     if (way === "shown") return "second";
-    if (core.signedAtOwnCost(one) !== false) return "both";
+    if (signedAtOwnCost(core, one) !== false) return "both";
     core.suspect(member, `bad signature on one of ${what}`);
   } else {
     if (core.contradiction(what, one, other)) return "first";

@@ -7,6 +7,7 @@
 import { equalBytes } from "../base/bytes.ts";
 import { signedVote } from "./contradictions.ts";
 import type { Core } from "./core.ts";
+import { signedAtOwnCost } from "./costs.ts";
 import type { Ballot } from "./instance.ts";
 import { decodeMessage, encodeMessage, type Message, type ShownVote } from "./messages.ts";
 
@@ -35,7 +36,7 @@ export function showOther(
     // That of the present leader is checked once for nothing: it would else get away with two values by using up its budget.
     const isFree = one.vote === own && regency === core.regency;
     if (isFree) proposed.isSigned ??= isSigned(core, leader, own);
-    if (!(isFree ? proposed.isSigned : core.signedAtOwnCost(signedVote(core, one.member, one.vote)))) return;
+    if (!(isFree ? proposed.isSigned : signedAtOwnCost(core, signedVote(core, one.member, one.vote)))) return;
   }
   if (!core.mayAnswer(`show${suspects.length}`, member)) return;
   // Both were taken unchecked over their senders' links. What is not signed proves nothing to the others.

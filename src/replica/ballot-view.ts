@@ -1,6 +1,7 @@
 /** Where a member stands in the ballot in progress, for the simulator: its liars know that of everybody. */
 import type { Core } from "../consensus/core.ts";
 import type { VoteSet } from "../consensus/instance.ts";
+import { holdsValue } from "../consensus/kept-values.ts";
 import type { MemberSignature } from "../consensus/messages.ts";
 
 /** Digests are byte strings (base/bytes.ts). */
@@ -29,7 +30,7 @@ export function ballotViewOf(core: Core): BallotView {
     regency,
     wantsStop: core.change.stopTarget > regency,
     proposal: ballot?.proposal?.digestKey,
-    complete: [...instance.values.keys()].filter((digestKey) => core.holds(digestKey)),
+    complete: [...instance.values.keys()].filter((digestKey) => holdsValue(core, digestKey)),
     writes: digestsOf(ballot?.writes),
     accepts: digestsOf(ballot?.accepts),
   };

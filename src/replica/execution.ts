@@ -5,6 +5,7 @@
 import { DecodeError, Reader } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
 import type { Bundle } from "../consensus/bundle.ts";
+import { isEndProven } from "../consensus/certifying.ts";
 import type { Core } from "../consensus/core.ts";
 import type { DecidedEntry } from "../consensus/decision-history.ts";
 import { isDissent } from "../consensus/evidence.ts";
@@ -122,7 +123,7 @@ export class Execution {
    */
   get waitsForProof(): boolean {
     const { core, cluster } = this.#host;
-    if (!core.isEnding || core.isEndProven || this.#last + 1 < core.lastDecided) return false;
+    if (!core.isEnding || isEndProven(core) || this.#last + 1 < core.lastDecided) return false;
     const next = this.#decided.at(-1);
     if (next === undefined) return false;
     // Messages come meanwhile, and each asks again.

@@ -8,6 +8,7 @@ import { HISTORY_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { decidedByOthers } from "../consensus/catch-up.ts";
 import { Consensus, type CoreMessage } from "../consensus/consensus.ts";
 import type { Core } from "../consensus/core.ts";
+import { admits, chargeMessage } from "../consensus/costs.ts";
 import type { Conviction } from "../consensus/evidence.ts";
 import {
   type DecidedInstance,
@@ -637,11 +638,17 @@ export class Replica {
     }
     // What is none of this is for those that vote.
     if (core.isLearner && !TOLD_TO_LEARNERS.has(message.type)) return;
-    if (!core.admits(from, message)) return;
+    if (!admits(core, from, message)) return;
     const checkedBefore = core.checkedForSenders;
     const sentBefore = core.sentSizeBytes;
     this.#handle(from, message);
-    core.charge(from, message, core.checkedForSenders - checkedBefore, core.sentSizeBytes - sentBefore);
+    chargeMessage(
+      core,
+      from,
+      message,
+      core.checkedForSenders - checkedBefore,
+      core.sentSizeBytes - sentBefore,
+    );
   }
 
   /**
@@ -655,7 +662,7 @@ export class Replica {
     if (!ASKED_BY_LEARNERS.has(message.type) || !core.budget.allows(from, core.monotonicMs)) return;
     const sentBefore = core.sentSizeBytes;
     this.#handle(from, message);
-    core.charge(from, message, 0, core.sentSizeBytes - sentBefore);
+    chargeMessage(core, from, message, 0, core.sentSizeBytes - sentBefore);
   }
 
   #handle(from: number, message: Message): void {

@@ -1,0 +1,96 @@
+/** Values of the instance in progress and their bodies: what of them is kept. */
+
+import { toByteString } from "../base/bytes.ts";
+import { readIf } from "../base/codec.ts";
+import { MAX_BODIES_SIZE_BYTES } from "../base/limits.ts";
+import { type Bundle, decodeBundle } from "./bundle.ts";
+import type { Core } from "./core.ts";
+import type { KeptValue } from "./instance.ts";
+import { isLargeFirst } from "./late-bodies.ts";
+import type { InstanceBody } from "./log-records.ts";
+import { INCARNATION_AHEAD_MAX_MS } from "./origin-table.ts";
+import { laneFor } from "./outbox.ts";
+import { decodeValue, type Value, valueDigest } from "./value.ts";
+
+/** Keeps a value of the instance in progress; undefined when the bytes are none. */
+export function keepEncodedValue(core: Core, encoded: Uint8Array): KeptValue | undefined {
+  const value = readIf(decodeValue, encoded);
+  return value && keepValue(core, encoded, value);
+}
+
+/** Keeps a value of the instance in progress. */
+export function keepValue(core: Core, encoded: Uint8Array, value: Value): KeptValue {
+  const digest = valueDigest(core.hasher, encoded);
+  const digestKey = toByteString(digest);
+  const before = core.instance.values.get(digestKey);
+  if (before !== undefined) return before;
+  const kept: KeptValue = { encoded, value, digest, digestKey, fetchedSizeBytes: 0 };
+  core.instance.values.set(digestKey, kept);
+  for (const reference of value.bundles) {
+    const key = toByteString(reference.digest);
+    if (core.instance.bodies.has(key)) continue;
+    const pooled = core.pool.get(key) ?? core.lateBodies.ahead(key);
+    if (pooled !== undefined) core.instance.bodies.set(key, pooled);
+    else core.wanted.set(key, (core.wanted.get(key) ?? new Set()).add(kept));
+  }
+  return kept;
+}
+
+/** Keeps a bundle for the values at hand that name it, and for values to come. */
+export function keepBundle(core: Core, bundle: Bundle): boolean {
+  const isNamed = keepForValues(core, bundle);
+  // No correct member may propose it, now or later: it is good for the value that names it alone.
+  if (bundle.incarnation > core.timeMs + INCARNATION_AHEAD_MAX_MS) return isNamed;
+  if (core.peers[bundle.origin]!.isShutOut) return isNamed;
+  if (isLargeFirst(bundle.seq, bundle.encoded.length)) return isNamed;
+  return core.pool.add(bundle, core.monotonicMs) || isNamed;
+}
+
+/**
+ * Keeps the bundle for the instance in progress, where a value names it that may still be voted for. No correct member
+ * votes for one of more bytes, and no leader may fill memory with what none may decide. Each value answers for its own
+ * bytes: a faulty member could else name a body first, in a value that is too large, and so keep it from all others.
+ */
+export function keepForValues(core: Core, bundle: Bundle): boolean {
+  const key = toByteString(bundle.digest);
+  const values = core.wanted.get(key);
+  if (values === undefined) return false;
+  const { missingSinceMs } = core.instance;
+  const ballot = core.instance.find(core.regency);
+  let mayBeVotedFor = false;
+  for (const value of values) {
+    // What a value of another regency names says nothing of this leader.
+    if (value.digestKey === ballot?.proposal?.digestKey) {
+      // Where others had it before, the leader has given it to them, and it is the link to this member that is slow.
+      // Not so for a small one of its own: that goes before the PROPOSE, in the same lane.
+      // But a value that came with the others' votes may overtake both.
+      const isOwnSmall = bundle.origin === core.leader && laneFor(bundle.encoded) === "vote";
+      core.instance.wasKeptBack ||= isOwnSmall && ballot.proposal.signature !== undefined;
+      core.instance.bodiesHereAtMs =
+        (!core.instance.wasKeptBack && ballot.bodiesVouchedAtMs) || core.monotonicMs;
+    }
+    value.fetchedSizeBytes += bundle.encoded.length;
+    if (value.fetchedSizeBytes <= MAX_BODIES_SIZE_BYTES) mayBeVotedFor = true;
+  }
+  if (missingSinceMs > 0) {
+    core.lateBodies.patience.noteWait(bundle.origin, missingSinceMs, core.monotonicMs);
+  }
+  if (!mayBeVotedFor) return false;
+  core.wanted.delete(key);
+  core.instance.bodies.set(key, bundle);
+  return true;
+}
+
+/** Whether a value of the instance in progress is here with all bodies. */
+export function holdsValue(core: Core, digestKey: string): boolean {
+  const kept = core.instance.values.get(digestKey);
+  return kept !== undefined && core.bodiesOf(kept.value) !== undefined;
+}
+
+/** Keeps a value of the instance in progress with its bodies, as the own log held them. */
+export function restoreBody(core: Core, { value, bundles }: InstanceBody): void {
+  keepEncodedValue(core, value);
+  for (const encoded of bundles) {
+    keepForValues(core, decodeBundle(core.hasher, core.membership.digest, encoded));
+  }
+}
