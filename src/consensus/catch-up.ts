@@ -162,9 +162,9 @@ function waitsForLog({ history, logBudget, monotonicMs }: Core, to: number, firs
   return kept !== undefined && kept.bodies === undefined && !logBudget.allows(to, monotonicMs);
 }
 
-/** Answers the questions that wait here, where that can be done by now. */
-export function answerWaiting(core: Core): void {
-  for (let to = 0; to < core.askedFrom.length; to++) {
+/** Answers the questions that wait here, from this seat on, where that can be done by now. */
+export function answerWaiting(core: Core, firstSeat = 0): void {
+  for (let to = firstSeat; to < core.askedFrom.length; to++) {
     const from = core.askedFrom[to]!;
     if (from === 0 || core.peers[to]?.isShutOut) continue;
     const sentBefore = core.sentSizeBytes;

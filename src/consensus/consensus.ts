@@ -194,8 +194,8 @@ export class Consensus {
         break;
       case "decided":
         onInstanceMessage(core, from, message);
-        // It may be what was missing of a certificate.
-        answerWaiting(core);
+        // It may be what was missing of a certificate for a learner. Its sender shall not pay for checks that a member causes.
+        answerWaiting(core, core.membership.n);
         break;
       case "stop":
         onStop(core, from, message);
