@@ -10,19 +10,15 @@ import { JUMP_MIN_MS } from "./agreed-clock.ts";
 import { advance, presign } from "./agreement.ts";
 import { askWhoHears } from "./alone.ts";
 import { bundleDigest, encodeBundleBody, readBundle } from "./bundle.ts";
-import {
-  answerFromLog,
-  answerLearners,
-  askForDecisions,
-  onDecisions,
-  onDecisionsRequest,
-} from "./catch-up.ts";
+import { answerWaiting, askForDecisions, onDecisions, onDecisionsRequest } from "./catch-up.ts";
 import { keepCertified, onAcceptRequest, signCertifying } from "./certifying.ts";
-import { Core, type CoreConfig } from "./core.ts";
+import { Core } from "./core.ts";
+import type { CoreConfig } from "./core-config.ts";
 import { settleDoubts } from "./dissent.ts";
 import type { EffectSink } from "./effects.ts";
 import { presignLogged } from "./fast-path.ts";
 import { onBundle, onInstanceMessage, onShown } from "./incoming.ts";
+import { keepBundle } from "./kept-values.ts";
 import { isLargeFirst } from "./late-bodies.ts";
 import {
   askAuthority,
@@ -104,8 +100,7 @@ export class Consensus {
     core.watch.roundTrips.ask(core);
     signCertifying(core, true);
     keepCertified(core);
-    answerLearners(core);
-    answerFromLog(core);
+    answerWaiting(core);
   }
 
   /** What may be done while the disk and the others work. */
@@ -118,7 +113,7 @@ export class Consensus {
   workBehind(): void {
     signCertifying(this.core, false);
     keepCertified(this.core);
-    answerLearners(this.core);
+    answerWaiting(this.core);
   }
 
   /** Whether something waits for the next `workAhead`. */
@@ -164,7 +159,7 @@ export class Consensus {
     core.broadcastBytes(message, laneFor(encoded), core.leader);
     const bundle = readBundle(encoded, () => digest);
     core.made.add(bundle);
-    core.keepBundle(bundle);
+    keepBundle(core, bundle);
     return seq;
   }
 
@@ -199,8 +194,8 @@ export class Consensus {
         break;
       case "decided":
         onInstanceMessage(core, from, message);
-        // It may be what was missing of a certificate.
-        answerLearners(core);
+        // It may be what was missing of a certificate for a learner. Its sender shall not pay for checks that a member causes.
+        answerWaiting(core, core.membership.n);
         break;
       case "stop":
         onStop(core, from, message);

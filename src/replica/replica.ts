@@ -8,6 +8,7 @@ import { HISTORY_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { decidedByOthers } from "../consensus/catch-up.ts";
 import { Consensus, type CoreMessage } from "../consensus/consensus.ts";
 import type { Core } from "../consensus/core.ts";
+import { admits, chargeMessage } from "../consensus/costs.ts";
 import type { Conviction } from "../consensus/evidence.ts";
 import {
   type DecidedInstance,
@@ -42,7 +43,7 @@ import { Execution } from "./execution.ts";
 import { type Holdings, holdingsOf } from "./holdings.ts";
 import { INSPECTION_RATE_MIB, Inspection } from "./inspection.ts";
 import { Outputs } from "./outputs.ts";
-import { type Overview, overviewOf } from "./overview.ts";
+import { type BudgetCounts, budgetCountsOf, type Overview, overviewOf } from "./overview.ts";
 import { OwnOperations } from "./own-operations.ts";
 import { Probe } from "./probe.ts";
 import { Reads } from "./reads.ts";
@@ -106,6 +107,7 @@ export class Replica {
   readonly ballotView = (): BallotView => ballotViewOf(this.#core);
   readonly isPooled = (digestKey: string): boolean => this.#core.pool.get(digestKey) !== undefined;
   readonly overview = (): Overview => overviewOf(this.#core);
+  readonly budgetCounts = (number: number): BudgetCounts => budgetCountsOf(this.#core, number);
   readonly #mayExecute = () =>
     this.cluster.nextView === undefined &&
     !this.#divergence.isWrong &&
@@ -562,6 +564,7 @@ export class Replica {
     this.#probe.tick();
     this.#broadcasts.tick();
     this.#checkpoints.tick();
+    if (this.#isTooOld) this.#readAgain();
     this.#divergence.tick();
     this.#stateSync.tick();
     this.inspection.tick();
@@ -635,11 +638,17 @@ export class Replica {
     }
     // What is none of this is for those that vote.
     if (core.isLearner && !TOLD_TO_LEARNERS.has(message.type)) return;
-    if (!core.admits(from, message)) return;
+    if (!admits(core, from, message)) return;
     const checkedBefore = core.checkedForSenders;
     const sentBefore = core.sentSizeBytes;
     this.#handle(from, message);
-    core.charge(from, message, core.checkedForSenders - checkedBefore, core.sentSizeBytes - sentBefore);
+    chargeMessage(
+      core,
+      from,
+      message,
+      core.checkedForSenders - checkedBefore,
+      core.sentSizeBytes - sentBefore,
+    );
   }
 
   /**
@@ -653,7 +662,7 @@ export class Replica {
     if (!ASKED_BY_LEARNERS.has(message.type) || !core.budget.allows(from, core.monotonicMs)) return;
     const sentBefore = core.sentSizeBytes;
     this.#handle(from, message);
-    core.charge(from, message, 0, core.sentSizeBytes - sentBefore);
+    chargeMessage(core, from, message, 0, core.sentSizeBytes - sentBefore);
   }
 
   #handle(from: number, message: Message): void {
@@ -697,6 +706,14 @@ export class Replica {
   }
 
   // ---- states that take the place of another
+
+  /** A read of the log may fail for a moment, and a newer state can be a minute away. */
+  #readAgain(): void {
+    if (this.#divergence.isWrong || this.#stateSync.isTransferring || !this.#execution.findsLost()) return;
+    this.#isTooOld = false;
+    // Who executes something again looks for a state until that is found right.
+    if (this.#divergence.at === undefined) this.#stateSync.repair(undefined);
+  }
 
   #onStateInstalled(position: AppliedPosition, differences: readonly Difference[]): void {
     this.#checkpoints.restart();
