@@ -119,6 +119,7 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   core.promises.previousSequence = promised ?? sequence;
   keepOtherVotes(core, digestKey);
   noteNeverCame(core, entry.bundles);
+  core.lateBodies.orderedCount += entry.bundles.length;
   for (const bundle of entry.bundles) {
     const peer = core.peers[bundle.origin]!;
     peer.decidedSizeBytes += bundle.encoded.length;

@@ -282,6 +282,9 @@ export function onBundle(core: Core, from: number, encoded: Uint8Array): boolean
   // Those had to come, as has what a value waits for. They are checked once: the pool may refuse a bundle, which could then be
   // sent again and again at its origin's cost, or at that of a second correct member that hands it on.
   const before = core.lateBodies.ahead(key);
+  const isUnasked = isAhead && before === undefined && !isAwaited(core, key);
+  // Without blame: it may be this member that is behind. It asks for what it turns out to need.
+  if (isUnasked && !core.lateBodies.mayCheckAhead(from, core.monotonicMs)) return false;
   const isValid = () => {
     if (before !== undefined)
       return equalBytes(before.signature, bundle.signature) || core.validBundle(bundle);

@@ -15,6 +15,7 @@ import type { Core } from "./core.ts";
 import { laneFor, lateMs, transferMs } from "./outbox.ts";
 import { Fading, Patience, REQUESTS_HALVE_MS, REQUESTS_MAX } from "./patience.ts";
 import type { Peer } from "./peer.ts";
+import { UNITS_PER_SECOND, WorkBudget } from "./work-budget.ts";
 
 /** A large bundle that came to the leader is on its way to the others for so long before it hands it on. */
 const HAND_ON_AFTER_MS = 100;
@@ -42,12 +43,31 @@ export class LateBodies {
   /** By digest, the oldest first. */
   readonly #ahead = new Map<string, Bundle>();
   #aheadBytes = 0;
+  /** Bundles that were decided here. */
+  orderedCount = 0;
+  /** By member: the checks of what it hands on unasked, and how many ordered bundles have made up for those. */
+  readonly #aheadChecks: WorkBudget;
+  readonly #refundedCounts: number[];
 
   constructor(n: number) {
     this.patience = new Patience(n);
+    this.#aheadChecks = new WorkBudget(n, UNITS_PER_SECOND);
+    this.#refundedCounts = new Array(n).fill(0);
     this.#requests = Array.from({ length: n }, () =>
       Array.from({ length: n }, () => new Fading(REQUESTS_HALVE_MS)),
     );
+  }
+
+  /**
+   * Whether to check one more bundle that this member hands on before a value waits for it; counts it. A correct one hands on what
+   * is then ordered, and few others (`spread`). That the origin pays is no bound: a liar among them need not be heard itself.
+   */
+  mayCheckAhead(member: number, nowMs: number): boolean {
+    this.#aheadChecks.refund(member, this.orderedCount - this.#refundedCounts[member]!);
+    this.#refundedCounts[member] = this.orderedCount;
+    if (!this.#aheadChecks.allows(member, nowMs)) return false;
+    this.#aheadChecks.charge(member, 1);
+    return true;
   }
 
   /** Keeps what the leader hands on for its PROPOSE. Beside the pool, for the origin can see to it that that refuses it. */

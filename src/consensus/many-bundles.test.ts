@@ -7,6 +7,7 @@ import { Forge } from "../replica/testing/forge.ts";
 import { Solo } from "../replica/testing/solo.ts";
 import { decodeMessage } from "./messages.ts";
 import { decodeValue } from "./value.ts";
+import { UNITS_PER_SECOND } from "./work-budget.ts";
 
 test("a value has no more bundles of one origin than a correct one has on their way, and its leader stays", () => {
   const cluster = new TestCluster();
@@ -91,4 +92,40 @@ test("a value with more bundles of one origin gets no vote, and its leader is ac
     );
     assert.equal(solo.accusations.length, isRight ? 0 : 1);
   }
+});
+
+for (const [who, from, origin] of [
+  ["a lying leader that hands on a second liar's", 0, 6],
+  ["a second liar that hands on a lying leader's", 6, 0],
+] as const) {
+  test(`${who} bundles has few checked that are never ordered`, (context) => {
+    const solo = new Solo({ n: 7, self: 1 });
+    const { forge } = solo;
+    const verify = context.mock.method(testVerifier, "verify");
+    for (let seq = 2; seq < 10_000; seq++) solo.receive(from, forge.bundle(origin, seq).message);
+    assert.ok(verify.mock.callCount() <= UNITS_PER_SECOND, `${verify.mock.callCount()} checks`);
+    const first = forge.bundle(origin, 1);
+    solo.receive(0, forge.propose(1, forge.value([first])));
+    solo.receive(from, first.message);
+    assert.ok(solo.said("write").length > 0, "what a vote waits for is still taken");
+  });
+}
+
+test("what a correct leader sends ahead is all taken, however quickly it is ordered", () => {
+  const cluster = new TestCluster(4, { certifyInstances: 32 });
+  const forge = new Forge(cluster.membership);
+  cluster.run(50);
+  let [seq, requests] = [0, 0];
+  cluster.alter = (from, to, bytes) => {
+    if (from === 2 && to === 0 && decodeMessage(bytes).type === "bundleRequest") requests++;
+    return from === 3 ? [] : undefined;
+  };
+  for (let ms = 0; ms < 2_000; ms++, cluster.run(1)) {
+    for (let i = 0; i < 2; i++) {
+      const { message } = forge.bundle(3, ++seq, { incarnation: 5 });
+      for (const to of [0, 1]) cluster.send(3, to, message);
+    }
+  }
+  assert.ok(cluster.nodes[2]!.replica.store.revision > 3.5 * UNITS_PER_SECOND);
+  assert.ok(requests < 10, `${requests} requests`);
 });
