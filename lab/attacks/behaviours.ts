@@ -2,11 +2,12 @@
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
+import { calling, unanswered } from "../clusters/calls.ts";
+import { moveLead } from "../clusters/leader.ts";
 import { BEHAVIOUR_NAMES, type BehaviourName } from "../simulator/byzantine/catalogue.ts";
 import { DOWN_MS, occasionFor, TURN_MS } from "../simulator/occasions.ts";
 import type { Arena, Attack } from "./attack.ts";
 import { BEHAVIOUR_VARIABLE } from "./behaving.ts";
-import { calling, moveLead, unanswered } from "./calls.ts";
 import { replaceProcess } from "./replaced.ts";
 import { expectTransfer, outgrowLogs } from "./states.ts";
 import { bringAcceptsAbout } from "./taken-over.ts";

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { EtcdClient } from "../../src/client/etcd-client.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { encodeFrame } from "../../src/grpc/protobuf/message-type.ts";
-import { unanswered } from "./calls.ts";
+import { unanswered } from "../clusters/calls.ts";
 import { type ClientAttack, connected, open, PUTS_MAX, streaming, written } from "./client-attacks.ts";
 import { putOp, txnOf } from "./requests.ts";
 

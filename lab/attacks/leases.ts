@@ -2,8 +2,8 @@
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
+import { calling, unanswered } from "../clusters/calls.ts";
 import type { Attack } from "./attack.ts";
-import { calling, unanswered } from "./calls.ts";
 import { replaceProcess } from "./replaced.ts";
 
 const SWINGING_CLOCK = new URL("./swinging-clock.ts", import.meta.url);

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
+import { calling } from "../clusters/calls.ts";
 import { temporaryFolder } from "../clusters/processes.ts";
 import type { Attack } from "./attack.ts";
-import { calling } from "./calls.ts";
 import { isOutage, measure } from "./measure.ts";
 
 const BY_CLIENT = { name: "test", what: "a test", by: "client", onEtcd: false, isFlood: true } as const;

@@ -4,9 +4,9 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { GENESIS_FILE } from "../../src/node/deployment.ts";
+import { calling, unanswered } from "../clusters/calls.ts";
 import { configFileOf } from "../clusters/cluster.ts";
 import type { Attack } from "./attack.ts";
-import { calling, unanswered } from "./calls.ts";
 
 export const BY_OPERATOR = { by: "operator", onEtcd: false, isFlood: true } as const;
 /** Until a process that was killed is gone, and writes to its files no more. */

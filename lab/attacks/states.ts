@@ -4,9 +4,9 @@ import { DEFAULT_OPTIONS } from "../../src/consensus/options.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../../src/gateway/messages/kmmr-api.ts";
 import { markSuspect } from "../../src/node/member-state.ts";
+import { calling, unanswered } from "../clusters/calls.ts";
 import { metricOf } from "../clusters/metrics-page.ts";
 import type { Arena, Attack } from "./attack.ts";
-import { calling, unanswered } from "./calls.ts";
 import { putOp, txnOf } from "./requests.ts";
 import { lyingMaster } from "./taken-over.ts";
 

@@ -9,9 +9,9 @@ import { SEGMENT_SIZE_BYTES } from "../../src/base/limits.ts";
 import { freePorts } from "../../src/cli/free-ports.ts";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
+import { calling, unanswered } from "../clusters/calls.ts";
 import { configFileOf } from "../clusters/cluster.ts";
 import type { Attack } from "./attack.ts";
-import { calling, unanswered } from "./calls.ts";
 import { replaceProcess } from "./replaced.ts";
 
 const HOST = "127.0.0.1";

@@ -8,11 +8,11 @@ import { parseDocument } from "yaml";
 import { freePorts } from "../../src/cli/free-ports.ts";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { nextIncarnation } from "../../src/node/incarnation.ts";
+import { calling, unanswered } from "../clusters/calls.ts";
 import { type ClusterMember, configFileOf } from "../clusters/cluster.ts";
 import { isAlive } from "../clusters/processes.ts";
 import { untilServing } from "../clusters/serving.ts";
 import type { Arena, Attack } from "./attack.ts";
-import { calling, unanswered } from "./calls.ts";
 import { replaceProcess, spawnMaster, stopAttacker } from "./replaced.ts";
 import { compareAnswers, STORY_KEY } from "./two-stories.ts";
 

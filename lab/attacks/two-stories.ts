@@ -4,8 +4,8 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
 import { EtcdLiar } from "../../src/lies/etcd-liar.ts";
+import { calling, unanswered } from "../clusters/calls.ts";
 import type { Arena, Attack } from "./attack.ts";
-import { calling, unanswered } from "./calls.ts";
 import { demoLie } from "./taken-over.ts";
 
 /** Of which the liar tells two stories. */

@@ -1,5 +1,7 @@
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
+import { rpcs } from "../../src/gateway/messages/etcd-api.ts";
+import { calling, unanswered } from "./calls.ts";
 import type { Cluster, ClusterMember, TlsFiles } from "./cluster.ts";
 
 const CALL_TIMEOUT_MS = 1_000;
@@ -20,4 +22,20 @@ export async function leaderOf({ members, tls }: Cluster): Promise<ClusterMember
   const running = members.filter(({ pid }) => pid !== undefined);
   const endpoints = running.map(({ clientUrl }) => clientUrl);
   return running[await leaderAmong(endpoints, tls)];
+}
+
+/** Has the leader hand over to this member. Throws CallError. */
+export async function moveLead(cluster: Cluster, to: ClusterMember): Promise<void> {
+  const { memberId: targetID } = await calling(cluster, to, (client) => client.status());
+  const leader = (await leaderOf(cluster)) ?? to;
+  await calling(cluster, leader, (client) => client.call(rpcs.moveLeader, { targetID }));
+}
+
+/** Has the leader hand over to the next in turn. Gives the member that did so; undefined where none leads, or the call fails. */
+export async function handOn(cluster: Cluster): Promise<ClusterMember | undefined> {
+  const leader = await leaderOf(cluster);
+  if (leader === undefined) return undefined;
+  const { members } = cluster;
+  const next = members[(members.indexOf(leader) + 1) % members.length]!;
+  return moveLead(cluster, next).then(() => leader, unanswered);
 }

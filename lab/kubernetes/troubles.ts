@@ -3,10 +3,9 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readTlsFiles } from "../../src/cli/tls-files.ts";
 import { EtcdClient } from "../../src/client/etcd-client.ts";
-import { moveLead, unanswered } from "../attacks/calls.ts";
 import type { Cluster } from "../clusters/cluster.ts";
 import { runKmmr } from "../clusters/command.ts";
-import { leaderOf } from "../clusters/leader.ts";
+import { handOn, leaderOf } from "../clusters/leader.ts";
 import { LASTING_LIE, Nemesis } from "../robustness/nemesis.ts";
 import { type Api, ApiError } from "./api.ts";
 import { until } from "./flow.ts";
@@ -34,7 +33,7 @@ export const TROUBLES: Readonly<Record<string, Trouble>> = {
     const leaders = new Set<string | undefined>();
     let isOver = false;
     const moving = (async () => {
-      for (; !isOver; await sleep(MOVE_INTERVAL_MS)) leaders.add(await handOn(store));
+      for (; !isOver; await sleep(MOVE_INTERVAL_MS)) leaders.add((await handOn(store))?.name);
     })();
     return async () => {
       isOver = true;
@@ -93,16 +92,6 @@ export const TROUBLES: Readonly<Record<string, Trouble>> = {
     return () => until(`${name} has lied and is shut out`, () => isLastShutOut(session));
   },
 };
-
-/** By MoveLeader, to the next in turn. Gives the name of the master that led, if one did. */
-async function handOn(store: Cluster): Promise<string | undefined> {
-  const leader = await leaderOf(store);
-  if (leader === undefined) return undefined;
-  const { members } = store;
-  const next = members[(members.findIndex(({ name }) => name === leader.name) + 1) % members.length]!;
-  await moveLead(store, next).catch(unanswered);
-  return leader.name;
-}
 
 function untilLastLeads(store: Cluster): Promise<void> {
   const { name } = store.members.at(-1)!;

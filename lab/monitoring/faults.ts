@@ -10,7 +10,7 @@ import { corrupt } from "../../src/lies/corrupt.ts";
 import { STATE_FOLDER } from "../../src/node/member-state.ts";
 import type { Cluster } from "../clusters/cluster.ts";
 import { runKmmr } from "../clusters/command.ts";
-import { leaderOf } from "../clusters/leader.ts";
+import { handOn } from "../clusters/leader.ts";
 import { spawnLogged, stopChild } from "../clusters/processes.ts";
 import { type Checks, comes, PATIENCE_MS } from "./checks.ts";
 import { becomes, grows, rises, risesAbove } from "./moves.ts";
@@ -104,25 +104,10 @@ export async function damagedState({ cluster, client, checks }: Scene): Promise<
 }
 
 /** The leader is moved five times. etcd's alert counts from the first whole minute at which there were figures. */
-export async function leadersChange(
-  { cluster, client, checks }: Scene,
-  scrapedSinceMs: number,
-): Promise<void> {
+export async function leadersChange({ cluster, checks }: Scene, scrapedSinceMs: number): Promise<void> {
   await sleep(Math.max(0, Math.ceil(scrapedSinceMs / MINUTE_MS) * MINUTE_MS - Date.now()));
-  const listed = await client.members();
   let moves = 0;
-  const move = async (): Promise<boolean> => {
-    const leader = await leaderOf(cluster);
-    if (leader === undefined) return false;
-    const asked = new EtcdClient(leader.clientUrl, {}, PATIENCE_MS);
-    const targetID = listed[(listed.findIndex(({ name }) => name === leader.name) + 1) % listed.length]!.id;
-    await asked.call(rpcs.moveLeader, { targetID }).then(
-      () => moves++,
-      () => {},
-    );
-    asked.close();
-    return moves === 5;
-  };
+  const move = async () => (await handOn(cluster)) !== undefined && ++moves === 5;
   const signs = {
     alerts: ["KmmrLeadersChange", "etcdHighNumberOfLeaderChanges"],
     etcdBoard: { leader_changes_seen: rises },
