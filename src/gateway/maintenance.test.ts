@@ -38,6 +38,21 @@ test("a full store is freed in the order of the runbooks: compact, defragment, d
   }
 });
 
+test("a client that raises an alarm is told why it cannot, and stops no write", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const [activate, noSpace, corrupt] = [1, 1, 2];
+  for (const alarm of [noSpace, corrupt]) {
+    for (const memberID of ["0", `${backend.memberId}`]) {
+      await assert.rejects(client.unary(`${MAINTENANCE}/Alarm`, { action: activate, alarm, memberID }), {
+        code: 9,
+        details: "etcdserver: alarms are raised by what the masters store, not by clients",
+      });
+      assert.deepEqual((await client.unary(`${MAINTENANCE}/Alarm`)).alarms, []);
+      await client.unary(`${KV}/Put`, { key: "a", value: VALUE });
+    }
+  }
+});
+
 test("the sizes that alerts hold against the quota reach it when puts are refused, and fall with a compaction", async (context) => {
   const quotaBytes = 8_192;
   const { backend, gateway } = await startGateway(context, { quotaBytes });

@@ -22,6 +22,7 @@ const STILL_FULL = refusal(
   GrpcCode.failedPrecondition,
   "the space is still used up: delete keys or raise the quota, then compact; the alarm goes by itself",
 );
+/** In etcd an alarm stops the writes of all. No client may do that, nor a master, which can ask for whatever its clients can. */
 const NO_ACTIVATION = refusal(
   GrpcCode.failedPrecondition,
   "alarms are raised by what the masters store, not by clients",
