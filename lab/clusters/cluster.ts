@@ -81,6 +81,8 @@ export interface ClusterOptions {
   readonly probePorts?: boolean;
   /** Only etcd: whether it waits for its disk (true). A comparison of answers need not. */
   readonly sync?: boolean;
+  /** Only etcd: the least time between pings of a client (5,000). */
+  readonly keepAliveMinTimeMs?: number;
   /** Only etcd: how much it stores (8 GiB). */
   readonly quotaBytes?: number;
   /** Only KmMR without hosts: each a `KEY=VALUE` of `kmmr demo --set`. */

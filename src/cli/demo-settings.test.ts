@@ -12,8 +12,8 @@ import { EtcdClient } from "../client/etcd-client.ts";
 import { authRpcs } from "../gateway/messages/auth-api.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { EtcdClient as GrpcClient } from "../gateway/testing/client.ts";
-import { FrameType } from "../grpc/http2/constants.ts";
-import { RawClient } from "../grpc/testing/raw-client.ts";
+import { ErrorCode, FrameType } from "../grpc/http2/constants.ts";
+import { frameBytes, RawClient } from "../grpc/testing/raw-client.ts";
 import { loadConfig } from "../node/config.ts";
 import { CONFIG_FILE } from "../node/deployment.ts";
 import { ended, startDemo, tlsOf } from "./testing/demo.ts";
@@ -25,6 +25,7 @@ test("a demo begins with those of etcd's settings that it is given", async (cont
     "limits.maxRequestBytes=5000",
     "limits.keepAliveIntervalMs=1000",
     "limits.keepAliveTimeoutMs=3000",
+    "limits.keepAliveMinTimeMs=5000",
   ];
   const { child, line } = await startDemo(
     "--ephemeral",
@@ -53,6 +54,12 @@ test("a demo begins with those of etcd's settings that it is given", async (cont
   await silent.find(({ type }) => type === FrameType.ping, 10_000);
   // Without the setting it would be 20 s.
   if (!silent.closed) await once(silent.socket, "close", { signal: AbortSignal.timeout(10_000) });
+  const eager = new RawClient(Number(new URL(endpoint).port));
+  context.after(() => eager.socket.destroy());
+  eager.begin(...new Array(9).fill(frameBytes(FrameType.ping, 0, 0, Buffer.alloc(8))));
+  assert.equal(await eager.goAwayCode(), ErrorCode.enhanceYourCalm);
+  assert.equal(`${eager.frames.at(-1)!.payload.subarray(8)}`, "too_many_pings");
+  assert.equal(eager.frames.filter(({ type }) => type === FrameType.ping).length, 4);
 });
 
 test("a demo takes the kind of tokens and the ciphers that it is given, and has kubeadm's interval for progress", async (context) => {

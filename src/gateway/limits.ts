@@ -41,6 +41,8 @@ export interface GatewayLimits {
   readonly tokenLifeMs: number;
   /** Pings to clients that say nothing. */
   readonly keepAlive: KeepAlive;
+  /** The least time between pings of a client (grpc/http2/ping-policy.ts); 0: any. */
+  readonly pingMinTimeMs: number;
   /** TLS that carries no data. */
   readonly noise: NoiseLimits;
   /** Frames of HTTP/2 that are of no use. */
@@ -70,6 +72,7 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   handshakeTimeoutMs: 10_000,
   tokenLifeMs: 300_000,
   keepAlive: { intervalMs: 7_200_000, timeoutMs: 20_000 },
+  pingMinTimeMs: 0,
   noise: NOISE_LIMITS,
   waste: WASTE_LIMITS,
 };

@@ -260,6 +260,7 @@ export class Listener {
         resetRatePerSecond: limits.streamResetRatePerSecond,
         handshakeTimeoutMs: limits.handshakeTimeoutMs,
         unreadTimeoutMs: limits.unreadTimeoutMs,
+        pingMinTimeMs: limits.pingMinTimeMs,
         turns: this.#options.turns,
         waste: this.#waste,
         memory,

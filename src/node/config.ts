@@ -88,6 +88,8 @@ const limitsSchema = z.strictObject({
   /** etcd's --grpc-keepalive-interval and --grpc-keepalive-timeout (grpc/http2/keep-alive.ts). */
   keepAliveIntervalMs: z.int().min(1_000).max(86_400_000).default(7_200_000),
   keepAliveTimeoutMs: z.int().min(100).max(86_400_000).default(20_000),
+  /** etcd's --grpc-keepalive-min-time (grpc/http2/ping-policy.ts). 0 is off, as it is in effect on etcd's port with TLS. */
+  keepAliveMinTimeMs: z.int().min(0).max(86_400_000).default(0),
 });
 
 const logSchema = z.strictObject({

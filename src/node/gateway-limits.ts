@@ -15,6 +15,7 @@ export function gatewayLimitsOf({ limits, tokenLifeSeconds }: Config): Partial<G
     requestSizeBytesMax: limits.maxRequestBytes,
     messageSizeBytesMax: limits.maxRequestBytes + MESSAGE_MARGIN_BYTES,
     keepAlive: { intervalMs: limits.keepAliveIntervalMs, timeoutMs: limits.keepAliveTimeoutMs },
+    pingMinTimeMs: limits.keepAliveMinTimeMs,
     ...(tokenLifeSeconds === undefined ? {} : { tokenLifeMs: tokenLifeSeconds * 1000 }),
   };
 }

@@ -19,6 +19,8 @@ export interface ConnectionOptions {
   readonly handshakeTimeoutMs: number;
   /** A stream of which nothing is read for so long, or twice that, while something waits, is reset. */
   readonly unreadTimeoutMs: number;
+  /** The least time between pings of the client (ping-policy.ts); 0: any. */
+  readonly pingMinTimeMs: number;
   /** Shared by all connections. */
   readonly turns: Turns;
   readonly waste: Waste;

@@ -13,6 +13,7 @@ import { FloodGuard } from "./flood-guard.ts";
 import { checkPriority, FrameReader, unpadded } from "./frame-reader.ts";
 import { type HeaderBlock, HeaderBlocks } from "./header-blocks.ts";
 import { HeaderBlockError, HeaderDecoder } from "./hpack.ts";
+import { PingPolicy, TOO_MANY_PINGS } from "./ping-policy.ts";
 import { ConnectionError } from "./protocol-error.ts";
 import { Hold, ReadGate } from "./read-gate.ts";
 import { FrameSender } from "./sender.ts";
@@ -36,6 +37,7 @@ export class Http2Connection {
   /** The work for this client that waits. */
   readonly lane: Lane;
   readonly #floods: FloodGuard;
+  readonly #pings: PingPolicy;
   readonly #handshakeTimer: NodeJS.Timeout;
   readonly #unreadTimer: NodeJS.Timeout;
 
@@ -71,6 +73,7 @@ export class Http2Connection {
     this.#limits = limits;
     this.#events = events;
     this.#floods = new FloodGuard(limits);
+    this.#pings = new PingPolicy(limits.pingMinTimeMs);
     this.#receiveWindowBytes = limits.connectionWindowBytes;
     this.#headers = new HeaderBlocks(limits.headerListSizeBytesMax, (bytes) => this.memory.add(bytes));
     this.#handshakeTimer = setTimeout(() => this.destroy(), limits.handshakeTimeoutMs).unref();
@@ -306,7 +309,10 @@ export class Http2Connection {
     if (streamId !== 0) throw new ConnectionError(ErrorCode.protocolError, "ping of a stream");
     if (payload.length !== 8) throw new ConnectionError(ErrorCode.frameSizeError, "ping of another size");
     if (!this.sender.takeReply()) this.#floods.idleFrame();
-    if ((flags & Flag.ack) === 0) this.sender.frame(FrameType.ping, Flag.ack, 0, payload);
+    if ((flags & Flag.ack) !== 0) return;
+    this.sender.frame(FrameType.ping, Flag.ack, 0, payload);
+    if (this.#pings.isTooMany(performance.now(), this.#streams.size > 0, this.sender.takeAnswered()))
+      this.#fail(ErrorCode.enhanceYourCalm, TOO_MANY_PINGS);
   }
 
   #readWindowUpdate(streamId: number, payload: Buffer): void {
@@ -359,8 +365,8 @@ export class Http2Connection {
   }
 
   /** Ends the connection over a breach of the protocol. */
-  #fail(code: ErrorCode): void {
-    this.sender.goAway(this.#lastStreamId, code);
+  #fail(code: ErrorCode, words?: Buffer): void {
+    this.sender.goAway(this.#lastStreamId, code, words);
     this.#end();
     this.#eachStream((stream) => this.forget(stream));
   }

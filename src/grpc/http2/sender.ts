@@ -47,6 +47,7 @@ export class FrameSender {
   #congested = false;
   #closed = false;
   #replies = 0;
+  #hasAnswered = false;
   /** Counted for what the next flush, or one before it, hands to the socket. */
   #lentBytes = 0;
   /** Counted for what has piled up in the socket: answers to control frames belong to no stream. */
@@ -78,6 +79,7 @@ export class FrameSender {
     if (type === FrameType.data || type === FrameType.headers) {
       const earned = REPLIES_PER_FRAME + Math.floor(sizeBytes / BYTES_PER_REPLY);
       this.#replies = Math.min(REPLIES_MAX, this.#replies + earned);
+      this.#hasAnswered = true;
     }
     const { slab } = this.#output;
     slab[at] = sizeBytes >>> 16;
@@ -117,8 +119,8 @@ export class FrameSender {
     this.#numberFrame(FrameType.rstStream, streamId, code);
   }
 
-  goAway(lastStreamId: number, code: ErrorCode): void {
-    const payload = Buffer.alloc(8);
+  goAway(lastStreamId: number, code: ErrorCode, words: Buffer = EMPTY): void {
+    const payload = Buffer.concat([Buffer.alloc(8), words]);
     payload.writeUInt32BE(lastStreamId, 0);
     payload.writeUInt32BE(code, 4);
     this.frame(FrameType.goAway, 0, 0, payload);
@@ -182,6 +184,13 @@ export class FrameSender {
     if (this.#replies === 0) return false;
     this.#replies--;
     return true;
+  }
+
+  /** Whether headers or data were sent since this was last asked. */
+  takeAnswered(): boolean {
+    const hasAnswered = this.#hasAnswered;
+    this.#hasAnswered = false;
+    return hasAnswered;
   }
 
   /** The client's header table may be smaller now. We use none, but have to say so. */

@@ -19,6 +19,7 @@ export const TEST_OPTIONS: Omit<ConnectionOptions, "memory"> = {
   resetRatePerSecond: 100,
   handshakeTimeoutMs: 5_000,
   unreadTimeoutMs: 600_000,
+  pingMinTimeMs: 0,
   turns: new Turns(),
   waste: new Waste(),
 };
