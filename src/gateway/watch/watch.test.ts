@@ -281,6 +281,17 @@ test("one revision stays in one response unless fragments were asked for", async
   assert.deepEqual(sizes, [3, 3, 3]);
 });
 
+test("large revisions of the past come in several responses, and no header is ahead of its events", async (context) => {
+  const { client, backend } = await startGateway(context);
+  for (let i = 0; i < 3; i++) putAll(backend, ["a"], new Uint8Array(1024 * 1024));
+  const watch = create(client, { key: "a", start_revision: 1 });
+  await watch.next();
+  for (const revision of ["2", "3", "4"]) {
+    const { header, events } = await watch.next();
+    assert.deepEqual([header.revision, events.length, events[0].kv.mod_revision], [revision, 1, revision]);
+  }
+});
+
 test("a thousand watchers of many ranges get each their own", async (context) => {
   const { client, backend } = await startGateway(context);
   const watch = client.duplex(WATCH);
