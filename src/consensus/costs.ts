@@ -28,7 +28,7 @@ const ANSWER_UNITS: Partial<Record<Message["type"], number>> = {
 /** Each is looked for, and answered in a message of its own. */
 const ASKED_BUNDLE_UNITS = 1 / 16;
 /** An answer costs one unit more for so many bytes: a part of a state (256 KiB and a little) is one. */
-const ANSWER_BYTES_PER_UNIT = 300_000;
+export const ANSWER_BYTES_PER_UNIT = 300_000;
 
 /**
  * Whether to look at a message: not when the peer has caused more work than it may. Votes of members that were

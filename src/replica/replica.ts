@@ -48,6 +48,7 @@ import { OwnOperations } from "./own-operations.ts";
 import { Probe } from "./probe.ts";
 import { Reads } from "./reads.ts";
 import { SpareTime, type Timed } from "./spare-time.ts";
+import { StateServer } from "./state-server.ts";
 import { StateSync } from "./state-sync.ts";
 import { type View, Views } from "./views.ts";
 import { WriteTrail } from "./write-trail.ts";
@@ -99,6 +100,7 @@ export class Replica {
   readonly #reads: Reads;
   readonly #probe: Probe;
   readonly #stateSync: StateSync;
+  readonly #stateServer: StateServer;
   readonly #spareTime = new SpareTime();
   readonly #timed: Timed;
   /** Looks at what lies here, and at once where it is asked to. */
@@ -241,6 +243,7 @@ export class Replica {
       },
     });
     this.#probe = new Probe(core);
+    this.#stateServer = new StateServer({ core, store, workAhead: () => outputs.workLater() });
     this.#stateSync = new StateSync({
       core,
       store,
@@ -585,6 +588,7 @@ export class Replica {
     this.#divergence.markAgain();
     this.#consensus.workBehind();
     this.#stateSync.work();
+    this.#stateServer.work(this.#stateSync.isInstalling);
     this.inspection.work();
     this.#workInSpareTime();
     if (this.#execution.isBehind && this.#mayExecute()) this.#outputs.workLater();
@@ -695,7 +699,7 @@ export class Replica {
         this.#own.proofs.onProof(from, message.evidence);
         break;
       case "stateRequest":
-        this.#stateSync.onRequest(from, message);
+        this.#stateServer.onRequest(from, message);
         break;
       case "stateReply":
         this.#stateSync.onReply(from, message);

@@ -1,10 +1,10 @@
 /**
  * State transfer: a member whose log no longer reaches the others', or whose state turned out wrong, takes a
- * certified checkpoint from them. Here it is settled when that begins and ends, and others are served;
- * transfer.ts fetches.
+ * certified checkpoint from them. Here it is settled when that begins and ends;
+ * transfer.ts fetches, and state-server.ts hands out.
  */
 import { Reader } from "../base/codec.ts";
-import { askDecisions, decidedByOthers, offerCheckpoint } from "../consensus/catch-up.ts";
+import { askDecisions, decidedByOthers } from "../consensus/catch-up.ts";
 import { expectState, replayFuture } from "../consensus/incoming.ts";
 import type { CheckpointCertificate, DecisionCertificate, Message } from "../consensus/messages.ts";
 import type { AppliedPosition } from "../consensus/recovery.ts";
@@ -14,7 +14,7 @@ import { CheckpointOffers, isSound, type Offer } from "./checkpoint-offers.ts";
 import { encodeCertified } from "./checkpoint-proof.ts";
 import { passOnNewer, passOnToSigner } from "./passing-on.ts";
 import { readStanding } from "./position-row.ts";
-import { decodeRequest, replyTo, rollCall, SERVED_RECORDS_PER_UNIT } from "./state-requests.ts";
+import { rollCall } from "./state-requests.ts";
 import { type Fetched, Transfer, type TransferHost } from "./transfer.ts";
 
 /** A member that needs a state asks for a certificate this often. */
@@ -39,8 +39,6 @@ export class StateSync {
   #round = 0;
   #certificateAskedAtMs = 0;
   readonly #offers: CheckpointOffers;
-  /** Instance of the checkpoint that each member was shown last. */
-  readonly #shown = new Map<number, number>();
 
   constructor(host: StateSyncHost) {
     this.#host = host;
@@ -136,39 +134,6 @@ export class StateSync {
     this.#transfer = new Transfer(this.#host, () => this.#round, this.#offers.nextPatienceMs(monotonicMs));
     for (const offer of offers) this.#transfer.follow(offer);
   }
-
-  // ---- serving
-
-  onRequest(from: number, message: Extract<Message, { type: "stateRequest" }>): void {
-    const { core, store } = this.#host;
-    const request = decodeRequest(message.request);
-    if (request === undefined) {
-      core.report("malformed", from, "state request that is none");
-      return;
-    }
-    const own = store.checkpoint();
-    // While the own state is in doubt, or a newer one is on its way, this one is as good as its certificate.
-    const isReplaced = this.isInstalling;
-    const workBefore = store.servingWork;
-    // An empty reply says: not this checkpoint (any more); ask another member or for a newer one.
-    const reply =
-      own === undefined || own.cid !== message.cid || isReplaced ? undefined : replyTo(store, request);
-    core.send(
-      from,
-      { type: "stateReply", cid: message.cid, request: message.request, reply: reply ?? new Uint8Array(0) },
-      "bulk",
-    );
-    // Parts of other chunks in turn would have whole chunks read for each answer.
-    core.budget.charge(from, (store.servingWork - workBefore) / SERVED_RECORDS_PER_UNIT);
-    if (reply !== undefined || isReplaced || (core.offered?.certificate.cid ?? 0) <= message.cid) return;
-    // A newer one at once: whoever asks for the one before it waits for this.
-    const cid = core.offered?.certificate.cid ?? 0;
-    if (this.#shown.get(from) === cid && !core.mayAnswer("checkpoint", from)) return;
-    this.#shown.set(from, cid);
-    offerCheckpoint(core, from);
-  }
-
-  // ---- fetching
 
   onReply(from: number, message: Extract<Message, { type: "stateReply" }>): void {
     this.#transfer?.onReply(from, message);

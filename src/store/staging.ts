@@ -20,8 +20,8 @@ const SWITCH_KEY: Uint8Array = metaKey("store/install");
 const SWITCHED = new Uint8Array(0);
 /** Bytes of chunks moved in one unit, about. */
 const UNIT_SIZE_BYTES = 4 * 1024 * 1024;
-/** To remove a record takes as long as to move so many bytes. */
-const REMOVAL_SIZE_BYTES = 512;
+/** To put a row, or to remove it, takes as long as to move so many bytes. */
+const ROW_COST_BYTES = 512;
 const REMOVED_AT_ONCE = 1024;
 /** Each chunk counts for so many bytes more, be it empty: there may be some hundred thousand. */
 const CHUNK_COST_BYTES = 4096;
@@ -93,10 +93,11 @@ export function* installStaged(engine: Engine): Generator<void, void> {
       sizeBytes = 0;
       yield;
     }
-    if (isRowChunk(number)) putRows(engine, row.value);
-    else putRecords(engine, row.value);
+    const rows = rowsOfChunk(row.value);
+    if (isRowChunk(number)) putRows(engine, rows);
+    else putRecords(engine, rows);
     engine.delete(Table.meta, row.key);
-    sizeBytes += row.value.length + CHUNK_COST_BYTES;
+    sizeBytes += row.value.length + rows.length * ROW_COST_BYTES + CHUNK_COST_BYTES;
     if (sizeBytes < UNIT_SIZE_BYTES) continue;
     engine.commit();
     sizeBytes = 0;
@@ -106,12 +107,12 @@ export function* installStaged(engine: Engine): Generator<void, void> {
   engine.commit();
 }
 
-function putRecords(engine: Engine, bytes: Uint8Array): void {
-  for (const record of rowsOfChunk(bytes)) engine.put(Table.record, keyOfRecord(record).slice(), record);
+function putRecords(engine: Engine, records: readonly Uint8Array[]): void {
+  for (const record of records) engine.put(Table.record, keyOfRecord(record).slice(), record);
 }
 
-function putRows(engine: Engine, bytes: Uint8Array): void {
-  for (const row of rowsOfChunk(bytes)) engine.put(Table.row, row.slice(0, 8), row.slice(8));
+function putRows(engine: Engine, rows: readonly Uint8Array[]): void {
+  for (const row of rows) engine.put(Table.row, row.slice(0, 8), row.slice(8));
 }
 
 /** Removes what a chunk has now, some of it at each step, which gives what it cost, in bytes. */
@@ -125,7 +126,7 @@ function* clear(engine: Engine, chunk: number): Generator<number, void> {
     // By keys, so that damaged rows go, too.
     const keys = engine.keys(table, from, span.to, REMOVED_AT_ONCE);
     for (const key of keys) engine.delete(table, key);
-    yield keys.length * REMOVAL_SIZE_BYTES;
+    yield keys.length * ROW_COST_BYTES;
     if (keys.length < REMOVED_AT_ONCE) return;
     from = keys.at(-1)!;
   }

@@ -248,6 +248,24 @@ test("what the new state has no more is removed some at a time", () => {
   assertSameState(target, source);
 });
 
+test("small records are put in place some thousand at a time", () => {
+  const source = open(new MemoryEngine());
+  source.maxTxnOps = 1000;
+  const many = Array.from({ length: 1000 }, (_, i) => op.put(`k${i}`, ""));
+  for (let i = 0; i < 30; i++) execute(source, 1, [op.txn({ success: many })]);
+  const engine = new MemoryEngine();
+  const installer = new StateInstaller(open(engine), checkpointOf(source, 9).root);
+  fetchAll(installer, source, 1_000_000);
+  const counts = [0];
+  const { put } = engine;
+  engine.put = (...given) => {
+    counts[0]! += 1;
+    put.apply(engine, given);
+  };
+  for (const _ of installer.finish(9, PROOF)) counts.unshift(0);
+  assert.ok(Math.max(...counts) < 10_000 && Math.max(...counts) >= 1_000, `${counts}`);
+});
+
 test("no more chunks have memory than are asked for at once", () => {
   const source = grownStore(11, 3_000);
   const { root } = checkpointOf(source, 5);
