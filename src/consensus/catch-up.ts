@@ -79,6 +79,7 @@ function awaitsAnswer(core: Core): boolean {
   const waitedMs = core.monotonicMs - question.atMs;
   // It still asks now and then: the answer may be a checkpoint.
   if (isFullAndAlone(core)) return waitedMs < DECISIONS_WAIT_MAX_MS;
+  if (question.isHearsay && decidedByOthers(core) > core.lastDecided) return false;
   // One that cannot prove the decision has said what it is: more than f that say so will do, and the next is asked at once.
   return waitedMs < core.sources.waitMs(membersAhead(core)) && !saysDecided(core, question.member);
 }
@@ -116,7 +117,8 @@ export function askDecisions(core: Core): void {
 
 function askFor(core: Core, member: number, isStanding: boolean): void {
   const first = core.lastDecided + 1;
-  core.sources.beginTurn({ member, first, atMs: core.monotonicMs, isStanding });
+  const isHearsay = !isStanding && decidedByOthers(core) < first;
+  core.sources.beginTurn({ member, first, atMs: core.monotonicMs, isStanding, isHearsay });
   core.send(member, { type: "decisionsRequest", from: first });
 }
 
@@ -257,8 +259,11 @@ export function onDecisions(
   const isNews = last > core.lastDecided;
   if (isNews && !takeRun(core, from, message)) return;
   // Only the member that was asked ends its turn, and it does so also where another one has brought the same before.
+  // A turn on hearsay ends with anybody's news.
   const goesOn =
-    question === undefined ? isNews || core.isLearner : question.member === from && last >= question.first;
+    question === undefined
+      ? isNews || core.isLearner
+      : (question.member === from && last >= question.first) || (question.isHearsay && isNews);
   if (!goesOn || core.lag.awaitsDisk) return;
   // More may be there; ask on without waiting for a tick, but for the disk: what waits for that lies in memory.
   core.lag.awaitsDisk = true;

@@ -17,6 +17,8 @@ export interface Question {
   readonly atMs: number;
   /** A learner's, for what is not decided yet: it waits at that member, and its time says nothing of the link. */
   readonly isStanding: boolean;
+  /** No more than f had said that they are ahead. It may have gone to a liar for want of others, and holds up nothing better. */
+  readonly isHearsay: boolean;
 }
 
 class Source {
