@@ -34,6 +34,11 @@ import { voteForDecided } from "./vote-again.ts";
 const INSTANCES_AHEAD = 8;
 /** Messages of one member that are kept for one instance ahead. */
 const KEPT_PER_MEMBER_AHEAD = 8;
+/**
+ * A run of decisions is a round trip old when it comes: who has dropped what was voted meanwhile must ask again, and never votes.
+ * So the room for what lies behind a state goes, while none is on its way, to the two votes a member of further instances.
+ */
+const FURTHER = { instances: 32, keptPerMember: 2, valueSizeBytes: 4096 };
 /** Regencies ahead of the own whose votes are kept. */
 const REGENCIES_AHEAD = 3;
 const NO_HASH = new Uint8Array(32);
@@ -65,7 +70,8 @@ export function onInstanceMessage(core: Core, from: number, message: InstanceMes
     return;
   }
   if (cid > core.instance.cid) {
-    if (!isNear(core, cid)) return;
+    const places = placesAhead(core, message, isShown);
+    if (places === 0) return;
     let waiting = core.future.get(cid);
     if (waiting === undefined) core.future.set(cid, (waiting = []));
     // Anybody can show a member's vote, and must not fill its places with it.
@@ -73,10 +79,18 @@ export function onInstanceMessage(core: Core, from: number, message: InstanceMes
     // Three messages a member and ballot, with room for one leader change: beyond that, resending helps. The
     // bound is each member's own, so that nobody takes the others' places.
     const own = waiting.reduce((count, kept) => (kept.from === from ? count + 1 : count), 0);
-    if (own < KEPT_PER_MEMBER_AHEAD) waiting.push({ from, message });
+    if (own < places) waiting.push({ from, message });
     return;
   }
   record(core, from, message, isShown);
+}
+
+/** Of its member, in an instance ahead, that this message may take one of. */
+function placesAhead(core: Core, message: InstanceMessage, isShown: boolean): number {
+  if (isNear(core, message.cid)) return KEPT_PER_MEMBER_AHEAD;
+  if (isShown || core.stateComing > 0) return 0;
+  if ("value" in message && message.value.length > FURTHER.valueSizeBytes) return 0;
+  return message.cid - core.instance.cid <= INSTANCES_AHEAD + FURTHER.instances ? FURTHER.keptPerMember : 0;
 }
 
 function isSameVote(a: Message, b: InstanceMessage): boolean {
