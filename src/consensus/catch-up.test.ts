@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
+import type { Core } from "./core.ts";
 import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
 
 const LIAR = 2;
@@ -71,12 +72,14 @@ type Lie = { readonly afterMs: number; readonly from: number; readonly message: 
 /**
  * How long nothing is written, up to 10 s, after the last member was away for four runs and a few instances, and the liars vote no more.
  *
- * @param lies what liars send in place of a run; `decided` makes the true DECIDED of an instance
+ * @param lies what liars send in place of a run; `decided` makes the true DECIDED of an instance, `one` the run of the first alone
+ * @param headStart so many questions go to liars before the member hears anybody else, and before the time counts
  */
 function standstillMs(
   n: number,
   liars: readonly number[],
-  lies: (asked: number, run: Run, decided: (cid: number) => Message) => Lie[],
+  lies: (asked: number, run: Run, decided: (cid: number) => Message, one: Run) => Lie[],
+  headStart = 0,
 ): number {
   const away = n - 1;
   const cluster = new TestCluster(n, { checkpointInstances: 100_000 });
@@ -87,7 +90,8 @@ function standstillMs(
     cluster.submit(0, put("key", "value"));
     cluster.run(4);
   }
-  cluster.drop = () => false;
+  let questions = 0;
+  cluster.drop = (from, to) => questions < headStart && to === away && !liars.includes(from);
   const digests = new Map(
     cluster.traces.flatMap(({ event }) => (event.kind === "decided" ? [[event.cid, event.digest]] : [])),
   );
@@ -96,16 +100,22 @@ function standstillMs(
     if (!liars.includes(from)) return undefined;
     const message = decodeMessage(bytes);
     if (message.type !== "decisions") return message.type === "heartbeat" ? undefined : [];
-    const told = lies(from, message, (cid) => forge.decided(from, cid, digests.get(cid)!));
+    questions++;
+    const certificate = (cluster.nodes[from]!.replica.seat as Core).history.certify(message.first)!;
+    const one = { ...message, instances: message.instances.slice(0, 1), links: [], certificate };
+    const told = lies(from, message, (cid) => forge.decided(from, cid, digests.get(cid)!), one);
     held.push(...told.map((lie) => ({ ...lie, atMs: cluster.now + lie.afterMs })));
     return [];
   };
-  const since = cluster.now;
-  const id = cluster.submit(0, put("key", "last"));
-  while (!cluster.results.has(id) && cluster.now - since < 10_000) {
+  const step = () => {
     for (const { atMs, from, message } of held) if (atMs === cluster.now) cluster.send(from, away, message);
     cluster.run(1);
-  }
+  };
+  for (let ms = 0; ms < 10_000 && questions < headStart; ms++) step();
+  assert.equal(questions, headStart);
+  const since = cluster.now;
+  const id = cluster.submit(0, put("key", "last"));
+  while (!cluster.results.has(id) && cluster.now - since < 10_000) step();
   return cluster.now - since;
 }
 
@@ -118,16 +128,19 @@ test("a liar that says just in time what was decided, and proves nothing, is not
 
 test("two liars of seven that answer for each other, one instance at a time, are not the only ones that are asked", () => {
   let afterMs = 100;
-  const waitedMs = standstillMs(7, [4, 5], (asked, run, decided) => {
-    const [instance, ...rest] = run.instances;
-    const one = { ...run, instances: [instance!], links: rest.map(({ value }) => value) };
-    // Each answer doubles the time for the next one.
-    afterMs = Math.min(1.8 * afterMs, 1_900) | 0;
-    return [
-      { afterMs, from: asked, message: decided(run.first + 1) },
-      { afterMs, from: asked === 4 ? 5 : 4, message: one },
-    ];
-  });
+  const waitedMs = standstillMs(
+    7,
+    [4, 5],
+    (asked, run, decided, one) => {
+      // Just in time, if each answer doubled the wait for the next one.
+      afterMs = Math.min(1.8 * afterMs, 1_900) | 0;
+      return [
+        { afterMs, from: asked, message: decided(run.first + 1) },
+        { afterMs, from: asked === 4 ? 5 : 4, message: one },
+      ];
+    },
+    5,
+  );
   assert.ok(waitedMs < 1_000, `${waitedMs} ms`);
 });
 
