@@ -11,7 +11,8 @@ const WATCHES = 12_000;
 /** Transactions of small keys: two million keys stay within the data that measure.ts reckons with. */
 const TRANSACTIONS_MAX = 2_000;
 
-function putSmallKeys(client: EtcdClient, at: number): Promise<unknown> {
+/** One transaction of keys without values; `at` makes them new ones. */
+export function putSmallKeys(client: EtcdClient, at: number): Promise<unknown> {
   const ops = Array.from({ length: PUTS_MAX }, (_, i) => putOp(`s/${at}/${i}`, ""));
   return client.call(rpcs.txn, txnOf(ops, 25));
 }

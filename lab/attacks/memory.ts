@@ -9,7 +9,7 @@ import { heldSizeBytes } from "./witness.ts";
 /** Of docs/configuration.md, "Quota and memory": `limits.clientMemoryMib` as the demo has it, and what a master needs beside. */
 const BESIDE_STORED_BYTES = (1024 + 1536) * 2 ** 20;
 /** Status does not have the quota's count: its sizes are those of LMDB's file. */
-const QUOTA_COUNT = "etcd_mvcc_db_total_size_in_use_in_bytes";
+export const QUOTA_COUNT = "etcd_mvcc_db_total_size_in_use_in_bytes";
 const COUNT_EVERY_MS = 1_000;
 const COUNT_TIMEOUT_MS = 5_000;
 
