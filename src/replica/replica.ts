@@ -700,6 +700,9 @@ export class Replica {
         break;
       case "stateRequest":
         this.#stateServer.onRequest(from, message);
+        // Behind the end of its view a replica gets no more turns of work (succession.ts).
+        if (this.cluster.nextView !== undefined)
+          this.#stateServer.work(this.#stateSync.isInstalling, Infinity);
         break;
       case "stateReply":
         this.#stateSync.onReply(from, message);

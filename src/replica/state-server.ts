@@ -42,9 +42,13 @@ export class StateServer {
     this.#host.workAhead();
   }
 
-  /** @param isReplaced whether another state is being put in place. Until then the own one is as good as its certificate, also in doubt. */
-  work(isReplaced: boolean): void {
-    for (let units = 0; this.#waiting.size > 0 && units < SLICE_UNITS; ) {
+  /**
+   * Answers what waits, until it has taken so much work.
+   *
+   * @param isReplaced whether another state is being put in place. Until then the own one is as good as its certificate, also in doubt.
+   */
+  work(isReplaced: boolean, sliceUnits: number = SLICE_UNITS): void {
+    for (let units = 0; this.#waiting.size > 0 && units < sliceUnits; ) {
       const [to, waiting] = this.#waiting.entries().next().value!;
       const next = waiting.shift()!;
       this.#waiting.delete(to);

@@ -189,16 +189,18 @@ test("a liar that hands out each chunk just before a correct member's copy arriv
   assert.ok(tookMs < 2_000, `${tookMs} ms`);
 });
 
-test("the root of a wrong execution that a liar has signed, too, is not fetched beside the right one", () => {
-  const cluster = withoutVictim(0, 0);
-  const forge = new Forge(cluster.membership);
-  let [offered, asked] = [0, 0];
-  const { cid } = takeState(cluster, (from, message) => {
-    if (from !== LIAR) return 0;
-    if (message.type === "stateReply" && message.cid > 0) asked += 1;
-    if (message.type !== "checkpointCertificate") return 0;
-    offered = message.certificate.cid;
-    return { ...message, certificate: forge.checkpoint([LIAR, VICTIM], offered, new Uint8Array(32)) };
+for (const holders of [2, 1]) {
+  test(`the root of a wrong execution that a liar has signed, too, gives way to the right one that ${holders} offer`, () => {
+    const cluster = withoutVictim(0, 0);
+    const forge = new Forge(cluster.membership);
+    let [offered, asked] = [0, 0];
+    const { cid } = takeState(cluster, (from, message) => {
+      if (from !== LIAR) return from < holders ? 0 : Number.POSITIVE_INFINITY;
+      if (message.type === "stateReply" && message.cid > 0) asked += 1;
+      if (message.type !== "checkpointCertificate") return 0;
+      offered = message.certificate.cid;
+      return { ...message, certificate: forge.checkpoint([LIAR, VICTIM], offered, new Uint8Array(32)) };
+    });
+    assert.deepEqual([cid, asked], [offered, 0]);
   });
-  assert.deepEqual([cid, asked], [offered, 0]);
-});
+}

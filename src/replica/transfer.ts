@@ -3,6 +3,7 @@
  * offers, at its own pace, and the first one that is complete is taken. What one has sent is not asked of the others
  * (store/gathered-state.ts). So whatever liars offer, send or keep back, it takes few more round trips than from one correct member alone.
  */
+import { MAX_MEMBERS } from "../base/limits.ts";
 import type { Core } from "../consensus/core.ts";
 import type { Message } from "../consensus/messages.ts";
 import { transferMs } from "../consensus/outbox.ts";
@@ -42,6 +43,8 @@ export interface Fetched extends Offer {
 interface Source {
   /** What the member offers now. */
   offer: Offer;
+  /** How many members have signed its root. */
+  signers: number;
   /** What it is asked for: an earlier offer while parts of that are on their way, which a slow link would else carry in vain. */
   fetched: Fetched;
   /**
@@ -101,11 +104,17 @@ export class Transfer {
     return (lively[newer] ?? all.at(-1))?.offer.certificate.cid ?? 0;
   }
 
-  /** Liars can certify the root of a member that has executed wrongly. Of two roots only one that more than f members offer is taken. */
-  #isDisputed({ certificate }: Offer): boolean {
-    const all = [...this.#sources.values()].filter(({ offer }) => offer.certificate.cid === certificate.cid);
-    const same = all.filter(({ offer }) => isSame(offer.certificate, certificate));
-    return same.length < all.length && same.length <= this.#host.core.membership.f;
+  /** Liars can certify the root of a member that has executed wrongly. It gives way to one with more signatures, or else with more offers. */
+  #isOutvoted(source: Source): boolean {
+    const { cid } = source.offer.certificate;
+    const rivals = [...this.#sources.values()].filter(({ offer }) => offer.certificate.cid === cid);
+    const rankOf = ({ offer }: Source) => {
+      const same = rivals.filter((each) => isSame(each.offer.certificate, offer.certificate));
+      return same.reduce((most, { signers }) => Math.max(most, signers), 0) * MAX_MEMBERS + same.length;
+    };
+    return rivals.some(
+      (each) => !isSame(each.offer.certificate, source.offer.certificate) && rankOf(each) > rankOf(source),
+    );
   }
 
   /** The checkpoint of this instance, if it is fetched of anybody. */
@@ -127,6 +136,7 @@ export class Transfer {
       offer,
       fetched: this.#begin(offer),
       asked: new Map(),
+      signers: 0,
       newestCid: 0,
       hasGoneBack: false,
       progressAtMs: 0,
@@ -136,6 +146,7 @@ export class Transfer {
       core.budget.charge(from, source.fetched.installer.chunkCount / CHUNKS_PER_UNIT);
     else if (this.find(cid) === undefined) this.#host.started(cid);
     source.offer = offer;
+    source.signers = core.checker.rootSignatures(offer.certificate).length;
     source.hasGoneBack ||= cid <= source.newestCid;
     source.newestCid = Math.max(source.newestCid, cid);
     this.#sources.set(from, source);
@@ -224,7 +235,7 @@ export class Transfer {
       this.#due.delete(member);
       const source = this.#sources.get(member);
       if (source === undefined) continue;
-      if (source.offer.certificate.cid < cid || this.#isDisputed(source.offer)) {
+      if (source.offer.certificate.cid < cid || this.#isOutvoted(source)) {
         // Who is not asked is not silent.
         source.progressAtMs = this.#host.core.monotonicMs;
         continue;
