@@ -37,7 +37,7 @@ export class StateSync {
   #installing: { readonly fetched: Fetched; readonly steps: Generator<boolean, Uint8Array> } | undefined;
   /** How often all were asked for their checkpoints. */
   #round = 0;
-  #certificateAskedAtMs = 0;
+  #certificateAskedAtMs = Number.NEGATIVE_INFINITY;
   readonly #offers: CheckpointOffers;
 
   constructor(host: StateSyncHost) {
