@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { replicasWith } from "../../lab/mutants/plant.ts";
 import { toHex } from "../base/bytes.ts";
+import { decodeRequest } from "../replica/state-requests.ts";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge, type ForgedBundle, type ForgedValue, type MessageOf } from "../replica/testing/forge.ts";
 import { Solo } from "../replica/testing/solo.ts";
@@ -335,9 +336,7 @@ function complaintsOf(cluster: TestCluster, member: number): Set<number> {
 }
 
 function flippedAt(bytes: Uint8Array, at: number): Uint8Array {
-  const flipped = bytes.slice();
-  flipped[at]! ^= 0x40;
-  return flipped;
+  return bytes.map((byte, i) => (i === at % bytes.length ? byte ^ 0x40 : byte));
 }
 
 test("W13: a peer that lies in a state transfer is found out part by part, and changes nothing", () => {
@@ -345,12 +344,13 @@ test("W13: a peer that lies in a state transfer is found out part by part, and c
   transferFrom(cluster, 3, [0, 1, 2]);
   let lies = 0;
   cluster.alter = (from, to, bytes) => {
-    if (from !== 1 || to !== 3) return undefined;
     const message = decodeMessage(bytes);
-    if (message.type !== "stateReply" || message.reply.length === 0) return undefined;
+    if (to !== 3 || message.type !== "stateReply" || message.reply.length === 0) return undefined;
+    // Its second manifest is true, or it would be asked for no chunk; and its chunks come first.
+    if (from !== 1) return lies < 2 ? [] : undefined;
+    if (lies > 0 && decodeRequest(message.request)?.type === "manifest") return undefined;
     lies += 1;
-    const at = (lies * 37) % message.reply.length;
-    return [encodeMessage({ ...message, reply: flippedAt(message.reply, at) })];
+    return [encodeMessage({ ...message, reply: flippedAt(message.reply, lies * 37) })];
   };
   cluster.start(3);
   for (let i = 0; i < 20; i++) {
@@ -358,7 +358,7 @@ test("W13: a peer that lies in a state transfer is found out part by part, and c
     cluster.run(40);
   }
   cluster.run(3_000);
-  assert.ok(lies > 0, "the liar was asked");
+  assert.match(JSON.stringify(cluster.traces.filter(({ member }) => member === 3)), /the hash of its leaf/);
   assert.deepEqual([...complaintsOf(cluster, 3)], [1]);
   assert.equal(cluster.nodes[3]!.replica.store.revision, cluster.nodes[0]!.replica.store.revision);
   assert.equal(cluster.nodes[3]!.replica.serving, true);

@@ -29,7 +29,7 @@ type Propose = Extract<Message, { type: "propose" }>;
 type Accept = Extract<Message, { type: "accept" }>;
 
 const BODIES_MAX = 1_000;
-/** First bytes of a request for state (replica/state-sync.ts). */
+/** First bytes of a request for state (replica/state-requests.ts). */
 const REQUEST_KINDS = ["manifest", "node", "chunkPart"] as const;
 
 /** Collects ACCEPTs as they are heard and said. */
