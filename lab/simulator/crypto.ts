@@ -82,6 +82,8 @@ class Mixer {
 
 /** Of more, which only liars send, length and checksum are mixed: the processor makes that ten times as fast. */
 const MIXED_SIZE_BYTES_MAX = 131_072;
+/** The mixer goes by words, so that it would matter where one part ends and the next begins. */
+const joined = new Uint8Array(MIXED_SIZE_BYTES_MAX);
 
 /** A hash of 32 bytes that is not cryptographic. */
 export class SimulatedHasher implements Hasher {
@@ -90,7 +92,12 @@ export class SimulatedHasher implements Hasher {
     let sizeBytes = 0;
     for (const part of parts) sizeBytes += part.length;
     if (sizeBytes <= MIXED_SIZE_BYTES_MAX) {
-      for (const part of parts) mixer.add(part);
+      let at = 0;
+      for (const part of parts) {
+        joined.set(part, at);
+        at += part.length;
+      }
+      mixer.add(joined.subarray(0, at));
     } else {
       const checksum = parts.reduce((before, part) => (part.length > 0 ? crc32(part, before) : before), 0);
       mixer.add(new Uint8Array(Uint32Array.of(sizeBytes, checksum).buffer));

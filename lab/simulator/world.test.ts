@@ -248,3 +248,10 @@ test("the stand-in hash tells 20,000 neighbouring inputs apart", () => {
   }
   assert.equal(seen.size, 20_000);
 });
+
+test("the hash of some parts is that of their bytes, wherever those are cut", () => {
+  const hasher = new SimulatedHasher();
+  const bytes = Uint8Array.from({ length: 23 }, (_, i) => i);
+  for (let at = 0; at <= bytes.length; at++)
+    assert.deepEqual(hasher.hash(bytes.subarray(0, at), bytes.subarray(at)), hasher.hash(bytes));
+});
