@@ -51,6 +51,8 @@ export class CertificateChecker {
   readonly #membership: Membership;
   readonly #verifier: Verifier;
   #checked = 0;
+  /** An offer is looked at several times: whether it is sound, who has signed it, and what to pass on. */
+  readonly #rootSignatures = new WeakMap<CheckpointCertificate, readonly MemberSignature[]>();
 
   constructor(membership: Membership, verifier: Verifier) {
     this.#membership = membership;
@@ -150,7 +152,13 @@ export class CertificateChecker {
   }
 
   /** Those of its signatures that hold, one of each member. */
-  rootSignatures({ cid, root, signatures }: CheckpointCertificate): MemberSignature[] {
+  rootSignatures(certificate: CheckpointCertificate): readonly MemberSignature[] {
+    const valid = this.#rootSignatures.get(certificate) ?? this.#checkRoot(certificate);
+    this.#rootSignatures.set(certificate, valid);
+    return valid;
+  }
+
+  #checkRoot({ cid, root, signatures }: CheckpointCertificate): MemberSignature[] {
     const statement = checkpointStatement(this.#membership.digest, cid, root);
     const valid = new Map<number, MemberSignature>();
     for (const one of signatures) {

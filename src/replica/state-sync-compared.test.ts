@@ -6,6 +6,7 @@ import { StateInstaller } from "../store/state-transfer.ts";
 import { noteCompared } from "../store/test-kit.ts";
 import { decodeRequest } from "./state-requests.ts";
 import { TestCluster } from "./testing/cluster.ts";
+import { transfers } from "./testing/transfers.ts";
 import { overwriteKeys } from "./testing/writes.ts";
 
 const VICTIM = 3;
@@ -21,10 +22,6 @@ function withVictimBack(): TestCluster {
   overwriteKeys(cluster, 4 * EVERY);
   cluster.start(VICTIM);
   return cluster;
-}
-
-function transfers(cluster: TestCluster, phase: string): number {
-  return cluster.traces.filter(({ event }) => event.kind === "transfer" && event.phase === phase).length;
 }
 
 test("what was compared for one checkpoint is not compared again for those that take its place", () => {

@@ -13,6 +13,7 @@ import { StateInstaller } from "../store/state-transfer.ts";
 import type { ReplicaOutput } from "./contract.ts";
 import { decodeRequest } from "./state-requests.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
+import { transfers } from "./testing/transfers.ts";
 import { overwriteKeys } from "./testing/writes.ts";
 
 type StateReply = Extract<Message, { type: "stateReply" }>;
@@ -21,12 +22,6 @@ const LIAR = 0;
 const VICTIM = 3;
 /** Instances between checkpoints. */
 const EVERY = 4;
-
-function transfers(cluster: TestCluster, phase: string): number {
-  const isOne = ({ member, event }: TestCluster["traces"][number]) =>
-    member === VICTIM && event.kind === "transfer" && event.phase === phase;
-  return cluster.traces.filter(isOne).length;
-}
 
 /**
  * The liar shows nobody its CHECKPOINTs, so that without the victim none becomes stable, and collects what proves
@@ -93,7 +88,7 @@ function shownInVain(): TestCluster {
 function assertGoesOn(missingMs: number, begun: number): void {
   const cluster = shownInVain();
   cluster.run(missingMs);
-  assert.equal(transfers(cluster, "start"), begun);
+  assert.equal(transfers(cluster, "start", VICTIM), begun);
   cluster.drop = () => false;
   overwriteKeys(cluster, 20);
   cluster.run(500);
@@ -152,13 +147,13 @@ function assertComesBack(
     // Nor does the victim tell the others what the liar has shown to it: they would hand that out, too.
     (from === VICTIM || (to === VICTIM && transfers(cluster, phase) === 0));
   cluster.start(VICTIM);
-  for (let i = 0; i < 400 && transfers(cluster, "done") === 0; i++) {
+  for (let i = 0; i < 400 && transfers(cluster, "done", VICTIM) === 0; i++) {
     attack.show();
     cluster.run(100);
   }
-  assert.equal(transfers(cluster, "done"), 1, "a state has come");
-  assert.ok(transfers(cluster, "start") > 1, "the liar's checkpoint was tried");
-  assert.equal(transfers(cluster, "failed"), phase === "failed" ? 1 : 0);
+  assert.equal(transfers(cluster, "done", VICTIM), 1, "a state has come");
+  assert.ok(transfers(cluster, "start", VICTIM) > 1, "the liar's checkpoint was tried");
+  assert.equal(transfers(cluster, "failed", VICTIM), phase === "failed" ? 1 : 0);
   cluster.run(1_000);
   assert.equal(cluster.nodes[VICTIM]!.replica.lastExecuted, cluster.nodes[1]!.replica.lastExecuted);
 }
@@ -194,7 +189,7 @@ test("messages that came for what lies behind one state are forgotten when anoth
     cluster.run(500);
     most = Math.max(most, cluster.nodes[VICTIM]!.replica.holdings().messagesAhead);
   }
-  assert.ok(transfers(cluster, "start") > 10);
+  assert.ok(transfers(cluster, "start", VICTIM) > 10);
   // A PROPOSE, and a WRITE and an ACCEPT of each, for 8 instances at two places.
   assert.ok(most > 0 && most <= 2 * 8 * 7, `${most} messages`);
 });
@@ -227,7 +222,7 @@ function assertOutrunsSlowLiar(checkpointInstances: number, isEmpty: boolean, un
       cluster.send(LIAR, VICTIM, held.shift()!.message);
   }
   assert.equal(toLose.size, 0);
-  assert.ok(replica.serving, `no state after ${transfers(cluster, "start")} checkpoints`);
+  assert.ok(replica.serving, `no state after ${transfers(cluster, "start", VICTIM)} checkpoints`);
 }
 
 test("a liar that says late that it has no such part keeps nobody from a state", () => {

@@ -72,8 +72,7 @@ export class StateSync {
       if (this.#transfer !== undefined) this.#askAll();
       return;
     }
-    this.#offers.keepOnly(this.#host.core.monotonicMs, (cid) => this.#helps(cid));
-    if (!this.#offers.isEmpty) this.#begin();
+    this.#begin();
     if (this.#repairFrom > 0 || !this.#offers.isEmpty) this.#askAll();
   }
 
@@ -128,7 +127,7 @@ export class StateSync {
   #begin(): void {
     const { monotonicMs } = this.#host.core;
     this.#offers.keepOnly(monotonicMs, (cid) => this.#helps(cid));
-    if (!this.#offers.areEnough(monotonicMs)) return;
+    if (this.#offers.isEmpty || !this.#offers.areEnough(monotonicMs)) return;
     const offers = this.#offers.newestFirst().filter((offer) => this.#isSound(offer));
     if (!this.#offers.areEnough(monotonicMs)) return;
     this.#transfer = new Transfer(this.#host, () => this.#round, this.#offers.nextPatienceMs(monotonicMs));

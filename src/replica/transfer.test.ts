@@ -9,6 +9,7 @@ import { fetchAll, finishAll } from "../store/test-kit.ts";
 import { decodeRequest, replyTo } from "./state-requests.ts";
 import { put, TestCluster, testHasher } from "./testing/cluster.ts";
 import { Forge } from "./testing/forge.ts";
+import { transfers } from "./testing/transfers.ts";
 import { overwriteKeys } from "./testing/writes.ts";
 
 const [FAR, LIAR, VICTIM] = [0, 2, 3];
@@ -104,10 +105,6 @@ function fromSaved(cluster: TestCluster, saved: readonly Store[], message: Messa
   if (message.type === "checkpointCertificate") return decodeMessage(old.checkpoint()!.proof);
   if (message.type !== "stateReply" || message.cid === 0) return 0;
   return { ...message, reply: replyTo(old, decodeRequest(message.request)!) ?? new Uint8Array(0) };
-}
-
-function transfers(cluster: TestCluster, phase: string): number {
-  return cluster.traces.filter(({ event }) => event.kind === "transfer" && event.phase === phase).length;
 }
 
 for (const [what, offerMs, takenMax] of [

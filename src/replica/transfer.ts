@@ -13,7 +13,7 @@ import type { Store } from "../store/store.ts";
 import { isSame, type Offer } from "./checkpoint-offers.ts";
 import { decodeRequest, encodeRequest, keyOf, takeReply } from "./state-requests.ts";
 
-/** Requests under way to each member; fewer where parts are large (store/state-transfer.ts). */
+/** Requests under way to each member; fewer where parts are large (store/gathered-state.ts). */
 export const REQUESTS_MAX = 32;
 /** A transfer without progress for this long is given up; the next certificate starts another. */
 const STALL_MS = 10_000;
