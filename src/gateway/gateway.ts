@@ -135,7 +135,8 @@ export class Gateway {
       context: calls,
     });
     this.#leaderStreams = dispatcher.leaderStreams;
-    const json = new JsonGateway(new InnerCalls(methods, calls), messageSizeBytesMax);
+    const { versions } = dispatcher;
+    const json = new JsonGateway(new InnerCalls(methods, calls), messageSizeBytesMax, versions);
     this.#listener = new Listener({
       limits: this.#limits,
       turns,
@@ -154,6 +155,7 @@ export class Gateway {
       listener: this.#listener,
       memory,
       traffic,
+      versions,
     });
   }
 

@@ -6,6 +6,7 @@ import { Gauge, type Metric, type Registry } from "prom-client";
 import type { Sample } from "../base/duration-histogram.ts";
 import type { ClientMemory } from "../grpc/memory.ts";
 import type { Traffic } from "../grpc/server/call-work.ts";
+import type { ClientVersions } from "../grpc/server/client-versions.ts";
 import type { Method } from "../grpc/server/method.ts";
 import { GRPC_CODE_NAMES } from "../grpc/status.ts";
 import type { Listener } from "./listener.ts";
@@ -41,6 +42,7 @@ export interface GatewayMetricsSources {
   readonly listener: Listener;
   readonly memory: ClientMemory;
   readonly traffic: Traffic;
+  readonly versions: ClientVersions;
 }
 
 /** Registers all metrics of the door. node/ adds those of consensus, disk and network to the same registry. */
@@ -201,7 +203,13 @@ function counter(registry: Registry, name: string, help: string, value: () => nu
 }
 
 function registerConnections(registry: Registry, sources: GatewayMetricsSources): void {
-  const { hubs, listener, memory, traffic } = sources;
+  const { hubs, listener, memory, traffic, versions } = sources;
+  registerComputed(registry, {
+    name: "etcd_server_client_requests_total",
+    help: "The total number of client requests per client version.",
+    type: "counter",
+    samples: () => versions.samples(),
+  });
   gauge(
     registry,
     "etcd_debugging_mvcc_watch_stream_total",

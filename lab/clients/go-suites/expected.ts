@@ -75,10 +75,6 @@ export const DIFFERENCES: readonly Difference[] = [
     signs: { TestKVPutWithRequireLeader: /kv_test.go:196: etcdserver: request timed out/ },
   },
   {
-    why: "there is no metric etcd_server_client_requests_total, which it asks for last",
-    signs: { TestWatchWithRequireLeader: /watch_test.go:843:.*parsing ""/s },
-  },
-  {
     why: "no read fails with `leader changed`",
     signs: { TestDropReadUnderNetworkPartition: /leader changed, got <nil>/ },
   },

@@ -2,6 +2,7 @@
  * etcd's JSON gateway: each of its calls as a POST to a path below /v3/, for clients without gRPC. A call is translated
  * and made from within, so that rights, limits and answers are the same.
  */
+import type { ClientVersions } from "../../grpc/server/client-versions.ts";
 import type { InnerCalls } from "../../grpc/server/inner-call.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import type { Rpc } from "../messages/etcd-api.ts";
@@ -37,11 +38,13 @@ function rpcOf(path: string): Rpc | undefined {
 export class JsonGateway {
   readonly #calls: InnerCalls;
   readonly #bodySizeBytesMax: number;
+  readonly #versions: ClientVersions;
 
   /** @param messageSizeBytesMax of a request in protobuf */
-  constructor(calls: InnerCalls, messageSizeBytesMax: number) {
+  constructor(calls: InnerCalls, messageSizeBytesMax: number, versions: ClientVersions) {
     this.#calls = calls;
     this.#bodySizeBytesMax = messageSizeBytesMax * JSON_PART;
+    this.#versions = versions;
   }
 
   /** Whether a path stands for a call with any number of answers. */
@@ -56,7 +59,9 @@ export class JsonGateway {
     else if (exchange.isOfPage) refuse(exchange, NO_PAGES);
     else if (exchange.method !== "POST") refuse(exchange, NOT_ALLOWED);
     else {
-      const Answer = this.#calls.isStream(rpc.path) ? ManyAnswers : OneAnswer;
+      const isStream = this.#calls.isStream(rpc.path);
+      this.#versions.count(isStream ? "stream" : "unary");
+      const Answer = isStream ? ManyAnswers : OneAnswer;
       exchange.events = new Answer(exchange, rpc, this.#calls, this.#bodySizeBytesMax);
     }
   }

@@ -19,6 +19,8 @@ export interface RequestHead {
   grpcEncoding: string | undefined;
   /** Metadata `hasleader`. */
   hasLeader: string | undefined;
+  /** Metadata `client-api-version`. */
+  apiVersion: string | undefined;
   /** Metadata `token`; where there is none, `authorization`. Without `Bearer`. */
   token: string | undefined;
   /** It has an `origin`: a browser sends it for a page. */
@@ -45,6 +47,7 @@ const APPLY: ReadonlyMap<string, Apply> = new Map<string, Apply>([
   ["grpc-timeout", (head, value) => void (head.grpcTimeout = value)],
   ["grpc-encoding", (head, value) => void (head.grpcEncoding = value)],
   ["hasleader", (head, value) => void (head.hasLeader = value)],
+  ["client-api-version", (head, value) => void (head.apiVersion ??= value)],
   ["origin", (head) => void (head.isOfPage = true)],
   ["kmmr-request", (head, value) => void (head.requestName = value)],
   ["token", (head, value) => void (head.token = bearerOf(value))],
@@ -137,6 +140,7 @@ export class HeaderDecoder {
       grpcTimeout: undefined,
       grpcEncoding: undefined,
       hasLeader: undefined,
+      apiVersion: undefined,
       token: undefined,
       isOfPage: false,
       requestName: undefined,

@@ -6,6 +6,7 @@ import type { Http2Stream } from "../http2/stream.ts";
 import { DEADLINE_EXCEEDED, GrpcCode, type GrpcStatus } from "../status.ts";
 import { refuse, refuseEncoding, StreamHttp2Call, UnaryHttp2Call } from "./call.ts";
 import type { CallContext } from "./call-work.ts";
+import { ClientVersions } from "./client-versions.ts";
 import { parseTimeoutMs, timeoutComplaint } from "./deadline.ts";
 import { LeaderStreams } from "./leader-streams.ts";
 import { isKnownEncoding } from "./message-assembler.ts";
@@ -23,6 +24,7 @@ export interface DispatcherOptions {
 
 export class Dispatcher {
   readonly leaderStreams: LeaderStreams;
+  readonly versions = new ClientVersions();
   readonly #context: CallContext;
   readonly #methods = new Map<string, Method>();
   readonly #services = new Set<string>();
@@ -72,6 +74,7 @@ export class Dispatcher {
       refuseEncoding(stream, grpcEncoding);
       return;
     }
+    this.versions.count(method.kind, head.apiVersion);
     const requireLeader = head.hasLeader === "true";
     if (requireLeader) {
       const missing = this.#leaderMissing();
