@@ -12,6 +12,11 @@ test("junk and repetitions among the signatures of a root count for nobody", () 
     signature: testSigner(member).sign(checkpointStatement(membership.digest, 8, root)),
   });
   const signatures = [by(0), by(0), { ...by(0), member: 1 }, by(2), { ...by(2), member: 200 }];
-  const valid = new CertificateChecker(membership, testVerifier).rootSignatures({ cid: 8, root, signatures });
+  const checker = new CertificateChecker(membership, testVerifier);
+  const certificate = { cid: 8, root, signatures };
+  assert.ok(checker.checkpointRoot(certificate));
+  const { checked } = checker;
+  const valid = checker.rootSignatures(certificate);
+  assert.equal(checker.checked, checked, "none is checked again");
   assert.deepEqual(valid, [by(0), by(2)]);
 });

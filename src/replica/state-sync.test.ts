@@ -109,8 +109,8 @@ test("after a transfer that came to nothing a member goes on from the state that
 test("once a transfer is given up, the own state is looked after again", (context) => {
   const { mock } = context.mock.method(StateDigest.prototype, "pause");
   const cluster = shownInVain();
-  const runUntil = (phase: string) => {
-    for (let i = 0; transfers(cluster, phase) === 0; i++) {
+  const runUntil = (phase: "start" | "failed") => {
+    for (let i = 0; transfers(cluster, phase, VICTIM) === 0; i++) {
       assert.ok(i < 20_000, phase);
       cluster.run(1);
     }
@@ -145,7 +145,7 @@ function assertComesBack(
     from !== LIAR &&
     decodeMessage(bytes).type === "checkpointCertificate" &&
     // Nor does the victim tell the others what the liar has shown to it: they would hand that out, too.
-    (from === VICTIM || (to === VICTIM && transfers(cluster, phase) === 0));
+    (from === VICTIM || (to === VICTIM && transfers(cluster, phase, VICTIM) === 0));
   cluster.start(VICTIM);
   for (let i = 0; i < 400 && transfers(cluster, "done", VICTIM) === 0; i++) {
     attack.show();
