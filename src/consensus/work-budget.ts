@@ -37,12 +37,17 @@ export class WorkBudget {
     return this.#usedUp[peer]!;
   }
 
-  /** Whether the peer has anything left. */
-  allows(peer: number, monotonicMs: number): boolean {
+  /** What the peer has left; below zero in debt. */
+  left(peer: number, monotonicMs: number): number {
     const earned = ((monotonicMs - this.#countedAtMs[peer]!) * UNITS_PER_SECOND) / 1000;
     this.#countedAtMs[peer] = monotonicMs;
     this.#left[peer] = Math.min(this.#capacityUnits, this.#left[peer]! + Math.max(earned, 0));
-    if (this.#left[peer]! > 0) return true;
+    return this.#left[peer]!;
+  }
+
+  /** Whether the peer has anything left. */
+  allows(peer: number, monotonicMs: number): boolean {
+    if (this.left(peer, monotonicMs) > 0) return true;
     this.#refused[peer]! += 1;
     return false;
   }

@@ -5,16 +5,15 @@
 import type { Verifier } from "../base/crypto.ts";
 import { CertificateChecker } from "../consensus/certificates.ts";
 import type { Membership } from "../consensus/membership.ts";
-import { encodeMessage, type Message } from "../consensus/messages.ts";
+import type { Message } from "../consensus/messages.ts";
 import { WorkBudget } from "../consensus/work-budget.ts";
-import { EngineCorruptError } from "../store/engine.ts";
 import type { KeptCheckpoint } from "../store/kept-checkpoint.ts";
 import type { Store } from "../store/store.ts";
 import type { MemberIndex } from "./contract.ts";
 import type { PastDecisions } from "./past-decisions.ts";
-import { decodeRequest, replyTo, SERVED_RECORDS_PER_UNIT } from "./state-requests.ts";
+import { StateServer } from "./state-server.ts";
 
-/** An answer costs a unit of work, and one more for so many bytes. */
+/** A question costs a unit of work, and one more for so many bytes of decisions. */
 const ANSWER_BYTES_PER_UNIT = 16_384;
 
 export interface PastViewOptions {
@@ -28,6 +27,8 @@ export interface PastViewOptions {
 }
 
 export class PastView {
+  readonly membership: Membership;
+  readonly stateServer: StateServer;
   readonly #options: PastViewOptions;
   readonly #checker: CertificateChecker;
   readonly #budget: WorkBudget;
@@ -37,22 +38,22 @@ export class PastView {
     this.#options = options;
     this.#checker = new CertificateChecker(membership, verifier);
     this.#budget = new WorkBudget(membership.n + membership.learners.length);
+    this.membership = membership;
+    this.stateServer = new StateServer(options.store, this.#budget, (cid) => cid === this.#checkpoint?.cid);
   }
 
-  /** Messages of that view for a member, by its number; none where nothing here helps it. */
-  answer(from: MemberIndex, question: Message, monotonicMs: number): Uint8Array[] {
-    const { membership, store } = this.#options;
-    const seat = membership.seatOf(from);
-    if (seat < 0 || !this.#budget.allows(seat, monotonicMs)) return [];
-    const workBefore = store.servingWork;
+  /** Messages of that view for a member, by its number; none where `stateServer` will answer. Undefined where nothing here helps it. */
+  answer(from: MemberIndex, question: Message, monotonicMs: number): Uint8Array[] | undefined {
+    const seat = this.membership.seatOf(from);
+    if (seat < 0 || !this.#budget.allows(seat, monotonicMs)) return undefined;
+    this.#budget.charge(seat, 1);
+    if (question.type === "stateRequest")
+      return this.#checkpoint !== undefined && this.stateServer.take(seat, question) ? [] : undefined;
     let answers: Uint8Array[] = [];
-    if (question.type === "stateRequest") answers = this.#state(question);
-    else if (question.type === "decisionsRequest") answers = this.#decisions(question.from);
+    if (question.type === "decisionsRequest") answers = this.#decisions(question.from);
     else if (question.type === "acceptRequest") answers = this.#decisions(question.cid);
-    const sizeBytes = answers.reduce((sum, { length }) => sum + length, 0);
-    const read = (store.servingWork - workBefore) / SERVED_RECORDS_PER_UNIT;
-    this.#budget.charge(seat, 1 + read + sizeBytes / ANSWER_BYTES_PER_UNIT);
-    return answers;
+    for (const { length } of answers) this.#budget.charge(seat, length / ANSWER_BYTES_PER_UNIT);
+    return answers.length > 0 ? answers : undefined;
   }
 
   /** Its `proof` is the message that offers it. */
@@ -73,24 +74,5 @@ export class PastView {
     const isNeeded = first > Math.max(startCid, store.checkpoint()?.cid ?? 0);
     const behindGap = isNeeded ? decisions.from(first + 1, endCid, this.#checker) : undefined;
     return behindGap === undefined ? [] : [behindGap];
-  }
-
-  #state({ cid, request }: Extract<Message, { type: "stateRequest" }>): Uint8Array[] {
-    const kept = this.#checkpoint;
-    if (kept === undefined) return [];
-    const part = kept.cid === cid ? this.#part(request) : undefined;
-    const reply = encodeMessage({ type: "stateReply", cid, request, reply: part ?? new Uint8Array(0) });
-    return kept.cid > cid ? [reply, kept.proof] : [reply];
-  }
-
-  #part(bytes: Uint8Array): Uint8Array | undefined {
-    const request = decodeRequest(bytes);
-    try {
-      return request && replyTo(this.#options.store, request);
-    } catch (error) {
-      // The replica finds damage when it looks at the state, and mends it.
-      if (error instanceof EngineCorruptError) return undefined;
-      throw error;
-    }
   }
 }

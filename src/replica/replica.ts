@@ -100,7 +100,8 @@ export class Replica {
   readonly #reads: Reads;
   readonly #probe: Probe;
   readonly #stateSync: StateSync;
-  readonly #stateServer: StateServer;
+  /** It needs turns also when this view has ended. */
+  readonly stateServer: StateServer;
   readonly #spareTime = new SpareTime();
   readonly #timed: Timed;
   /** Looks at what lies here, and at once where it is asked to. */
@@ -243,7 +244,7 @@ export class Replica {
       },
     });
     this.#probe = new Probe(core);
-    this.#stateServer = new StateServer({ core, store, workAhead: () => outputs.workLater() });
+    this.stateServer = new StateServer(store, core.budget, (cid) => cid === core.offered?.certificate.cid);
     this.#stateSync = new StateSync({
       core,
       store,
@@ -465,7 +466,8 @@ export class Replica {
 
   /** Whether nothing happens and nothing waits: see ReplicaInput `tick`. */
   get isAtRest(): boolean {
-    return isAtRest(this.#core) && !this.#reads.hasWaiting && !this.#broadcasts.holdsCopies && this.serving;
+    const waits = this.#reads.hasWaiting || this.#broadcasts.holdsCopies || this.stateServer.hasWaiting;
+    return isAtRest(this.#core) && !waits && this.serving;
   }
 
   /** What this member did, where the others hold what convicts it and have shut it out. */
@@ -574,7 +576,7 @@ export class Replica {
     // Two members without a state of their view, and a liar, would be a quorum for a fence from before it.
     this.#reads.tick(!this.#divergence.isWrong && this.lastExecuted >= this.#core.viewStart);
     if (this.serving) this.#own.tick();
-    if (this.store.hasWork) this.#outputs.workLater();
+    if (this.store.hasWork || this.stateServer.hasWaiting) this.#outputs.workLater();
   }
 
   #work(): void {
@@ -588,10 +590,19 @@ export class Replica {
     this.#divergence.markAgain();
     this.#consensus.workBehind();
     this.#stateSync.work();
-    this.#stateServer.work(this.#stateSync.isInstalling);
+    if (this.stateServer.hasWaiting) this.#serveState();
     this.inspection.work();
     this.#workInSpareTime();
     if (this.#execution.isBehind && this.#mayExecute()) this.#outputs.workLater();
+  }
+
+  #serveState(): void {
+    this.stateServer.work({
+      monotonicMs: this.#core.monotonicMs,
+      isReplaced: this.isInstalling,
+      send: (to, bytes, lane) => this.#core.sendBytes(to, bytes, lane),
+      workAhead: () => this.#outputs.workLater(),
+    });
   }
 
   #workInSpareTime(): void {
@@ -699,10 +710,8 @@ export class Replica {
         this.#own.proofs.onProof(from, message.evidence);
         break;
       case "stateRequest":
-        this.#stateServer.onRequest(from, message);
-        // Behind the end of its view a replica gets no more turns of work (succession.ts).
-        if (this.cluster.nextView !== undefined)
-          this.#stateServer.work(this.#stateSync.isInstalling, Infinity);
+        if (this.stateServer.take(from, message)) this.#outputs.workLater();
+        else this.#core.report("malformed", from, "state request that is none");
         break;
       case "stateReply":
         this.#stateSync.onReply(from, message);

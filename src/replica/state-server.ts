@@ -1,85 +1,132 @@
 /**
  * Hands out the kept checkpoint to those that take a state (transfer.ts). Their requests come by the dozen, and each may have a
  * thousand records read. So they wait here, and are answered in order, some in each turn: votes come in between.
+ * Each view has one. Its replica gives it turns, and once the view has ended the succession does, also after a restart (past-view.ts).
  */
-import { offerCheckpoint } from "../consensus/catch-up.ts";
 import { ANSWER_BYTES_PER_UNIT } from "../consensus/costs.ts";
-import type { Message } from "../consensus/messages.ts";
+import { encodeMessage, type Message } from "../consensus/messages.ts";
+import type { WorkBudget } from "../consensus/work-budget.ts";
+import { EngineCorruptError } from "../store/engine.ts";
 import type { TransferRequest } from "../store/state-transfer.ts";
+import type { Store } from "../store/store.ts";
+import type { Lane } from "./contract.ts";
 import { decodeRequest, encodeRequest, replyTo, SERVED_RECORDS_PER_UNIT } from "./state-requests.ts";
-import { REQUESTS_MAX, type TransferHost } from "./transfer.ts";
+import { REQUESTS_MAX } from "./transfer.ts";
 
 /** Of each peer; more are dropped. It may ask for a newer checkpoint while requests for the one before still wait. */
 const WAITING_MAX = 3 * REQUESTS_MAX;
 /** Work after which a turn ends (consensus/work-budget.ts). */
 const SLICE_UNITS = 8;
+/** Requests wait while their peer has less left. In debt it would not be heard: neither its next requests nor its STOP. */
+const RESERVE_UNITS = 2 * REQUESTS_MAX;
+/** So often one is answered out of that reserve, or a peer whose other messages keep it there would get nothing. */
+const RESERVE_INTERVAL_MS = 40;
+/** The same checkpoint is shown to a peer no more often. */
+const SHOW_INTERVAL_MS = 100;
 
 interface Waiting {
   readonly cid: number;
   readonly request: TransferRequest;
 }
 
+export interface Turn {
+  readonly monotonicMs: number;
+  /** Whether another state is being put in place. Until then the own one is as good as its certificate, also in doubt. */
+  readonly isReplaced: boolean;
+  send(to: number, bytes: Uint8Array, lane: Lane): void;
+  /** Another turn has something to do at once. What waits for its budget needs one with each tick. */
+  workAhead(): void;
+}
+
+/** Peers go by their seats in the view. */
 export class StateServer {
-  readonly #host: Omit<TransferHost, "started">;
+  readonly #store: Store;
+  readonly #budget: WorkBudget;
+  readonly #isOfView: (cid: number) => boolean;
   /** By peer, the one whose turn is next first. None is empty. */
   readonly #waiting = new Map<number, Waiting[]>();
-  /** Instance of the checkpoint that each peer was shown last. */
-  readonly #shown = new Map<number, number>();
+  readonly #answeredAtMs = new Map<number, number>();
+  /** The checkpoint that each peer was shown last. */
+  readonly #shown = new Map<number, { readonly cid: number; readonly atMs: number }>();
 
-  constructor(host: Omit<TransferHost, "started">) {
-    this.#host = host;
+  /** @param isOfView whether a checkpoint is for these peers: the store goes on into views that some of them are not in */
+  constructor(store: Store, budget: WorkBudget, isOfView: (cid: number) => boolean) {
+    this.#store = store;
+    this.#budget = budget;
+    this.#isOfView = isOfView;
   }
 
-  onRequest(from: number, message: Extract<Message, { type: "stateRequest" }>): void {
+  get hasWaiting(): boolean {
+    return this.#waiting.size > 0;
+  }
+
+  /** Lets a request wait for a turn; false for one that is none. */
+  take(from: number, message: Extract<Message, { type: "stateRequest" }>): boolean {
     const request = decodeRequest(message.request);
-    if (request === undefined) {
-      this.#host.core.report("malformed", from, "state request that is none");
-      return;
-    }
+    if (request === undefined) return false;
     const waiting = this.#waiting.get(from) ?? [];
     if (waiting.length < WAITING_MAX) waiting.push({ cid: message.cid, request });
     this.#waiting.set(from, waiting);
-    this.#host.workAhead();
+    return true;
   }
 
-  /**
-   * Answers what waits, until it has taken so much work.
-   *
-   * @param isReplaced whether another state is being put in place. Until then the own one is as good as its certificate, also in doubt.
-   */
-  work(isReplaced: boolean, sliceUnits: number = SLICE_UNITS): void {
-    for (let units = 0; this.#waiting.size > 0 && units < sliceUnits; ) {
-      const [to, waiting] = this.#waiting.entries().next().value!;
+  /** Answers some of what waits and can be paid for. */
+  work(turn: Turn): void {
+    let units = 0;
+    // Who is put at the end comes again in this loop.
+    for (const [to, waiting] of this.#waiting) {
+      if (!this.#canPay(to, turn.monotonicMs)) continue;
+      if (units >= SLICE_UNITS) {
+        turn.workAhead();
+        return;
+      }
       const next = waiting.shift()!;
       this.#waiting.delete(to);
       if (waiting.length > 0) this.#waiting.set(to, waiting);
-      units += this.#answer(to, next, isReplaced);
+      units += this.#answer(to, next, turn);
     }
-    if (this.#waiting.size > 0) this.#host.workAhead();
+  }
+
+  #canPay(peer: number, monotonicMs: number): boolean {
+    const isOverdue = monotonicMs - (this.#answeredAtMs.get(peer) ?? 0) >= RESERVE_INTERVAL_MS;
+    return this.#budget.left(peer, monotonicMs) > (isOverdue ? 0 : RESERVE_UNITS);
   }
 
   /** Gives the units of work that the peer is charged for it. */
-  #answer(to: number, { cid, request }: Waiting, isReplaced: boolean): number {
-    const { core, store } = this.#host;
+  #answer(to: number, { cid, request }: Waiting, turn: Turn): number {
+    const store = this.#store;
     const workBefore = store.servingWork;
-    const part = isReplaced || store.checkpoint()?.cid !== cid ? undefined : replyTo(store, request);
+    const kept = turn.isReplaced ? undefined : store.checkpoint();
+    const isOffered = kept !== undefined && this.#isOfView(kept.cid);
     // An empty reply says: not this checkpoint (any more).
-    const reply = part ?? new Uint8Array(0);
-    core.send(to, { type: "stateReply", cid, request: encodeRequest(request), reply }, "bulk");
-    if (part === undefined && !isReplaced) this.#offerNewer(to, cid);
+    const reply = (isOffered && kept.cid === cid ? this.#read(request) : undefined) ?? new Uint8Array(0);
+    turn.send(to, encodeMessage({ type: "stateReply", cid, request: encodeRequest(request), reply }), "bulk");
+    if (isOffered && kept.cid > cid && this.#mayShow(to, kept.cid, turn.monotonicMs))
+      turn.send(to, kept.proof, "vote");
     // Parts of other chunks in turn would have whole chunks read for each answer.
     const units =
       (store.servingWork - workBefore) / SERVED_RECORDS_PER_UNIT + reply.length / ANSWER_BYTES_PER_UNIT;
-    core.budget.charge(to, units);
+    this.#budget.charge(to, units);
+    this.#answeredAtMs.set(to, turn.monotonicMs);
     return units;
   }
 
+  #read(request: TransferRequest): Uint8Array | undefined {
+    try {
+      return replyTo(this.#store, request);
+    } catch (error) {
+      if (!(error instanceof EngineCorruptError)) throw error;
+      // The replica of the newest view sees that with its next tick, and mends it (divergence.ts).
+      this.#store.noteDamage();
+      return undefined;
+    }
+  }
+
   /** A new one at once: whoever asks for the one before it waits for this. */
-  #offerNewer(to: number, askedCid: number): void {
-    const { core } = this.#host;
-    const cid = core.offered?.certificate.cid ?? 0;
-    if (cid <= askedCid || (this.#shown.get(to) === cid && !core.mayAnswer("checkpoint", to))) return;
-    this.#shown.set(to, cid);
-    offerCheckpoint(core, to);
+  #mayShow(to: number, cid: number, atMs: number): boolean {
+    const before = this.#shown.get(to);
+    if (before?.cid === cid && atMs - before.atMs < SHOW_INTERVAL_MS) return false;
+    this.#shown.set(to, { cid, atMs });
+    return true;
   }
 }

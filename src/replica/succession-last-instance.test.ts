@@ -72,7 +72,8 @@ test("a master that was replaced gets nothing of the state of the next view", ()
   for (let cid = 4; cid <= 40; cid += 4) {
     for (let chunk = 0; chunk < 8; chunk++) {
       const request = encodeRequest({ type: "chunkPart", chunk, offsetBytes: 0 });
-      for (const from of [1, 3]) cluster.send(from, 0, { type: "stateRequest", cid, request });
+      const bytes = encodeMessage({ type: "stateRequest", cid, request });
+      for (const from of [1, 3]) for (const viewId of [1, 2]) cluster.send(from, 0, wrap(viewId, bytes));
       cluster.run(2);
     }
   }

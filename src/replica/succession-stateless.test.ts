@@ -85,8 +85,11 @@ test("questions for the state of the view before are answered within a budget", 
   cluster.observe = (member, output) => {
     if (member === 1 && output.type === "send" && isPlain(output.bytes)) answers += 1;
   };
-  for (let i = 0; i < 10_000; i++) cluster.send(LIAR, 1, { type: "stateRequest", cid, request });
-  cluster.run(1);
+  // Few at a time, so that it is the budget that refuses them, and not the length of the queue.
+  for (let ms = 0; ms < 200; ms++) {
+    for (let i = 0; i < 50; i++) cluster.send(LIAR, 1, { type: "stateRequest", cid, request });
+    cluster.run(1);
+  }
   assert.ok(answers > 0 && answers < 10_000, `${answers} answers`);
 });
 

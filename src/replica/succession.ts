@@ -10,11 +10,12 @@ import { assert } from "../base/assert.ts";
 import { DecodeError } from "../base/codec.ts";
 import { ANNOUNCED_VIEWS_MAX } from "../base/limits.ts";
 import type { Membership } from "../consensus/membership.ts";
-import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
+import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import { laneFor } from "../consensus/outbox.ts";
 import { Store } from "../store/store.ts";
 import { Announcements } from "./announcements.ts";
 import type { LogRecovery, MemberIndex, Now, ReplicaInput, ReplicaOutput } from "./contract.ts";
+import { ANSWERED, type EndedView, KEPT_MS, serveState, TELL_ENDING_MS } from "./ended-views.ts";
 import { type Envelope, isPlain, unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
 import { fitsEndedView, outward } from "./outward.ts";
 import { type Ending, Replica } from "./replica.ts";
@@ -24,12 +25,8 @@ import { decodeViewChange, type MemberCard, membershipOf } from "./view-change.t
 import { readerOfView, ViewLog } from "./view-log.ts";
 import { Views } from "./views.ts";
 
-/** For so long after a view has ended its decisions are kept for members that are late, as far as memory or log have them. */
-const KEPT_MS = 60_000;
 /** A member that is late is told so this often. */
 const ANNOUNCE_INTERVAL_MS = 100;
-/** A member that was removed tells the others so often how its view ended. */
-const TELL_ENDING_MS = 1_000;
 
 /** A view in which this master takes part, or took. */
 interface Seat {
@@ -42,15 +39,12 @@ interface Seat {
 
 type OfView = Extract<Envelope, { type: "ofView" }>;
 
-/** Questions of late members that are answered for an ended view. */
-const ANSWERED: ReadonlySet<Message["type"]> = new Set(["decisionsRequest", "acceptRequest", "stateRequest"]);
-
 export class Succession {
   readonly store: Store;
   readonly #config: SuccessionConfig;
   #seat: Seat;
   /** The view before, and until when it is kept. */
-  #past: (Seat & { readonly untilMs: number }) | undefined;
+  #past: (Seat & EndedView & { readonly untilMs: number }) | undefined;
   readonly #log: ViewLog;
   /** Whether this master is no member any more: it votes no more, and tells those that are late how its view ended. */
   #isRemoved: boolean;
@@ -93,7 +87,7 @@ export class Succession {
 
   /** See Replica. */
   get isAtRest(): boolean {
-    return this.replica.isAtRest;
+    return this.replica.isAtRest && !(this.#past ?? this.#log.past)?.stateServer.hasWaiting;
   }
 
   get membership(): Membership {
@@ -150,7 +144,7 @@ export class Succession {
     const { membership, signed, members, startCid: first } = nextView;
     const before = this.#seat;
     const { viewId } = membership;
-    this.#past = { ...before, untilMs: now.monotonicMs + KEPT_MS };
+    this.#past = { ...before, stateServer: before.replica.stateServer, untilMs: now.monotonicMs + KEPT_MS };
     this.#announcements.forget(viewId);
     const decisions = { type: "decisions", first, instances: [instance], links: [], certificate } as const;
     const message = encodeMessage(decisions).slice();
@@ -222,8 +216,12 @@ export class Succession {
     }
     // Votes of the last instance may have waited for the disk.
     if (input.type === "durable" && this.#past !== undefined) this.#runPast(this.#past, input, now, out);
-    if (input.type === "tick" && this.#isRemoved) this.#tellEnding(now, out);
+    if (input.type === "work" || input.type === "tick") {
+      serveState(this.#past, this.replica, now, out);
+      serveState(this.#log.past, this.replica, now, out);
+    }
     if (input.type === "tick") {
+      if (this.#isRemoved) this.#tellEnding(now, out);
       this.#forget(now);
       const turn = this.#announcements.nextTurn(this.membership, now.monotonicMs);
       if (turn !== undefined) out.push({ type: "trace", event: { kind: "announced", viewId: turn } });
@@ -329,8 +327,9 @@ export class Succession {
     const isKnown = first === undefined || past?.replica.hasDecisionsFrom(first) === true;
     const isLaterState = message.type === "stateRequest" && this.replica.offersState;
     // One that is shut out gets no data. It is led to this view, and told why there.
-    // Nor does one that was removed get a state of this view, which the replica of the one before would hand out.
+    // So is one that was removed, and asks for a state when only that of this view is left.
     const isServed = !this.#isShutOut(from) && !(isLaterState && this.membership.seatOf(from) < 0);
+    if (isServed && message.type === "stateRequest") out.push({ type: "moreWork", when: "later" });
     // Until this view has a state to hand out the store keeps that of the one before.
     if (isServed && !isLast && past !== undefined && place >= 0 && (isKnown || !this.replica.offersState)) {
       this.#runPast(past, { type: "message", from: place, bytes }, now, out);
@@ -338,10 +337,10 @@ export class Succession {
     }
     const send = (answer: Uint8Array) =>
       out.push({ type: "send", to: from, lane: "bulk", bytes: wrap(viewId, answer) });
-    const answers =
-      (isServed && !isLast && this.#log.past(viewId)?.answer(from, message, now.monotonicMs)) || [];
-    for (const answer of answers) send(answer);
-    if (answers.length > 0 || !this.#mayTell(from, now)) return;
+    const isLogged = isServed && !isLast && this.#log.past?.membership.viewId === viewId;
+    const answers = isLogged ? this.#log.past?.answer(from, message, now.monotonicMs) : undefined;
+    for (const answer of answers ?? []) send(answer);
+    if (answers !== undefined || !this.#mayTell(from, now)) return;
     if (isServed && isLast) send(this.#log.ending!.message);
     else this.#announce(from, viewId, out);
   }

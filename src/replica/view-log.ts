@@ -131,9 +131,9 @@ export class ViewLog {
     return this.#ending?.viewId === viewId && this.#ending.cid === cid;
   }
 
-  /** What answers for this view, where it has ended before this start and is not forgotten. */
-  past(viewId: number): PastView | undefined {
-    return this.#ending?.viewId === viewId ? this.#past : undefined;
+  /** What answers for the last view that ended, where that was before this start and it is not forgotten. */
+  get past(): PastView | undefined {
+    return this.#past;
   }
 
   /** Who is late for longer takes the state of the newest view. */
