@@ -249,6 +249,7 @@ export class Replica {
       core,
       store,
       lastExecuted: () => this.#execution.last,
+      isInDoubt: () => this.#divergence.at !== undefined,
       started: (cid) => outputs.trace({ kind: "transfer", cid, phase: "start" }),
       failed: (cid) => outputs.trace({ kind: "transfer", cid, phase: "failed" }),
       putPosition: (_store, row) => {

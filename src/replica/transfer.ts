@@ -30,6 +30,8 @@ const CHUNKS_PER_UNIT = 256;
 export interface TransferHost {
   readonly core: Core;
   readonly store: Store;
+  /** Whether the own state has turned out wrong, and is not put right yet. */
+  isInDoubt(): boolean;
   started(cid: number): void;
   /** `work` has something to do. */
   workAhead(): void;
@@ -43,8 +45,8 @@ export interface Fetched extends Offer {
 interface Source {
   /** What the member offers now. */
   offer: Offer;
-  /** How many members have signed its root. */
-  signers: number;
+  /** The members that have signed its root. */
+  signers: readonly number[];
   /** What it is asked for: an earlier offer while parts of that are on their way, which a slow link would else carry in vain. */
   fetched: Fetched;
   /**
@@ -110,11 +112,26 @@ export class Transfer {
     const rivals = [...this.#sources.values()].filter(({ offer }) => offer.certificate.cid === cid);
     const rankOf = ({ offer }: Source) => {
       const same = rivals.filter((each) => isSame(each.offer.certificate, offer.certificate));
-      return same.reduce((most, { signers }) => Math.max(most, signers), 0) * MAX_MEMBERS + same.length;
+      return (
+        same.reduce((most, { signers }) => Math.max(most, signers.length), 0) * MAX_MEMBERS + same.length
+      );
     };
     return rivals.some(
       (each) => !isSame(each.offer.certificate, source.offer.certificate) && rankOf(each) > rankOf(source),
     );
+  }
+
+  /**
+   * The signature of a member whose state went wrong may be that of the wrong state. More than f others must stand for a root then.
+   * To offer it will do: the right one may have no more than f+1 signatures either, with this member's among them.
+   */
+  #restsOnOwnWord({ offer: { certificate } }: Source): boolean {
+    if (!this.#host.isInDoubt()) return false;
+    const { self, membership } = this.#host.core;
+    const same = [...this.#sources.values()].filter(({ offer }) => isSame(offer.certificate, certificate));
+    const others = new Set(same.flatMap(({ offer, signers }) => [offer.from, ...signers]));
+    others.delete(self);
+    return others.size <= membership.f;
   }
 
   /** The checkpoint of this instance, if it is fetched of anybody. */
@@ -136,7 +153,7 @@ export class Transfer {
       offer,
       fetched: this.#begin(offer),
       asked: new Map(),
-      signers: 0,
+      signers: [],
       newestCid: 0,
       hasGoneBack: false,
       progressAtMs: 0,
@@ -146,7 +163,7 @@ export class Transfer {
       core.budget.charge(from, source.fetched.installer.chunkCount / CHUNKS_PER_UNIT);
     else if (this.find(cid) === undefined) this.#host.started(cid);
     source.offer = offer;
-    source.signers = core.checker.rootSignatures(offer.certificate).length;
+    source.signers = core.checker.rootSignatures(offer.certificate).map(({ member }) => member);
     source.hasGoneBack ||= cid <= source.newestCid;
     source.newestCid = Math.max(source.newestCid, cid);
     this.#sources.set(from, source);
@@ -235,7 +252,7 @@ export class Transfer {
       this.#due.delete(member);
       const source = this.#sources.get(member);
       if (source === undefined) continue;
-      if (source.offer.certificate.cid < cid || this.#isOutvoted(source)) {
+      if (source.offer.certificate.cid < cid || this.#isOutvoted(source) || this.#restsOnOwnWord(source)) {
         // Who is not asked is not silent.
         source.progressAtMs = this.#host.core.monotonicMs;
         continue;
