@@ -54,6 +54,7 @@ export function askForDecisions(core: Core): void {
   const { monotonicMs: now, options } = core;
   const ahead = decidedByOthers(core);
   const isBehind = ahead > core.lastDecided;
+  if (!isBehind || !hearsEnoughAhead(core)) core.sources.unstretch();
   // One correct member may be alone in knowing a decision. So whoever says that he is ahead is asked, where nothing is
   // decided for longer: a lie costs a small message now and then.
   const mayBeBehind = core.peers.some(
@@ -70,6 +71,14 @@ export function askForDecisions(core: Core): void {
   const trails = core.lag.trailingMs(core.lastDecided, ahead, now) > TRAILING_WAITS * waitMs;
   if (!stalled && !trails && ahead - core.lastDecided < FAR_BEHIND) return;
   if (!core.lag.awaitsDisk && !awaitsAnswer(core)) askDecisions(core);
+}
+
+/** Whether a correct member is among those that are heard, and say that they are ahead. Heartbeats do not wait behind runs. */
+function hearsEnoughAhead({ peers, lastDecided, monotonicMs, membership, options }: Core): boolean {
+  const heard = peers.filter(
+    ({ decided, heardAtMs }) => decided > lastDecided && monotonicMs - heardAtMs < options.leaderTimeoutMs,
+  );
+  return heard.length > membership.f;
 }
 
 /** Whether the member that was asked still has time. */
@@ -101,9 +110,12 @@ function membersAhead({ peers, self, lag, knownDecision, lastDecided }: Core): n
 export function askDecisions(core: Core): void {
   const { monotonicMs: now, sources } = core;
   const ahead = membersAhead(core);
-  // It may be a question of long ago, that nobody has waited for since.
-  if (sources.question !== undefined)
-    sources.endTurn(Math.min(now - sources.question.atMs, sources.waitMs(ahead)));
+  if (sources.question !== undefined) {
+    const tookMs = now - sources.question.atMs;
+    // It may be a question of long ago, that nobody has waited for since: that counts for one wait, too.
+    if (tookMs >= sources.waitMs(ahead)) sources.missTurn(ahead);
+    else sources.endTurn(tookMs);
+  }
   const turn = core.lag.catchUpTurn++;
   if (ahead.length === 0) return;
   sources.level(ahead);

@@ -3,10 +3,18 @@
  *
  * One is asked at a time: the one whose turns have taken the least time so far. So no liar gets more time than any correct member
  * that is ahead, and one wait, whatever it sends: f of them beside 2f correct ones add half, and f waits.
+ *
+ * Where the own link is too slow for the wait, each further question puts the same run on it once more. So the wait is stretched when
+ * all have missed their turns, by what runs were seen to take: lost ones stretch nothing. Liars cannot bring that about while one correct
+ * member answers in time, and one quick run ends it.
  */
 
-/** Longest time that an answer may take before the next member is asked, however slow the links are. */
+/** Longest time that an answer may take before the next member is asked, unless runs are seen to come late. */
 export const DECISIONS_WAIT_MAX_MS = 2000;
+/** The same where they are. */
+const STRETCHED_MAX_MS = 16_000;
+/** Times what a run took: the copies that were asked for meanwhile have to pass first. */
+const STRETCH_FACTOR = 4;
 /** A turn counts for so long at least: after a quick answer the next question may have to wait for a tick. */
 const TURN_MIN_MS = 10;
 
@@ -29,6 +37,10 @@ class Source {
   timed: Question | undefined;
   /** What the last such one took. */
   answerMs = 0;
+  /** The same without steps, which counts only where all have missed their turns. */
+  tookMs = 0;
+  /** Whether it has missed a turn since anybody kept one, and since the wait was stretched. */
+  hasMissed = false;
 }
 
 /** By the places of members. `ahead` are those that could be asked now. */
@@ -38,6 +50,8 @@ export class Sources {
   readonly #all: Source[];
   readonly #f: number;
   readonly #waitMinMs: number;
+  /** The wait is no shorter than this. */
+  #stretchedMs = 0;
 
   constructor(n: number, f: number, waitMinMs: number) {
     this.#all = Array.from({ length: n }, () => new Source());
@@ -57,7 +71,29 @@ export class Sources {
   waitMs(ahead: readonly number[]): number {
     const slowestFirst = ahead.map((member) => this.#all[member]!.answerMs).sort((a, b) => b - a);
     const answerMs = slowestFirst[this.#f] ?? slowestFirst.at(-1) ?? 0;
-    return Math.min(Math.max(2 * answerMs, this.#waitMinMs), DECISIONS_WAIT_MAX_MS);
+    return Math.max(
+      Math.min(Math.max(2 * answerMs, this.#waitMinMs), DECISIONS_WAIT_MAX_MS),
+      this.#stretchedMs,
+    );
+  }
+
+  /** The turn in progress is over without an answer. */
+  missTurn(ahead: readonly number[]): void {
+    this.#all[this.question!.member]!.hasMissed = true;
+    this.#charge(this.waitMs(ahead));
+    if (!ahead.every((member) => this.#all[member]!.hasMissed)) return;
+    const slowestFirst = this.#all.map(({ tookMs }) => tookMs).sort((a, b) => b - a);
+    this.#stretchedMs = Math.min(STRETCH_FACTOR * slowestFirst[this.#f]!, STRETCHED_MAX_MS);
+    for (const source of this.#all) source.hasMissed = false;
+  }
+
+  /** No runs are to be expected: that none come says nothing of the link. */
+  unstretch(): void {
+    this.#stretchedMs = 0;
+    for (const source of this.#all) {
+      source.hasMissed = false;
+      source.tookMs = 0;
+    }
   }
 
   /** Whose turn is next among these, of whom there is one at least; the first of equal ones. */
@@ -68,7 +104,9 @@ export class Sources {
   /** Counts from the least that one of these has spent, so that nobody saves up time by keeping out of sight. */
   level(ahead: readonly number[]): void {
     const leastMs = this.#all[this.next(ahead)]!.spentMs;
-    for (const source of this.#all) source.spentMs = Math.max(0, source.spentMs - leastMs);
+    // Long turns of correct members are no credit for a liar once the link is quick again.
+    const mostMs = Math.max(DECISIONS_WAIT_MAX_MS, this.#stretchedMs);
+    for (const source of this.#all) source.spentMs = Math.max(0, Math.min(source.spentMs, mostMs) - leastMs);
   }
 
   beginTurn(question: Question): void {
@@ -80,8 +118,12 @@ export class Sources {
 
   /** The turn in progress has held this member up for so long. */
   endTurn(tookMs: number): void {
-    const source = this.#all[this.question!.member]!;
-    source.spentMs = Math.min(source.spentMs + Math.max(tookMs, TURN_MIN_MS), DECISIONS_WAIT_MAX_MS);
+    for (const source of this.#all) source.hasMissed = false;
+    this.#charge(tookMs);
+  }
+
+  #charge(tookMs: number): void {
+    this.#all[this.question!.member]!.spentMs += Math.max(tookMs, TURN_MIN_MS);
     this.question = undefined;
   }
 
@@ -92,7 +134,11 @@ export class Sources {
     // It grows by steps: the same may have been asked again and again while the link was down.
     const believedMs = 2 * Math.max(2 * source.answerMs, this.#waitMinMs);
     // Else it is the answer to a later question, and the timed one was lost.
-    if (first === source.timed.first) source.answerMs = Math.min(nowMs - source.timed.atMs, believedMs);
+    if (first === source.timed.first) {
+      source.tookMs = nowMs - source.timed.atMs;
+      source.answerMs = Math.min(source.tookMs, believedMs);
+      this.#stretchedMs = Math.min(this.#stretchedMs, 2 * source.tookMs);
+    }
     source.timed = undefined;
   }
 }

@@ -97,8 +97,10 @@ export class StateSync {
 
   /** A member shows the checkpoint that it keeps: the own log does not reach far enough, or the own state is wrong. */
   onCertificate(from: number, certificate: CheckpointCertificate, decision: DecisionCertificate): void {
+    const { lastDecided, peers, monotonicMs, sources } = this.#host.core;
+    // This is the answer to a question for decisions that are cut off.
+    if (certificate.cid > lastDecided) sources.unstretch();
     if (this.isInstalling || !this.#helps(certificate.cid)) return;
-    const { lastDecided, peers, monotonicMs } = this.#host.core;
     // One that has not come so far passes it on (passing-on.ts), and cannot hand it out.
     if (certificate.cid <= lastDecided && peers[from]!.decided < certificate.cid) return;
     const offer = { from, certificate, decision, atMs: monotonicMs };
