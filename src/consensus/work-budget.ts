@@ -37,17 +37,22 @@ export class WorkBudget {
     return this.#usedUp[peer]!;
   }
 
-  /** What the peer has left; below zero in debt. */
-  left(peer: number, monotonicMs: number): number {
+  #earn(peer: number, monotonicMs: number): void {
     const earned = ((monotonicMs - this.#countedAtMs[peer]!) * UNITS_PER_SECOND) / 1000;
     this.#countedAtMs[peer] = monotonicMs;
     this.#left[peer] = Math.min(this.#capacityUnits, this.#left[peer]! + Math.max(earned, 0));
+  }
+
+  /** What the peer has left; below zero in debt. */
+  left(peer: number, monotonicMs: number): number {
+    this.#earn(peer, monotonicMs);
     return this.#left[peer]!;
   }
 
   /** Whether the peer has anything left. */
   allows(peer: number, monotonicMs: number): boolean {
-    if (this.left(peer, monotonicMs) > 0) return true;
+    this.#earn(peer, monotonicMs);
+    if (this.#left[peer]! > 0) return true;
     this.#refused[peer]! += 1;
     return false;
   }
