@@ -59,7 +59,7 @@ export const DIFFERENCES: readonly Difference[] = [
     },
   },
   {
-    why: "the put that passes the quota is still taken",
+    why: "the put that passes the quota is still taken: it is what raises the alarm",
     signs: { TestKVPutError: /database space exceeded, got <nil>/ },
   },
   {
@@ -87,7 +87,7 @@ export const DIFFERENCES: readonly Difference[] = [
     signs: { TestMaintenanceSnapshotWithVersionVersion: /got "3\.6\.0"/ },
   },
   {
-    why: "the header of old events has the revision of the last of them",
+    why: "no header names a revision whose events are still to come: some clients go on from it",
     signs: { TestV3WatchProgressWaitsForSync: /Incomplete watch response!/ },
   },
   {
