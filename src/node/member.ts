@@ -295,7 +295,8 @@ export class Member {
     this.#compaction.tick(monotonicMs);
     this.#peerLinks.ration(this.#replica, monotonicMs);
     this.#traceLog.serving(this.#replica.serving, this.#replica.store.revision);
-    paceCompiler(this.#replica.serving, this.#backend.pendingCount, monotonicMs, this.#log.bufferedBytes);
+    const isServing = this.#replica.serving && !this.#replica.isAtRest;
+    paceCompiler(isServing, this.#backend.pendingCount, monotonicMs, this.#log.bufferedBytes);
     const { membership, isRemoved } = this.#succession;
     const linked = () => membership.n - this.#replica.overview().unlinked.length;
     if (!isRemoved) this.#traceLog.links(monotonicMs, linked, membership.quorum);

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { INITIAL_SETTINGS } from "../replica/settings.ts";
 import { heapLimitNeededMib } from "./heap-limit.ts";
-import { heapLimitMib } from "./v8-flags.ts";
+import { heapLimitMib, memberNodeFlags } from "./v8-flags.ts";
 
 test("the heap's limit fits the machine, or the container", () => {
   const gib = 2 ** 30;
@@ -135,4 +135,26 @@ test("the best compiler takes up a master's code sooner while it serves few, and
   assert.ok(serving < 1_000 && catchingUp > 2_000, printed);
   assert.ok(crowded > 2_000 && justAfter > 2_000 && longAfter < 1_000, printed);
   assert.ok(withLargeValues > 2_000, printed);
+});
+
+test("buffers that are dead are collected at 64 MiB, and not at V8's own 128", () => {
+  const program = `
+    import { setV8Flags } from "./src/node/v8-flags.ts";
+    setV8Flags();
+    const before = process.memoryUsage().arrayBuffers;
+    let peakBytes = 0;
+    for (let i = 0; i < 2_000; i++) {
+      globalThis.newest = new Uint8Array(100_000);
+      peakBytes = Math.max(peakBytes, process.memoryUsage().arrayBuffers - before);
+    }
+    console.log(peakBytes / 2 ** 20);`;
+  const cwd = fileURLToPath(new URL("../..", import.meta.url));
+  // Another thread would free them when it gets a processor.
+  const flags = [
+    ...memberNodeFlags(),
+    "--no-concurrent-array-buffer-sweeping",
+    "--input-type=module-typescript",
+  ];
+  const printed = execFileSync(process.execPath, [...flags, "-e", program], { cwd, encoding: "utf8" });
+  assert.ok(Number(printed) < 70, `${printed} MiB`);
 });

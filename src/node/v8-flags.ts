@@ -13,6 +13,8 @@ const RUNTIME_FLAGS = [
   "--invocation-count-for-maglev=30",
   "--minimum-invocations-after-ic-update=50",
   MANY_BUFFERS_FLAG,
+  // Young buffers are collected when they have four times this many MiB. V8 goes by its own 32, whatever size the young generation was given.
+  "--scavenger-max-new-space-capacity-mb=16",
   // After one burst in which requests wait for long V8 would make all later ones old at once, and with them all that they refer to.
   "--no-allocation-site-pretenuring",
   // With a limit of gigabytes V8 lets garbage grow to three times what is alive, buffers included, and malloc keeps the peak.
@@ -52,7 +54,7 @@ let crowdedUntilMs = 0;
 /**
  * A master that serves few clients has its code made quick soon: with one, half of it would else be in the slower form for minutes.
  * Not one that catches up, or has a crowd to serve or large values to store: Turbofan then took half of its processor time, and what is hot there has
- * its calls soon enough.
+ * its calls soon enough. Nor one at rest, for which nobody waits.
  */
 export function paceCompiler(isServing: boolean, waitingRequests: number, nowMs: number, logBytes = 0): void {
   if (waitingRequests >= CROWD.requests || logBytes >= CROWD.logBytes) crowdedUntilMs = nowMs + CROWD.lastsMs;
