@@ -1,6 +1,7 @@
 /**
  * `kmmr node`: runs one master of the cluster until it is told to end.
  */
+
 import { rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command, Option } from "commander";
@@ -13,6 +14,7 @@ import { createLogger, type LogFields, type Logger } from "../node/logger.ts";
 import type { Member } from "../node/member.ts";
 import { setV8Flags } from "../node/v8-flags.ts";
 import { LogDamagedError } from "../storage/log-errors.ts";
+import { onPulse } from "../transport/pulse.ts";
 import { keepCompiledCode } from "./compiled-code.ts";
 import type { MasterReport } from "./demo-process.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
@@ -90,7 +92,7 @@ function reportChanges(member: Member): void {
     last = text;
     process.send?.(report);
   };
-  setInterval(send, REPORT_INTERVAL_MS).unref();
+  onPulse(REPORT_INTERVAL_MS, send);
   send();
 }
 

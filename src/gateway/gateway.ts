@@ -13,6 +13,7 @@ import type { Method } from "../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../grpc/status.ts";
 import { Turns } from "../grpc/turns.ts";
 import { EngineCorruptError } from "../store/engine.ts";
+import { onPulse } from "../transport/pulse.ts";
 import type { TokenKind } from "./auth/tokens.ts";
 import type { Backend } from "./backend.ts";
 import type { EarlyPort } from "./early-port.ts";
@@ -64,7 +65,7 @@ export interface GatewayOptions {
   readonly limits?: Partial<GatewayLimits> | undefined;
 }
 
-const MONITOR_INTERVAL_MS = 250;
+const MONITOR_INTERVAL_MS = 200;
 const CLOSE_GRACE_MS = 1_000;
 
 export class Gateway {
@@ -77,7 +78,7 @@ export class Gateway {
   readonly #health: HealthService;
   readonly #listener: Listener;
   readonly #deadlines: DeadlineQueue;
-  #monitor: NodeJS.Timeout | undefined;
+  #stopMonitor: (() => void) | undefined;
   #memory: ClientMemory;
   readonly #endHeapWatch: () => void;
   #connectionsEnded = 0;
@@ -163,14 +164,13 @@ export class Gateway {
   async listen(early?: EarlyPort): Promise<{ port: number }> {
     const { host, port } = this.#options.listen;
     const listening = await this.#listener.listen(host, port, early);
-    this.#monitor = setInterval(() => {
+    this.#stopMonitor = onPulse(MONITOR_INTERVAL_MS, () => {
       try {
         this.#watchBackend();
       } catch (error) {
         this.#options.logger?.error({ err: error }, "looking after the watches met a fault of this process");
       }
-    }, MONITOR_INTERVAL_MS);
-    this.#monitor.unref();
+    });
     return listening;
   }
 
@@ -186,7 +186,7 @@ export class Gateway {
 
   /** Ends all calls and connections, but none while `isAnswering` says that requests wait for agreement. */
   async close(isAnswering = (): boolean => false): Promise<void> {
-    clearInterval(this.#monitor);
+    this.#stopMonitor?.();
     this.#hubs.abort("stopped");
     this.#endHeapWatch();
     this.#hubs.close();

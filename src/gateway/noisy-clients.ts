@@ -2,7 +2,9 @@
  * Clients that keep this process busy with TLS that carries no data (transport/tls-noise.ts). Each may bring some, over all
  * its connections. From who brings more those that are noisy are closed, and for a while it gets no new ones.
  */
+
 import type { TLSSocket } from "node:tls";
+import { onPulse } from "../transport/pulse.ts";
 import { Quota } from "../transport/quota.ts";
 import { TLS_RECORD_SIZE_BYTES, TlsNoise } from "../transport/tls-noise.ts";
 import { clientOf } from "./client-name.ts";
@@ -21,7 +23,7 @@ export const NOISE_LIMITS: NoiseLimits = {
   bytesPerSecond: 64 * 1024,
 };
 
-const CHECK_MS = 250;
+const CHECK_MS = 200;
 
 interface NoisyConnection {
   readonly client: string;
@@ -35,11 +37,11 @@ export class NoisyClients {
   readonly #connections = new Map<TLSSocket, NoisyConnection>();
   /** Of clients that were noisy lately. */
   readonly #quotas = new Map<string, Quota>();
-  readonly #timer: NodeJS.Timeout;
+  readonly stop: () => void;
 
   constructor(limits: NoiseLimits) {
     this.#limits = limits;
-    this.#timer = setInterval(() => this.#check(), CHECK_MS).unref();
+    this.stop = onPulse(CHECK_MS, () => this.#check());
   }
 
   /** Watches a connection whose handshake is done; false if its client gets none now. */
@@ -87,9 +89,5 @@ export class NoisyClients {
     // Less than before is what has been read since.
     quota.take(sizeBytes - connection.chargedSizeBytes);
     connection.chargedSizeBytes = sizeBytes;
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
   }
 }

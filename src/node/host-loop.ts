@@ -3,14 +3,16 @@
  * order, and gives the replica one `work` at the end of each turn of the event loop in which operations
  * arrived, so that all of one turn travel in one bundle.
  */
+
 import type { ClusterResult } from "../replica/cluster-operation.ts";
 import type { MemberIndex, Now, ReplicaInput, ReplicaOutput, TraceEvent } from "../replica/contract.ts";
 import type { BackendErrorCode, OperationResult } from "../store/types.ts";
+import { onPulse, PULSE_MS } from "../transport/pulse.ts";
 
 /** At least this often the replica sees the time pass (replica/contract.ts). */
 export const TICK_MS = 20;
 /** The same while it is at rest: an idle master wakes five times as seldom. */
-const REST_TICK_MS = 100;
+const REST_TICK_MS = PULSE_MS;
 
 /** A turn longer than this means that timers of the agreement ran late; it is counted. */
 const SLOW_TURN_MS = 100;
@@ -88,7 +90,7 @@ export class HostLoop {
   #workScheduled = false;
   #workIsNext = false;
   #running = false;
-  #timer: NodeJS.Timeout | undefined;
+  #stopTicks: (() => void) | undefined;
   #tickAfterMs = TICK_MS;
   #lastTickMs = 0;
   readonly #work = () => {
@@ -115,14 +117,19 @@ export class HostLoop {
   }
 
   #tickEach(intervalMs: number): void {
-    clearInterval(this.#timer);
+    this.#stopTicks?.();
     this.#tickAfterMs = intervalMs;
-    this.#timer = setInterval(() => this.#tick(), intervalMs);
+    const tick = () => this.#tick();
+    if (intervalMs === REST_TICK_MS) this.#stopTicks = onPulse(intervalMs, tick);
+    else {
+      const timer = setInterval(tick, intervalMs);
+      this.#stopTicks = () => clearInterval(timer);
+    }
   }
 
   stop(): void {
     this.#running = false;
-    clearInterval(this.#timer);
+    this.#stopTicks?.();
     this.#waiting = [];
   }
 

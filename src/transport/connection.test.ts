@@ -83,3 +83,25 @@ test("an outbox lets go of each message that is taken or dropped", async () => {
   outbox.take(1);
   assert.deepEqual([await countKept(large), outbox.isEmpty], [0, false]);
 });
+
+for (const turnMs of [200, 900, 1_200, 2_500]) {
+  test(`a master with long turns shows life before its peer gives up: ${turnMs} ms`, (context) => {
+    const { lifeSignMs, silenceMs } = LINK_LIMITS;
+    let [nowMs, writtenAtMs] = [0, 0];
+    const write = (_bytes: unknown, _encoding: unknown, done: () => void) => {
+      writtenAtMs = nowMs;
+      done();
+    };
+    const socket = Object.assign(new Duplex({ read() {}, write }), { setNoDelay() {}, bytesRead: 0 });
+    const handler = { hello: () => newTerms(LINK_LIMITS.bulk), ready() {}, message() {}, closed() {} };
+    const connection = new Connection(socket as unknown as TLSSocket, 1 << 30, handler);
+    context.after(() => connection.close("shutdown"));
+    for (let turn = 0; turn < 6; turn++) {
+      nowMs += turnMs;
+      assert.ok(nowMs - writtenAtMs < silenceMs, `silent for ${nowMs - writtenAtMs} ms`);
+      connection.tick(turnMs, lifeSignMs, silenceMs);
+    }
+    assert.ok(writtenAtMs > 0);
+    assert.ok(!connection.isClosed, "its own long turns are no silence of the peer");
+  });
+}

@@ -17,6 +17,7 @@ import { unshared } from "../base/slab.ts";
 import { encodeFrameHeader, encodeFrames, FRAME_HEADER_SIZE_BYTES, FrameReader } from "./frame.ts";
 import { HELLO_SIZE_BYTES } from "./identity.ts";
 import { Outbox } from "./outbox.ts";
+import { onPulse } from "./pulse.ts";
 import { Quota } from "./quota.ts";
 import { TlsNoise } from "./tls-noise.ts";
 
@@ -34,7 +35,9 @@ const READ_BYTES_PER_MS = 1024 * 1024;
 const DEAREST_BYTES_PER_MS = 32 * 1024;
 /** A small message is not worth two looks at the clock. */
 const SMALL_MESSAGE_MS = 0.005;
-const NOISE_CHECK_MS = 250;
+const NOISE_CHECK_MS = 200;
+/** A process that was stopped for a while has not listened: no more of the time between two ticks counts against its peer. */
+const LISTENED_MAX_MS = 500;
 const SIGN_OF_LIFE = encodeFrameHeader(0);
 
 /** Bounds of one lane. */
@@ -104,25 +107,6 @@ export interface ConnectionCounts {
   receivedBytes: number;
 }
 
-/** All connections, from the start: a peer can be noisy before its hello. */
-const connections = new Set<Connection>();
-let noiseTimer: NodeJS.Timeout | undefined;
-
-/** One timer for all of them: with one each, an idle master would wake half as often again. */
-function watchNoise(connection: Connection): void {
-  connections.add(connection);
-  noiseTimer ??= setInterval(() => {
-    for (const each of connections) each.endIfNoisy();
-  }, NOISE_CHECK_MS);
-}
-
-function unwatchNoise(connection: Connection): void {
-  connections.delete(connection);
-  if (connections.size > 0) return;
-  clearInterval(noiseTimer);
-  noiseTimer = undefined;
-}
-
 /** A connection to one peer for one lane. */
 export class Connection {
   readonly #socket: TLSSocket;
@@ -130,6 +114,7 @@ export class Connection {
   readonly #reader: FrameReader;
   readonly #noise: TlsNoise;
   readonly #noiseSizeBytesMax: number;
+  readonly #stopNoiseChecks: () => void;
   /** Undefined until the other end's hello. */
   #outbox: Outbox | undefined;
   readonly counts: ConnectionCounts = {
@@ -157,7 +142,10 @@ export class Connection {
     this.#socket = socket;
     this.#handler = handler;
     this.#noise = new TlsNoise(socket);
-    watchNoise(this);
+    // From the start: a peer can be noisy before its hello.
+    this.#stopNoiseChecks = onPulse(NOISE_CHECK_MS, () => {
+      if (this.#isNoisy) this.close("noisy");
+    });
     this.#reader = new FrameReader(HELLO_SIZE_BYTES, (message) => this.#take(message));
     socket.setNoDelay(true);
     socket.on("drain", () => {
@@ -178,11 +166,6 @@ export class Connection {
     // Small messages that were received and wait to be read look like noise, too.
     const waits = this.#pause !== undefined || this.#socket.readableLength > 0;
     return this.#noise.sizeBytes > this.#noiseSizeBytesMax * (waits ? 4 : 1);
-  }
-
-  /** Ends the connection where more came beside data than may. */
-  endIfNoisy(): void {
-    if (this.#isNoisy) this.close("noisy");
   }
 
   /** Bytes that wait for the socket. */
@@ -235,8 +218,9 @@ export class Connection {
   /** Called at least every second: shows life when nothing else was sent, and ends a connection that is dead. */
   tick(elapsedMs: number, lifeSignMs: number, silenceMs: number): void {
     if (this.#closed) return;
-    this.#silentMs = this.#received ? 0 : this.#silentMs + elapsedMs;
-    this.#quietMs = this.#sent ? 0 : this.#quietMs + elapsedMs;
+    this.#silentMs = this.#received ? 0 : this.#silentMs + Math.min(elapsedMs, LISTENED_MAX_MS);
+    // The peer has waited all that time, and what was sent may have left at its very beginning.
+    this.#quietMs = (this.#sent ? 0 : this.#quietMs) + elapsedMs;
     this.#received = false;
     this.#sent = false;
     if (this.#silentMs >= silenceMs) {
@@ -254,7 +238,7 @@ export class Connection {
     // Whoever breaks off before the next look is no better.
     const isNoisy = this.#isNoisy;
     clearTimeout(this.#pause);
-    unwatchNoise(this);
+    this.#stopNoiseChecks();
     this.#socket.destroy();
     this.#handler.closed(isNoisy ? "noisy" : reason);
   }

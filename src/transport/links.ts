@@ -21,6 +21,7 @@ import type { CloseReason, Connection, LaneLimits } from "./connection.ts";
 import { Dialer } from "./dialer.ts";
 import { certificateFingerprint } from "./identity.ts";
 import { PeerLink, type PeerStats } from "./peer-link.ts";
+import { onPulse } from "./pulse.ts";
 import { type LinkCredentials, tlsOptions } from "./tls.ts";
 
 /** Another member and how to know it. */
@@ -124,7 +125,7 @@ export interface LinksStats {
   readonly oversizedMessages: number;
 }
 
-const TICK_MS = 250;
+const TICK_MS = 200;
 
 /** The links of one member. */
 export class Links {
@@ -138,7 +139,7 @@ export class Links {
   readonly #dialers = new Map<MemberIndex, readonly Dialer[]>();
   /** Undefined before this one listens. */
   #secureContext: SecureContext | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #stopTicks: (() => void) | undefined;
   #tickedMs = 0;
   #isClosed = false;
   #wrongKeys = 0;
@@ -215,7 +216,7 @@ export class Links {
     this.#secureContext = createSecureContext(tlsOptions(this.#options.tls));
     for (const peer of this.#peers) this.#dial(peer, this.#secureContext);
     this.#tickedMs = performance.now();
-    this.#timer = setInterval(() => this.#tick(), TICK_MS);
+    this.#stopTicks = onPulse(TICK_MS, () => this.#tick());
   }
 
   #dial(peer: LinkPeer, secureContext: SecureContext): void {
@@ -293,7 +294,7 @@ export class Links {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    clearInterval(this.#timer);
+    this.#stopTicks?.();
     for (const dialer of [...this.#dialers.values()].flat()) dialer.close();
     for (const link of this.#links.values()) link.close();
     await this.#acceptor.close();
@@ -324,8 +325,7 @@ export class Links {
 
   #tick(): void {
     const now = performance.now();
-    // A process that was stopped for a while has not listened: the time does not count against its peers.
-    const elapsedMs = Math.min(now - this.#tickedMs, 2 * TICK_MS);
+    const elapsedMs = now - this.#tickedMs;
     this.#tickedMs = now;
     for (const link of this.#links.values()) {
       link.tick(elapsedMs, this.#limits.lifeSignMs, this.#limits.silenceMs);
