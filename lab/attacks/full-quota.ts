@@ -31,16 +31,20 @@ async function fill({ cluster, target }: Arena): Promise<void> {
   });
 }
 
-/** The last master loses its state, and takes all of it from the others. */
+/** The last master loses its state, and takes all of it from the others, who keep their leader. */
 async function takeWholeState(arena: Arena): Promise<void> {
-  const { cluster, restarts } = arena;
+  const { cluster, restarts, delays } = arena;
   const last = cluster.members.at(-1)!;
+  const countChanges = () => metricOf(cluster, cluster.members[0]!, "etcd_server_leader_changes_seen_total");
+  const allowed = (await countChanges()) + (await metricOf(cluster, last, "etcd_server_is_leader"));
   markSuspect(last.dataDir);
   await restarts.restart(cluster, last, 0);
   const deadlineMs = performance.now() + TRANSFER_MAX_MS;
   const isDone = async () => (await metricOf(cluster, last, 'kmmr_transfers_total{phase="done"}')) > 0;
   while (performance.now() < deadlineMs && !(await isDone())) await sleep(1_000);
   await expectTransfer(arena);
+  const changes = (await countChanges()) - allowed;
+  if (changes !== 0) delays.add(`the leader was changed ${changes} times during the transfer`);
 }
 
 /** @param clients attack side by side. The transfer follows them: of that time only memory and answers are judged, not waits. */
