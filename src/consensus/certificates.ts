@@ -38,7 +38,7 @@ export function proveDecision(
  * Instances that may lie between the STOPs of one certificate. Correct members that want another leader say so again and again;
  * a faulty one may keep what they said at different times, and could else depose a leader with it whenever it likes.
  */
-const STOPS_APART_MAX = 1024;
+export const STOPS_APART_MAX = 1024;
 
 /** Whether STOPs were given at about the same time. */
 export function areOfOneTime(stops: readonly StopSignature[]): boolean {

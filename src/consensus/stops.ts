@@ -1,7 +1,7 @@
 /**
  * STOP: who asks for the next regency, for how long, and whom the others join (docs/protocol.md, "Leader change").
  */
-import { areOfOneTime } from "./certificates.ts";
+import { areOfOneTime, STOPS_APART_MAX } from "./certificates.ts";
 import type { HeardStop } from "./change.ts";
 import type { Core } from "./core.ts";
 import { askAuthority, installRegency, sendAuthority } from "./leader-change.ts";
@@ -105,9 +105,18 @@ function addStop(core: Core, stop: Omit<HeardStop, "heardAtMs">): void {
   const fresh = [...core.change.stops.values()].filter(
     ({ heardAtMs }) => now - heardAtMs <= STOP_FRESH_RESENDS * options.resendIntervalMs,
   );
-  if (member !== core.self) considerJoining(core, member, fresh.length);
+  if (member !== core.self && canJudge(core, stop))
+    considerJoining(core, member, fresh.filter((each) => canJudge(core, each)).length);
   const stops = quorumOf(fresh, core.quorum);
   if (stops !== undefined) installRegency(core, { regency: core.regency + 1, stops });
+}
+
+/**
+ * A follower that is far behind sees no decision, and blames each leader for that while it takes a state. Nobody joins it: its STOP
+ * would make no certificate with theirs anyhow.
+ */
+function canJudge({ leader, lastDecided }: Core, { member, decided }: StopSignature): boolean {
+  return member === leader || lastDecided - decided <= STOPS_APART_MAX;
 }
 
 /** So many STOPs that make a certificate together, if there are. Members that are far behind come closer before theirs count. */
