@@ -285,3 +285,10 @@ test("whoever uses up his master's share takes nothing from users with some doze
   store.permits.executionRules = CHECK_RESERVE_RULES - 1;
   assert.deepEqual(answers(alices), new Set(["tooManyRequests"]), "earlier rules are executed as they were");
 });
+
+test("for a read it is not worked out what its user may write", () => {
+  const { auth } = withAlice(permissionOf(0, "a"), permissionOf(1, "b")).store;
+  const written = auth.roles().flatMap((role) => role.permissions)[1]!;
+  Object.defineProperty(written, "key", { get: () => assert.fail("it was looked at") });
+  assert.equal(auth.mayRead({ name: "alice", authRevision: auth.revision }, "a", ""), undefined);
+});

@@ -12,6 +12,7 @@ import {
 } from "../base/limits.ts";
 import { type Access, AccessCache } from "./auth-access.ts";
 import { type AuthChange, type Permission, readPermission, writePermission } from "./auth-change.ts";
+import { sorted } from "./auth-order.ts";
 import { grantsAnything, isRange } from "./key-ranges.ts";
 import { type Rows, RowTable } from "./rows.ts";
 import { StoreErrorCode } from "./types.ts";
@@ -106,6 +107,11 @@ export class AuthBook {
     return this.#roles.get(name);
   }
 
+  /** By name, in no order. A change replaces an entry, and leaves the old one as it was. */
+  get all(): { readonly users: ReadonlyMap<string, User>; readonly roles: ReadonlyMap<string, Role> } {
+    return { users: this.#users, roles: this.#roles };
+  }
+
   /** Sorted by name. */
   users(): User[] {
     return sorted(this.#users);
@@ -160,7 +166,7 @@ export class AuthBook {
     const user = this.#users.get(name);
     if (known !== undefined || user === undefined) return known;
     if (user.roles.includes(ROOT)) return this.#access.add(name, true, [], 0);
-    const permissions = user.roles.flatMap((role) => this.#roles.get(role)?.permissions ?? []);
+    const permissions = user.roles.map((role) => this.#roles.get(role)?.permissions ?? []);
     return this.#access.add(name, false, permissions, this.rolesSizeBytes(name));
   }
 
@@ -388,8 +394,4 @@ function encode(entry: Omit<User, "row"> | Omit<Role, "row">): Uint8Array {
 
 function without(user: User, role: string): User {
   return { ...user, roles: user.roles.filter((each) => each !== role) };
-}
-
-function sorted<T extends { readonly name: string }>(entries: ReadonlyMap<string, T>): T[] {
-  return [...entries.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }

@@ -6,6 +6,8 @@ import { fromByteString } from "../../base/bytes.ts";
 import {
   decodeMessage,
   encodeFrame,
+  encodeMessage,
+  frameOfPieces,
   type MessageOf,
   type MessageType,
 } from "../../grpc/protobuf/message-type.ts";
@@ -13,6 +15,7 @@ import type { Method, UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import { ROOT } from "../../store/auth-book.ts";
 import { type AuthChange, PermissionType } from "../../store/auth-change.ts";
+import { SORTED_SIZE_BYTES, sortedInParts } from "../../store/auth-order.ts";
 import { StoreError, type StoreErrorCode } from "../../store/types.ts";
 import { listedAs, nameListedAs } from "../auth/listed-names.ts";
 import { Passwords } from "../auth/passwords.ts";
@@ -38,6 +41,7 @@ const HAS_NO_PASSWORD: GrpcStatus = {
   message: "auth: authentication failed, password was given for no password user",
 };
 const NO_HASH: Uint8Array = new Uint8Array(0);
+const LISTED_AT_ONCE = 512;
 
 type Header = MessageOf<typeof responseHeader.specs>;
 type Command = MessageType<{ readonly header: readonly [1, () => typeof responseHeader] }>;
@@ -95,10 +99,7 @@ export class AuthService {
         const { roles } = found(this.#auth.user(asked), "userNotFound");
         return { header, roles: roles.map(listedAs) };
       }),
-      this.#read(authRpcs.userList, (_, header, call) => {
-        access.toAdminister(call);
-        return { header, users: this.#auth.users().map((user) => listedAs(user.name)) };
-      }),
+      this.#list(authRpcs.userList, "users", (users, head) => ({ ...head, users })),
       this.#command(authRpcs.userDelete, ({ name = "" }) => ({
         type: "deleteUser",
         name: nameListedAs(name),
@@ -121,10 +122,7 @@ export class AuthService {
         });
         return { header, perm };
       }),
-      this.#read(authRpcs.roleList, (_, header, call) => {
-        access.toAdminister(call);
-        return { header, roles: this.#auth.roles().map((role) => listedAs(role.name)) };
-      }),
+      this.#list(authRpcs.roleList, "roles", (roles, head) => ({ ...head, roles })),
       this.#command(authRpcs.roleDelete, ({ role = "" }) => ({
         type: "deleteRole",
         name: nameListedAs(role),
@@ -169,6 +167,41 @@ export class AuthService {
         const header = this.#context.responseHeader(this.#context.revision);
         call.reply(encodeFrame(response, answer(decoded, header, call)));
       });
+    });
+  }
+
+  /** A method that lists names. */
+  #list<Request, Response>(
+    { path, request, response }: Rpc<MessageType<Request>, MessageType<Response>>,
+    kind: "users" | "roles",
+    pieceOf: (names: string[], head?: { header: Header }) => MessageOf<Response>,
+  ): Method {
+    const context = this.#context;
+    function* reply(call: UnaryCall): Generator<void, void, void> {
+      context.access.toAdminister(call);
+      // Before it is taken: thousands of calls may be at this point together.
+      call.hold(SORTED_SIZE_BYTES * context.backend.store.auth.all[kind].size);
+      yield;
+      // That may have been a long wait.
+      context.access.toAdminister(call);
+      const pieces = [
+        encodeMessage(response, pieceOf([], { header: context.responseHeader(context.revision) })),
+      ];
+      const entries = yield* sortedInParts([...context.backend.store.auth.all[kind].values()]);
+      let sizeBytes = SORTED_SIZE_BYTES * entries.length;
+      for (let at = 0; at < entries.length; at += LISTED_AT_ONCE) {
+        const names = entries.slice(at, at + LISTED_AT_ONCE).map(({ name }) => listedAs(name));
+        const piece = encodeMessage(response, pieceOf(names));
+        pieces.push(piece);
+        sizeBytes += piece.length;
+        call.hold(sizeBytes);
+        yield;
+      }
+      call.replyInPieces(frameOfPieces(pieces));
+    }
+    return unary(path, (message, call) => {
+      decodeMessage(request, message);
+      context.readInParts(call, false, () => reply(call));
     });
   }
 

@@ -5,7 +5,7 @@
 import { bigFieldSize, numberFieldSize, writer } from "../../grpc/protobuf/proto-writer.ts";
 import type { FixedHistory } from "../../store/history.ts";
 import type { Store } from "../../store/store.ts";
-import { type AuthRows, authRows, sizeOf } from "./auth-rows.ts";
+import { type AuthRows, authRows, rowsSizeOf } from "./auth-rows.ts";
 import { type BoltLayout, LeafPlan, LeafWriter, layOut } from "./bolt-file.ts";
 import type { Row } from "./bolt-format.ts";
 import { encodeRow, revisionKey, rowKeySize, rowValueSize } from "./revision-rows.ts";
@@ -36,7 +36,9 @@ export class SnapshotFile {
   readonly #isForMirror: boolean;
   readonly #history: FixedHistory;
   readonly #version: string;
-  readonly #auth: AuthRows;
+  #auth = NO_AUTH;
+  /** Until the rows are made: it keeps the store's objects. */
+  #authParts: Generator<void, AuthRows, void> | undefined;
   readonly #authSizeBytes: number;
   /** Of each lease its id, then its time to live. Not the store's objects, which would stay when the leases end. */
   #leases = new BigInt64Array(0);
@@ -51,8 +53,8 @@ export class SnapshotFile {
     this.#store = store;
     this.#version = version;
     this.#isForMirror = isForMirror;
-    this.#auth = isForMirror ? NO_AUTH : authRows(store.auth);
-    this.#authSizeBytes = sizeOf(this.#auth.users) + sizeOf(this.#auth.roles);
+    this.#authParts = isForMirror ? undefined : authRows(store.auth);
+    this.#authSizeBytes = isForMirror ? 0 : rowsSizeOf(store.auth);
     this.#history = store.fixHistory();
   }
 
@@ -91,6 +93,9 @@ export class SnapshotFile {
       }
       yield;
     }
+    // Behind the history, which a compaction can overtake.
+    if (this.#authParts !== undefined) this.#auth = yield* this.#authParts;
+    this.#authParts = undefined;
     const { notes, users, roles } = this.#auth;
     this.#layout = layOut([
       { name: "key", plan: keys },

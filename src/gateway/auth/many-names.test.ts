@@ -1,0 +1,56 @@
+/** Very many users and roles are gone through in parts. */
+import assert from "node:assert/strict";
+import test, { type TestContext } from "node:test";
+import { CallWork } from "../../grpc/server/call-work.ts";
+import { FILE_VERSION, SnapshotFile } from "../snapshot/snapshot-file.ts";
+import { startGateway } from "../testing/fixture.ts";
+
+const NAMES = Array.from({ length: 10_000 }, (_, i) => `name-${(i * 7_919) % 10_000}`);
+/** A part's entries, each compared a few times. */
+const TOUCHED_MAX = 5_000;
+
+/** `endPart` fails if too many of them were looked at since the last time. */
+async function start(context: TestContext) {
+  const fixture = await startGateway(context);
+  const { backend } = fixture;
+  const touched = new Set<object>();
+  for (const name of NAMES) {
+    const passwordHash = new Uint8Array(0);
+    backend.execute({ type: "auth", change: { type: "addRole", name } });
+    backend.execute({ type: "auth", change: { type: "addUser", name, hasPassword: false, passwordHash } });
+    for (const entry of [backend.store.auth.role(name)!, backend.store.auth.user(name)!])
+      Object.defineProperty(entry, "name", { get: () => touched.add(entry) && name });
+  }
+  const endPart = (): void => {
+    assert.ok(touched.size < TOUCHED_MAX, `${touched.size} in one part`);
+    touched.clear();
+  };
+  return { ...fixture, endPart };
+}
+
+test("users and roles are listed in parts", async (context) => {
+  const { client, endPart } = await start(context);
+  const { inTurns } = CallWork.prototype;
+  context.mock.method(CallWork.prototype, "inTurns", function (this: unknown, step: () => boolean) {
+    inTurns.call(this, () => {
+      endPart();
+      return step();
+    });
+  });
+  assert.deepEqual((await client.unary("/etcdserverpb.Auth/RoleList", {})).roles, NAMES.toSorted());
+  assert.deepEqual((await client.unary("/etcdserverpb.Auth/UserList", {})).users, NAMES.toSorted());
+  endPart();
+});
+
+test("a snapshot takes users and roles in parts, as they were at its beginning", async (context) => {
+  const { backend, endPart } = await start(context);
+  const file = new SnapshotFile(backend.store, FILE_VERSION);
+  backend.execute({ type: "auth", change: { type: "addRole", name: "latecomer" } });
+  backend.execute({ type: "auth", change: { type: "deleteRole", name: "name-9999" } });
+  backend.execute({ type: "auth", change: { type: "deleteUser", name: "name-9999" } });
+  for (const _ of file.plan()) endPart();
+  endPart();
+  const bytes = Buffer.concat([...file.pieces()].filter((piece) => piece !== undefined));
+  file.release();
+  assert.deepEqual([bytes.includes("name-9999"), bytes.includes("latecomer")], [true, false]);
+});
