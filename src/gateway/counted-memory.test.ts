@@ -11,7 +11,7 @@ import { ClientMemory, ConnectionMemory } from "../grpc/memory.ts";
 import { frameBytes } from "../grpc/testing/raw-client.ts";
 import { Lane } from "../grpc/turns.ts";
 import { Passwords } from "./auth/passwords.ts";
-import { TRAILERS_SIZE_BYTES } from "./json/exchange.ts";
+import { Http1Exchange, TRAILERS_SIZE_BYTES } from "./json/exchange.ts";
 import { WebSocketExchange } from "./json/websocket-exchange.ts";
 import { SNAPSHOT_HELD_BYTES } from "./services/snapshot-stream.ts";
 import { startGateway, until } from "./testing/fixture.ts";
@@ -231,4 +231,21 @@ test("a call that is reset in the middle of a message gives its memory back once
     await one.read();
     await counts(beforeBytes, beforeBytes);
   }
+});
+
+test("a body in tiny chunks counts while its stream is paused, and so does what waits behind it", async (context) => {
+  const { counts, ask } = await start(context);
+  const { mock } = context.mock.method(Http1Exchange.prototype, "resume", () => {});
+  const socket = await ask("GET /version HTTP/1.1");
+  socket.write("POST /v3/watch HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n \r\n");
+  await until(() => mock.callCount() === 1);
+  const beforeBytes = await counts(0);
+  socket.write("1\r\n \r\n".repeat(1_000));
+  const pausedBytes = await counts(beforeBytes + 200_000);
+  socket.write(`40000\r\n${" ".repeat(0x40000)}\r\n`);
+  await counts(pausedBytes + 64 * 1024);
+  const exchange = mock.calls[0]!.this as Http1Exchange;
+  mock.restore();
+  exchange.resume();
+  await counts(beforeBytes, beforeBytes);
 });

@@ -5,7 +5,9 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type net from "node:net";
 import { Duplex } from "node:stream";
+import type { CountBytes } from "../grpc/held-bytes.ts";
 import type { Lane, Turns } from "../grpc/turns.ts";
+import { countUnread } from "../grpc/unread-bytes.ts";
 
 /** The shortest requests that fit it take some two milliseconds. */
 const PIECE_SIZE_BYTES = 1024;
@@ -21,6 +23,7 @@ export class Http1Socket extends Duplex {
   readonly #whenClosed = new Set<() => void>();
   readonly #lane: Lane;
   readonly #onFault: (error: unknown) => void;
+  readonly #count: CountBytes;
   #chunk: Buffer | undefined;
   #at = 0;
   /** Nothing comes behind the chunk. */
@@ -28,24 +31,31 @@ export class Http1Socket extends Duplex {
   #isWanted = false;
   #isHandingOver = false;
 
-  /** @param onFault is told what the server throws for a piece, which ends the connection */
+  /**
+   * @param onFault is told what the server throws for a piece, which ends the connection
+   * @param count is told of what came and is not handed over yet
+   */
   constructor(
     connection: net.Socket,
     turns: Turns,
     lane: Lane,
     onFault: (error: unknown) => void = () => {},
+    count: CountBytes = () => {},
   ) {
     super({ decodeStrings: false, readableHighWaterMark: PIECE_SIZE_BYTES });
     this.connection = connection;
     this.#turns = turns;
     this.#lane = lane;
     this.#onFault = onFault;
+    this.#count = count;
     connection.on("data", (chunk: Buffer) => {
       connection.pause();
       this.#chunk = chunk;
       this.#at = 0;
+      count(chunk.length);
       this.#handOver();
     });
+    countUnread(connection, count);
     connection.on("end", () => {
       this.#hasEnded = true;
       this.#handOver();
@@ -109,6 +119,7 @@ export class Http1Socket extends Duplex {
     this.#at += piece.length;
     if (this.#at === chunk.length) {
       this.#chunk = undefined;
+      this.#count(-chunk.length);
       if (!this.#hasEnded) this.connection.resume();
     }
     // The server asks for more, now or as soon as it has done what is in this one.

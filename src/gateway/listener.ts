@@ -17,6 +17,7 @@ import { refuse } from "../grpc/server/call.ts";
 import type { CallSeat } from "../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../grpc/status.ts";
 import { Lane } from "../grpc/turns.ts";
+import { countUnread } from "../grpc/unread-bytes.ts";
 import { clientOf, commonNameOf, isOperator } from "./client-name.ts";
 import { BACKLOG, type EarlyPort } from "./early-port.ts";
 import { type GatewayTls, Handshakes, secureContextOf } from "./handshakes.ts";
@@ -215,8 +216,11 @@ export class Listener {
   }
 
   #serveHttp1(socket: net.Socket): void {
-    const { lane } = this.#seatOf(socket);
-    this.#http1.emit("connection", new Http1Socket(socket, this.#options.turns, lane, this.#options.onFault));
+    const { lane, memory } = this.#seatOf(socket);
+    const count = (sizeBytes: number): void => memory.add(sizeBytes);
+    const paced = new Http1Socket(socket, this.#options.turns, lane, this.#options.onFault, count);
+    this.#http1.emit("connection", paced);
+    countUnread(paced, count);
   }
 
   #connectMemory(socket: net.Socket): ConnectionMemory {

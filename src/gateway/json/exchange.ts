@@ -6,6 +6,7 @@ import { ErrorCode } from "../../grpc/http2/constants.ts";
 import { bearerOf, encodeHeaders, type RequestHead } from "../../grpc/http2/hpack.ts";
 import type { Http2Stream, StreamEvents } from "../../grpc/http2/stream.ts";
 import type { CallSeat, Origin } from "../../grpc/server/method.ts";
+import { countUnread } from "../../grpc/unread-bytes.ts";
 import { HEADERS_MAX, type Http1Socket } from "../http1-socket.ts";
 
 type OnFault = (error: unknown) => void;
@@ -167,8 +168,10 @@ export class Http1Exchange implements Exchange {
       if (!response.writableEnded) request.socket.setTimeout(0);
       this.#tell((events) => events.end());
     });
+    const stopCounting = countUnread(request, (bytes) => seat.memory.add(bytes));
     const sizeBytes = HTTP1_REQUEST_SIZE_BYTES + this.headSizeBytes;
     (request.socket as unknown as Http1Socket).whenOver(response, () => {
+      stopCounting();
       seat.memory.add(-sizeBytes);
       this.#tell((events) => events.closed());
     });

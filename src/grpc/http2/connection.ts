@@ -7,6 +7,7 @@ import type { Socket } from "node:net";
 import { TransientMap } from "../../base/transient-map.ts";
 import type { ConnectionMemory } from "../memory.ts";
 import { Lane, type Step } from "../turns.ts";
+import { countUnread } from "../unread-bytes.ts";
 import type { ConnectionEvents, ConnectionOptions } from "./connection-options.ts";
 import { ErrorCode, Flag, FrameType, Setting, WINDOW_DEFAULT_BYTES, WINDOW_MAX_BYTES } from "./constants.ts";
 import { FloodGuard } from "./flood-guard.ts";
@@ -50,6 +51,8 @@ export class Http2Connection {
   /** A lane of its own: resets and pings do not wait behind the reads of this client. */
   readonly #readLane: Lane;
   #reading = false;
+  /** What is counted for the reader. */
+  #keptBytes = 0;
   #waitTimer: NodeJS.Timeout | undefined;
   #settingsSeen = false;
   readonly #headers: HeaderBlocks;
@@ -80,6 +83,7 @@ export class Http2Connection {
     const endUnread = () => this.#inTurn(() => this.#eachStream((stream) => stream.endIfUnread()));
     this.#unreadTimer = setInterval(endUnread, limits.unreadTimeoutMs).unref();
     socket.on("data", (chunk) => this.#receive(chunk as Buffer));
+    countUnread(socket, (bytes) => this.memory.add(bytes));
     socket.on("end", () => this.destroy());
     socket.on("close", () => this.#closed());
     socket.resume();
@@ -99,11 +103,19 @@ export class Http2Connection {
     this.#reading = true;
     this.#limits.turns.run(this.#readLane, this.#readFrames);
     if (this.#reading) this.#gate.hold(Hold.unreadFrames);
+    this.#countKept();
+  }
+
+  #countKept(): void {
+    const moreBytes = this.#reader.keptSizeBytes - this.#keptBytes;
+    this.#keptBytes += moreBytes;
+    if (moreBytes !== 0) this.memory.add(moreBytes);
   }
 
   /** Reads frames for a while. Returns whether there are more to read now. */
   readonly #readFrames = (): boolean => {
     this.#reading = !this.#dead && this.#guarded(this.#readAWhile);
+    this.#countKept();
     if (!this.#reading) this.#gate.release(Hold.unreadFrames);
     const { waitMs } = this.#floods;
     if (!this.#reading || waitMs === 0) return this.#reading;

@@ -59,7 +59,7 @@ async function start(context: TestContext) {
     }
     return socket.bytesRead;
   };
-  return { connect, flood, requests: () => requests };
+  return { server, connect, flood, requests: () => requests };
 }
 
 const FLOODS: Readonly<Record<string, () => Buffer>> = {
@@ -84,6 +84,24 @@ for (const [what, make] of Object.entries(FLOODS)) {
     assert.ok(readBytes < READ_SIZE_BYTES_MAX, `${readBytes} bytes`);
   });
 }
+
+test("what waits in a connection that is left unread counts, also each tiny piece", async (context) => {
+  const { server, connect, flood } = await start(context);
+  await connect();
+  const countedOf = (i: number) =>
+    server.connections[i]!.memory.sizeBytes - server.connections[0]!.memory.sizeBytes;
+  const readBytes = await flood(repeated(settingsFrame()));
+  assert.ok(countedOf(1) >= readBytes - 10_000, `${countedOf(1)} of ${readBytes}`);
+  const { client, socket } = await connect(...new Array(200).fill(settingsFrame()));
+  client.socket.setNoDelay(true);
+  await until(() => socket.isPaused());
+  const beforeBytes = countedOf(2);
+  for (let i = 1; i <= 20; i++) {
+    client.send(Buffer.of(0));
+    await until(() => socket.readableLength >= i);
+  }
+  assert.ok(countedOf(2) - beforeBytes >= 20 * 200);
+});
 
 test("a client that connects anew may not flood anew", async (context) => {
   const { flood, requests } = await start(context);
@@ -126,6 +144,7 @@ test("a connection that was left unread goes on where it was", async (context) =
   context.after(() => client.socket.destroy());
   client.begin(frameBytes(0xfa, 0, 0, Buffer.alloc(16_000)), ...new Array(8_000).fill(PING));
   await until(() => client.frames.filter(({ type }) => type === FrameType.ping).length === 8_000);
+  await until(() => server.connections[0]!.memory.sizeBytes === 64 * 1024);
 });
 
 test("a connection that is left unread again and again is ended, for its client may be gone", async (context) => {

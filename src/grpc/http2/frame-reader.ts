@@ -17,6 +17,11 @@ export class FrameReader {
     this.#take = take;
   }
 
+  /** What is not read yet keeps all that came with it. */
+  get keptSizeBytes(): number {
+    return this.#rest === EMPTY ? 0 : this.#rest.buffer.byteLength;
+  }
+
   /** Takes the next bytes off the wire. */
   add(chunk: Buffer): void {
     this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);

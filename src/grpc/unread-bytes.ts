@@ -1,0 +1,33 @@
+/** Node goes on filling a stream that is paused, up to a number of bytes: of which each may come in a buffer of its own. */
+import type { Readable } from "node:stream";
+import { BUFFER_SIZE_BYTES, type CountBytes } from "./held-bytes.ts";
+
+/** Counts what waits in a stream that is read by its `data` events. Returns what ends that, and gives all back. */
+export function countUnread(stream: Readable, count: CountBytes): () => void {
+  let pieces = 0;
+  let countedBytes = 0;
+  let isOver = false;
+  const recount = (): void => {
+    const unreadBytes = isOver ? 0 : stream.readableLength;
+    if (unreadBytes === 0) pieces = 0;
+    const moreBytes = unreadBytes + pieces * BUFFER_SIZE_BYTES - countedBytes;
+    countedBytes += moreBytes;
+    if (moreBytes !== 0) count(moreBytes);
+  };
+  // No event tells of what is only put by.
+  const { push } = stream;
+  stream.push = (chunk, encoding) => {
+    pieces++;
+    const wantsMore = push.call(stream, chunk, encoding);
+    recount();
+    return wantsMore;
+  };
+  stream.on("data", () => {
+    if (pieces > 0) pieces--;
+    recount();
+  });
+  return () => {
+    isOver = true;
+    recount();
+  };
+}
