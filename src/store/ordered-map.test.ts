@@ -141,3 +141,26 @@ test("keys that are left of many blocks do not keep a block each", () => {
     }
   }
 });
+
+test("keys are counted without a look at most blocks, also while those come and go", () => {
+  let looks = 0;
+  class SmallBlock extends KeyBlock {
+    override get size(): number {
+      looks++;
+      return super.size;
+    }
+    override get isFull(): boolean {
+      return super.size >= 2;
+    }
+  }
+  const small = () => new OrderedMap<KeyEntry>(() => new SmallBlock(false));
+  const map = small();
+  for (let i = 1; i <= 4000; i++) map.set(nameOf(i), entryOf(nameOf(i), i));
+  looks = 0;
+  map.set(nameOf(0), entryOf(nameOf(0), 0));
+  assert.equal(map.countBetween("", undefined), 4001);
+  map.delete(nameOf(0));
+  assert.equal(map.countBetween(nameOf(10), nameOf(3990)), 3980);
+  assert.ok(looks < 300, `${looks} looks at ${map.blocks.length} blocks`);
+  compare(small, entryOf, nameOf);
+});

@@ -25,6 +25,8 @@ export interface Block<V> {
 
 /** Neighbours with no more keys than this become one block: each takes a kilobyte and more, however few it has. */
 const JOINED_SIZE_MAX = 128;
+/** So many blocks in a row have their keys counted together: a deletion that is refused for its size pays nothing for the count. */
+const GROUP_BLOCKS = 32;
 
 /** See the head of the file. A key is in it once. */
 export class OrderedMap<V, B extends Block<V> = Block<V>> {
@@ -33,6 +35,8 @@ export class OrderedMap<V, B extends Block<V> = Block<V>> {
   /** First key of each block, in one array so that the search touches nothing else. */
   #firsts: string[] = [];
   #size = 0;
+  /** Keys in each group of blocks. */
+  #groupSizes: number[] = [];
   /** What was looked up last and where it stands: who reads a value often writes it next. */
   #foundKey: string | undefined;
   #foundIn: B | undefined;
@@ -56,9 +60,7 @@ export class OrderedMap<V, B extends Block<V> = Block<V>> {
     const first = block.keyAt(0);
     const last = this.#blocks.at(-1);
     if (last !== undefined && last.keyAt(last.size - 1) >= first) return false;
-    this.#blocks.push(block);
-    this.#firsts.push(first);
-    this.#size += block.size;
+    this.#insert(this.#blocks.length, block, first);
     return true;
   }
 
@@ -107,7 +109,7 @@ export class OrderedMap<V, B extends Block<V> = Block<V>> {
     if (!block.isFull) {
       block.insert(at, key, value);
       if (at === 0) this.#firsts[index] = key;
-      this.#size++;
+      this.#grow(index, 1);
     } else if (at === block.size) {
       // What is put behind a full block leaves it full, so keys that come in order are packed densely, also descending ones.
       const next = this.#blocks[index + 1];
@@ -115,14 +117,14 @@ export class OrderedMap<V, B extends Block<V> = Block<V>> {
       else {
         next.insert(0, key, value);
         this.#firsts[index + 1] = key;
-        this.#size++;
+        this.#grow(index + 1, 1);
       }
     } else if (at === 0) {
       this.#add(index, key, value);
     } else {
       const right = block.split() as B;
-      this.#blocks.splice(index + 1, 0, right);
-      this.#firsts.splice(index + 1, 0, right.keyAt(0));
+      this.#grow(index, -right.size);
+      this.#insert(index + 1, right, right.keyAt(0));
       this.set(key, value);
     }
   }
@@ -131,9 +133,31 @@ export class OrderedMap<V, B extends Block<V> = Block<V>> {
   #add(index: number, key: string, value: V): void {
     const block = this.#newBlock();
     block.insert(0, key, value);
+    this.#insert(index, block, key);
+  }
+
+  #insert(index: number, block: B, first: string): void {
     this.#blocks.splice(index, 0, block);
-    this.#firsts.splice(index, 0, key);
-    this.#size++;
+    this.#firsts.splice(index, 0, first);
+    if (this.#blocks.length > this.#groupSizes.length * GROUP_BLOCKS) this.#groupSizes.push(0);
+    this.#regroup(index, 1);
+  }
+
+  /** The block there has so many keys more. */
+  #grow(index: number, count: number): void {
+    this.#size += count;
+    this.#groupSizes[Math.floor(index / GROUP_BLOCKS)]! += count;
+  }
+
+  /** The block there has come (1), or is about to go (-1): the first block of each later group changes its group. */
+  #regroup(index: number, sign: 1 | -1): void {
+    const blocks = this.#blocks;
+    this.#grow(index, sign * blocks[index]!.size);
+    for (let group = Math.floor(index / GROUP_BLOCKS) + 1; group * GROUP_BLOCKS < blocks.length; group++) {
+      const moved = sign * blocks[group * GROUP_BLOCKS]!.size;
+      this.#groupSizes[group - 1]! -= moved;
+      this.#groupSizes[group]! += moved;
+    }
   }
 
   /** Removes the key; false when it was not there. */
@@ -145,7 +169,7 @@ export class OrderedMap<V, B extends Block<V> = Block<V>> {
     const at = block.find(key);
     if (at < 0) return false;
     block.remove(at);
-    this.#size--;
+    this.#grow(index, -1);
     if (block.size === 0) this.#drop(index);
     else {
       if (at === 0) this.#firsts[index] = block.keyAt(0);
@@ -164,10 +188,12 @@ export class OrderedMap<V, B extends Block<V> = Block<V>> {
       const key = next.keyAt(at);
       block.insert(block.size, key, next.valueAt(at, key));
     }
+    this.#grow(index, next.size);
     this.#drop(index + 1);
   }
 
   #drop(index: number): void {
+    this.#regroup(index, -1);
     this.#blocks.splice(index, 1);
     this.#firsts.splice(index, 1);
   }
@@ -176,6 +202,7 @@ export class OrderedMap<V, B extends Block<V> = Block<V>> {
     this.#blocks = [];
     this.#firsts = [];
     this.#size = 0;
+    this.#groupSizes = [];
     this.#foundKey = undefined;
     this.#foundIn = undefined;
   }
@@ -202,7 +229,11 @@ export class OrderedMap<V, B extends Block<V> = Block<V>> {
     if (blocks[first] === undefined) return 0;
     const last = to === undefined ? blocks.length - 1 : this.#blockOf(to);
     let total = to === undefined ? blocks[last]!.size : blocks[last]!.lowerBound(to);
-    for (let index = first; index < last; index++) total += blocks[index]!.size;
+    for (let index = first; index < last; ) {
+      const isWhole = index % GROUP_BLOCKS === 0 && index + GROUP_BLOCKS <= last;
+      total += isWhole ? this.#groupSizes[index / GROUP_BLOCKS]! : blocks[index]!.size;
+      index += isWhole ? GROUP_BLOCKS : 1;
+    }
     return total - blocks[first]!.lowerBound(from);
   }
 }
