@@ -7,6 +7,7 @@ import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { LEASE_KEYS_MAX, LEASE_KEYS_SIZE_MAX_BYTES } from "../base/limits.ts";
+import { FullSpans } from "./full-spans.ts";
 import { LargeMap } from "./large-map.ts";
 import { LeaseKeys } from "./lease-keys.ts";
 import { mergeRuns } from "./merge-runs.ts";
@@ -41,6 +42,7 @@ export type LeaseFields = Omit<Lease, "sentAtMs" | "keys" | "keysSizeBytes" | "h
 
 export class LeaseBook {
   readonly #leases = new LargeMap<string, Lease>();
+  readonly #spans = new FullSpans((id) => this.get(id) !== undefined);
   /** By owner; none is empty. */
   readonly #heaps = new Map<number, Lease[]>();
   /** Keys that name a lease which is not there, as only those of an etcd can. None is empty, and no client can add one. */
@@ -57,6 +59,11 @@ export class LeaseBook {
 
   get(id: bigint): Lease | undefined {
     return this.#leases.get(nameOf(id));
+  }
+
+  /** So many ids right behind this one are taken, at least. */
+  takenBehind(id: bigint): number {
+    return this.#spans.countBehind(id);
   }
 
   /** The lease that is due first, or undefined when there is none. */
@@ -122,6 +129,7 @@ export class LeaseBook {
       heapIndex: heap.length,
     };
     this.#leases.add(nameOf(id), lease);
+    this.#spans.add(id);
     if (heap.push(lease) === 1) this.#heaps.set(owner, heap);
     rise(heap, lease);
     return lease;
@@ -144,6 +152,7 @@ export class LeaseBook {
 
   remove(lease: Lease): void {
     this.#leases.delete(nameOf(lease.id));
+    this.#spans.remove(lease.id);
     const heap = this.#heaps.get(lease.owner);
     assert(heap !== undefined, "a lease in the book is in a heap");
     const last = heap.pop()!;
@@ -195,6 +204,7 @@ export class LeaseBook {
 
   clear(): void {
     this.#leases.clear();
+    this.#spans.clear();
     this.#heaps.clear();
     this.#strays.clear();
   }

@@ -163,6 +163,8 @@ export class LeaseTerms {
       const id = (BigInt(this.#nowMs) << 20n) + BigInt(this.#rows.nextNumber(RowTable.lease));
       const positive = BigInt.asUintN(63, id);
       if (this.#book.get(positive) === undefined && !this.#book.hasStrays(positive)) return positive;
+      // Uses up as many numbers as if each were tried: versions must agree on that.
+      this.#rows.count += this.#book.takenBehind(positive);
     }
   }
 
