@@ -104,6 +104,12 @@ export const LOG_LINES: readonly Explanation[] = [
     action: "correct storage.etcd in its config, or make room on the disk",
   },
   {
+    name: "the etcd beside this master is behind",
+    means:
+      "it lacks revisions that the master had half a minute ago. The master itself is well, and says when the copy keeps up again",
+    action: "take no snapshot of the copy meanwhile. If it stays so: a faster disk, or fewer writes",
+  },
+  {
     name: "certificates of the client port end soon",
     means: "within 30 days; then no client reaches this master any more",
     action: "kmmr certificates renew, and copy the new ones to the hosts",

@@ -205,6 +205,7 @@ test("an etcd beside a master has the same revisions, leases and compactions, an
     execFileSync(etcdctl!, ["--endpoints", beside.endpoint, "snapshot", "save", saved], { stdio: "ignore" });
     const told = execFileSync(join(dirname(etcd!), "etcdutl"), ["snapshot", "status", saved, "-w", "json"]);
     assert.equal(JSON.parse(told.toString()).revision, revision);
+    assert.match(await master.metrics(), /^kmmr_etcd_copy_behind_revisions 0$/m);
     const left = await beside.call(rpcs.leaseTimeToLive, { ID, keys: true });
     assert.deepEqual(left.keys, ["leased"]);
     assert.ok(left.TTL! > 1e9, "it ends no lease by itself");

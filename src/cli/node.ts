@@ -161,6 +161,7 @@ async function runNode(options: NodeOptions): Promise<void> {
       store: () => opened.store,
       logger: logger.component("etcd"),
     });
+    opened.metrics.add(mirror.metric);
     mirror.start();
   }
   if (options.supervised === true) reportChanges(opened);

@@ -71,6 +71,11 @@ export const NOTICES = [
     action: "nothing",
   },
   {
+    name: "the etcd beside this master keeps up again",
+    means: "it was behind, and now has all that the master had half a minute ago",
+    action: "nothing",
+  },
+  {
     name: "the log is written through the page cache",
     means: "this file system has no direct writes. The log is as safe, and may be slower",
     action: "nothing",

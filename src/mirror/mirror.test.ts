@@ -39,3 +39,37 @@ test("a master goes on where no file is left to start its etcd with", async (con
   const { stdout } = await promisify(execFile)("sh", ["-c", limited, process.execPath, script]);
   assert.match(stdout, /EMFILE/);
 });
+
+test("log and metric tell of a copy that is behind, the log once, and not of one that is only busy", async (context) => {
+  context.mock.timers.enable({ apis: ["setInterval"] });
+  const said: string[] = [];
+  const say = (message: string) => said.push(message.replace("the etcd beside this master ", ""));
+  let store: Store | undefined;
+  const mirror = new Mirror({
+    program: "none",
+    folder: tmpdir(),
+    store: () => store,
+    logger: { info: say, warn: say },
+  });
+  context.after(() => mirror.stop());
+  mirror.start();
+  /** There is a state only meanwhile, so that no etcd is started. */
+  const look = (master: number, copy: number) => {
+    store = { revision: master } as Store;
+    Object.defineProperty(mirror, "revision", { value: copy, configurable: true });
+    context.mock.timers.tick(30_000);
+    const [sample] = mirror.metric.samples("");
+    store = undefined;
+    return [sample?.value, ...said.splice(0)];
+  };
+  assert.deepEqual(mirror.metric.samples(""), []);
+  assert.deepEqual(look(100, 90), [10]);
+  assert.deepEqual(look(200, 190), [10]);
+  assert.deepEqual(look(300, 199), [101, "is behind"]);
+  assert.deepEqual(look(400, 250), [150]);
+  assert.deepEqual(look(400, 0), [400]);
+  assert.deepEqual(look(500, 490), [10, "keeps up again"]);
+  assert.deepEqual(look(480, 490), [0]);
+  await mirror.stop();
+  assert.deepEqual(look(900, 1), [899]);
+});

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { CallError, type EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
+import type { ComputedMetric } from "../gateway/metrics.ts";
 import { type HistoryHash, historyHash } from "../gateway/snapshot/history-hash.ts";
 import { FILE_VERSION, LONGEST_TTL_SECONDS, SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
 import type { StoredRecord } from "../store/record.ts";
@@ -15,6 +16,7 @@ import type { Store } from "../store/store.ts";
 import { StoreError } from "../store/types.ts";
 import { differingKeys, keysChangedIn, namesOf } from "./differing-keys.ts";
 import { EtcdProcess, EtcdProcessError } from "./etcd-process.ts";
+import { lagMetric, logLag, type MirrorLogger } from "./lag.ts";
 import { hasPutAfterDeletion, requestsOf } from "./revision-requests.ts";
 
 /** Where nothing happens it looks so often. */
@@ -42,15 +44,15 @@ export interface MirrorOptions {
   readonly folder: string;
   /** What the masters have agreed on, as this one has it; undefined while that is no whole state. */
   readonly store: () => Store | undefined;
-  readonly logger: {
-    info(message: string, fields?: Readonly<Record<string, unknown>>): void;
-    warn(message: string, fields?: Readonly<Record<string, unknown>>): void;
-  };
+  readonly logger: MirrorLogger;
 }
 
 export class Mirror {
   readonly #options: MirrorOptions;
   readonly #etcd: EtcdProcess;
+  readonly #revisions = () => ({ master: this.#options.store()?.revision, copy: this.revision });
+  readonly metric: ComputedMetric = lagMetric(this.#revisions);
+  #lagTimer: NodeJS.Timeout | undefined;
   #isStopped = false;
   /** Since it followed last. */
   #failures = 0;
@@ -80,11 +82,13 @@ export class Mirror {
   }
 
   start(): void {
+    this.#lagTimer = logLag(this.#revisions, this.#options.logger);
     this.#done = this.#run();
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
+    clearInterval(this.#lagTimer);
     // What waits for an answer of it does not any more.
     await this.#etcd.stop();
     await this.#done;

@@ -40,7 +40,11 @@ export function mirrored(context: TestContext, program: string, meanwhile = (_re
       meanwhile(mirror.revision);
       return store;
     },
-    logger: { info: () => {}, warn: (_, fields) => reasons.push(fields?.why) },
+    // On a busy machine it may be behind, which is no failure.
+    logger: {
+      info: () => {},
+      warn: (line, fields) => line.endsWith("is behind") || reasons.push(fields?.why),
+    },
   });
   const beside = new EtcdClient(`unix://${join(folder, "client.sock")}`, {}, 20_000);
   context.after(async () => {

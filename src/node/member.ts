@@ -72,7 +72,7 @@ export class Member {
   readonly #peerLinks: PeerLinks;
   readonly #backend: ReplicaBackend;
   readonly #compaction: AutoCompaction;
-  readonly #metrics: Metrics;
+  readonly metrics: Metrics;
   readonly #traceLog: TraceLog;
   readonly #findings: StateFindings;
   readonly #gateway: Gateway;
@@ -161,13 +161,13 @@ export class Member {
     this.#findings = new StateFindings(() => this.#replica.inspection);
     this.#roster = new Roster(files.genesis, state.made);
     this.#traceLog = new TraceLog(logger, config.log.level === "debug", (index) => this.#nameOf(index));
-    this.#metrics = this.#createMetrics();
+    this.metrics = this.#createMetrics();
     this.#log = new DurableLog(log, logger, {
       stateFlushed: () => this.#state.engine.flushed(),
-      synced: (durationMs) => this.#metrics.logSynced(durationMs),
+      synced: (durationMs) => this.metrics.logSynced(durationMs),
       fatal: (error) => this.#fatal(error),
     });
-    this.#state.engine.onWritten = (durationMs) => this.#metrics.stateWritten(durationMs);
+    this.#state.engine.onWritten = (durationMs) => this.metrics.stateWritten(durationMs);
     this.#backend = this.#createBackend();
     this.#compaction = new AutoCompaction(this.#backend, config.autoCompactionSeconds, logger);
     this.#peerLinks = new PeerLinks({
@@ -179,7 +179,7 @@ export class Member {
       trace: (event) => this.#trace(event),
       input: (input) => this.#loop.input(input),
     });
-    registerLinkMetrics(this.#metrics.registry, {
+    registerLinkMetrics(this.metrics.registry, {
       nameOf: (index) => this.#nameOf(index),
       stats: () => this.#peerLinks.links.stats(),
       budgets: (index) => this.#replica.budgetCounts(index),
@@ -188,11 +188,11 @@ export class Member {
     const listen = parseEndpoint(config.client.listen)!;
     const gatewayLog = logger.component("gateway");
     this.#gateway = new Gateway({
-      complaints: () => this.#metrics.complaints.recent(),
+      complaints: () => this.metrics.complaints.recent(),
       backend: this.#backend,
       listen,
       tls: readClientTls(config.client),
-      registry: this.#metrics.registry,
+      registry: this.metrics.registry,
       tokens: readTokens(config),
       bcryptCost: config.bcryptCost,
       limits: gatewayLimitsOf(config),
@@ -201,7 +201,7 @@ export class Member {
         error: (details, message) => gatewayLog.error(message, { ...details }),
       },
     });
-    this.#metricsListener = metricsListener(this.#backend, this.#metrics.registry, (err) =>
+    this.#metricsListener = metricsListener(this.#backend, this.metrics.registry, (err) =>
       gatewayLog.error("a connection met a fault of this process", { err }),
     );
     if (config.console.listen !== undefined) {
@@ -261,7 +261,7 @@ export class Member {
       readMode: this.#config.readMode,
       overloaded: () => this.#log.overloaded,
       requestFailed: (count) => {
-        this.#metrics.requestFailed(count);
+        this.metrics.requestFailed(count);
         this.#page?.requestFailed(count);
       },
     });
@@ -282,7 +282,7 @@ export class Member {
         trace: (event) => this.#trace(event),
         tick: (now) => this.#tick(now.monotonicMs),
         slowTurn: (durationMs) => {
-          this.#metrics.slowTurn();
+          this.metrics.slowTurn();
           this.#logger.warn("the process was held up", { durationMs: Math.round(durationMs) });
         },
         fatal: (error) => this.#fatal(error),
@@ -309,7 +309,7 @@ export class Member {
   }
 
   #trace(event: TraceEvent): void {
-    this.#metrics.trace(event);
+    this.metrics.trace(event);
     this.#traceLog.write(event);
     this.#findings.trace(event);
     this.#page?.trace(event);

@@ -6,7 +6,7 @@ import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import { DurationHistogram } from "../base/duration-histogram.ts";
 import { DUTIES, FAULT_KINDS } from "../consensus/fault.ts";
 import { faultsTolerated } from "../consensus/membership.ts";
-import { registerComputed } from "../gateway/metrics.ts";
+import { type ComputedMetric, registerComputed } from "../gateway/metrics.ts";
 import type { TraceEvent } from "../replica/contract.ts";
 import { RESTRAINTS, type Restraint } from "../replica/overview.ts";
 import { Complaints } from "./complaints.ts";
@@ -292,6 +292,11 @@ export class Metrics {
         break;
       default:
     }
+  }
+
+  /** One of what runs beside the master. */
+  add(metric: ComputedMetric): void {
+    registerComputed(this.registry, metric);
   }
 
   requestFailed(count = 1): void {
