@@ -2,13 +2,15 @@
  * Which spans of 8, 64, 512, … ids are all taken; each begins at a multiple of its size. Who looks for a free id passes them at
  * once: a leader knows where the store will look, and can take a million there. Follows from the ids alone, and is no part of the state.
  */
+import { LargeMap } from "./large-map.ts";
+
 const BITS = 3n;
 const PARTS = 1n << BITS;
 
 export class FullSpans {
   readonly #isTaken: (id: bigint) => boolean;
   /** The numbers of full spans, those of 8 first. Ids that lie apart, as ordinary ones do, take no room here. */
-  readonly #levels: Set<string>[] = [];
+  readonly #levels: LargeMap<string, true>[] = [];
 
   constructor(isTaken: (id: bigint) => boolean) {
     this.#isTaken = isTaken;
@@ -17,7 +19,7 @@ export class FullSpans {
   add(id: bigint): void {
     for (let level = 0, part = id; this.#areOthersFull(level, part); level++) {
       part >>= BITS;
-      (this.#levels[level] ??= new Set()).add(nameOf(part));
+      (this.#levels[level] ??= new LargeMap()).add(nameOf(part), true);
     }
   }
 
@@ -25,7 +27,7 @@ export class FullSpans {
   #areOthersFull(level: number, part: bigint): boolean {
     for (let flip = 1n; flip < PARTS; flip++) {
       const other = part ^ flip;
-      if (!(level === 0 ? this.#isTaken(other) : this.#levels[level - 1]!.has(nameOf(other)))) return false;
+      if (!(level === 0 ? this.#isTaken(other) : this.#levels[level - 1]!.get(nameOf(other)))) return false;
     }
     return true;
   }
@@ -42,7 +44,7 @@ export class FullSpans {
   countBehind(id: bigint): number {
     let bits = 0n;
     for (const full of this.#levels) {
-      if (!full.has(nameOf(id >> (bits + BITS)))) break;
+      if (!full.get(nameOf(id >> (bits + BITS)))) break;
       bits += BITS;
     }
     return Number(~id & ((1n << bits) - 1n));

@@ -24,3 +24,21 @@ test("a large map agrees with a plain one over many parts", () => {
   assert.equal(large.size, 0);
   for (const key of plain.keys()) assert.equal(large.get(key), undefined);
 });
+
+test("a key that comes and goes leaves few dead entries in V8's table", (context) => {
+  const large = new LargeMap<number, number>(3000);
+  const count = 10_000;
+  const { mock } = context.mock.method(Map.prototype, "delete");
+  for (let i = 0; i < count; i++) {
+    for (const key of [-1, i]) {
+      large.add(key, 0);
+      large.delete(key);
+    }
+    if (i % 2 === 0) large.add(i, i);
+  }
+  mock.restore();
+  assert.equal(mock.calls.filter((call) => call.arguments[0] === -1).length, 1);
+  assert.ok(mock.callCount() > count / 2, "the room of those that have gone is given back");
+  assert.equal(large.size, count / 2);
+  for (let i = -1; i < count; i++) assert.equal(large.get(i), i % 2 === 0 ? i : undefined);
+});
