@@ -1,6 +1,6 @@
 /** What a master still does in a view that has ended (succession.ts). */
 import type { Membership } from "../consensus/membership.ts";
-import type { Message } from "../consensus/messages.ts";
+import { encodeMessage, type Message } from "../consensus/messages.ts";
 import type { Now, ReplicaOutput } from "./contract.ts";
 import { wrap } from "./envelope.ts";
 import type { Replica } from "./replica.ts";
@@ -8,7 +8,7 @@ import type { StateServer } from "./state-server.ts";
 
 /** For so long after a view has ended its decisions are kept for members that are late, as far as memory or log have them. */
 export const KEPT_MS = 60_000;
-/** A member that was removed tells the others so often how its view ended. */
+/** A member that was removed and the others tell each other so often that its view has ended. */
 export const TELL_ENDING_MS = 1_000;
 
 /** Questions of late members that are answered. */
@@ -17,6 +17,18 @@ export const ANSWERED: ReadonlySet<Message["type"]> = new Set([
   "acceptRequest",
   "stateRequest",
 ]);
+
+/**
+ * A heartbeat for those that were removed, which says no more than where the view of this replica began. It proves nothing:
+ * they ask then, as all do that are late. Undefined in the first view, and without a state.
+ */
+export function farewell({ seat, cluster }: Replica): Uint8Array | undefined {
+  const { viewId } = seat.membership;
+  const decided = cluster.views.startOf(viewId);
+  if (decided === 0) return undefined;
+  const blank = { regency: 1, timeMs: 0, machineMs: 0, execution: undefined, held: [] };
+  return wrap(viewId, encodeMessage({ type: "heartbeat", decided, ...blank }));
+}
 
 export interface EndedView {
   readonly membership: Membership;

@@ -15,7 +15,7 @@ import { laneFor } from "../consensus/outbox.ts";
 import { Store } from "../store/store.ts";
 import { Announcements } from "./announcements.ts";
 import type { LogRecovery, MemberIndex, Now, ReplicaInput, ReplicaOutput } from "./contract.ts";
-import { ANSWERED, type EndedView, KEPT_MS, serveState, TELL_ENDING_MS } from "./ended-views.ts";
+import { ANSWERED, type EndedView, farewell, KEPT_MS, serveState, TELL_ENDING_MS } from "./ended-views.ts";
 import { type Envelope, isPlain, unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
 import { fitsEndedView, outward } from "./outward.ts";
 import { type Ending, Replica } from "./replica.ts";
@@ -119,24 +119,10 @@ export class Succession {
     const { makeReplica = (of) => new Replica(of), told, ...config } = this.#config;
     const self = membership.seatOf(config.self);
     const ofView = { membership, self, recovery, log: readerOfView(config.log, membership.viewId) };
-    return { membership, signed, members, replica: makeReplica({ ...config, ...ofView, store: this.store }) };
-  }
-
-  /**
-   * What the log has of a view. Where some of it may be lost, there may have been more of this one; not where the others were
-   * asked since, and what may be forgotten ends in the view before.
-   */
-  #recoveryOf(viewId: number): LogRecovery {
-    const { recovery } = this.#config;
-    const { nextSequence, mayHaveForgotten } = this.#seat.replica;
-    const { newestView, endsOnProbation } = this.#log;
-    const isInLog = viewId <= newestView;
-    const records = isInLog ? this.#log.recordsOf(viewId) : [];
-    // Who began behind its log is past that here: from its newest view on the log speaks for itself.
-    const reachesLog = this.membership.viewId < newestView && viewId >= newestView;
-    const isWhole = reachesLog && recovery.state === "clean" && !endsOnProbation;
-    const state = mayHaveForgotten && !isWhole ? "uncertain" : isInLog ? recovery.state : "fresh";
-    return { records, nextSequence, state };
+    const replica = makeReplica({ ...config, ...ofView, store: this.store });
+    if (this.#log.wasOnProbationBackIn(membership.viewId)) replica.keepProbation();
+    if (this.#log.isWholeAfter(membership.viewId)) replica.confineProbation();
+    return { membership, signed, members, replica };
   }
 
   /** Enters the view that follows, once the one before has ended here. */
@@ -148,7 +134,7 @@ export class Succession {
     this.#announcements.forget(viewId);
     const decisions = { type: "decisions", first, instances: [instance], links: [], certificate } as const;
     const message = encodeMessage(decisions).slice();
-    let recovery = this.#recoveryOf(viewId);
+    let recovery = this.#log.recoveryOf(viewId, before.replica);
     const isInLog = viewId <= this.#log.newestView;
     if (!isInLog) {
       const { appended, first: record } = this.#log.begin(viewId, message);
@@ -178,7 +164,12 @@ export class Succession {
       return;
     }
     const before = this.replica;
-    this.#seat = this.#take(membership, signed, change.members, this.#recoveryOf(membership.viewId));
+    this.#seat = this.#take(
+      membership,
+      signed,
+      change.members,
+      this.#log.recoveryOf(membership.viewId, before),
+    );
     this.replica.takeProofs(before);
     this.#begin(now, out);
   }
@@ -192,6 +183,7 @@ export class Succession {
 
   #leave(viewId: number, out: ReplicaOutput[]): void {
     this.#isRemoved = true;
+    this.#toldAllAtMs = 0;
     this.#seat.replica.giveUp(out);
     out.push({ type: "trace", event: { kind: "view", viewId, isMember: false } });
   }
@@ -221,7 +213,7 @@ export class Succession {
       serveState(this.#log.past, this.replica, now, out);
     }
     if (input.type === "tick") {
-      if (this.#isRemoved) this.#tellEnding(now, out);
+      this.#tellEnding(now, out);
       this.#forget(now);
       const turn = this.#announcements.nextTurn(this.membership, now.monotonicMs);
       if (turn !== undefined) out.push({ type: "trace", event: { kind: "announced", viewId: turn } });
@@ -241,14 +233,19 @@ export class Succession {
     if (monotonicMs > this.#startedAtMs + KEPT_MS) this.#log.forgetPast();
   }
 
-  /** Perhaps nobody else that is correct has seen its last view end: then the others wait for this one. */
+  /**
+   * One that was removed tells all: perhaps nobody else that is correct has seen its last view end, and they wait for this one.
+   * One that stays tells those that were removed, for they get no heartbeats.
+   */
   #tellEnding({ monotonicMs }: Now, out: ReplicaOutput[]): void {
+    if (monotonicMs - this.#toldAllAtMs < TELL_ENDING_MS) return;
     const { ending } = this.#log;
-    if (ending === undefined || monotonicMs - this.#toldAllAtMs < TELL_ENDING_MS) return;
     this.#toldAllAtMs = monotonicMs;
-    const bytes = wrap(ending.viewId, ending.message);
+    const bytes = this.#isRemoved ? ending && wrap(ending.viewId, ending.message) : farewell(this.replica);
+    if (bytes === undefined) return;
     for (const to of this.#linked) {
-      if (!this.#isShutOut(to)) out.push({ type: "send", to, lane: "bulk", bytes });
+      const isMeant = this.#isRemoved || this.membership.seatOf(to) < 0;
+      if (isMeant && !this.#isShutOut(to)) out.push({ type: "send", to, lane: "bulk", bytes });
     }
   }
 

@@ -4,11 +4,12 @@ import { readIf } from "../base/codec.ts";
 import { probationIn } from "../consensus/log-records.ts";
 import type { LogReader } from "../consensus/past-bodies.ts";
 import type { Store } from "../store/store.ts";
-import type { LogRecord, ReplicaConfig } from "./contract.ts";
+import type { LogRecord, LogRecovery, ReplicaConfig } from "./contract.ts";
 import { certifiedEnd, unsignedEnd, unwrap, wrapEnding } from "./envelope.ts";
 import { PastDecisions } from "./past-decisions.ts";
 import { PastView } from "./past-view.ts";
 import { ROW_NAME } from "./position-row.ts";
+import type { Replica } from "./replica.ts";
 import type { Views } from "./views.ts";
 
 type LogConfig = Pick<ReplicaConfig, "hasher" | "verifier" | "recovery">;
@@ -36,6 +37,8 @@ export class ViewLog {
   newestView = 1;
   /** The last word of those records, in whichever view: after a crash the state may be in another one. */
   endsOnProbation = false;
+  /** The view that was the newest when this master was last on probation in an earlier one. */
+  #probationBefore = 0;
   /** How a view ended, as a message of it. */
   #ending: { readonly viewId: number; readonly cid: number; readonly message: Uint8Array } | undefined;
   /** That view, where this master has restarted since. */
@@ -56,12 +59,15 @@ export class ViewLog {
   /** Notes on the way which view is the newest one, and what is known of the one before. */
   *#read(viewId: number): Generator<LogRecord> {
     const decisions = new PastDecisions();
+    let newestSoFar = 1;
     for (const { sequence, record } of this.#config.recovery.records) {
       const envelope = unwrap(record);
       if (envelope.type === "announcement") continue;
-      this.newestView = Math.max(this.newestView, envelope.viewId);
+      newestSoFar = Math.max(newestSoFar, envelope.viewId);
+      this.newestView = Math.max(this.newestView, newestSoFar);
       const onProbation = envelope.type === "ofView" ? probationIn(envelope.bytes) : undefined;
       this.endsOnProbation = onProbation ?? this.endsOnProbation;
+      if (onProbation && envelope.viewId < newestSoFar) this.#probationBefore = newestSoFar;
       if (envelope.type === "ending" && envelope.viewId === viewId + 1) {
         // A crash took the end of the state: this member has to leave the view once more, and may be alone in it.
         yield { sequence, record: certifiedEnd(envelope.bytes) };
@@ -100,6 +106,32 @@ export class ViewLog {
     if ((first?.sequence ?? 1) <= 1) return false;
     for (const _ of this.recordsOf(viewId));
     return this.newestView > viewId;
+  }
+
+  /** Whether it was on probation when it went through ended views again, and this is one of them. That never ends there. */
+  wasOnProbationBackIn(viewId: number): boolean {
+    return viewId < this.#probationBefore;
+  }
+
+  /** Whether the log has a later view, and all that was promised from its newest one on. */
+  isWholeAfter(viewId: number): boolean {
+    return viewId < this.newestView && this.#config.recovery.state === "clean" && !this.endsOnProbation;
+  }
+
+  /**
+   * What the log has of a view. Where some of it may be lost, there may have been more of this one; not where the others were
+   * asked since, and what may be forgotten ends in the view before.
+   * @param before the replica of the view that is left for it
+   */
+  recoveryOf(viewId: number, before: Replica): LogRecovery {
+    const { recovery } = this.#config;
+    const { nextSequence, mayHaveForgotten, seat } = before;
+    const isInLog = viewId <= this.newestView;
+    const records = isInLog ? this.recordsOf(viewId) : [];
+    // Who began behind its log is past that here: from its newest view on the log speaks for itself.
+    const isWhole = viewId >= this.newestView && this.isWholeAfter(seat.membership.viewId);
+    const state = mayHaveForgotten && !isWhole ? "uncertain" : isInLog ? recovery.state : "fresh";
+    return { records, nextSequence, state };
   }
 
   /** Reads how the view ended that was this master's last one. */
