@@ -49,7 +49,7 @@ import { Lag, Timers } from "./timers.ts";
 import { Turns } from "./turns.ts";
 import type { Value } from "./value.ts";
 import { VoteArchive } from "./vote-archive.ts";
-import { UNITS_PER_SECOND, WorkBudget } from "./work-budget.ts";
+import { CAPACITY_UNITS, UNITS_PER_SECOND, WorkBudget } from "./work-budget.ts";
 
 /** Why a leader is replaced against which there is a proof. */
 export const CAUGHT = "the leader was caught lying";
@@ -207,11 +207,11 @@ export class Core {
     this.history = new DecisionHistory(config.membership, this.checker, this.pastBodies, (member) => {
       this.suspect(member, "bad signature on a counted ACCEPT");
     });
-    this.budget = new WorkBudget(seats);
+    this.budget = new WorkBudget(n, CAPACITY_UNITS, seats - n);
     this.originBudget = new WorkBudget(n);
     this.unnamedBudget = new WorkBudget(n);
     // What is saved up can be spent at once, between votes.
-    this.logBudget = new WorkBudget(seats, UNITS_PER_SECOND);
+    this.logBudget = new WorkBudget(n, UNITS_PER_SECOND, seats - n);
     this.fastPolicy = new FastPolicy(n, config.options.fastWaitMs);
     this.watch = new LeaderWatch(n);
     this.pace = new Pace(n, this.membership.f, this.options.paceLoadBytes, this.application.effortBytesOf);

@@ -11,12 +11,14 @@ import type { Core } from "./core.ts";
 const HANDED_ON_TIMES = 2;
 /** Who is more instances behind gets decisions beside all that is new. */
 const BEHIND_INSTANCES = 8;
+/** Of the thread, for all learners on each of the two lanes: together as much as one member can take. */
+const LEARNERS_SHARE = 1 / 6;
 
-/** What a peer may send more, on each lane; one of the two is infinite. */
+/** What a peer may send more, on each lane. For a member one of the two is infinite. */
 export interface Ration {
   /** Beside RATION_BYTES_PER_SECOND. */
   readonly sizeBytes: number;
-  /** Time that this member may spend on reading it, beside RATION_MS_PER_SECOND. */
+  /** Time that this member may spend on reading it, beside RATION_MS_PER_SECOND; below zero where that is too much. */
   readonly timeMs: number;
 }
 
@@ -33,13 +35,24 @@ export function takeRations(core: Core, isServing: boolean, elapsedMs: number): 
   const earned = (ownBytes: number) =>
     isByTime ? byTime : byBytes(spareBytes + ownBytes + HANDED_ON_TIMES * (decidedBytes - ownBytes));
   // Learners have nothing large to tell a member that is behind, and there may be many of them.
-  const rations = new Map(membership.learners.map((number) => [number, isByTime ? byBytes(0) : earned(0)]));
+  const sizeBytes = isByTime ? 0 : earned(0).sizeBytes;
+  const timeMs = learnerTimeMs(membership.learners.length, elapsedMs);
+  const rations = new Map<number, Ration>(
+    membership.learners.map((number) => [number, { sizeBytes, timeMs }]),
+  );
   for (let place = 0; place < membership.n; place++) {
     const peer = peers[place]!;
     rations.set(membership.numberOf(place), peer.isShutOut ? byBytes(0) : earned(peer.decidedSizeBytes));
     peer.decidedSizeBytes = 0;
   }
   return rations;
+}
+
+/** What each of so many learners gets. One alone is bounded as a member is. */
+function learnerTimeMs(learners: number, elapsedMs: number): number {
+  if (learners <= 1) return Number.POSITIVE_INFINITY;
+  // Over a long start or stall a link has not earned what would be taken back here.
+  return (LEARNERS_SHARE / learners - RATION_MS_PER_SECOND / 1_000) * Math.min(elapsedMs, 1_000);
 }
 
 function byBytes(sizeBytes: number): Ration {

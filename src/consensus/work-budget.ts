@@ -3,14 +3,17 @@
  * or read its state, and a peer that sends such ones without end must not keep it from serving the others.
  *
  * The unit is one signature check, or what takes about as long.
+ *
+ * Any number of learners may lie, so all of them together earn and save what one member does.
  */
 
 /** Saved up at most: several leader changes of the largest cluster, one right after the other. */
-const CAPACITY_UNITS = 8192;
+export const CAPACITY_UNITS = 8192;
 /** Earned in a second: about a tenth of a processor. */
 export const UNITS_PER_SECOND = 1024;
 
 export class WorkBudget {
+  readonly #n: number;
   readonly #capacityUnits: number;
   /** What each peer has left; below zero when its last message cost more. */
   readonly #left: number[];
@@ -18,13 +21,17 @@ export class WorkBudget {
   readonly #refused: number[];
   readonly #usedUp: number[];
 
-  /** @param capacityUnits saved up at most */
-  constructor(n: number, capacityUnits: number = CAPACITY_UNITS) {
+  /**
+   * @param capacityUnits saved up at most
+   * @param learners their places are behind those of the `n` members
+   */
+  constructor(n: number, capacityUnits: number = CAPACITY_UNITS, learners = 0) {
+    this.#n = n;
     this.#capacityUnits = capacityUnits;
-    this.#left = new Array(n).fill(capacityUnits);
-    this.#countedAtMs = new Array(n).fill(0);
-    this.#refused = new Array(n).fill(0);
-    this.#usedUp = new Array(n).fill(0);
+    this.#left = new Array(n + learners).fill(capacityUnits).fill(capacityUnits / learners, n);
+    this.#countedAtMs = new Array(n + 1).fill(0);
+    this.#refused = new Array(n + learners).fill(0);
+    this.#usedUp = new Array(n + learners).fill(0);
   }
 
   /** Times that a peer had nothing left. */
@@ -38,9 +45,23 @@ export class WorkBudget {
   }
 
   #earn(peer: number, monotonicMs: number): void {
-    const earned = ((monotonicMs - this.#countedAtMs[peer]!) * UNITS_PER_SECOND) / 1000;
-    this.#countedAtMs[peer] = monotonicMs;
-    this.#left[peer] = Math.min(this.#capacityUnits, this.#left[peer]! + Math.max(earned, 0));
+    const earner = Math.min(peer, this.#n);
+    const earned = (Math.max(monotonicMs - this.#countedAtMs[earner]!, 0) * UNITS_PER_SECOND) / 1000;
+    this.#countedAtMs[earner] = monotonicMs;
+    if (peer < this.#n) this.#left[peer] = Math.min(this.#capacityUnits, this.#left[peer]! + earned);
+    else if (earned > 0) this.#shareOut(earned);
+  }
+
+  /** In equal parts to the learners that have spent something: none can take another's, and an idle one takes nothing. */
+  #shareOut(units: number): void {
+    const left = this.#left;
+    const mostUnits = this.#capacityUnits / (left.length - this.#n);
+    let wanting = 0;
+    for (let seat = this.#n; seat < left.length; seat++) if (left[seat]! < mostUnits) wanting += 1;
+    if (wanting === 0) return;
+    for (let seat = this.#n; seat < left.length; seat++) {
+      left[seat] = Math.min(mostUnits, left[seat]! + units / wanting);
+    }
   }
 
   /** What the peer has left; below zero in debt. */

@@ -6,7 +6,7 @@ import type { Verifier } from "../base/crypto.ts";
 import { CertificateChecker } from "../consensus/certificates.ts";
 import type { Membership } from "../consensus/membership.ts";
 import type { Message } from "../consensus/messages.ts";
-import { WorkBudget } from "../consensus/work-budget.ts";
+import { CAPACITY_UNITS, WorkBudget } from "../consensus/work-budget.ts";
 import type { KeptCheckpoint } from "../store/kept-checkpoint.ts";
 import type { Store } from "../store/store.ts";
 import type { MemberIndex } from "./contract.ts";
@@ -37,7 +37,7 @@ export class PastView {
     const { membership, verifier } = options;
     this.#options = options;
     this.#checker = new CertificateChecker(membership, verifier);
-    this.#budget = new WorkBudget(membership.n + membership.learners.length);
+    this.#budget = new WorkBudget(membership.n, CAPACITY_UNITS, membership.learners.length);
     this.membership = membership;
     this.stateServer = new StateServer(options.store, this.#budget, (cid) => cid === this.#checkpoint?.cid);
   }
