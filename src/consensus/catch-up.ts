@@ -28,8 +28,6 @@ const UNUSED_RUN_UNITS = 128;
 /** Of the same units: what it takes to read a decision from the log, and one more for so many bytes, for which the disk may be waited. */
 const LOG_READ_UNITS = 1 / 2;
 const LOG_READ_BYTES_PER_UNIT = 32 * 1024;
-/** A learner that has less left is short of budget. */
-const LEARNER_RESERVE_UNITS = 128;
 /** A member this far behind asks at once. */
 const FAR_BEHIND = 64;
 /** So does one that trails for so many times its usual wait: a liar can feed it one decision at a time. */
@@ -157,10 +155,7 @@ function answer(core: Core, to: number): void {
   const first = core.askedFrom[to]!;
   const learner = core.learners[to - core.membership.n];
   if (first > core.lastDecided) return;
-  if (
-    learner !== undefined &&
-    (first === 0 || core.monotonicMs - learner.answeredAtMs < intervalMsOf(core, to))
-  )
+  if (learner !== undefined && (first === 0 || core.monotonicMs - learner.answeredAtMs < LEARNER_INTERVAL_MS))
     return;
   if (waitsForLog(core, to, first)) return;
   if (giveDecisions(core, to, first)) {
@@ -173,11 +168,6 @@ function answer(core: Core, to: number): void {
     return;
   }
   core.askedFrom[to] = 0;
-}
-
-/** A learner that is short of its part of the budget gets fewer and longer runs. In debt it would not be heard. */
-function intervalMsOf({ budget, learners, monotonicMs }: Core, seat: number): number {
-  return LEARNER_INTERVAL_MS * (budget.left(seat, monotonicMs) < LEARNER_RESERVE_UNITS ? learners.length : 1);
 }
 
 /** Whether decisions from `first` on would be read from the log, and that peer has had its share of that for now. */

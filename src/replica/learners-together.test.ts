@@ -25,11 +25,11 @@ test("26 learners that flood get the answers of one member, and a correct one fo
   const costly = wrap(2, encodeMessage({ type: "acceptRequest", cid: 1 << 30 }));
   const fence = wrap(2, encodeMessage({ type: "fence", nonce: 1 }));
   /** Gives how many questions of one unit the first master has taken: a fence is answered while there is budget. */
-  const flood = () => {
+  const flood = (flooding = learners.slice(1)) => {
     const now = { monotonicMs: cluster.now, wallMs: 1_700_000_000_000 + cluster.now };
     return masters.map(({ succession }) => {
       let units = 0;
-      for (const from of learners.slice(1)) {
+      for (const from of flooding) {
         for (; ; units++) {
           const out: Parameters<typeof succession.step>[2] = [];
           succession.step({ type: "message", from, bytes: fence }, now, out);
@@ -40,7 +40,9 @@ test("26 learners that flood get the answers of one member, and a correct one fo
       return units;
     })[0]!;
   };
-  assert.ok(flood() <= 8 * UNITS_PER_SECOND, "what they have saved");
+  cluster.run(1_000);
+  // The correct one begins without savings, too.
+  assert.ok(flood(learners) <= 27 + 8 * UNITS_PER_SECOND, "what they have saved");
   cluster.run(1_000);
   let units = 0;
   for (let round = 0; round < 60; round++) {
@@ -50,7 +52,7 @@ test("26 learners that flood get the answers of one member, and a correct one fo
       cluster.run(10);
     }
     assert.equal(cluster.results.get(read), "fenced", `read ${round}`);
-    assert.ok(masters[0]!.replica.lastExecuted - correct.replica.lastExecuted <= 10);
+    assert.ok(masters[0]!.replica.lastExecuted - correct.replica.lastExecuted <= 10, `round ${round}`);
     units += flood();
   }
   assert.ok(units > 6 * UNITS_PER_SECOND && units <= 7 * UNITS_PER_SECOND + 26, `${units} in 7 s`);
