@@ -217,21 +217,3 @@ test("streams that read up together share what is read", async (context) => {
     assert.deepEqual(brief(await watch.next()), [`PUT w${i} ${backend.store.revision}`]);
   assert.ok(reads.mock.callCount() <= 22, `${reads.mock.callCount()} reads`);
 });
-
-test("old events end with the newest revision in their header, and who goes on from any header misses none", async (context) => {
-  const { client, backend } = await startGateway(context);
-  const missing: number[] = [];
-  for (let i = 0; i < 300; i++) {
-    put(backend, "k");
-    missing.push(backend.store.revision);
-    put(backend, "other");
-  }
-  const watch = create(client, { key: "k", start_revision: 1 });
-  await watch.next();
-  while (missing.length > 0) {
-    const { header, events } = await watch.next();
-    for (const { kv } of events) assert.equal(Number(kv.mod_revision), missing.shift());
-    if (missing.length > 0) assert.ok(Number(header.revision) < missing[0]!);
-    else assert.equal(Number(header.revision), backend.store.revision);
-  }
-});

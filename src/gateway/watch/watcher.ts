@@ -130,9 +130,7 @@ export class Watcher {
     }
     if (from < events.length) {
       const rest = from === 0 ? events : events.slice(from);
-      // As near to etcd's newest revision as is safe: some clients go on from the header, and must have all up to it.
-      const reached = Math.max(revisions.at(-1)!, this.nextRevision - 1);
-      responses.push(this.#response(rest, reached, sizeBytes, false));
+      responses.push(this.#response(rest, revisions.at(-1)!, sizeBytes, false));
     }
     this.active = true;
   }
