@@ -85,9 +85,9 @@ export class PeerLinks {
   ration(replica: Pick<Replica, "takeRations">, monotonicMs: number): void {
     for (const [peer, ration] of replica.takeRations(monotonicMs - this.#rationedAtMs)) {
       this.links.allow(peer, ration);
-      // A member that is behind rations time, and so slows down what it has asked for.
+      // A member that is behind rations time alone, and so slows down what it has asked for.
       const throttled = this.#throttled.get(peer);
-      if (throttled !== undefined && Number.isFinite(ration.timeMs)) throttled.seconds = 0;
+      if (throttled !== undefined && !Number.isFinite(ration.sizeBytes)) throttled.seconds = 0;
     }
     this.#rationedAtMs = monotonicMs;
     if (monotonicMs - this.#floodsNotedAtMs < 1_000) return;

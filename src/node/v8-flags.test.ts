@@ -125,13 +125,15 @@ test("the best compiler takes up a master's code sooner while it serves few, and
       while (!isTurbofanned(work) && calls < 20_000) Reflect.apply(work, undefined, [calls++]);
       return calls;
     };
-    const moments = [[true, 1, 0], [false, 0, 0], [true, 64, 0], [true, 0, 1_000], [true, 0, 60_000], [true, 1, 60_000, 100_000]];
+    const moments = [[true, 1, 5_000], [true, 64, 5_000], [true, 1, 15_000], [true, 1, 30_000], [false, 0, 30_000], [true, 64, 30_000], [true, 0, 31_000], [true, 0, 60_000], [true, 1, 60_000, 100_000]];
     const taken = moments.map((moment, salt) => (paceCompiler(...moment), callsTaken(salt)));
     console.log(JSON.stringify(taken));`;
   const flags = ["--allow-natives-syntax", "--no-concurrent-recompilation", "--input-type=module-typescript"];
   const cwd = fileURLToPath(new URL("../..", import.meta.url));
   const printed = execFileSync(process.execPath, [...flags, "-e", program], { cwd, encoding: "utf8" });
-  const [serving, catchingUp, crowded, justAfter, longAfter, withLargeValues] = JSON.parse(printed);
+  const [young, , stillYoung, serving, catchingUp, crowded, justAfter, longAfter, withLargeValues] =
+    JSON.parse(printed);
+  assert.ok(young > 2_000 && stillYoung > 2_000, printed);
   assert.ok(serving < 1_000 && catchingUp > 2_000, printed);
   assert.ok(crowded > 2_000 && justAfter > 2_000 && longAfter < 1_000, printed);
   assert.ok(withLargeValues > 2_000, printed);

@@ -48,6 +48,8 @@ export function setV8Flags(): void {
 const TURBOFAN_AFTER_CALLS = { busy: 3000, serving: 500 } as const;
 /** A master at which so many requests wait at once, or so many bytes for its log, counts as busy, and for so long. */
 const CROWD = { requests: 8, logBytes: 64 * 1024, lastsMs: 5000 } as const;
+/** Until a process is so old, types still change and much of what is compiled is thrown away: to hurry made its first puts half as long again. */
+const YOUNG_MS = 20_000;
 let turbofanAfterCalls: number = TURBOFAN_AFTER_CALLS.busy;
 let crowdedUntilMs = 0;
 
@@ -55,10 +57,13 @@ let crowdedUntilMs = 0;
  * A master that serves few clients has its code made quick soon: with one, half of it would else be in the slower form for minutes.
  * Not one that catches up, or has a crowd to serve or large values to store: Turbofan then took half of its processor time, and what is hot there has
  * its calls soon enough. Nor one at rest, for which nobody waits.
+ *
+ * @param nowMs since the process began
  */
 export function paceCompiler(isServing: boolean, waitingRequests: number, nowMs: number, logBytes = 0): void {
   if (waitingRequests >= CROWD.requests || logBytes >= CROWD.logBytes) crowdedUntilMs = nowMs + CROWD.lastsMs;
-  const calls = TURBOFAN_AFTER_CALLS[isServing && nowMs >= crowdedUntilMs ? "serving" : "busy"];
+  const calls =
+    TURBOFAN_AFTER_CALLS[isServing && nowMs >= Math.max(YOUNG_MS, crowdedUntilMs) ? "serving" : "busy"];
   if (calls !== turbofanAfterCalls) setFlagsFromString(`--invocation-count-for-turbofan=${calls}`);
   turbofanAfterCalls = calls;
 }
