@@ -54,3 +54,16 @@ test("a snapshot takes users and roles in parts, as they were at its beginning",
   file.release();
   assert.deepEqual([bytes.includes("name-9999"), bytes.includes("latecomer")], [true, false]);
 });
+
+test("lists for which their client has no room are refused, and its connection stays", async (context) => {
+  const { backend, client } = await startGateway(context, { limits: { clientMemorySizeBytesMax: 32 << 20 } });
+  for (const name of NAMES) backend.execute({ type: "auth", change: { type: "addRole", name } });
+  const list = () =>
+    client.unary("/etcdserverpb.Auth/RoleList", {}).then(
+      () => "listed",
+      ({ details }) => details,
+    );
+  const ends = new Set(await Promise.all(Array.from({ length: 100 }, list)));
+  ends.delete("etcdserver: too many requests");
+  assert.deepEqual([...ends], ["listed"]);
+});

@@ -20,7 +20,7 @@ import { StoreError, type StoreErrorCode } from "../../store/types.ts";
 import { listedAs, nameListedAs } from "../auth/listed-names.ts";
 import { Passwords } from "../auth/passwords.ts";
 import { nameOf } from "../auth/tokens.ts";
-import { status as refusal, STORE_STATUS, StatusError } from "../errors.ts";
+import { BACKEND_STATUS, status as refusal, STORE_STATUS, StatusError } from "../errors.ts";
 import { authRpcs } from "../messages/auth-api.ts";
 import type { Rpc, responseHeader } from "../messages/etcd-api.ts";
 import { type ServiceContext, unary } from "./context.ts";
@@ -180,7 +180,7 @@ export class AuthService {
     function* reply(call: UnaryCall): Generator<void, void, void> {
       context.access.toAdminister(call);
       // Before it is taken: thousands of calls may be at this point together.
-      call.hold(SORTED_SIZE_BYTES * context.backend.store.auth.all[kind].size);
+      holdOrRefuse(call, SORTED_SIZE_BYTES * context.backend.store.auth.all[kind].size);
       yield;
       // That may have been a long wait.
       context.access.toAdminister(call);
@@ -194,7 +194,7 @@ export class AuthService {
         const piece = encodeMessage(response, pieceOf(names));
         pieces.push(piece);
         sizeBytes += piece.length;
-        call.hold(sizeBytes);
+        holdOrRefuse(call, sizeBytes);
         yield;
       }
       call.replyInPieces(frameOfPieces(pieces));
@@ -259,4 +259,10 @@ export class AuthService {
 function found<T>(entry: T | undefined, refusal: StoreErrorCode): T {
   if (entry === undefined) throw new StoreError(refusal);
   return entry;
+}
+
+/** To hold more than its client may would cost that the connection. */
+function holdOrRefuse(call: UnaryCall, sizeBytes: number): void {
+  if (!call.seat.memory.canTake(sizeBytes)) throw new StatusError(BACKEND_STATUS.tooManyRequests);
+  call.hold(sizeBytes);
 }
