@@ -274,14 +274,13 @@ export class Core {
   }
 
   /** Appends the record that stands for all that the log before it says, but for open instances. */
-  appendState(isConfinedSaid = false): number {
+  appendState(): number {
     const { checkpoint, checkpointDecision: decision } = this;
     const { authority } = this.installed;
     const { stopTarget: stopped } = this.change;
     // What an earlier log knew of and this one does not hold must not be forgotten at the restart after next.
     const lastDecided = Math.max(this.lastDecided, this.promises.knownAtStart);
-    const { probation } = this.promises;
-    const onProbation = probation !== undefined && (isConfinedSaid || !probation.isConfined);
+    const onProbation = this.promises.probation !== undefined;
     this.promises.loggedCertificate = Math.max(this.promises.loggedCertificate, decision?.cid ?? 0);
     return this.disk.append(
       { type: "state", lastDecided, authority, stopped, onProbation, checkpoint, decision },

@@ -226,6 +226,14 @@ export function linkUp(core: Core, peer: number): void {
   resendVotes(core, peer);
 }
 
+/** At a peer's first heartbeat: when its link came up it may have been in an earlier view, and dropped the reminder. */
+function remindAgain(core: Core, peer: number): void {
+  const { heardAtMs, linkedAtMs } = core.peers[peer]!;
+  if (heardAtMs > linkedAtMs || !core.budget.allows(peer, core.monotonicMs)) return;
+  core.budget.charge(peer, LINK_UP_UNITS);
+  remind(core, peer);
+}
+
 export function linkDown(core: Core, peer: number): void {
   core.peers[peer]!.linked = false;
   core.peers[peer]!.unlinkedAtMs = core.monotonicMs;
@@ -243,6 +251,7 @@ export function onHeartbeat(core: Core, from: number, message: Heartbeat): void 
   if (execution !== undefined) {
     core.application.executionReported(from, execution.executedCid, execution.executionHash);
   }
+  if (core.viewStart > 0) remindAgain(core, from);
   core.peers[from]!.decided = decided;
   core.peers[from]!.regency = regency;
   core.peers[from]!.heardAtMs = core.monotonicMs;

@@ -4,8 +4,6 @@ import type { AcceptClaim, LoggedWrite } from "./messages.ts";
 
 /** A member that may have forgotten promises stays silent until they cannot matter any more. */
 export interface Probation {
-  /** Whether it is only for views that have ended: the log is whole in its newest one. */
-  isConfined?: boolean;
   /** Undefined until enough members have told how far promises may reach. */
   limit: { readonly cid: number; readonly regency: number } | undefined;
 }

@@ -57,8 +57,6 @@ export function decodeAppliedPosition(bytes: Uint8Array): AppliedPosition {
  * stood in the executed state alone, and a fresh member's first WRITE must find a log that is not fresh.
  */
 export function announceStart(core: Core): void {
-  // Said once, it holds for all views that have ended. The last word of the log is for the others (replica/view-log.ts).
-  if (core.promises.probation?.isConfined) core.appendState(true);
   core.promises.previousSequence = core.appendState();
   core.promises.regencySequence = core.promises.previousSequence;
   repeatVotes(core);

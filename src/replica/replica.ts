@@ -326,12 +326,6 @@ export class Replica {
     this.#core.promises.probation ??= { limit: undefined };
   }
 
-  /** Before the first step: if it is on probation, then only in views that have ended. */
-  confineProbation(): void {
-    const { probation } = this.#core.promises;
-    if (probation !== undefined) probation.isConfined = true;
-  }
-
   /** Sequence of the next record that it appends to the log. */
   get nextSequence(): number {
     return this.#core.disk.nextSequence;

@@ -32,12 +32,10 @@ function setAside(cluster: TestCluster, starts: readonly LogRecovery["state"][])
   cluster.drop = () => false;
 }
 
-test("a master whose state was set aside has its vote, however often it starts before it finds the view", () => {
-  for (const starts of [1, 2, 3]) {
-    const cluster = open();
-    setAside(cluster, new Array(starts).fill("clean"));
-    assertGoesOn(cluster, 1);
-  }
+test("a master whose state was set aside has its vote where it finds the view at its first start", () => {
+  const cluster = open();
+  setAside(cluster, ["clean"]);
+  assertGoesOn(cluster, 1);
 });
 
 test("it stays on probation where its log was uncertain at any of these starts", () => {
@@ -98,4 +96,19 @@ test("a liar makes nobody believe in a removal that was signed and never ordered
     cluster.run(200);
   }
   assertGoesOn(cluster, 3);
+});
+
+test("a master with a disk from before a change is reminded of its votes when it has found the view", () => {
+  const [cluster, copy] = [open(), open()];
+  change(cluster, 1, [0, 1, 2, 3]);
+  writeKeys(cluster, 20);
+  cluster.kill(2);
+  const { engine, log, durable, asked } = copy.nodes[2]!;
+  Object.assign(cluster.nodes[2]!, { engine, log, durable, asked });
+  // So that nothing is decided without it, which would end its probation.
+  cluster.kill(3);
+  cluster.start(2);
+  cluster.run(3_000);
+  const { membership, replica } = cluster.nodes[2]!.succession;
+  assert.deepEqual([membership.viewId, replica.hasLostPromises], [2, true]);
 });

@@ -120,8 +120,6 @@ export class Succession {
     const self = membership.seatOf(config.self);
     const ofView = { membership, self, recovery, log: readerOfView(config.log, membership.viewId) };
     const replica = makeReplica({ ...config, ...ofView, store: this.store });
-    if (this.#log.wasOnProbationBackIn(membership.viewId)) replica.keepProbation();
-    if (this.#log.isWholeAfter(membership.viewId)) replica.confineProbation();
     return { membership, signed, members, replica };
   }
 

@@ -37,8 +37,6 @@ export class ViewLog {
   newestView = 1;
   /** The last word of those records, in whichever view: after a crash the state may be in another one. */
   endsOnProbation = false;
-  /** The view that was the newest when this master was last on probation in an earlier one. */
-  #probationBefore = 0;
   /** How a view ended, as a message of it. */
   #ending: { readonly viewId: number; readonly cid: number; readonly message: Uint8Array } | undefined;
   /** That view, where this master has restarted since. */
@@ -59,15 +57,12 @@ export class ViewLog {
   /** Notes on the way which view is the newest one, and what is known of the one before. */
   *#read(viewId: number): Generator<LogRecord> {
     const decisions = new PastDecisions();
-    let newestSoFar = 1;
     for (const { sequence, record } of this.#config.recovery.records) {
       const envelope = unwrap(record);
       if (envelope.type === "announcement") continue;
-      newestSoFar = Math.max(newestSoFar, envelope.viewId);
-      this.newestView = Math.max(this.newestView, newestSoFar);
+      this.newestView = Math.max(this.newestView, envelope.viewId);
       const onProbation = envelope.type === "ofView" ? probationIn(envelope.bytes) : undefined;
       this.endsOnProbation = onProbation ?? this.endsOnProbation;
-      if (onProbation && envelope.viewId < newestSoFar) this.#probationBefore = newestSoFar;
       if (envelope.type === "ending" && envelope.viewId === viewId + 1) {
         // A crash took the end of the state: this member has to leave the view once more, and may be alone in it.
         yield { sequence, record: certifiedEnd(envelope.bytes) };
@@ -108,13 +103,8 @@ export class ViewLog {
     return this.newestView > viewId;
   }
 
-  /** Whether it was on probation when it went through ended views again, and this is one of them. That never ends there. */
-  wasOnProbationBackIn(viewId: number): boolean {
-    return viewId < this.#probationBefore;
-  }
-
   /** Whether the log has a later view, and all that was promised from its newest one on. */
-  isWholeAfter(viewId: number): boolean {
+  #isWholeAfter(viewId: number): boolean {
     return viewId < this.newestView && this.#config.recovery.state === "clean" && !this.endsOnProbation;
   }
 
@@ -129,7 +119,7 @@ export class ViewLog {
     const isInLog = viewId <= this.newestView;
     const records = isInLog ? this.recordsOf(viewId) : [];
     // Who began behind its log is past that here: from its newest view on the log speaks for itself.
-    const isWhole = viewId >= this.newestView && this.isWholeAfter(seat.membership.viewId);
+    const isWhole = viewId >= this.newestView && this.#isWholeAfter(seat.membership.viewId);
     const state = mayHaveForgotten && !isWhole ? "uncertain" : isInLog ? recovery.state : "fresh";
     return { records, nextSequence, state };
   }
