@@ -3,7 +3,7 @@ import { Worker } from "node:worker_threads";
 import { LIE_NAMES } from "../../src/lies/lies.ts";
 import type { Arena, Attack } from "./attack.ts";
 import { CLIENT_ATTACKS, type ClientAttack, type Door } from "./client-attacks.ts";
-import { fullQuota } from "./full-quota.ts";
+import { fullQuota, largeState } from "./full-quota.ts";
 import { heldRequests } from "./held-requests.ts";
 import { KEY_ATTACKS } from "./key-attacks.ts";
 import { swingingTime } from "./leases.ts";
@@ -60,6 +60,7 @@ export const ATTACKS: readonly Attack[] = [
   byClient(heldRequests),
   ...PORT_ATTACKS,
   heavyState,
+  largeState,
   fullQuota(
     CLIENT_ATTACKS.filter(({ name }) => ["unread-answers", "unfinished-requests"].includes(name)).map(
       byClient,

@@ -47,7 +47,7 @@ export async function expectTransfer({ cluster, delays }: Arena): Promise<void> 
 }
 
 /** So many bytes that a checkpoint is due every two or three seconds. */
-function keepCheckpointsComing({ cluster, target, going }: Arena): Promise<void> {
+export function keepCheckpointsComing({ cluster, target, going }: Arena): Promise<void> {
   return calling(cluster, target, async (client) => {
     while (going()) {
       await client.call(rpcs.put, { ...LARGE, value: LARGE.value.slice(0, 250_000) }).catch(unanswered);

@@ -21,7 +21,7 @@ import { type Position, Witness } from "./checkers/witness.ts";
 import { Client } from "./client.ts";
 import { SimulatedClock } from "./clock.ts";
 import { makeSigners, SimulatedHasher, type SimulatedSigner, SimulatedVerifier } from "./crypto.ts";
-import { type DiskOptions, SimulatedLog } from "./disk.ts";
+import { type DiskOptions, lagging, SimulatedLog } from "./disk.ts";
 import type { ClientRecord } from "./history.ts";
 import { Host, type HostObserver, type SimulatedReplica } from "./host.ts";
 import { CALM_NETWORK, Network } from "./network.ts";
@@ -297,7 +297,8 @@ export class Cluster {
   }
 
   #configOf(self: MemberIndex, engine: MemoryEngine, recovery: LogRecovery, incarnation: number) {
-    const { consensus: options, seed } = this.#options;
+    const { consensus: options, seed, disk } = this.#options;
+    engine.lags = lagging(this.scheduler, disk.installMs ?? 0);
     const crypto = { signer: this.#signers[self]!, verifier: this.#verifier, hasher: this.#hasher };
     // Work on checkpoints counts as quick in some runs, and as slow enough for pauses in others.
     const timed = timedAs(seed % 16);

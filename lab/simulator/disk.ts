@@ -2,12 +2,14 @@
  * The simulated write-ahead log of one member: what is appended becomes durable only with a sync that takes
  * its time, a crash loses what was not synced, and the medium may damage what was.
  */
+
 import { assert } from "../../src/base/assert.ts";
 import { RECORD_SIZE_BYTES_MAX } from "../../src/base/limits.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import { Slab } from "../../src/base/slab.ts";
 import type { LogReader } from "../../src/consensus/past-bodies.ts";
 import type { LogRecord, LogRecovery } from "../../src/replica/contract.ts";
+import { logarithmic } from "./logarithmic.ts";
 import type { Scheduler } from "./scheduler.ts";
 
 export interface DiskOptions {
@@ -19,6 +21,30 @@ export interface DiskOptions {
   readonly stallMs: number;
   /** Mean time between two flushes of the engine. */
   readonly flushMeanMs: number;
+  /** What it takes to put a transferred state in place: those of simulations are small, and real ones take up to minutes. */
+  readonly installMs?: number;
+}
+
+/** The disks of one seed. */
+export function drawDisk(prng: Prng): DiskOptions {
+  return {
+    syncMinMs: logarithmic(prng, 0.05, 2),
+    syncMeanMs: logarithmic(prng, 0.05, 10),
+    stallChance: prng.chance(0.7) ? 0 : logarithmic(prng, 0.001, 0.05),
+    stallMs: logarithmic(prng, 50, 2_000),
+    flushMeanMs: logarithmic(prng, 20, 5_000),
+    installMs: prng.chance(0.6) ? 0 : logarithmic(prng, 50, 3_000),
+  };
+}
+
+/** For `MemoryEngine.lags`: whoever asks is kept waiting for so long, each time anew. */
+export function lagging(scheduler: Scheduler, durationMs: number): () => boolean {
+  let untilMs: number | undefined;
+  return () => {
+    untilMs ??= scheduler.nowMs + durationMs;
+    if (scheduler.nowMs >= untilMs) untilMs = undefined;
+    return untilMs !== undefined;
+  };
 }
 
 /** Damage that is found when the log is opened next. */

@@ -11,7 +11,8 @@ import { AMBUSHES, type AmbushKind } from "./ambush.ts";
 import { BEHAVIOURS, type BehaviourName } from "./byzantine/catalogue.ts";
 import type { ClockOptions } from "./clock.ts";
 import { drawConsensus } from "./consensus-options.ts";
-import type { DiskDamage, DiskOptions } from "./disk.ts";
+import { type DiskDamage, type DiskOptions, drawDisk } from "./disk.ts";
+import { logarithmic } from "./logarithmic.ts";
 import { CALM_NETWORK, type NetworkOptions } from "./network.ts";
 import type { SiegePlan } from "./occasions.ts";
 import { drawScheme, type SchemeName } from "./schemes/catalogue.ts";
@@ -152,12 +153,6 @@ const TRANSFER_LIES = [
 function meanOrOff(prng: Prng, off: number, low: number, high: number): number {
   const mean = logarithmic(prng, low, high);
   return prng.chance(off) ? 0 : mean;
-}
-
-/** Between the bounds on a logarithmic scale. */
-export function logarithmic(prng: Prng, low: number, high: number): number {
-  const share = prng.u32() / 0x1_0000_0000;
-  return Math.round(low * (high / low) ** share * 100) / 100;
 }
 
 /** The options that a seed stands for. */
@@ -302,16 +297,6 @@ function drawNetwork(prng: Prng): NetworkOptions {
     ordered: prng.chance(0.5),
     noticeDelayMs: prng.chance(0.2) ? 0 : logarithmic(prng, 1, 3_000),
     inFlightMax: CALM_NETWORK.inFlightMax,
-  };
-}
-
-function drawDisk(prng: Prng): DiskOptions {
-  return {
-    syncMinMs: logarithmic(prng, 0.05, 2),
-    syncMeanMs: logarithmic(prng, 0.05, 10),
-    stallChance: prng.chance(0.7) ? 0 : logarithmic(prng, 0.001, 0.05),
-    stallMs: logarithmic(prng, 50, 2_000),
-    flushMeanMs: logarithmic(prng, 20, 5_000),
   };
 }
 

@@ -61,6 +61,12 @@ test("behaviours get the occasion that they wait for", () => {
   assert.equal(glimpse("falseChunks", 1_000).counts.starts, 5);
 });
 
+test("a state that takes longer to put in place than the others keep their decisions is taken once", () => {
+  const options = optionsOfSiege({ behaviour: "falseChunks", n: 4, attackMs: 3_000 }, 1);
+  const { counts } = new Simulation({ ...options, disk: { ...options.disk, installMs: 800 } }).run();
+  assert.equal(counts.transfers, 1);
+});
+
 test("a name that a scheme and a behaviour share is the scheme's, unless it is said otherwise", () => {
   assert.deepEqual(besiegersNamed("hiddenBundles,behaviour:hiddenBundles,twins"), [
     { scheme: "hiddenBundles" },

@@ -2,7 +2,8 @@
 import { Prng } from "../../src/base/prng.ts";
 import type { BehaviourName } from "./byzantine/catalogue.ts";
 import { isOfViews, VIEW_BEHAVIOURS } from "./byzantine/view-lies.ts";
-import { logarithmic, type SimulationOptions } from "./options.ts";
+import { logarithmic } from "./logarithmic.ts";
+import type { SimulationOptions } from "./options.ts";
 
 /** Part of the seeds with liars in which these tell one kind of lie about views. */
 const VIEW_LIE_SHARE = 0.35;

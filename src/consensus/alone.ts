@@ -2,9 +2,10 @@
  * A member that hears few others may hear liars only. They can hand on all that is decided and keep back what makes checkpoints
  * stable, so that it would never cut its log and its history. So it takes decisions up to a bound only.
  *
- * So does one that few others hear: it cannot ask for what a checkpoint lacks.
+ * So does one that few others hear: it cannot ask for what a checkpoint lacks. And one that puts a state in place, for it
+ * executes nothing.
  *
- * One that a quorum answers has no such bound: with itself that has more than f correct members, whose signatures make a checkpoint
+ * Any other that a quorum answers has no such bound: with itself that has more than f correct members, whose signatures make a checkpoint
  * stable (replica/checkpoints.ts), and which may need it to decide further instances for that.
  */
 import type { Core } from "./core.ts";
@@ -23,16 +24,17 @@ export function askWhoHears(core: Core): void {
 }
 
 /**
- * Whether this member keeps so many decisions, and so few members answer it, that it takes no further one.
+ * Whether this member keeps so many decisions, without hope of a checkpoint soon, that it takes no further one.
  *
  * @param mayEndView whether the decision may be the last of its view
  */
-export function isFullAndAlone(core: Core, mayEndView = false): boolean {
+export function isHistoryFull(core: Core, mayEndView = false): boolean {
   const { history, options, peers, self, monotonicMs: now } = core;
   if (history.sizeBytes <= options.aloneHistorySizeBytes) return false;
   // Those that have left a view are not heard in it any more, and may wait for this member in the next. A liar can say so, too.
   const isEndNear = mayEndView || core.isEndClaimed;
   if (isEndNear && history.sizeBytes <= 2 * options.aloneHistorySizeBytes) return false;
+  if (core.isInstalling && history.sizeBytes > 2 * options.aloneHistorySizeBytes) return true;
   const heard = peers.filter(
     ({ answeredAtMs }, member) => member !== self && answeredAtMs > 0 && now - answeredAtMs <= HEARD_MS,
   );

@@ -5,7 +5,7 @@
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { DECISIONS_SIZE_BYTES, MAX_CLAIMS } from "../base/limits.ts";
-import { isFullAndAlone } from "./alone.ts";
+import { isHistoryFull } from "./alone.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
 import { completeCertificate, LEARNER_INTERVAL_MS } from "./certifying.ts";
 import { compareCertified } from "./contradictions.ts";
@@ -87,7 +87,7 @@ function awaitsAnswer(core: Core): boolean {
   if (question === undefined || question.isStanding) return false;
   const waitedMs = core.monotonicMs - question.atMs;
   // It still asks now and then: the answer may be a checkpoint.
-  if (isFullAndAlone(core)) return waitedMs < DECISIONS_WAIT_MAX_MS;
+  if (isHistoryFull(core)) return waitedMs < DECISIONS_WAIT_MAX_MS;
   if (question.isHearsay && decidedByOthers(core) > core.lastDecided) return false;
   // One that cannot prove the decision has said what it is: more than f that say so will do, and the next is asked at once.
   return waitedMs < core.sources.waitMs(membersAhead(core)) && !saysDecided(core, question.member);
@@ -295,7 +295,7 @@ function takeRun(core: Core, from: number, message: Extract<Message, { type: "de
   if (first > core.lastDecided + 1 || core.disk.isBehind) return false;
   const run = checkRun(core, message);
   if (run === undefined) core.report("unsound", from, "run of decisions that is none");
-  if (run === undefined || isFullAndAlone(core, core.application.mayEndView(run.at(-1)!.bundles))) {
+  if (run === undefined || isHistoryFull(core, core.application.mayEndView(run.at(-1)!.bundles))) {
     core.budget.charge(from, UNUSED_RUN_UNITS);
     return false;
   }

@@ -1,6 +1,6 @@
 /** What an instance comes to, and how that becomes part of what is decided: here, from a certificate, or from the log. */
 import { toByteString } from "../base/bytes.ts";
-import { isFullAndAlone } from "./alone.ts";
+import { isHistoryFull } from "./alone.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import type { DecidedEntry } from "./decision-history.ts";
@@ -37,7 +37,7 @@ interface Outcome {
 
 export function considerDecision(core: Core): boolean {
   const { instance, knownDecision: certificate } = core;
-  if (core.disk.isBehind || core.isEnding || isFullAndAlone(core)) return false;
+  if (core.disk.isBehind || core.isEnding || isHistoryFull(core)) return false;
   // The certificate is the proof, whoever showed it: perhaps nobody else that is correct can make one.
   if (certificate?.cid === instance.cid) {
     const { regency, digest } = certificate;

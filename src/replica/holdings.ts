@@ -12,6 +12,8 @@ export interface Holding {
 export interface Holdings {
   /** Decisions for members that are late; the size is what they take in the log, about. */
   readonly decisions: Holding;
+  /** While a state is put in place only the size of those has a bound. */
+  readonly isInstalling?: boolean;
   /** Bundles that wait for their decision, by origin. */
   readonly pooled: readonly Holding[];
   /** Own bundles that wait for their decision, as messages. */
@@ -37,6 +39,7 @@ export function holdingsOf(core: Core): Holdings {
   for (const messages of core.future.values()) messagesAhead += messages.length;
   return {
     decisions: { count: history.last - history.first + 1, sizeBytes: history.sizeBytes },
+    isInstalling: core.isInstalling,
     pooled,
     outbox: { count: own.length, sizeBytes: outbox.sizeBytes },
     leftOver,

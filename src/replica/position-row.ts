@@ -77,15 +77,15 @@ export function encodeForManifest(standing: Standing, rules: number): Uint8Array
   });
 }
 
-/** Reads an own row, or that of the manifest of a state that is in the store. Throws DecodeError, and EngineCorruptError where a table is empty. */
-export function readStanding(store: Store, row: Uint8Array): Standing {
+/** Reads an own row, or that of the manifest of this state. Throws DecodeError, and EngineCorruptError where a table is empty. */
+export function readStanding(state: Pick<Store, "onlyRow">, row: Uint8Array): Standing {
   const reader = new Reader(row);
   const position = decodeAppliedPosition(reader.bytes());
   const since = { instances: reader.u53(), sizeBytes: reader.u53() };
   const inRow = reader.bytes();
   reader.end();
   if (inRow.length > 0) return { position, since, settings: inRow };
-  const [table, settings] = [store.onlyRow("origins"), store.onlyRow("settings")];
+  const [table, settings] = [state.onlyRow("origins"), state.onlyRow("settings")];
   if (table === undefined || settings === undefined) {
     throw new EngineCorruptError("the state has lost its origins or its settings; repair from peers");
   }

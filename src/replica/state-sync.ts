@@ -85,7 +85,7 @@ export class StateSync {
     core.broadcast(rollCall(++this.#round));
   }
 
-  /** Goes on with fetching and with putting a state in place: soon, for the decisions after it are not kept for ever. */
+  /** Goes on with fetching and with putting a state in place. */
   work(): void {
     if (this.#transfer !== undefined) this.#fetch(this.#transfer);
     if (this.#installing === undefined) return;
@@ -163,6 +163,8 @@ export class StateSync {
     });
     this.#transfer = undefined;
     this.#installing = { fetched, steps };
+    core.isInstalling = true;
+    this.#decideOnFrom(fetched);
   }
 
   #giveUp(cid: number): void {
@@ -176,15 +178,26 @@ export class StateSync {
   #finish({ certificate, decision, installer }: Fetched, extra: Uint8Array): void {
     const { core, store } = this.#host;
     this.#installing = undefined;
+    core.isInstalling = false;
     const { position } = readStanding(store, extra);
     this.#repairFrom = 0;
     this.#offers.noteTaken(core.monotonicMs);
+    core.offered = { certificate, decision };
+    this.#host.installed(position, installer.differences);
+  }
+
+  /**
+   * Agreement goes on behind a state as soon as all of it is here. To put a large one in place takes longer than the others keep
+   * their decisions: these wait in the own log, or one state would be needed after the other.
+   */
+  #decideOnFrom({ certificate, decision, installer }: Fetched): void {
+    const { core } = this.#host;
+    const { position } = readStanding(installer, installer.extra);
     // The log may be cut behind a newer one, which alone stands for the votes that went with it.
     if ((core.checkpoint?.cid ?? 0) <= Math.max(certificate.cid, core.lastDecided)) {
       core.checkpoint = certificate;
       core.checkpointDecision = decision;
     }
-    core.offered = { certificate, decision };
     // No checkpoint stands behind the end of a view, and the instance that looked like one will never be executed here.
     if (position.cid >= core.lastDecided) core.isEnding = false;
     if (position.cid > core.lastDecided) {
@@ -204,7 +217,6 @@ export class StateSync {
       replayFuture(core);
     }
     expectState(core, 0);
-    this.#host.installed(position, installer.differences);
     // Soon, before the others cut their logs again.
     if (decidedByOthers(core) > core.lastDecided) askDecisions(core);
   }

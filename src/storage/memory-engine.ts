@@ -91,9 +91,11 @@ export class MemoryEngine implements Engine {
     this.#open = [];
   }
 
-  /** Nothing waits for a disk here. */
+  /** Nothing waits for a disk here, but for a simulated one. */
+  lags: () => boolean = () => false;
+
   get isBehind(): boolean {
-    return false;
+    return this.lags();
   }
 
   /** Memory has no checksums. */

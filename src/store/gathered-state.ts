@@ -6,10 +6,10 @@
 import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { STATE_PART_SIZE_BYTES } from "../base/limits.ts";
-import { isRowChunk } from "./rows.ts";
+import { isRowChunk, onlyRowOf, RowTable } from "./rows.ts";
 import { stageChunk, stagedChunk } from "./staging.ts";
-import { type Child, leafOf, TOP_LEVEL } from "./state-tree.ts";
-import type { InstallTarget, Store } from "./store.ts";
+import { CHUNK_ROWS, type Child, leafOf, rowsOfChunk, TOP_LEVEL } from "./state-tree.ts";
+import type { InstallTarget, OneRowTable, Store } from "./store.ts";
 
 /** One supplier is asked for chunks side by side up to this size together; a larger one comes alone. */
 const WANTED_SIZE_MAX_BYTES = 32 * 1024 * 1024;
@@ -157,6 +157,14 @@ export class GatheredState {
   shelfOf(supplier: number, chunk: number): number | undefined {
     const shelf = this.#chunks.get(chunk)!.staged.findIndex(({ neededBy }) => neededBy & (1 << supplier));
     return shelf < 0 ? undefined : shelf;
+  }
+
+  /** As `Store.onlyRow`, of a supplier's complete state that is not being put in place yet. */
+  onlyRow(supplier: number, table: OneRowTable): Uint8Array | undefined {
+    const chunk = onlyRowOf(RowTable[table]) / CHUNK_ROWS;
+    const bytes = stagedChunk(this.target.engine, chunk, this.shelfOf(supplier, chunk));
+    // Behind its number.
+    return bytes && rowsOfChunk(bytes)[0]?.slice(8);
   }
 
   #versionsOf({ number: chunk, hash }: Child): Versions {

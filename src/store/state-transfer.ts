@@ -33,7 +33,7 @@ import {
   type StateMisc,
   TOP_LEVEL,
 } from "./state-tree.ts";
-import type { InstallTarget, Store } from "./store.ts";
+import type { InstallTarget, OneRowTable, Store } from "./store.ts";
 
 /** A part from a peer that does not fit the certified root: drop it and ask another peer. */
 export class TransferError extends Error {
@@ -156,6 +156,11 @@ export class StateInstaller {
   get extra(): Uint8Array {
     assert(this.#misc !== undefined, "the manifest is here");
     return this.#misc.extra;
+  }
+
+  /** As `Store.onlyRow`, once it `isComplete` and until `finish`. */
+  onlyRow(table: OneRowTable): Uint8Array | undefined {
+    return this.#gathered.onlyRow(this.#supplier, table);
   }
 
   /** Takes a manifest. Throws TransferError when it is not the one with our root. */

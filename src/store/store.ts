@@ -90,7 +90,7 @@ const STATE_KEY: Uint8Array = metaKey(STATE_NAME);
 /** Tables of which the store only knows that they are part of the state. */
 type ReplicaTable = "evidence" | "view" | "witness" | "broadcast";
 /** The same, with one row each. */
-type OneRowTable = "origins" | "settings";
+export type OneRowTable = "origins" | "settings";
 
 export interface StoreOptions {
   readonly engine: Engine;

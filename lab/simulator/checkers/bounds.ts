@@ -33,8 +33,8 @@ const LOG_UNDECIDED_SIZE_BYTES = MAX_BODIES_SIZE_BYTES;
 export interface Held extends Holdings {
   readonly logSizeBytes: number;
   /**
-   * The most decisions that the restart of any member has found in its log, from the last state that was written on. They go with
-   * the next checkpoint, and until then a member that is behind gets them all.
+   * The most decisions that the restart of any member has found in its log, from the last state that was written on, or that one
+   * has gathered while it put a state in place. They go with the next checkpoint, and until then a member that is behind gets them all.
    */
   readonly recovered: number;
   /** The most instances that it was behind. While it catches up it skips checkpoints, and holds what another one kept beside its own. */
@@ -126,6 +126,7 @@ export class BoundsChecker {
     const { member } = host;
     const holdings = host.holdings();
     if (holdings === undefined) return;
+    if (holdings.isInstalling) this.#recovered = Math.max(this.#recovered, holdings.decisions.count);
     const behind = this.#correct().map(({ lastExecuted }) => lastExecuted - host.lastExecuted);
     const missed = Math.max(this.#missed.get(member) ?? 0, ...behind);
     this.#missed.set(member, missed);
