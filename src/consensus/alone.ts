@@ -2,8 +2,8 @@
  * A member that hears few others may hear liars only. They can hand on all that is decided and keep back what makes checkpoints
  * stable, so that it would never cut its log and its history. So it takes decisions up to a bound only.
  *
- * So does one that few others hear: it cannot ask for what a checkpoint lacks. And one that puts a state in place, for it
- * executes nothing.
+ * So does one that few others hear: it cannot ask for what a checkpoint lacks. And one that puts a state in place, or executes
+ * more slowly than the others decide, until it has come closer.
  *
  * Any other that a quorum answers has no such bound: with itself that has more than f correct members, whose signatures make a checkpoint
  * stable (replica/checkpoints.ts), and which may need it to decide further instances for that.
@@ -34,7 +34,7 @@ export function isHistoryFull(core: Core, mayEndView = false): boolean {
   // Those that have left a view are not heard in it any more, and may wait for this member in the next. A liar can say so, too.
   const isEndNear = mayEndView || core.isEndClaimed;
   if (isEndNear && history.sizeBytes <= 2 * options.aloneHistorySizeBytes) return false;
-  if (core.isInstalling && history.sizeBytes > 2 * options.aloneHistorySizeBytes) return true;
+  if (history.sizeBytes > 2 * options.aloneHistorySizeBytes && core.application.hasBacklog()) return true;
   const heard = peers.filter(
     ({ answeredAtMs }, member) => member !== self && answeredAtMs > 0 && now - answeredAtMs <= HEARD_MS,
   );

@@ -119,8 +119,6 @@ export class Core {
   readonly future = new TransientMap<number, { readonly from: number; readonly message: Message }[]>();
   /** The instance up to which a state that is being fetched reaches; 0 when none is. */
   stateComing = 0;
-  /** A state is being put in place: what is decided meanwhile is kept, up to a bound (alone.ts). */
-  isInstalling = false;
 
   // Regency.
   readonly installed: Regency;

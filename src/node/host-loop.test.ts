@@ -95,6 +95,28 @@ test("all inputs of a turn are followed by one work", async () => {
   );
 });
 
+test("slow work does not come behind each message of a turn, and in the next turn it comes at once again", async (t) => {
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
+  const { loop, events } = loopAround(({ type }, out) => {
+    if (type === "message") out.push({ type: "moreWork", when: "now" });
+    if (type === "work") nowMs += 20;
+  });
+  const worksAfter = async (messages: number) => {
+    for (let i = 0; i < messages; i++) {
+      loop.input({ type: "message", from: 1, bytes: BYTES });
+      await new Promise((resolve) => process.nextTick(resolve));
+    }
+    return events.filter((event) => event === "work").length;
+  };
+  loop.start();
+  t.after(() => loop.stop());
+  assert.equal(await worksAfter(100), 2);
+  await turn();
+  assert.equal(await worksAfter(0), 3);
+  assert.equal(await worksAfter(1), 4);
+});
+
 test("an input that arrives while outputs are carried out waits its turn", () => {
   const { loop, events } = loopAround(
     (input, out) => {

@@ -16,6 +16,11 @@ const REST_TICK_MS = PULSE_MS;
 
 /** A turn longer than this means that timers of the agreement ran late; it is counted. */
 const SLOW_TURN_MS = 100;
+/**
+ * Work between the messages of a turn gets so long, and the rest comes at its end. A turn may bring thousands of messages: with a
+ * slice of some long task behind each, no timer would run until that task is done.
+ */
+const EARLY_WORK_MAX_MS = 25;
 
 /** The replica as its host sees it. */
 export interface HostReplica {
@@ -89,17 +94,21 @@ export class HostLoop {
   #stepping = false;
   #workScheduled = false;
   #workIsNext = false;
+  #earlyWorkMs = 0;
   #running = false;
   #stopTicks: (() => void) | undefined;
   #tickAfterMs = TICK_MS;
   #lastTickMs = 0;
   readonly #work = () => {
     this.#workScheduled = false;
+    this.#earlyWorkMs = 0;
     this.#runWork();
   };
   readonly #nextWork = () => {
     this.#workIsNext = false;
+    const startMs = performance.now();
     this.#runWork();
+    this.#earlyWorkMs += performance.now() - startMs;
   };
   readonly #durable = (sequence: number) => this.input({ type: "durable", sequence });
 
@@ -207,7 +216,7 @@ export class HostLoop {
           this.#log.truncate(output.before);
           break;
         case "moreWork":
-          if (output.when === "later") {
+          if (output.when === "later" || this.#earlyWorkMs > EARLY_WORK_MAX_MS) {
             if (!this.#workScheduled) this.#scheduleWork();
           } else if (!this.#workIsNext) {
             this.#workIsNext = true;

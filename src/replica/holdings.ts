@@ -24,7 +24,7 @@ export interface Holdings {
   readonly messagesAhead: number;
 }
 
-export function holdingsOf(core: Core): Holdings {
+export function holdingsOf(core: Core, isInstalling: boolean): Holdings {
   const { history, pool, outbox, table, self, incarnation } = core;
   const pooled = core.peers.map(() => ({ count: 0, sizeBytes: 0 }));
   let leftOver = 0;
@@ -39,7 +39,7 @@ export function holdingsOf(core: Core): Holdings {
   for (const messages of core.future.values()) messagesAhead += messages.length;
   return {
     decisions: { count: history.last - history.first + 1, sizeBytes: history.sizeBytes },
-    isInstalling: core.isInstalling,
+    isInstalling,
     pooled,
     outbox: { count: own.length, sizeBytes: outbox.sizeBytes },
     leftOver,

@@ -106,7 +106,7 @@ export class Replica {
   readonly #timed: Timed;
   /** Looks at what lies here, and at once where it is asked to. */
   readonly inspection: Inspection;
-  readonly holdings = (): Holdings => holdingsOf(this.#core);
+  readonly holdings = (): Holdings => holdingsOf(this.#core, this.isInstalling);
   readonly ballotView = (): BallotView => ballotViewOf(this.#core);
   readonly isPooled = (digestKey: string): boolean => this.#core.pool.get(digestKey) !== undefined;
   readonly overview = (): Overview => overviewOf(this.#core);
@@ -149,6 +149,7 @@ export class Replica {
         timeIsDue: (timeMs) => this.#timeIsDue(timeMs),
         caught: (evidence) => this.#own.proofs.convict(evidence),
         effortBytesOf,
+        hasBacklog: () => this.isInstalling || (this.#execution.isFarBehind && this.#mayExecute()),
         mayEndView: (bundles) => bundles.some(({ operations }) => operations.some(isMembersChange)),
       },
     });
@@ -249,6 +250,7 @@ export class Replica {
       core,
       store,
       lastExecuted: () => this.#execution.last,
+      timed: config.timed,
       isInDoubt: () => this.#divergence.at !== undefined,
       started: (cid) => outputs.trace({ kind: "transfer", cid, phase: "start" }),
       failed: (cid) => outputs.trace({ kind: "transfer", cid, phase: "failed" }),

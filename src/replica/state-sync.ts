@@ -3,6 +3,7 @@
  * certified checkpoint from them. Here it is settled when that begins and ends;
  * transfer.ts fetches, and state-server.ts hands out.
  */
+
 import { Reader } from "../base/codec.ts";
 import { askDecisions, decidedByOthers } from "../consensus/catch-up.ts";
 import { expectState, replayFuture } from "../consensus/incoming.ts";
@@ -14,13 +15,20 @@ import { CheckpointOffers, isSound, type Offer } from "./checkpoint-offers.ts";
 import { encodeCertified } from "./checkpoint-proof.ts";
 import { passOnNewer, passOnToSigner } from "./passing-on.ts";
 import { readStanding } from "./position-row.ts";
+import type { Timed } from "./spare-time.ts";
 import { rollCall } from "./state-requests.ts";
 import { type Fetched, Transfer, type TransferHost } from "./transfer.ts";
 
 /** A member that needs a state asks for a certificate this often. */
 const CERTIFICATE_INTERVAL_MS = 500;
+/**
+ * A state that is being put in place can wait, and decisions cannot: each run of them takes several turns. So a member that is more
+ * instances behind, and has had a decision within that time, pauses after each step for so many times as long as that took.
+ */
+const GIVING_WAY = { instances: 16, decidedWithinMs: 2_000, times: 4 } as const;
 
 export interface StateSyncHost extends TransferHost {
+  readonly timed: Timed;
   lastExecuted(): number;
   failed(cid: number): void;
   /** Puts the replica's own position, as the checkpoint holds it, into the unit that switches the state over. */
@@ -35,6 +43,7 @@ export class StateSync {
   #repairFrom = 0;
   /** The rest of putting a state in place, once all of it is here; none of it can be given up. */
   #installing: { readonly fetched: Fetched; readonly steps: Generator<boolean, Uint8Array> } | undefined;
+  #givesWayUntilMs = 0;
   /** How often all were asked for their checkpoints. */
   #round = 0;
   #certificateAskedAtMs = Number.NEGATIVE_INFINITY;
@@ -88,11 +97,24 @@ export class StateSync {
   /** Goes on with fetching and with putting a state in place. */
   work(): void {
     if (this.#transfer !== undefined) this.#fetch(this.#transfer);
-    if (this.#installing === undefined) return;
-    const { done, value } = this.#installing.steps.next();
-    if (done === true) this.#finish(this.#installing.fetched, value);
-    // Where the engine has to write first, the next step comes with a tick.
-    else if (!value) this.#host.workAhead();
+    if (this.#installing === undefined || this.#givesWay) return;
+    const { fetched, steps } = this.#installing;
+    const durationMs = this.#host.timed(() => {
+      const { done, value } = steps.next();
+      if (done === true) this.#finish(fetched, value);
+      // Where the engine has to write first, the next step comes with a tick.
+      else if (!value) this.#host.workAhead();
+    });
+    this.#givesWayUntilMs = this.#host.core.monotonicMs + (1 + GIVING_WAY.times) * durationMs;
+  }
+
+  get #givesWay(): boolean {
+    const { core } = this.#host;
+    return (
+      core.monotonicMs <
+        Math.min(this.#givesWayUntilMs, core.timers.lastDecidedAtMs + GIVING_WAY.decidedWithinMs) &&
+      decidedByOthers(core) - core.lastDecided > GIVING_WAY.instances
+    );
   }
 
   /** A member shows the checkpoint that it keeps: the own log does not reach far enough, or the own state is wrong. */
@@ -163,7 +185,6 @@ export class StateSync {
     });
     this.#transfer = undefined;
     this.#installing = { fetched, steps };
-    core.isInstalling = true;
     this.#decideOnFrom(fetched);
   }
 
@@ -178,7 +199,6 @@ export class StateSync {
   #finish({ certificate, decision, installer }: Fetched, extra: Uint8Array): void {
     const { core, store } = this.#host;
     this.#installing = undefined;
-    core.isInstalling = false;
     const { position } = readStanding(store, extra);
     this.#repairFrom = 0;
     this.#offers.noteTaken(core.monotonicMs);

@@ -36,7 +36,7 @@ const NO_VALUE = new Uint8Array(0);
 const LOAD_COUNT = 1024;
 /** A step of building it ends behind so many record bytes, or records. */
 const LOAD_STEP_SIZE_BYTES = 4 * 1024 * 1024;
-const LOAD_STEP_COUNT = 16 * LOAD_COUNT;
+const LOAD_STEP_COUNT = 4 * LOAD_COUNT;
 export const LAST_RECORD_KEY: Uint8Array = new Uint8Array(13).fill(255);
 
 export class Keyspace implements PreviousSource {

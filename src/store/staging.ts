@@ -21,7 +21,7 @@ const SWITCHED = new Uint8Array(0);
 /** Bytes of chunks moved in one unit, about. */
 const UNIT_SIZE_BYTES = 4 * 1024 * 1024;
 /** To put a row, or to remove it, takes as long as to move so many bytes. */
-const ROW_COST_BYTES = 512;
+const ROW_COST_BYTES = 2048;
 const REMOVED_AT_ONCE = 1024;
 /** Each chunk counts for so many bytes more, be it empty: there may be some hundred thousand. */
 const CHUNK_COST_BYTES = 4096;
