@@ -50,8 +50,6 @@ import type { WriteTrail } from "./write-trail.ts";
 /** Bytes executed in one go, and instances: a member that has much to execute hears others in between. */
 const SLICE_SIZE_BYTES = 1 << 20;
 const SLICE_INSTANCES = 256;
-/** More than are decided in one turn. */
-const FAR_BEHIND_INSTANCES = 16;
 /** Between two tries to read what the log did not give: a failing disk may hold the thread each time. */
 const READ_AGAIN_MS = 1_000;
 
@@ -119,8 +117,10 @@ export class Execution {
     return this.#decided.length > 0;
   }
 
+  /** Whether more waits than lies between two checkpoints. */
   get isFarBehind(): boolean {
-    return this.#decided.length > FAR_BEHIND_INSTANCES;
+    const { history, options } = this.#host.core;
+    return history.sizeBytesAfter(this.#last) > options.checkpointSizeBytes;
   }
 
   /**

@@ -40,6 +40,7 @@ import type { LogRecovery, Now, ReplicaConfig, ReplicaInput, ReplicaOutput } fro
 import { type Agreement, Divergence, type StateTrouble } from "./divergence.ts";
 import { effortBytesOf } from "./effort.ts";
 import { Execution } from "./execution.ts";
+import { GivingWay, isCatchingUp, isDeciding } from "./giving-way.ts";
 import { type Holdings, holdingsOf } from "./holdings.ts";
 import { INSPECTION_RATE_MIB, Inspection } from "./inspection.ts";
 import { Outputs } from "./outputs.ts";
@@ -103,6 +104,9 @@ export class Replica {
   /** It needs turns also when this view has ended. */
   readonly stateServer: StateServer;
   readonly #spareTime = new SpareTime();
+  /** Putting a state in place, and executing what was decided meanwhile. */
+  readonly #backlog: GivingWay;
+  readonly #handingOut: GivingWay;
   readonly #timed: Timed;
   /** Looks at what lies here, and at once where it is asked to. */
   readonly inspection: Inspection;
@@ -117,6 +121,7 @@ export class Replica {
     !this.#isTooOld &&
     !this.#stateSync.isTransferring &&
     !this.#execution.waitsForProof;
+  readonly #execute = () => this.#execution.run(this.#mayExecute);
   /** Whether what was decided right behind the state can not be had any more. */
   #isTooOld = false;
   /** Whether there was a state at start, or this member has caught up since: one without a disk has read nothing yet. */
@@ -126,6 +131,8 @@ export class Replica {
   constructor(config: ReplicaConfig) {
     const { membership, self, hasher, signer, verifier, engine, incarnation } = config;
     this.#timed = config.timed;
+    this.#backlog = new GivingWay(1 / 5, config.timed);
+    this.#handingOut = new GivingWay(1 / 4, config.timed);
     this.store = config.store ?? new Store({ engine, hasher });
     this.#consensus = new Consensus({
       membership,
@@ -250,7 +257,7 @@ export class Replica {
       core,
       store,
       lastExecuted: () => this.#execution.last,
-      timed: config.timed,
+      backlog: this.#backlog,
       isInDoubt: () => this.#divergence.at !== undefined,
       started: (cid) => outputs.trace({ kind: "transfer", cid, phase: "start" }),
       failed: (cid) => outputs.trace({ kind: "transfer", cid, phase: "failed" }),
@@ -588,15 +595,18 @@ export class Replica {
     this.#reads.begin();
     // Decisions made here lead to proposals first: the others work on them while this member executes.
     this.#consensus.settle();
-    this.#execution.run(this.#mayExecute);
+    const core = this.#core;
+    const isLong = this.#execution.isFarBehind && this.#mayExecute();
+    const hasRun = this.#backlog.run(core.monotonicMs, isLong && isCatchingUp(core), this.#execute);
     // The view may have ended, and the next one goes by the mark.
     this.#divergence.markAgain();
     this.#consensus.workBehind();
     this.#stateSync.work();
-    if (this.stateServer.hasWaiting) this.#serveState();
+    if (this.stateServer.hasWaiting)
+      this.#handingOut.run(core.monotonicMs, isDeciding(core), () => this.#serveState());
     this.inspection.work();
     this.#workInSpareTime();
-    if (this.#execution.isBehind && this.#mayExecute()) this.#outputs.workLater();
+    if (hasRun && this.#execution.isBehind && this.#mayExecute()) this.#outputs.workLater();
   }
 
   #serveState(): void {

@@ -42,6 +42,36 @@ test("requests for a state are answered in order, few in a turn, and one peer's 
   assert.deepEqual(toGreedy, asked.slice(0, 96));
 });
 
+test("a state is handed out with a share of the thread while writes go on, and with all of it while they wait", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 2 * CHUNKS + 4, sliceMs: 10 });
+  cluster.run(50);
+  overwriteKeys(cluster, 2 * CHUNKS + 8, 64);
+  cluster.run(500);
+  const { cid } = cluster.nodes[SERVER]!.replica.store.checkpoint()!;
+  const answersWithin = (durationMs: number) => {
+    let count = 0;
+    cluster.observe = (_member, output) => {
+      if (output.type === "send" && decodeMessage(output.bytes).type === "stateReply") count++;
+    };
+    cluster.run(durationMs);
+    return count;
+  };
+  const ask = (first: number) => {
+    for (let chunk = first; chunk < first + CHUNKS; chunk++) {
+      const request = encodeRequest({ type: "chunkPart", chunk, offsetBytes: 0 });
+      cluster.send(GREEDY, SERVER, { type: "stateRequest", cid, request });
+    }
+  };
+  ask(0);
+  assert.equal(answersWithin(15), CHUNKS);
+  cluster.run(1_000);
+  overwriteKeys(cluster, 1);
+  ask(CHUNKS);
+  const soon = answersWithin(15);
+  assert.ok(soon > 0 && soon < CHUNKS / 2, `${soon} at once`);
+  assert.equal(answersWithin(160), CHUNKS - soon);
+});
+
 const VIEWS = ["goes on", "has ended", "has ended before a restart"] as const;
 
 /** The server keeps a checkpoint of the first view: the next one gets none while `cluster.drop` stays. */

@@ -1,6 +1,7 @@
 /** A large state takes longer to put in place than the others keep their decisions. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { decodeMessage } from "../consensus/messages.ts";
 import { TABLE_RULES } from "./position-row.ts";
 import { put, readKey, TestCluster, type TestOptions } from "./testing/cluster.ts";
 import { changeTo } from "./testing/operator.ts";
@@ -70,6 +71,27 @@ test("what is kept meanwhile has a bound, beyond which another state is taken", 
   holdUp(cluster, LATE);
   assert.ok(cluster.nodes[LATE]!.replica.holdings().decisions.sizeBytes < 65_000);
   assertServes(cluster, LATE, 2);
+});
+
+test("the work on the state gives way while decisions have to be fetched, and only then", () => {
+  const cluster = leftBehind(TABLE_RULES, { sliceMs: 10 });
+  overwriteKeys(cluster, 100);
+  cluster.start(LATE);
+  holdUp(cluster, LATE);
+  const countLooks = () => {
+    let looks = 0;
+    cluster.nodes[LATE]!.engine.lags = () => ++looks > 0;
+    overwriteKeys(cluster, 20);
+    return looks;
+  };
+  const abreast = countLooks();
+  cluster.drop = (_from, to, bytes) => to === LATE && decodeMessage(bytes).type !== "heartbeat";
+  overwriteKeys(cluster, 40);
+  const behind = countLooks();
+  assert.ok(behind > 0 && behind < abreast / 10, `${behind} against ${abreast}`);
+  // None come after all.
+  cluster.run(2_000);
+  assert.ok(countLooks() > abreast / 2);
 });
 
 test("a crash meanwhile leaves votes in the log and the old state: the member comes back, and all need it", () => {

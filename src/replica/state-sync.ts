@@ -13,22 +13,17 @@ import type { Difference } from "../store/differences.ts";
 import type { Store } from "../store/store.ts";
 import { CheckpointOffers, isSound, type Offer } from "./checkpoint-offers.ts";
 import { encodeCertified } from "./checkpoint-proof.ts";
+import { type GivingWay, isCatchingUp } from "./giving-way.ts";
 import { passOnNewer, passOnToSigner } from "./passing-on.ts";
 import { readStanding } from "./position-row.ts";
-import type { Timed } from "./spare-time.ts";
 import { rollCall } from "./state-requests.ts";
 import { type Fetched, Transfer, type TransferHost } from "./transfer.ts";
 
 /** A member that needs a state asks for a certificate this often. */
 const CERTIFICATE_INTERVAL_MS = 500;
-/**
- * A state that is being put in place can wait, and decisions cannot: each run of them takes several turns. So a member that is more
- * instances behind, and has had a decision within that time, pauses after each step for so many times as long as that took.
- */
-const GIVING_WAY = { instances: 16, decidedWithinMs: 2_000, times: 4 } as const;
 
 export interface StateSyncHost extends TransferHost {
-  readonly timed: Timed;
+  readonly backlog: GivingWay;
   lastExecuted(): number;
   failed(cid: number): void;
   /** Puts the replica's own position, as the checkpoint holds it, into the unit that switches the state over. */
@@ -43,7 +38,6 @@ export class StateSync {
   #repairFrom = 0;
   /** The rest of putting a state in place, once all of it is here; none of it can be given up. */
   #installing: { readonly fetched: Fetched; readonly steps: Generator<boolean, Uint8Array> } | undefined;
-  #givesWayUntilMs = 0;
   /** How often all were asked for their checkpoints. */
   #round = 0;
   #certificateAskedAtMs = Number.NEGATIVE_INFINITY;
@@ -97,24 +91,15 @@ export class StateSync {
   /** Goes on with fetching and with putting a state in place. */
   work(): void {
     if (this.#transfer !== undefined) this.#fetch(this.#transfer);
-    if (this.#installing === undefined || this.#givesWay) return;
+    if (this.#installing === undefined) return;
     const { fetched, steps } = this.#installing;
-    const durationMs = this.#host.timed(() => {
+    const { core, backlog } = this.#host;
+    backlog.run(core.monotonicMs, isCatchingUp(core), () => {
       const { done, value } = steps.next();
       if (done === true) this.#finish(fetched, value);
       // Where the engine has to write first, the next step comes with a tick.
       else if (!value) this.#host.workAhead();
     });
-    this.#givesWayUntilMs = this.#host.core.monotonicMs + (1 + GIVING_WAY.times) * durationMs;
-  }
-
-  get #givesWay(): boolean {
-    const { core } = this.#host;
-    return (
-      core.monotonicMs <
-        Math.min(this.#givesWayUntilMs, core.timers.lastDecidedAtMs + GIVING_WAY.decidedWithinMs) &&
-      decidedByOthers(core) - core.lastDecided > GIVING_WAY.instances
-    );
   }
 
   /** A member shows the checkpoint that it keeps: the own log does not reach far enough, or the own state is wrong. */

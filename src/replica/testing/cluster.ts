@@ -114,6 +114,8 @@ class Node implements LogReader {
 export type TestOptions = Partial<ConsensusOptions> & {
   readonly replica?: typeof Replica | undefined;
   readonly inspectionRateMib?: number;
+  /** What each slice of long work is said to take. */
+  readonly sliceMs?: number;
 };
 
 export class TestCluster {
@@ -169,9 +171,9 @@ export class TestCluster {
   #make(self: number, state: LogRecovery["state"]): Succession {
     const node = this.nodes[self]!;
     const quotaBytes = this.quotaBytes[self];
-    const { replica, inspectionRateMib, ...options } = this.#options(self);
+    const { replica, inspectionRateMib, sliceMs = 0, ...options } = this.#options(self);
     return new Succession({
-      timed: timedAs(0),
+      timed: timedAs(sliceMs),
       genesis: this.membership,
       makeReplica: replica && ((config) => new replica(config)),
       told: node.told,
