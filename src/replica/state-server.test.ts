@@ -69,7 +69,7 @@ test("a state is handed out with a share of the thread while writes go on, and w
   ask(CHUNKS);
   const soon = answersWithin(15);
   assert.ok(soon > 0 && soon < CHUNKS / 2, `${soon} at once`);
-  assert.equal(answersWithin(160), CHUNKS - soon);
+  assert.equal(answersWithin(250), CHUNKS - soon);
 });
 
 const VIEWS = ["goes on", "has ended", "has ended before a restart"] as const;

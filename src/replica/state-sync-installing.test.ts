@@ -11,8 +11,9 @@ import { overwriteKeys } from "./testing/writes.ts";
 const LATE = 3;
 
 /** The others have cut their logs behind all that the late member knows. */
-function leftBehind(rules = TABLE_RULES, options: TestOptions = {}): TestCluster {
-  const cluster = new TestCluster(4, { checkpointInstances: 8, ...options }, [], undefined, rules);
+function leftBehind(rules = TABLE_RULES, ofLate: TestOptions = {}): TestCluster {
+  const options = (member: number) => ({ checkpointInstances: 8, ...(member === LATE && ofLate) });
+  const cluster = new TestCluster(4, options, [], undefined, rules);
   overwriteKeys(cluster, 10);
   cluster.kill(LATE);
   overwriteKeys(cluster, 50);
@@ -75,7 +76,6 @@ test("what is kept meanwhile has a bound, beyond which another state is taken", 
 
 test("the work on the state gives way while decisions have to be fetched, and only then", () => {
   const cluster = leftBehind(TABLE_RULES, { sliceMs: 10 });
-  overwriteKeys(cluster, 100);
   cluster.start(LATE);
   holdUp(cluster, LATE);
   const countLooks = () => {

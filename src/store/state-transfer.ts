@@ -48,8 +48,8 @@ export type TransferRequest =
 
 /** Chunks of the local state that one call of `requests` compares at most. */
 const COMPARED_MAX = 64;
-/** And it ends behind so many bytes of them. */
-const COMPARED_SIZE_BYTES = 4 * 1024 * 1024;
+/** And it ends behind so many bytes of them, which can be 5,000 records. */
+const COMPARED_SIZE_BYTES = 256 * 1024;
 /** Or behind so many that need not be read. */
 const EXAMINED_MAX = 4096;
 
