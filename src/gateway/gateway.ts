@@ -9,6 +9,7 @@ import { DeadlineQueue } from "../grpc/server/deadline.ts";
 import { Dispatcher } from "../grpc/server/dispatcher.ts";
 import { InnerCalls } from "../grpc/server/inner-call.ts";
 import type { LeaderStreams } from "../grpc/server/leader-streams.ts";
+import { LongMessages } from "../grpc/server/long-messages.ts";
 import type { Method } from "../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../grpc/status.ts";
 import { Turns } from "../grpc/turns.ts";
@@ -125,6 +126,7 @@ export class Gateway {
       unpacked: new Waste({ burst: messageSizeBytesMax + perSecond / 4, perSecond }),
       // A twentieth of the thread.
       unpackingTime: new Waste({ burst: 100, perSecond: 50 }),
+      longMessages: new LongMessages(messageSizeBytesMax),
       noRoom: BACKEND_STATUS.tooManyRequests,
       statusOfThrown: (error, method) => this.#statusOfThrown(error, method),
     };

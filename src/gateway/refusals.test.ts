@@ -1,9 +1,10 @@
 /** Requests that are no requests, or not in time: what etcd refuses is refused in its words, and not executed. */
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import http2 from "node:http2";
 import net from "node:net";
 import test, { type TestContext } from "node:test";
-import { gzipSync } from "node:zlib";
+import { createGunzip, gzipSync } from "node:zlib";
 import { ErrorCode, FrameType } from "../grpc/http2/constants.ts";
 import { encodeHeaders } from "../grpc/http2/hpack.ts";
 import { RawClient, requestFrame } from "../grpc/testing/raw-client.ts";
@@ -128,6 +129,50 @@ test("a client whose messages take long to unpack is refused before the next one
   assert.match((await ask()).text, /take long to decompress/);
   assert.equal(mock.callCount(), 0);
   assert.equal((await call(`${KV}/Put`, frame(putBytes("plain")))).grpc, "0");
+});
+
+test("long messages are unpacked by another thread, and refused as short ones are", async (context) => {
+  const { call } = await start(context, { unpackedBytesPerSecondMax: 1_000 });
+  const put = (packed: Buffer) => call(`${KV}/Put`, frame(packed, 1), { "grpc-encoding": "gzip" });
+  const noise = randomBytes(20_000).toString("hex");
+  const long = (more: number) => gzipSync(putBytes("long", noise + "x".repeat(more)));
+  // Only a message that goes to the pool is written as to a stream.
+  const { mock } = context.mock.method(Object.getPrototypeOf(createGunzip()), "end");
+  assert.equal((await put(long(0))).grpc, "0");
+  assert.ok(mock.callCount() > 0);
+  assert.match((await put(long(0).subarray(0, -9))).text, /failed to decompress/);
+  assert.match((await put(long(3_000_000))).text, /after decompression larger/);
+  const dense = long(1_500_000);
+  const answers = await Promise.all(Array.from({ length: 4 }, () => put(dense)));
+  assert.ok(answers.some(({ text }) => text.includes("densely")));
+});
+
+test("what follows a long compressed message on its stream waits for it, and so does the end", async (context) => {
+  const { port } = await startGateway(context);
+  const session = http2.connect(`http://127.0.0.1:${port}`);
+  context.after(() => session.destroy());
+  for (const kinds of ["L", "sLssLLs", "LsL"]) {
+    const stream = session.request({
+      ":method": "POST",
+      ":path": `${LEASE}/LeaseKeepAlive`,
+      "content-type": "application/grpc",
+      "grpc-encoding": "gzip",
+    });
+    const messages = [...kinds].map((kind, i) => {
+      const request = Buffer.of(8, i + 1);
+      return kind === "s"
+        ? frame(request)
+        : frame(Buffer.concat([gzipSync(request), Buffer.alloc(40_000)]), 1);
+    });
+    const ids: number[] = [];
+    let rest = Buffer.concat(await stream.end(Buffer.concat(messages)).toArray());
+    // The id is the last byte of an answer for a lease that is not there.
+    for (; rest.length > 0; rest = rest.subarray(5 + rest[4]!)) ids.push(rest[4 + rest[4]!]!);
+    assert.deepEqual(
+      ids,
+      messages.map((_, i) => i + 1),
+    );
+  }
 });
 
 test("a compressed message on a stream is read, also in pieces", async (context) => {

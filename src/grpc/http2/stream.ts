@@ -50,6 +50,9 @@ export class Http2Stream {
   #held: Buffer[] = [];
   #heldHead = 0;
   #isResuming = false;
+  /** Its user is not done with the last chunk. Apart from `#paused`, which a service sets and clears. */
+  #isBusy = false;
+  #lastPart: (() => void) | undefined;
 
   // Sending
   /** What we may still send. */
@@ -91,7 +94,7 @@ export class Http2Stream {
     this.#unacknowledgedBytes += sizeBytes;
     if (chunk.length > 0) this.hasPayload = true;
     if (end) this.remoteEnded = true;
-    if (this.#paused || this.#heldHead < this.#held.length) {
+    if (this.#paused || this.#isBusy || this.#heldHead < this.#held.length) {
       // A copy: a view of a few bytes keeps all that came with them.
       this.#held.push(ownCopy(chunk));
       this.count(BUFFER_SIZE_BYTES + chunk.length);
@@ -114,6 +117,7 @@ export class Http2Stream {
   }
 
   #deliverEnd(): void {
+    if (this.#isBusy) return;
     if (this.#heldHead === this.#held.length && !this.ended && !this.closed) this.events?.end();
   }
 
@@ -121,14 +125,44 @@ export class Http2Stream {
     this.#paused = true;
   }
 
-  /** What was held comes in the connection's turns: one frame can let thousands of streams go on, each with a megabyte. */
   resume(): void {
     this.#paused = false;
-    if (this.#isResuming || this.#heldHead === this.#held.length) return;
+    this.#readHeld();
+  }
+
+  /** The chunk that is being given takes longer: nothing follows it, not the end either, until `finishChunk`. */
+  holdChunk(): void {
+    this.#isBusy = true;
+  }
+
+  /** Does the rest of the work on that chunk, which holds so much, in the connection's turn. */
+  finishChunk(sizeBytes: number, work: () => void): void {
+    this.count(sizeBytes);
+    // Not in the step: a stream that is over counts no more, and so must keep nothing.
+    this.#lastPart = work;
+    this.#connection.readLater(() => {
+      const part = this.#lastPart;
+      this.#lastPart = undefined;
+      this.#isBusy = false;
+      this.count(-sizeBytes);
+      part?.();
+      if (this.remoteEnded) this.#deliverEnd();
+      this.#readHeld();
+      return false;
+    });
+  }
+
+  get #hasMore(): boolean {
+    return !this.#paused && !this.#isBusy && this.#heldHead < this.#held.length;
+  }
+
+  /** What was held comes in the connection's turns: one frame can let thousands of streams go on, each with a megabyte. */
+  #readHeld(): void {
+    if (this.#isResuming || !this.#hasMore) return;
     this.#isResuming = true;
     this.#connection.readLater(() => {
-      if (!this.#paused && this.#heldHead < this.#held.length) this.#deliverHeld();
-      this.#isResuming = !this.#paused && this.#heldHead < this.#held.length;
+      if (this.#hasMore) this.#deliverHeld();
+      this.#isResuming = this.#hasMore;
       return this.#isResuming;
     });
   }
@@ -278,6 +312,7 @@ export class Http2Stream {
     this.#leaveToSocket();
     this.#queue = [];
     this.#queuedBytes = 0;
+    this.#lastPart = undefined;
     this.#held = [];
     this.#heldHead = 0;
     this.#trailers = undefined;

@@ -6,6 +6,7 @@ import type { ClientShare } from "../memory.ts";
 import { GrpcCode, type GrpcStatus } from "../status.ts";
 import { Errand, type Step, type Turns } from "../turns.ts";
 import type { DeadlineQueue } from "./deadline.ts";
+import type { LongMessages } from "./long-messages.ts";
 import type { Call, CallSeat, Method, Origin } from "./method.ts";
 import { Patience } from "./patience.ts";
 
@@ -25,6 +26,7 @@ export interface CallContext {
   readonly unpacked: Waste;
   /** And the milliseconds that it has taken. */
   readonly unpackingTime: Waste;
+  readonly longMessages: LongMessages;
   /** What a request is refused with while others take too much memory. */
   readonly noRoom: GrpcStatus;
   /** Turns what a handler threw into a status; errors of our own go to the log and end as Unknown. */

@@ -82,6 +82,7 @@ abstract class Http2Call<M extends Method> extends CallWork<M> implements Expiri
   /** While a message is not complete, or a long answer not read. */
   #patience: Patience | undefined;
   #messagesTaken = 0;
+  #stopUnpacking: (() => void) | undefined;
 
   constructor(method: M, place: CallPlace) {
     super(method, place.context, place);
@@ -141,11 +142,17 @@ abstract class Http2Call<M extends Method> extends CallWork<M> implements Expiri
   protected free(): void {
     if (this.deadlineSlot >= 0) this.context.deadlines.remove(this);
     this.assembler?.clear();
+    this.#stopUnpacking?.();
+    this.#stopUnpacking = undefined;
   }
 
-  /** Puts chunks together. */
+  /** Puts chunks together. `take` does the same each time. */
   protected assemble(chunk: Buffer, take: (message: Buffer) => void): void {
     const { context, stream } = this;
+    const counted = (message: Buffer): void => {
+      this.#messagesTaken++;
+      take(message);
+    };
     this.assembler ??= new MessageAssembler(
       context.messageSizeBytesMax,
       (sizeBytes) => stream.count(sizeBytes),
@@ -153,15 +160,27 @@ abstract class Http2Call<M extends Method> extends CallWork<M> implements Expiri
         bytes: (sizeBytes) => context.unpacked.charge(this.client.name, sizeBytes, performance.now()) === 0,
         time: (durationMs) =>
           context.unpackingTime.charge(this.client.name, durationMs, performance.now()) === 0,
+        elsewhere: (packed) => this.#unpack(packed, counted),
       },
     );
-    const failure = this.assembler.push(chunk, this.encoding, (message) => {
-      this.#messagesTaken++;
-      take(message);
+    this.#assembled(this.assembler.push(chunk, this.encoding, counted));
+  }
+
+  #unpack(packed: Buffer, take: (message: Buffer) => void): void {
+    this.stream.holdChunk();
+    this.#stopUnpacking = this.context.longMessages.add(packed, this.connection.memory, (result) => {
+      this.#stopUnpacking = undefined;
+      const sizeBytes = result instanceof Uint8Array ? result.buffer.byteLength : 0;
+      this.stream.finishChunk(sizeBytes, () => this.#assembled(this.assembler!.goOn(result, take)));
     });
-    if (this.finished) this.assembler.clear();
+    if (this.#stopUnpacking === undefined) this.fail(this.context.noRoom);
+  }
+
+  #assembled(failure: GrpcStatus | undefined): void {
+    const { context } = this;
+    if (this.finished) this.assembler!.clear();
     else if (failure !== undefined) this.fail(failure);
-    else if (this.assembler.incomplete) {
+    else if (this.assembler!.incomplete) {
       this.#patience ??= new Patience(
         context.deadlines,
         context.progressTimeoutMs,

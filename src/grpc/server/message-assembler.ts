@@ -26,10 +26,15 @@ const PACKED_TOO_DEARLY: GrpcStatus = {
   message: "grpc: too many messages that take long to decompress: send fewer, or without compression",
 };
 
+/** zlib takes 3 ms for so much at worst. */
+const SHORT_PACKED_BYTES = 16 * 1024;
+
 /** Each counts what unpacking has come to beyond the usual, and says whether its client may go on. */
 export interface Unpacking {
   bytes(sizeBytes: number): boolean;
   time(durationMs: number): boolean;
+  /** Takes a long message away. No more may be pushed until `goOn` has got what came of it. */
+  elsewhere?(packed: Buffer): void;
 }
 
 const UNCOUNTED: Unpacking = { bytes: () => true, time: () => true };
@@ -52,6 +57,8 @@ export class MessageAssembler {
   readonly #sizeBytesMax: number;
   /** The incomplete message. */
   readonly #held: HeldBytes;
+  /** Of the message that is unpacked elsewhere. */
+  #awaySizeBytes = 0;
 
   constructor(sizeBytesMax: number, countHeld: CountBytes, unpacking: Unpacking = UNCOUNTED) {
     this.#unpacking = unpacking;
@@ -86,6 +93,11 @@ export class MessageAssembler {
       if (flag === COMPRESSED) {
         // Before, or a client would have each refused message unpacked all the same.
         if (!this.#unpacking.time(0)) return PACKED_TOO_DEARLY;
+        if (size > SHORT_PACKED_BYTES && this.#unpacking.elsewhere !== undefined) {
+          this.#awaySizeBytes = size;
+          this.#unpacking.elsewhere(message);
+          break;
+        }
         const workedMs = stopwatch();
         message = decompressed(message, this.#sizeBytesMax);
         if (message instanceof Uint8Array) freeMs += FREE_UNPACKING_MS_PER_BYTE * message.length;
@@ -93,12 +105,26 @@ export class MessageAssembler {
         freeMs = 0;
       }
       if (!(message instanceof Uint8Array)) return message;
-      const beyondBytes = message.length - FREE_PACKING_FACTOR * size;
-      if (beyondBytes > 0 && !this.#unpacking.bytes(beyondBytes)) return PACKED_TOO_DENSELY;
+      if (this.#isTooDense(message, size)) return PACKED_TOO_DENSELY;
       take(message);
     }
     if (at < bytes.length) held.add(at === 0 ? bytes : bytes.subarray(at));
     return undefined;
+  }
+
+  /** As `push`, for the message that was unpacked elsewhere and what came behind it. */
+  goOn(result: Buffer | Error, take: (message: Buffer) => void): GrpcStatus | undefined {
+    if (!(result instanceof Uint8Array)) return failureOf(result, this.#sizeBytesMax);
+    if (this.#isTooDense(result, this.#awaySizeBytes)) return PACKED_TOO_DENSELY;
+    take(result);
+    const rest = this.#held.bytes;
+    this.#held.clear();
+    return this.push(rest, GZIP, take);
+  }
+
+  #isTooDense(message: Buffer, packedSizeBytes: number): boolean {
+    const beyondBytes = message.length - FREE_PACKING_FACTOR * packedSizeBytes;
+    return beyondBytes > 0 && !this.#unpacking.bytes(beyondBytes);
   }
 
   /** Whether part of a message is here. */
@@ -165,13 +191,16 @@ function decompressed(message: Buffer, sizeBytesMax: number): Buffer | GrpcStatu
   try {
     return gunzipSync(message, { maxOutputLength: sizeBytesMax });
   } catch (error) {
-    const { code, message: reason } = error as NodeJS.ErrnoException;
-    if (code === "ERR_BUFFER_TOO_LARGE") {
-      return {
-        code: GrpcCode.resourceExhausted,
-        message: `grpc: received message after decompression larger than max ${sizeBytesMax}`,
-      };
-    }
-    return { code: GrpcCode.internal, message: `grpc: failed to decompress the message: ${reason}` };
+    return failureOf(error as Error, sizeBytesMax);
   }
+}
+
+function failureOf({ code, message: reason }: NodeJS.ErrnoException, sizeBytesMax: number): GrpcStatus {
+  if (code === "ERR_BUFFER_TOO_LARGE") {
+    return {
+      code: GrpcCode.resourceExhausted,
+      message: `grpc: received message after decompression larger than max ${sizeBytesMax}`,
+    };
+  }
+  return { code: GrpcCode.internal, message: `grpc: failed to decompress the message: ${reason}` };
 }
