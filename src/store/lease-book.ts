@@ -171,9 +171,8 @@ export class LeaseBook {
       this.#strays.set(nameOf(id), strays);
       return;
     }
-    if (lease.keys.has(key)) return;
+    if (!lease.keys.add(key)) return;
     this.#forgetStray(id, key);
-    lease.keys.add(key);
     lease.keysSizeBytes += recordSizeBytes(key, NO_VALUE);
   }
 
