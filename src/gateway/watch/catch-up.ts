@@ -4,9 +4,10 @@
  */
 import type { ClientShare } from "../../grpc/memory.ts";
 import { Lane, type Turns } from "../../grpc/turns.ts";
+import type { StoredRecord } from "../../store/record.ts";
 import type { Backend } from "../backend.ts";
 import type { EventSlices, Slice } from "./event-slices.ts";
-import type { SharedEvent } from "./shared-event.ts";
+import { SharedEvent } from "./shared-event.ts";
 import type { WatchStream } from "./watch-stream.ts";
 import type { Watcher } from "./watcher.ts";
 
@@ -178,16 +179,16 @@ export class CatchUp {
     if (shared === undefined) return;
     const { slice, readMs } = shared;
     // What is encoded for this stream goes with its turn.
-    const copies = new Map<SharedEvent, SharedEvent>();
-    const copyOf = (event: SharedEvent) =>
-      copies.get(event) ?? copies.set(event, event.unencoded()).get(event)!;
+    const copies = new Map<StoredRecord, SharedEvent>();
+    const copyOf = (event: StoredRecord) =>
+      copies.get(event) ?? copies.set(event, new SharedEvent(event)).get(event)!;
     // A large revision takes long to read, whoever wrote it: that is not done anew for each watcher.
     let leftMs = STREAM_MS + READ_TIMES * readMs;
     for (const watcher of stream.behind) {
       if (watcher.nextRevision < from || watcher.nextRevision > slice.to + 1) continue;
       const turnMs = performance.now();
       const events = slice.events
-        .filter(({ revision, key }) => revision >= watcher.nextRevision && watcher.watches(key))
+        .filter(({ modRevision, key }) => modRevision >= watcher.nextRevision && watcher.watches(key))
         .map(copyOf);
       const { count, isTooLarge } = yield* encodeInParts(stream, watcher, events, revisionSizeBytesMax);
       if (stream.isOver) return;

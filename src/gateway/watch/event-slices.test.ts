@@ -27,7 +27,7 @@ for (const [what, large] of Object.entries({ values: op.put("k", LONG), keys: op
         const { events, to } = slices.read(from, store.revision)!;
         const read = mock.calls.flatMap(({ result }) => result!);
         assert.ok(read.filter(({ value }) => value.length > LONG.length).length <= 30);
-        revisions.push(...events.map(({ revision }) => revision));
+        revisions.push(...events.map(({ modRevision }) => modRevision));
         counts.push(events.length);
         from = to + 1;
       }

@@ -4,12 +4,12 @@ import { type EventBounds, reachesBounds } from "../../store/event-reader.ts";
 import type { StoredRecord } from "../../store/record.ts";
 import type { Store } from "../../store/store.ts";
 import { StoreError } from "../../store/types.ts";
-import { SharedEvent } from "./shared-event.ts";
 
 const SLICE: EventBounds = { countMax: 256, sizeMaxBytes: 4 * 1024 * 1024 };
 
 export interface Slice {
-  readonly events: readonly SharedEvent[];
+  /** As the store has them, which all clients share: nothing is made for an event that a client does not watch. */
+  readonly events: readonly StoredRecord[];
   /** The events are complete up to and including this revision. */
   readonly to: number;
 }
@@ -39,9 +39,7 @@ export class EventSlices {
   }
 
   #slice(events: readonly StoredRecord[], to: number): Slice {
-    return {
-      events: events.map((event) => new SharedEvent(event)),
-      to: reachesBounds(events, SLICE) ? events.at(-1)!.modRevision : to,
-    };
+    const isCut = events.length >= SLICE.countMax || reachesBounds(events, SLICE);
+    return { events, to: isCut ? events.at(-1)!.modRevision : to };
   }
 }

@@ -12,21 +12,12 @@ export class SharedEvent {
     this.#event = event;
   }
 
-  get key(): string {
-    return this.#event.kv.key;
-  }
-
   get revision(): number {
     return this.#event.kv.modRevision;
   }
 
   get isDelete(): boolean {
     return this.#event.type === "delete";
-  }
-
-  /** The same event, with bytes of its own. */
-  unencoded(): SharedEvent {
-    return new SharedEvent(this.#event);
   }
 
   /** The event as it stands in a WatchResponse; encoded when first asked for. */

@@ -13,9 +13,9 @@ import { statusOfThrown } from "../errors.ts";
 import type { ServiceContext } from "../services/context.ts";
 import { AwaitedProgress } from "./awaited-progress.ts";
 import { CatchUp } from "./catch-up.ts";
-import { EventSlices } from "./event-slices.ts";
+import { EventSlices, type Slice } from "./event-slices.ts";
 import { pumpIntervalMs } from "./pump-interval.ts";
-import type { SharedEvent } from "./shared-event.ts";
+import { SharedEvent } from "./shared-event.ts";
 import { WatchIndex } from "./watch-index.ts";
 import { WatchStream } from "./watch-stream.ts";
 import type { Watcher } from "./watcher.ts";
@@ -32,10 +32,7 @@ const LONG_EVENT_SIZE_BYTES = 32 * 1024;
 /** Events are sent behind the revision with which so many wait to be, or so many bytes, those of each event once. */
 const EVENTS_HELD = 4096;
 const HELD_SIZE_BYTES = 4 * 1024 * 1024;
-/**
- * A revision with more of them than this is read up by one stream after the other: it goes out as a whole, and waits in
- * memory until then.
- */
+/** A revision with more than this is read up by one stream after the other: it waits in memory until it goes out as a whole. */
 const REVISION_EVENTS_HELD = 65_536;
 const REVISION_HELD_SIZE_BYTES = 4 * HELD_SIZE_BYTES;
 /** Room that etcd gives a message above the request limit, and fragments with it. */
@@ -328,7 +325,7 @@ export class WatchHub {
       if (slice === undefined) yield* this.#overtaken(revision);
       else {
         this.#deliveredSoon = slice.to;
-        yield* this.#feedAll(slice.events);
+        yield* this.#feedAll(slice);
         yield* this.#flush();
       }
     }
@@ -337,13 +334,14 @@ export class WatchHub {
     return this.#delivered < revision;
   }
 
-  *#feedAll(events: readonly SharedEvent[]): Generator<void, void, void> {
+  *#feedAll({ events }: Slice): Generator<void, void, void> {
     let held = 0;
     let heldOfRevision = 0;
     let heldBytes = 0;
-    for (const [i, event] of events.entries()) {
+    for (let i = 0; i < events.length; i++) {
       if ((i + 1) % EVENTS_UNTIMED === 0) yield;
-      const { key, revision } = event;
+      const { key, modRevision: revision } = events[i]!;
+      let event: SharedEvent | undefined;
       // A list of its own: the index changes while it is worked through.
       const watchers: Watcher[] = [];
       this.#synced.match(key, (group) => {
@@ -354,6 +352,7 @@ export class WatchHub {
       for (const watcher of watchers) {
         if (++held % WATCHERS_UNTIMED === 0) yield;
         if (watcher.state !== "synced" || watcher.stream.isOver || revision < watcher.nextRevision) continue;
+        event ??= new SharedEvent(events[i]!);
         if (isTooLong || watcher.stream.blocked || ++heldOfRevision > REVISION_EVENTS_HELD) {
           this.fallBehind(watcher, revision);
         } else sizeBytes = Math.max(sizeBytes, watcher.stream.feed(watcher, event));
@@ -361,7 +360,7 @@ export class WatchHub {
       heldBytes += sizeBytes;
       if (sizeBytes >= LONG_EVENT_SIZE_BYTES) yield;
       // A revision is not divided.
-      if (events[i + 1]?.revision === revision) continue;
+      if (events[i + 1]?.modRevision === revision) continue;
       heldOfRevision = 0;
       if (held < EVENTS_HELD && heldBytes < HELD_SIZE_BYTES) continue;
       held = 0;

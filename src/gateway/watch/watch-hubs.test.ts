@@ -5,6 +5,7 @@ import { decodeMessage, encodeMessage } from "../../grpc/protobuf/message-type.t
 import { PREFIX_SIZE_BYTES } from "../../grpc/protobuf/proto-writer.ts";
 import type { StreamCall } from "../../grpc/server/method.ts";
 import { Lane, Turns } from "../../grpc/turns.ts";
+import { StoredRecord } from "../../store/record.ts";
 import { DEFAULT_LIMITS } from "../limits.ts";
 import { rpcs } from "../messages/etcd-api.ts";
 import { ServiceContext } from "../services/context.ts";
@@ -154,4 +155,20 @@ test("a revision of many keys that a client does not watch is looked through in 
   assert.ok(matches.callCount() < keys.length / 2, `${matches.callCount()} keys in one turn`);
   put(backend, "last");
   assert.equal((await stream.next()).events.length, 1);
+});
+
+test("nothing is made of events that a client does not watch, whether it keeps up or not", async (context) => {
+  const { backend, client } = await startGateway(context);
+  for (let i = 0; i < 1_000; i++) put(backend, `other/${i}`);
+  const { mock } = context.mock.getter(StoredRecord.prototype, "kv");
+  for (const start_revision of [0, 2]) {
+    const stream = create(client, { key: "other/7", start_revision });
+    await stream.next();
+    backend.execute({
+      type: "deleteRange",
+      deleteRange: { key: "other/", rangeEnd: "other0", prevKv: false },
+    });
+    await stream.next();
+    assert.ok(mock.callCount() < 50, `${mock.callCount()} times`);
+  }
 });
