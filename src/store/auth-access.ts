@@ -5,7 +5,7 @@ import { KeyRanges } from "./key-ranges.ts";
 /** Those of each role. */
 type Permissions = readonly (readonly Permission[])[];
 
-/** Each half is worked out when it is needed: a read is not paid for, and its user may have 340,000 permissions. */
+/** Each half is worked out when it is needed: a read is not paid for, and its user may have 85,000 permissions. */
 export class Access {
   readonly isRoot: boolean;
   readonly #permissions: Permissions;

@@ -2,6 +2,7 @@
  * Whether whoever asks for an operation may have all of it done, as etcd checks it: also what is nested, what is only
  * compared, previous values, and the keys that hang on a lease. Every member checks the same, when it executes.
  */
+import { OPERATION_RECORDS_MAX } from "../base/limits.ts";
 import { type AuthBook, type Caller, NOBODY } from "./auth-book.ts";
 import type { LeaseBook } from "./lease-book.ts";
 import { type Operation, type PutRequest, type RequestOp, StoreErrorCode, type TxnRequest } from "./types.ts";
@@ -16,6 +17,9 @@ const KEYS_PER_RECORD = 16;
 const FREE_ROLES_SIZE_BYTES = 1024;
 /** So much of them is worked out in the time in which a record is read. */
 const ROLE_BYTES_PER_RECORD = 32;
+/** With more, the check alone is more than an operation may cost. */
+export const ROLES_SIZE_MAX_BYTES: number =
+  FREE_ROLES_SIZE_BYTES + OPERATION_RECORDS_MAX * ROLE_BYTES_PER_RECORD;
 
 /** The first rules of execution with a reserve for checks. */
 export const CHECK_RESERVE_RULES = 15;

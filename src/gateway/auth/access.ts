@@ -1,6 +1,7 @@
 /** Who makes a call, and what they may do. Nothing is asked, and nothing costs, while the cluster has no users. */
 import type { Call } from "../../grpc/server/method.ts";
 import { type Caller, NOBODY, ROOT } from "../../store/auth-book.ts";
+import { ROLES_SIZE_MAX_BYTES } from "../../store/auth-checks.ts";
 import { type Operation, StoreError, StoreErrorCode } from "../../store/types.ts";
 import { OWN_PREFIX } from "../../store/write-rules.ts";
 import type { Backend } from "../backend.ts";
@@ -18,6 +19,8 @@ export class Access {
   /** Until when a call's token is not looked at again: one frame of a stream can ask thousands of times, and a check takes milliseconds. */
   readonly #refusedUntilMs = new WeakMap<Call, number>();
   readonly tokens: TokenKind;
+  /** Whose roles were last found not to be too large, and when: a list of leases asks for each lease. */
+  #weighed: Caller = NOBODY;
 
   constructor(backend: Backend, tokens: TokenKind) {
     this.#backend = backend;
@@ -58,7 +61,19 @@ export class Access {
   /** Whether the caller may read the range. Throws StatusError or StoreError, as the others below. */
   toRead(call: Call, { key, rangeEnd }: { readonly key: string; readonly rangeEnd: string }): void {
     const { auth } = this.#backend.store;
-    if (auth.isEnabled) refuse(auth.mayRead(this.callerOf(call), key, rangeEnd));
+    if (auth.isEnabled) this.#read(this.callerOf(call), key, rangeEnd);
+  }
+
+  /** Who has too many permissions for a transaction has too many for a read: they are worked out in one step. */
+  #read(caller: Caller, key: string, rangeEnd: string): void {
+    const { auth } = this.#backend.store;
+    const { name, authRevision } = this.#weighed;
+    if (auth.sizeBytes > ROLES_SIZE_MAX_BYTES && (name !== caller.name || authRevision !== auth.revision)) {
+      if (auth.rolesSizeBytes(caller.name) > ROLES_SIZE_MAX_BYTES && auth.mayAdminister(caller) !== undefined)
+        refuse(StoreErrorCode.requestTooLarge);
+      this.#weighed = { name: caller.name, authRevision: auth.revision };
+    }
+    refuse(auth.mayRead(caller, key, rangeEnd));
   }
 
   /** Whether they may have all of an operation that is not ordered: one that only reads. */
@@ -85,7 +100,7 @@ export class Access {
     if (!auth.isEnabled) return;
     const caller = this.callerOf(call);
     if (auth.mayAdminister(caller) === undefined) return;
-    for (const key of keys) refuse(auth.mayRead(caller, key, ""));
+    for (const key of keys) this.#read(caller, key, "");
   }
 }
 

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import test, { type TestContext } from "node:test";
 import { CallWork } from "../../grpc/server/call-work.ts";
 import { FILE_VERSION, SnapshotFile } from "../snapshot/snapshot-file.ts";
-import { startGateway } from "../testing/fixture.ts";
+import { KV, LEASE, startGateway } from "../testing/fixture.ts";
+import { Access } from "./access.ts";
 
 const NAMES = Array.from({ length: 10_000 }, (_, i) => `name-${(i * 7_919) % 10_000}`);
 /** A part's entries, each compared a few times. */
@@ -66,4 +67,40 @@ test("lists for which their client has no room are refused, and its connection s
   const ends = new Set(await Promise.all(Array.from({ length: 100 }, list)));
   ends.delete("etcdserver: too many requests");
   assert.deepEqual([...ends], ["listed"]);
+});
+
+test("who has too many permissions for a transaction has too many for a read, but for root", async (context) => {
+  const { backend, client } = await startGateway(context);
+  const { auth } = backend.store;
+  const permissions = [{ type: 0, key: "a", rangeEnd: "z".repeat(65_000) }] as const;
+  const roles = NAMES.slice(0, 17);
+  const user = { name: "alice", hasPassword: false, passwordHash: new Uint8Array(0), roles: roles.slice(1) };
+  await client.unary(`${LEASE}/LeaseGrant`, { ID: 1, TTL: 100 });
+  await client.unary(`${KV}/Put`, { key: "k", lease: 1 });
+  backend.store.beginBatch(backend.store.timeMs + 1);
+  auth.restore({
+    isEnabled: true,
+    revision: 2,
+    users: [user],
+    roles: roles.map((name) => ({ name, permissions })),
+  });
+  backend.store.endBatch();
+  context.mock.method(Access.prototype, "callerOf", () => ({ name: "alice", authRevision: auth.revision }));
+  const grant = (role: string) => {
+    backend.store.beginBatch(backend.store.timeMs + 1);
+    auth.change({ type: "grantRole", name: "alice", role });
+    backend.store.endBatch();
+  };
+  const reads = [
+    () => client.unary(`${KV}/Txn`, { success: [{ request_range: { key: "k" } }] }),
+    () => client.unary(`${KV}/Range`, { key: "k" }),
+    () => client.unary(`${LEASE}/LeaseLeases`, {}),
+  ];
+  for (const read of reads) await read();
+  grant(roles[0]!);
+  const { mock } = context.mock.method(auth, "mayRead");
+  for (const read of reads) await assert.rejects(read, /request is too large/);
+  assert.equal(mock.callCount(), 0);
+  grant("root");
+  for (const read of reads.slice(1)) await read();
 });
