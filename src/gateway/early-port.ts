@@ -5,14 +5,23 @@
  */
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
+import { countWaiting } from "../grpc/unread-bytes.ts";
 
 export const BACKLOG = 4096;
 const WAITING_MAX = 256;
+/** For each. Node stops reading at half of it, unless the bytes come in hundreds of pieces. */
+const WAITING_SIZE_MAX_BYTES = 256 * 1024;
 
 export class EarlyPort {
-  readonly #waiting = new Set<Socket>();
+  /** With what ends the count. */
+  readonly #waiting = new Map<Socket, () => void>();
   readonly #server = createServer((socket) => {
-    this.#waiting.add(socket);
+    let sizeBytes = 0;
+    const endCount = countWaiting(socket, (moreBytes) => {
+      sizeBytes += moreBytes;
+      if (sizeBytes > WAITING_SIZE_MAX_BYTES) socket.destroy();
+    });
+    this.#waiting.set(socket, endCount);
     socket.on("error", () => {}).once("close", () => this.#waiting.delete(socket));
   });
 
@@ -30,7 +39,7 @@ export class EarlyPort {
   /** Frees the port, and ends those that wait. */
   close(): void {
     this.#server.close();
-    for (const socket of this.#waiting) socket.destroy();
+    for (const socket of this.#waiting.keys()) socket.destroy();
   }
 
   /** Gives those that wait, and all that come, to a server that does not listen. Returns the one that does. */
@@ -38,7 +47,10 @@ export class EarlyPort {
     const pass = (socket: Socket) => door.emit("connection", socket);
     this.#server.removeAllListeners("connection").on("connection", pass);
     this.#server.maxConnections = door.maxConnections;
-    for (const socket of this.#waiting) pass(socket);
+    for (const [socket, endCount] of this.#waiting) {
+      endCount();
+      pass(socket);
+    }
     return this.#server;
   }
 }

@@ -17,7 +17,7 @@ import { refuse } from "../grpc/server/call.ts";
 import type { CallSeat } from "../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../grpc/status.ts";
 import { Lane } from "../grpc/turns.ts";
-import { countUnread } from "../grpc/unread-bytes.ts";
+import { countUnread, countWaiting } from "../grpc/unread-bytes.ts";
 import { clientOf, commonNameOf, isOperator } from "./client-name.ts";
 import { BACKLOG, type EarlyPort } from "./early-port.ts";
 import { type GatewayTls, Handshakes, secureContextOf } from "./handshakes.ts";
@@ -70,8 +70,8 @@ export class Listener {
   readonly #places = new Places("newest");
   readonly #connections = new Set<Http2Connection>();
   readonly #seats = new WeakMap<net.Socket, CallSeat>();
-  /** HTTP/2 connections that have not been greeted yet; undefined while none is kept waiting. */
-  #held: Set<net.Socket> | undefined;
+  /** HTTP/2 connections that have not been greeted yet, with what ends their count; undefined while none is kept waiting. */
+  #held: Map<net.Socket, () => void> | undefined;
   connectionsTotal = 0;
   handshakesFailed = 0;
   /** Connections that were ended because the port was full. */
@@ -106,9 +106,13 @@ export class Listener {
 
   /** While it is set, new HTTP/2 connections wait for the first word. Probes over HTTP/1.1 are answered. */
   hold(isHeld: boolean): void {
-    const held = this.#held ?? new Set();
+    const held = this.#held ?? new Map<net.Socket, () => void>();
     this.#held = isHeld ? held : undefined;
-    if (!isHeld) for (const socket of held) this.#serveHttp2(socket);
+    if (isHeld) return;
+    for (const [socket, endCount] of held) {
+      endCount();
+      this.#serveHttp2(socket);
+    }
   }
 
   /** New certificates for the handshakes to come; open connections stay. */
@@ -245,10 +249,23 @@ export class Listener {
     return seat;
   }
 
+  #countHeld(socket: net.Socket): () => void {
+    const memory = this.#connectMemory(socket);
+    const endCount = countWaiting(socket, (sizeBytes) => memory.add(sizeBytes));
+    const end = (): void => {
+      socket.off("close", end);
+      this.#held?.delete(socket);
+      endCount();
+      memory.close();
+    };
+    socket.on("close", end);
+    return end;
+  }
+
   #serveHttp2(socket: net.Socket): void {
     if (socket.destroyed) return;
     if (this.#held !== undefined) {
-      this.#held.add(socket.once("close", () => this.#held?.delete(socket)));
+      this.#held.set(socket, this.#countHeld(socket));
       return;
     }
     const { limits } = this.#options;

@@ -31,3 +31,16 @@ export function countUnread(stream: Readable, count: CountBytes): () => void {
     recount();
   };
 }
+
+/** The same for a stream that nobody reads yet. Returns what ends that; nothing is given back. */
+export function countWaiting(stream: Readable, count: CountBytes): () => void {
+  const { push } = stream;
+  stream.push = (chunk: Buffer | null, encoding) => {
+    if (chunk !== null) count(chunk.length + BUFFER_SIZE_BYTES);
+    return push.call(stream, chunk, encoding);
+  };
+  count(stream.readableLength);
+  return () => {
+    stream.push = push;
+  };
+}
