@@ -66,7 +66,7 @@ async function main(): Promise<number> {
   const scrapedSinceMs = Date.now();
   for (const endMs = performance.now() + WARM_UP_MS; performance.now() < endMs; await sleep(200))
     await work(client);
-  for (const series of ETCD_SERIES) checks.report(`etcd 3.7 reads ${series}`, await checks.gives(series));
+  for (const series of ETCD_SERIES) checks.report(`etcd 3.8 reads ${series}`, await checks.gives(series));
   await checks.panelsShow("all is well");
   await checks.allIsQuiet(async () => (await client.status()).term > firstTerm);
 
