@@ -103,7 +103,7 @@ export function siegeOptions(
   attackMs = ATTACK_MS,
 ): SimulationOptions {
   const f = faultsTolerated(n);
-  const { role, consensus, filledKeys = 0, cutsOneOff }: SchemeEntry = SCHEMES[name];
+  const { role, consensus, filledKeys = 0, cutsOneOff, keepsLeader }: SchemeEntry = SCHEMES[name];
   const limits = limitsFor(f, role);
   // Who is cut off writes nothing, and its share is nobody's fault.
   const others = (n - f - 1) / (n - f);
@@ -124,6 +124,7 @@ export function siegeOptions(
       limits: {
         ...limits,
         ...(cutsOneOff ? { rateShare: limits.rateShare * others, memberRateShare: 0 } : {}),
+        ...(keepsLeader ? { leaderChanges: 0 } : {}),
         ...(consensus === OFTEN ? { logSizeBytes: OFTEN_LOG_SIZE_BYTES } : {}),
       },
     },

@@ -87,8 +87,10 @@ export class Consensus {
   tick(): void {
     const { core } = this;
     tick(core);
-    accuseDoubtful(core);
-    askForUnburned(core);
+    if (!core.isLate) {
+      accuseDoubtful(core);
+      askForUnburned(core);
+    }
     moveOn(core);
     settleDoubts(core);
     refuseByBodies(core);

@@ -239,6 +239,11 @@ export class Core {
     return this.leader === this.self;
   }
 
+  /** Whether this is a follower that has been behind for a while (lateness.ts). */
+  get isLate(): boolean {
+    return this.monotonicMs < this.lag.lateUntilMs && !this.isLeader;
+  }
+
   /** Votes that decide; see Membership.quorum. */
   get quorum(): number {
     return this.membership.quorum;

@@ -8,6 +8,7 @@ import { acceptedIn, learnedValue } from "./endorsed.ts";
 import { decidedByAll, noteOutcome } from "./fast-path.ts";
 import { replayFuture } from "./incoming.ts";
 import type { Instance, KeptValue } from "./instance.ts";
+import { noteLateness } from "./lateness.ts";
 import { isAmong, noteDecision } from "./leader-watch.ts";
 import { noteLateProposal } from "./left-out.ts";
 import type { AcceptSignature, DecisionCertificate } from "./messages.ts";
@@ -217,6 +218,7 @@ export function install(core: Core, entry: DecidedEntry, bodySequence: number): 
 function measureProgress(core: Core): void {
   core.timers.lastDecidedAtMs = core.monotonicMs;
   core.installed.noteDecision();
+  noteLateness(core);
   // Timeouts come down when something progresses.
   core.timers.timeoutFactor = Math.max(1, core.timers.timeoutFactor / 2);
 }

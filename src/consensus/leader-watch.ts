@@ -206,7 +206,7 @@ export function isAmong(origin: number, bundles: readonly { readonly origin: num
 export function noteProposal(core: Core, value: Pick<Value, "cid" | "bundles">): void {
   const { watch } = core;
   watch.begin(core.regency, core.monotonicMs);
-  if (core.isLeader || core.installed.sync?.bindings.has(value.cid) === true) return;
+  if (core.isLeader || core.isLate || core.installed.sync?.bindings.has(value.cid) === true) return;
   // Bundles that are not here yet were proposed at once: that makes up for the moment by which their origin can have them come late.
   let waitedMs = value.bundles.length > 0 ? 0 : -1;
   for (let origin = 0; origin < core.membership.n; origin++) {
@@ -297,7 +297,7 @@ function isProposed({ instance, regency }: Core): boolean {
 /** Whether the leader has held requests back for more than half as long as it may. */
 export function isDragging(core: Core): boolean {
   const { watch, monotonicMs: now } = core;
-  if (core.installed.isSyncing) return false;
+  if (core.installed.isSyncing || core.isLate) return false;
   watch.begin(core.regency, now);
   const owed = isProposed(core)
     ? []

@@ -6,6 +6,7 @@ import { VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
 import { medianAhead } from "./agreed-clock.ts";
 import { CAUGHT, type Core } from "./core.ts";
 import { spread } from "./late-bodies.ts";
+import { noteLateness } from "./lateness.ts";
 import { askNext, sendStopData } from "./leader-change.ts";
 import { onLeaderHolds, witness } from "./leader-holds.ts";
 import { complaint } from "./leader-watch.ts";
@@ -92,6 +93,7 @@ function trustAgain({ peers, monotonicMs }: Core): void {
 
 export function tick(core: Core): void {
   excuseOwnStall(core);
+  noteLateness(core);
   trustAgain(core);
   followClocks(core);
   heartbeat(core);
@@ -275,7 +277,7 @@ function watchLeader(core: Core): void {
     if (now - core.installed.installedAtMs > options.syncTimeoutMs * factor) core.accuse("no SYNC in time");
     return;
   }
-  accuseWaiting(core, now, factor);
+  if (!core.isLate) accuseWaiting(core, now, factor);
   relax(core, now);
   if (core.isLeader) return;
   // The leader need send no heartbeat, and an origin whose bundles all wait sends no further one.

@@ -1,26 +1,39 @@
-/** A member that waits for a state sees no decision, and asks for another leader all that time. */
+/** A member that waits for a state sees no decision, and one that hears few others asks for another leader all that time. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { put, TestCluster } from "../replica/testing/cluster.ts";
+import { put, readKey, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
 import { transfers } from "../replica/testing/transfers.ts";
 import { overwriteKeys } from "../replica/testing/writes.ts";
+import type { Core } from "./core.ts";
 import { decodeMessage } from "./messages.ts";
 
 const [LEADER, OTHER, LATE] = [0, 2, 3];
 
-function withLateMember(): TestCluster {
-  const cluster = new TestCluster(4, { checkpointInstances: 256 });
+const stopsOfLate = ({ traces }: TestCluster) =>
+  traces.flatMap(({ member, event }) => (member === LATE && event.kind === "stop" ? [event.reason] : []));
+
+function withMemberBehind(instances: number, checkpointInstances: number): TestCluster {
+  const cluster = new TestCluster(4, { checkpointInstances });
   cluster.run(50);
   overwriteKeys(cluster, 2);
   cluster.kill(LATE);
-  overwriteKeys(cluster, 1_100);
+  overwriteKeys(cluster, instances);
   cluster.drop = (_from, to, bytes) => to === LATE && decodeMessage(bytes).type === "stateReply";
   cluster.start(LATE);
   cluster.submit(LATE, put("waits", "here"));
   cluster.run(3_000);
-  assert.ok(cluster.traces.some(({ member, event }) => member === LATE && event.kind === "stop"));
   assert.ok(transfers(cluster, "start", LATE) > 0);
+  return cluster;
+}
+
+/** It is far behind, and does not hear the leader. */
+function withLateMember(): TestCluster {
+  const cluster = withMemberBehind(1_100, 256);
+  const { drop } = cluster;
+  cluster.drop = (from, to, bytes) => (from === LEADER && to === LATE) || drop(from, to, bytes);
+  cluster.run(1_000);
+  assert.ok(stopsOfLate(cluster).length > 0);
   return cluster;
 }
 
@@ -47,3 +60,43 @@ test("a member that is far behind does not turn a hiccup into a leader change, a
   cluster.run(3_000);
   assert.equal(typeof cluster.results.get(id), "object");
 });
+
+test("a member that takes a state blames no leader for what waits there, meanwhile or afterwards", () => {
+  const cluster = withMemberBehind(60, 16);
+  cluster.drop = () => false;
+  cluster.run(3_000);
+  assert.equal(cluster.nodes[LATE]!.replica.lastDecided, cluster.nodes[LEADER]!.replica.lastDecided);
+  assert.deepEqual(stopsOfLate(cluster), []);
+});
+
+test("a member that takes a state stops asking for another leader when it hears this one again", () => {
+  const cluster = withMemberBehind(60, 16);
+  const { drop } = cluster;
+  cluster.drop = (_from, to) => to === LATE;
+  cluster.run(1_000);
+  cluster.drop = drop;
+  cluster.run(1_500);
+  const stop = new Forge(cluster.membership).stop(OTHER, 2, cluster.nodes[OTHER]!.replica.lastDecided);
+  for (const to of [LEADER, 1, LATE]) cluster.send(OTHER, to, stop);
+  cluster.run(500);
+  assert.deepEqual(regencies(cluster), [1, 1, 1, 1]);
+});
+
+for (const censored of [OTHER, LATE]) {
+  test(`a member that takes a state helps to replace a leader that censors member ${censored}`, () => {
+    const cluster = withMemberBehind(60, 16);
+    const { drop } = cluster;
+    cluster.drop = (from, to, bytes) => {
+      const { type } = decodeMessage(bytes);
+      return (from === LEADER && type === "stop") || (to === LEADER && type === "stop") || drop(from, to, bytes);
+    };
+    const liar = cluster.nodes[LEADER]!.replica.seat as Core;
+    const next = liar.pool.next.bind(liar.pool);
+    liar.pool.next = (origin) => (origin === censored ? undefined : next(origin));
+    const { message } = new Forge(cluster.membership).bundle(censored, 1, { incarnation: 9 });
+    for (const to of [LEADER, 1, OTHER, LATE]) cluster.send(to === censored ? 1 : censored, to, message);
+    overwriteKeys(cluster, 100);
+    assert.deepEqual(regencies(cluster), [2, 2, 2, 2]);
+    assert.equal(readKey(cluster, 1, `of-${censored}`).length, 1);
+  });
+}

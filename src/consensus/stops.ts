@@ -58,7 +58,8 @@ function stop(core: Core, reason: string): void {
 export function wantsStop(core: Core): boolean {
   if (core.change.stopTarget !== core.regency + 1) return false;
   const now = core.monotonicMs;
-  const { lastDecidedAtMs } = core.timers;
+  // One that is late knows of decisions that it has not seen.
+  const lastDecidedAtMs = core.isLate ? now : core.timers.lastDecidedAtMs;
   const { stopWantedAtMs } = core.change;
   return stopWantedAtMs >= lastDecidedAtMs || now - stopWantedAtMs < core.options.resendIntervalMs;
 }
@@ -112,7 +113,7 @@ function addStop(core: Core, stop: Omit<HeardStop, "heardAtMs">): void {
 }
 
 /**
- * A follower that is far behind sees no decision, and blames each leader for that while it takes a state. Nobody joins it: its STOP
+ * A follower that is far behind and hears too few to know it (lateness.ts) blames each leader. Nobody joins it: its STOP
  * would make no certificate with theirs anyhow.
  */
 function canJudge({ leader, lastDecided }: Core, { member, decided }: StopSignature): boolean {

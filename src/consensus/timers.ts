@@ -19,6 +19,9 @@ export class Timers {
 /** For a member that is behind (catch-up.ts). */
 export class Lag {
   behindSinceMs = 0;
+  /** When it last lacked one decision at most, and until when it counts as late (lateness.ts). */
+  abreastAtMs = 0;
+  lateUntilMs = 0;
   /** An instance that others had decided at that time, and this member had not. */
   #goal = { cid: 0, sinceMs: 0 };
   /** An answer has come, and the next question waits until that is on disk. */

@@ -207,6 +207,7 @@ export class StateSync {
     if (position.cid >= core.lastDecided) core.isEnding = false;
     if (position.cid > core.lastDecided) {
       core.lastDecided = position.cid;
+      core.timers.lastDecidedAtMs = core.monotonicMs;
       core.lastDigest = position.digest;
       core.lastTimestampMs = position.timestampMs;
       core.table.read(new Reader(position.table));

@@ -1,7 +1,7 @@
 /** Schemes that wait for what happens to correct members anyhow: a restart, a link that fails for a moment. */
 import type { MessageType } from "../../../src/consensus/messages.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
-import type { Ring, Scheme } from "./scheme.ts";
+import { LATE_MS_MAX, type Ring, type Scheme } from "./scheme.ts";
 
 /** What a member says that keeps its links and looks alive, and no more. */
 const ALIVE: ReadonlySet<MessageType> = new Set(["heartbeat", "fenceReply", "bundle"]);
@@ -108,6 +108,28 @@ export function slowParts(ring: Ring): Scheme {
       if (gone) return;
       gone = true;
       ring.restart(away, absenceMs);
+    },
+  };
+}
+
+/** A correct member comes back, and takes state after state over slow links. Meanwhile the liars ask for another leader. */
+export function stopsBesideLate(ring: Ring): Scheme {
+  const absenceMs = 500;
+  const slowUntilMs = 8_000;
+  const away = follower(ring);
+  // What a restart itself makes a member ask for is over by then.
+  let askAtMs = absenceMs + 1_500;
+  ring.restart(away, absenceMs);
+  return {
+    bend: (_, { message }) => (message.type === "stateReply" || message.type === "decisions" ? [] : undefined),
+    carryLater: (from, to) => (ring.nowMs < slowUntilMs && (from === away || to === away) ? LATE_MS_MAX : 0),
+    act() {
+      if (ring.nowMs < askAtMs) return;
+      askAtMs += 200;
+      for (const liar of ring.liars) {
+        for (const to of ring.correct)
+          ring.tell(liar, to, ring.forge.stop(liar, ring.regency + 1, ring.standings.get(to)!.cid));
+      }
     },
   };
 }

@@ -2,7 +2,7 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import type { ConsensusOptions } from "../../../src/consensus/options.ts";
 import type { SimulationOptions } from "../options.ts";
-import { oldStops, silentAfterRestart, slowParts, withheldCheckpoints } from "./absences.ts";
+import { oldStops, silentAfterRestart, slowParts, stopsBesideLate, withheldCheckpoints } from "./absences.ts";
 import { adaptive } from "./adaptive.ts";
 import { delaying, splitting } from "./calculating.ts";
 import { lostValue, privateCertificate, slowKnower } from "./decisions.ts";
@@ -24,8 +24,10 @@ export interface SchemeEntry {
   readonly isFlood?: true;
   /** Keys that are there before the attack begins. */
   readonly filledKeys?: number;
-  /** Whether the network, not the liars, keeps a correct member away for good. */
+  /** Whether the network, not the liars, keeps a correct member away for long. */
   readonly cutsOneOff?: true;
+  /** All that it is after is one leader change, so its siege allows none. Ordinary seeds have many anyhow, and go without it. */
+  readonly keepsLeader?: true;
 }
 
 /** Checkpoints come often, so that a short run has many. */
@@ -70,6 +72,7 @@ const ENTRIES = {
   delaying: { make: delaying, role: "leader" },
   splitting: { make: splitting, role: "leader" },
   askedBundles: { make: askedBundles, role: "follower", isFlood: true },
+  stopsBesideLate: { make: stopsBesideLate, role: "follower", consensus: OFTEN, filledKeys: 4_000, cutsOneOff: true, keepsLeader: true },
 } satisfies Record<string, SchemeEntry>;
 
 export type SchemeName = keyof typeof ENTRIES;
@@ -79,7 +82,7 @@ export const SCHEME_NAMES = Object.keys(ENTRIES) as readonly SchemeName[];
 /** Those that the cluster bears. */
 export const BORNE_SCHEMES = SCHEME_NAMES.filter((name) => SCHEMES[name].open === undefined);
 /** Those that are in ordinary seeds, too. */
-const ORDINARY_SCHEMES = BORNE_SCHEMES.filter((name) => !SCHEMES[name].isFlood);
+const ORDINARY_SCHEMES = BORNE_SCHEMES.filter((name) => !SCHEMES[name].isFlood && !SCHEMES[name].keepsLeader);
 
 /** Part of the seeds with Byzantine members in which these have a common plan. */
 const SCHEME_SHARE = 0.3;
