@@ -2,6 +2,7 @@
  * Learning what others have decided: runs of decided instances from the log of others. What the instance in progress lacks
  * is in missing-parts.ts; whole states are the replica's part (replica/state-sync.ts).
  */
+
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { DECISIONS_SIZE_BYTES, MAX_CLAIMS } from "../base/limits.ts";
@@ -12,6 +13,7 @@ import { compareCertified } from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import { chargeMessage } from "./costs.ts";
 import { adopt } from "./decision.ts";
+import { decidedByOthers } from "./lateness.ts";
 import { endsGap } from "./log-gap.ts";
 import type { DecidedInstance, DecisionCertificate, Message } from "./messages.ts";
 import { missingSizeBytes } from "./missing-parts.ts";
@@ -32,22 +34,6 @@ const LOG_READ_BYTES_PER_UNIT = 32 * 1024;
 const FAR_BEHIND = 64;
 /** So does one that trails for so many times its usual wait: a liar can feed it one decision at a time. */
 const TRAILING_WAITS = 5;
-
-/** The instance that at least one correct other member has decided. */
-export function decidedByOthers({ peers, self, membership, knownDecision }: Core): number {
-  // Ticks ask for it again and again: nothing is sorted for that.
-  let highest = knownDecision?.cid ?? 0;
-  for (let member = 0; member < peers.length; member++) {
-    const { decided } = peers[member]!;
-    if (member === self || decided <= highest) continue;
-    let count = 0;
-    for (let other = 0; other < peers.length; other++) {
-      if (other !== self && peers[other]!.decided >= decided) count += 1;
-    }
-    if (count > membership.f) highest = decided;
-  }
-  return highest;
-}
 
 /** Asks for decisions when others are ahead. Called on ticks. */
 export function askForDecisions(core: Core): void {

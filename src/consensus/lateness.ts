@@ -4,11 +4,26 @@
  * No leader escapes by that. More than f correct members voted for the newest decision, and were abreast then: they judge it, and
  * a late one joins them.
  */
-import { decidedByOthers } from "./catch-up.ts";
 import type { Core } from "./core.ts";
 
 /** Longer than it then stays late, or a leader could keep all late by leaving them out in turn. */
 const LATE_AFTER_RESENDS = 2;
+
+/** The instance that at least one correct other member has decided. */
+export function decidedByOthers({ peers, self, membership, knownDecision }: Core): number {
+  // Ticks ask for it again and again: nothing is sorted for that.
+  let highest = knownDecision?.cid ?? 0;
+  for (let member = 0; member < peers.length; member++) {
+    const { decided } = peers[member]!;
+    if (member === self || decided <= highest) continue;
+    let count = 0;
+    for (let other = 0; other < peers.length; other++) {
+      if (other !== self && peers[other]!.decided >= decided) count += 1;
+    }
+    if (count > membership.f) highest = decided;
+  }
+  return highest;
+}
 
 /** Called on ticks and with each decision. */
 export function noteLateness(core: Core): void {

@@ -4,8 +4,8 @@
  * (transport/connection.ts).
  */
 import { RATION_BYTES_PER_SECOND, RATION_MS_PER_SECOND } from "../base/limits.ts";
-import { decidedByOthers } from "./catch-up.ts";
 import type { Core } from "./core.ts";
+import { decidedByOthers } from "./lateness.ts";
 
 /** A correct member sends its own bundles once. Those of others it may hand on, and send again with a decision. */
 const HANDED_ON_TIMES = 2;

@@ -88,7 +88,9 @@ for (const censored of [OTHER, LATE]) {
     const { drop } = cluster;
     cluster.drop = (from, to, bytes) => {
       const { type } = decodeMessage(bytes);
-      return (from === LEADER && type === "stop") || (to === LEADER && type === "stop") || drop(from, to, bytes);
+      return (
+        (from === LEADER && type === "stop") || (to === LEADER && type === "stop") || drop(from, to, bytes)
+      );
     };
     const liar = cluster.nodes[LEADER]!.replica.seat as Core;
     const next = liar.pool.next.bind(liar.pool);

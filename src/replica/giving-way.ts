@@ -2,8 +2,9 @@
  * Long work on whole states gives way to agreement: it gets a share of the thread then, and all of it at other times. One slice in
  * each turn is too much, for a decision takes several turns.
  */
-import { decidedByOthers } from "../consensus/catch-up.ts";
+
 import type { Core } from "../consensus/core.ts";
+import { decidedByOthers } from "../consensus/lateness.ts";
 import type { Timed } from "./spare-time.ts";
 
 /** Work that has given way goes on with a tick, and makes up for that wait. */

@@ -3,8 +3,8 @@
  * that does not come. The member itself reads like that, too, to learn whether it is where the others are.
  */
 import { TransientMap } from "../base/transient-map.ts";
-import { decidedByOthers } from "../consensus/catch-up.ts";
 import type { Core } from "../consensus/core.ts";
+import { decidedByOthers } from "../consensus/lateness.ts";
 import type { Message } from "../consensus/messages.ts";
 import type { BackendErrorCode } from "../store/types.ts";
 import { FENCES_MAX, Fences, type NamedInstances } from "./fences.ts";

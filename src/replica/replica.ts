@@ -5,11 +5,11 @@
 
 import { DecodeError } from "../base/codec.ts";
 import { HISTORY_SIZE_BYTES_MAX } from "../base/limits.ts";
-import { decidedByOthers } from "../consensus/catch-up.ts";
 import { Consensus, type CoreMessage } from "../consensus/consensus.ts";
 import type { Core } from "../consensus/core.ts";
 import { admits, chargeMessage } from "../consensus/costs.ts";
 import type { Conviction } from "../consensus/evidence.ts";
+import { decidedByOthers } from "../consensus/lateness.ts";
 import {
   type DecidedInstance,
   type DecisionCertificate,

@@ -5,8 +5,9 @@
  */
 
 import { Reader } from "../base/codec.ts";
-import { askDecisions, decidedByOthers } from "../consensus/catch-up.ts";
+import { askDecisions } from "../consensus/catch-up.ts";
 import { expectState, replayFuture } from "../consensus/incoming.ts";
+import { decidedByOthers } from "../consensus/lateness.ts";
 import type { CheckpointCertificate, DecisionCertificate, Message } from "../consensus/messages.ts";
 import type { AppliedPosition } from "../consensus/recovery.ts";
 import type { Difference } from "../store/differences.ts";

@@ -121,7 +121,8 @@ export function stopsBesideLate(ring: Ring): Scheme {
   let askAtMs = absenceMs + 1_500;
   ring.restart(away, absenceMs);
   return {
-    bend: (_, { message }) => (message.type === "stateReply" || message.type === "decisions" ? [] : undefined),
+    bend: (_, { message }) =>
+      message.type === "stateReply" || message.type === "decisions" ? [] : undefined,
     carryLater: (from, to) => (ring.nowMs < slowUntilMs && (from === away || to === away) ? LATE_MS_MAX : 0),
     act() {
       if (ring.nowMs < askAtMs) return;

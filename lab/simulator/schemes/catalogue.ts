@@ -72,7 +72,14 @@ const ENTRIES = {
   delaying: { make: delaying, role: "leader" },
   splitting: { make: splitting, role: "leader" },
   askedBundles: { make: askedBundles, role: "follower", isFlood: true },
-  stopsBesideLate: { make: stopsBesideLate, role: "follower", consensus: OFTEN, filledKeys: 4_000, cutsOneOff: true, keepsLeader: true },
+  stopsBesideLate: {
+    make: stopsBesideLate,
+    role: "follower",
+    consensus: OFTEN,
+    filledKeys: 4_000,
+    cutsOneOff: true,
+    keepsLeader: true,
+  },
 } satisfies Record<string, SchemeEntry>;
 
 export type SchemeName = keyof typeof ENTRIES;
