@@ -28,6 +28,8 @@ export interface Application {
   caught(evidence: Evidence): void;
   /** What executing the bundle costs, as a load in bytes; the same on all members. */
   effortBytesOf(bundle: Bundle): number;
+  /** Whether a state is on its way, or being put in place: no client is served meanwhile. */
+  isTakingState(): boolean;
   /** Whether much that is decided waits for its execution, and will have it without any further decision. */
   hasBacklog(): boolean;
   /** Whether a value with these bundles may end the view, as its execution will tell. */

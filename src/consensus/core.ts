@@ -239,7 +239,7 @@ export class Core {
     return this.leader === this.self;
   }
 
-  /** Whether this is a follower that has been behind for a while (lateness.ts). */
+  /** Whether this is a follower that takes a state, and has been behind for a while (lateness.ts). */
   get isLate(): boolean {
     return this.monotonicMs < this.lag.lateUntilMs && !this.isLeader;
   }

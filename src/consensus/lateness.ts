@@ -1,8 +1,8 @@
 /**
- * A follower that takes a state or catches up does not see what the leader does now, so it blames it for nothing that waits.
+ * A follower that takes a state does not see what the leader does now, so it blames it for nothing that waits.
  *
- * No leader escapes by that. More than f correct members voted for the newest decision, and were abreast then: they judge it, and
- * a late one joins them.
+ * It serves no client then, and still joins others. One that only trails has to blame: a leader can keep it a little behind, and the
+ * others watch over an origin's bundles only once that has asked for another leader.
  */
 import type { Core } from "./core.ts";
 
@@ -30,6 +30,9 @@ export function noteLateness(core: Core): void {
   const { lag, monotonicMs: now, options } = core;
   if (decidedByOthers(core) <= core.lastDecided + 1) lag.abreastAtMs = now;
   // For a moment longer: what has waited here may be in the last instance.
-  else if (now - lag.abreastAtMs > LATE_AFTER_RESENDS * options.resendIntervalMs)
+  else if (
+    now - lag.abreastAtMs > LATE_AFTER_RESENDS * options.resendIntervalMs &&
+    core.application.isTakingState()
+  )
     lag.lateUntilMs = now + options.resendIntervalMs;
 }

@@ -102,3 +102,13 @@ for (const censored of [OTHER, LATE]) {
     assert.equal(readKey(cluster, 1, `of-${censored}`).length, 1);
   });
 }
+
+test("a member that only trails still blames the leader, which may keep it behind to censor it", () => {
+  const cluster = new TestCluster(4);
+  cluster.run(50);
+  cluster.drop = (_from, to, bytes) => to === LATE && decodeMessage(bytes).type !== "heartbeat";
+  overwriteKeys(cluster, 5);
+  cluster.submit(LATE, put("waits", "here"));
+  cluster.run(3_000);
+  assert.ok(stopsOfLate(cluster).length > 0);
+});

@@ -32,12 +32,16 @@ export function newExecutable(
   return { cid, digest, value, bundles: isSoon ? bundles : undefined, table: encoded(table), proposedAtMs };
 }
 
-/** All that the history has behind this position; undefined where it begins later. */
-export function executablesAfter(core: Core, position: AppliedPosition): Executable[] | undefined {
+/** The next ones that the history has behind this position; undefined where it begins later. */
+export function executablesAfter(
+  core: Core,
+  position: Pick<AppliedPosition, "cid" | "table">,
+  countMax: number,
+): Executable[] | undefined {
   const table = new OriginTable(core.membership.n);
   table.read(new Reader(position.table));
   const all: Executable[] = [];
-  for (let cid = position.cid + 1; cid <= core.lastDecided; cid++) {
+  for (let cid = position.cid + 1; cid <= Math.min(core.lastDecided, position.cid + countMax); cid++) {
     const kept = core.history.get(cid);
     if (kept === undefined) return undefined;
     const value = decodeValue(kept.encodedValue);

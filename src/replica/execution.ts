@@ -50,6 +50,8 @@ import type { WriteTrail } from "./write-trail.ts";
 /** Bytes executed in one go, and instances: a member that has much to execute hears others in between. */
 const SLICE_SIZE_BYTES = 1 << 20;
 const SLICE_INSTANCES = 256;
+/** So many wait with their values at hand, and further ones in the history alone: behind a state there may be 300,000. */
+const QUEUED_MAX = 4 * SLICE_INSTANCES;
 /** Between two tries to read what the log did not give: a failing disk may hold the thread each time. */
 const READ_AGAIN_MS = 1_000;
 
@@ -80,7 +82,7 @@ export class Execution {
   readonly #host: ExecutionHost;
   /** Of a cluster that has decided nothing. */
   readonly #beginning: Standing;
-  /** Decided and not executed, in order. */
+  /** The first of those that are decided and not executed, in order. */
   #decided: Executable[] = [];
   #last = 0;
   #readFailedAtMs = 0;
@@ -141,6 +143,8 @@ export class Execution {
 
   /** The next instance is decided. */
   decided(entry: DecidedEntry, proposedAtMs: number): void {
+    const before = this.#decided.at(-1)?.cid ?? entry.cid - 1;
+    if (this.#decided.length >= QUEUED_MAX || before !== entry.cid - 1) return;
     this.#decided.push(newExecutable(this.#host.core, entry, this.#last, proposedAtMs));
   }
 
@@ -162,7 +166,9 @@ export class Execution {
       sizeBytes += this.#execute(next, bundles);
       count += 1;
     }
+    const newest = this.#decided.at(-1);
     this.#decided.splice(0, count);
+    if (count > 0 && newest!.cid < this.#host.core.lastDecided) this.#queueAfter(newest!);
     if (store.revision !== revisionBefore) outputs.push({ type: "revision", revision: store.revision });
   }
 
@@ -378,8 +384,13 @@ export class Execution {
 
   /** From now on what was decided behind this position is to be executed, as the history has it. */
   continueFrom(position: AppliedPosition): void {
-    const decided = executablesAfter(this.#host.core, position);
-    this.#decided = decided ?? [];
-    if (decided === undefined) this.#host.lost(position.cid + 1);
+    this.#decided = [];
+    this.#queueAfter(position);
+  }
+
+  #queueAfter(position: Pick<AppliedPosition, "cid" | "table">): void {
+    const next = executablesAfter(this.#host.core, position, QUEUED_MAX - this.#decided.length);
+    this.#decided = next === undefined ? [] : [...this.#decided, ...next];
+    if (next === undefined) this.#host.lost(position.cid + 1);
   }
 }

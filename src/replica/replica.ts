@@ -156,6 +156,7 @@ export class Replica {
         timeIsDue: (timeMs) => this.#timeIsDue(timeMs),
         caught: (evidence) => this.#own.proofs.convict(evidence),
         effortBytesOf,
+        isTakingState: () => this.#stateSync.isTransferring,
         hasBacklog: () => this.isInstalling || (this.#execution.isFarBehind && this.#mayExecute()),
         mayEndView: (bundles) => bundles.some(({ operations }) => operations.some(isMembersChange)),
       },
@@ -603,7 +604,9 @@ export class Replica {
     this.#consensus.workBehind();
     this.#stateSync.work();
     if (this.stateServer.hasWaiting)
-      this.#handingOut.run(core.monotonicMs, isDeciding(core), () => this.#serveState());
+      this.#handingOut.run(core.monotonicMs, this.stateServer.isInDemand && isDeciding(core), () =>
+        this.#serveState(),
+      );
     this.inspection.work();
     this.#workInSpareTime();
     if (hasRun && this.#execution.isBehind && this.#mayExecute()) this.#outputs.workLater();

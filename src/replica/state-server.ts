@@ -48,6 +48,8 @@ export class StateServer {
   readonly #answeredAtMs = new Map<number, number>();
   /** The checkpoint that each peer was shown last. */
   readonly #shown = new Map<number, { readonly cid: number; readonly atMs: number }>();
+  /** Whether the last turn was too short for what could be paid for. The last few parts of a state fit into one. */
+  isInDemand = false;
 
   /** @param isOfView whether a checkpoint is for these peers: the store goes on into views that some of them are not in */
   constructor(store: Store, budget: WorkBudget, isOfView: (cid: number) => boolean) {
@@ -73,10 +75,12 @@ export class StateServer {
   /** Answers some of what waits and can be paid for. */
   work(turn: Turn): void {
     let units = 0;
+    this.isInDemand = false;
     // Who is put at the end comes again in this loop.
     for (const [to, waiting] of this.#waiting) {
       if (!this.#canPay(to, turn.monotonicMs)) continue;
       if (units >= SLICE_UNITS) {
+        this.isInDemand = true;
         turn.workAhead();
         return;
       }

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage } from "../consensus/messages.ts";
+import { OriginTable } from "../consensus/origin-table.ts";
 import { TABLE_RULES } from "./position-row.ts";
 import { put, readKey, TestCluster, type TestOptions } from "./testing/cluster.ts";
 import { changeTo } from "./testing/operator.ts";
@@ -92,6 +93,20 @@ test("the work on the state gives way while decisions have to be fetched, and on
   // None come after all.
   cluster.run(2_000);
   assert.ok(countLooks() > abreast / 2);
+});
+
+test("more decisions than wait in memory are taken from the history, some at a time", (t) => {
+  const cluster = leftBehind();
+  cluster.start(LATE);
+  holdUp(cluster, LATE);
+  overwriteKeys(cluster, 1_500);
+  const { engine, replica } = cluster.nodes[LATE]!;
+  const { mock } = t.mock.method(OriginTable.prototype, "advance");
+  engine.lags = () => false;
+  while (replica.isInstalling) cluster.run(1);
+  assert.ok(mock.callCount() < 1_400, `${mock.callCount()} at once`);
+  mock.restore();
+  assertServes(cluster, LATE);
 });
 
 test("a crash meanwhile leaves votes in the log and the old state: the member comes back, and all need it", () => {

@@ -166,12 +166,13 @@ export class StateSync {
     expectState(core, fetched?.certificate.cid ?? transfer.cid);
     if (fetched === undefined) return;
     const { certificate, decision, installer } = fetched;
+    // First, for it may meet damage.
+    this.#decideOnFrom(fetched);
     const steps = installer.finish(certificate.cid, encodeCertified({ certificate, decision }), (store) => {
       this.#host.putPosition(store, installer.extra);
     });
     this.#transfer = undefined;
     this.#installing = { fetched, steps };
-    this.#decideOnFrom(fetched);
   }
 
   #giveUp(cid: number): void {
