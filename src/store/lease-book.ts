@@ -171,8 +171,9 @@ export class LeaseBook {
       this.#strays.set(nameOf(id), strays);
       return;
     }
-    if (!lease.keys.add(key)) return;
+    if (lease.keys.has(key)) return;
     this.#forgetStray(id, key);
+    lease.keys.add(key);
     lease.keysSizeBytes += recordSizeBytes(key, NO_VALUE);
   }
 
