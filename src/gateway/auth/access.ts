@@ -13,14 +13,17 @@ const OPERATOR: Caller = { name: ROOT, authRevision: Number.MAX_SAFE_INTEGER };
 
 /** A token may become good: this master may be behind the one that gave it. */
 const REFUSED_MS = 1_000;
+/** Errors are made once: one frame can ask for thousands of watches, and a stack trace takes longer than all else of a refusal. */
+const BAD_TOKEN = new StatusError(INVALID_TOKEN);
+const REFUSALS = new Map(Object.values(StoreErrorCode).map((code) => [code, new StoreError(code)]));
 
 export class Access {
   readonly #backend: Backend;
   /** Until when a call's token is not looked at again: one frame of a stream can ask thousands of times, and a check takes milliseconds. */
   readonly #refusedUntilMs = new WeakMap<Call, number>();
   readonly tokens: TokenKind;
-  /** Whose roles were last found not to be too large, and when: a list of leases asks for each lease. */
-  #weighed: Caller = NOBODY;
+  /** Whose roles were weighed last, and when: a list of leases asks for each lease. */
+  #weighed = { ...NOBODY, isTooLarge: false };
 
   constructor(backend: Backend, tokens: TokenKind) {
     this.#backend = backend;
@@ -36,11 +39,11 @@ export class Access {
     const { auth } = this.#backend.store;
     if (token !== undefined) {
       const untilMs = this.#refusedUntilMs.get(call);
-      if (untilMs !== undefined && performance.now() < untilMs) throw new StatusError(INVALID_TOKEN);
+      if (untilMs !== undefined && performance.now() < untilMs) throw BAD_TOKEN;
       const caller = this.tokens.callerOf(token, auth);
       if (caller !== undefined) return caller;
       this.#refusedUntilMs.set(call, performance.now() + REFUSED_MS);
-      throw new StatusError(INVALID_TOKEN);
+      throw BAD_TOKEN;
     }
     const { commonName, isOperator } = client;
     if (commonName === undefined) return NOBODY;
@@ -67,11 +70,14 @@ export class Access {
   /** Who has too many permissions for a transaction has too many for a read: they are worked out in one step. */
   #read(caller: Caller, key: string, rangeEnd: string): void {
     const { auth } = this.#backend.store;
-    const { name, authRevision } = this.#weighed;
-    if (auth.sizeBytes > ROLES_SIZE_MAX_BYTES && (name !== caller.name || authRevision !== auth.revision)) {
-      if (auth.rolesSizeBytes(caller.name) > ROLES_SIZE_MAX_BYTES && auth.mayAdminister(caller) !== undefined)
-        refuse(StoreErrorCode.requestTooLarge);
-      this.#weighed = { name: caller.name, authRevision: auth.revision };
+    if (auth.sizeBytes > ROLES_SIZE_MAX_BYTES) {
+      const { name } = caller;
+      if (name !== this.#weighed.name || auth.revision !== this.#weighed.authRevision) {
+        const isTooLarge =
+          auth.rolesSizeBytes(name) > ROLES_SIZE_MAX_BYTES && auth.mayAdminister(caller) !== undefined;
+        this.#weighed = { name, authRevision: auth.revision, isTooLarge };
+      }
+      if (this.#weighed.isTooLarge) refuse(StoreErrorCode.requestTooLarge);
     }
     refuse(auth.mayRead(caller, key, rangeEnd));
   }
@@ -105,5 +111,5 @@ export class Access {
 }
 
 function refuse(refusal: StoreErrorCode | undefined): void {
-  if (refusal !== undefined) throw new StoreError(refusal);
+  if (refusal !== undefined) throw REFUSALS.get(refusal);
 }

@@ -101,6 +101,9 @@ test("who has too many permissions for a transaction has too many for a read, bu
   const { mock } = context.mock.method(auth, "mayRead");
   for (const read of reads) await assert.rejects(read, /request is too large/);
   assert.equal(mock.callCount(), 0);
+  const weighing = context.mock.method(auth, "rolesSizeBytes");
+  await assert.rejects(reads[1]!, /request is too large/);
+  assert.equal(weighing.mock.callCount(), 0);
   grant("root");
   for (const read of reads.slice(1)) await read();
 });

@@ -89,3 +89,14 @@ test("a stream that goes on gives one piece in a turn, and what comes meanwhile 
     turn();
   }
 });
+
+test("the window opens again only when all that was held has been read", () => {
+  const { stream, turn } = openStream();
+  stream.pause();
+  for (let i = 0; i < 2; i++) stream.receive(Buffer.alloc(WINDOW_BYTES / 2), WINDOW_BYTES / 2, false);
+  stream.resume();
+  turn();
+  assert.equal(stream.receiveWindowBytes, 0);
+  turn();
+  assert.equal(stream.receiveWindowBytes, WINDOW_BYTES);
+});

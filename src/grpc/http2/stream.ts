@@ -104,6 +104,8 @@ export class Http2Stream {
 
   #deliver(chunk: Buffer): void {
     if (!this.ended && chunk.length > 0) this.events?.data(chunk);
+    // What is still held has not been read.
+    if (this.#heldHead < this.#held.length) return;
     if (this.#unacknowledgedBytes < WINDOW_UPDATE_BYTES || this.remoteEnded || this.closed) return;
     this.#connection.sender.windowUpdate(this.id, this.#unacknowledgedBytes);
     this.receiveWindowBytes += this.#unacknowledgedBytes;
