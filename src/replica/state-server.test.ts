@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { Core } from "../consensus/core.ts";
+import { ANSWER_BYTES_PER_UNIT } from "../consensus/costs.ts";
 import { decodeMessage } from "../consensus/messages.ts";
-import { UNITS_PER_SECOND } from "../consensus/work-budget.ts";
+import { UNITS_PER_SECOND, WorkBudget } from "../consensus/work-budget.ts";
 import { EngineCorruptError, Table } from "../store/engine.ts";
 import { isPlain } from "./envelope.ts";
 import { decodeRequest, encodeRequest } from "./state-requests.ts";
+import { StateServer } from "./state-server.ts";
 import { TestCluster } from "./testing/cluster.ts";
 import { changeTo } from "./testing/operator.ts";
 import { transfers } from "./testing/transfers.ts";
@@ -183,4 +185,21 @@ test("a taker that has used up its budget gets parts as fast as it earns them, a
     budgets.map((budget) => budget.refused(GREEDY)),
     [0, 0, 0],
   );
+});
+
+test("turns are shared by work: a peer that asks for dear parts gets fewer", (t) => {
+  const { store } = new TestCluster(4).nodes[SERVER]!.replica;
+  t.mock.method(store, "checkpoint", () => ({ cid: 1 }));
+  t.mock.method(store, "chunkPart", (units: number) => new Uint8Array(units * ANSWER_BYTES_PER_UNIT));
+  const server = new StateServer(store, new WorkBudget(4), () => true);
+  for (let i = 0; i < 60; i++) {
+    for (const from of [GREEDY, MODEST]) {
+      const request = encodeRequest({ type: "chunkPart", chunk: from === GREEDY ? 10 : 1, offsetBytes: 0 });
+      server.take(from, { type: "stateRequest", cid: 1, request });
+    }
+  }
+  const served: number[] = [];
+  for (let i = 0; i < 10; i++)
+    server.work({ monotonicMs: 1, isReplaced: false, send: (to) => served.push(to), workAhead: () => {} });
+  assert.equal(served.slice(0, 33).filter((to) => to === GREEDY).length, 3);
 });

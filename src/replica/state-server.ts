@@ -45,6 +45,8 @@ export class StateServer {
   readonly #isOfView: (cid: number) => boolean;
   /** By peer, the one whose turn is next first. None is empty. */
   readonly #waiting = new Map<number, Waiting[]>();
+  /** A peer sits out one round for each unit that its last answer cost. */
+  readonly #owedRounds = new Map<number, number>();
   readonly #answeredAtMs = new Map<number, number>();
   /** The checkpoint that each peer was shown last. */
   readonly #shown = new Map<number, { readonly cid: number; readonly atMs: number }>();
@@ -84,10 +86,13 @@ export class StateServer {
         turn.workAhead();
         return;
       }
-      const next = waiting.shift()!;
+      const owed = this.#owedRounds.get(to) ?? 0;
+      const next = owed >= 1 ? undefined : waiting.shift();
       this.#waiting.delete(to);
       if (waiting.length > 0) this.#waiting.set(to, waiting);
-      units += this.#answer(to, next, turn);
+      const cost = next === undefined ? 0 : this.#answer(to, next, turn);
+      this.#owedRounds.set(to, Math.max(owed + cost - 1, 0));
+      units += cost;
     }
   }
 
