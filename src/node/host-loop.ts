@@ -99,6 +99,9 @@ export class HostLoop {
   #stopTicks: (() => void) | undefined;
   #tickAfterMs = TICK_MS;
   #lastTickMs = 0;
+  readonly #runWork = () => {
+    if (this.#running) this.#step(WORK);
+  };
   readonly #work = () => {
     this.#workScheduled = false;
     this.#earlyWorkMs = 0;
@@ -106,9 +109,7 @@ export class HostLoop {
   };
   readonly #nextWork = () => {
     this.#workIsNext = false;
-    const startMs = performance.now();
-    this.#runWork();
-    this.#earlyWorkMs += performance.now() - startMs;
+    this.#earlyWorkMs += timed(this.#runWork);
   };
   readonly #durable = (sequence: number) => this.input({ type: "durable", sequence });
 
@@ -160,10 +161,6 @@ export class HostLoop {
     this.#workScheduled = true;
     // The check phase comes after all sockets that were readable in this turn have been read.
     setImmediate(this.#work);
-  }
-
-  #runWork(): void {
-    if (this.#running) this.#step(WORK);
   }
 
   #tick(): void {

@@ -21,8 +21,8 @@ export const NO_BOUNDS: EventBounds = {
 
 /** Whether reading has ended for its bounds, so that there may be more behind these events. */
 export function reachesBounds(events: readonly StoredRecord[], bounds: EventBounds): boolean {
-  const sizeBytes = events.reduce((sum, { bytes }) => sum + bytes.length, 0);
-  return events.length >= bounds.countMax || sizeBytes >= bounds.sizeMaxBytes;
+  if (events.length >= bounds.countMax) return true;
+  return events.reduce((sum, { bytes }) => sum + bytes.length, 0) >= bounds.sizeMaxBytes;
 }
 
 /** The changes of the revisions from `from` to `to` (both included, both readable), whole revisions only. */

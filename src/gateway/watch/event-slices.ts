@@ -39,7 +39,6 @@ export class EventSlices {
   }
 
   #slice(events: readonly StoredRecord[], to: number): Slice {
-    const isCut = events.length >= SLICE.countMax || reachesBounds(events, SLICE);
-    return { events, to: isCut ? events.at(-1)!.modRevision : to };
+    return { events, to: reachesBounds(events, SLICE) ? events.at(-1)!.modRevision : to };
   }
 }
