@@ -5,6 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Contestant } from "./contestant.ts";
 import { measure } from "./measurement.ts";
 import { figuresOf, type Pair, type Run, SETTLE_MS } from "./pair.ts";
 import type { Finding } from "./verdict.ts";
@@ -30,7 +31,7 @@ export async function measureDisk({ folder, options }: Run, pair: Pair): Promise
     return SECTOR_BYTES * Number(readFileSync(path, "latin1").trim().split(/\s+/)[SECTORS_WRITTEN_FIELD]);
   };
   const durationMs = options.rounds * options.durationMs;
-  const round = await pair.each(async ({ session }) => {
+  const measureOne = async ({ session }: Contestant) => {
     const before = written();
     const { operations, failed } = await measure(session, parseWorkload("put-1"), 1, {
       warmupMs: 0,
@@ -38,14 +39,19 @@ export async function measureDisk({ folder, options }: Run, pair: Pair): Promise
     });
     await sleep(SETTLE_MS);
     return { operations, failed, bytes: written() - before };
-  });
+  };
+  // A young log fills new segments with zeros: one of those in a round is more than all of its puts write.
+  const rounds = [];
+  while (rounds.length < options.rounds) rounds.push(await pair.each(measureOne));
   const before = written();
   await sleep(SETTLE_MS);
   const foreignBytes = ((written() - before) * (durationMs + SETTLE_MS)) / SETTLE_MS;
-  const isQuiet = Object.values(round).every(({ bytes }) => foreignBytes <= FOREIGN_SHARE_MAX * bytes);
+  const isQuiet = rounds
+    .flatMap((round) => Object.values(round))
+    .every(({ bytes }) => foreignBytes <= FOREIGN_SHARE_MAX * bytes);
   return {
     name: "disk",
-    ...figuresOf([round], ({ bytes, operations }) => bytes / 1000 / Math.max(operations, 1)),
+    ...figuresOf(rounds, ({ bytes, operations }) => bytes / 1000 / Math.max(operations, 1)),
     doubt: isQuiet ? undefined : "others wrote to the same disk",
   };
 }
