@@ -138,7 +138,11 @@ function considerWrite(core: Core): void {
   const ballot = instance.find(regency);
   const proposal = ballot?.proposal;
   if (ballot === undefined || proposal === undefined) return;
-  if (instance.writtenIn >= regency || !core.mayWrite) return;
+  if (instance.writtenIn >= regency) return;
+  const isVouched = ballot.writes.count(proposal.digestKey) > core.membership.f;
+  // Also while this member may not vote, or it would blame the leader for its own slow link (kept-values.ts).
+  if (isVouched) ballot.bodiesVouchedAtMs ||= core.monotonicMs;
+  if (!core.mayWrite) return;
   if (proposal.verdict === "unchecked") {
     const fault = faultOf(core, proposal);
     const doubt = fault ?? doubtAbout(core, proposal);
@@ -148,7 +152,6 @@ function considerWrite(core: Core): void {
     else instance.wasDoubtful = true;
   }
   // The leader could else pick who may vote, and where it keeps its own vote back the others would wait for that.
-  const isVouched = ballot.writes.count(proposal.digestKey) > core.membership.f;
   if (proposal.verdict === "doubtful") {
     const isSettled = isVouched ? !isLeap(core, proposal) : doubtAbout(core, proposal) === undefined;
     if (isSettled) proposal.verdict = "valid";
@@ -168,7 +171,6 @@ function considerWrite(core: Core): void {
   }
   if (bodies === undefined) {
     core.noteMissing();
-    if (isVouched && ballot.bodiesVouchedAtMs === 0) ballot.bodiesVouchedAtMs = core.monotonicMs;
     return;
   }
   // A leader can guess a bundle that is not sent yet, such as the next renewal of a lease: its time must be right once that is here.

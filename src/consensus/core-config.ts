@@ -30,6 +30,8 @@ export interface Application {
   effortBytesOf(bundle: Bundle): number;
   /** Whether a state is on its way, or being put in place: no client is served meanwhile. */
   isTakingState(): boolean;
+  /** Whether this member has been where the others are since its start or its last state, and not far behind since. */
+  isCaughtUp(): boolean;
   /** Whether much that is decided waits for its execution, and will have it without any further decision. */
   hasBacklog(): boolean;
   /** Whether a value with these bundles may end the view, as its execution will tell. */

@@ -127,7 +127,7 @@ export interface Ballot {
   quorumSeenAtMs: number;
   /** When this member saw more than f WRITEs for a value of which no PROPOSE was here (left-out.ts); 0 before. */
   vouchedAtMs: number;
-  /** When more than f members had voted for the proposal while bodies were missing here; 0 before. */
+  /** When more than f members had voted for the proposal and this one had not; 0 before. */
   bodiesVouchedAtMs: number;
   /** Whether this member has asked those that voted for bodies that it lacks (missing-parts.ts). */
   areVotersAsked: boolean;

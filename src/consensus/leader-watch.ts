@@ -196,6 +196,14 @@ function owedMs(core: Core, origin: number): number {
   return Math.max(0, core.monotonicMs - dueAtMs);
 }
 
+/**
+ * Whether short waits here are the leader's doing. One that catches up has long turns, and sees old values leave new requests out.
+ * It serves no client, and still accuses for a request that waits for long.
+ */
+function timesLeader(core: Core): boolean {
+  return !core.isLate && core.application.isCaughtUp();
+}
+
 /** Whether one of the bundles is of this origin. */
 export function isAmong(origin: number, bundles: readonly { readonly origin: number }[]): boolean {
   for (const bundle of bundles) if (bundle.origin === origin) return true;
@@ -206,7 +214,7 @@ export function isAmong(origin: number, bundles: readonly { readonly origin: num
 export function noteProposal(core: Core, value: Pick<Value, "cid" | "bundles">): void {
   const { watch } = core;
   watch.begin(core.regency, core.monotonicMs);
-  if (core.isLeader || core.isLate || core.installed.sync?.bindings.has(value.cid) === true) return;
+  if (core.isLeader || !timesLeader(core) || core.installed.sync?.bindings.has(value.cid) === true) return;
   // Bundles that are not here yet were proposed at once: that makes up for the moment by which their origin can have them come late.
   let waitedMs = value.bundles.length > 0 ? 0 : -1;
   for (let origin = 0; origin < core.membership.n; origin++) {
@@ -239,7 +247,8 @@ export function noteDecision(
   const before = core.timers.lastDecidedAtMs;
   watch.begin(core.regency, core.monotonicMs);
   const loadBytes = bundles.reduce((sum, bundle) => sum + loadBytesOf(bundle), 0);
-  if (proposal.seenAtMs > 0) {
+  const isTimed = proposal.seenAtMs > 0 && timesLeader(core);
+  if (isTimed) {
     // A leader sees to it that bodies are there (late-bodies.ts): what they are late is its doing, not the others'.
     const bodiesLateMs = Math.max(0, proposal.bodiesHereAtMs - proposal.seenAtMs);
     watch.heldBackMs += proposal.wasKeptBack ? KEPT_BACK_WEIGHT * bodiesLateMs : bodiesLateMs;
@@ -271,7 +280,7 @@ export function noteDecision(
   }
   // What the leader lets through in a pause keeps everybody else waiting.
   const earlyMs = core.pace.note(bundles, value.timestampMs, now);
-  if (proposal.seenAtMs > 0) watch.heldBackMs += earlyMs;
+  if (isTimed) watch.heldBackMs += earlyMs;
   for (let origin = 0; origin < core.membership.n; origin++) {
     if (core.pace.pausesUntilMs(origin) > now) watch.passedOverMs[origin] = 0;
   }
@@ -297,7 +306,7 @@ function isProposed({ instance, regency }: Core): boolean {
 /** Whether the leader has held requests back for more than half as long as it may. */
 export function isDragging(core: Core): boolean {
   const { watch, monotonicMs: now } = core;
-  if (core.installed.isSyncing || core.isLate) return false;
+  if (core.installed.isSyncing || !timesLeader(core)) return false;
   watch.begin(core.regency, now);
   const owed = isProposed(core)
     ? []
@@ -327,7 +336,7 @@ export function complaint(core: Core): string | undefined {
   const ahead = core.peers.filter(
     (peer, member) => member !== core.self && peer.decided > core.lastDecided + 1,
   );
-  if (core.isLeader || ahead.length > core.membership.f) return undefined;
+  if (core.isLeader || !timesLeader(core) || ahead.length > core.membership.f) return undefined;
   const limitMs = options.heldBackLimitMs * timeoutFactor;
   watch.heldBackMs = Math.min(watch.heldBackMs, HELD_BACK_MAX * limitMs);
   const heldBackMs =

@@ -1,6 +1,7 @@
 /** A member that waits for a state sees no decision, and one that hears few others asks for another leader all that time. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { fromByteString, toByteString } from "../base/bytes.ts";
 import { put, readKey, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
 import { transfers } from "../replica/testing/transfers.ts";
@@ -111,4 +112,49 @@ test("a member that only trails still blames the leader, which may keep it behin
   cluster.submit(LATE, put("waits", "here"));
   cluster.run(3_000);
   assert.ok(stopsOfLate(cluster).length > 0);
+});
+
+/** Sixteen instances are decided, whose votes it gets at once. Gives what lets the bodies trickle in, and heals all. */
+function withBodiesBehind(cluster: TestCluster): () => void {
+  const bodies = new Set<string>();
+  const isBody = (bytes: Uint8Array) => decodeMessage(bytes).type === "bundle";
+  const isHelp = (bytes: Uint8Array) => ["decisions", "fenceReply"].includes(decodeMessage(bytes).type);
+  cluster.drop = (from, to, bytes) => {
+    if (from === 1 && isBody(bytes)) bodies.add(toByteString(bytes));
+    return to === LATE && (isBody(bytes) || isHelp(bytes));
+  };
+  overwriteKeys(cluster, 16);
+  cluster.drop = (_from, to, bytes) => to === LATE && (bodies.has(toByteString(bytes)) || isHelp(bytes));
+  return () => {
+    for (const body of bodies) {
+      bodies.delete(body);
+      cluster.send(1, LATE, fromByteString(body));
+      cluster.run(90);
+    }
+    cluster.drop = () => false;
+    cluster.stallDisk(LATE, false);
+    cluster.run(1_000);
+    assert.ok(cluster.nodes[LATE]!.replica.serving);
+  };
+}
+
+test("a member that waits for its disk does not blame the leader for bodies that others had in time", () => {
+  const cluster = new TestCluster(4);
+  cluster.run(50);
+  overwriteKeys(cluster, 2);
+  cluster.stallDisk(LATE, true);
+  withBodiesBehind(cluster)();
+  assert.deepEqual(stopsOfLate(cluster), []);
+});
+
+test("a member that catches up does not blame the leader that old values lack new requests", () => {
+  const cluster = new TestCluster(4);
+  cluster.run(50);
+  overwriteKeys(cluster, 2);
+  cluster.kill(LATE);
+  cluster.start(LATE);
+  const catchUp = withBodiesBehind(cluster);
+  cluster.submit(OTHER, put("new", "request"));
+  catchUp();
+  assert.deepEqual(stopsOfLate(cluster), []);
 });

@@ -157,6 +157,7 @@ export class Replica {
         caught: (evidence) => this.#own.proofs.convict(evidence),
         effortBytesOf,
         isTakingState: () => this.#stateSync.isTransferring,
+        isCaughtUp: () => this.#reads.isCaughtUp,
         hasBacklog: () => this.isInstalling || (this.#execution.isFarBehind && this.#mayExecute()),
         mayEndView: (bundles) => bundles.some(({ operations }) => operations.some(isMembersChange)),
       },
