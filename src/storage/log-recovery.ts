@@ -105,8 +105,9 @@ export function recoverLog(directory: string, owner: Uint8Array): RecoveredLog {
   let activeIndex = 0;
   let open: { scan: SegmentScan; file: SegmentFile } | undefined;
   let logId: Uint8Array | undefined;
+  let bytes: Buffer | undefined;
   for (const file of files) {
-    const bytes = readSegment(file.path);
+    bytes = readSegment(file.path, bytes);
     const next = position?.nextSequence ?? 1;
     const header = checkSegmentHeader(file, bytes, owner, logId, next);
     logId = header.logId;
@@ -145,9 +146,10 @@ export function recoverLog(directory: string, owner: Uint8Array): RecoveredLog {
 
 /** The records of a recovered log, one segment in memory at a time. */
 export function* readRecords(segments: readonly RecoveredSegment[]): Generator<LogRecord> {
+  let bytes: Buffer | undefined;
   for (const segment of segments) {
     if (segment.firstSequence === undefined) continue;
-    const bytes = readSegment(segment.path);
+    bytes = readSegment(segment.path, bytes);
     for (let at = SECTOR_SIZE_BYTES; at < segment.endOffset; ) {
       const header = parseBatchHeader(bytes, at, segment.header.nonce);
       if (!header || batchChain(bytes, at, header.payloadSizeBytes) !== header.chain) {

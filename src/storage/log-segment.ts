@@ -60,9 +60,10 @@ export function removeUnfinished(directory: string): void {
   }
 }
 
-/** The whole file. */
-export function readSegment(path: string): Buffer {
-  const bytes = Buffer.allocUnsafe(statSync(path).size);
+/** The whole file; in `used` where that has its size, for new memory takes longer than the reading. */
+export function readSegment(path: string, used?: Buffer): Buffer {
+  const { size } = statSync(path);
+  const bytes = used?.length === size ? used : Buffer.allocUnsafe(size);
   const fd = openSync(path, "r");
   try {
     return bytes.subarray(0, readInto(fd, bytes, 0));
