@@ -95,6 +95,7 @@ export class Consensus {
     settleDoubts(core);
     refuseByBodies(core);
     proveOffChain(core);
+    core.stranded.tick(core);
     // A learner takes whole instances alone.
     if (!core.isLearner) askForInstance(core);
     askForDecisions(core);

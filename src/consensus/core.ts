@@ -45,6 +45,7 @@ import { Promises } from "./promises.ts";
 import { Regency } from "./regency.ts";
 import { Sources } from "./sources.ts";
 import { bundleStatement } from "./statements.ts";
+import { Stranded } from "./stranded.ts";
 import { Lag, Timers } from "./timers.ts";
 import { Turns } from "./turns.ts";
 import type { Value } from "./value.ts";
@@ -128,6 +129,7 @@ export class Core {
   // Durability.
   readonly disk = new Disk(() => this.effects);
   readonly promises = new Promises();
+  readonly stranded = new Stranded();
 
   /** With each leader, for a PROPOSE that others have voted for (left-out.ts). */
   readonly lateProposals: Patience;
@@ -430,6 +432,11 @@ export class Core {
   /** Who is new or late needs the first state of a view, which could not be hashed again after a restart: nothing follows it until it is signed. */
   get awaitsFirstState(): boolean {
     return this.viewStart > 0 && this.lastDecided === this.viewStart && this.offered === undefined;
+  }
+
+  /** The checkpoint whose certificate the log has, where a crash has left this member no state of its view for newcomers. */
+  get unkeptCid(): number | undefined {
+    return this.viewStart > 0 && this.offered === undefined ? this.checkpoint?.cid : undefined;
   }
 
   /**

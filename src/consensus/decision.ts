@@ -64,18 +64,30 @@ export function considerDecision(core: Core): boolean {
 }
 
 function decide(core: Core, outcome: Outcome): boolean {
-  const { instance } = core;
-  const { regency, digest, digestKey, accepts, certificate, fast } = outcome;
-  const complete = completeValue(core, digestKey);
-  if (complete === undefined) {
+  const { accepted } = core.instance;
+  const { certificate, fast } = outcome;
+  const entry = decidedEntry(core, outcome);
+  if (entry === undefined) {
     core.noteMissing();
     return false;
   }
   noteOutcome(core);
   core.lag.isRejoining = false;
+  adopt(core, entry, fast);
+  // Its ACCEPT will never come: where a faulty member gave its votes to this one alone, the others are one short.
+  if (accepted === undefined && certificate === undefined && !fast) tellDecided(core, entry.cid);
+  return true;
+}
+
+/** The instance in progress with that outcome, and the own votes for it; undefined while its value or a body is missing. */
+export function decidedEntry(core: Core, outcome: Outcome): DecidedEntry | undefined {
+  const { instance } = core;
+  const { regency, digest, digestKey, accepts, certificate } = outcome;
+  const complete = completeValue(core, digestKey);
+  if (complete === undefined) return undefined;
   const { accepted, logged } = instance;
   const own = accepted !== undefined && accepted.digestKey === digestKey ? accepted : undefined;
-  const entry: DecidedEntry = {
+  return {
     cid: instance.cid,
     regency,
     digest,
@@ -87,10 +99,6 @@ function decide(core: Core, outcome: Outcome): boolean {
     loggedIn: logged?.digestKey === digestKey ? logged.regency : 0,
     certificate,
   };
-  adopt(core, entry, fast);
-  // Its ACCEPT will never come: where a faulty member gave its votes to this one alone, the others are one short.
-  if (accepted === undefined && certificate === undefined && !fast) tellDecided(core, entry.cid);
-  return true;
 }
 
 /** Says to all that the instance is decided, once that is on disk. */

@@ -6,7 +6,7 @@ import { equalBytes } from "../base/bytes.ts";
 import { readIf } from "../base/codec.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
-import { decodeLogEntry } from "./log-records.ts";
+import { decodeLogEntry, type LogEntry } from "./log-records.ts";
 import { decodeValue } from "./value.ts";
 
 /** Gives back what was appended to the log and is on disk. */
@@ -74,10 +74,15 @@ export class PastBodies {
   /** Undefined where the log has lost them. Not checked: whoever is sent them does that. */
   of(kept: KeptBodies): readonly Uint8Array[] | undefined {
     if (kept.bodies !== undefined) return kept.bodies;
-    const record = this.#log!.read(kept.bodySequence);
-    const entry = record && readIf(decodeLogEntry, record);
+    const entry = this.entryAt(kept.bodySequence);
     const body = entry !== undefined && entry.type !== "stopData" && "body" in entry ? entry.body : undefined;
     return body !== undefined && equalBytes(body.value, kept.encodedValue) ? body.bundles : undefined;
+  }
+
+  /** Any record of the log, as `LogReader.read` gives it. */
+  entryAt(sequence: number): LogEntry | undefined {
+    const record = this.#log?.read(sequence);
+    return record && readIf(decodeLogEntry, record);
   }
 }
 

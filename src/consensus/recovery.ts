@@ -97,6 +97,8 @@ interface LogContent {
   readonly decisions: Map<number, DecisionEntry>;
   /** Each with the record that has it. */
   readonly bodies: Map<string, InstanceBody & { readonly sequence: number }>;
+  /** The records of each instance. */
+  readonly sequences: Map<number, number[]>;
   readonly proofs: Uint8Array[];
   stopData: Extract<LogEntry, { type: "stopData" }> | undefined;
   state: Extract<LogEntry, { type: "state" }> | undefined;
@@ -139,6 +141,8 @@ export function recover(
   restoreHistory(core, content);
   core.nextInstance();
   replayDecisions(core, content);
+  for (const cid of content.decisions.keys())
+    if (cid > core.instance.cid) core.stranded.add(cid, content.sequences.get(cid)!);
   core.knownDecision = newestInLog(core, content);
   restoreClaims(core, content);
   core.promises.loggedCertificate = Math.max(core.history.certified, core.knownDecision?.cid ?? 0);
@@ -166,6 +170,7 @@ function readLog(core: Core, log: Recovered): LogContent {
     accepts: new Map(),
     decisions: new Map(),
     bodies: new Map(),
+    sequences: new Map(),
     proofs: [],
     stopData: undefined,
     state: undefined,
@@ -174,6 +179,7 @@ function readLog(core: Core, log: Recovered): LogContent {
   const keep = (cid: number, digest: Uint8Array, body: InstanceBody | undefined, sequence: number) => {
     if (body !== undefined) content.bodies.set(`${cid}:${toByteString(digest)}`, { ...body, sequence });
     core.disk.noteRecord(cid, sequence);
+    append(content.sequences, cid, sequence);
   };
   const enter = (authority: { readonly regency: number } & Parameters<typeof setRegency>[1]) => {
     if (authority.regency > core.regency) setRegency(core, authority);

@@ -117,7 +117,8 @@ export class Checkpoints {
 
   /** Fixes the state as of now; the root is computed in slices by `work`. */
   capture(cid: number, extra: Uint8Array): void {
-    this.#host.store.captureCheckpoint(cid, extra, cid === this.#host.core.viewStart);
+    const { core, store } = this.#host;
+    store.captureCheckpoint(cid, extra, cid === core.viewStart || cid === core.unkeptCid);
     this.#computing.push(cid);
   }
 
@@ -159,6 +160,8 @@ export class Checkpoints {
     this.#ledger.open(cid, root, this.#signed);
     if (core.checkpoint?.cid === cid) this.#executedAgain(root, core.checkpoint);
     this.#sign(cid, root);
+    // One slice may have finished two, and no further one need come.
+    this.#announce();
   }
 
   /** The log has kept the certificate of this checkpoint over a crash, and the engine has lost the state. */

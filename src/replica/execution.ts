@@ -365,7 +365,9 @@ export class Execution {
   /** The first checkpoint of a view that has just begun: its members sign the state that the one before has left. */
   captureStart(): void {
     const { core, store, cluster, checkpoints } = this.#host;
-    if (core.viewStart === 0 || this.#last !== core.viewStart || core.offered !== undefined) return;
+    const isFirst = core.viewStart > 0 && this.#last === core.viewStart && core.offered === undefined;
+    // Or a later one, at which the execution stood when the power went.
+    if (!isFirst && this.#last !== core.unkeptCid) return;
     const standing = readStanding(store, store.getMeta(ROW_NAME)!);
     checkpoints.capture(this.#last, encodeForManifest(standing, cluster.rules));
   }

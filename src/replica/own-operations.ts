@@ -23,11 +23,14 @@ export interface OwnOperationsHost {
   readonly checkpoints: Pick<Checkpoints, "lastCaptured" | "isWantedForWrites">;
   /** Whether the check of the state waits for a checkpoint. */
   checkWaits(): boolean;
+  /** See `Engine.sync`. */
+  syncState(done: () => void): void;
 }
 
 export class OwnOperations {
   readonly #host: OwnOperationsHost;
   #rulesToldAtMs = 0;
+  #sync: "unasked" | "asked" | "done" = "unasked";
   #checkpointAskedAtMs = 0;
   /** The newest checkpoint made here, and until when it is waited for. */
   #captured = { cid: 0, untilMs: 0, isNextAsked: false };
@@ -61,8 +64,20 @@ export class OwnOperations {
   #tellRules(): void {
     const { core, cluster } = this.#host;
     if (!cluster.isNews(core.self) || core.monotonicMs - this.#rulesToldAtMs < TELL_INTERVAL_MS) return;
+    // That also says that this member has come to the view, which a loss of power must not undo (view-readiness.ts).
+    if (core.viewStart > 0 && !this.#hasViewOnDisk()) return;
     this.#rulesToldAtMs = core.monotonicMs;
     this.#order({ type: "knowRules", rules: cluster.knownRules });
+  }
+
+  #hasViewOnDisk(): boolean {
+    if (this.#sync === "unasked") {
+      this.#sync = "asked";
+      this.#host.syncState(() => {
+        this.#sync = "done";
+      });
+    }
+    return this.#sync === "done";
   }
 
   /**

@@ -120,6 +120,7 @@ export class Replica {
     !this.#divergence.isWrong &&
     !this.#isTooOld &&
     !this.#stateSync.isTransferring &&
+    !this.#hashesUnkept &&
     !this.#execution.waitsForProof;
   readonly #execute = () => this.#execution.run(this.#mayExecute);
   /** Whether what was decided right behind the state can not be had any more. */
@@ -200,6 +201,7 @@ export class Replica {
       outputs,
       checkpoints: this.#checkpoints,
       checkWaits: () => this.inspection.wantsCheckpoint,
+      syncState: (done) => engine.sync(done),
     });
     this.#broadcasts = new Broadcasts({
       core,
@@ -312,6 +314,11 @@ export class Replica {
     this.#own.proofs.restore(recover(this.#core, recovery, applied, kept));
     this.#checkpoints.adopted();
     this.#execution.captureStart();
+  }
+
+  /** Nothing is executed meanwhile: one more crash would leave a later state, and that checkpoint could never be made again. */
+  get #hashesUnkept(): boolean {
+    return this.#core.unkeptCid === this.#execution.last && this.store.hasWork;
   }
 
   // ---- views
@@ -629,7 +636,7 @@ export class Replica {
     // Somebody still waits, be it for the last slices.
     if (pool.hasProposable()) this.#spareTime.noteAsked(monotonicMs);
     // All writes wait for it then.
-    const isUrgent = this.#core.awaitsFirstState;
+    const isUrgent = this.#core.awaitsFirstState || this.#hashesUnkept;
     const slices = isUrgent ? URGENT_SLICES : this.#spareTime.take(monotonicMs);
     if (slices > 0) {
       const durationMs = this.#timed(() => this.#checkpoints.work(slices));

@@ -27,6 +27,14 @@ function openAt(path: string): EngineUnderTest {
 
 engineCases("lmdb engine", async () => openAt(join(base, `cases-${count++}`)));
 
+test("lmdb engine: a sync is done when all is written, and waits for no timer", async () => {
+  const engine = new LmdbEngine({ path: join(base, "synced"), writeIntervalMs: 600_000 });
+  engine.put(Table.record, Uint8Array.of(1), Uint8Array.of(2));
+  engine.commit();
+  assert.equal(await new Promise((resolve) => engine.sync(() => resolve(engine.bufferedSizeBytes))), 0);
+  await engine.close();
+});
+
 test("lmdb engine: a damaged value is recognised, counted and not served", async () => {
   const path = join(base, "damaged");
   const engine = new LmdbEngine({ path });

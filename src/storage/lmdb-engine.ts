@@ -363,6 +363,10 @@ export class LmdbEngine implements Engine {
     await this.#root.flushed;
   }
 
+  sync(done: () => void): void {
+    this.flushed().then(done, (error: unknown) => this.#fail(error));
+  }
+
   sizeBytes(): { readonly total: number; readonly inUse: number } {
     const root = this.#root.getStats() as PageStats;
     // LMDB's two own ones: an etcd never says 0.

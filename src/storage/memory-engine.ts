@@ -31,6 +31,7 @@ export class MemoryEngine implements Engine {
   #pending: Change[][] = [];
   #open: Change[] = [];
   #sizeBytes = 0;
+  readonly #syncing: (() => void)[] = [];
 
   constructor(options: { readonly crashable?: boolean } = {}) {
     this.#crashable = options.crashable ?? false;
@@ -98,6 +99,12 @@ export class MemoryEngine implements Engine {
     return this.lags();
   }
 
+  /** One that lags leaves it to the next `flush`. */
+  sync(done: () => void): void {
+    this.#syncing.push(done);
+    if (this.#pending.length === 0 || !this.isBehind) this.flush();
+  }
+
   /** Memory has no checksums. */
   readonly damagedCount = 0;
 
@@ -123,6 +130,7 @@ export class MemoryEngine implements Engine {
     for (const unit of this.#pending.splice(0, units)) {
       for (const change of unit) apply(this.#flushed, change);
     }
+    if (this.#pending.length === 0) for (const done of this.#syncing.splice(0)) done();
   }
 
   /** The engine as it is found after a crash: only what was flushed. This one must not be used any more. */

@@ -34,6 +34,8 @@ export interface Engine {
    * later unit never without an earlier one. Durable only some time later (`flush`).
    */
   commit(): void;
+  /** Brings what is committed to the disk. `done` may be called at once, or between two steps of the replica. */
+  sync(done: () => void): void;
   /** Whether more waits for the disk than should: whoever can go on later does, or memory fills. */
   readonly isBehind: boolean;
   /** Removes everything, for a state that arrives by transfer. Atomic with what is put before `commit`. */
