@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { Errand, Lane, Turns } from "./turns.ts";
+import { Errand, Lane, Turns, UrgentLane } from "./turns.ts";
 
 /** Keeps the thread busy. */
 function work(forMs: number): void {
@@ -163,4 +163,15 @@ test("an item that throws costs no other one its turn", async () => {
   );
   await finished(log, 3);
   assert.deepEqual(log, ["first", "fault", "last"]);
+});
+
+test("urgent lanes get half of their client's parts, however many they are, and none of another's", async () => {
+  const turns = new Turns();
+  const log: string[] = [];
+  const client = {};
+  for (let i = 0; i < 4; i++) turns.addLong(new UrgentLane(client), parts("!", 1, 1, log));
+  turns.addLong(new Lane(client), parts("a", 3, 2, log));
+  turns.addLong(new Lane(), parts("b", 6, 2, log));
+  await finished(log, 13);
+  assert.equal(log.join(""), "!bab!bab!bab!");
 });

@@ -51,34 +51,61 @@ export class Lane {
   }
 }
 
+/**
+ * For work that has to keep up with what others do, as watches with writes. Such lanes get every other part of their client,
+ * however many of its connections are busy.
+ */
+export class UrgentLane extends Lane {}
+
+/** Lanes in order. No Set, for to take the first of that walks over all that were taken before. */
+class Chain {
+  #first: Lane | undefined;
+  #last: Lane | undefined;
+
+  get isEmpty(): boolean {
+    return this.#first === undefined;
+  }
+
+  add(lane: Lane): void {
+    if (this.#last === undefined) this.#first = lane;
+    else this.#last.behind = lane;
+    this.#last = lane;
+  }
+
+  take(): Lane {
+    const lane = this.#first!;
+    this.#first = lane.behind;
+    if (this.#first === undefined) this.#last = undefined;
+    lane.behind = undefined;
+    return lane;
+  }
+}
+
 /** Lanes that wait, by their clients, whose turn is next first. */
 class LaneQueue {
-  /** Chains, for to take the first of a Set walks over all that were taken before. */
-  readonly #clients = new TransientMap<object, { first: Lane; last: Lane }>();
+  readonly #clients = new TransientMap<object, { usual: Chain; urgent: Chain; wasUrgent: boolean }>();
 
   get isEmpty(): boolean {
     return this.#clients.size === 0;
   }
 
   add(lane: Lane): void {
-    const lanes = this.#clients.get(lane.client);
-    if (lanes === undefined) this.#clients.set(lane.client, { first: lane, last: lane });
-    else {
-      lanes.last.behind = lane;
-      lanes.last = lane;
+    let lanes = this.#clients.get(lane.client);
+    if (lanes === undefined) {
+      lanes = { usual: new Chain(), urgent: new Chain(), wasUrgent: false };
+      this.#clients.set(lane.client, lanes);
     }
+    (lane instanceof UrgentLane ? lanes.urgent : lanes.usual).add(lane);
   }
 
   /** The lane whose turn it is; its client's others wait until all other clients had theirs. */
   take(): Lane | undefined {
     for (const [client, lanes] of this.#clients) {
-      const lane = lanes.first;
+      const { usual, urgent } = lanes;
+      lanes.wasUrgent = usual.isEmpty || (!lanes.wasUrgent && !urgent.isEmpty);
+      const lane = (lanes.wasUrgent ? urgent : usual).take();
       this.#clients.delete(client);
-      if (lane.behind !== undefined) {
-        lanes.first = lane.behind;
-        lane.behind = undefined;
-        this.#clients.set(client, lanes);
-      }
+      if (!usual.isEmpty || !urgent.isEmpty) this.#clients.set(client, lanes);
       return lane;
     }
     return undefined;

@@ -217,3 +217,33 @@ test("streams that read up together share what is read", async (context) => {
     assert.deepEqual(brief(await watch.next()), [`PUT w${i} ${backend.store.revision}`]);
   assert.ok(reads.mock.callCount() <= 22, `${reads.mock.callCount()} reads`);
 });
+
+for (const isOneStream of [false, true]) {
+  const who = isOneStream ? "watchers of a stream" : "streams";
+  test(`${who} that begin far apart do not each read the history, nor wait for the last`, async (context) => {
+    const { client, backend } = await startGateway(context);
+    const others = Array.from({ length: 128 }, (_, i) => `n${i}`);
+    const sliceCount = 200;
+    for (let i = 0; i < 2 * sliceCount; i++) putAll(backend, others);
+    put(backend, "w");
+    const { revision } = backend.store;
+    const held = context.mock.method(CatchUp.prototype, "goOn", () => {});
+    const first = create(client, { key: "w", start_revision: revision });
+    const watches = [first];
+    for (let start_revision = 2; start_revision < revision; start_revision += 20) {
+      const create_request = { key: "w", start_revision };
+      if (isOneStream) first.send({ create_request });
+      watches.push(isOneStream ? first : create(client, create_request));
+    }
+    for (const watch of watches) assert.ok((await watch.next()).created);
+    const nowMs = performance.now();
+    context.mock.method(performance, "now", () => nowMs);
+    const reads = context.mock.method(EventSlices.prototype, "read").mock;
+    const { calls } = held.mock;
+    held.mock.restore();
+    for (const call of calls) (call.this as CatchUp).goOn(call.arguments[0]!);
+    for (const watch of watches) assert.deepEqual(brief(await watch.next()), [`PUT w ${revision}`]);
+    assert.ok(reads.callCount() <= 2 * sliceCount, `${reads.callCount()} reads`);
+    assert.ok(reads.calls.slice(0, sliceCount / 4).some((call) => call.arguments[0] === revision));
+  });
+}

@@ -3,7 +3,7 @@
  * the other, each a slice of events at a time.
  */
 import type { ClientShare } from "../../grpc/memory.ts";
-import { Lane, type Turns } from "../../grpc/turns.ts";
+import { type Lane, type Turns, UrgentLane } from "../../grpc/turns.ts";
 import type { StoredRecord } from "../../store/record.ts";
 import type { Backend } from "../backend.ts";
 import type { EventSlices, Slice } from "./event-slices.ts";
@@ -17,6 +17,8 @@ const STREAM_MS = 1;
 const READ_TIMES = 4;
 /** Among so many streams that wait, those are looked for that can use a slice, too. */
 const SHARING_STREAMS_MAX = 1024;
+/** Among so many streams and watchers the one is looked for that is furthest behind. */
+const COMPARED_MAX = 2 * SHARING_STREAMS_MAX;
 /** A watcher's turn ends behind the revision with which it gets so much: previous values do not count for the size of a slice. */
 const TURN_SIZE_BYTES = 4 * 1024 * 1024;
 
@@ -57,12 +59,13 @@ export class CatchUp {
   readonly #lane: Lane;
   #turn: Turn | undefined;
   #shared: Shared | undefined;
+  #isForLast = false;
   #running = false;
   #size = 0;
 
   constructor(options: CatchUpOptions) {
     this.#options = options;
-    this.#lane = new Lane(options.client);
+    this.#lane = new UrgentLane(options.client);
   }
 
   /** Watchers that are behind. */
@@ -136,17 +139,39 @@ export class CatchUp {
     const upTo = this.#options.delivered();
     if (upTo === undefined) return undefined;
     const sharing = this.#shared?.streams.pop();
-    if (sharing === undefined) this.#shared = undefined;
+    if (sharing === undefined) {
+      this.#shared = undefined;
+      // Watchers that go on at one pace never meet, and each reads all history for itself. So every other slice is for the
+      // last one, which takes along those that it reaches. Its stream keeps its place, for the sake of its other watchers.
+      this.#isForLast = !this.#isForLast;
+      const last = this.#isForLast ? this.#furthestBehind() : undefined;
+      if (last !== undefined) return { stream: last.stream, parts: this.#feed(last, upTo) };
+    }
     const [stream] = sharing === undefined ? this.#streams : [sharing];
     if (stream === undefined || !this.#streams.delete(stream) || stream.blocked) return undefined;
-    return { stream, parts: this.#feed(stream, upTo) };
+    const [first] = stream.behind;
+    return first === undefined ? undefined : { stream, parts: this.#feed(first, upTo) };
+  }
+
+  #furthestBehind(): Watcher | undefined {
+    let last: Watcher | undefined;
+    let left = COMPARED_MAX;
+    for (const stream of this.#streams) {
+      if (--left < 0) break;
+      if (stream.blocked) continue;
+      for (const watcher of stream.behind) {
+        if (last === undefined || watcher.nextRevision < last.nextRevision) last = watcher;
+        if (--left < 0) break;
+      }
+    }
+    return last;
   }
 
   /**
    * Else each stream would read all that others write anew, and hundreds of them could not keep up with that. Undefined when it was
    * compacted while it was read.
    */
-  #read(from: number, upTo: number): Shared | undefined {
+  #read({ stream, nextRevision: from }: Watcher, upTo: number): Shared | undefined {
     const canUse = (revision: number, shared: Shared) =>
       revision >= shared.from && revision <= shared.slice.to;
     if (this.#shared !== undefined && canUse(from, this.#shared)) return this.#shared;
@@ -157,6 +182,7 @@ export class CatchUp {
     let left = SHARING_STREAMS_MAX;
     for (const other of this.#streams) {
       if (left-- === 0) break;
+      if (other === stream) continue;
       const [first] = other.behind;
       if (first !== undefined && canUse(first.nextRevision, shared)) shared.streams.push(other);
     }
@@ -164,17 +190,15 @@ export class CatchUp {
   }
 
   /** Gives the watcher whose turn it is a slice, and with it others of the stream that can use it. */
-  *#feed(stream: WatchStream, upTo: number): Generator<void, void, void> {
-    const [first] = stream.behind;
-    if (first === undefined) return;
-    const from = first.nextRevision;
+  *#feed(first: Watcher, upTo: number): Generator<void, void, void> {
+    const { stream, nextRevision: from } = first;
     const { backend, revisionSizeBytesMax } = this.#options;
     const { compactRevision } = backend.store;
     if (from < compactRevision) {
       stream.cancelCompacted(first, compactRevision);
       return;
     }
-    const shared = this.#read(from, upTo);
+    const shared = this.#read(first, upTo);
     // The next round cancels it.
     if (shared === undefined) return;
     const { slice, readMs } = shared;
@@ -184,8 +208,10 @@ export class CatchUp {
       copies.get(event) ?? copies.set(event, new SharedEvent(event)).get(event)!;
     // A large revision takes long to read, whoever wrote it: that is not done anew for each watcher.
     let leftMs = STREAM_MS + READ_TIMES * readMs;
+    // Those that have had this slice would only use up that time, unless they have caught up with it.
+    const nextMax = slice.to < upTo ? slice.to : slice.to + 1;
     for (const watcher of stream.behind) {
-      if (watcher.nextRevision < from || watcher.nextRevision > slice.to + 1) continue;
+      if (watcher.nextRevision < from || watcher.nextRevision > nextMax) continue;
       const turnMs = performance.now();
       const events = slice.events
         .filter(({ modRevision, key }) => modRevision >= watcher.nextRevision && watcher.watches(key))

@@ -6,7 +6,7 @@
 import type { ClientShare } from "../../grpc/memory.ts";
 import type { StreamCall } from "../../grpc/server/method.ts";
 import { GRPC_CODE_NAMES } from "../../grpc/status.ts";
-import { type Errand, Lane, type Turns } from "../../grpc/turns.ts";
+import { type Errand, Lane, type Turns, UrgentLane } from "../../grpc/turns.ts";
 import type { Store } from "../../store/store.ts";
 import type { BackendErrorCode } from "../../store/types.ts";
 import { statusOfThrown } from "../errors.ts";
@@ -74,7 +74,7 @@ export class WatchHub {
   constructor(context: ServiceContext, turns: Turns, client: ClientShare, idle: () => void) {
     this.#context = context;
     this.#turns = turns;
-    this.#lane = new Lane(client);
+    this.#lane = new UrgentLane(client);
     this.#abortLane = new Lane(client);
     this.#timerLane = new Lane(client);
     this.#idle = idle;

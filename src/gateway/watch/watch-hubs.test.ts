@@ -172,3 +172,33 @@ test("nothing is made of events that a client does not watch, whether it keeps u
     assert.ok(mock.callCount() < 50, `${mock.callCount()} times`);
   }
 });
+
+test("watches do not wait for each busy connection of their client, whether they keep up or not", async (context) => {
+  let nowMs = performance.now();
+  context.mock.method(performance, "now", () => nowMs);
+  for (const isFromPast of [false, true]) {
+    const backend = new LocalBackend();
+    const turns = new Turns();
+    const hubs = new WatchHubs(new ServiceContext(backend, DEFAULT_LIMITS), turns);
+    const keys = Array.from({ length: 128 }, (_, i) => `k${i}`);
+    const write = () => {
+      for (let i = 0; i < 40; i++) putAll(backend, keys);
+    };
+    const isBehind = () => hubs.eventsTotal < 40 * keys.length;
+    // Each of the 20 slices takes a part.
+    const call = callOf("lister", () => (nowMs += 3));
+    let listedCount = 0;
+    const list = () => {
+      nowMs += 2;
+      listedCount++;
+      return isBehind();
+    };
+    for (let i = 0; i < 50; i++) turns.addLong(new Lane(call.client), list);
+    if (isFromPast) write();
+    const create_request = { key: "k", range_end: "l", start_revision: 2 };
+    hubs.open(call).message(encodeMessage(rpcs.watch.request, { create_request }));
+    if (!isFromPast) write();
+    while (isBehind()) await new Promise(setImmediate);
+    assert.ok(listedCount < 200, `${listedCount} parts of lists came between`);
+  }
+});
