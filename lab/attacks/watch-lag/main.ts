@@ -63,7 +63,9 @@ async function revisionNow(connection = honest): Promise<number> {
 
 /** What is done again and again, and by how many at once. */
 type Load = readonly [atOnce: number, step: () => Promise<unknown>];
-const update = () => write(puts([objectKey(Math.floor(Math.random() * OBJECTS))], VALUE), 1);
+let updateCount = 0;
+/** Steps of a prime come to all objects, far apart. */
+const update = () => write(puts([objectKey((7_919 * updateCount++) % OBJECTS)], VALUE), 1);
 const USUAL: Load = [20, () => Promise.all([update(), sleep(40)])];
 const UPDATES: Load = [500, update];
 const SMALL = numbered(256, (at) =>
