@@ -34,6 +34,8 @@ export interface Application {
   isCaughtUp(): boolean;
   /** Whether much that is decided waits for its execution, and will have it without any further decision. */
   hasBacklog(): boolean;
+  /** Whether too much of what was executed waits for the disk. */
+  isStateUnwritten(): boolean;
   /** Whether a value with these bundles may end the view, as its execution will tell. */
   mayEndView(bundles: readonly Bundle[]): boolean;
 }

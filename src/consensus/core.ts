@@ -127,7 +127,10 @@ export class Core {
   readonly turns = new Turns();
 
   // Durability.
-  readonly disk = new Disk(() => this.effects);
+  readonly disk = new Disk(
+    () => this.effects,
+    () => this.application.isStateUnwritten(),
+  );
   readonly promises = new Promises();
   readonly stranded = new Stranded();
 

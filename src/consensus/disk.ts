@@ -8,6 +8,7 @@ import { encodeLogEntry, type LogEntry } from "./log-records.ts";
 
 export class Disk {
   readonly #effects: () => EffectSink;
+  readonly #isStateUnwritten: () => boolean;
   nextSequence = 1;
   /** All records up to this one are on disk. */
   durableSequence = 0;
@@ -19,8 +20,9 @@ export class Disk {
   readonly #firstRecords = new Map<number, number>();
 
   /** @param effects of the step in progress */
-  constructor(effects: () => EffectSink) {
+  constructor(effects: () => EffectSink, isStateUnwritten: () => boolean) {
     this.#effects = effects;
+    this.#isStateUnwritten = isStateUnwritten;
   }
 
   /** Appends to the log; with `sync` the host makes it durable soon. Returns the record's sequence. */
@@ -35,10 +37,10 @@ export class Disk {
 
   /**
    * Whether this member takes over no further decision before the disk has caught up: the others go on at their own
-   * pace, and what they decide must not pile up here.
+   * pace, and what they decide must not pile up here, neither for the log nor for the state.
    */
   get isBehind(): boolean {
-    return this.#undurableSizeBytes > UNDURABLE_SIZE_BYTES_MAX;
+    return this.#undurableSizeBytes > UNDURABLE_SIZE_BYTES_MAX || this.#isStateUnwritten();
   }
 
   /** Runs the action once the record is on disk. */

@@ -160,6 +160,7 @@ export class Replica {
         isTakingState: () => this.#stateSync.isTransferring,
         isCaughtUp: () => this.#reads.isCaughtUp,
         hasBacklog: () => this.isInstalling || (this.#execution.isFarBehind && this.#mayExecute()),
+        isStateUnwritten: () => engine.isFull,
         mayEndView: (bundles) => bundles.some(({ operations }) => operations.some(isMembersChange)),
       },
     });
@@ -606,7 +607,10 @@ export class Replica {
     this.#consensus.settle();
     const core = this.#core;
     const isLong = this.#execution.isFarBehind && this.#mayExecute();
-    const hasRun = this.#backlog.run(core.monotonicMs, isLong && isCatchingUp(core), this.#execute);
+    // The next tick tries again.
+    const mayWrite = !core.application.isStateUnwritten();
+    const hasRun =
+      mayWrite && this.#backlog.run(core.monotonicMs, isLong && isCatchingUp(core), this.#execute);
     // The view may have ended, and the next one goes by the mark.
     this.#divergence.markAgain();
     this.#consensus.workBehind();
@@ -616,7 +620,8 @@ export class Replica {
         this.#serveState(),
       );
     this.inspection.work();
-    this.#workInSpareTime();
+    // Else the garbage of a large compaction could keep the engine full, and decisions out, until all of it is gone.
+    if (mayWrite) this.#workInSpareTime();
     if (hasRun && this.#execution.isBehind && this.#mayExecute()) this.#outputs.workLater();
   }
 

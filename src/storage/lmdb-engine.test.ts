@@ -76,6 +76,19 @@ test("lmdb engine: a turn that commits much waits for the disk once, for it rele
   await engine.close();
 });
 
+test("lmdb engine: it is full while very much waits for the disk, and never by an open unit alone", async () => {
+  const engine = new LmdbEngine({ path: join(base, "full") });
+  const value = new Uint8Array(2 ** 20);
+  const look = () => [engine.isFull, engine.awaitedWrite !== undefined];
+  for (let i = 0; i < 128; i++) engine.put(Table.record, Uint8Array.of(1), value);
+  assert.deepEqual(look(), [false, false]);
+  engine.commit();
+  assert.deepEqual(look(), [true, true]);
+  await engine.flushed();
+  assert.deepEqual(look(), [false, false]);
+  await engine.close();
+});
+
 test("lmdb engine: a short range among many rows in memory, most of them deletions", async () => {
   const engine = new LmdbEngine({ path: join(base, "ranges"), writeIntervalMs: 60_000 });
   const key = (n: number) => Uint8Array.of(n >> 8, n);

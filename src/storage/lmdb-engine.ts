@@ -17,6 +17,7 @@ import { CheckedRows } from "./checked-rows.ts";
 import { causeOf, named } from "./lmdb-errors.ts";
 import { Generation, type Row, TABLE_NAMES } from "./lmdb-generation.ts";
 import { orderedRows, UNREAD } from "./lmdb-order.ts";
+import { sizeOf } from "./lmdb-size.ts";
 import { makeDirectory, syncDirectory } from "./log-segment.ts";
 
 /** Addresses, not memory. Each time that the file outgrows its map it gets another one, and pages stay in the old ones, too. */
@@ -30,6 +31,8 @@ const SPARE_BUFFERS_MAX = 2;
 /** Above this much in memory, each turn that commits waits a little for LMDB's writer thread to catch up. */
 const THROTTLE_SIZE_BYTES = 32 * 1024 * 1024;
 const THROTTLE_MS = 10;
+/** That is no bound: a disk may hang. LMDB needs as much again when it writes all this at last. */
+const FULL_SIZE_BYTES = 4 * THROTTLE_SIZE_BYTES;
 /** Rows that are taken from memory at first beside those wanted, for deletions among them. */
 const FIRST_ROWS_EXTRA = 16;
 
@@ -294,6 +297,15 @@ export class LmdbEngine implements Engine {
     return this.bufferedSizeBytes > THROTTLE_SIZE_BYTES;
   }
 
+  get isFull(): boolean {
+    return this.#writing.length > 0 && this.bufferedSizeBytes > FULL_SIZE_BYTES;
+  }
+
+  /** Stands for the oldest write that is not done; undefined where there is none. */
+  get awaitedWrite(): unknown {
+    return this.#writing[0];
+  }
+
   /** Bytes that are only in memory so far. */
   get bufferedSizeBytes(): number {
     let total = this.#open.sizeBytes;
@@ -368,14 +380,7 @@ export class LmdbEngine implements Engine {
   }
 
   sizeBytes(): { readonly total: number; readonly inUse: number } {
-    const root = this.#root.getStats() as PageStats;
-    // LMDB's two own ones: an etcd never says 0.
-    let pages = 2;
-    for (const database of this.#databases) {
-      const stats = database.getStats() as PageStats;
-      pages += stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages;
-    }
-    return { total: (root.lastPageNumber + 1) * root.pageSize, inUse: pages * root.pageSize };
+    return sizeOf(this.#root, this.#databases);
   }
 
   /** Writes what is committed, drops a unit that is not, and closes the environment. */
@@ -387,13 +392,4 @@ export class LmdbEngine implements Engine {
     await this.#lastWrite;
     await this.#root.close();
   }
-}
-
-/** What of LMDB's statistics is used here. */
-interface PageStats {
-  readonly pageSize: number;
-  readonly lastPageNumber: number;
-  readonly treeBranchPageCount: number;
-  readonly treeLeafPageCount: number;
-  readonly overflowPages: number;
 }

@@ -94,6 +94,7 @@ export class MemoryEngine implements Engine {
 
   /** Nothing waits for a disk here, but for a simulated one. */
   lags: () => boolean = () => false;
+  isFull = false;
 
   get isBehind(): boolean {
     return this.lags();

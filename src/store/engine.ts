@@ -38,6 +38,8 @@ export interface Engine {
   sync(done: () => void): void;
   /** Whether more waits for the disk than should: whoever can go on later does, or memory fills. */
   readonly isBehind: boolean;
+  /** Whether so much waits that nothing more is to be decided or executed here. That ends by itself, once the disk has written. */
+  readonly isFull: boolean;
   /** Removes everything, for a state that arrives by transfer. Atomic with what is put before `commit`. */
   clear(): void;
   /**

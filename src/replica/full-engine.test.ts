@@ -1,0 +1,72 @@
+/** The disk under the state hangs, while the log is still written. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { put, TestCluster } from "./testing/cluster.ts";
+
+function write(cluster: TestCluster, count: number): void {
+  for (let i = 0; i < count; i++) {
+    cluster.submit(1, put(`key${i}`, "value"));
+    cluster.run(20);
+  }
+  cluster.run(3_000);
+}
+
+const revisions = ({ nodes }: TestCluster) => nodes.map(({ replica }) => replica.store.revision);
+
+for (const [role, member] of [
+  ["leader", 0],
+  ["follower", 2],
+] as const) {
+  test(`a ${role} whose engine is full takes no decisions, the others go on, and it comes back`, (context) => {
+    const cluster = new TestCluster(4, { checkpointInstances: 8, certifyInstances: 4 });
+    write(cluster, 1);
+    const { engine, replica } = cluster.nodes[member]!;
+    const { lastDecided } = replica;
+    const { mock } = context.mock.method(engine, "put");
+    engine.isFull = true;
+    write(cluster, 150);
+    assert.deepEqual([replica.lastDecided, mock.callCount()], [lastDecided, 0]);
+    assert.equal(revisions(cluster)[1], 152);
+    mock.restore();
+    engine.isFull = false;
+    cluster.run(3_000);
+    assert.equal(replica.store.revision, 152);
+    assert.ok(replica.serving);
+  });
+}
+
+test("where all engines were full, what has waited is done", () => {
+  const cluster = new TestCluster(4);
+  write(cluster, 1);
+  for (const { engine } of cluster.nodes) engine.isFull = true;
+  write(cluster, 10);
+  cluster.run(20_000);
+  for (const { engine } of cluster.nodes) engine.isFull = false;
+  cluster.run(1_000);
+  assert.deepEqual(revisions(cluster), [12, 12, 12, 12]);
+});
+
+for (const kind of ["decided", "executed"] as const) {
+  test(`an engine that fills when an instance is ${kind} gets no work, and that goes on by itself later`, (context) => {
+    const cluster = new TestCluster(4, { checkpointInstances: 1, certifyInstances: 1 });
+    write(cluster, 1);
+    const { engine, replica } = cluster.nodes[2]!;
+    const { mock } = context.mock.method(engine, "commit");
+    cluster.observe = (member, output) => {
+      if (member !== 2 || output.type !== "trace" || output.event.kind !== kind) return;
+      engine.isFull = true;
+      mock.resetCalls();
+    };
+    const work = context.mock.method(replica.store, "work", () => {
+      engine.commit();
+      return true;
+    });
+    write(cluster, 1);
+    assert.equal(mock.callCount(), 0);
+    work.mock.restore();
+    cluster.observe = () => {};
+    engine.isFull = false;
+    cluster.run(500);
+    assert.deepEqual([replica.store.revision, replica.store.hasWork], [3, false]);
+  });
+}
