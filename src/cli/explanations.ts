@@ -218,8 +218,16 @@ export const LOG_LINES: readonly Explanation[] = [
     action: "go on with the migration: docs/migration.md, step 5",
   },
   {
+    name: "the disk does not keep up",
+    means:
+      "a write of the log or the state (what says which) has waited for seconds, or too many wait. This master may fall behind, and catches up by itself",
+    action:
+      "see what else writes there, and what the kernel says of the disk. If it stays so, change the disk",
+  },
+  {
     name: "the process was held up",
-    means: "it could do nothing for so long: the machine has too little processor, swaps, or was paused",
+    means:
+      "it could do nothing for so long: the machine has too little processor, swaps, was paused, or its disk hung",
     action: "if it comes often, see what else runs there",
   },
   {

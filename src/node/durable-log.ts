@@ -36,6 +36,11 @@ export class DurableLog implements HostLog {
     return this.#log.bufferedBytes;
   }
 
+  /** Stands for the oldest write that is not done; undefined where there is none. */
+  get awaitedWrite(): unknown {
+    return this.#log.bufferedBytes > 0 ? this.#log.durableSequence : undefined;
+  }
+
   get isDirect(): boolean {
     return this.#log.isDirect;
   }

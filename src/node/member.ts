@@ -22,6 +22,7 @@ import { ClientTlsWatch, readClientTls } from "./client-tls.ts";
 import type { Config } from "./config.ts";
 import { NodeHasher, NodeVerifier } from "./crypto.ts";
 import { claimDataFormat } from "./data-format.ts";
+import { DiskWatch } from "./disk-watch.ts";
 import { doorSignatures } from "./door-signatures.ts";
 import { DurableLog } from "./durable-log.ts";
 import { useFirstStartMark } from "./first-start.ts";
@@ -66,6 +67,7 @@ export class Member {
   readonly #lock: ProcessLock;
   readonly #state: OpenedState<Succession>;
   readonly #log: DurableLog;
+  readonly #diskWatch: DiskWatch;
   readonly #succession: Succession;
   readonly #roster: Roster;
   readonly #loop: HostLoop;
@@ -168,6 +170,7 @@ export class Member {
       fatal: (error) => this.#fatal(error),
     });
     this.#state.engine.onWritten = (durationMs) => this.metrics.stateWritten(durationMs);
+    this.#diskWatch = new DiskWatch({ log: this.#log, state: state.engine }, logger);
     this.#backend = this.#createBackend();
     this.#compaction = new AutoCompaction(this.#backend, config.autoCompactionSeconds, logger);
     this.#peerLinks = new PeerLinks({
@@ -293,6 +296,7 @@ export class Member {
   #tick(monotonicMs: number): void {
     this.#backend.tick(monotonicMs);
     this.#compaction.tick(monotonicMs);
+    this.#diskWatch.tick(monotonicMs);
     this.#peerLinks.ration(this.#replica, monotonicMs);
     this.#traceLog.serving(this.#replica.serving, this.#replica.store.revision);
     const isServing = this.#replica.serving && !this.#replica.isAtRest;
