@@ -304,6 +304,7 @@ export class Cluster {
     const timed = timedAs(seed % 16);
     // Twins share one log, in which neither finds its records.
     const log = this.byzantine.has(self) ? undefined : this.hosts[self]!.log;
+    engine.hangs = () => log?.holdsUpState ?? false;
     return { self, ...crypto, engine, recovery, log, incarnation, options, timed };
   }
 

@@ -89,6 +89,7 @@ export class SimulatedLog implements LogReader {
   #saved: { readonly records: readonly LogRecord[]; readonly nextSequence: number } | undefined;
   /** No sync ends before this time. */
   #stalledUntilMs = 0;
+  #stateHangsUntilMs = 0;
   /** Ends the sync that waits for that time. */
   #wake: (() => void) | undefined;
   #calm = false;
@@ -179,7 +180,13 @@ export class SimulatedLog implements LogReader {
     const delayMs = this.#options.syncMinMs - Math.log(uniform) * this.#options.syncMeanMs;
     const stalls = this.#prng.chance(this.#options.stallChance) && !this.#calm;
     if (stalls) this.#wake = done;
+    if (stalls && upTo % 2 === 0) this.#stateHangsUntilMs = this.#scheduler.nowMs + 2 * this.#options.stallMs;
     this.#scheduler.after(stalls ? delayMs + this.#options.stallMs : delayMs, done);
+  }
+
+  /** Every other stall fills the engine on the same disk, and for twice as long. */
+  get holdsUpState(): boolean {
+    return !this.#calm && this.#scheduler.nowMs < this.#stateHangsUntilMs;
   }
 
   /** The disk hangs until then, or until the process dies. */

@@ -1,7 +1,9 @@
 /** The disk under the state hangs, while the log is still written. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { put, TestCluster } from "./testing/cluster.ts";
+import { transfers } from "./testing/transfers.ts";
 
 function write(cluster: TestCluster, count: number): void {
   for (let i = 0; i < count; i++) {
@@ -23,12 +25,12 @@ for (const [role, member] of [
     const { engine, replica } = cluster.nodes[member]!;
     const { lastDecided } = replica;
     const { mock } = context.mock.method(engine, "put");
-    engine.isFull = true;
+    engine.hangs = () => true;
     write(cluster, 150);
     assert.deepEqual([replica.lastDecided, mock.callCount()], [lastDecided, 0]);
     assert.equal(revisions(cluster)[1], 152);
     mock.restore();
-    engine.isFull = false;
+    engine.hangs = () => false;
     cluster.run(3_000);
     assert.equal(replica.store.revision, 152);
     assert.ok(replica.serving);
@@ -38,10 +40,10 @@ for (const [role, member] of [
 test("where all engines were full, what has waited is done", () => {
   const cluster = new TestCluster(4);
   write(cluster, 1);
-  for (const { engine } of cluster.nodes) engine.isFull = true;
+  for (const { engine } of cluster.nodes) engine.hangs = () => true;
   write(cluster, 10);
   cluster.run(20_000);
-  for (const { engine } of cluster.nodes) engine.isFull = false;
+  for (const { engine } of cluster.nodes) engine.hangs = () => false;
   cluster.run(1_000);
   assert.deepEqual(revisions(cluster), [12, 12, 12, 12]);
 });
@@ -54,7 +56,7 @@ for (const kind of ["decided", "executed"] as const) {
     const { mock } = context.mock.method(engine, "commit");
     cluster.observe = (member, output) => {
       if (member !== 2 || output.type !== "trace" || output.event.kind !== kind) return;
-      engine.isFull = true;
+      engine.hangs = () => true;
       mock.resetCalls();
     };
     const work = context.mock.method(replica.store, "work", () => {
@@ -65,8 +67,23 @@ for (const kind of ["decided", "executed"] as const) {
     assert.equal(mock.callCount(), 0);
     work.mock.restore();
     cluster.observe = () => {};
-    engine.isFull = false;
+    engine.hangs = () => false;
     cluster.run(500);
     assert.deepEqual([replica.store.revision, replica.store.hasWork], [3, false]);
   });
 }
+
+test("no parts of a state are fetched for an engine that is full, and the transfer goes on afterwards", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: 8, certifyInstances: 4 });
+  write(cluster, 1);
+  cluster.kill(2);
+  write(cluster, 50);
+  const node = cluster.nodes[2]!;
+  node.engine.hangs = () => transfers(cluster, "start") > 0;
+  cluster.start(2);
+  cluster.run(12_000);
+  assert.equal(node.replica.store.revision, 2);
+  node.engine.hangs = () => false;
+  cluster.run(500);
+  assert.deepEqual([node.replica.store.revision, transfers(cluster, "start")], [52, 1]);
+});

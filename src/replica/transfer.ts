@@ -248,13 +248,18 @@ export class Transfer {
   /** Asks members for more, until one slice of comparing is done. Gives a checkpoint of which all is here. */
   work(): Fetched | undefined {
     const { cid } = this;
+    const { application, monotonicMs } = this.#host.core;
+    // Parts would pile up in memory. That wait is no fault of those who hand them out.
+    const waitsForDisk = application.isStateUnwritten();
+    if (waitsForDisk) this.#progressAtMs = monotonicMs;
     for (const member of this.#due) {
       this.#due.delete(member);
       const source = this.#sources.get(member);
       if (source === undefined) continue;
-      if (source.offer.certificate.cid < cid || this.#isOutvoted(source) || this.#restsOnOwnWord(source)) {
+      const isOutdated = source.offer.certificate.cid < cid;
+      if (waitsForDisk || isOutdated || this.#isOutvoted(source) || this.#restsOnOwnWord(source)) {
         // Who is not asked is not silent.
-        source.progressAtMs = this.#host.core.monotonicMs;
+        source.progressAtMs = monotonicMs;
         continue;
       }
       if (!this.#hasMovedOn(source)) continue;

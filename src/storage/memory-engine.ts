@@ -94,7 +94,11 @@ export class MemoryEngine implements Engine {
 
   /** Nothing waits for a disk here, but for a simulated one. */
   lags: () => boolean = () => false;
-  isFull = false;
+  hangs: () => boolean = () => false;
+
+  get isFull(): boolean {
+    return this.hangs();
+  }
 
   get isBehind(): boolean {
     return this.lags();
