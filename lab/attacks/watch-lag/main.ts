@@ -1,17 +1,14 @@
-/**
- * How late an honest client's watches and lists are at one member, while others write at another one.
- *
- *     npm run watch-lag -- kmmr|etcd [PATTERN OF CASES] [ANOTHER CHECKOUT]
- */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+/** `npm run watch-lag`: how late an honest client's watches and lists are at one member, while others write at another one. */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { Command, Option } from "commander";
 import { rpcs } from "../../../src/gateway/messages/etcd-api.ts";
 import { encodeMessage } from "../../../src/grpc/protobuf/message-type.ts";
 import { call, connectTo, methodHeaders } from "../../bench/connect.ts";
 import type { Http2Connection } from "../../bench/http2-connection.ts";
 import { encodeCompact, encodeLeaseGrant, encodeRange, readPutRevision } from "../../bench/wire.ts";
+import type { Cluster } from "../../clusters/cluster.ts";
+import { temporaryFolder } from "../../clusters/processes.ts";
 import { startCluster } from "../../clusters/start.ts";
 import { putOp, txnOf } from "../requests.ts";
 import { listAsStream, listInPages, PATIENCE_MS, prefixOf, Watch } from "./apiserver.ts";
@@ -22,12 +19,24 @@ const LEASES = 10_000;
 const VALUE = "x".repeat(1_000);
 const FLOOD_MS = 5_000;
 
-const [kind, pattern = "", checkout] = process.argv.slice(2);
-const folder = mkdtempSync(join(tmpdir(), "watch-lag-"));
-const options = { folder, clientTls: false, ...(checkout === undefined ? {} : { checkout }) };
-const cluster = await (kind === "etcd"
-  ? startCluster("etcd", { ...options, members: 3 })
-  : startCluster("kmmr", { ...options, members: 4 }));
+const { store, cases, ...unusual } = new Command("watch-lag")
+  .description(
+    "Times watches and lists beside writes. Exits with 3 where one fails or stays behind, and with 2 where no case is chosen.",
+  )
+  .addOption(
+    new Option("--store <name>", "four masters, or three members").choices(["kmmr", "etcd"]).default("kmmr"),
+  )
+  .option("--cases <text>", "those with this in their names, such as resume, follow, restart or leases", "")
+  .option("--checkout <folder>", "another version of KmMR")
+  .parse()
+  .opts<{ store: Cluster["name"]; cases: string; checkout?: string }>();
+const members = store === "etcd" ? 3 : 4;
+const cluster = await startCluster(store, {
+  folder: temporaryFolder(),
+  clientTls: false,
+  members,
+  ...unusual,
+});
 
 const numbered = <T>(length: number, make: (i: number) => T) => Array.from({ length }, (_, i) => make(i));
 const together = <T>(count: number, run: (i: number) => Promise<T>) => Promise.all(numbered(count, run));
@@ -95,7 +104,7 @@ async function measure(
   [atOnce, step]: Load,
   run: (connection: Http2Connection, resource: number) => Promise<unknown>,
 ): Promise<void> {
-  if (!new RegExp(pattern).test(name)) return;
+  if (!name.includes(cases)) return;
   const connections = await together(RESOURCES + 1, () => connect(2));
   // Until then they may not have been accepted.
   await Promise.all(connections.map((connection) => revisionNow(connection)));
@@ -126,6 +135,7 @@ async function measure(
   isGoing = false;
   await Promise.all([loaded, probed]);
   for (const connection of connections) connection.close();
+  process.exitCode ||= failCount === 0 && [...times, ...late].every(Number.isFinite) ? 0 : 3;
   console.log(
     `${cluster.name} ${name}: ${summary(times)}; progress ${summary(late)}, reads ${summary(reads)}; ${rate} keys/s, ${failCount} failed`,
   );
@@ -230,5 +240,8 @@ try {
   writer.close();
   honest.close();
   await cluster.stop();
-  rmSync(folder, { recursive: true, force: true });
+}
+if (process.exitCode === undefined) {
+  console.error(`no case has "${cases}" in its name: see --help`);
+  process.exitCode = 2;
 }
