@@ -1,7 +1,7 @@
 /**
- * A follower that takes a state does not see what the leader does now, so it blames it for nothing that waits.
+ * A follower that takes a state, or waits for its own to be written, does not see what the leader does now, so it blames it for nothing that waits.
  *
- * It serves no client then, and still joins others. One that only trails has to blame: a leader can keep it a little behind, and the
+ * It answers no request then, and still joins others. One that only trails has to blame: a leader can keep it a little behind, and the
  * others watch over an origin's bundles only once that has asked for another leader.
  */
 import type { Core } from "./core.ts";
@@ -32,7 +32,7 @@ export function noteLateness(core: Core): void {
   // For a moment longer: what has waited here may be in the last instance.
   else if (
     now - lag.abreastAtMs > LATE_AFTER_RESENDS * options.resendIntervalMs &&
-    core.application.isTakingState()
+    (core.application.isTakingState() || core.application.isStateUnwritten())
   )
     lag.lateUntilMs = now + options.resendIntervalMs;
 }

@@ -87,3 +87,17 @@ test("no parts of a state are fetched for an engine that is full, and the transf
   cluster.run(500);
   assert.deepEqual([node.replica.store.revision, transfers(cluster, "start")], [52, 1]);
 });
+
+test("a follower whose engine is full does not blame the leader for what waits there", () => {
+  const cluster = new TestCluster(4);
+  write(cluster, 1);
+  const { engine } = cluster.nodes[2]!;
+  engine.hangs = () => true;
+  write(cluster, 20);
+  engine.hangs = () => false;
+  write(cluster, 20);
+  assert.deepEqual(
+    cluster.traces.filter(({ event }) => event.kind === "stop"),
+    [],
+  );
+});
