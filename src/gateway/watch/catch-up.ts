@@ -61,6 +61,8 @@ export class CatchUp {
   #shared: Shared | undefined;
   #isForLast = false;
   #running = false;
+  /** What is written may let a request in, and that may begin a delivery. */
+  #isFeeding = false;
   #size = 0;
 
   constructor(options: CatchUpOptions) {
@@ -101,7 +103,17 @@ export class CatchUp {
     this.#options.turns.add(this.#lane, this.#step);
   }
 
+  /** Does a part now: those of its lane may all fall into deliveries, when nobody can read up. */
+  betweenDeliveries(): void {
+    if (!this.#running || this.#isFeeding) return;
+    const untilMs = performance.now() + STREAM_MS;
+    while (this.#step() && performance.now() < untilMs);
+    // The step is still in its lane.
+    this.#running = true;
+  }
+
   readonly #step = (): boolean => {
+    this.#isFeeding = true;
     try {
       // While the process may not answer nothing is read; the door calls when it may again.
       if (this.#options.backend.unavailable() !== undefined) {
@@ -116,6 +128,8 @@ export class CatchUp {
       this.#running = false;
       this.#options.failed(error);
       return false;
+    } finally {
+      this.#isFeeding = false;
     }
     this.#running = this.#turn !== undefined || this.#streams.size > 0;
     if (!this.#running) this.#shared = undefined;
@@ -143,13 +157,14 @@ export class CatchUp {
       this.#shared = undefined;
       // Watchers that go on at one pace never meet, and each reads all history for itself. So every other slice is for the
       // last one, which takes along those that it reaches. Its stream keeps its place, for the sake of its other watchers.
-      this.#isForLast = !this.#isForLast;
       const last = this.#isForLast ? this.#furthestBehind() : undefined;
+      this.#isForLast = false;
       if (last !== undefined) return { stream: last.stream, parts: this.#feed(last, upTo) };
     }
     const [stream] = sharing === undefined ? this.#streams : [sharing];
     if (stream === undefined || !this.#streams.delete(stream) || stream.blocked) return undefined;
     const [first] = stream.behind;
+    if (sharing === undefined) this.#isForLast = true;
     return first === undefined ? undefined : { stream, parts: this.#feed(first, upTo) };
   }
 

@@ -303,6 +303,7 @@ export class WatchHub {
         // No pause before the rest: whoever writes more than a slice in each would have all watchers lag ever more.
         if (isCutShort && !mayGoOn) this.#pumpedAtMs = Number.NEGATIVE_INFINITY;
       }
+      this.#behind.betweenDeliveries();
       if (this.#delivered < this.#context.revision) this.#schedulePump();
     } catch (error) {
       // Some watchers may have got an event and others not: all begin anew, from what they know they have.

@@ -202,3 +202,56 @@ test("watches do not wait for each busy connection of their client, whether they
     assert.ok(listedCount < 200, `${listedCount} parts of lists came between`);
   }
 });
+
+test("a watcher catches up although each turn of its client begins with a delivery", async (context) => {
+  let nowMs = performance.now();
+  context.mock.method(performance, "now", () => (nowMs += 0.01));
+  const backend = new LocalBackend();
+  const turns = new Turns();
+  const hubs = new WatchHubs(new ServiceContext(backend, DEFAULT_LIMITS), turns);
+  const call = callOf("steady", () => (nowMs += 1));
+  const watch = (start_revision: number) =>
+    hubs
+      .open(call)
+      .message(encodeMessage(rpcs.watch.request, { create_request: { key: "k", start_revision } }));
+  for (let i = 0; i < 5; i++) watch(0);
+  let turn = 0;
+  const list = () => {
+    nowMs += 30;
+    return turn < 200;
+  };
+  for (let i = 0; i < 3; i++) turns.addLong(new Lane(call.client), list);
+  let behindMax = 0;
+  for (; turn < 200; turn++) {
+    put(backend, "k");
+    if (turn % 50 === 20) watch(2);
+    await new Promise(setImmediate);
+    behindMax = Math.max(behindMax, hubs.behindCount);
+  }
+  assert.equal(behindMax, 1);
+});
+
+test("a stream that is full after each slice does not serve only the watcher that is furthest behind", async () => {
+  const backend = new LocalBackend();
+  const keys = Array.from({ length: 128 }, (_, i) => `k${i}`);
+  for (let i = 0; i < 40; i++) putAll(backend, keys);
+  put(backend, "quiet");
+  const hubs = new WatchHubs(new ServiceContext(backend, DEFAULT_LIMITS), new Turns());
+  const call = {
+    ...callOf("slow", (frame) => {
+      if (frame.length > 1_000) call.bufferedBytes = 2 * DEFAULT_LIMITS.streamBufferSizeBytesMax;
+    }),
+  };
+  const stream = hubs.open(call);
+  for (const create_request of [
+    { key: "k", range_end: "l", start_revision: 2 },
+    { key: "quiet", start_revision: backend.store.revision },
+  ])
+    stream.message(encodeMessage(rpcs.watch.request, { create_request }));
+  while (hubs.behindCount === 2) {
+    for (let i = 0; i < 10; i++) await new Promise(setImmediate);
+    call.bufferedBytes = 0;
+    stream.drain();
+  }
+  assert.ok(hubs.eventsTotal > 0 && hubs.eventsTotal < 10 * keys.length, `${hubs.eventsTotal} events`);
+});
