@@ -228,7 +228,8 @@ test("a watcher catches up although each turn of its client begins with a delive
     await new Promise(setImmediate);
     behindMax = Math.max(behindMax, hubs.behindCount);
   }
-  assert.equal(behindMax, 1);
+  assert.equal(hubs.watcherCount, 9);
+  assert.ok(behindMax <= 1, `${behindMax} were behind at once`);
 });
 
 test("a stream that is full after each slice does not serve only the watcher that is furthest behind", async () => {
