@@ -33,7 +33,7 @@ test("a member 10 ms away that was late once votes again under full load", () =>
   assert.ok(said.has("write") && !said.has("decisionsRequest"), [...said].join());
 });
 
-test("a liar leaves 128 messages at most, and large ones for the next 8 instances only", () => {
+test("a liar leaves 160 messages at most, and large ones for the next 8 instances only", () => {
   const cluster = new TestCluster(4);
   cluster.run(50);
   const { replica } = cluster.nodes[FAR]!;
@@ -45,10 +45,10 @@ test("a liar leaves 128 messages at most, and large ones for the next 8 instance
     return replica.holdings().messagesAhead;
   };
   assert.equal(flood(MAX_VALUE_SIZE_BYTES), 64);
-  assert.equal(flood(100), 128);
+  assert.equal(flood(100), 160);
   for (const cid of [20, 0, 30, 0, 100, 0]) {
     expectState(core, cid);
-    assert.equal(flood(100), 128, `beside a state of ${cid}`);
+    assert.equal(flood(100), cid === 0 ? 160 : 128, `beside a state of ${cid}`);
   }
 });
 

@@ -36,9 +36,10 @@ const INSTANCES_AHEAD = 8;
 const KEPT_PER_MEMBER_AHEAD = 8;
 /**
  * A run of decisions is a round trip old when it comes: who has dropped what was voted meanwhile must ask again, and never votes.
- * So the room for what lies behind a state goes, while none is on its way, to the two votes a member of further instances.
+ * So the room for what lies behind a state goes, while none is on its way, to further instances: two votes a member,
+ * and the value that comes with them for one that the leader leaves out.
  */
-const FURTHER = { instances: 32, keptPerMember: 2, valueSizeBytes: 4096 };
+const FURTHER = { instances: 32, keptPerMember: 3, valueSizeBytes: 4096 };
 /** Regencies ahead of the own whose votes are kept. */
 const REGENCIES_AHEAD = 3;
 const NO_HASH = new Uint8Array(32);

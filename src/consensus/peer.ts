@@ -19,6 +19,8 @@ export class Peer {
   machineAheadMs = 0;
   linked = false;
   linkedAtMs = 0;
+  /** Whether a heartbeat has come since then. Times do not tell: after a stall here all that has waited comes at one. */
+  isHeardSinceLinked = false;
   /**
    * When its link came up again: it may have restarted. Not the first time, for then this member itself has; 0 for never.
    */
@@ -30,6 +32,9 @@ export class Peer {
   held: readonly HeldRun[] = [];
   /** Values that it had to ask this member for: with more of them the leader seems to leave it out (left-out.ts). */
   readonly valueRequests = new Fading(REQUESTS_HALVE_MS);
+  /** For how long of late its next bundle was overdue while it trailed, and until when it has a witness for that (leader-holds.ts). */
+  readonly neglectedMs = new Fading(1_000);
+  witnessedUntilMs = 0;
   /** Bytes of its bundles that were decided since rations were last given (rations.ts). */
   decidedSizeBytes = 0;
   /** Bytes of its bundles that this member has handed over to leaders, in about the last second. */

@@ -8,7 +8,7 @@ import { CAUGHT, type Core } from "./core.ts";
 import { spread } from "./late-bodies.ts";
 import { noteLateness } from "./lateness.ts";
 import { askNext, sendStopData } from "./leader-change.ts";
-import { onLeaderHolds, witness } from "./leader-holds.ts";
+import { noteNeglect, onLeaderHolds, witness } from "./leader-holds.ts";
 import { complaint } from "./leader-watch.ts";
 import type { Message } from "./messages.ts";
 import { memberInTurn } from "./missing-parts.ts";
@@ -92,6 +92,7 @@ function trustAgain({ peers, monotonicMs }: Core): void {
 }
 
 export function tick(core: Core): void {
+  noteNeglect(core, core.monotonicMs - core.timers.tickedAtMs);
   excuseOwnStall(core);
   noteLateness(core);
   trustAgain(core);
@@ -215,6 +216,7 @@ export function linkUp(core: Core, peer: number): void {
   if (!linked && linkedAtMs > 0) core.peers[peer]!.returnedAtMs = core.monotonicMs;
   core.peers[peer]!.linked = true;
   core.peers[peer]!.linkedAtMs = core.monotonicMs;
+  core.peers[peer]!.isHeardSinceLinked = false;
   // A faulty member may come and go fifty times a second, and have all that looked up and sent each time.
   const mayCost = core.budget.allows(peer, core.monotonicMs);
   if (mayCost) remind(core, peer);
@@ -230,8 +232,7 @@ export function linkUp(core: Core, peer: number): void {
 
 /** At a peer's first heartbeat: when its link came up it may have been in an earlier view, and dropped the reminder. */
 function remindAgain(core: Core, peer: number): void {
-  const { heardAtMs, linkedAtMs } = core.peers[peer]!;
-  if (heardAtMs > linkedAtMs || !core.budget.allows(peer, core.monotonicMs)) return;
+  if (core.peers[peer]!.isHeardSinceLinked || !core.budget.allows(peer, core.monotonicMs)) return;
   core.budget.charge(peer, LINK_UP_UNITS);
   remind(core, peer);
 }
@@ -257,6 +258,7 @@ export function onHeartbeat(core: Core, from: number, message: Heartbeat): void 
   core.peers[from]!.decided = decided;
   core.peers[from]!.regency = regency;
   core.peers[from]!.heardAtMs = core.monotonicMs;
+  core.peers[from]!.isHeardSinceLinked = true;
   core.peers[from]!.execution = execution;
   core.peers[from]!.held = held;
   core.clock.heard(from, message.timeMs);
@@ -281,7 +283,7 @@ function watchLeader(core: Core): void {
   relax(core, now);
   if (core.isLeader) return;
   // The leader need send no heartbeat, and an origin whose bundles all wait sends no further one.
-  for (const origin of core.change.stops.keys()) if (origin !== core.self) witness(core, origin);
+  for (let origin = 0; origin < core.membership.n; origin++) if (origin !== core.self) witness(core, origin);
   const unlinked = !core.peers[core.leader]!.linked;
   const silentMs = now - core.timers.leaderHeardAtMs;
   if (silentMs > options.leaderTimeoutMs * factor) core.accuse("the leader is silent");

@@ -1,9 +1,13 @@
 /** A member whose disk forgot what it had promised is told by the others, and by its own signature. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
+import { changeTo } from "../replica/testing/operator.ts";
 import { Solo } from "../replica/testing/solo.ts";
+import type { Core } from "./core.ts";
 import { encodeMessage, type Message } from "./messages.ts";
+import { linkUp, onHeartbeat } from "./progress.ts";
 
 const digest = new Uint8Array(32).fill(7);
 
@@ -136,4 +140,27 @@ test("the limit: where nobody reminds it, a disk put back brings the very report
   leader.receive(0, { type: "authority", authority: forge.authority(2, [0, 2, 3]) });
   leader.receive(self, report);
   assert.ok(leader.traces.some((event) => event.kind === "misbehaviour" && event.fault === "contradiction"));
+});
+
+test("heartbeats that come all at once with their link, after a stall here, cost their member one reminder", () => {
+  const cluster = new TestCluster(4);
+  cluster.run(300);
+  const signed = changeTo(cluster.membership, [0, 1, 2, 3], [4]);
+  cluster.submit(2, { type: "changeMembers", ...signed });
+  cluster.run(500);
+  const core = cluster.nodes[1]!.replica.seat as Core;
+  assert.ok(core.viewStart > 0);
+  const { regency, lastDecided: decided, timeMs, machineMs } = core;
+  linkUp(core, 2);
+  for (let i = 0; i < 200; i++)
+    onHeartbeat(core, 2, {
+      type: "heartbeat",
+      regency,
+      decided,
+      timeMs,
+      machineMs,
+      execution: undefined,
+      held: [],
+    });
+  assert.ok(core.budget.allows(2, core.monotonicMs));
 });

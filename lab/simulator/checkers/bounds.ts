@@ -21,8 +21,8 @@ import type { Scheduler } from "../scheduler.ts";
 const EVERY_MS = 200;
 /** Own checkpoints after which one is stable without a quorum (replica/checkpoints.ts), and the one that is being made. */
 const CHECKPOINTS_UNSTABLE = 4;
-/** Messages for instances ahead that one member may leave here: 8 for each of 8 instances, at two places, or 2 for each of 32 as the second (incoming.ts). */
-const MESSAGES_AHEAD_MAX = 2 * 8 * 8;
+/** Messages for instances ahead that one member may leave here: 8 for each of 8 instances, at two places, or 3 for each of 32 as the second (incoming.ts). */
+const MESSAGES_AHEAD_MAX = 8 * 8 + 3 * 32;
 /** A log holds each decision once, with votes; beside that, what becomes of leader changes and restarts. */
 const LOG_FACTOR = 2;
 const LOG_REST_SIZE_BYTES = 500_000;
