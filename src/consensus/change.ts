@@ -1,5 +1,7 @@
 /** What a change of leader has gathered so far (leader-change.ts). */
+
 import type { Collect, StopDataBody, StopSignature } from "./messages.ts";
+import type { Fading } from "./patience.ts";
 
 /** A valid STOPDATA, with what it reports. */
 export interface CheckedCollect {
@@ -11,6 +13,12 @@ export interface CheckedCollect {
 export interface HeardStop extends StopSignature {
   readonly heardAtMs: number;
   readonly mayNotVote: boolean;
+}
+
+/** For how long of late an origin's next bundle was overdue while it trailed, and until when it has a witness for that. */
+export interface Neglect {
+  readonly overdueMs: Fading;
+  witnessedUntilMs: number;
 }
 
 export class LeaderChange {
@@ -25,6 +33,8 @@ export class LeaderChange {
   stopWantedAtMs = 0;
   /** Valid STOPs for the next regency by member, with when each was last heard. */
   readonly stops = new Map<number, HeardStop>();
+  /** By origin, under this leader (leader-holds.ts). */
+  readonly neglects = new Map<number, Neglect>();
   /** By member: until when no leader change is made on its word alone, and how many were (stops.ts). */
   readonly heardAlone: { readonly untilMs: number; readonly times: number }[] = [];
   ownStopData:
@@ -47,6 +57,7 @@ export class LeaderChange {
     this.syncTurn = 0;
     this.sought = [];
     this.stops.clear();
+    this.neglects.clear();
     this.collects.clear();
   }
 }

@@ -1,10 +1,11 @@
 /** Which bundles the leader is known to have, so that it owes them (leader-watch.ts). What it lacks it is given from here. */
-import { BUNDLES_IN_FLIGHT_MAX, RATION_BYTES_PER_SECOND, VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
+import { BUNDLES_IN_FLIGHT_MAX, RATION_BYTES_PER_SECOND } from "../base/limits.ts";
 import type { Pooled } from "./bundle-pool.ts";
 import type { Core } from "./core.ts";
 import type { HeldRun } from "./messages.ts";
 import { INCARNATION_AHEAD_MAX_MS } from "./origin-table.ts";
 import { laneFor, transferMs } from "./outbox.ts";
+import { Fading } from "./patience.ts";
 
 /** A bundle that came here and not to the leader is on its way there for so long before it is handed over. */
 const HAND_OVER_AFTER_MS = 100;
@@ -17,6 +18,7 @@ const HAND_OVER_AGAIN_MS = 500;
 const WITNESSED_MS = 20_000;
 /** One that trails gets them once its bundles were overdue for so long: a sixth of the last seconds. */
 const NEGLECTED_MS = 250;
+const NEGLECT_HALVES_MS = 1_000;
 /** So much of the time since the last tick counts for that: more is a stall here. */
 const TICK_COUNTED_MS = 50;
 /** Bytes that one heartbeat of the leader makes this member hand over at most, unless one bundle is larger. */
@@ -67,27 +69,30 @@ export function noteNeglect(core: Core, sinceTickMs: number): void {
   const { monotonicMs: now, watch } = core;
   if (core.isLeader) return;
   for (let origin = 0; origin < core.membership.n; origin++) {
-    const peer = core.peers[origin]!;
-    if (origin === core.self || peer.decided >= core.lastDecided - 1) continue;
+    if (origin === core.self || origin === core.leader) continue;
+    if (core.peers[origin]!.decided >= core.lastDecided - 1) continue;
     const next = core.pool.next(origin);
-    if (next === undefined || next.bundle.encoded.length > VOTE_LANE_SIZE_BYTES) continue;
+    if (next === undefined) continue;
     // The instance that was in progress, the PROPOSE, and its own instance.
-    const dueMs = 2 * watch.agreementMs + watch.usualMs(now);
+    const dueMs = 2 * watch.agreementMs + watch.usualMs(now) + transferMs(next.bundle.encoded.length);
     if (now - Math.max(next.arrivedAtMs, core.pace.pausesUntilMs(origin)) <= dueMs) continue;
-    peer.neglectedMs.add(Math.min(sinceTickMs, TICK_COUNTED_MS), now);
-    if (peer.neglectedMs.at(now) > NEGLECTED_MS) peer.witnessedUntilMs = now + WITNESSED_MS;
+    const { neglects } = core.change;
+    const neglect = neglects.get(origin) ?? { overdueMs: new Fading(NEGLECT_HALVES_MS), witnessedUntilMs: 0 };
+    neglects.set(origin, neglect);
+    neglect.overdueMs.add(Math.min(sinceTickMs, TICK_COUNTED_MS), now);
+    if (neglect.overdueMs.at(now) > NEGLECTED_MS) neglect.witnessedUntilMs = now + WITNESSED_MS;
   }
 }
 
 /**
- * An origin that asks for another leader, or is neglected, gets witnesses: its small bundles are handed over as they come, so that this
+ * An origin that asks for another leader, or is neglected, gets witnesses: its bundles are handed over as they come, so that this
  * member knows how long the leader takes for them.
  */
 export function witness(core: Core, origin: number): void {
   if (core.isLeader || origin === core.leader) return;
   const stop = core.change.stops.get(origin);
   const hasAsked = stop !== undefined && core.monotonicMs - stop.heardAtMs <= WITNESSED_MS;
-  if (!hasAsked && core.monotonicMs >= core.peers[origin]!.witnessedUntilMs) return;
+  if (!hasAsked && core.monotonicMs >= (core.change.neglects.get(origin)?.witnessedUntilMs ?? 0)) return;
   if (core.mayAnswer("witness", origin, 10)) handOver(core, origin, 0);
 }
 

@@ -32,9 +32,6 @@ export class Peer {
   held: readonly HeldRun[] = [];
   /** Values that it had to ask this member for: with more of them the leader seems to leave it out (left-out.ts). */
   readonly valueRequests = new Fading(REQUESTS_HALVE_MS);
-  /** For how long of late its next bundle was overdue while it trailed, and until when it has a witness for that (leader-holds.ts). */
-  readonly neglectedMs = new Fading(1_000);
-  witnessedUntilMs = 0;
   /** Bytes of its bundles that were decided since rations were last given (rations.ts). */
   decidedSizeBytes = 0;
   /** Bytes of its bundles that this member has handed over to leaders, in about the last second. */
