@@ -220,7 +220,7 @@ export const LOG_LINES: readonly Explanation[] = [
   {
     name: "the disk does not keep up",
     means:
-      "a write of the log or the state (what says which) has waited for seconds, or too many wait. This master may fall behind, and catches up by itself",
+      "a write of the log or the state (what says which) has waited for seconds, or too many wait. After five seconds this master is not ready. It may fall behind, and catches up by itself",
     action:
       "see what else writes there, and what the kernel says of the disk. If it stays so, change the disk",
   },

@@ -19,6 +19,7 @@ import type { BackendErrorCode, Operation, OperationResult } from "../store/type
  * - noLeader: no leader is known ("etcdserver: no leader")
  * - stopped: this process is behind, repairing or stopping ("etcdserver: server stopped")
  * - shutOut: the others have a proof against this process, and nothing that it submits is executed
+ * - diskHangs: a write to the disk of this process has not ended for seconds; the operation was not taken
  * - learner: this process follows without a vote, and this goes to a master ("etcdserver: rpc not supported for learner")
  * - logFull: the masters agree on no checkpoint, so that logs cannot be cut; the operation was not taken
  * - tooManyRequests: a bounded queue is full, the operation was not taken ("etcdserver: too many requests")
@@ -152,6 +153,8 @@ export interface Backend {
    * it may be of an old state, as long as that is a whole one.
    */
   unavailable(serializable?: boolean): BackendErrorCode | undefined;
+  /** For checks of health: as `unavailable`, or why clients had better go elsewhere while this process still answers. */
+  unready(): BackendErrorCode | undefined;
   /**
    * A new name for what a client asks for, where other processes order it for this one; undefined where this one does. A
    * request that is asked for again under its name is done once.

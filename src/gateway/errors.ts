@@ -64,6 +64,7 @@ export const BACKEND_STATUS: Readonly<Record<BackendErrorCode, GrpcStatus>> = {
     GrpcCode.unavailable,
     "this master was caught contradicting itself and is shut out by the others: use another one",
   ),
+  diskHangs: status(GrpcCode.unavailable, "this master's disk hangs: use another one"),
   learner: status(GrpcCode.failedPrecondition, "rpc not supported for learner"),
   logFull: status(
     GrpcCode.unavailable,

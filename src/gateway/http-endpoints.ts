@@ -147,7 +147,7 @@ export class HttpEndpoints {
   /** Why a read can not be served now. */
   #checkRead(serializable: boolean, asker: object): Promise<string | undefined> {
     const { backend } = this.#context;
-    const reason = backend.unavailable(serializable);
+    const reason = serializable ? backend.unavailable(true) : backend.unready();
     if (reason !== undefined) return Promise.resolve(BACKEND_STATUS[reason].message);
     if (serializable) return Promise.resolve(undefined);
     // One read for all who ask until it ends: a read cannot be taken back, and nobody is shown what it finds.

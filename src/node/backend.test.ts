@@ -25,6 +25,8 @@ function backendWith(options: Partial<ReplicaBackendOptions> = {}) {
     clockBehindMs: 0,
     shutOutFor: undefined as string | undefined,
     overloaded: false,
+    hanging: undefined as string | undefined,
+    waitsForDisk: false,
     failed: 0,
   };
   const store = new Store({ engine: new MemoryEngine(), hasher: new NodeHasher() });
@@ -61,6 +63,7 @@ function backendWith(options: Partial<ReplicaBackendOptions> = {}) {
       lastDecided: () => 12,
       lastExecuted: () => 11,
       serving: () => state.serving,
+      waitsForDisk: () => state.waitsForDisk,
       restraints: () => [],
       unlinked: () => [],
       isRemoved: () => false,
@@ -86,6 +89,7 @@ function backendWith(options: Partial<ReplicaBackendOptions> = {}) {
     maxPendingRequests: 2,
     readMode: "fenced",
     overloaded: () => state.overloaded,
+    hanging: () => state.hanging,
     requestFailed: (count) => {
       state.failed += count;
     },
@@ -155,6 +159,18 @@ test("what waits too long times out, and stopping answers the rest", async () =>
   await turn();
   assert.deepEqual(answers, ["slow timeout", "waiting stopped", "late stopped"]);
   assert.equal(backend.unavailable(), "stopped");
+});
+
+test("a master whose disk hangs is not ready, and refuses requests once they would wait for it", () => {
+  const { backend, state } = backendWith();
+  const says = () => [backend.unready(), backend.unavailable(), backend.unavailable(true)];
+  Object.assign(state, { isWhole: true, waitsForDisk: true });
+  assert.deepEqual(says(), [undefined, undefined, undefined], "a disk that is only slow");
+  Object.assign(state, { hanging: "log", waitsForDisk: false });
+  assert.deepEqual(says(), ["diskHangs", undefined, undefined]);
+  assert.deepEqual(backend.status().errors, ["its disk hangs under the log"]);
+  state.waitsForDisk = true;
+  assert.deepEqual(says(), ["diskHangs", "diskHangs", undefined]);
 });
 
 test("a master that is shut out says why, and keeps nobody waiting", async () => {

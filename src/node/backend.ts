@@ -48,6 +48,8 @@ export interface ReplicaBackendOptions {
   readonly readMode: "fenced" | "ordered";
   /** Whether so much waits for the disk that no further request should be taken. */
   readonly overloaded: () => boolean;
+  /** What the disk hangs under ("log", "state"), if it does. */
+  readonly hanging: () => string | undefined;
   /** Told of every request that got no agreement. */
   readonly requestFailed: (count: number) => void;
 }
@@ -159,6 +161,8 @@ export class ReplicaBackend implements Backend {
       problems.push("it takes its state from the others");
     } else if (leader === undefined) problems.push("etcdserver: no leader");
     if (this.#options.view.hasLostPromises()) problems.push(LOST_DATA);
+    const hanging = this.#options.hanging();
+    if (hanging !== undefined) problems.push(`its disk hangs under the ${hanging}`);
     const behindMs = this.#options.view.clockBehindMs();
     if (Math.abs(behindMs) > CLOCK_OFF_MS) {
       const seconds = (Math.abs(behindMs) / 1000).toFixed(1);
@@ -186,7 +190,15 @@ export class ReplicaBackend implements Backend {
   unavailable(serializable = false): BackendErrorCode | undefined {
     const { view } = this.#options;
     if (view.shutOutFor() !== undefined) return "shutOut";
-    return !this.#stopped && (view.serving() || (serializable && view.isWhole())) ? undefined : "stopped";
+    if (this.#stopped) return "stopped";
+    if (serializable && view.isWhole()) return undefined;
+    // As long as memory takes what the disk does not, clients are served: the disks of all masters may hang at once.
+    if (view.waitsForDisk() && this.#options.hanging() !== undefined) return "diskHangs";
+    return view.serving() ? undefined : "stopped";
+  }
+
+  unready(): BackendErrorCode | undefined {
+    return this.unavailable() ?? (this.#options.hanging() === undefined ? undefined : "diskHangs");
   }
 
   nameRequest(): RequestName | undefined {

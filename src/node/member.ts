@@ -216,11 +216,7 @@ export class Member {
         onFault: (error) => logger.error("the page met a fault of this process", { error: String(error) }),
       });
     }
-    this.#tlsWatch = new ClientTlsWatch(
-      config.client,
-      (settings) => this.#gateway.renewTls(settings),
-      logger.component("gateway"),
-    );
+    this.#tlsWatch = new ClientTlsWatch(config.client, (tls) => this.#gateway.renewTls(tls), gatewayLog);
   }
 
   /** The one of the newest view. */
@@ -263,6 +259,7 @@ export class Member {
       maxPendingRequests,
       readMode: this.#config.readMode,
       overloaded: () => this.#log.overloaded,
+      hanging: () => this.#diskWatch.hanging,
       requestFailed: (count) => {
         this.metrics.requestFailed(count);
         this.#page?.requestFailed(count);

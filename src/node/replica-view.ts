@@ -17,6 +17,8 @@ export interface ReplicaView {
   lastDecided(): number;
   lastExecuted(): number;
   serving(): boolean;
+  /** Whether it takes no further decision before its disk has caught up. */
+  waitsForDisk(): boolean;
   /** Whether the state is one that all members had once, if not the newest; that of a removed master would stay old for ever. */
   isWhole(): boolean;
   /** Whether the members were changed, and this one is none of them any more. */
@@ -51,6 +53,7 @@ export function viewOf(succession: Succession): ReplicaView {
     lastDecided: () => replica().lastDecided,
     lastExecuted: () => replica().lastExecuted,
     serving: () => !succession.isRemoved && replica().serving,
+    waitsForDisk: () => replica().waitsForDisk,
     isRemoved: () => succession.isRemoved,
     isWhole: () => !succession.isRemoved && replica().isWhole,
     isLearner: () => replica().isLearner,

@@ -479,6 +479,11 @@ export class Replica {
     return this.#reads.isCaughtUp && isRight && this.shutOutFor === undefined;
   }
 
+  /** Whether it takes no further decision before its disk has caught up. */
+  get waitsForDisk(): boolean {
+    return this.#core.disk.isBehind;
+  }
+
   /** See consensus/rations.ts; `elapsedMs` since the last call. */
   takeRations(elapsedMs: number): Map<number, Ration> {
     return takeRations(this.#core, this.serving, elapsedMs);

@@ -237,6 +237,7 @@ export const BackendErrorCode = {
   noLeader: "noLeader",
   stopped: "stopped",
   shutOut: "shutOut",
+  diskHangs: "diskHangs",
   learner: "learner",
   logFull: "logFull",
   tooManyRequests: "tooManyRequests",

@@ -65,9 +65,7 @@ export class HealthService {
 
   readonly #status = (service: string): ServingStatus => {
     if (service !== "") return ServingStatus.serviceUnknown;
-    return this.#context.backend.unavailable() === undefined
-      ? ServingStatus.serving
-      : ServingStatus.notServing;
+    return this.#context.backend.unready() === undefined ? ServingStatus.serving : ServingStatus.notServing;
   };
 
   #check(message: Buffer, call: UnaryCall): void {

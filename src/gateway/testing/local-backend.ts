@@ -169,6 +169,10 @@ export class LocalBackend implements Backend {
     return serializable && this.isWhole ? undefined : this.reason;
   }
 
+  unready(): BackendErrorCode | undefined {
+    return this.unavailable();
+  }
+
   submit(operation: Operation | BroadcastRequest, done: Done): void {
     if (operation.type === "broadcast") this.broadcasts.push(operation);
     this.#queue.push({ operation: operation.type === "broadcast" ? operation.operation : operation, done });
