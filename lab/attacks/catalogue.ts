@@ -84,6 +84,7 @@ export const ATTACKS: readonly Attack[] = [
   lyingMaster("askedBundles", "requests for the newest bundles of the others, a thousand a second"),
   lyingMaster("leftOut", "a leader leaves one master out"),
   lyingMaster("silentAfterRestart", "no votes while another master restarts"),
+  lyingMaster("unprovenTail", "falsely signed votes while another master restarts, and then none"),
   lyingMaster("oneShort", "votes for the leader alone, so that others are one short"),
   lyingMaster("lateToOne", "a leader is late to one master, for which all have to wait"),
   lyingMaster("twoValues", "a leader proposes two values, and votes late", { isProvable: true }),

@@ -222,4 +222,10 @@ export const OLD_HOLES: readonly OldHole[] = [
     "a member that the leader leaves out votes",
     patch("consensus/agreement.ts", "followVoters(core);", ""),
   ),
+  hole(
+    "L591, a DECIDED is dropped where its member's ACCEPT is kept",
+    "consensus/unproven-tail.test.ts",
+    "with no other fault",
+    patch("consensus/decision-history.ts", " && (before.late || !accept.late)", ""),
+  ),
 ];

@@ -7,7 +7,7 @@ import { signAccept, signDecided } from "./votes.ts";
  * Uncertified decisions after which the newest certificate is checked without anybody asking: those of two certifying
  * instances, and a few more until the ACCEPTs of the second are here.
  */
-const CERTIFY_LAG = 40;
+export const CERTIFY_LAG = 40;
 /** A learner is given decisions so often at most: for each time members sign, and one checks, a certificate. */
 export const LEARNER_INTERVAL_MS = 10;
 

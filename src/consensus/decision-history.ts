@@ -241,6 +241,7 @@ export class DecisionHistory {
 
   /**
    * A DECIDED, or a late ACCEPT, for a decided instance; kept when it is its member's first. Returns whether it was kept.
+   * A DECIDED also takes the place of an ACCEPT. Where a liar's was false, those of f+1 members may be all that can prove the decision.
    *
    * @param regency of an ACCEPT, which must be of the deciding ballot
    */
@@ -250,7 +251,9 @@ export class DecisionHistory {
     if (!accept.late && entry.regency !== regency) return false;
     // The history keeps no more of what a certificate covers than it had then.
     if (cid <= this.#certified && cid !== this.wanted) return false;
-    if (!equalBytes(entry.digest, digest) || entry.accepts[accept.member] !== undefined) return false;
+    if (!equalBytes(entry.digest, digest)) return false;
+    const before = entry.accepts[accept.member];
+    if (before !== undefined && (before.late || !accept.late)) return false;
     entry.accepts[accept.member] = accept;
     return true;
   }

@@ -1,5 +1,9 @@
 /** Schemes that wait for what happens to correct members anyhow: a restart, a link that fails for a moment. */
+import { SIGNATURE_SIZE_BYTES } from "../../../src/base/crypto.ts";
+import { CERTIFY_LAG } from "../../../src/consensus/certifying.ts";
+import { RECENT_DECISIONS } from "../../../src/consensus/decision-history.ts";
 import type { MessageType } from "../../../src/consensus/messages.ts";
+import { DEFAULT_OPTIONS } from "../../../src/consensus/options.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
 import { LATE_MS_MAX, type Ring, type Scheme } from "./scheme.ts";
 
@@ -32,6 +36,36 @@ export function silentAfterRestart(ring: Ring): Scheme {
       if (ring.nowMs < restarts * RESTART_INTERVAL_MS) return;
       restarts++;
       ring.restart(follower(ring), 30);
+    },
+  };
+}
+
+/**
+ * While correct members are away the liars' ACCEPTs are needed, and have signatures that are none: nobody can prove those decisions.
+ * Once the first of them is too old to be asked for in parts, the liars vote no more.
+ */
+export function unprovenTail(ring: Ring): Scheme {
+  const spoiled = new Set<number>();
+  let gone = false;
+  let isSilent = false;
+  return {
+    act() {
+      const { cid } = ring.standings.get(follower(ring))!;
+      // Just after signatures were checked, so that this does not happen again too soon.
+      const sinceCheck = (cid - CERTIFY_LAG - 2) % DEFAULT_OPTIONS.certifyInstances;
+      if (gone || sinceCheck < 0 || sinceCheck > 5) return;
+      gone = true;
+      const followers = ring.correct.filter((member) => member !== ring.leader);
+      for (const member of followers.slice(-ring.liars.length)) ring.restart(member, 500);
+    },
+    bend(from, { to, message }) {
+      if (!gone) return undefined;
+      if (isSilent) return ALIVE.has(message.type) ? undefined : [];
+      if (message.type !== "accept" && message.type !== "decided") return undefined;
+      isSilent = spoiled.add(message.cid).size > RECENT_DECISIONS + 4;
+      // Not first: who decides before it has accepted signs a DECIDED, and two of those are a proof.
+      ring.tell(from, to, { ...message, signature: new Uint8Array(SIGNATURE_SIZE_BYTES) }, 5);
+      return [];
     },
   };
 }

@@ -2,7 +2,14 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import type { ConsensusOptions } from "../../../src/consensus/options.ts";
 import type { SimulationOptions } from "../options.ts";
-import { oldStops, silentAfterRestart, slowParts, stopsBesideLate, withheldCheckpoints } from "./absences.ts";
+import {
+  oldStops,
+  silentAfterRestart,
+  slowParts,
+  stopsBesideLate,
+  unprovenTail,
+  withheldCheckpoints,
+} from "./absences.ts";
 import { adaptive } from "./adaptive.ts";
 import { delaying, splitting } from "./calculating.ts";
 import { lostValue, privateCertificate, slowKnower } from "./decisions.ts";
@@ -52,6 +59,7 @@ const ENTRIES = {
     make: silentAfterRestart,
     role: "follower",
   },
+  unprovenTail: { make: unprovenTail, role: "follower" },
   oldStops: { make: oldStops, role: "follower" },
   withheldCheckpoints: {
     make: withheldCheckpoints,
