@@ -150,10 +150,7 @@ export class WatchHub {
   }
 
   /** Why the caller may not see these keys, as etcd says it here. */
-  deniedRead(
-    call: StreamCall,
-    range: { readonly key: string; readonly rangeEnd: string },
-  ): string | undefined {
+  deniedRead(call: StreamCall, range: Pick<Watcher, "key" | "rangeEnd">): string | undefined {
     try {
       this.#context.access.toRead(call, range);
       return undefined;
@@ -288,6 +285,8 @@ export class WatchHub {
 
   readonly #goOnDelivering = (): boolean => {
     const untilMs = performance.now() + PUMP_MS;
+    // The store may hold half of each state, and some watchers half of a revision.
+    if (this.isDelivering && this.#context.backend.unavailable(true)) this.#beginAnew(this.#delivered);
     try {
       while (this.#delivery !== undefined) {
         const { done, value: isCutShort } = this.#delivery.next();
