@@ -117,6 +117,12 @@ function askFor(core: Core, member: number, isStanding: boolean): void {
   const first = core.lastDecided + 1;
   const isHearsay = !isStanding && decidedByOthers(core) < first;
   core.sources.beginTurn({ member, first, atMs: core.monotonicMs, isStanding, isHearsay });
+  // Of a state that a crash has taken. The others may have the decisions up to there, and no proof of them.
+  const certificate = core.checkpointDecision;
+  if (certificate !== undefined && certificate.cid >= first && !core.isLearner) {
+    const empty = { first: certificate.cid + 1, instances: [], links: [] };
+    core.send(member, { type: "decisions", ...empty, certificate });
+  }
   core.send(member, { type: "decisionsRequest", from: first });
 }
 
@@ -247,14 +253,12 @@ export function onDecisions(
   const { first, instances, certificate } = message;
   compareCertified(core, certificate);
   const last = first + instances.length - 1;
-  // Without the certificate of its last instance this member cannot leave the view, and the others may have left it.
-  if (core.isEnding && certificate.cid === core.lastDecided && core.history.certified < core.lastDecided) {
-    if (core.checker.decision(certificate)) core.history.prove(certificate);
-  }
+  const isNews = instances.length > 0 && last > core.lastDecided;
+  if (!isNews) takeProof(core, certificate);
+  if (instances.length === 0) return;
   const { sources } = core;
   const { question } = sources;
   sources.noteRun(from, first, core.monotonicMs);
-  const isNews = last > core.lastDecided;
   if (isNews && !takeRun(core, from, message)) return;
   // Only the member that was asked ends its turn, and it does so also where another one has brought the same before.
   // A turn on hearsay ends with anybody's news.
@@ -273,6 +277,17 @@ export function onDecisions(
     if (decidedByOthers(core) > core.lastDecided) askDecisions(core);
     else if (core.isLearner) askFor(core, from, true);
   });
+}
+
+/**
+ * Takes a certificate for what is decided here, or about to be, and has none. Without it this member cannot leave a view that the
+ * others have left, nor hand those decisions out.
+ */
+function takeProof(core: Core, certificate: DecisionCertificate): void {
+  const isLacking = certificate.cid > core.history.covered && certificate.cid <= core.instance.cid;
+  if (!isLacking || !core.checker.decision(certificate)) return;
+  core.history.prove(certificate);
+  core.learnDecision(certificate);
 }
 
 /** Adopts a run that goes beyond what is decided here. Returns whether it did. */

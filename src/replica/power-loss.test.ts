@@ -1,10 +1,11 @@
 /** A loss of power leaves the log, and takes states on which the others have counted. Then the liar falls silent. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import { FIRST_RULES } from "../node/genesis.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Store } from "../store/store.ts";
-import { put, readKey, TestCluster } from "./testing/cluster.ts";
+import { put, readKey, TestCluster, type TestOptions } from "./testing/cluster.ts";
 import { assertGoesOn, change } from "./testing/going-on.ts";
 import { changeTo } from "./testing/operator.ts";
 import { transfers } from "./testing/transfers.ts";
@@ -13,10 +14,10 @@ import { writeKeys } from "./testing/writes.ts";
 const LIAR = 0;
 
 /** The states of members 1 and 2 are on disk as they are now. */
-function open(certifyInstances = 4): TestCluster {
+function open(certifyInstances = 4, options: TestOptions = {}): TestCluster {
   const cluster = new TestCluster(
     4,
-    { certifyInstances, checkpointInstances: 8 },
+    { certifyInstances, checkpointInstances: 8, ...options },
     [],
     undefined,
     FIRST_RULES,
@@ -144,3 +145,43 @@ for (const writes of [0, 3, 40])
     cluster.join(signed);
     assertGoesOn(cluster, 1);
   });
+
+/** The liar's clients write, until it has decided this instance. */
+function writeUpTo(cluster: TestCluster, cid: number): void {
+  for (let i = 0; i < 1_000 && cluster.nodes[LIAR]!.replica.lastDecided < cid; i++) {
+    const id = cluster.submit(LIAR, put(`key${i}`, "v"));
+    for (let ms = 0; ms < 5_000 && !cluster.results.has(id); ms += 10) cluster.run(10);
+  }
+  assert.ok(cluster.nodes[LIAR]!.replica.lastDecided >= cid);
+}
+
+test("who has lost a state shows its certificate to those that have the decisions, and no proof", () => {
+  const cluster = open(32, { checkpointInstances: 64, keptCheckpoints: 4 });
+  cluster.kill(2);
+  const last = 6 * 64 + 8;
+  writeUpTo(cluster, last - 20);
+  // Member 1 counts these unchecked, and gets no signature of the liar for the checkpoint.
+  cluster.alter = (from, to, bytes) => {
+    const message = from === LIAR && to === 1 ? decodeMessage(bytes) : undefined;
+    if (message?.type === "checkpoint") return [];
+    if (message?.type !== "accept" || message.cid <= last - 20) return undefined;
+    return [encodeMessage({ ...message, signature: new Uint8Array(64) }).slice()];
+  };
+  writeUpTo(cluster, last);
+  cluster.kill(1);
+  cluster.alter = () => undefined;
+  const node = cluster.nodes[2]!;
+  node.engine.lags = () => true;
+  cluster.start(2);
+  for (let ms = 0; ms < 10_000 && !node.replica.isInstalling; ms += 10) cluster.run(10);
+  assert.ok(node.replica.isInstalling);
+  writeUpTo(cluster, last + 10);
+  const signed = change(cluster, 3, [0, 1, 2, 4]);
+  cluster.kill(3);
+  cluster.drop = (from) => from === LIAR;
+  losePower(cluster, 2);
+  cluster.start(2);
+  cluster.start(1);
+  cluster.join(signed);
+  assertGoesOn(cluster, 1, 30_000);
+});
