@@ -1,5 +1,5 @@
 /**
- * The first holes of the protocol (docs/holes.md), put back: each with a patch that undoes its mend, and the test that must fail
+ * The first holes of the protocol (docs/holes.md), and the worst later ones, put back: each with a patch that undoes its mend, and the test that must fail
  * then. A mend of several parts has an entry for each. `npm run known-attacks` runs them behind the published attacks.
  */
 import type { Patch } from "./catalogue.ts";
@@ -227,5 +227,17 @@ export const OLD_HOLES: readonly OldHole[] = [
     "consensus/unproven-tail.test.ts",
     "with no other fault",
     patch("consensus/decision-history.ts", " && (before.late || !accept.late)", ""),
+  ),
+  hole(
+    "L592, the certificate of a lost state is not shown",
+    "replica/power-loss.test.ts",
+    "shows its certificate",
+    patch("consensus/catch-up.ts", "certificate.cid >= first && !core.isLearner", "false"),
+  ),
+  hole(
+    "L593, the state does not wait for the log",
+    "node/durable-log.test.ts",
+    "before the log has the records",
+    patch("storage/lmdb-engine.ts", "this.#mayWrite.then(() => isReady)", "Promise.resolve()"),
   ),
 ];

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { loadConfig } from "../node/config.ts";
 import { writeDeployment } from "../node/deployment.ts";
+import { DurableLog } from "../node/durable-log.ts";
 import { createLogger } from "../node/logger.ts";
 import { Member } from "../node/member.ts";
 import { LmdbEngine } from "../storage/lmdb-engine.ts";
@@ -30,6 +31,7 @@ test("a master whose disk hangs says so, stays alive, refuses what would wait, a
   context.mock.getter(LmdbEngine.prototype, "isFull", function (this: LmdbEngine) {
     return this === engine && disk.isFull;
   });
+  const { mock: waitsForLog } = context.mock.method(DurableLog.prototype, "caughtUp");
   for (const name of ["m4", "m3", "m2", "m1"]) {
     const file = join(folder, name, "kmmr.yaml");
     members.push(await Member.open(loadConfig(file), file, createLogger("error")));
@@ -66,4 +68,5 @@ test("a master whose disk hangs says so, stays alive, refuses what would wait, a
   disk.hangs = disk.isFull = false;
   assert.match(await put(), /^200/);
   await readyzBecomes(/^200/);
+  assert.ok(waitsForLog.callCount() > 0, "states are written behind their logs");
 });

@@ -1,6 +1,6 @@
 /**
  * The write-ahead log as the host loop uses it: numbers checked, syncs measured, and cut only once the state
- * that makes its records needless is on disk.
+ * that makes its records needless is on disk. The state in turn waits for the log.
  */
 import { assert } from "../base/assert.ts";
 import { LOG_OVERLOAD_SIZE_BYTES } from "../base/limits.ts";
@@ -24,7 +24,7 @@ export class DurableLog implements HostLog {
   /** Sequence up to which records may go once the state is flushed; 0 when nothing waits. */
   #truncateBefore = 0;
   #flushing = false;
-  #closed = false;
+  #closing: Promise<void> | undefined;
 
   constructor(log: Log, logger: Pick<Logger, "info">, options: DurableLogOptions) {
     this.#options = options;
@@ -66,6 +66,17 @@ export class DurableLog implements HostLog {
     });
   }
 
+  /**
+   * Resolves once the records of all steps so far are on disk, also of the step in progress. A state that came there first would
+   * leave a gap in the log at a loss of power, and the decisions before a gap are not handed out.
+   */
+  async caughtUp(): Promise<void> {
+    // The loop appends when the step is over.
+    await Promise.resolve();
+    if (this.#closing !== undefined) await this.#closing;
+    else if (this.#log.bufferedBytes > 0) await new Promise((resolve) => this.#log.sync(resolve));
+  }
+
   truncate(before: number): void {
     this.#truncateBefore = Math.max(this.#truncateBefore, before);
     if (!this.#flushing) this.#flush();
@@ -77,18 +88,18 @@ export class DurableLog implements HostLog {
     this.#options.stateFlushed().then(
       () => {
         this.#flushing = false;
-        if (this.#closed) return;
+        if (this.#closing !== undefined) return;
         this.#log.truncateBefore(before);
         if (this.#truncateBefore > before) this.#flush();
       },
       (error: unknown) => {
-        if (!this.#closed) this.#options.fatal(error);
+        if (this.#closing === undefined) this.#options.fatal(error);
       },
     );
   }
 
   close(): Promise<void> {
-    this.#closed = true;
-    return this.#log.close();
+    this.#closing ??= this.#log.close();
+    return this.#closing;
   }
 }

@@ -170,6 +170,7 @@ export class Member {
       fatal: (error) => this.#fatal(error),
     });
     this.#state.engine.onWritten = (durationMs) => this.metrics.stateWritten(durationMs);
+    this.#state.engine.beforeWrite = () => this.#log.caughtUp();
     this.#diskWatch = new DiskWatch({ log: this.#log, state: state.engine }, logger);
     this.#backend = this.#createBackend();
     this.#compaction = new AutoCompaction(this.#backend, config.autoCompactionSeconds, logger);

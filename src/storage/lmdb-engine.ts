@@ -15,7 +15,7 @@ import { Slab } from "../base/slab.ts";
 import { type Engine, EngineCorruptError, type EngineEntry, Table } from "../store/engine.ts";
 import { CheckedRows } from "./checked-rows.ts";
 import { causeOf, named } from "./lmdb-errors.ts";
-import { Generation, type Row, TABLE_NAMES } from "./lmdb-generation.ts";
+import { type BufferedRows, bufferedRows, Generation, TABLE_NAMES } from "./lmdb-generation.ts";
 import { orderedRows, UNREAD } from "./lmdb-order.ts";
 import { sizeOf } from "./lmdb-size.ts";
 import { makeDirectory, syncDirectory } from "./log-segment.ts";
@@ -48,13 +48,6 @@ export interface LmdbEngineOptions {
   readonly onError?: (error: unknown) => void;
 }
 
-/** Rows of a range in memory, and where they end if that is not where the range ends. */
-interface BufferedRows {
-  readonly rows: readonly Row[];
-  readonly until: Uint8Array | undefined;
-  readonly cleared: boolean;
-}
-
 /** Who gets the rows of a range, until `take` returns false. */
 interface Taker {
   readonly hasValues: boolean;
@@ -69,6 +62,10 @@ export class LmdbEngine implements Engine {
   readonly #onError: (error: unknown) => void;
   /** Told how long each write to LMDB took. */
   onWritten: ((durationMs: number) => void) | undefined;
+  /** Each write to LMDB waits for this, which is asked when its last unit has ended. */
+  beforeWrite: (() => Promise<void>) | undefined;
+  /** When the newest write may begin: none overtakes another. */
+  #mayWrite: Promise<unknown> = Promise.resolve();
   readonly #spareBuffers: Uint8Array[] = [];
   #open = this.#newGeneration();
   /** Handed to LMDB and not yet known to be committed; oldest first. */
@@ -188,7 +185,8 @@ export class LmdbEngine implements Engine {
     const end = toByteString(to);
     let start: Uint8Array | undefined = limit > 0 ? from : undefined;
     for (let rowsMax = limit + FIRST_ROWS_EXTRA; start !== undefined; rowsMax *= 2) {
-      const buffered = this.#buffered(table, toByteString(start), end, rowsMax);
+      const newestFirst = [this.#open, ...this.#writing.toReversed()];
+      const buffered = bufferedRows(newestFirst, table, toByteString(start), end, rowsMax);
       try {
         if (!this.#merge(table, start, buffered.until ?? to, buffered, taker)) break;
       } catch (error) {
@@ -224,34 +222,6 @@ export class LmdbEngine implements Engine {
     }
     while (at < rows.length) if (!takeBuffered()) return false;
     return true;
-  }
-
-  /**
-   * What memory holds of a range, the newest of each key, in order: all of it, or where a generation has more
-   * than `rowsMax` rows, all up to `until`. Reading one entry must not cost as much as memory holds.
-   */
-  #buffered(table: Table, from: string, to: string, rowsMax: number): BufferedRows {
-    const newest = new Map<string, Row>();
-    let end = to;
-    let until: Uint8Array | undefined;
-    let cleared = false;
-    for (const generation of [this.#open, ...this.#writing.toReversed()]) {
-      let count = 0;
-      generation.scan(table, from, end, (row) => {
-        if (count++ < rowsMax) {
-          if (!newest.has(row.name)) newest.set(row.name, row);
-          return true;
-        }
-        end = row.name;
-        until = row.key;
-        return false;
-      });
-      cleared = generation.cleared;
-      if (cleared) break;
-    }
-    const rows = [...newest.values()].filter(({ name }) => name < end);
-    rows.sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
-    return { rows, until, cleared };
   }
 
   put(table: Table, key: Uint8Array, value: Uint8Array): void {
@@ -326,8 +296,13 @@ export class LmdbEngine implements Engine {
     if (generation.isEmpty) return;
     this.#open = this.#newGeneration();
     this.#writing.push(generation);
-    const startedMs = performance.now();
-    const written = this.#root.batch(() => this.#enqueue(generation));
+    let startedMs = 0;
+    const isReady = this.beforeWrite?.();
+    this.#mayWrite = this.#mayWrite.then(() => isReady);
+    const written = this.#mayWrite.then(() => {
+      startedMs = performance.now();
+      return this.#root.batch(() => this.#enqueue(generation));
+    });
     this.#lastWrite = written.then(
       () => {
         // LMDB commits in order, so the oldest one is the one that is done.

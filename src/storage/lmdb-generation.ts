@@ -119,3 +119,44 @@ export class Generation {
     return this.#buffer;
   }
 }
+
+/** Rows of a range in memory, and where they end if that is not where the range ends. */
+export interface BufferedRows {
+  readonly rows: readonly Row[];
+  readonly until: Uint8Array | undefined;
+  readonly cleared: boolean;
+}
+
+/**
+ * What memory holds of a range, the newest of each key, in order: all of it, or where a generation has more
+ * than `rowsMax` rows, all up to `until`. Reading one entry must not cost as much as memory holds.
+ */
+export function bufferedRows(
+  newestFirst: readonly Generation[],
+  table: Table,
+  from: string,
+  to: string,
+  rowsMax: number,
+): BufferedRows {
+  const newest = new Map<string, Row>();
+  let end = to;
+  let until: Uint8Array | undefined;
+  let cleared = false;
+  for (const generation of newestFirst) {
+    let count = 0;
+    generation.scan(table, from, end, (row) => {
+      if (count++ < rowsMax) {
+        if (!newest.has(row.name)) newest.set(row.name, row);
+        return true;
+      }
+      end = row.name;
+      until = row.key;
+      return false;
+    });
+    cleared = generation.cleared;
+    if (cleared) break;
+  }
+  const rows = [...newest.values()].filter(({ name }) => name < end);
+  rows.sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
+  return { rows, until, cleared };
+}
