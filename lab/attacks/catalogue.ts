@@ -82,6 +82,7 @@ export const ATTACKS: readonly Attack[] = [
   lyingMaster("hiddenBundles", "bundles that the leader alone does not have"),
   lyingMaster("bundlesToLeader", "bundles that the leader alone has"),
   lyingMaster("askedBundles", "requests for the newest bundles of the others, a thousand a second"),
+  lyingMaster("halfLink", "a leader closes one lane of each link, and ignores all requests"),
   lyingMaster("leftOut", "a leader leaves one master out"),
   lyingMaster("silentAfterRestart", "no votes while another master restarts"),
   lyingMaster("unprovenTail", "falsely signed votes while another master restarts, and then none"),

@@ -16,6 +16,8 @@ import type { BallotView } from "../../src/replica/ballot-view.ts";
 import type { MemberIndex, Now, ReplicaInput, ReplicaOutput } from "../../src/replica/contract.ts";
 import { Replica } from "../../src/replica/replica.ts";
 import { Forge } from "../../src/replica/testing/forge.ts";
+import type { Connection } from "../../src/transport/connection.ts";
+import { PeerLink } from "../../src/transport/peer-link.ts";
 import { SCHEMES, type SchemeName } from "../simulator/schemes/catalogue.ts";
 import { note, type Ring, type Scheme, type Standing } from "../simulator/schemes/scheme.ts";
 import { Favours, Hearsay } from "./hearsay.ts";
@@ -50,6 +52,9 @@ export interface Uneven {
 function report(line: Mishap | Uneven): void {
   writeSync(REQUESTS_FD, `${JSON.stringify(line)}\n`);
 }
+
+/** The newest connection for large messages of each link. */
+const bulkLanes = new Map<PeerLink, Connection>();
 
 class Liar implements Ring {
   readonly membership: Membership;
@@ -110,6 +115,15 @@ class Liar implements Ring {
   later(afterMs: number, run: () => void): void {
     if (afterMs === 0) this.#soon.push(run);
     else setTimeout(run, afterMs).unref();
+  }
+
+  closeLanes(): void {
+    for (const [link, connection] of bulkLanes) {
+      // No new connection is made or taken; the one for votes stays.
+      Object.defineProperty(link, "bannedMs", { value: 60_000 });
+      connection.close("refused");
+    }
+    bulkLanes.clear();
   }
 
   restart(member: MemberIndex, downMs: number): void {
@@ -204,6 +218,11 @@ if (name !== undefined) {
   process.on("SIGUSR2", () => {
     liar ??= new Liar(files, name as SchemeName);
   });
+  const { connect } = PeerLink.prototype;
+  PeerLink.prototype.connect = function (lane, connection) {
+    if (lane === "bulk") bulkLanes.set(this, connection);
+    connect.call(this, lane, connection);
+  };
   const honest = Replica.prototype.step;
   Replica.prototype.step = function (input, now, out) {
     const own: Step = (...given) => honest.apply(this, given);

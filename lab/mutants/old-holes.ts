@@ -240,4 +240,10 @@ export const OLD_HOLES: readonly OldHole[] = [
     "before the log has the records",
     patch("storage/lmdb-engine.ts", "this.#mayWrite.then(() => isReady)", "Promise.resolve()"),
   ),
+  hole(
+    "L595, a link that is down excuses a leader that is heard",
+    "consensus/half-link.test.ts",
+    "has closed one lane to each",
+    patch("consensus/leader-watch.ts", " && core.timers.leaderHeardAtMs <= pooled.arrivedAtMs", ""),
+  ),
 ];

@@ -208,6 +208,11 @@ export class Network {
     this.#review(from, to, this.#options.noticeDelayMs);
   }
 
+  /** A member takes its link to a peer for down, as it does with one lane closed. All messages still come. */
+  closeLane(member: MemberIndex, peer: MemberIndex): void {
+    if (this.#believed[member * this.#n + peer]) this.#tell(member, peer, false);
+  }
+
   /** Cuts all links between members of different groups; members named in no group are cut from all. */
   partition(groups: readonly (readonly MemberIndex[])[]): void {
     const groupOf = new Map<MemberIndex, number>();

@@ -36,11 +36,19 @@ export function keepValue(core: Core, encoded: Uint8Array, value: Value): KeptVa
   return kept;
 }
 
+/**
+ * Whether a bundle's incarnation is near enough to be proposed. The leader goes by its own clock, so a follower leaves a margin: what it
+ * could not hand over (leader-holds.ts) would only keep the origin's other bundles out of its pool.
+ */
+export function isNearEnough({ timeMs, isLeader, options }: Core, { incarnation }: Bundle): boolean {
+  return incarnation <= timeMs + INCARNATION_AHEAD_MAX_MS - (isLeader ? 0 : 2 * options.clockBoundMs);
+}
+
 /** Keeps a bundle for the values at hand that name it, and for values to come. */
 export function keepBundle(core: Core, bundle: Bundle): boolean {
   const isNamed = keepForValues(core, bundle);
-  // No correct member may propose it, now or later: it is good for the value that names it alone.
-  if (bundle.incarnation > core.timeMs + INCARNATION_AHEAD_MAX_MS) return isNamed;
+  // It is good for the value that names it alone.
+  if (!isNearEnough(core, bundle)) return isNamed;
   if (core.peers[bundle.origin]!.isShutOut) return isNamed;
   if (isLargeFirst(bundle.seq, bundle.encoded.length)) return isNamed;
   return core.pool.add(bundle, core.monotonicMs) || isNamed;

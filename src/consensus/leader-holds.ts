@@ -2,8 +2,8 @@
 import { BUNDLES_IN_FLIGHT_MAX, RATION_BYTES_PER_SECOND } from "../base/limits.ts";
 import type { Pooled } from "./bundle-pool.ts";
 import type { Core } from "./core.ts";
+import { isNearEnough } from "./kept-values.ts";
 import type { HeldRun } from "./messages.ts";
-import { INCARNATION_AHEAD_MAX_MS } from "./origin-table.ts";
 import { laneFor, transferMs } from "./outbox.ts";
 import { Fading } from "./patience.ts";
 
@@ -122,8 +122,8 @@ function handOver(core: Core, origin: number, afterMs: number): void {
     const { bundle, arrivedAtMs, leaderHas } = pooled;
     const isKnown = leaderHas.regency === core.regency;
     if (isKnown && !hasLost(core, pooled)) continue;
-    // The leader goes by its own clock, and would drop what is only just near enough by this one.
-    if (bundle.incarnation > core.timeMs + INCARNATION_AHEAD_MAX_MS - 2 * core.options.clockBoundMs) return;
+    // This member may have taken it while it led.
+    if (!isNearEnough(core, bundle)) return;
     const { length } = bundle.encoded;
     if (core.monotonicMs - arrivedAtMs < afterMs + transferMs(length)) return;
     if (sizeBytes > 0 && sizeBytes + length > HAND_OVER_SIZE_BYTES) return;

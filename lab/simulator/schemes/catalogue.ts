@@ -13,7 +13,7 @@ import {
 import { adaptive } from "./adaptive.ts";
 import { delaying, splitting } from "./calculating.ts";
 import { lostValue, privateCertificate, slowKnower } from "./decisions.ts";
-import { censor, lateToOne, leftOut, oneShort, twoValues } from "./leading.ts";
+import { censor, halfLink, lateToOne, leftOut, oneShort, twoValues } from "./leading.ts";
 import { askedBundles, bundlesToLeader, hiddenBundles, unsignedBundles } from "./origins.ts";
 import type { SchemeMaker } from "./scheme.ts";
 
@@ -54,6 +54,7 @@ const ENTRIES = {
   hiddenBundles: { make: hiddenBundles, role: "follower" },
   bundlesToLeader: { make: bundlesToLeader, role: "follower" },
   censor: { make: censor, role: "leader" },
+  halfLink: { make: halfLink, role: "leader" },
   leftOut: { make: leftOut, role: "leader" },
   silentAfterRestart: {
     make: silentAfterRestart,

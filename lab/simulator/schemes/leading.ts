@@ -16,6 +16,18 @@ export function censor(ring: Ring): Scheme {
   };
 }
 
+/** As leader it seems to have lost its links, and goes on saying that it is alive: of requests it hears and says nothing. */
+export function halfLink(ring: Ring): Scheme {
+  return {
+    act: () => ring.closeLanes(),
+    // What was sent over a whole link is owed, and so has to be served first.
+    hearLater: (to, _, { type }) =>
+      type === "bundle" && ring.leader === to && ring.nowMs > 300 ? 100 * HELD_MS : 0,
+    bend: (_, { message, ...sending }) =>
+      message.type === "heartbeat" ? [{ ...sending, message: { ...message, held: [] } }] : undefined,
+  };
+}
+
 const OF_AGREEMENT: ReadonlySet<MessageType> = new Set([
   "propose",
   "write",

@@ -116,6 +116,11 @@ export class SimulatedRing implements Ring {
     this.#parts.scheduler.after(afterMs, run);
   }
 
+  closeLanes(): void {
+    for (const liar of this.liars)
+      for (const member of this.correct) this.#parts.network.closeLane(member, liar);
+  }
+
   restart(member: MemberIndex, downMs: number): void {
     const host = this.#parts.hosts[member]!;
     host.crash();

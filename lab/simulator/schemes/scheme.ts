@@ -59,6 +59,8 @@ export interface Ring {
   /** A liar says something of its own, now or later. */
   tell(from: MemberIndex, to: MemberIndex, message: Message, afterMs?: number): void;
   later(afterMs: number, run: () => void): void;
+  /** The liars close their lanes for large messages: correct members take these links for down, and still hear them. */
+  closeLanes(): void;
   // What befalls correct members anyhow, but at the worst moment.
   restart(member: MemberIndex, downMs: number): void;
   /** One direction of a link fails for a while. */
