@@ -96,6 +96,7 @@ export const ATTACKS: readonly Attack[] = [
   ...LIE_NAMES.map((name) => (name === "two-stories" ? twoStories() : demoLie(name))),
   peerFlood("reconnects", "small messages, by connections of a moment"),
   peerFlood("garbage", "bytes that are no message"),
+  peerFlood("empty-bundles", "bundles of one byte, which cannot be read"),
   peerFlood("fences", "questions how far reads may go"),
   peerFlood("votes", "votes for instances to come"),
   peerFlood("decisions", "requests for all decisions"),

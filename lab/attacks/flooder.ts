@@ -104,6 +104,7 @@ const RUNS = { vote: fixed(dearestRun("vote")), bulk: fixed(dearestRun("bulk")) 
 const MAKERS: Readonly<Record<string, (to: number, lane: Lane) => Uint8Array | undefined>> = {
   operations: (to, lane) => (lane === "bulk" ? nextBundle(to, OPERATIONS) : undefined),
   garbage: () => Uint8Array.of(255),
+  "empty-bundles": fixed({ type: "bundle", bundle: new Uint8Array(0) }),
   heartbeats: fixed({
     type: "heartbeat",
     regency: 1,

@@ -244,6 +244,6 @@ export const OLD_HOLES: readonly OldHole[] = [
     "L595, a link that is down excuses a leader that is heard",
     "consensus/half-link.test.ts",
     "has closed one lane to each",
-    patch("consensus/leader-watch.ts", " && core.timers.leaderHeardAtMs <= pooled.arrivedAtMs", ""),
+    patch("consensus/leader-watch.ts", " && !isHeard", ""),
   ),
 ];

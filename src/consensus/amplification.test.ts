@@ -6,6 +6,7 @@ import {
   MAX_BUNDLES_PER_VALUE,
   MAX_DECISIONS_PER_MESSAGE,
   MAX_OPERATIONS_PER_BUNDLE,
+  POOL_SIZE_BYTES_PER_ORIGIN,
 } from "../base/limits.ts";
 import { testHasher } from "../replica/testing/cluster.ts";
 import { Solo } from "../replica/testing/solo.ts";
@@ -42,6 +43,25 @@ test("a short run that has the bodies of a long value looked for is paid for", (
   solo.receive(LIAR, large.message, forge.propose(4, value));
   const run = runOf([{ value: forge.value([], { previous: value }).encoded, bundles: [] }]);
   solo.receive(LIAR, ...new Array(4_200).fill(run));
+  assert.ok(solo.complaints.includes(`${LIAR}: causes too much work`));
+});
+
+test("bundles that cannot be read are paid for", () => {
+  const solo = new Solo({ self: 1 });
+  solo.receive(LIAR, ...new Array(1_100).fill({ type: "bundle", bundle: EMPTY }));
+  assert.ok(solo.complaints.includes(`${LIAR}: causes too much work`));
+});
+
+test("so are two that take turns at the end of a full pool", () => {
+  const solo = new Solo({ self: 1 });
+  const bundle = (seq: number, sizeBytes: number) =>
+    solo.forge.bundle(LIAR, seq, { content: "x".repeat(sizeBytes) }).message;
+  // Without the first one, so that none is ever proposed.
+  const count = 40;
+  for (let seq = 2; seq < 2 + count; seq++)
+    solo.receive(LIAR, bundle(seq, Math.floor(POOL_SIZE_BYTES_PER_ORIGIN / count) - 600));
+  const pair = [bundle(count + 3, 1), bundle(count + 2, 30_000)];
+  for (let i = 0; i < 1_100; i++) solo.receive(LIAR, ...pair);
   assert.ok(solo.complaints.includes(`${LIAR}: causes too much work`));
 });
 

@@ -67,6 +67,8 @@ export class BundlePool {
   readonly #missed: number[];
   /** Whether the last value had no room for a light bundle. Not by what waits now: an origin can put a light one in a heavy one's place. */
   #owesLight = false;
+  /** Times that all of an origin's bundles were gone through to make room. */
+  searches = 0;
 
   constructor(n: number, table: OriginTable, sizeBytesMax: number) {
     this.#origins = Array.from({ length: n }, () => ({
@@ -124,7 +126,10 @@ export class BundlePool {
     const sizeBytes = heldBytesOf(bundle);
     if (pool.sizeBytes + sizeBytes > this.#sizeBytesMax) {
       if (sizeBytes > this.#sizeBytesMax || !(isNext || pool.bySeq.has(bundle.seq - 1))) return false;
-      if (pool.highestSeq > bundle.seq) this.keepOnly(bundle.origin, ({ seq }) => seq < bundle.seq);
+      if (pool.highestSeq > bundle.seq) {
+        this.searches += 1;
+        this.keepOnly(bundle.origin, ({ seq }) => seq < bundle.seq);
+      }
       pool.highestSeq = bundle.seq;
       if (pool.sizeBytes + sizeBytes > this.#sizeBytesMax) return false;
     }

@@ -50,7 +50,7 @@ import { Lag, Timers } from "./timers.ts";
 import { Turns } from "./turns.ts";
 import type { Value } from "./value.ts";
 import { VoteArchive } from "./vote-archive.ts";
-import { CAPACITY_UNITS, UNITS_PER_SECOND, WorkBudget } from "./work-budget.ts";
+import { CAPACITY_UNITS, MALFORMED_UNITS, UNITS_PER_SECOND, WorkBudget } from "./work-budget.ts";
 
 /** Why a leader is replaced against which there is a proof. */
 export const CAUGHT = "the leader was caught lying";
@@ -306,6 +306,8 @@ export class Core {
     proof: readonly SignedStatement[] = [],
     exhibit?: Uint8Array,
   ): void {
+    // The exception takes several times as long as links reckon for a small message.
+    if (kind === "malformed") this.budget.charge(member, MALFORMED_UNITS);
     const fault = { member, what, proof, fault: kind, ...(exhibit && { exhibit }) };
     this.effects.push({ type: "trace", event: { kind: "misbehaviour", ...fault } });
   }

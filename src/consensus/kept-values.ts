@@ -12,6 +12,9 @@ import { INCARNATION_AHEAD_MAX_MS } from "./origin-table.ts";
 import { laneFor } from "./outbox.ts";
 import { decodeValue, type Value, valueDigest } from "./value.ts";
 
+/** To make room in a full pool takes as long as some signature checks, and two small bundles in turn can ask for it each time. */
+const SEARCH_UNITS = 8;
+
 /** Keeps a value of the instance in progress; undefined when the bytes are none. */
 export function keepEncodedValue(core: Core, encoded: Uint8Array): KeptValue | undefined {
   const value = readIf(decodeValue, encoded);
@@ -51,7 +54,10 @@ export function keepBundle(core: Core, bundle: Bundle): boolean {
   if (!isNearEnough(core, bundle)) return isNamed;
   if (core.peers[bundle.origin]!.isShutOut) return isNamed;
   if (isLargeFirst(bundle.seq, bundle.encoded.length)) return isNamed;
-  return core.pool.add(bundle, core.monotonicMs) || isNamed;
+  const { searches } = core.pool;
+  const isPooled = core.pool.add(bundle, core.monotonicMs);
+  if (core.pool.searches > searches) core.originBudget.charge(bundle.origin, SEARCH_UNITS);
+  return isPooled || isNamed;
 }
 
 /**

@@ -178,7 +178,10 @@ function leaderHasSince(core: Core, pooled: Pooled): number | undefined {
   if (pooled.leaderHas.regency === core.regency) return pooled.leaderHas.sinceMs;
   if (pooled.bundle.origin !== core.self) return undefined;
   // A link that is down excuses only a leader that is silent: a liar can close one lane, and go on talking on the other.
-  if (!core.peers[core.leader]!.linked && core.timers.leaderHeardAtMs <= pooled.arrivedAtMs) return undefined;
+  // At a start the time at which it was heard lies ahead.
+  const { leaderHeardAtMs } = core.timers;
+  const isHeard = leaderHeardAtMs > pooled.arrivedAtMs && leaderHeardAtMs <= core.monotonicMs;
+  if (!core.peers[core.leader]!.linked && !isHeard) return undefined;
   // An own one went to all, behind those before it.
   const sizeBytes = pooled.bundle.encoded.length;
   const aheadBytes = sizeBytes <= VOTE_LANE_SIZE_BYTES ? 0 : core.outbox.sizeBytes;

@@ -196,13 +196,25 @@ export function regencyOfOthers({ peers, membership, regency }: Core): number {
   return Math.max(regency, peers.map((peer) => peer.regency).sort((a, b) => b - a)[membership.f]!);
 }
 
+/** Whether a correct member goes on with the leader: that can say nothing to f members and all learners, and stay. */
+function isFollowed(core: Core, limitMs: number): boolean {
+  const { monotonicMs: now, change, self } = core;
+  const current = core.isLearner ? regencyOfOthers(core) : core.regency;
+  const content = core.peers.filter(({ heardAtMs, regency }, member) => {
+    const asksForAnother = now - (change.stops.get(member)?.heardAtMs ?? Number.NEGATIVE_INFINITY) <= limitMs;
+    return member !== self && regency === current && now - heardAtMs <= limitMs && !asksForAnother;
+  });
+  return content.length > core.membership.f;
+}
+
 /** The leader, while it and a quorum were heard of lately. */
 export function heardLeader(core: Core): number | undefined {
   if (core.installed.isSyncing) return undefined;
   const limitMs = core.options.leaderTimeoutMs * Math.max(2, core.timers.timeoutFactor);
   const leader = core.isLearner ? core.membership.leaderOf(regencyOfOthers(core)) : core.leader;
   const heardAtMs = core.isLearner ? core.peers[leader]!.heardAtMs : core.timers.leaderHeardAtMs;
-  if (!core.isLeader && core.monotonicMs - heardAtMs > limitMs) return undefined;
+  if (!core.isLeader && core.monotonicMs - heardAtMs > limitMs && !isFollowed(core, limitMs))
+    return undefined;
   const heard = core.peers.filter(
     ({ heardAtMs: at }, member) => member === core.self || (at > 0 && core.monotonicMs - at <= limitMs),
   );

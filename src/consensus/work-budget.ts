@@ -12,6 +12,9 @@ export const CAPACITY_UNITS = 8192;
 /** Earned in a second: about a tenth of a processor. */
 export const UNITS_PER_SECOND = 1024;
 
+/** For what cannot be read. */
+export const MALFORMED_UNITS = 8;
+
 export class WorkBudget {
   readonly #n: number;
   readonly #capacityUnits: number;

@@ -15,6 +15,7 @@ import {
 } from "../consensus/evidence.ts";
 import { encodeMessage } from "../consensus/messages.ts";
 import { laneFor } from "../consensus/outbox.ts";
+import { MALFORMED_UNITS } from "../consensus/work-budget.ts";
 import type { ClusterOperation } from "./cluster-operation.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { TraceEvent } from "./contract.ts";
@@ -180,6 +181,7 @@ export class Proofs {
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       // It may be of a view that this member has yet to hear of.
+      core.budget.charge(from, MALFORMED_UNITS);
       return;
     }
     // It deposes no leader, and tells nobody that it is shut out.

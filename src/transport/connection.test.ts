@@ -72,6 +72,11 @@ test("a peer does not pay for a collection of garbage that comes while its messa
   assert.equal(timed(context).read(1 << 18, 80), 32);
 });
 
+test("short messages that take long have a third of the thread, and no more", (context) => {
+  // A quarter of a second's quota is there at first, and it grows while they are read.
+  assert.equal(Math.round(timed(context).read(1, 0.1) / 50) * 50, 1_250);
+});
+
 test("an outbox lets go of each message that is taken or dropped", async () => {
   const outbox = new Outbox(3000);
   const large = Array.from({ length: 2 }, () => {

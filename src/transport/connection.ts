@@ -33,8 +33,13 @@ const BURST_SHARE = 1 / 4;
 const READ_BYTES_PER_MS = 1024 * 1024;
 /** No message takes longer for each of its bytes, but for checks that are paid for apart: what is more is not its sender's doing. */
 const DEAREST_BYTES_PER_MS = 32 * 1024;
-/** A small message is not worth two looks at the clock. */
+/** What a small message counts for where time is rationed. */
 const SMALL_MESSAGE_MS = 0.005;
+/**
+ * Of the thread, what the messages of one lane may take that are too short for their bytes to tell. Each counts for so long at most:
+ * what is more is a collection of garbage, another process, or work that is paid for apart.
+ */
+const SHORT = { sizeBytes: 16 * 1024, share: 1 / 3, countedMs: 0.5 };
 const NOISE_CHECK_MS = 200;
 /** A process that was stopped for a while has not listened: no more of the time between two ticks counts against its peer. */
 const LISTENED_MAX_MS = 500;
@@ -304,16 +309,16 @@ export class Connection {
     const { length } = message;
     quota.take(limits.messageCostBytes);
     time.take(SMALL_MESSAGE_MS);
-    if (length <= RATIONED_SIZE_BYTES) {
-      this.#handler.message(message);
-      return;
-    }
-    ration.take(length);
     const fromMs = performance.now();
     this.#handler.message(message);
-    time.take(
-      Math.min(performance.now() - fromMs, length / DEAREST_BYTES_PER_MS) + length / READ_BYTES_PER_MS,
-    );
+    const tookMs = performance.now() - fromMs;
+    if (length <= SHORT.sizeBytes) {
+      const bytesPerMs = limits.maxReceivedBytesPerSecond / 1000 / SHORT.share;
+      quota.take(Math.max(0, bytesPerMs * Math.min(tookMs, SHORT.countedMs) - limits.messageCostBytes));
+    }
+    if (length <= RATIONED_SIZE_BYTES) return;
+    ration.take(length);
+    time.take(Math.min(tookMs, length / DEAREST_BYTES_PER_MS) + length / READ_BYTES_PER_MS);
   }
 
   #flushNow(): void {
