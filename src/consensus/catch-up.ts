@@ -12,7 +12,7 @@ import { completeCertificate, LEARNER_INTERVAL_MS } from "./certifying.ts";
 import { compareCertified } from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import { chargeMessage } from "./costs.ts";
-import { adopt } from "./decision.ts";
+import { adopt, tellDecided } from "./decision.ts";
 import { decidedByOthers } from "./lateness.ts";
 import { endsGap } from "./log-gap.ts";
 import type { DecidedInstance, DecisionCertificate, Message } from "./messages.ts";
@@ -317,6 +317,8 @@ function takeRun(core: Core, from: number, message: Extract<Message, { type: "de
       certificate: isLast ? certificate : undefined,
     });
   }
+  // Its ACCEPT will never come, and a liar may have had the certificate before anybody else.
+  if (links.length === 0) tellDecided(core, core.lastDecided);
   return true;
 }
 

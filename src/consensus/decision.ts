@@ -65,7 +65,7 @@ export function considerDecision(core: Core): boolean {
 
 function decide(core: Core, outcome: Outcome): boolean {
   const { accepted } = core.instance;
-  const { certificate, fast } = outcome;
+  const { fast } = outcome;
   const entry = decidedEntry(core, outcome);
   if (entry === undefined) {
     core.noteMissing();
@@ -75,7 +75,7 @@ function decide(core: Core, outcome: Outcome): boolean {
   core.lag.isRejoining = false;
   adopt(core, entry, fast);
   // Its ACCEPT will never come: where a faulty member gave its votes to this one alone, the others are one short.
-  if (accepted === undefined && certificate === undefined && !fast) tellDecided(core, entry.cid);
+  if (accepted === undefined && !fast) tellDecided(core, entry.cid);
   return true;
 }
 
@@ -102,7 +102,7 @@ export function decidedEntry(core: Core, outcome: Outcome): DecidedEntry | undef
 }
 
 /** Says to all that the instance is decided, once that is on disk. */
-function tellDecided(core: Core, cid: number): void {
+export function tellDecided(core: Core, cid: number): void {
   core.disk.whenDurable(core.promises.previousSequence, () => {
     const message = signDecided(core, cid);
     if (message !== undefined) core.broadcast(message);
