@@ -21,7 +21,8 @@ export function voteForDecided(
   const digest = entry?.digest ?? (cid === core.lastDecided ? core.lastDigest : undefined);
   if (digest === undefined || from !== core.leader || regency !== core.regency) return;
   if (cid <= core.history.covered || !equalBytes(valueDigest(core.hasher, message.value), digest)) return;
-  if (!core.mayAnswer("vote", from)) return;
+  // Apart: a leader that is one behind sends its last decision again right before it, each time.
+  if (!core.mayAnswer(cid === core.lastDecided ? "vote" : "earlierVote", from)) return;
   const signature = mayWriteAgain(core, cid) ? core.pen.write(cid, regency, digest) : undefined;
   if (signature !== undefined) {
     core.broadcast({ type: "write", regency, cid, digest, signature, logged: undefined });
