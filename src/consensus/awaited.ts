@@ -6,7 +6,8 @@ import { endorsedValues } from "./endorsed.ts";
 export function wantedValues(core: Core): Set<string> {
   const wanted = endorsedValues(core);
   const proposal = core.instance.find(core.regency)?.proposal;
-  if (proposal?.value !== undefined) wanted.add(proposal.digestKey);
+  // One that was refused may name hundreds of bodies, which would be looked for with each message.
+  if (proposal?.value !== undefined && proposal.verdict !== "invalid") wanted.add(proposal.digestKey);
   return wanted;
 }
 

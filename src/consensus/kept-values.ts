@@ -56,7 +56,9 @@ export function keepBundle(core: Core, bundle: Bundle): boolean {
   if (isLargeFirst(bundle.seq, bundle.encoded.length)) return isNamed;
   const { searches } = core.pool;
   const isPooled = core.pool.add(bundle, core.monotonicMs);
-  if (core.pool.searches > searches) core.originBudget.charge(bundle.origin, SEARCH_UNITS);
+  // Anybody can hand on those of a correct origin, and pays for a signature check then.
+  if (core.pool.searches > searches && core.direct.has(bundle))
+    core.originBudget.charge(bundle.origin, SEARCH_UNITS);
   return isPooled || isNamed;
 }
 

@@ -69,6 +69,8 @@ export interface LaneTerms {
   readonly ration: Quota;
   /** Milliseconds that may still be spent on its messages. */
   readonly time: Quota;
+  /** Whether messages had to wait for the quota, and no timer has seen it back since. */
+  isOverdrawn: boolean;
 }
 
 export function newTerms(limits: LaneLimits): LaneTerms {
@@ -78,6 +80,7 @@ export function newTerms(limits: LaneLimits): LaneTerms {
     quota: new Quota(perSecond, perSecond * BURST_SHARE, performance.now()),
     ration: new Quota(RATION_BYTES_PER_SECOND, RATION_SAVED_BYTES, performance.now()),
     time: new Quota(RATION_MS_PER_SECOND, RATION_SAVED_MS, performance.now()),
+    isOverdrawn: false,
   };
 }
 
@@ -138,6 +141,8 @@ export class Connection {
   /** Undefined until the hello. */
   #terms: LaneTerms | undefined;
   #pause: NodeJS.Timeout | undefined;
+  /** What was read behind the end of the quota, the oldest first: no more than one read of the socket brings. */
+  readonly #held: Uint8Array[] = [];
   #throttled = 0;
   #quietMs = 0;
 
@@ -261,8 +266,9 @@ export class Connection {
     // A record of one byte takes as long as a small message, and a message can come in a million of them.
     if (this.counts.receivedMessages === before)
       terms?.quota.take(Math.max(0, terms.limits.messageCostBytes - chunk.length));
+    if (this.#closed) return;
     if (!isSound) this.close("malformed");
-    else if (this.#isSpent() && this.#pause === undefined) this.#wait();
+    else if ((this.#held.length > 0 || this.#isSpent()) && this.#pause === undefined) this.#wait();
   }
 
   #isSpent(): boolean {
@@ -279,18 +285,32 @@ export class Connection {
     this.#pause = setInterval(() => {
       // A peer that is not listened to is not silent.
       this.#received = true;
-      if (this.#isSpent()) return;
+      this.#handleHeld();
+      if (this.#closed || this.#held.length > 0 || this.#isSpent()) return;
       clearInterval(this.#pause);
       this.#pause = undefined;
       this.#socket.resume();
     }, PAUSE_MS);
   }
 
+  #handleHeld(): void {
+    const terms = this.#terms!;
+    const nowMs = performance.now();
+    let count = 0;
+    while (count < this.#held.length && !this.#closed && !terms.quota.isSpent(nowMs))
+      this.#handle(this.#held[count++]!, terms);
+    this.#held.splice(0, count);
+    if (this.#held.length === 0) terms.isOverdrawn = false;
+  }
+
   #take(message: Uint8Array): boolean {
     if (this.#terms !== undefined) {
       this.counts.receivedMessages++;
       this.counts.receivedBytes += message.length;
-      this.#handle(message, this.#terms);
+      // One read may have thousands, and a new connection brings one whatever the peer owes.
+      this.#terms.isOverdrawn ||= this.#terms.quota.isSpent(performance.now());
+      if (this.#terms.isOverdrawn) this.#held.push(new Uint8Array(message));
+      else this.#handle(message, this.#terms);
     } else {
       const terms = this.#handler.hello(message);
       if (terms) {
