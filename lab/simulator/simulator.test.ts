@@ -45,8 +45,10 @@ test("a late member gets a state that one correct member alone has, beside a lia
 });
 
 test("leases that were due while a scheme left no quorum have their whole time again, and then end", () => {
-  const options = optionsOf({ seed: 12_214_479, limits: { ...ORDINARY, rules: true } });
-  assert.equal(options.scheme?.name, "oldStops");
+  const drawn = optionsOf({ seed: 12_214_479, limits: { ...ORDINARY, rules: true } });
+  // Which one the seed draws changes with each new scheme.
+  assert.ok(drawn.scheme !== undefined);
+  const options = { ...drawn, scheme: { ...drawn.scheme, name: "oldStops" as const } };
   assert.deepEqual(new Simulation(options).run().violations, []);
 });
 

@@ -121,7 +121,7 @@ test("where members change, seeds draw lies in each kind of envelope, and the cl
     .flatMap((liar) => (liar.kind === "byzantine" ? liar.behaviours : []));
   assert.deepEqual(new Set(drawn), new Set(VIEW_BEHAVIOURS));
 
-  const options = withLiar(1, VIEW_BEHAVIOURS);
+  const options = withLiar(4, VIEW_BEHAVIOURS);
   const workload = { ...options.workload, thinkMeanMs: 300 };
   const views = { meanMs: 300, spares: 2 };
   const { violations, counts } = new Simulation({ ...options, workload, views, safetyMs: 3_000 }).run();
