@@ -262,7 +262,10 @@ export class Connection {
     // All of it, also headers and signs of life.
     terms?.quota.take(chunk.length);
     const before = this.counts.receivedMessages;
+    const signsBefore = this.#reader.signsOfLife;
     const isSound = this.#reader.read(chunk);
+    // A record has room for thousands, and a correct peer sends one a second.
+    terms?.quota.take((this.#reader.signsOfLife - signsBefore) * terms.limits.messageCostBytes);
     // A record of one byte takes as long as a small message, and a message can come in a million of them.
     if (this.counts.receivedMessages === before)
       terms?.quota.take(Math.max(0, terms.limits.messageCostBytes - chunk.length));

@@ -46,6 +46,7 @@ export class FrameReader {
   #messageSize = 0;
   /** As large as the largest message that was gathered, which is bounded. New memory for each makes V8 collect its whole heap. */
   #buffer = new Uint8Array(0);
+  #signsOfLife = 0;
 
   constructor(maxFrameBytes: number, onFrame: OnFrame) {
     this.#maxFrameBytes = maxFrameBytes;
@@ -55,6 +56,11 @@ export class FrameReader {
   /** Changes the bound for frames that come from now on. */
   set maxFrameBytes(value: number) {
     this.#maxFrameBytes = value;
+  }
+
+  /** How many have come so far. */
+  get signsOfLife(): number {
+    return this.#signsOfLife;
   }
 
   /** Takes the next bytes of the stream; false when they announce a frame that is too large. */
@@ -78,8 +84,9 @@ export class FrameReader {
         length = readU32(this.#header, 0);
       }
       if (length > this.#maxFrameBytes) return false;
-      if (length === 0) continue;
-      if (end - at >= length) {
+      if (length === 0) {
+        this.#signsOfLife++;
+      } else if (end - at >= length) {
         const message = chunk.subarray(at, at + length);
         at += length;
         if (!this.#onFrame(message)) return true;

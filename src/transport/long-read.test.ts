@@ -57,3 +57,12 @@ test("a peer in debt has no messages handled by connecting anew", (context) => {
   for (let i = 0; i < 32; i++) connect().receive(frames(2_600));
   assert.ok(clock.nowMs < 250, `${clock.handled} messages, ${clock.nowMs} ms in one turn`);
 });
+
+test("signs of life count as messages do, however many a read has", (context) => {
+  const connection = lane(context).connect();
+  const record = new Uint8Array(16 * 1024);
+  let count = 0;
+  for (; !connection.isThrottled; count += record.length / 4) connection.receive(record);
+  const { maxReceivedBytesPerSecond, messageCostBytes } = LINK_LIMITS.vote;
+  assert.ok(count < maxReceivedBytesPerSecond / messageCostBytes, `${count} were read at once`);
+});
