@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import { QUEUE_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { Outbox } from "./outbox.ts";
 
 describe("outbox", () => {
@@ -36,5 +37,14 @@ describe("outbox", () => {
         }
       }),
     );
+  });
+
+  it("keeps no more of the smallest messages than its bound has room for in the heap", () => {
+    const outbox = new Outbox(QUEUE_SIZE_BYTES_MAX.bulk);
+    // An empty reply to a request for a state. As an array of its own it takes 250 bytes.
+    const message = new Uint8Array(18);
+    let count = 0;
+    for (; outbox.dropped === 0; count++) outbox.push(message);
+    assert.ok(250 * count < QUEUE_SIZE_BYTES_MAX.bulk, `${count} messages wait`);
   });
 });

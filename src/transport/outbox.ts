@@ -3,8 +3,10 @@ import { FRAME_HEADER_SIZE_BYTES } from "./frame.ts";
 
 /** Stands where a message was: its bytes are not counted any more. */
 const GONE = new Uint8Array(0);
+/** Each takes some 250 bytes of the heap, however short it is. About so many votes fit their lane's bound in bytes. */
+const MESSAGES_MAX = 32_768;
 
-/** A queue with a bound in bytes. */
+/** A queue with a bound in bytes, and one in messages. */
 export class Outbox {
   readonly #maxBytes: number;
   #messages: Uint8Array[] = [];
@@ -34,7 +36,7 @@ export class Outbox {
   push(message: Uint8Array): void {
     this.#messages.push(message);
     this.#bytes += message.length + FRAME_HEADER_SIZE_BYTES;
-    while (this.#bytes > this.#maxBytes && this.#messages.length - this.#head > 1) {
+    while (this.#messages.length - this.#head > (this.#bytes > this.#maxBytes ? 1 : MESSAGES_MAX)) {
       this.#takeFirst();
       this.#dropped++;
     }
