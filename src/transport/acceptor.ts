@@ -183,7 +183,8 @@ export class Acceptor {
     const connection: Connection = new Connection(socket, this.#options.noiseSizeBytesMax, {
       hello: (bytes) => {
         lane = parseHello(bytes);
-        return lane && termsOf(member, lane);
+        // The peers may have changed since the handshake.
+        return lane && memberOf(fingerprint!) === member ? termsOf(member, lane) : undefined;
       },
       ready: () => {
         gate.open();
