@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Core } from "../consensus/core.ts";
-import type { Message } from "../consensus/messages.ts";
+import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
+import { DEFAULT_OPTIONS } from "../consensus/options.ts";
+import { FIRST_RULES } from "../node/genesis.ts";
 import { Probe } from "./probe.ts";
 import { put, TestCluster, testMembership } from "./testing/cluster.ts";
+import { assertGoesOn } from "./testing/going-on.ts";
 
 /** The limits of member n-1, which forgot everything, after each answer: how far a member's votes, or regencies, go. */
 function limitsAfter(
@@ -16,6 +19,7 @@ function limitsAfter(
     incarnation: 1,
     self: n - 1,
     monotonicMs: 0,
+    lastDecided: 0,
     onProbation: true,
     promises: { probation: { limit: undefined as { cid: number; regency: number } | undefined } },
     membership: testMembership(n),
@@ -98,4 +102,22 @@ test("one that began does, though a single answer comes late and one lies", () =
     [3, 5],
   ] as const;
   assert.deepEqual(limitsAfter(7, answers, "regency").slice(4), [5, 5]);
+});
+
+test("an invented height ends with its liar: that is asked again", () => {
+  const [forgetful, liar] = [2, 3];
+  const cluster = new TestCluster(4, DEFAULT_OPTIONS, [], undefined, FIRST_RULES);
+  assertGoesOn(cluster, 0);
+  cluster.kill(forgetful);
+  cluster.alter = (from, _, bytes) => {
+    const message = decodeMessage(bytes);
+    if (from !== liar || message.type !== "fenceReply") return undefined;
+    return [encodeMessage({ ...message, accepted: 2 ** 40 }).slice()];
+  };
+  cluster.start(forgetful, "lost");
+  cluster.run(100);
+  cluster.alter = () => undefined;
+  cluster.run(1_000);
+  cluster.kill(liar);
+  assertGoesOn(cluster, 1, 3_000);
 });

@@ -26,9 +26,9 @@ export class Probe {
     if (core.monotonicMs - this.#askedAtMs < ASK_AGAIN_MS) return;
     this.#askedAtMs = core.monotonicMs;
     for (let member = 0; member < core.membership.n; member++) {
-      if (member !== core.self && !this.#answers.has(member)) {
-        core.send(member, { type: "fence", nonce: this.#nonce });
-      }
+      // An invented height must not outlast its liar.
+      const isOpen = (this.#answers.get(member)?.accepted ?? Number.POSITIVE_INFINITY) > core.lastDecided;
+      if (member !== core.self && isOpen) core.send(member, { type: "fence", nonce: this.#nonce });
     }
   }
 
@@ -42,6 +42,9 @@ export class Probe {
   onReply(from: number, message: Extract<Message, { type: "fenceReply" }>): void {
     const core = this.#core;
     if (message.nonce !== this.#nonce || core.promises.probation === undefined) return;
+    // Each answer of a correct member is good, and with its later ones the end would move on and on.
+    const before = this.#answers.get(from);
+    if (before !== undefined && before.accepted <= message.accepted) return;
     this.#answers.set(from, message);
     const { n, f, quorum } = core.membership;
     if (this.#answers.size < n - f) return;
