@@ -48,7 +48,11 @@ export class GarbageRemoval {
 
   /** Whether there is something to remove, and nobody for whom it has to stay. */
   get isDue(): boolean {
-    return this.#holds.size === 0 && !this.isEmpty;
+    return !this.isHeld && !this.isEmpty;
+  }
+
+  get isHeld(): boolean {
+    return this.#holds.size > 0;
   }
 
   hold(): Hold {
@@ -60,7 +64,12 @@ export class GarbageRemoval {
   /** A compaction has made so much garbage. Beyond the bound nobody holds it up: no quota counts it, and it fills the disk. */
   expect(sizeBytes: number, waitingMaxBytes: number): void {
     this.#waitingBytes += sizeBytes;
-    if (this.#waitingBytes <= waitingMaxBytes || this.isEmpty) return;
+    if (this.#waitingBytes > waitingMaxBytes) this.breakHolds();
+  }
+
+  /** Nobody holds up the removal until all that waits is gone. */
+  breakHolds(): void {
+    if (this.isEmpty) return;
     this.#isTooMuch = true;
     this.#holds.clear();
   }

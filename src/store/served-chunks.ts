@@ -61,7 +61,11 @@ export class ServedChunks {
     if (isRowChunk(chunk)) return keptRows(this.#engine, leaf);
     const records = this.#reader.all(chunk, this.#reader.steps(chunk, revision));
     this.#work += records?.length ?? ALL_COUNT_MAX;
-    if (records === undefined) return undefined;
+    if (records === undefined) {
+      // Too much garbage lies between its records, and a snapshot that nobody reads would keep that there.
+      if (this.#removal.isHeld) this.#removal.breakHolds();
+      return undefined;
+    }
     const garbage = this.#removal.keysOf(chunk);
     if (garbage.size === 0) return chunkBytes(records);
     return chunkBytes(records.filter((record) => !garbage.has(toByteString(keyOfRecord(record)))));

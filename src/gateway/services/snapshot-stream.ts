@@ -21,7 +21,7 @@ const TOO_SLOW: GrpcStatus = {
 const GONE: GrpcStatus = {
   code: GrpcCode.unavailable,
   message:
-    "the state was replaced or damaged, or a whole quota was compacted, while the snapshot was read: take it again",
+    "the state was replaced or damaged, or too much was compacted, while the snapshot was read: take it again",
 };
 
 /** Frame of a SnapshotResponse. */
