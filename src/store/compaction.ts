@@ -9,6 +9,7 @@ import { lastVersionAt, weightOf } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { RECORD_KEY_SIZE_BYTES, type StoredRecord } from "./record.ts";
 import { partOf } from "./record-chunks.ts";
+import { KEY_COST_BYTES, VERSION_COST_BYTES } from "./size-book.ts";
 import { CHUNK_ROWS } from "./state-tree.ts";
 
 /** Bits of a number that V8 keeps without a box. */
@@ -36,6 +37,8 @@ export class GarbageCollector {
   readonly groups = new Set<number>();
   /** Of those that have several chunks, the chunks. */
   readonly parts = new Map<number, Set<number>>();
+  /** What all that took in the index. It would again after a start, as long as its records are on the disk. */
+  forgottenBytes = 0;
   readonly #space: Keyspace;
   readonly #revision: number;
   readonly #split: ReadonlySet<number>;
@@ -91,6 +94,7 @@ export class GarbageCollector {
       // A deletion at the very revision stays for watchers that start there.
       if (!entry.tombstone || entry.modRevision === this.#revision) return { ...entry, history: undefined };
       this.#dropVersion(entry.modRevision, entry.sub);
+      this.forgottenBytes += KEY_COST_BYTES + entry.key.length;
       return undefined;
     }
     if (history === undefined) return entry;
@@ -109,6 +113,7 @@ export class GarbageCollector {
 
   #dropVersion(revision: number, sub: number): void {
     this.#left--;
+    this.forgottenBytes += VERSION_COST_BYTES;
     if (sub === 0 && revision > this.#space.keptIndexRevision && this.#dropped.size < DROPPED_WORDS_MAX) {
       const word = Math.floor(revision / WORD_BITS);
       this.#dropped.set(word, (this.#dropped.get(word) ?? 0) | (1 << (revision % WORD_BITS)));

@@ -18,6 +18,8 @@ export interface ComputedCheckpoint extends Checkpoint {
   readonly manifest: Uint8Array;
   readonly tree: HashTree;
   readonly garbage: ChunkGarbage[];
+  /** See `GarbageCollector`. */
+  readonly forgottenBytes: number;
 }
 
 /** A state that is fixed. */

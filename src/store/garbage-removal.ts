@@ -9,6 +9,8 @@ import { groupOf, spanOf } from "./record-chunks.ts";
 
 /** Deletions that go to the engine in one unit. */
 const REMOVALS_PER_UNIT = 256;
+/** Of the quota: half of what the heap has beside it (node/heap-limit.ts). */
+const HELD_INDEX_PART = 1 / 8;
 
 /** Garbage of one group of records, or some of it. */
 export interface ChunkGarbage {
@@ -40,6 +42,8 @@ export class GarbageRemoval {
   readonly #holds = new Set<Hold>();
   /** What compactions have taken out of the quota since the queue was last worked off. */
   #waitingBytes = 0;
+  /** What the queue would take in the index after a start. */
+  #indexBytes = 0;
   #isTooMuch = false;
 
   constructor(engine: Engine) {
@@ -79,8 +83,14 @@ export class GarbageRemoval {
   }
 
   /** Garbage of a later checkpoint goes behind that of the one before. */
-  add(garbage: readonly ChunkGarbage[]): void {
+  add(garbage: readonly ChunkGarbage[], indexBytes: number): void {
     for (const each of garbage) this.#queue.push(each);
+    if (garbage.length > 0) this.#indexBytes += indexBytes;
+  }
+
+  /** A start takes garbage into the index beside a full quota of keys: nobody holds up more than the heap has room for. */
+  keepStartable(quotaBytes: number): void {
+    if (this.#indexBytes > quotaBytes * HELD_INDEX_PART) this.breakHolds();
   }
 
   /** Keys of a chunk that are still to be removed, as byte strings. */
@@ -122,6 +132,7 @@ export class GarbageRemoval {
     this.#head = 0;
     this.#removed = 0;
     this.#waitingBytes = 0;
+    this.#indexBytes = 0;
     this.#isTooMuch = false;
   }
 }

@@ -11,9 +11,9 @@ import { recordSizeBytes } from "./record.ts";
 /** Changes with the way in which sizes are counted: what was kept of another one is counted anew. */
 const RECKONING = 2;
 /** What a key takes in the index beside its own bytes, also a deleted one until compaction passes it: 70 to 120 B. */
-const KEY_COST_BYTES = 128;
+export const KEY_COST_BYTES = 128;
 /** What an older version takes there: 20 to 90 B. */
-const VERSION_COST_BYTES = 96;
+export const VERSION_COST_BYTES = 96;
 /** What a lease takes; with the set for its keys, a first key pays the rest (size-book.test.ts). */
 export const LEASE_COST_BYTES = 448;
 

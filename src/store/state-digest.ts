@@ -260,6 +260,7 @@ export class StateDigest {
       manifest: encodeManifest(manifest),
       tree,
       garbage,
+      forgottenBytes: job.collector.forgottenBytes,
     });
     if (this.#computed.length > COMPUTED_MAX) this.#giveUpOldest();
   }
@@ -268,7 +269,8 @@ export class StateDigest {
   #giveUpOldest(): void {
     const [oldest, next, ...others] = this.#computed;
     assert(oldest !== undefined && next !== undefined, "there are two");
-    this.#computed = [{ ...next, garbage: [...oldest.garbage, ...next.garbage] }, ...others];
+    const forgottenBytes = oldest.forgottenBytes + next.forgottenBytes;
+    this.#computed = [{ ...next, garbage: [...oldest.garbage, ...next.garbage], forgottenBytes }, ...others];
     this.#parts.add(oldest.tree, next.tree);
   }
 
@@ -282,10 +284,10 @@ export class StateDigest {
     const at = this.#computed.findIndex((each) => each.cid === cid);
     const next = this.#computed[at];
     if (next === undefined) return false;
-    for (const { tree, garbage } of this.#computed.splice(0, at + 1)) {
+    for (const { tree, garbage, forgottenBytes } of this.#computed.splice(0, at + 1)) {
       this.#parts.add(this.#tree, tree);
       this.#tree = tree;
-      this.removal.add(garbage);
+      this.removal.add(garbage, forgottenBytes);
     }
     const { revision, root, manifest } = next;
     this.#kept = { cid, revision, root, manifest, proof };
@@ -299,7 +301,7 @@ export class StateDigest {
 
   #finishCleaning(job: Job): void {
     this.#job = undefined;
-    this.removal.add(job.garbage);
+    this.removal.add(job.garbage, job.collector.forgottenBytes);
     if (!this.removal.isEmpty) return;
     this.#noteClean();
     this.#engine.commit();

@@ -674,7 +674,10 @@ export class Store {
    */
   work(budgetRecords: number): boolean {
     assert(!this.#inBatch, "work is done between batches");
-    return this.#digest.work(budgetRecords);
+    this.#digest.work(budgetRecords);
+    // After a start it is here that garbage is found.
+    this.#digest.removal.keepStartable(this.quotaBytes);
+    return this.hasWork;
   }
 
   /** Whether `work` has something to do. */
@@ -696,6 +699,7 @@ export class Store {
     assert(!this.#inBatch, "checkpoints lie between batches");
     const isKept = this.#digest.keep(cid, proof);
     if (isKept) this.#hasUncertifiedLoad = false;
+    this.#digest.removal.keepStartable(this.quotaBytes);
     return isKept;
   }
 
