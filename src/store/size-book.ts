@@ -6,6 +6,7 @@
  */
 import { DecodeError, type Reader, type Writer } from "../base/codec.ts";
 import type { KeyEntry } from "./key-index.ts";
+import { LargeMap } from "./large-map.ts";
 import { recordSizeBytes } from "./record.ts";
 
 /** Changes with the way in which sizes are counted: what was kept of another one is counted anew. */
@@ -36,12 +37,17 @@ export class SizeBook {
   #historyByRevision = new Float64Array(0);
   /** Whom those bytes count for; where a revision has changed several keys, others may have a part of them. */
   #payers = new Uint32Array(0);
-  readonly #otherPayers = new Map<number, Map<number, number>>();
+  readonly #otherPayers: LargeMap<number, Map<number, number>>;
   /** What counts for each author: the versions that it wrote, and their deletions. */
   #byAuthor: number[] = [];
   #head = 0;
   #end = 0;
   #base = 0;
+
+  /** @param entriesPerMap smaller in tests */
+  constructor(entriesPerMap?: number) {
+    this.#otherPayers = new LargeMap(entriesPerMap);
+  }
 
   get totalBytes(): number {
     return this.#liveBytes + this.#historyBytes;
@@ -126,9 +132,12 @@ export class SizeBook {
     for (let i = this.#head; i < this.#head + count; i++) {
       writer.u53(this.#historyByRevision[i]!).u32(this.#payers[i]!);
     }
-    writer.list([...this.#otherPayers], ([revision, others], w) => {
-      w.u53(revision).list([...others], ([payer, sizeBytes], each) => each.u32(payer).u53(sizeBytes));
-    });
+    writer.u32(this.#otherPayers.size);
+    for (let revision = this.#base; revision < this.#base + count; revision++) {
+      const others = this.#otherPayers.get(revision);
+      if (others === undefined) continue;
+      writer.u53(revision).list([...others], ([payer, sizeBytes], each) => each.u32(payer).u53(sizeBytes));
+    }
     writer.list(this.#byAuthor, (sizeBytes, w) => w.i64(BigInt(sizeBytes)));
     writer.u8(RECKONING);
   }
@@ -151,7 +160,7 @@ export class SizeBook {
     reader.list(anyCount, (from) => {
       const revision = from.u53();
       const others = from.list(anyCount, (each): [number, number] => [each.u32(), each.u53()]);
-      this.#otherPayers.set(revision, new Map(others));
+      this.#otherPayers.add(revision, new Map(others));
     });
     this.#byAuthor = reader.list(anyCount, (from) => Number(from.i64()));
     if (reader.u8() !== RECKONING) throw new DecodeError("sizes that another version has counted");
@@ -159,8 +168,8 @@ export class SizeBook {
 
   #addOther(revision: number, payer: number, sizeBytes: number): void {
     const others = this.#otherPayers.get(revision) ?? new Map<number, number>();
+    if (others.size === 0) this.#otherPayers.add(revision, others);
     others.set(payer, (others.get(payer) ?? 0) + sizeBytes);
-    this.#otherPayers.set(revision, others);
   }
 
   compact(revision: number): void {
