@@ -16,6 +16,7 @@ test("while decisions pile up without a checkpoint nothing is taken, and then it
     pausesUntilMs: () => 0,
     recordsToRead: () => 0,
     historySizeBytes: () => historySizeBytes,
+    workAhead: () => {},
   });
   bundling.submit(1, put("key", "x"));
   bundling.close();
@@ -36,6 +37,7 @@ test("who asks for much waits for itself: others' operations go with the next bu
     pausesUntilMs: () => 0,
     recordsToRead: () => 0,
     historySizeBytes: () => 0,
+    workAhead: () => {},
   });
   const greedy = {};
   const modest = {};
@@ -75,6 +77,7 @@ test("transactions whose answers are much to read are executed a few at a time",
     pausesUntilMs: () => 0,
     recordsToRead: () => 1_000,
     historySizeBytes: () => 0,
+    workAhead: () => {},
   });
   const txn = { compare: [], success: [], failure: [] };
   for (let id = 1; id <= 1_000; id++) bundling.submit(id, { type: "txn", txn });
@@ -91,6 +94,7 @@ test("under load operations leave with the next vote; the first one, and full bu
     pausesUntilMs: () => 0,
     recordsToRead: () => 0,
     historySizeBytes: () => 0,
+    workAhead: () => {},
   });
   for (let id = 1; id <= 4; id++) {
     bundling.submit(id, put("key", "x"));
@@ -114,6 +118,7 @@ test("after a pause of their making heavy operations go one at a time and rest i
     pausesUntilMs: () => 10,
     recordsToRead: () => 0,
     historySizeBytes: () => 0,
+    workAhead: () => {},
   });
   const sentAt = (atMs: number) => {
     const before = seq;
@@ -138,6 +143,7 @@ test("operations that wait behind a full bundle keep no memory of what was encod
     pausesUntilMs: () => 0,
     recordsToRead: () => 0,
     historySizeBytes: () => 0,
+    workAhead: () => {},
   });
   const refused = put("refused", "x".repeat(8000));
   for (let id = 1; id <= 1000; id++) {
@@ -164,6 +170,7 @@ test("what was on its way in a view goes on in the next, but for the member's wo
         pausesUntilMs: () => 0,
         recordsToRead: () => 0,
         historySizeBytes: () => 0,
+        workAhead: () => {},
       }),
   );
   before!.submit(1, put("key", "x"));
@@ -188,6 +195,7 @@ test("a client whose large writes fill their queue still has its small ones take
       pausesUntilMs: () => 0,
       recordsToRead: () => assert.fail("keys are counted for what may be refused"),
       historySizeBytes: () => 0,
+      workAhead: () => {},
     });
     for (let id = 1; id < 5_000 && failed.length === 0; id++) bundling.submit(id, many);
     bundling.submit(0, one);

@@ -63,6 +63,8 @@ export interface BundlingHost {
   recordsToRead(operation: Operation, max: number): number;
   /** Bytes of the decisions that are kept for others. */
   historySizeBytes(): number;
+  /** Asks for a turn, in which `close` is called. */
+  workAhead(): void;
 }
 
 interface SentBundle {
@@ -177,6 +179,8 @@ export class Bundling {
     this.#sent.delete(seq);
     this.#sentLoad -= sent.load;
     this.#heavy.done(sent.operations, this.#host.nowMs());
+    // There is room again. Where this was the last one on its way, no decision comes that would bring a turn.
+    if (this.#sent.size === 0 && this.#waiting.count > 0) this.#host.workAhead();
     return { ids: sent.operations.map(({ id }) => id), sentAtMs: sent.atMs };
   }
 

@@ -176,6 +176,7 @@ export class Replica {
       pausesUntilMs: () => core.pace.pausesUntilMs(core.self),
       recordsToRead: (operation, max) => store.recordsToRead(operation, max),
       historySizeBytes: () => core.history.sizeBytes,
+      workAhead: () => outputs.workLater(),
     });
     this.#checkpoints = new Checkpoints({
       core,

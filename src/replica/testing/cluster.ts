@@ -88,6 +88,7 @@ class Node implements LogReader {
   asked = 0;
   diskStalls = false;
   up = true;
+  wantsWork = false;
   incarnation = 1;
   /** With what it began, where it came later. */
   told: SignedChange | undefined;
@@ -138,6 +139,8 @@ export class TestCluster {
   readonly #firstRules: number;
   /** What the genesis of each member says of the quota; changes count from its next start. */
   readonly quotaBytes: (number | undefined)[];
+  /** Whether members get `work` only where they would in the process (node/host-loop.ts), and not in each millisecond. */
+  isWorkOnDemand = false;
   now = 1_000;
   #queue: { readonly from: number; readonly to: number; readonly bytes: Uint8Array }[] = [];
   #nextId = 1;
@@ -209,6 +212,8 @@ export class TestCluster {
     const node = this.nodes[self];
     // Others may know of a new member before it is started.
     if (!node?.up) return;
+    if (input.type === "work" && this.isWorkOnDemand && !node.wantsWork) return;
+    if (["work", "submit", "fence"].includes(input.type)) node.wantsWork = input.type !== "work";
     const out: ReplicaOutput[] = [];
     node.succession.step(
       input,
@@ -232,6 +237,7 @@ export class TestCluster {
       else if (output.type === "clusterResult") this.clusterResults.set(output.id, output.result);
       else if (output.type === "failed") this.results.set(output.id, output.reason);
       else if (output.type === "fenced") this.results.set(output.id, "fenced");
+      else if (output.type === "moreWork") node.wantsWork = true;
     }
     if (durable > 0) node.asked = durable;
     this.#syncDisk(self);
