@@ -12,7 +12,7 @@ import { isApproved, isPartlyApproved, orShortened, type SignedChange } from "..
 import { decodeViewChange, type ViewChange } from "../replica/view-change.ts";
 import { NodeHasher, NodeVerifier } from "./crypto.ts";
 import { type Genesis, GenesisError } from "./genesis.ts";
-import { checkNextMembers } from "./next-members.ts";
+import { checkLateOnesCome, checkNextMembers } from "./next-members.ts";
 import { decodeRecovery } from "./recovery-order.ts";
 import {
   firstMembers,
@@ -78,8 +78,12 @@ export function parseChange(text: string, genesis: Genesis, isPartly = false): F
   const current = followViews(genesis, views.map(toSigned));
   const filed = { signed: toSigned(signed), current };
   // Who signs is shown what differs from the last of these views: with others than its own a change could hide what it does.
-  if (viewChangeIn(filed.signed.change) !== undefined)
-    checkNextMembers(firstMembers(genesis), current, nextView(current, filed.signed).members);
+  if (viewChangeIn(filed.signed.change) !== undefined) {
+    const next = nextView(current, filed.signed);
+    checkNextMembers(firstMembers(genesis), current, next.members);
+    // A new master begins with one that is done.
+    if (isPartly) checkLateOnesCome(current.membership, next.membership);
+  }
   if (isPartly) checkCluster(filed.signed.change, genesis);
   const signatories = signatoriesFor(current, filed.signed.change);
   const verifier = orShortened(new NodeVerifier(), new NodeHasher());

@@ -130,13 +130,17 @@ export class Announcements {
           isApproved(signatoriesOfView(change, view.membership, view.operators), signed, verifier));
       if (!follows) throw new DecodeError(`view ${change.viewId} does not follow from view ${viewId}`);
       this.#approved.add(key);
-      // Capped, so that its correct members without this one are still more.
-      const liarsMax = Math.min(Math.max(view.membership.f, membership.f), membership.n - membership.f - 2);
+      const liarsMax = liarsMaxOf(view.membership, membership);
       view = { membership, operators: change.operators };
       announced = { signed, membership, members: change.members, liarsMax };
     }
     return announced!;
   }
+}
+
+/** See `Announced`. Capped, so that the correct members of `next` without the late one are still more. */
+export function liarsMaxOf(before: Membership, next: Membership): number {
+  return Math.min(Math.max(before.f, next.f), next.n - next.f - 2);
 }
 
 function membershipIn(...made: Parameters<typeof membershipOf>): Membership {
