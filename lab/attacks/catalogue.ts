@@ -99,6 +99,7 @@ export const ATTACKS: readonly Attack[] = [
   peerFlood("empty-bundles", "bundles of one byte, which cannot be read"),
   peerFlood("fences", "questions how far reads may go"),
   peerFlood("votes", "votes for instances to come"),
+  peerFlood("late-votes", "votes for two old instances in turn"),
   peerFlood("decisions", "requests for all decisions"),
   peerFlood("states", "requests for the state"),
   peerFlood("runs", "the messages that take longest to read, while another master restarts", restartLast),

@@ -84,10 +84,18 @@ function nextBundle(
   return undefined;
 }
 
+/** Votes for two instances that the others have packed away, and the later of the two. */
+let late = { cid: 0, votes: [] as Uint8Array[] };
+
 function listen(from: number, bytes: Uint8Array): void {
   const message = decodeMessage(bytes);
-  const run = message.type === "heartbeat" ? message.held[self] : undefined;
+  if (message.type !== "heartbeat") return;
+  const run = message.held[self];
   if (run?.incarnation === incarnation) held.set(from, run.seq);
+  const cid = message.decided - 8;
+  if (cid < late.cid + 2) return;
+  const voteIn = (cid: number) => encodeMessage(forge.write(self, message.regency, cid, new Uint8Array(32)));
+  late = { cid, votes: [voteIn(cid - 1), voteIn(cid)] };
 }
 
 /** A run of decisions of as many parts as a message of this lane can have: nothing takes longer to read. */
@@ -117,6 +125,7 @@ const MAKERS: Readonly<Record<string, (to: number, lane: Lane) => Uint8Array | u
   fences: fixed({ type: "fence", nonce: 5 }),
   votes: () =>
     encodeMessage(forge.write(self, 2, ++seq, hasher.hash(Uint8Array.of(seq, seq >> 8, seq >> 16)))),
+  "late-votes": () => late.votes[++seq % 2],
   decisions: fixed({ type: "decisionsRequest", from: 1 }),
   runs: (_, lane) => RUNS[lane](),
   states: fixed({ type: "stateRequest", cid: 0, request: Uint8Array.of(0) }),

@@ -158,7 +158,8 @@ function compareLate(
   message: Extract<Message, { type: "propose" | "write" | "accept" }>,
   isShown: boolean,
 ): void {
-  const ballot = message.regency < 1 ? undefined : core.archive.open(message.cid, message.regency);
+  if (message.regency < 1) return;
+  const ballot = core.archive.open(message.cid, message.regency, isShown ? undefined : from);
   if (ballot === undefined) return;
   if (message.type === "propose") compareProposal(core, from, message, ballot);
   else recordVote(core, from, message, ballot, isShown);

@@ -70,3 +70,25 @@ test("the signature of a WRITE is still there 250 instances later, and not for e
   keep(252, 1_000);
   assert.equal(archive.ballot(1, 1), undefined);
 });
+
+test("a member cannot have two old instances unpacked in turn without end", () => {
+  const archive = new VoteArchive();
+  let last = 0;
+  const keep = (count: number) => {
+    for (let i = 0; i < count; i++) {
+      const instance = new Instance(++last, 4);
+      instance.ballot(1).writes.add(fill(32, 1), write(2));
+      archive.keep(instance);
+    }
+  };
+  const opened = (sender: number | undefined) =>
+    Array.from({ length: 2_000 }, (_, i) => archive.open(last - 10 - (i % 2), 1, sender)).filter(Boolean);
+  const unpacked = (sender: number | undefined) => new Set(opened(sender)).size;
+  keep(1_000);
+  assert.equal(unpacked(3), 3 * 256);
+  keep(20);
+  assert.equal(unpacked(3), 3 * 20);
+  assert.ok(archive.open(last, 1, 3), "the newest ones are not packed");
+  assert.ok(archive.open(last - 20, 1, 0), "the others are heard as before");
+  assert.equal(unpacked(undefined), 2_000, "and so is what they show");
+});

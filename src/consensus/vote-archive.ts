@@ -28,6 +28,8 @@ const INSTANCES = 256;
 const UNPACKED = 4;
 /** A member is absent each time that so many ballots in a row were packed without a WRITE of it. */
 const ABSENT_BALLOTS = 64;
+/** To unpack an instance takes as long as ten votes. A member may have that done so often for each: by its PROPOSE, WRITE and ACCEPT. */
+const OPENINGS_PER_INSTANCE = 3;
 
 type Kept = Pick<Ballot, "regency" | "writes" | "logged" | "accepts">;
 
@@ -41,6 +43,9 @@ export class VoteArchive {
   readonly #ballots = new Map<number, readonly Kept[] | Uint8Array>();
   /** The packed instance that got a late vote last: it is packed again when another one does. */
   #opened = 0;
+  /** Openings that each member has earned, and by member those that it has used or let lapse. */
+  #earned = 0;
+  readonly #used: number[] = [];
   /** By member: such ballots since its last WRITE. */
   readonly #missed: number[] = [];
   readonly #absent: number[] = [];
@@ -48,6 +53,7 @@ export class VoteArchive {
   keep(instance: Instance): void {
     const { cid } = instance;
     this.#ballots.set(cid, instance.ballots());
+    this.#earned += OPENINGS_PER_INSTANCE;
     const before = this.#ballots.get(cid - UNPACKED);
     if (before !== undefined && !(before instanceof Uint8Array)) {
       this.#ballots.set(cid - UNPACKED, pack(before).finishIn(packed));
@@ -85,10 +91,16 @@ export class VoteArchive {
     return this.ballotsOf(cid).find((ballot) => ballot.regency === regency);
   }
 
-  /** The same for a late vote to be added. */
-  open(cid: number, regency: number): Kept | undefined {
+  /**
+   * The same for a late vote to be added.
+   *
+   * @param sender who pays where it has to be unpacked, and is not heard if it has asked for that too often; none for a vote
+   * that was paid for by the check of its signature
+   */
+  open(cid: number, regency: number, sender: number | undefined): Kept | undefined {
     const kept = this.#ballots.get(cid);
     if (kept instanceof Uint8Array) {
+      if (sender !== undefined && !this.#takeOpening(sender)) return undefined;
       const before = this.#ballots.get(this.#opened);
       // Not into the slab, of which each old instance would hold on to another one.
       if (before !== undefined && !(before instanceof Uint8Array))
@@ -97,6 +109,13 @@ export class VoteArchive {
       this.#opened = cid;
     }
     return this.ballot(cid, regency);
+  }
+
+  #takeOpening(member: number): boolean {
+    const used = Math.max(this.#used[member] ?? 0, this.#earned - OPENINGS_PER_INSTANCE * INSTANCES);
+    if (used >= this.#earned) return false;
+    this.#used[member] = used + 1;
+    return true;
   }
 
   /** All ACCEPTs and logged WRITEs of the member in instances after `certified`, newest instance first. */
