@@ -17,11 +17,14 @@ import { readMemberFiles } from "../../src/node/member-files.ts";
 import type { Lane } from "../../src/replica/contract.ts";
 import { Forge } from "../../src/replica/testing/forge.ts";
 import { encodeOperation } from "../../src/store/operation.ts";
+import { FRAME_HEADER_SIZE_BYTES } from "../../src/transport/frame.ts";
 import { Links } from "../../src/transport/links.ts";
 import { reconnect } from "./reconnecting.ts";
 
 /** What the others are behind with, beyond which nothing more is queued here. */
 const QUEUED_SIZE_BYTES_MAX = 2_000_000;
+/** The same of small messages: beyond twice as many its own outbox would drop them. */
+const QUEUED_MESSAGES_MAX = 16_000;
 const MESSAGES_PER_TURN = 1_000;
 
 const [configFile, mode] = process.argv.slice(2);
@@ -159,14 +162,19 @@ const links = new Links({
 });
 await links.listen();
 const lanes: readonly Lane[] = ["vote", "bulk"];
+let queuedBytesMax = QUEUED_SIZE_BYTES_MAX;
 for (;;) {
   for (const { index, ...queues } of links.stats().peers) {
     for (const lane of lanes) {
       for (let i = 0, sizeBytes = 0; i < MESSAGES_PER_TURN; i++) {
-        if (queues[lane].queuedBytes + sizeBytes > QUEUED_SIZE_BYTES_MAX) break;
+        if (queues[lane].queuedBytes + sizeBytes > queuedBytesMax) break;
         const bytes = make(index, lane);
         if (bytes === undefined) break;
         sizeBytes += bytes.length;
+        queuedBytesMax = Math.min(
+          QUEUED_SIZE_BYTES_MAX,
+          QUEUED_MESSAGES_MAX * (bytes.length + FRAME_HEADER_SIZE_BYTES),
+        );
         links.send(index, lane, bytes);
       }
     }

@@ -189,6 +189,13 @@ export const QUEUE_SIZE_BYTES_MAX = { vote: 4 * MIB, bulk: 16 * MIB } as const;
 /** What is read of a peer, and for how much each message counts at least (transport/links.ts). */
 export const RECEIVED_BYTES_PER_SECOND_MAX = { vote: 64 * MIB, bulk: 256 * MIB } as const;
 export const MESSAGE_COST_BYTES = { vote: 2 * KIB, bulk: 16 * KIB } as const;
+/**
+ * Of the thread, what a peer's short messages may take that it has not earned (consensus/rations.ts). Of a correct one these are
+ * heartbeats and fences, of which one is on its way at a time.
+ */
+export const UNEARNED_SHARE = { vote: 1 / 8, bulk: 1 / 32 } as const;
+/** So many that it has earned it can save: its votes of a few seconds. */
+export const EARNED_MESSAGES_MAX = 8192;
 /** Larger messages count against their sender's ration (consensus/rations.ts); of smaller ones, such as votes, the number is bounded. */
 export const RATIONED_SIZE_BYTES = 256;
 /** What a peer's ration grows by on each lane where nothing is decided. */

@@ -101,6 +101,8 @@ export class Core {
   effects: EffectSink = [];
   /** Bytes of all messages to one member so far, answers among them. */
   sentSizeBytes = 0;
+  /** What has happened here since rations were last given, for which peers send short messages (rations.ts). */
+  readonly done = { instances: 0, bundles: 0, operations: 0, fences: 0 };
 
   // What is decided.
   lastDecided = 0;

@@ -129,7 +129,10 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   keepOtherVotes(core, digestKey);
   noteNeverCame(core, entry.bundles);
   core.lateBodies.orderedCount += entry.bundles.length;
+  core.done.instances += 1;
+  core.done.bundles += entry.bundles.length;
   for (const bundle of entry.bundles) {
+    core.done.operations += bundle.operations.length;
     const peer = core.peers[bundle.origin]!;
     peer.decidedSizeBytes += bundle.encoded.length;
     peer.handedOnBytes.takeOff(bundle.encoded.length, core.monotonicMs);

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { RATION_BYTES_PER_SECOND, RATION_MS_PER_SECOND } from "../base/limits.ts";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
+import { decodeMessage } from "./messages.ts";
 
 test("peers earn what is decided, once", () => {
   const cluster = new TestCluster();
@@ -17,6 +18,25 @@ test("peers earn what is decided, once", () => {
   assert.deepEqual(earned(), [0, 0, 0, 0]);
 });
 
+test("correct peers earn all their short messages but heartbeats and fences, and not many more", () => {
+  const cluster = new TestCluster();
+  const { replica } = cluster.nodes[1]!;
+  cluster.run(200);
+  replica.takeRations(200);
+  const sent = [0, 0, 0, 0];
+  cluster.drop = (from, to, bytes) => {
+    if (to === 1 && !["heartbeat", "fence"].includes(decodeMessage(bytes).type)) sent[from]! += 1;
+    return false;
+  };
+  for (let i = 0; i < 500; i++) {
+    if (i < 100) cluster.submit(i % 4, put("k", "x"));
+    cluster.fence(1);
+    cluster.run(2);
+  }
+  const { messages } = replica.takeRations(1_000).get(0)!;
+  assert.ok(messages >= Math.max(...sent) && messages < 3 * sent[0]!, `${messages} for ${sent}`);
+});
+
 test("a member that does not serve yet gives each other one a part of its time, whatever the bytes", () => {
   const cluster = new TestCluster();
   const ration = () => cluster.nodes[0]!.replica.takeRations(3_000).get(1)!;
@@ -26,7 +46,8 @@ test("a member that does not serve yet gives each other one a part of its time, 
     [Number.POSITIVE_INFINITY, 1_000],
   );
   cluster.run(200);
-  assert.deepEqual(ration(), { sizeBytes: 0, timeMs: Number.POSITIVE_INFINITY });
+  ration();
+  assert.deepEqual(ration(), { sizeBytes: 0, timeMs: Number.POSITIVE_INFINITY, messages: 0 });
 });
 
 test("an origin cannot have a member hand over more than its ration", () => {

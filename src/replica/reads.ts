@@ -58,6 +58,7 @@ export class Reads {
         accepted: () => this.#accepted(),
         executed: () => host.lastExecuted(),
         ask: (nonce, members) => {
+          core.done.fences += 1;
           for (const member of members) core.send(member, { type: "fence", nonce });
         },
         heard: (member, durationMs) => host.outputs.trace({ kind: "heard", member, durationMs }),

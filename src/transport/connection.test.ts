@@ -77,6 +77,12 @@ test("short messages that take long have a third of the thread, and no more", (c
   assert.equal(Math.round(timed(context).read(1, 0.1) / 50) * 50, 1_250);
 });
 
+test("those that were not earned have far less of it", (context) => {
+  const { terms, read } = timed(context);
+  terms.earnedMessages = 0;
+  assert.equal(Math.round(read(1, 0.1) / 10) * 10, 80);
+});
+
 test("an outbox lets go of each message that is taken or dropped", async () => {
   const outbox = new Outbox(3000);
   const large = Array.from({ length: 2 }, () => {

@@ -7,6 +7,7 @@
 
 import type { TLSSocket } from "node:tls";
 import {
+  EARNED_MESSAGES_MAX,
   RATION_BYTES_PER_SECOND,
   RATION_MS_PER_SECOND,
   RATION_SAVED_BYTES,
@@ -36,8 +37,8 @@ const DEAREST_BYTES_PER_MS = 32 * 1024;
 /** What a small message counts for where time is rationed. */
 const SMALL_MESSAGE_MS = 0.005;
 /**
- * Of the thread, what the messages of one lane may take that are too short for their bytes to tell. Each counts for so long at most:
- * what is more is a collection of garbage, another process, or work that is paid for apart.
+ * Of the thread, what the messages of one lane may take that are too short for their bytes to tell, where they were earned. Each counts
+ * for so long at most: what is more is a collection of garbage, another process, or work that is paid for apart.
  */
 const SHORT = { sizeBytes: 16 * 1024, share: 1 / 3, countedMs: 0.5 };
 const NOISE_CHECK_MS = 200;
@@ -58,6 +59,8 @@ export interface LaneLimits {
    * before a network is.
    */
   readonly messageCostBytes: number;
+  /** Of the thread, what short messages may take that were not earned. */
+  readonly unearnedShare: number;
 }
 
 /** What a peer has on a lane, over all its connections: one that is new has no more than the one before. */
@@ -69,6 +72,8 @@ export interface LaneTerms {
   readonly ration: Quota;
   /** Milliseconds that may still be spent on its messages. */
   readonly time: Quota;
+  /** Short messages that the peer has earned and not sent yet. */
+  earnedMessages: number;
   /** Whether messages had to wait for the quota, and no timer has seen it back since. */
   isOverdrawn: boolean;
 }
@@ -80,6 +85,7 @@ export function newTerms(limits: LaneLimits): LaneTerms {
     quota: new Quota(perSecond, perSecond * BURST_SHARE, performance.now()),
     ration: new Quota(RATION_BYTES_PER_SECOND, RATION_SAVED_BYTES, performance.now()),
     time: new Quota(RATION_MS_PER_SECOND, RATION_SAVED_MS, performance.now()),
+    earnedMessages: EARNED_MESSAGES_MAX,
     isOverdrawn: false,
   };
 }
@@ -301,7 +307,7 @@ export class Connection {
     const nowMs = performance.now();
     let count = 0;
     while (count < this.#held.length && !this.#closed && !terms.quota.isSpent(nowMs))
-      this.#handle(this.#held[count++]!, terms);
+      this.#handle(this.#held[count++]!, terms, performance.now());
     this.#held.splice(0, count);
     if (this.#held.length === 0) terms.isOverdrawn = false;
   }
@@ -311,9 +317,10 @@ export class Connection {
       this.counts.receivedMessages++;
       this.counts.receivedBytes += message.length;
       // One read may have thousands, and a new connection brings one whatever the peer owes.
-      this.#terms.isOverdrawn ||= this.#terms.quota.isSpent(performance.now());
+      const nowMs = performance.now();
+      this.#terms.isOverdrawn ||= this.#terms.quota.isSpent(nowMs);
       if (this.#terms.isOverdrawn) this.#held.push(new Uint8Array(message));
-      else this.#handle(message, this.#terms);
+      else this.#handle(message, this.#terms, nowMs);
     } else {
       const terms = this.#handler.hello(message);
       if (terms) {
@@ -328,15 +335,17 @@ export class Connection {
     return !this.#closed;
   }
 
-  #handle(message: Uint8Array, { limits, quota, ration, time }: LaneTerms): void {
+  #handle(message: Uint8Array, terms: LaneTerms, fromMs: number): void {
+    const { limits, quota, ration, time } = terms;
     const { length } = message;
     quota.take(limits.messageCostBytes);
     time.take(SMALL_MESSAGE_MS);
-    const fromMs = performance.now();
     this.#handler.message(message);
     const tookMs = performance.now() - fromMs;
     if (length <= SHORT.sizeBytes) {
-      const bytesPerMs = limits.maxReceivedBytesPerSecond / 1000 / SHORT.share;
+      const share = terms.earnedMessages > 0 ? SHORT.share : limits.unearnedShare;
+      terms.earnedMessages = Math.max(0, terms.earnedMessages - 1);
+      const bytesPerMs = limits.maxReceivedBytesPerSecond / 1000 / share;
       quota.take(Math.max(0, bytesPerMs * Math.min(tookMs, SHORT.countedMs) - limits.messageCostBytes));
     }
     if (length <= RATIONED_SIZE_BYTES) return;

@@ -15,7 +15,7 @@ import { LINK_LIMITS, type LinkLimits, type LinkPeer, Links } from "./links.ts";
 import { Quota } from "./quota.ts";
 import { type LinkCredentials, tlsOptions } from "./tls.ts";
 
-const ALL = { sizeBytes: Number.POSITIVE_INFINITY, timeMs: Number.POSITIVE_INFINITY };
+const ALL = { sizeBytes: Infinity, timeMs: Infinity, messages: Infinity };
 
 let credentials: LinkCredentials[];
 const running = new Set<Links>();

@@ -12,6 +12,7 @@ import {
   MESSAGE_COST_BYTES,
   QUEUE_SIZE_BYTES_MAX,
   RECEIVED_BYTES_PER_SECOND_MAX,
+  UNEARNED_SHARE,
 } from "../base/limits.ts";
 import type { Ration } from "../consensus/rations.ts";
 import type { Lane, MemberIndex } from "../replica/contract.ts";
@@ -62,12 +63,14 @@ export const LINK_LIMITS: LinkLimits = {
     maxQueueBytes: QUEUE_SIZE_BYTES_MAX.vote,
     maxReceivedBytesPerSecond: RECEIVED_BYTES_PER_SECOND_MAX.vote,
     messageCostBytes: MESSAGE_COST_BYTES.vote,
+    unearnedShare: UNEARNED_SHARE.vote,
   },
   bulk: {
     maxFrameBytes: FRAME_SIZE_BYTES_MAX.bulk,
     maxQueueBytes: QUEUE_SIZE_BYTES_MAX.bulk,
     maxReceivedBytesPerSecond: RECEIVED_BYTES_PER_SECOND_MAX.bulk,
     messageCostBytes: MESSAGE_COST_BYTES.bulk,
+    unearnedShare: UNEARNED_SHARE.bulk,
   },
   admission: ADMISSION_LIMITS,
   noiseSizeBytesMax: 32 * 1024,

@@ -1,4 +1,5 @@
 /** Both lanes to one peer: which connection each uses now, and what went over it. */
+import { EARNED_MESSAGES_MAX } from "../base/limits.ts";
 import type { Ration } from "../consensus/rations.ts";
 import type { Lane, MemberIndex } from "../replica/contract.ts";
 import {
@@ -190,10 +191,11 @@ export class PeerLink {
   }
 
   /** Adds to its rations. */
-  allow({ sizeBytes, timeMs }: Ration): void {
+  allow({ sizeBytes, timeMs, messages }: Ration): void {
     for (const { terms } of [this.#lanes.vote, this.#lanes.bulk]) {
       terms.ration.give(sizeBytes);
       terms.time.give(timeMs);
+      terms.earnedMessages = Math.min(EARNED_MESSAGES_MAX, terms.earnedMessages + messages);
     }
   }
 
