@@ -285,7 +285,8 @@ export class Host {
       return;
     }
     observer.line(member, () => describeInput(input));
-    if (input.type !== "work" && input.type !== "tick") this.#planWork();
+    // As in the process (node/host-loop.ts), all other inputs have to ask for it.
+    if (input.type === "submit" || input.type === "fence") this.#planWork();
     this.#carryOut(out);
   }
 

@@ -7,7 +7,6 @@ import { put, TestCluster } from "./testing/cluster.ts";
 
 test("writes that have waited for room on the way leave when the bundles before them are executed, all at once", () => {
   const cluster = new TestCluster(4, DEFAULT_OPTIONS, [], undefined, FIRST_RULES);
-  cluster.isWorkOnDemand = true;
   cluster.run(1_000);
   cluster.kill(0);
   const ids = Array.from({ length: 8 }, (_, i) => {

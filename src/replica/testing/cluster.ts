@@ -88,6 +88,7 @@ class Node implements LogReader {
   asked = 0;
   diskStalls = false;
   up = true;
+  /** As in the process (node/host-loop.ts), it gets `work` only where it has asked for it, or a client for something. */
   wantsWork = false;
   incarnation = 1;
   /** With what it began, where it came later. */
@@ -139,8 +140,6 @@ export class TestCluster {
   readonly #firstRules: number;
   /** What the genesis of each member says of the quota; changes count from its next start. */
   readonly quotaBytes: (number | undefined)[];
-  /** Whether members get `work` only where they would in the process (node/host-loop.ts), and not in each millisecond. */
-  isWorkOnDemand = false;
   now = 1_000;
   #queue: { readonly from: number; readonly to: number; readonly bytes: Uint8Array }[] = [];
   #nextId = 1;
@@ -212,8 +211,9 @@ export class TestCluster {
     const node = this.nodes[self];
     // Others may know of a new member before it is started.
     if (!node?.up) return;
-    if (input.type === "work" && this.isWorkOnDemand && !node.wantsWork) return;
-    if (["work", "submit", "fence"].includes(input.type)) node.wantsWork = input.type !== "work";
+    if (input.type === "work" && !node.wantsWork) return;
+    if (input.type === "work") node.wantsWork = false;
+    else if (input.type === "submit" || input.type === "fence") node.wantsWork = true;
     const out: ReplicaOutput[] = [];
     node.succession.step(
       input,
