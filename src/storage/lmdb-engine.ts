@@ -64,8 +64,6 @@ export class LmdbEngine implements Engine {
   onWritten: ((durationMs: number) => void) | undefined;
   /** Each write to LMDB waits for this, which is asked when its last unit has ended. */
   beforeWrite: (() => Promise<void>) | undefined;
-  /** When the newest write may begin: none overtakes another. */
-  #mayWrite: Promise<unknown> = Promise.resolve();
   readonly #spareBuffers: Uint8Array[] = [];
   #open = this.#newGeneration();
   /** Handed to LMDB and not yet known to be committed; oldest first. */
@@ -297,9 +295,9 @@ export class LmdbEngine implements Engine {
     this.#open = this.#newGeneration();
     this.#writing.push(generation);
     let startedMs = 0;
-    const isReady = this.beforeWrite?.();
-    this.#mayWrite = this.#mayWrite.then(() => isReady);
-    const written = this.#mayWrite.then(() => {
+    // One at a time: behind a transaction that failed LMDB would commit the next one all the same.
+    const written = Promise.all([this.#lastWrite, this.beforeWrite?.()]).then(() => {
+      if (this.#failure !== undefined) throw this.#failure.error;
       startedMs = performance.now();
       return this.#root.batch(() => this.#enqueue(generation));
     });

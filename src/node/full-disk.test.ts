@@ -1,0 +1,57 @@
+/** The state on a disk that refuses writes, and at the next start. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { LmdbEngine } from "../storage/lmdb-engine.ts";
+import { Table } from "../store/engine.ts";
+
+const base = mkdtempSync(join(tmpdir(), "kmmr-full-disk-"));
+after(() => rmSync(base, { recursive: true, force: true }));
+
+/** No file grows beyond a good MiB: a write that would is short, as on a disk that is full. */
+const LITTLE_ROOM = ["sh", "-c", 'ulimit -f 2051 && exec "$@"', "sh"];
+
+/** Runs steps with an open state in another process, which lives on for a moment after a failure. Gives what it printed. */
+function run(wrapper: readonly string[], dataDir: string, steps: string): string {
+  const program = `
+    import { openState } from "${new URL("./member-state.ts", import.meta.url)}";
+    const logger = { warn: console.log, error: console.log };
+    const onError = () => {
+      console.log("failed");
+      setTimeout(() => process.kill(process.pid, "SIGKILL"), 500);
+    };
+    process.on("unhandledRejection", () => {});
+    const { engine } = await openState({ dataDir: ${JSON.stringify(dataDir)}, logger, onError }, () => {});
+    const write = (unit, sizeBytes) => {
+      engine.put(${Table.record}, Uint8Array.of(unit), new Uint8Array(sizeBytes));
+      engine.commit();
+      engine.sync(() => {});
+    };
+    ${steps}`;
+  const [command, ...args] = [...wrapper, process.execPath, "--input-type=module", "--eval", program];
+  return spawnSync(command!, args, { encoding: "utf8", timeout: 60_000 }).stdout;
+}
+
+async function unitsIn(dataDir: string): Promise<number[]> {
+  const engine = new LmdbEngine({ path: join(dataDir, "state") });
+  const keys = engine.keys(Table.record, Uint8Array.of(0), Uint8Array.of(255), 255);
+  await engine.close();
+  return keys.map((key) => key[0]!);
+}
+
+test("no unit comes to the disk behind one that it has refused", async () => {
+  const dataDir = mkdtempSync(join(base, "gap-"));
+  const steps = `
+    write(1, 1);
+    await engine.flushed();
+    write(2, 3_000_000);
+    for (let i = 0; i < 2; i++) await new Promise(setImmediate);
+    // LMDB's writer is done with it, and this thread does not know yet.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+    write(3, 1);`;
+  assert.match(run(LITTLE_ROOM, dataDir, steps), /failed/);
+  assert.deepEqual(await unitsIn(dataDir), [1]);
+});
