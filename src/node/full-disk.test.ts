@@ -55,3 +55,12 @@ test("no unit comes to the disk behind one that it has refused", async () => {
   assert.match(run(LITTLE_ROOM, dataDir, steps), /failed/);
   assert.deepEqual(await unitsIn(dataDir), [1]);
 });
+
+test("a unit whose sync failed is not there at the next start", async (context) => {
+  const noSync = ["strace", "-f", "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=ENOSPC"];
+  if (spawnSync(noSync[0]!, [...noSync.slice(1), "true"]).status !== 0) return context.skip("needs strace");
+  const dataDir = mkdtempSync(join(base, "sync-"));
+  run([], dataDir, "write(1, 1);");
+  assert.match(run(noSync, dataDir, "write(2, 1);"), /failed/);
+  assert.deepEqual(await unitsIn(dataDir), [1]);
+});

@@ -3,7 +3,7 @@
  *
  * Writes are behind: changes are visible at once from memory, and whole units go to LMDB in one transaction
  * every second or 4 MiB, on LMDB's writer thread. A process that is killed loses only units that were not
- * written yet, a machine that loses power those that were not flushed; both in order, never half a unit. The
+ * written yet, and so does a machine that loses power; both in order, never half a unit. The
  * replica's log covers what is lost, so it is cut only behind `flushed`.
  *
  * Each value carries a CRC-32 over its key and itself, checked whenever it is read. What does not fit its checksum is as if
@@ -99,6 +99,8 @@ export class LmdbEngine implements Engine {
         path: options.path,
         maxDbs: TABLE_NAMES.length,
         mapSize: MAP_SIZE_BYTES,
+        // Else a transaction is committed before it is synced, and the next process takes it to be on the disk.
+        overlappingSync: false,
         ...encodings,
       });
       root.readerCheck();
