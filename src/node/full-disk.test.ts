@@ -64,3 +64,11 @@ test("a unit whose sync failed is not there at the next start", async (context) 
   assert.match(run(noSync, dataDir, "write(2, 1);"), /failed/);
   assert.deepEqual(await unitsIn(dataDir), [1]);
 });
+
+test("a disk that was full costs no state", async () => {
+  const dataDir = mkdtempSync(join(base, "full-"));
+  const steps = "write(1, 1); await engine.flushed(); write(2, 3_000_000);";
+  assert.match(run(LITTLE_ROOM, dataDir, steps), /failed/);
+  assert.equal(run([], dataDir, ""), "");
+  assert.deepEqual(await unitsIn(dataDir), [1]);
+});

@@ -136,7 +136,7 @@ describe("the state of a member", () => {
   });
 
   test("only failures that leave the disk in doubt make it suspect", () => {
-    assert.ok(makesSuspect(Object.assign(new Error("sync failed"), { code: "EIO" })));
+    assert.ok(!makesSuspect(Object.assign(new Error("short write"), { code: "EIO" })));
     assert.ok(makesSuspect(new Error("nobody knows")));
     assert.ok(!makesSuspect(Object.assign(new Error("no space"), { code: "ENOSPC" })));
     assert.ok(!makesSuspect(new EngineCorruptError("found again")));

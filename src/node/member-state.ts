@@ -21,8 +21,11 @@ export const STATE_FOLDER = "state";
 const DAMAGED_FOLDER = "state-damaged";
 /** While this file is there, what the state's file shows may not be on the disk. */
 const SUSPECT_FILE = "state-suspect";
-/** The disk was full: nothing that was there before is lost by that. */
-const HARMLESS_CODES: ReadonlySet<unknown> = new Set(["ENOSPC", "EDQUOT"]);
+/**
+ * The disk refused a transaction: nothing that was there before is lost by that, and nothing leads to what it has not synced.
+ * EIO is also LMDB's word for a short write, which is how a disk that fills up mostly ends: at all masters at once.
+ */
+const HARMLESS_CODES: ReadonlySet<unknown> = new Set(["ENOSPC", "EDQUOT", "EIO"]);
 
 export interface StateOptions {
   readonly dataDir: string;
@@ -128,10 +131,7 @@ async function openOnce<T>(
   }
 }
 
-/**
- * Whether a failure leaves it open what is on the disk: after a failed sync the system shows, also to the next
- * process, pages that never came there, and the next sync says that all is well.
- */
+/** Whether a failure leaves it open what is on the disk. */
 export function makesSuspect(error: unknown): boolean {
   // The next start finds by itself what is damaged, if it still is; but its searches may pass a key that is out of order.
   if (error instanceof EngineCorruptError) return error instanceof KeyOrderError;
