@@ -1,7 +1,7 @@
 /** The state on a disk that refuses writes, and at the next start. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -71,4 +71,17 @@ test("a disk that was full costs no state", async () => {
   assert.match(run(LITTLE_ROOM, dataDir, steps), /failed/);
   assert.equal(run([], dataDir, ""), "");
   assert.deepEqual(await unitsIn(dataDir), [1]);
+});
+
+test("a state is not damaged because there is no room for its copy", (context) => {
+  const dataDir = mkdtempSync(join(base, "copy-"));
+  const script =
+    'cp -r "$0" "$0.all" && mount -t tmpfs -o size=1m none "$0" && cp -r "$0.all/." "$0" && rm -r "$0.all" && ' +
+    '{ cat /dev/zero > "$0/rest"; exec "$@"; }';
+  const full = ["unshare", "--mount", "sh", "-c", script, dataDir];
+  if (spawnSync(full[0]!, [...full.slice(1), "true"]).status !== 0)
+    return context.skip("needs the right to mount");
+  run([], dataDir, "write(1, 1);");
+  writeFileSync(join(dataDir, "state-in-use"), "4\n");
+  assert.match(run(full, dataDir, ""), /is used as it is/);
 });

@@ -36,7 +36,8 @@ export async function copyState(folder: string): Promise<CopyResult> {
   const copy = `${folder}-copy`;
   rmSync(copy, { recursive: true, force: true });
   const sizeBytes = statSync(join(folder, DATA_FILE), { throwIfNoEntry: false })?.size ?? 0;
-  const result = await runCopier(folder, copy, TIMEOUT_MS + sizeBytes / SLOWEST_BYTES_PER_MS);
+  const timeoutMs = TIMEOUT_MS + sizeBytes / SLOWEST_BYTES_PER_MS;
+  const result = await runCopier([folder, copy], timeoutMs);
   if (result.state === "whole") {
     // It lists the readers of the old file.
     rmSync(join(folder, LOCK_FILE), { force: true });
@@ -44,12 +45,17 @@ export async function copyState(folder: string): Promise<CopyResult> {
     syncDirectory(folder);
   }
   rmSync(copy, { recursive: true, force: true });
-  return result;
+  if (result.state !== "damaged") return result;
+  // LMDB also dies by a signal where it writes to a full disk: the state is to blame only for what reading alone does.
+  const read = await runCopier([folder], timeoutMs);
+  return read.state === "whole"
+    ? { state: "unknown", reason: `no copy could be written (${result.reason})` }
+    : read;
 }
 
-function runCopier(from: string, to: string, timeoutMs: number): Promise<CopyResult> {
+function runCopier(folders: readonly string[], timeoutMs: number): Promise<CopyResult> {
   return new Promise((resolve) => {
-    const child = spawn(process.execPath, [import.meta.filename, from, to], {
+    const child = spawn(process.execPath, [import.meta.filename, ...folders], {
       stdio: ["ignore", "ignore", "pipe"],
     });
     let said = "";
@@ -81,22 +87,23 @@ function runCopier(from: string, to: string, timeoutMs: number): Promise<CopyRes
 /** Behind all keys of a table. */
 const END = new Uint8Array(64).fill(255);
 
-/** Copies all rows of a table, some at a time. */
-export async function copyTable(table: Table, from: LmdbEngine, to: LmdbEngine): Promise<void> {
+/** Copies all rows of a table, some at a time; only reads them where there is no `to`. */
+export async function copyTable(table: Table, from: LmdbEngine, to: LmdbEngine | undefined): Promise<void> {
   for (const rows of storedEntries(from, table, new Uint8Array(0), END)) {
+    if (to === undefined) continue;
     for (const { key, value } of rows) to.put(table, key, value);
     to.commit();
     if (to.isBehind) await to.flushed();
   }
 }
 
-async function copyRows(from: string, to: string): Promise<CopyExit> {
+async function copyRows(from: string, to: string | undefined): Promise<CopyExit> {
   try {
     const source = new LmdbEngine({ path: from });
-    const target = new LmdbEngine({ path: to });
+    const target = to === undefined ? undefined : new LmdbEngine({ path: to });
     for (const table of Object.values(Table)) await copyTable(table, source, target);
     if (source.damagedCount > 0) throw new EngineCorruptError(`${source.damagedCount} rows are damaged`);
-    await target.close();
+    await target?.close();
     return CopyExit.whole;
   } catch (error) {
     console.error(String(error));
@@ -106,5 +113,5 @@ async function copyRows(from: string, to: string): Promise<CopyExit> {
 
 if (import.meta.main) {
   const [from, to] = process.argv.slice(2);
-  process.exit(await copyRows(from!, to!));
+  process.exit(await copyRows(from!, to));
 }
