@@ -18,9 +18,11 @@ export function named(error: unknown): unknown {
     );
   }
   const name = SYSTEM_CODES.get(code);
-  return name === undefined
-    ? error
-    : Object.assign(new Error(String(error), { cause: error }), { code: name });
+  if (name === undefined) return error;
+  // LMDB's word for a short write, too.
+  const advice =
+    name === "EIO" ? "the disk is full, or broken: look at its free space first" : "free space on the disk";
+  return Object.assign(new Error(`${error}; ${advice}`, { cause: error }), { code: name });
 }
 
 /** Why a transaction failed: LMDB hands it over in a promise of its own, which may never settle. */
