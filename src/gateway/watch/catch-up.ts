@@ -118,6 +118,8 @@ export class CatchUp {
       // While the process may not answer nothing is read; the door calls when it may again.
       if (this.#options.backend.unavailable() !== undefined) {
         this.#turn?.parts.return();
+        // Nobody would send what it has been fed, and that may block its stream.
+        this.#turn?.stream.takeBack();
         this.#turn = undefined;
         this.#streams.clear();
       } else this.#goOnFeeding();

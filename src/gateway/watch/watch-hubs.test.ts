@@ -12,6 +12,7 @@ import { ServiceContext } from "../services/context.ts";
 import { startGateway } from "../testing/fixture.ts";
 import { LocalBackend } from "../testing/local-backend.ts";
 import { create, put, putAll } from "../testing/watching.ts";
+import { SharedEvent } from "./shared-event.ts";
 import { WatchHubs } from "./watch-hubs.ts";
 import { WatchIndex } from "./watch-index.ts";
 
@@ -255,4 +256,47 @@ test("a stream that is full after each slice does not serve only the watcher tha
     stream.drain();
   }
   assert.ok(hubs.eventsTotal > 0 && hubs.eventsTotal < 10 * keys.length, `${hubs.eventsTotal} events`);
+});
+
+test("a watcher that reads up gets all, although its master could not answer just before that was sent", async (context) => {
+  let nowMs = performance.now();
+  context.mock.method(performance, "now", () => (nowMs += 0.01));
+  const backend = new LocalBackend();
+  const turns = new Turns();
+  const hubs = new WatchHubs(new ServiceContext(backend, DEFAULT_LIMITS), turns);
+  const turnsPass = async (count: number) => {
+    for (let i = 0; i < count; i++) await new Promise(setImmediate);
+  };
+  for (const value of ["v", "v".repeat(DEFAULT_LIMITS.streamBufferSizeBytesMax)]) put(backend, "k", value);
+  const { bytes } = SharedEvent.prototype;
+  const encoding = context.mock.method(SharedEvent.prototype, "bytes", function (this: SharedEvent) {
+    nowMs += 5;
+    return bytes.call(this, false);
+  });
+  const seen: number[] = [];
+  const stream = hubs.open(
+    callOf("client", (frame) => {
+      const { events = [] } = decodeMessage(rpcs.watch.response, frame.subarray(PREFIX_SIZE_BYTES));
+      seen.push(...events.map(({ kv }) => Number(kv?.mod_revision)));
+    }),
+  );
+  stream.message(encodeMessage(rpcs.watch.request, { create_request: { key: "k", start_revision: 2 } }));
+  await turnsPass(1);
+  encoding.mock.restore();
+  // A delivery begins, and waits behind another client's work. What was read up waits for its end.
+  turns.add(new Lane(), () => {
+    nowMs += 5;
+    return false;
+  });
+  put(backend, "k");
+  hubs.goOn();
+  await turnsPass(1);
+  backend.reason = "stopped";
+  backend.isWhole = true;
+  await turnsPass(5);
+  backend.reason = undefined;
+  put(backend, "k");
+  hubs.goOn();
+  await turnsPass(20);
+  assert.deepEqual(seen, [2, 3, 4, 5]);
 });

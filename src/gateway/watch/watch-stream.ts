@@ -203,19 +203,26 @@ export class WatchStream implements StreamHandler {
    * many streams get one large value, they are read again later.
    */
   flush(): void {
-    const touched = this.#touched;
-    const sizeBytes = this.#pendingBytes;
-    this.#touched = [];
-    this.#pendingBytes = 0;
-    if (this.hasRoomFor(sizeBytes)) {
-      this.#send(touched);
-      return;
+    if (this.hasRoomFor(0)) this.#send(this.#takeTouched());
+    else {
+      this.waitForRoom(this.#pendingBytes);
+      this.takeBack();
     }
-    this.waitForRoom(sizeBytes);
-    for (const watcher of touched) {
+  }
+
+  /** Has the pending events of all watchers read again later. */
+  takeBack(): void {
+    for (const watcher of this.#takeTouched()) {
       const revision = watcher.firstPendingRevision;
       if (revision !== undefined) this.#hub.fallBehind(watcher, revision);
     }
+  }
+
+  #takeTouched(): readonly Watcher[] {
+    const touched = this.#touched;
+    this.#touched = [];
+    this.#pendingBytes = 0;
+    return touched;
   }
 
   #send(watchers: readonly Watcher[]): void {
