@@ -300,3 +300,33 @@ test("a watcher that reads up gets all, although its master could not answer jus
   await turnsPass(20);
   assert.deepEqual(seen, [2, 3, 4, 5]);
 });
+
+for (const isCrowded of [true, false]) {
+  const why = isCrowded ? "are few, on a connection that holds much" : "are many, and canceled";
+  test(`a stream is read again after a request that came while events waited that ${why}`, async (context) => {
+    let nowMs = performance.now();
+    context.mock.method(performance, "now", () => nowMs);
+    const backend = new LocalBackend();
+    const hubs = new WatchHubs(new ServiceContext(backend, DEFAULT_LIMITS), new Turns());
+    let isRead = true;
+    // All goes out at once, so that the stream is never told that it is drained.
+    const stream = hubs.open({
+      ...callOf("client", () => {}),
+      crowded: isCrowded,
+      pause: () => (isRead = false),
+      resume: () => (isRead = true),
+    });
+    stream.message(encodeMessage(rpcs.watch.request, { create_request: { key: "k" } }));
+    const { bytes } = SharedEvent.prototype;
+    context.mock.method(SharedEvent.prototype, "bytes", function (this: SharedEvent) {
+      nowMs += 5;
+      return bytes.call(this, false);
+    });
+    put(backend, "k", "v".repeat(isCrowded ? 40_000 : DEFAULT_LIMITS.streamBufferSizeBytesMax));
+    hubs.goOn();
+    const request = isCrowded ? { progress_request: {} } : { cancel_request: { watch_id: 0 } };
+    stream.message(encodeMessage(rpcs.watch.request, request));
+    for (let i = 0; i < 20; i++) await new Promise(setImmediate);
+    assert.ok(isRead);
+  });
+}

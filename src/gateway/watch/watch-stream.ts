@@ -203,8 +203,10 @@ export class WatchStream implements StreamHandler {
    * many streams get one large value, they are read again later.
    */
   flush(): void {
-    if (this.hasRoomFor(0)) this.#send(this.#takeTouched());
-    else {
+    if (this.hasRoomFor(0)) {
+      this.#send(this.#takeTouched());
+      this.#readOn();
+    } else {
       this.waitForRoom(this.#pendingBytes);
       this.takeBack();
     }
@@ -216,6 +218,12 @@ export class WatchStream implements StreamHandler {
       const revision = watcher.firstPendingRevision;
       if (revision !== undefined) this.#hub.fallBehind(watcher, revision);
     }
+    this.#readOn();
+  }
+
+  /** Requests may have waited for pending events alone, and no drain comes of what goes out at once, or not at all. */
+  #readOn(): void {
+    if (this.#paused) this.#balance();
   }
 
   #takeTouched(): readonly Watcher[] {
