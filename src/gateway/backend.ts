@@ -179,4 +179,6 @@ export interface Backend {
    * reads the new events from the store. Also called with the new revision after a state transfer.
    */
   onRevision(listener: (revision: number) => void): void;
+  /** Called when it turns out that something was executed otherwise here: what watchers were sent may be wrong. */
+  onDiverged(listener: () => void): void;
 }

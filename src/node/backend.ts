@@ -75,6 +75,7 @@ export class ReplicaBackend implements Backend {
   readonly #options: ReplicaBackendOptions;
   readonly #pending: Pending<Answer>;
   readonly #listeners: ((revision: number) => void)[] = [];
+  readonly #divergedListeners: (() => void)[] = [];
   /** Fences of ordered reads that share the next empty operation. */
   #orderedFences: ((error: BackendErrorCode | undefined) => void)[] = [];
   #orderedFenceScheduled = false;
@@ -337,6 +338,10 @@ export class ReplicaBackend implements Backend {
     this.#listeners.push(listener);
   }
 
+  onDiverged(listener: () => void): void {
+    this.#divergedListeners.push(listener);
+  }
+
   /** From the host loop: an operation was executed here. */
   result(id: number, result: OperationResult): void {
     this.#pending.answer(id, result, performance.now());
@@ -358,6 +363,10 @@ export class ReplicaBackend implements Backend {
 
   revision(revision: number): void {
     for (const listener of this.#listeners) listener(revision);
+  }
+
+  diverged(): void {
+    for (const listener of this.#divergedListeners) listener();
   }
 
   /** Ends what has waited too long, or for what can not come. */

@@ -315,6 +315,7 @@ export class Member {
     this.#traceLog.write(event);
     this.#findings.trace(event);
     this.#page?.trace(event);
+    if (event.kind === "diverged") this.#backend.diverged();
     if (event.kind === "settings") this.#checkSettings();
     if (event.kind === "announced") this.#peerLinks.changeMembers();
     if (event.kind !== "view") return;

@@ -71,6 +71,8 @@ export class LocalBackend implements Backend {
   readonly broadcasts: BroadcastRequest[] = [];
   /** Milliseconds added to the clock of batches. */
   clockAheadMs = 0;
+  /** Tells the door that something was executed otherwise here. */
+  diverge = (): void => {};
   #queue: { operation: Operation; done: Done }[] = [];
   #fences: ((error: BackendErrorCode | undefined) => void)[] = [];
   #scheduled = false;
@@ -186,6 +188,10 @@ export class LocalBackend implements Backend {
 
   onRevision(listener: (revision: number) => void): void {
     this.#listeners.push(listener);
+  }
+
+  onDiverged(listener: () => void): void {
+    this.diverge = listener;
   }
 
   /** The state turns out wrong, and is made anew from nothing. */

@@ -191,9 +191,9 @@ export class WatchHub {
     });
   }
 
-  /** Ends the calls of all streams. */
-  abort(reason: BackendErrorCode): void {
-    for (const stream of [...this.#streams]) stream.abort(reason);
+  /** Ends the calls of all streams. `isWrong`: what they were sent may not hold. */
+  abort(reason: BackendErrorCode, isWrong = false): void {
+    for (const stream of [...this.#streams]) stream.abort(reason, isWrong);
   }
 
   /** The same in its client's turns. */

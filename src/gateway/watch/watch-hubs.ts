@@ -23,6 +23,9 @@ export class WatchHubs {
     context.backend.onRevision((revision) => {
       for (const hub of this.#hubs.values()) hub.changed(revision);
     });
+    context.backend.onDiverged(() => {
+      for (const hub of [...this.#hubs.values()]) hub.abort("stopped", true);
+    });
   }
 
   get streamCount(): number {

@@ -138,6 +138,21 @@ test("watchers that were told of a state that turned out wrong begin anew", asyn
   assert.equal((await again.next()).events[0].kv.value, "right");
 });
 
+test("watchers of a master that executed something otherwise cannot go on from where they are", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const watch = create(client, { key: "a" });
+  await watch.next();
+  put(backend, "a", "wrong");
+  assert.deepEqual(brief(await watch.next()), ["PUT a 2"]);
+  backend.diverge();
+  backend.startOver();
+  put(backend, "a", "right");
+  // After the end of the call alone etcd's client would take it up again at 3, and tell nobody.
+  const { canceled, compact_revision } = await watch.next();
+  assert.deepEqual([canceled, compact_revision], [true, "3"]);
+  await assert.rejects(watch.next(), { code: 14, details: "etcdserver: server stopped" });
+});
+
 test("a large event for many watchers of a slow client is not copied for each of them at once", async (context) => {
   const { client, backend, gateway } = await startGateway(context);
   const watch = client.duplex(WATCH);

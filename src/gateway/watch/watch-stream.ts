@@ -322,8 +322,14 @@ export class WatchStream implements StreamHandler {
     else this.#call.resume();
   }
 
-  /** Ends the whole call because this process can not serve it; the client goes on elsewhere. */
-  abort(reason: BackendErrorCode): void {
+  /**
+   * Ends the whole call because this process can not serve it; the client goes on elsewhere, behind its last event. Where that may be
+   * wrong it has to list anew, and only a compaction makes it.
+   */
+  abort(reason: BackendErrorCode, isWrong = false): void {
+    const compactRevision = this.#hub.store.revision + 1;
+    for (const { id } of isWrong ? this.watchers : [])
+      this.attempt(() => this.#control({ watchId: id, canceled: true, compactRevision }, 0));
     this.#call.finish(BACKEND_STATUS[reason]);
   }
 
