@@ -251,7 +251,11 @@ export class Broadcasts {
   takeOver(before: Broadcasts): void {
     for (const [identity, waiting] of before.#waiting) this.#waiting.set(identity, waiting);
     for (const [identity, kept] of before.#answers) this.#keep(identity, kept);
-    this.#handedIn.takeOver(before.#handedIn);
+    for (const bytes of this.#handedIn.takeOver(before.#handedIn)) {
+      const request = this.#read(bytes);
+      // A refusal of this copy is no answer: another master may have one, too.
+      if (request !== undefined) this.#host.bundling.add(NOBODY, request);
+    }
     for (const [id, request] of before.#held.takeAll()) this.#host.bundling.add(id, request);
   }
 

@@ -51,13 +51,17 @@ export class HandedIn {
     return undefined;
   }
 
-  /** Another view has begun. Who has a vote in it hands in no more: what masters have already, they take along. */
-  takeOver(before: HandedIn): void {
-    if (!this.#core.isLearner) return;
+  /**
+   * Another view has begun. Who has a vote in it hands in no more, and is given what it has to order itself: masters take nothing of
+   * a view that has ended.
+   */
+  takeOver(before: HandedIn): Uint8Array[] {
+    if (!this.#core.isLearner) return Array.from(before.#requests.values(), ({ bytes }) => bytes);
     // Masters may have other places now.
     for (const [identity, request] of before.#requests)
       this.#requests.set(identity, { ...request, asked: [] });
     this.#sizeBytes += before.#sizeBytes;
+    return [];
   }
 
   /** Whether these bytes are what was asked for, and not what a master has made of that. */
