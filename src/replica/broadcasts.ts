@@ -242,9 +242,13 @@ export class Broadcasts {
     if (due.length > 0) bundling.close();
   }
 
-  /** Copies that are held will never be handed in. */
+  /** Copies that are held will never be handed in. Those of a learner may be done, or not: nobody will know here. */
   giveUp(): void {
-    for (const [id] of this.#held.takeAll()) this.#host.failed(id, "stopped");
+    const { core, failed } = this.#host;
+    for (const [id] of this.#held.takeAll()) failed(id, "stopped");
+    if (!core.isLearner) return;
+    for (const identity of this.#waiting.keys())
+      for (const { id } of this.#takeWaiting(identity)) failed(id, "timeout");
   }
 
   /** Those who wait in the view before wait here. */

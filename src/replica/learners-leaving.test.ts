@@ -38,3 +38,9 @@ test("what a learner has handed in when it is promoted is done, once", () => {
   );
   assert.deepEqual(readKey(cluster, 0, "asked"), [["v", ids.length]]);
 });
+
+test("a learner that is removed leaves no client waiting, and says of nothing that it was not done", () => {
+  const { cluster, ids } = writeUntil([0, 1, 2, 3]);
+  const answers = ids.map((id) => cluster.results.get(id)).filter((answer) => typeof answer !== "object");
+  assert.deepEqual(new Set(answers), new Set(["timeout"]));
+});
