@@ -12,6 +12,7 @@ function loopAround(
 ) {
   const events: string[] = [];
   const syncs: ((sequence: number) => void)[] = [];
+  const slowTurns: number[] = [];
   const listener: HostListener = {
     result: (id) => events.push(`result ${id}`),
     clusterResult: (id) => events.push(`clusterResult ${id}`),
@@ -20,7 +21,7 @@ function loopAround(
     revision: (revision) => events.push(`revision ${revision}`),
     trace: (event) => events.push(`trace ${event.kind}`),
     tick: () => {},
-    slowTurn: () => {},
+    slowTurn: (durationMs) => slowTurns.push(durationMs),
     fatal: (error) => events.push(`fatal ${error}`),
   };
   const loop = new HostLoop({
@@ -50,7 +51,7 @@ function loopAround(
     },
     listener,
   });
-  return { loop, events, syncs };
+  return { loop, events, syncs, slowTurns };
 }
 
 const BYTES = new Uint8Array(1);
@@ -208,4 +209,38 @@ test("while the replica is at rest ticks are rare, until an input ends that", (c
   loop.input({ type: "message", from: 1, bytes: BYTES });
   assert.equal(passed(), 10);
   loop.stop();
+});
+
+test("the rest before an input is not taken for a slow turn, and a stall in it is", (context) => {
+  context.mock.timers.enable({ apis: ["setInterval"] });
+  let nowMs = 0;
+  context.mock.method(performance, "now", () => nowMs);
+  let isAtRest = true;
+  let tickedAtMs = 0;
+  const { loop, slowTurns } = loopAround(
+    (input) => {
+      isAtRest = input.type === "tick";
+      if (isAtRest) tickedAtMs = nowMs;
+    },
+    undefined,
+    () => isAtRest,
+  );
+  const pass = (timeMs: number) => {
+    for (let i = 0; i < timeMs; i++) {
+      nowMs++;
+      context.mock.timers.tick(1);
+    }
+  };
+  /** Slow turns that are told of, where the process stands still for so long, and then has a message just before its pulse. */
+  const toldAfter = (heldUpMs: number) => {
+    pass(300);
+    pass(tickedAtMs + 99 - nowMs);
+    nowMs += heldUpMs;
+    loop.input({ type: "message", from: 1, bytes: BYTES });
+    pass(20);
+    return slowTurns.splice(0).length;
+  };
+  loop.start();
+  context.after(() => loop.stop());
+  assert.deepEqual([toldAfter(2), toldAfter(150)], [0, 1]);
 });

@@ -137,6 +137,12 @@ export class HostLoop {
     }
   }
 
+  #endRest(): void {
+    // The next tick is not late by the time that was rested.
+    this.#lastTickMs = Math.min(performance.now(), this.#lastTickMs + REST_TICK_MS);
+    this.#tickEach(TICK_MS);
+  }
+
   stop(): void {
     this.#running = false;
     this.#stopTicks?.();
@@ -185,7 +191,7 @@ export class HostLoop {
         input = this.#running ? this.#waiting[next] : undefined;
       }
       if (this.#waiting.length > 0) this.#waiting = [];
-      if (this.#running && this.#tickAfterMs !== TICK_MS && !this.#replica.isAtRest) this.#tickEach(TICK_MS);
+      if (this.#running && this.#tickAfterMs !== TICK_MS && !this.#replica.isAtRest) this.#endRest();
     } catch (error) {
       this.#listener.fatal(error);
     } finally {
