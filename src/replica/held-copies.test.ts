@@ -150,6 +150,8 @@ test("a copy that is held when a view ends is handed in by the replica that succ
   const [before, after] = [new Scene(), new Scene()];
   const id = before.cluster.submit(before.followers[0]!, before.request());
   after.follower.succeed(before.follower);
+  // As the succession does when a view begins.
+  after.cluster.nodes[after.followers[0]!]!.wantsWork = true;
   assert.ok(!after.cluster.results.has(id));
   after.cluster.run(UNHELD_MS);
   assert.equal(typeof after.cluster.results.get(id), "object");
