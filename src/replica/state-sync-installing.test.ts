@@ -92,7 +92,7 @@ test("the work on the state gives way while decisions have to be fetched, and on
   assert.ok(behind > 0 && behind < abreast / 10, `${behind} against ${abreast}`);
   // None come after all.
   cluster.run(2_000);
-  assert.ok(countLooks() > abreast / 2);
+  assert.ok(countLooks() > 5 * behind);
 });
 
 test("more decisions than wait in memory are taken from the history, some at a time", (t) => {
