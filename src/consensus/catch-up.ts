@@ -11,8 +11,9 @@ import { type Bundle, decodeBundle } from "./bundle.ts";
 import { completeCertificate, LEARNER_INTERVAL_MS } from "./certifying.ts";
 import { compareCertified } from "./contradictions.ts";
 import type { Core } from "./core.ts";
-import { chargeMessage } from "./costs.ts";
+import { chargeMessage, DEAR_BYTES_PER_UNIT } from "./costs.ts";
 import { adopt, tellDecided } from "./decision.ts";
+import type { KeptDecision } from "./decision-history.ts";
 import { decidedByOthers } from "./lateness.ts";
 import { endsGap } from "./log-gap.ts";
 import type { DecidedInstance, DecisionCertificate, Message } from "./messages.ts";
@@ -27,9 +28,8 @@ const DECISIONS_COUNT = 256;
 const DECISIONS_INTERVAL_MS = 5;
 /** What a run costs its sender that is not taken, in signature checks: to find that out may take 8 MiB of hashing. */
 const UNUSED_RUN_UNITS = 128;
-/** Of the same units: what it takes to read a decision from the log, and one more for so many bytes, for which the disk may be waited. */
+/** Of the same units: what it takes to read a decision from the log, beside its bytes, for which the disk may be waited. */
 const LOG_READ_UNITS = 1 / 2;
-const LOG_READ_BYTES_PER_UNIT = 32 * 1024;
 /** A member this far behind asks at once. */
 const FAR_BEHIND = 64;
 /** So does one that trails for so many times its usual wait: a liar can feed it one decision at a time. */
@@ -162,10 +162,15 @@ function answer(core: Core, to: number): void {
   core.askedFrom[to] = 0;
 }
 
-/** Whether decisions from `first` on would be read from the log, and that peer has had its share of that for now. */
-function waitsForLog({ history, logBudget, monotonicMs }: Core, to: number, first: number): boolean {
-  const kept = history.get(first) ?? history.get(first + 1);
-  return kept !== undefined && kept.bodies === undefined && !logBudget.allows(to, monotonicMs);
+/** Whether decisions from `first` on count as read from the log, and that peer has had its share of that for now. */
+function waitsForLog(core: Core, to: number, first: number): boolean {
+  const kept = core.history.get(first) ?? core.history.get(first + 1);
+  return kept !== undefined && countsAsRead(core, to, kept) && !core.logBudget.allows(to, core.monotonicMs);
+}
+
+/** One that is in memory is free once: a liar could else have a large one copied, encrypted and written all the time. */
+function countsAsRead({ givenUpTo }: Core, to: number, { cid, bodies }: KeptDecision): boolean {
+  return bodies === undefined || cid <= (givenUpTo[to] ?? 0);
 }
 
 /** Answers the questions that wait here, from this seat on, where that can be done by now. */
@@ -230,8 +235,8 @@ function sendDecisions(
   const instances: DecidedInstance[] = [];
   for (let cid = first; cid <= end; cid++) {
     const kept = core.history.get(cid)!;
-    if (kept.bodies === undefined)
-      core.logBudget.charge(to, LOG_READ_UNITS + kept.bodiesSizeBytes / LOG_READ_BYTES_PER_UNIT);
+    if (countsAsRead(core, to, kept))
+      core.logBudget.charge(to, LOG_READ_UNITS + kept.bodiesSizeBytes / DEAR_BYTES_PER_UNIT);
     const bundles = core.pastBodies.of(kept);
     if (bundles === undefined) {
       offerCheckpoint(core, to);
@@ -239,6 +244,7 @@ function sendDecisions(
     }
     instances.push({ value: kept.encodedValue, bundles });
   }
+  core.givenUpTo[to] = Math.max(core.givenUpTo[to] ?? 0, end);
   const links: Uint8Array[] = [];
   for (let cid = end + 1; cid <= certificate.cid; cid++) links.push(core.history.get(cid)!.encodedValue);
   core.send(to, { type: "decisions", first, instances, links, certificate }, "bulk");

@@ -85,8 +85,10 @@ export class Core {
   readonly originBudget: WorkBudget;
   /** Bundles that they may ask for and that no value here names. Apart, too: a correct member may be ahead of this one. */
   readonly unnamedBudget: WorkBudget;
-  /** Decisions that are read from the log for them. Apart, too: a correct member that is far behind uses it up, and still has to be heard. */
+  /** What is read from the log for them, or given again. Apart, too: a correct member that is far behind uses it up, and still has to be heard. */
   readonly logBudget: WorkBudget;
+  /** By seat, the newest decision that it was given. */
+  readonly givenUpTo: number[] = [];
 
   /** Clocks of the step in progress. */
   monotonicMs = 0;

@@ -29,6 +29,8 @@ const ANSWER_UNITS: Partial<Record<Message["type"], number>> = {
 const ASKED_BUNDLE_UNITS = 1 / 16;
 /** An answer costs one unit more for so many bytes: a part of a state (256 KiB and a little) is one. */
 export const ANSWER_BYTES_PER_UNIT = 300_000;
+/** The same of what a correct member needs little of, or can wait for: what is read from the log, or given a second time. */
+export const DEAR_BYTES_PER_UNIT: number = 32 * 1024;
 
 /**
  * Whether to look at a message: not when the peer has caused more work than it may. Votes of members that were
@@ -60,7 +62,8 @@ export function chargeMessage(
   answeredSizeBytes: number,
 ): void {
   const units = ANSWER_UNITS[message.type];
-  const long = answeredSizeBytes / ANSWER_BYTES_PER_UNIT;
+  const long =
+    answeredSizeBytes / (message.type === "valueRequest" ? DEAR_BYTES_PER_UNIT : ANSWER_BYTES_PER_UNIT);
   // What is rounded off must not be more than the question costs.
   const answer = units === undefined ? 0 : Math.max(units + Math.floor(long), long);
   const asked = message.type === "bundleRequest" ? message.digests.length * ASKED_BUNDLE_UNITS : 0;

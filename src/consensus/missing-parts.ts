@@ -6,6 +6,7 @@ import { MAX_BODIES_SIZE_BYTES, VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
 import { wantedValues } from "./awaited.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
+import { DEAR_BYTES_PER_UNIT } from "./costs.ts";
 import { onUnsigned } from "./incoming.ts";
 import type { KeptValue } from "./instance.ts";
 import { askForParts, helpersOf, noteLeftOut } from "./left-out.ts";
@@ -136,6 +137,7 @@ export function onBundleRequest(
     if (bundle === undefined || isUnderWay(core, bundle, from)) continue;
     // No more than a value may name: a small request must not make this member fill its memory with answers.
     if (sizeBytes > 0 && sizeBytes + bundle.encoded.length > MAX_BODIES_SIZE_BYTES) return;
+    if (!mayGive(core, from, bundle)) continue;
     sizeBytes += bundle.encoded.length;
     core.lateBodies.noteRequest(bundle.origin, from, core.monotonicMs);
     // An origin that asks for its own pays for the checks: it could have thousands of them ordered a second.
@@ -146,6 +148,17 @@ export function onBundleRequest(
     }
     core.send(from, { type: "bundle", bundle: asHandedOn(core, bundle) }, "bulk");
   }
+}
+
+/** Again only as if it were read from the log: a liar could else have a large one copied, encrypted and written all the time. */
+function mayGive({ peers, logBudget, monotonicMs }: Core, to: number, bundle: Bundle): boolean {
+  const { givenBundles } = peers[to]!;
+  if (givenBundles.has(bundle)) {
+    if (!logBudget.allows(to, monotonicMs)) return false;
+    logBudget.charge(to, bundle.encoded.length / DEAR_BYTES_PER_UNIT);
+  }
+  givenBundles.add(bundle);
+  return true;
 }
 
 function names(kept: KeptValue, bodyKey: string): boolean {

@@ -1,4 +1,5 @@
 /** What this member knows of another one. */
+import type { Bundle } from "./bundle.ts";
 import type { CheckedCollect } from "./change.ts";
 import type { Doubt } from "./dissent.ts";
 import type { SignedStatement } from "./fault.ts";
@@ -32,6 +33,8 @@ export class Peer {
   held: readonly HeldRun[] = [];
   /** Values that it had to ask this member for: with more of them the leader seems to leave it out (left-out.ts). */
   readonly valueRequests = new Fading(REQUESTS_HALVE_MS);
+  /** Bundles that it has asked for and was given. */
+  readonly givenBundles = new WeakSet<Bundle>();
   /** Bytes of its bundles that were decided since rations were last given (rations.ts). */
   decidedSizeBytes = 0;
   /** Bytes of its bundles that this member has handed over to leaders, in about the last second. */
