@@ -20,6 +20,8 @@ const ANSWER_UNITS: Partial<Record<Message["type"], number>> = {
   stateRequest: 1,
   decisionsRequest: 1,
   acceptRequest: 1,
+  // Its certificate has the votes of an old instance unpacked (vote-archive.ts).
+  decisions: 0.5,
   bundleRequest: 0.25,
   valueRequest: 0.25,
   // Of a learner: as much as any client may ask of a master in a second, and more.
