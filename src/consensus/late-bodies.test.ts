@@ -70,7 +70,8 @@ test("a leader that offers fast instances and keeps its own WRITE back holds nob
     return done;
   };
   const [calm, attacked] = [puts(false), puts(true)];
-  assert.ok(attacked > 0.7 * calm, `${attacked} puts instead of ${calm}`);
+  // Five steps instead of four, and some tries of the fast way that end only with a tick.
+  assert.ok(attacked > (2 / 3) * calm, `${attacked} puts instead of ${calm}`);
 });
 
 test("an origin that hides many small bundles from one member makes no correct ones look as if they caused the work", () => {

@@ -88,9 +88,10 @@ export class GarbageRemoval {
     if (garbage.length > 0) this.#indexBytes += indexBytes;
   }
 
-  /** A start takes garbage into the index beside a full quota of keys: nobody holds up more than the heap has room for. */
-  keepStartable(quotaBytes: number): void {
-    if (this.#indexBytes > quotaBytes * HELD_INDEX_PART) this.breakHolds();
+  /** A start takes garbage into the index beside all that is stored: nobody holds up more than the heap has room for. */
+  keepStartable(quotaBytes: number, usedBytes: number): void {
+    const roomBytes = Math.max(0, quotaBytes - usedBytes) + quotaBytes * HELD_INDEX_PART;
+    if (this.#indexBytes > roomBytes) this.breakHolds();
   }
 
   /** Keys of a chunk that are still to be removed, as byte strings. */

@@ -50,6 +50,7 @@ for (const isRestarted of [false, true]) {
     }
     while (store.work(1000));
     fill(store, "b");
+    while (store.work(1000));
     const sizeBytes = keysSizeBytes(engine);
     assert.ok(sizeBytes < 1.25 * QUOTA_BYTES, `${(sizeBytes / QUOTA_BYTES).toFixed(2)} times the quota`);
   });

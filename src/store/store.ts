@@ -263,6 +263,12 @@ export class Store {
     this.#digest.follow(this.#changes.leaves);
     putStateRow(this.#engine, this.#misc(NO_EXTRA));
     this.#engine.commit();
+    this.#keepStartable();
+  }
+
+  #keepStartable(): void {
+    const { removal } = this.#digest;
+    if (removal.isHeld) removal.keepStartable(this.quotaBytes, this.quotaUsedBytes);
   }
 
   /** Executes the canonical bytes of an operation; bytes that are none give the error `malformed`. */
@@ -676,7 +682,7 @@ export class Store {
     assert(!this.#inBatch, "work is done between batches");
     this.#digest.work(budgetRecords);
     // After a start it is here that garbage is found.
-    this.#digest.removal.keepStartable(this.quotaBytes);
+    this.#keepStartable();
     return this.hasWork;
   }
 
@@ -699,7 +705,7 @@ export class Store {
     assert(!this.#inBatch, "checkpoints lie between batches");
     const isKept = this.#digest.keep(cid, proof);
     if (isKept) this.#hasUncertifiedLoad = false;
-    this.#digest.removal.keepStartable(this.quotaBytes);
+    this.#keepStartable();
     return isKept;
   }
 
