@@ -96,8 +96,7 @@ for (const censored of [OTHER, LATE]) {
     const liar = cluster.nodes[LEADER]!.replica.seat as Core;
     const next = liar.pool.next.bind(liar.pool);
     liar.pool.next = (origin) => (origin === censored ? undefined : next(origin));
-    const { message } = new Forge(cluster.membership).bundle(censored, 1, { incarnation: 9 });
-    for (const to of [LEADER, 1, OTHER, LATE]) cluster.send(to === censored ? 1 : censored, to, message);
+    cluster.submit(censored, put(`of-${censored}`, "x"));
     overwriteKeys(cluster, 100);
     assert.deepEqual(regencies(cluster), [2, 2, 2, 2]);
     assert.equal(readKey(cluster, 1, `of-${censored}`).length, 1);
