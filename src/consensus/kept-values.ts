@@ -55,7 +55,7 @@ export function keepBundle(core: Core, bundle: Bundle): boolean {
   if (core.peers[bundle.origin]!.isShutOut) return isNamed;
   if (isLargeFirst(bundle.seq, bundle.encoded.length)) return isNamed;
   // Of an earlier life: nobody waits for it, and the outbox does not send it, so that no leader need have it (leader-watch.ts).
-  if (bundle.origin === core.self && bundle.incarnation !== core.incarnation) return isNamed;
+  if (bundle.origin === core.self && bundle.incarnation < core.incarnation) return isNamed;
   const { searches } = core.pool;
   const isPooled = core.pool.add(bundle, core.monotonicMs);
   // Anybody can hand on those of a correct origin, and pays for a signature check then.

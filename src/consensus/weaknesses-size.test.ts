@@ -164,8 +164,7 @@ test("W9: a member that was away gets the largest instance that a faulty origin 
     forge.bundle(3, 2, { incarnation: 9, operations }),
   ];
   for (const { message } of bundles) for (const to of [0, 1, 3]) cluster.send(3, to, message);
-  // The origin's own replica has not made them, and asks for them.
-  cluster.run(1_500);
+  cluster.run(300);
   const decided = cluster.nodes[0]!.replica.lastDecided;
   assert.ok(decided >= 2);
   cluster.start(2);
