@@ -1,7 +1,7 @@
 /** The state on a disk that refuses writes, and at the next start. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -84,4 +84,24 @@ test("a state is not damaged because there is no room for its copy", (context) =
   run([], dataDir, "write(1, 1);");
   writeFileSync(join(dataDir, "state-in-use"), "4\n");
   assert.match(run(full, dataDir, ""), /is used as it is/);
+});
+
+test("a state is not damaged because LMDB can open none on this machine for a while", async () => {
+  const dataDir = mkdtempSync(join(base, "map-"));
+  run([], dataDir, "write(1, 1);");
+  const noMap = ["sh", "-c", 'ulimit -v 4000000 && exec "$@"', "sh"];
+  for (let start = 0; start < 2; start++) run(noMap, dataDir, "");
+  assert.deepEqual(await unitsIn(dataDir), [1]);
+});
+
+test("a state is not damaged because its lock file cannot be opened", async () => {
+  const dataDir = mkdtempSync(join(base, "lock-"));
+  run([], dataDir, "write(1, 1);");
+  // As one of another owner, but also for root.
+  const lock = join(dataDir, "state", "lock.mdb");
+  rmSync(lock);
+  mkdirSync(lock);
+  for (let start = 0; start < 2; start++) run([], dataDir, "");
+  rmSync(lock, { recursive: true, force: true });
+  assert.deepEqual(await unitsIn(dataDir), [1]);
 });

@@ -3,7 +3,7 @@
  * anew. It may die of what it reads; whoever started it lives on and knows.
  */
 import { spawn } from "node:child_process";
-import { renameSync, rmSync, statSync } from "node:fs";
+import { accessSync, constants, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { LmdbEngine } from "../storage/lmdb-engine.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
@@ -46,6 +46,13 @@ export async function copyState(folder: string): Promise<CopyResult> {
   }
   rmSync(copy, { recursive: true, force: true });
   if (result.state !== "damaged") return result;
+  // LMDB dies by a signal where it lacks addresses, descriptors or a lock file. Then it does so of an empty state, too.
+  const empty = await runCopier([copy], TIMEOUT_MS);
+  rmSync(copy, { recursive: true, force: true });
+  if (empty.state !== "whole")
+    return { state: "unknown", reason: `not even an empty state can be opened (${empty.reason})` };
+  accessSync(folder, constants.W_OK);
+  rmSync(join(folder, LOCK_FILE), { recursive: true, force: true });
   // LMDB also dies by a signal where it writes to a full disk: the state is to blame only for what reading alone does.
   const read = await runCopier([folder], timeoutMs);
   return read.state === "whole"
