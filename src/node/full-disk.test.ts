@@ -105,3 +105,14 @@ test("a state is not damaged because its lock file cannot be opened", async () =
   rmSync(lock, { recursive: true, force: true });
   assert.deepEqual(await unitsIn(dataDir), [1]);
 });
+
+test("a write that fails for want of memory costs no state", async (context) => {
+  const noMemory = ["strace", "-f", "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=ENOMEM"];
+  if (spawnSync(noMemory[0]!, [...noMemory.slice(1), "true"]).status !== 0)
+    return context.skip("needs strace");
+  const dataDir = mkdtempSync(join(base, "memory-"));
+  run([], dataDir, "write(1, 1);");
+  assert.match(run(noMemory, dataDir, "write(2, 1);"), /failed/);
+  assert.equal(run([], dataDir, ""), "");
+  assert.deepEqual(await unitsIn(dataDir), [1]);
+});

@@ -19,6 +19,7 @@ import { after, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { FILE_VERSION, SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
 import type { LmdbEngine } from "../storage/lmdb-engine.ts";
+import { KeyOrderError } from "../storage/lmdb-order.ts";
 import { EngineCorruptError, Table } from "../store/engine.ts";
 import { rowKey } from "../store/rows.ts";
 import { Store } from "../store/store.ts";
@@ -135,9 +136,10 @@ describe("the state of a member", () => {
     assert.ok(!existsSync(join(dataDir, "state-suspect")));
   });
 
-  test("only failures that leave the disk in doubt make it suspect", () => {
+  test("only damage that a start would not find makes it suspect", () => {
     assert.ok(!makesSuspect(Object.assign(new Error("short write"), { code: "EIO" })));
-    assert.ok(makesSuspect(new Error("nobody knows")));
+    assert.ok(!makesSuspect(new Error("nobody knows")));
+    assert.ok(makesSuspect(new KeyOrderError()));
     assert.ok(!makesSuspect(Object.assign(new Error("no space"), { code: "ENOSPC" })));
     assert.ok(!makesSuspect(new EngineCorruptError("found again")));
   });

@@ -1,6 +1,6 @@
 /**
  * Opens the executed state of a member. Values that are damaged are mended by the replica (replica/divergence.ts). A state
- * that cannot be read for another reason, or that the disk failed to take, is set aside: the member starts with an empty
+ * that cannot be read for another reason, or whose keys are out of order, is set aside: the member starts with an empty
  * one and its whole log, so with all that it has promised, and takes the state from the others as if its log were too old.
  */
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -10,7 +10,6 @@ import { KeyOrderError } from "../storage/lmdb-order.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { EngineCorruptError } from "../store/engine.ts";
 import { installStaged } from "../store/staging.ts";
-import { errorCode } from "./folder.ts";
 import type { Logger } from "./logger.ts";
 import { copyState } from "./state-copy.ts";
 import { StateMark } from "./state-mark.ts";
@@ -19,13 +18,8 @@ import { StateMark } from "./state-mark.ts";
 export const STATE_FOLDER = "state";
 /** Where the last state that was damaged stays for whoever wants to look at it. */
 const DAMAGED_FOLDER = "state-damaged";
-/** While this file is there, what the state's file shows may not be on the disk. */
+/** While this file is there, the state's file is not to be trusted. */
 const SUSPECT_FILE = "state-suspect";
-/**
- * The disk refused a transaction: nothing that was there before is lost by that, and nothing leads to what it has not synced.
- * EIO is also LMDB's word for a short write, which is how a disk that fills up mostly ends: at all masters at once.
- */
-const HARMLESS_CODES: ReadonlySet<unknown> = new Set(["ENOSPC", "EDQUOT", "EIO"]);
 
 export interface StateOptions {
   readonly dataDir: string;
@@ -131,11 +125,12 @@ async function openOnce<T>(
   }
 }
 
-/** Whether a failure leaves it open what is on the disk. */
+/**
+ * Whether a failure shows damage that the next start would not find by itself: its searches may pass a key that is out of order.
+ * A transaction that failed loses nothing that was there before, whatever the reason, and that may be the same at all masters.
+ */
 export function makesSuspect(error: unknown): boolean {
-  // The next start finds by itself what is damaged, if it still is; but its searches may pass a key that is out of order.
-  if (error instanceof EngineCorruptError) return error instanceof KeyOrderError;
-  return !HARMLESS_CODES.has(errorCode(error));
+  return error instanceof KeyOrderError;
 }
 
 /** Has the next start set the state aside. */
