@@ -189,6 +189,18 @@ describe("the state of a member", () => {
     await assertSetAside(dataDir, /the state is damaged/);
   });
 
+  test("a start that is ended while it looks at the state is followed by one that does not look", async () => {
+    const dataDir = await written("probed");
+    const mark = join(dataDir, "state-in-use");
+    writeFileSync(mark, "4\n");
+    const opening = open(dataDir);
+    const leftByKill = readFileSync(mark);
+    await (await opening).close();
+    writeFileSync(mark, leftByKill);
+    await (await open(dataDir)).close();
+    assert.deepEqual(lines, []);
+  });
+
   test("a death counts also where the process has lived long, up to a day", async (context) => {
     const dataDir = await written("long");
     context.mock.timers.enable({ apis: ["setTimeout"] });

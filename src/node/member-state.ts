@@ -52,10 +52,13 @@ export async function openState<T>(
       setAside: join(dataDir, DAMAGED_FOLDER),
     });
     mark.clear();
-  } else if (mark.isSuspicious) {
-    await examine(options, mark);
   }
-  mark.opening();
+  if (mark.isSuspicious) {
+    mark.examining();
+    await examine(options, mark);
+  } else {
+    mark.opening();
+  }
   try {
     return await openOnce(options, mark, make);
   } catch (error) {

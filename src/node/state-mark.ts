@@ -38,7 +38,15 @@ export class StateMark {
     this.#deaths = 0;
   }
 
-  /** Before the state is opened. */
+  /**
+   * Before the state is looked at, and then opened. That may take longer than a probe allows, at each start anew: so the next one
+   * tries without. If it dies, too, the one after it looks again.
+   */
+  examining(): void {
+    this.#write(SUSPICIOUS_COUNT - 1);
+  }
+
+  /** Before the state is opened without that. */
   opening(): void {
     this.#write(SUSPICIOUS_COUNT);
   }
