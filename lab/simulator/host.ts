@@ -1,6 +1,6 @@
 /**
  * The simulated process around one member: hands its replica one input at a time, carries out the outputs,
- * and dies and comes back at any boundary between two of them.
+ * and dies and comes back at any boundary between two of them. It gives `work` only where the real one would (node/host-loop.ts).
  */
 import { InvariantError } from "../../src/base/assert.ts";
 import type { Prng } from "../../src/base/prng.ts";
@@ -285,7 +285,6 @@ export class Host {
       return;
     }
     observer.line(member, () => describeInput(input));
-    // As in the process (node/host-loop.ts), all other inputs have to ask for it.
     if (input.type === "submit" || input.type === "fence") this.#planWork();
     this.#carryOut(out);
   }

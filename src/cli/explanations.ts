@@ -185,7 +185,7 @@ export const LOG_LINES: readonly Explanation[] = [
     name: "this master died while it had its state open",
     means: "it was killed, or it crashed: all of its state is read once before it goes on",
     action:
-      "wait: that can take a minute for each GiB. Where a probe ends it before, allow more time, or delete state-in-use in its data directory. If nobody killed it, look for the kernel's word (dmesg): memory that ran out, or a broken disk",
+      "wait: that can take a minute for each GiB. Where a probe ends it before, the next start goes without that. If nobody killed it, look for the kernel's word (dmesg): memory that ran out, or a broken disk",
   },
   {
     name: "the state could not be examined",

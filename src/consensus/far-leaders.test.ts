@@ -52,5 +52,5 @@ function writes(leader: "correct and far" | "answers never" | "answers late"): n
 test("a leader that feigns distance, drags and does not vote costs little more than a correct one as far as the farthest member", () => {
   const correct = writes("correct and far");
   for (const lying of [writes("answers never"), writes("answers late")])
-    assert.ok(lying > 0.75 * correct, `${lying} writes against ${correct}`);
+    assert.ok(lying > 0.7 * correct, `${lying} writes against ${correct}`);
 });

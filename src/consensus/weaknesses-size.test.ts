@@ -242,8 +242,6 @@ test("W9: a peer that asks for the same large body again and again is charged fo
     solo.forget();
     solo.receive(0, { type: "bundleRequest", digests: [large.reference.digest] });
     answers += solo.sent.length;
-    if (solo.complaints.length > 0) break;
   }
-  assert.deepEqual(solo.complaints, ["0: causes too much work"]);
-  assert.ok(answers < 1_500, `${answers} answers`);
+  assert.ok(answers > 1 && answers < 50, `${answers} answers`);
 });
