@@ -134,3 +134,13 @@ test("a page leaves most of its connection's memory to others", async (context) 
   const { kvs, more } = await client.unary(`${KV}/Range`, { key: "k", range_end: "l", limit: 500 });
   assert.ok(more && kvs.length >= 8 && kvs.length <= 16, `${kvs.length} keys`);
 });
+
+test("many lists at once, each of which fits, wait for each other and cost no connection", async (context) => {
+  const { client, backend } = await startGateway(context, {
+    limits: { clientMemorySizeBytesMax: 64 * 2 ** 20 },
+  });
+  for (let i = 0; i < 500; i++) put(backend, `k${i}`, "x".repeat(10_000));
+  const request = encodeMessage("etcdserverpb.RangeRequest", { key: "k", range_end: "l", limit: 500 });
+  const list = async () => (await client.raw(`${KV}/Range`, request)).length;
+  for (const sizeBytes of await Promise.all(Array.from({ length: 12 }, list))) assert.ok(sizeBytes > 5e6);
+});

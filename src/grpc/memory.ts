@@ -17,8 +17,12 @@ export interface MemoryBounds {
 const CLIENT_PART = 0.75;
 const CONNECTION_PART = 0.5;
 const GROW_PART = 0.25;
-/** Answers up to this size are made in any case: clients that list in pages do not wait for those that do not. */
+/** Answers up to this size do not wait for long ones: clients that list in pages do not wait for those that do not. */
 const SHORT_ANSWER_BYTES = 4 * 1024 * 1024;
+/** From this part of its own bounds on a client's short answers are made one after the other: hundreds would cost it a connection. */
+const SHORT_ANSWERS_PART = 0.5;
+/** Up to this size they are made in any case. */
+const TINY_ANSWER_BYTES = 128 * 1024;
 /** A long answer leaves the rest to the short ones beside it. */
 const LONG_ANSWERS_PART = 7 / 8;
 /** What requests may take, of one client and of all; from a part of that on they are copied out of what they came in. */
@@ -59,6 +63,8 @@ class Account implements ClientShare {
   readonly parts = new Set<Account>();
   /** Long answers that are being made or read, the oldest first. */
   readonly answers = new Set<object>();
+  /** Of a client: those that were still short when it held too much for all of them, the oldest first. */
+  readonly shortAnswers = new Set<object>();
 
   constructor(totalSizeBytes: number, part: number, parent?: Account) {
     this.bounds = { growSizeBytes: totalSizeBytes * part * GROW_PART, endSizeBytes: totalSizeBytes * part };
@@ -71,6 +77,10 @@ class Account implements ClientShare {
 
   leavesMargin(moreBytes: number): boolean {
     return this.sizeBytes + moreBytes <= this.bounds.endSizeBytes * LONG_ANSWERS_PART;
+  }
+
+  get hasRoomForShort(): boolean {
+    return this.sizeBytes < this.bounds.endSizeBytes * SHORT_ANSWERS_PART;
   }
 
   /** Whether there is room for this answer to grow, here and above. */
@@ -175,15 +185,29 @@ export class ConnectionMemory extends Account {
    * are told apart by their objects; `forget` has to be called when they are read or given up.
    */
   mayGrow(answer: object, sizeBytes: number, wake: () => void): boolean {
-    if (sizeBytes < SHORT_ANSWER_BYTES) return true;
-    for (let each: Account | undefined = this; each !== undefined; each = each.parent)
-      each.answers.add(answer);
-    if (this.hasRoomFor(answer)) return true;
-    this.#memory.wait(this, answer, wake);
+    if (sizeBytes < TINY_ANSWER_BYTES) return true;
+    const hasRoom = () =>
+      sizeBytes < SHORT_ANSWER_BYTES ? this.#admitsShort(answer) : this.#admitsLong(answer);
+    if (hasRoom()) return true;
+    this.#memory.wait(answer, hasRoom, wake);
     return false;
   }
 
+  #admitsShort(answer: object): boolean {
+    const client = this.parent!;
+    if (this.hasRoomForShort && client.hasRoomForShort) return true;
+    const [oldest] = client.shortAnswers.add(answer);
+    return oldest === answer;
+  }
+
+  #admitsLong(answer: object): boolean {
+    for (let each: Account | undefined = this; each !== undefined; each = each.parent)
+      each.answers.add(answer);
+    return this.hasRoomFor(answer);
+  }
+
   forget(answer: object): void {
+    this.parent!.shortAnswers.delete(answer);
     for (let each: Account | undefined = this; each !== undefined; each = each.parent) {
       each.answers.delete(answer);
     }
@@ -215,7 +239,7 @@ export class ClientMemory {
   readonly #totalSizeBytes: number;
   readonly #all: Account;
   readonly #clients = new Map<string, Account>();
-  readonly #waiting = new Map<object, { readonly memory: ConnectionMemory; readonly wake: () => void }>();
+  readonly #waiting = new Map<object, { readonly hasRoom: () => boolean; readonly wake: () => void }>();
   #timer: NodeJS.Timeout | undefined;
   #isHeapFull = false;
   /** Connections that were ended because they held too much. */
@@ -322,8 +346,8 @@ export class ClientMemory {
     }
   }
 
-  wait(memory: ConnectionMemory, answer: object, wake: () => void): void {
-    this.#waiting.set(answer, { memory, wake });
+  wait(answer: object, hasRoom: () => boolean, wake: () => void): void {
+    this.#waiting.set(answer, { hasRoom, wake });
     this.#timer ??= setInterval(() => this.#wake(), WAKE_INTERVAL_MS).unref();
   }
 
@@ -334,8 +358,8 @@ export class ClientMemory {
   }
 
   #wake(): void {
-    for (const [answer, { memory, wake }] of this.#waiting) {
-      if (!memory.hasRoomFor(answer)) continue;
+    for (const [answer, { hasRoom, wake }] of this.#waiting) {
+      if (!hasRoom()) continue;
       this.stopWaiting(answer);
       wake();
     }
