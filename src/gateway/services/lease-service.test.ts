@@ -3,6 +3,7 @@ import test from "node:test";
 import { LeaseKeys } from "../../store/lease-keys.ts";
 import { op } from "../../store/test-kit.ts";
 import { Access } from "../auth/access.ts";
+import { Conversation } from "../testing/client.ts";
 import { LEASE, startGateway } from "../testing/fixture.ts";
 
 test("the keys of a large lease are touched only when they are asked for, and then in parts", async (context) => {
@@ -18,4 +19,37 @@ test("the keys of a large lease are touched only when they are asked for, and th
   const answer = await client.unary(`${LEASE}/LeaseTimeToLive`, { ID: 7, keys: true });
   assert.deepEqual([answer.grantedTTL, answer.keys.toSorted()], ["100", keys.toSorted()]);
   assert.equal(largestPart(), 1_024);
+});
+
+test("a renewal that is answered late promises no more time than the lease has", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const now = performance.now.bind(performance);
+  context.mock.method(performance, "now", () => now() + backend.clockAheadMs);
+  /** So long it waits to be ordered, and then until this master has executed it. */
+  const renew = async (ttlSeconds: number, beforeMs: number, behindMs: number, meanwhile = () => {}) => {
+    backend.execute(op.revoke(7n), op.grant(7n, ttlSeconds));
+    const submit: typeof backend.submit = (operation, done) => {
+      assert.ok(operation.type === "leaseKeepAlive");
+      backend.clockAheadMs += beforeMs;
+      const [result] = backend.execute(operation);
+      backend.clockAheadMs += behindMs;
+      meanwhile();
+      queueMicrotask(() => done(result!));
+    };
+    const { mock } = context.mock.method(backend, "submit", submit);
+    const stream = client.stream(`${LEASE}/LeaseKeepAlive`);
+    stream.write({ ID: 7 });
+    try {
+      return Number((await new Conversation(stream).next()).TTL ?? 0);
+    } finally {
+      mock.restore();
+      stream.end();
+    }
+  };
+  assert.equal(await renew(10, 0, 0), 10);
+  assert.equal(await renew(10, 6_000, 0), 10);
+  assert.equal(await renew(10, 0, 5_600), 4);
+  assert.equal(await renew(5, 0, 6_000, () => backend.execute()), 0);
+  // After an outage it may get its whole time again.
+  await assert.rejects(renew(5, 0, 6_000), { code: 14 });
 });

@@ -16,6 +16,8 @@ import { unexpected } from "./kv-service.ts";
 const LISTED_AT_ONCE = 1024;
 /** What one of them takes in the list that is answered. */
 const LISTED_SIZE_BYTES = 16;
+/** A renewal that takes longer is answered with the time that is left: its client counts from the answer. */
+const RENEWAL_LATE_MS = 1_000;
 
 export class LeaseService {
   readonly methods: readonly Method[];
@@ -181,13 +183,30 @@ class KeepAliveStream implements StreamHandler {
     this.#context.counted(this.#call, (answered) => {
       const answer: { frame: Buffer | undefined } = { frame: undefined };
       this.#answers.push(answer);
+      const askedAtMs = performance.now();
       const done = (result: OperationResult | BackendErrorCode): void => {
         answered();
-        this.#call.attempt(() => this.#answered(answer, result));
+        this.#call.attempt(() =>
+          this.#answered(answer, this.#asOfNow(result, performance.now() - askedAtMs)),
+        );
       };
       this.#context.order(this.#call, operation, asked, undefined, done);
     });
     this.#balance();
+  }
+
+  /** This master may have executed the renewal seconds after the others. */
+  #asOfNow(result: OperationResult | BackendErrorCode, tookMs: number): OperationResult | BackendErrorCode {
+    if (tookMs <= RENEWAL_LATE_MS || typeof result === "string") return result;
+    if (result.type !== "leaseKeepAlive" || result.ttlSeconds === 0) return result;
+    const { backend } = this.#context;
+    const lease = backend.store.leaseTimeToLive(result.id);
+    if (lease === undefined) return { ...result, ttlSeconds: 0 };
+    // A clock that is ahead takes no more than the wait. To round is right, for a lease ends half a second after its time.
+    const leftMs = Math.max(lease.expiresAtMs - backend.nowMs(), result.ttlSeconds * 1000 - tookMs);
+    const ttlSeconds = Math.min(result.ttlSeconds, Math.round(leftMs / 1000));
+    // 0 would say that it is gone, and after an outage it gets its time again.
+    return ttlSeconds > 0 ? { ...result, ttlSeconds } : "timeout";
   }
 
   #answered(answer: { frame: Buffer | undefined }, result: OperationResult | BackendErrorCode): void {
