@@ -8,6 +8,7 @@ import { createAuthority, issueClientCertificate, issueServerCertificate } from 
 import type { AuthChange } from "../../store/auth-change.ts";
 import { OPERATORS } from "../client-name.ts";
 import { authRpcs } from "../messages/auth-api.ts";
+import { formatRequestName, REQUEST_NAME_HEADER } from "../request-name.ts";
 import { createCertificates } from "../testing/certificates.ts";
 import { Conversation, EtcdClient, type Message } from "../testing/client.ts";
 import { type Fixture, KV, LEASE, startGateway, WATCH } from "../testing/fixture.ts";
@@ -237,6 +238,33 @@ test("a request on its way while users are changed is done all the same", async 
   ]);
   await Promise.all(changes.flat());
   assert.equal((await client.unary(`${KV}/Range`, { key: "k", range_end: "l" }, alice)).count, "20");
+});
+
+test("and so is a request to all masters while users are switched on, which other masters may do", async (context) => {
+  const files = await createCertificates();
+  const tls = { ca: files.ca, cert: files.serverCert, key: files.serverKey, requireClientCert: true };
+  const { backend, port } = await startGateway(context, { tls });
+  const changes: readonly AuthChange[] = [
+    ...["root", "client"].flatMap((name): AuthChange[] => [
+      { type: "addUser", name, hasPassword: false, passwordHash: new Uint8Array(0) },
+      { type: "grantRole", name, role: "root" },
+    ]),
+    { type: "enable" },
+  ];
+  const { mock } = context.mock.method(backend, "submit", (...asked: Parameters<typeof backend.submit>) => {
+    mock.restore();
+    backend.execute(...changes.map((change) => ({ type: "auth", change }) as const));
+    backend.submit(...asked);
+  });
+  const [ca, key, cert] = [files.ca, files.clientKey, files.clientCert].map((file) => Buffer.from(file));
+  const client = new EtcdClient(port, { channel: credentials.createSsl(ca!, key!, cert!) });
+  context.after(() => client.close());
+  const name = { client: new Uint8Array(16), number: 1, sentAtMs: Date.now() };
+  await client.unary(`${KV}/Put`, { key: "k" }, withToken(formatRequestName(name), REQUEST_NAME_HEADER));
+  assert.deepEqual(
+    backend.broadcasts.map(({ operation }) => operation.type),
+    ["put", "asUser"],
+  );
 });
 
 test("and so is a keep-alive, whose stream goes on", async (context) => {

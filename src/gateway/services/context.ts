@@ -28,9 +28,11 @@ export const STORAGE_VERSION = "3.7.0";
 /** What etcd adds to a request when it marshals it for agreement: a header with an id, tag and length. */
 const PROPOSAL_OVERHEAD_BYTES = 15;
 
-function isOutdated(result: OperationResult | BackendErrorCode): boolean {
+/** @param isToAll then other masters may do it: they name its user, where users were switched on before it came to them */
+function isOutdated(result: OperationResult | BackendErrorCode, isToAll: boolean): boolean {
+  if (typeof result === "string" || result.type !== "error") return false;
   return (
-    typeof result !== "string" && result.type === "error" && result.error === StoreErrorCode.authOldRevision
+    result.error === StoreErrorCode.authOldRevision || (isToAll && result.error === StoreErrorCode.userEmpty)
   );
 }
 
@@ -148,7 +150,7 @@ export class ServiceContext {
     const { client } = call;
     const done = (result: OperationResult | BackendErrorCode): void => {
       let isAgain = false;
-      if (isOutdated(result) && !call.finished) {
+      if (isOutdated(result, name !== undefined) && !call.finished) {
         // Users were changed meanwhile, perhaps through another master: who this is has to be looked up anew.
         call.attempt(() => {
           const again = this.access.asked(call, operation);
