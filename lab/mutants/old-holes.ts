@@ -238,12 +238,24 @@ export const OLD_HOLES: readonly OldHole[] = [
     "L593, the state does not wait for the log",
     "node/durable-log.test.ts",
     "before the log has the records",
-    patch("storage/lmdb-engine.ts", "this.#mayWrite.then(() => isReady)", "Promise.resolve()"),
+    patch("storage/lmdb-engine.ts", ", this.beforeWrite?.()]", "]"),
   ),
   hole(
     "L595, a link that is down excuses a leader that is heard",
     "consensus/half-link.test.ts",
     "has closed one lane to each",
     patch("consensus/leader-watch.ts", " && !isHeard", ""),
+  ),
+  hole(
+    "L612, no turn is asked for when there is room on the way again",
+    "replica/work-on-demand.test.ts",
+    "waited for room on the way",
+    patch("replica/bundling.ts", "this.#waiting.count > 0) this.#host.workAhead();", "false);"),
+  ),
+  hole(
+    "L617, a write that fails costs the state",
+    "node/member-state.test.ts",
+    "makes it suspect",
+    patch("node/member-state.ts", "return error instanceof KeyOrderError;", "return true;"),
   ),
 ];
