@@ -16,6 +16,7 @@ import { Store } from "../store/store.ts";
 import { Announcements } from "./announcements.ts";
 import type { LogRecovery, MemberIndex, Now, ReplicaInput, ReplicaOutput } from "./contract.ts";
 import { ANSWERED, type EndedView, farewell, KEPT_MS, serveState, TELL_ENDING_MS } from "./ended-views.ts";
+import { EndingPauses } from "./ending-pauses.ts";
 import { type Envelope, isPlain, unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
 import { fitsEndedView, outward } from "./outward.ts";
 import { type Ending, Replica } from "./replica.ts";
@@ -54,6 +55,7 @@ export class Succession {
   readonly #announcements: Announcements;
   #askedAtMs = Number.NEGATIVE_INFINITY;
   readonly #toldAtMs = new Map<MemberIndex, number>();
+  readonly #endingPauses = new EndingPauses();
   readonly #inner: ReplicaOutput[] = [];
 
   constructor(config: SuccessionConfig) {
@@ -199,6 +201,7 @@ export class Succession {
     else if (input.type === "linkUp" || input.type === "linkDown") {
       if (input.type === "linkUp") this.#linked.add(input.peer);
       else this.#linked.delete(input.peer);
+      this.#endingPauses.noteLink(input.peer);
       this.#link(input, now, out);
     } else if (!this.#isRemoved) this.#run(input, now, out);
     else if (input.type === "submit" || input.type === "fence") {
@@ -336,8 +339,9 @@ export class Succession {
     const answers = isLogged ? this.#log.past?.answer(from, message, now.monotonicMs) : undefined;
     for (const answer of answers ?? []) send(answer);
     if (answers !== undefined || !this.#mayTell(from, now)) return;
-    if (isServed && isLast) send(this.#log.ending!.message);
-    else this.#announce(from, viewId, out);
+    const ending = isServed && isLast ? this.#log.ending!.message : undefined;
+    if (ending === undefined) this.#announce(from, viewId, out);
+    else if (this.#endingPauses.take(from, viewId, ending.length, now)) send(ending);
   }
 
   /** Who believes it leaves its view for good: so there has to be a state for it, or its signature for one would never come. */
