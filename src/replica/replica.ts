@@ -258,7 +258,8 @@ export class Replica {
       },
     });
     this.#probe = new Probe(core);
-    this.stateServer = new StateServer(store, core.budget, (cid) => cid === core.offered?.certificate.cid);
+    const isOffered = (cid: number) => cid === core.offered?.certificate.cid;
+    this.stateServer = new StateServer(store, core.budget, isOffered, core.logBudget);
     this.#stateSync = new StateSync({
       core,
       store,

@@ -3,13 +3,14 @@
  * thousand records read. So they wait here, and are answered in order, some in each turn: votes come in between.
  * Each view has one. Its replica gives it turns, and once the view has ended the succession does, also after a restart (past-view.ts).
  */
-import { ANSWER_BYTES_PER_UNIT } from "../consensus/costs.ts";
+import { ANSWER_BYTES_PER_UNIT, DEAR_BYTES_PER_UNIT } from "../consensus/costs.ts";
 import { encodeMessage, type Message } from "../consensus/messages.ts";
 import type { WorkBudget } from "../consensus/work-budget.ts";
 import { EngineCorruptError } from "../store/engine.ts";
 import type { TransferRequest } from "../store/state-transfer.ts";
 import type { Store } from "../store/store.ts";
 import type { Lane } from "./contract.ts";
+import { GivenParts } from "./given-parts.ts";
 import { decodeRequest, encodeRequest, replyTo, SERVED_RECORDS_PER_UNIT } from "./state-requests.ts";
 import { REQUESTS_MAX } from "./transfer.ts";
 
@@ -42,7 +43,9 @@ export interface Turn {
 export class StateServer {
   readonly #store: Store;
   readonly #budget: WorkBudget;
+  readonly #logBudget: WorkBudget | undefined;
   readonly #isOfView: (cid: number) => boolean;
+  readonly #given: GivenParts;
   /** By peer, the one whose turn is next first. None is empty. */
   readonly #waiting = new Map<number, Waiting[]>();
   /** A peer sits out one round for each unit that its last answer cost. */
@@ -53,11 +56,16 @@ export class StateServer {
   /** Whether the last turn was too short for what could be paid for. The last few parts of a state fit into one. */
   isInDemand = false;
 
-  /** @param isOfView whether a checkpoint is for these peers: the store goes on into views that some of them are not in */
-  constructor(store: Store, budget: WorkBudget, isOfView: (cid: number) => boolean) {
+  /**
+   * @param isOfView whether a checkpoint is for these peers: the store goes on into views that some of them are not in
+   * @param logBudget pays for repeats, too, or a peer could have as much again of decisions; no part waits for it
+   */
+  constructor(store: Store, budget: WorkBudget, isOfView: (cid: number) => boolean, logBudget?: WorkBudget) {
     this.#store = store;
     this.#budget = budget;
+    this.#logBudget = logBudget;
     this.#isOfView = isOfView;
+    this.#given = new GivenParts(store);
   }
 
   get hasWaiting(): boolean {
@@ -101,7 +109,7 @@ export class StateServer {
     return this.#budget.left(peer, monotonicMs) > (isOverdue ? 0 : RESERVE_UNITS);
   }
 
-  /** Gives the units of work that the peer is charged for it. */
+  /** Gives the units of work that it took. */
   #answer(to: number, { cid, request }: Waiting, turn: Turn): number {
     const store = this.#store;
     const workBefore = store.servingWork;
@@ -116,6 +124,11 @@ export class StateServer {
     const units =
       (store.servingWork - workBefore) / SERVED_RECORDS_PER_UNIT + reply.length / ANSWER_BYTES_PER_UNIT;
     this.#budget.charge(to, units);
+    // A liar could else have the same ones copied, encrypted and written all the time.
+    if (reply.length > 0 && !this.#given.add(to, cid, request, turn.monotonicMs)) {
+      this.#budget.charge(to, reply.length / DEAR_BYTES_PER_UNIT);
+      this.#logBudget?.charge(to, reply.length / DEAR_BYTES_PER_UNIT);
+    }
     this.#answeredAtMs.set(to, turn.monotonicMs);
     return units;
   }

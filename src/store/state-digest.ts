@@ -380,6 +380,10 @@ export class StateDigest {
     return bytes.subarray(offsetBytes, offsetBytes + sizeMaxBytes);
   }
 
+  chunkHash(chunk: number): Uint8Array | undefined {
+    return findIn(this.#tree, 0, chunk)?.hash;
+  }
+
   /** What was read for others so far, in records; bytes count, too. Who asks for it should pay for it. */
   get servingWork(): number {
     return this.#served.work;

@@ -729,6 +729,11 @@ export class Store {
     return this.#digest.chunkPart(chunk, offsetBytes, sizeMaxBytes);
   }
 
+  /** Of a chunk of the kept checkpoint. */
+  chunkHash(chunk: number): Uint8Array | undefined {
+    return this.#digest.chunkHash(chunk);
+  }
+
   /** What `chunkPart` has read from the engine since the start, in records (state-digest.ts). */
   get servingWork(): number {
     return this.#digest.servingWork;
