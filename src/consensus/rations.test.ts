@@ -33,7 +33,7 @@ test("correct peers earn all their short messages but heartbeats and fences, and
     cluster.fence(1);
     cluster.run(2);
   }
-  const { messages } = replica.takeRations(1_000).get(0)!;
+  const messages = replica.takeRations(1_000).get(0)!.messages.vote;
   assert.ok(messages >= Math.max(...sent) && messages < 3 * sent[0]!, `${messages} for ${sent}`);
 });
 
@@ -47,7 +47,11 @@ test("a member that does not serve yet gives each other one a part of its time, 
   );
   cluster.run(200);
   ration();
-  assert.deepEqual(ration(), { sizeBytes: 0, timeMs: Number.POSITIVE_INFINITY, messages: 0 });
+  assert.deepEqual(ration(), {
+    sizeBytes: 0,
+    timeMs: Number.POSITIVE_INFINITY,
+    messages: { vote: 0, bulk: 0 },
+  });
 });
 
 test("an origin cannot have a member hand over more than its ration", () => {

@@ -5,6 +5,7 @@
  */
 import { RATION_BYTES_PER_SECOND, RATION_MS_PER_SECOND } from "../base/limits.ts";
 import type { Core } from "./core.ts";
+import type { Lane } from "./effects.ts";
 import { decidedByOthers } from "./lateness.ts";
 
 /** A correct member sends its own bundles once. Those of others it may hand on, and send again with a decision. */
@@ -17,6 +18,7 @@ const MESSAGES_PER_BUNDLE = 2;
 const BEHIND_INSTANCES = 8;
 /** Of the thread, for all learners on each of the two lanes: together as much as one member can take. */
 const LEARNERS_SHARE = 1 / 6;
+const NO_MESSAGES = { vote: 0, bulk: 0 };
 
 /** What a peer may send more, on each lane. For a member one of the first two is infinite. */
 export interface Ration {
@@ -25,7 +27,7 @@ export interface Ration {
   /** Time that this member may spend on reading it, beside RATION_MS_PER_SECOND; below zero where that is too much. */
   readonly timeMs: number;
   /** Short messages that may take more time than UNEARNED_SHARE. */
-  readonly messages: number;
+  readonly messages: Readonly<Record<Lane, number>>;
 }
 
 /** What each member and learner, by its number, has earned since the last call. */
@@ -40,9 +42,11 @@ export function takeRations(core: Core, isServing: boolean, elapsedMs: number): 
   const byTime = {
     sizeBytes: Number.POSITIVE_INFINITY,
     timeMs: share * elapsedMs,
-    messages: Number.POSITIVE_INFINITY,
+    messages: { vote: Number.POSITIVE_INFINITY, bulk: Number.POSITIVE_INFINITY },
   };
-  const messages = MESSAGES_PER_INSTANCE * done.instances + MESSAGES_PER_BUNDLE * done.bundles + done.fences;
+  const vote = MESSAGES_PER_INSTANCE * done.instances + MESSAGES_PER_BUNDLE * done.bundles + done.fences;
+  // No votes go there, but a bundle that is handed on does, however small.
+  const messages = { vote, bulk: done.bundles };
   const earned = (ownBytes: number) =>
     isByTime
       ? byTime
@@ -51,11 +55,14 @@ export function takeRations(core: Core, isServing: boolean, elapsedMs: number): 
   const sizeBytes = isByTime ? 0 : earned(0).sizeBytes;
   const timeMs = learnerTimeMs(membership.learners.length, elapsedMs);
   // They hand in each operation by itself.
-  const ofLearner = { sizeBytes, timeMs, messages: messages + done.operations };
+  const ofLearner = { sizeBytes, timeMs, messages: { vote: vote + done.operations, bulk: 0 } };
   const rations = new Map<number, Ration>(membership.learners.map((number) => [number, ofLearner]));
   for (let place = 0; place < membership.n; place++) {
     const peer = peers[place]!;
-    rations.set(membership.numberOf(place), peer.isShutOut ? byBytes(0, 0) : earned(peer.decidedSizeBytes));
+    rations.set(
+      membership.numberOf(place),
+      peer.isShutOut ? byBytes(0, NO_MESSAGES) : earned(peer.decidedSizeBytes),
+    );
     peer.decidedSizeBytes = 0;
   }
   done.instances = done.bundles = done.operations = done.fences = 0;
@@ -69,7 +76,7 @@ function learnerTimeMs(learners: number, elapsedMs: number): number {
   return (LEARNERS_SHARE / learners - RATION_MS_PER_SECOND / 1_000) * Math.min(elapsedMs, 1_000);
 }
 
-function byBytes(sizeBytes: number, messages: number): Ration {
+function byBytes(sizeBytes: number, messages: Ration["messages"]): Ration {
   return { sizeBytes, timeMs: Number.POSITIVE_INFINITY, messages };
 }
 

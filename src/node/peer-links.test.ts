@@ -53,6 +53,7 @@ test("a member whose link is slowed down second after second is complained of, u
   const lane = () => peerLinks.links.stats().peers[0]!.vote;
   let nowMs = 0;
   const rations = new Map<number, Ration>();
+  const messages = { vote: 0, bulk: 0 };
   const complainsInNextSecond = () => {
     nowMs += 1_000;
     peerLinks.ration({ takeRations: () => rations }, nowMs);
@@ -65,9 +66,9 @@ test("a member whose link is slowed down second after second is complained of, u
     sent += 20_000;
   }
   assert.deepEqual([1, 2, 3, 4].map(complainsInNextSecond), [false, false, true, true]);
-  rations.set(2, { sizeBytes: 0, timeMs: 1, messages: 0 });
+  rations.set(2, { sizeBytes: 0, timeMs: 1, messages });
   assert.ok(complainsInNextSecond(), "also one of several learners");
-  rations.set(2, { sizeBytes: Number.POSITIVE_INFINITY, timeMs: 1, messages: 0 });
+  rations.set(2, { sizeBytes: Number.POSITIVE_INFINITY, timeMs: 1, messages });
   assert.ok(![1, 2, 3, 4].some(complainsInNextSecond), "not by a member that catches up");
   rations.clear();
   while (lane().isThrottled) await sleep(5);

@@ -15,7 +15,7 @@ import { LINK_LIMITS, type LinkLimits, type LinkPeer, Links } from "./links.ts";
 import { Quota } from "./quota.ts";
 import { type LinkCredentials, tlsOptions } from "./tls.ts";
 
-const ALL = { sizeBytes: Infinity, timeMs: Infinity, messages: Infinity };
+const ALL = { sizeBytes: Infinity, timeMs: Infinity, messages: { vote: Infinity, bulk: Infinity } };
 
 let credentials: LinkCredentials[];
 const running = new Set<Links>();

@@ -192,10 +192,11 @@ export class PeerLink {
 
   /** Adds to its rations. */
   allow({ sizeBytes, timeMs, messages }: Ration): void {
-    for (const { terms } of [this.#lanes.vote, this.#lanes.bulk]) {
+    for (const lane of ["vote", "bulk"] as const) {
+      const { terms } = this.#lanes[lane];
       terms.ration.give(sizeBytes);
       terms.time.give(timeMs);
-      terms.earnedMessages = Math.min(EARNED_MESSAGES_MAX, terms.earnedMessages + messages);
+      terms.earnedMessages = Math.min(EARNED_MESSAGES_MAX, terms.earnedMessages + messages[lane]);
     }
   }
 
