@@ -13,7 +13,7 @@ const [VICTIM, LIAR] = [1, 3];
 const LARGE = "x".repeat(1_400_000);
 
 /** It asks every 10 ms. Gives the MiB that it gets in the second of two seconds. */
-function answeredMib(cluster: TestCluster, question: Message): number {
+function answeredMib(cluster: TestCluster, ...questions: Message[]): number {
   let sizeBytes = 0;
   cluster.drop = (_from, to) => to === LIAR;
   cluster.observe = (member, output) => {
@@ -21,7 +21,7 @@ function answeredMib(cluster: TestCluster, question: Message): number {
   };
   for (let turn = 0; turn < 200; turn++) {
     if (turn === 100) sizeBytes = 0;
-    cluster.send(LIAR, VICTIM, question);
+    for (const question of questions) cluster.send(LIAR, VICTIM, question);
     cluster.run(10);
   }
   return sizeBytes / 2 ** 20;
@@ -66,4 +66,20 @@ test("the longest value costs nearly a unit", (context) => {
   cluster.send(LIAR, VICTIM, { type: "valueRequest", cid, digest: value.digest });
   cluster.run(10);
   assert.ok(charges.calls.reduce((sum, call) => sum + call.arguments[1], 0) > 0.8);
+});
+
+test("long values and bundles that are given again have one allowance between them", () => {
+  const cluster = started();
+  const forge = new Forge(cluster.membership);
+  const { logBudget, budget, lastDecided } = cluster.nodes[VICTIM]!.replica.seat as Core;
+  const cid = lastDecided + 1;
+  const bundles = Array.from({ length: MAX_BUNDLES_PER_VALUE }, (_, i) => forge.bundle(LIAR, i + 3));
+  const value = forge.value(bundles, { cid });
+  const { message, reference } = forge.bundle(LIAR, 2, { content: LARGE });
+  cluster.send(LIAR, VICTIM, forge.propose(4, value));
+  cluster.send(LIAR, VICTIM, message);
+  cluster.run(10);
+  for (const each of [budget, logBudget]) each.charge(LIAR, each.left(LIAR, cluster.now));
+  const forValue = new Array<Message>(10).fill({ type: "valueRequest", cid, digest: value.digest });
+  assertLittle(answeredMib(cluster, { type: "bundleRequest", digests: [reference.digest] }, ...forValue));
 });
