@@ -472,7 +472,7 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
     rule: "it earns nothing by what is decided, and no share of their time",
     file: "src/replica/shut-out.test.ts",
     test: "a convicted member earns no ration",
-    without: patch(`${CONSENSUS}/rations.ts`, "peer.isShutOut ? byBytes(0, 0) : ", ""),
+    without: patch(`${CONSENSUS}/rations.ts`, "peer.isShutOut ? byBytes(0, NO_MESSAGES) : ", ""),
   },
   {
     name: "Hasty change",
