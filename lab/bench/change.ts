@@ -30,6 +30,7 @@ const DEFAULTS = "--rounds=12 --duration=1 --warmup=8 --keys=20000 --workloads=p
 const RATE_RATIO_MIN = 0.97;
 /** Before each round, so that the cluster of the round before has come to rest. */
 const RUN_UP_MS = 300;
+const WARM_UP_TURN_MS = 2_000;
 
 const FIGURES = {
   "a second": (round) => round.operationsPerSecond,
@@ -45,8 +46,10 @@ function total({ members }: Measurement, field: "cpuMs" | "rssBytes"): number {
 /** The rounds of each session. */
 async function inTurns(sessions: readonly Session[], workload: Workload, options: BenchOptions) {
   const { warmupMs, durationMs, rounds } = options;
-  for (const session of sessions.filter(({ target }) => target.name === "kmmr")) {
-    await measure(session, workload, 0, { warmupMs, durationMs });
+  // In turns, too: code that gets hot in a young master is compiled later (node/v8-flags.ts), and stays slower for minutes.
+  for (let warmedMs = 0; warmedMs < warmupMs; warmedMs += WARM_UP_TURN_MS) {
+    for (const session of sessions.filter(({ target }) => target.name === "kmmr"))
+      await measure(session, workload, 0, { warmupMs: RUN_UP_MS, durationMs: WARM_UP_TURN_MS });
   }
   const measured = new Map(sessions.map((session) => [session, [] as Measurement[]]));
   for (let round = 1; round <= rounds; round++) {
