@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { FrameType } from "../grpc/http2/constants.ts";
 import { encodeHeaders } from "../grpc/http2/hpack.ts";
+import { ClientMemory } from "../grpc/memory.ts";
 import { frameBytes, RawClient, requestFrame, u32 } from "../grpc/testing/raw-client.ts";
 import { encodeMessage, type Message } from "./testing/client.ts";
 import { KV, startGateway, until } from "./testing/fixture.ts";
@@ -143,4 +144,32 @@ test("many lists at once, each of which fits, wait for each other and cost no co
   const request = encodeMessage("etcdserverpb.RangeRequest", { key: "k", range_end: "l", limit: 500 });
   const list = async () => (await client.raw(`${KV}/Range`, request)).length;
   for (const sizeBytes of await Promise.all(Array.from({ length: 12 }, list))) assert.ok(sizeBytes > 5e6);
+});
+
+test("a long list that a compaction makes begin anew does not wait for a short one that waits for it", async (context) => {
+  const { client, backend } = await startGateway(context, {
+    limits: { clientMemorySizeBytesMax: 64 * 2 ** 20 },
+  });
+  for (let i = 0; i < 600; i++) put(backend, `k${i}`, "x".repeat(10_000));
+  const request = encodeMessage("etcdserverpb.RangeRequest", { key: "k", range_end: "l" });
+  let answered = 0;
+  const list = (count: number): void => {
+    for (let i = 0; i < count; i++) void client.raw(`${KV}/Range`, request).then(() => answered++);
+  };
+  const { wait } = ClientMemory.prototype;
+  let waits = 0;
+  // The first two that wait are long ones, the third is short.
+  context.mock.method(
+    ClientMemory.prototype,
+    "wait",
+    function (this: ClientMemory, ...all: Parameters<typeof wait>) {
+      wait.apply(this, all);
+      if (++waits === 1) list(12);
+      if (waits !== 3) return;
+      put(backend, "z", "");
+      void client.unary(`${KV}/Compact`, { revision: backend.store.revision });
+    },
+  );
+  list(3);
+  await until(() => answered === 15, 20_000);
 });

@@ -186,8 +186,9 @@ export class ConnectionMemory extends Account {
    */
   mayGrow(answer: object, sizeBytes: number, wake: () => void): boolean {
     if (sizeBytes < TINY_ANSWER_BYTES) return true;
-    const hasRoom = () =>
-      sizeBytes < SHORT_ANSWER_BYTES ? this.#admitsShort(answer) : this.#admitsLong(answer);
+    // One that has shrunk stays long: the oldest short one may have become long, and wait for it.
+    const isShort = sizeBytes < SHORT_ANSWER_BYTES && !this.answers.has(answer);
+    const hasRoom = () => (isShort ? this.#admitsShort(answer) : this.#admitsLong(answer));
     if (hasRoom()) return true;
     this.#memory.wait(answer, hasRoom, wake);
     return false;
