@@ -123,3 +123,14 @@ test("one client cannot use up the margin for such answers with its requests", (
   hog.addRequest(25 * MIB);
   assert.ok(other.mayGrow({}, 5 * MIB, () => {}));
 });
+
+test("the next short answer goes on as soon as the one before it is read", () => {
+  const a = connections(100).connect("a", "a");
+  const [first, second] = [{}, {}];
+  let isWoken = false;
+  a.add(30 * MIB);
+  assert.ok(a.mayGrow(first, MIB, () => {}));
+  assert.ok(!a.mayGrow(second, MIB, () => (isWoken = true)));
+  a.forget(first);
+  assert.ok(isWoken);
+});

@@ -208,11 +208,15 @@ export class ConnectionMemory extends Account {
   }
 
   forget(answer: object): void {
-    this.parent!.shortAnswers.delete(answer);
+    const { shortAnswers } = this.parent!;
+    const wasShort = shortAnswers.delete(answer);
     for (let each: Account | undefined = this; each !== undefined; each = each.parent) {
       each.answers.delete(answer);
     }
     this.#memory.stopWaiting(answer);
+    // By the timer alone they would be twenty a second.
+    const [next] = wasShort ? shortAnswers : [];
+    if (next !== undefined) this.#memory.wakeIfRoom(next);
   }
 
   override end(): void {
@@ -359,10 +363,13 @@ export class ClientMemory {
   }
 
   #wake(): void {
-    for (const [answer, { hasRoom, wake }] of this.#waiting) {
-      if (!hasRoom()) continue;
-      this.stopWaiting(answer);
-      wake();
-    }
+    for (const answer of this.#waiting.keys()) this.wakeIfRoom(answer);
+  }
+
+  wakeIfRoom(answer: object): void {
+    const waiting = this.#waiting.get(answer);
+    if (waiting?.hasRoom() !== true) return;
+    this.stopWaiting(answer);
+    waiting.wake();
   }
 }
