@@ -4,6 +4,7 @@ import { mkdtempSync, openSync, readFileSync, rmSync, writeSync } from "node:fs"
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Table } from "../store/engine.ts";
 import { type EngineUnderTest, engineCases } from "./engine-cases.ts";
@@ -205,4 +206,22 @@ test("lmdb engine: what was read from memory stays as it is when that memory tak
   }
   assert.equal(engine.damagedCount, 0);
   await engine.close();
+});
+
+test("lmdb engine: what is committed during a slow write goes into one transaction", async () => {
+  const engine = new LmdbEngine({ path: join(base, "slow"), writeIntervalMs: 1 });
+  const slow = Promise.withResolvers<void>();
+  let transactions = 0;
+  engine.beforeWrite = () => slow.promise;
+  engine.onWritten = () => transactions++;
+  for (let i = 0; i < 10; i++) {
+    engine.put(Table.record, Uint8Array.of(i), Uint8Array.of(i));
+    engine.commit();
+    await delay(3);
+  }
+  slow.resolve();
+  // Unasked.
+  while (engine.bufferedSizeBytes > 0) await delay(3);
+  await engine.close();
+  assert.equal(transactions, 2);
 });

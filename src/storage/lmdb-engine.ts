@@ -244,7 +244,8 @@ export class LmdbEngine implements Engine {
     this.#uncommitted = false;
     if (this.#writeDue || this.#open.sizeBytes >= this.#writeSizeBytes) this.#write();
     else if (this.#timer === undefined && !this.#open.isEmpty) {
-      this.#timer = setTimeout(() => this.#write(), this.#writeIntervalMs);
+      // Not beside a write: where each takes longer than the interval, small ones would queue up without end.
+      this.#timer = setTimeout(() => void this.#lastWrite.then(() => this.#write()), this.#writeIntervalMs);
     }
     if (this.isBehind) this.#throttle();
     for (const waiter of this.#commitWaiters.splice(0)) waiter();
