@@ -8,6 +8,8 @@
  */
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { toHex } from "../base/bytes.ts";
+import { Writer } from "../base/codec.ts";
 import { markFresh } from "../storage/log-marks.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { ConfigError } from "./config.ts";
@@ -40,6 +42,16 @@ export function wasNeverStarted(configFolder: string, dataDir: string): boolean 
   return isBeforeFirstStart(configFolder, dataDir) && !existsSync(join(configFolder, RECORD_FILE));
 }
 
+/** A cluster's id as the record has it. */
+export function clusterLineOf(clusterId: bigint): string {
+  return toHex(new Writer(8).i64(clusterId).finish());
+}
+
+/** Whether the next start in this cluster counts as the first one, so that the master votes at once. Throws ConfigError. */
+export function isNewIn(cluster: string, configFolder: string, dataDir: string): boolean {
+  return isBeforeFirstStart(configFolder, dataDir) && startedIn(join(configFolder, RECORD_FILE)) !== cluster;
+}
+
 export interface FirstStartOptions {
   /** Where the config file lies. */
   readonly configFolder: string;
@@ -57,7 +69,7 @@ export function useFirstStartMark({ configFolder, dataDir, logFolder, cluster }:
   const mark = join(configFolder, MARK_FILE);
   if (!existsSync(mark)) return true;
   const record = join(configFolder, RECORD_FILE);
-  const isFirst = !hasIncarnation(dataDir) && startedIn(record) !== cluster;
+  const isFirst = isNewIn(cluster, configFolder, dataDir);
   if (isFirst) markFresh(logFolder);
   try {
     writeFileSync(record, `${cluster}\n`, { mode: 0o600, flush: true });

@@ -1,6 +1,5 @@
 /** One master: log, state, replica, links and door, put together. */
 import { dirname, join } from "node:path";
-import { toHex } from "../base/bytes.ts";
 import { Writer } from "../base/codec.ts";
 import { MasterPage } from "../console/master-page.ts";
 import { ensureToken } from "../console/token.ts";
@@ -25,7 +24,7 @@ import { claimDataFormat } from "./data-format.ts";
 import { DiskWatch } from "./disk-watch.ts";
 import { doorSignatures } from "./door-signatures.ts";
 import { DurableLog } from "./durable-log.ts";
-import { useFirstStartMark } from "./first-start.ts";
+import { clusterLineOf, useFirstStartMark } from "./first-start.ts";
 import { gatewayLimitsOf } from "./gateway-limits.ts";
 import { beginningOf, consensusOptionsOf } from "./genesis.ts";
 import { handOver } from "./hand-over.ts";
@@ -102,7 +101,7 @@ export class Member {
     const { genesis, membership, self, memberId, told, signer } = files;
     const { dataDir } = config;
     const logFolder = join(dataDir, "log");
-    const cluster = toHex(new Writer(8).i64(genesis.clusterId).finish());
+    const cluster = clusterLineOf(genesis.clusterId);
     if (!useFirstStartMark({ configFolder: dirname(configFile), dataDir, logFolder, cluster }))
       logger.warn("first-start had come back and is removed: this master has been started before");
     const incarnation = nextIncarnation(dataDir, Date.now());

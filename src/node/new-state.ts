@@ -8,7 +8,7 @@ import { syncDirectory } from "../storage/log-segment.ts";
 import { UnfitStateError } from "../store/restored-state.ts";
 import type { Store } from "../store/store.ts";
 import { type Config, ConfigError, loadConfig } from "./config.ts";
-import { isBeforeFirstStart } from "./first-start.ts";
+import { clusterLineOf, isNewIn } from "./first-start.ts";
 import { makeFolder } from "./folder.ts";
 import { beginningOf } from "./genesis.ts";
 import type { Logger } from "./logger.ts";
@@ -123,7 +123,7 @@ function readNewMaster(configFile: string): { readonly config: Config; readonly 
       `${dataDir} has a state already, which is never overwritten: if it is of no use, remove ${join(dataDir, STATE_FOLDER)}`,
     );
   }
-  if (!isBeforeFirstStart(dirname(resolve(configFile)), dataDir)) {
+  if (!isNewIn(clusterLineOf(genesis.clusterId), dirname(resolve(configFile)), dataDir)) {
     throw new RestoreError(
       `${name} has been started before, and a snapshot begins a new cluster: make that with kmmr init, and restore into it ` +
         "(a single master that lost its data needs no snapshot: start it, and it takes the state from the others)",

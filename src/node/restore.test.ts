@@ -25,6 +25,7 @@ import { putOf, rangeOf } from "../store/test-kit.ts";
 import { ConfigError, loadConfig } from "./config.ts";
 import { NodeHasher } from "./crypto.ts";
 import { writeDeployment } from "./deployment.ts";
+import { useFirstStartMark, writeFirstStartMark } from "./first-start.ts";
 import { STATE_FOLDER } from "./member-state.ts";
 import { BUILDING_FOLDER, lockMaster, makeStates, RestoreError } from "./new-state.ts";
 import { LockedError, lockFolder } from "./process-lock.ts";
@@ -44,7 +45,7 @@ async function prepare(
     ...{ name: `m${i}`, host: "127.0.0.1", listenHost: "127.0.0.1", clientListenHost: "127.0.0.1" },
     ...{ peerPort: 10_000 + i, clientPort: 11_000 + i, dataDir },
   }));
-  await writeDeployment(folder, { masters, clientTls: false, quotaBytes });
+  const genesis = await writeDeployment(folder, { masters, clientTls: false, quotaBytes });
   const store = new Store({ engine: new MemoryEngine(), hasher });
   store.beginBatch(1);
   for (let i = 0; i < 200; i++)
@@ -58,7 +59,7 @@ async function prepare(
   appendFileSync(file, createHash("sha256").update(bytes).digest());
   const configFiles = masters.map(({ name }) => join(folder, name, "kmmr.yaml"));
   const dataOf = (name: string) => join(folder, name, "data");
-  return { folder, file, store, configFiles, dataOf };
+  return { genesis, folder, file, store, configFiles, dataOf };
 }
 
 const failsWith =
@@ -217,4 +218,18 @@ test("who comes second leaves what the first one makes as it is", async (context
     writeFileSync(join(path, "made"), "");
   });
   assert.deepEqual(readdirSync(join(dataOf("m1"), "state")), ["made"]);
+});
+
+test("a master whose folder was copied again gets no state: it would never vote with it", async (context) => {
+  const { genesis, folder, file, configFiles, dataOf } = await prepare(context);
+  const [configFolder, dataDir] = [join(folder, "m1"), dataOf("m1")];
+  const beginAnewAfterStartIn = (clusterId: bigint) => {
+    const cluster = clusterId.toString(16).padStart(16, "0");
+    useFirstStartMark({ configFolder, dataDir, logFolder: join(dataDir, "log"), cluster });
+    rmSync(dataDir, { recursive: true });
+    writeFirstStartMark(configFolder);
+    return restore({ file, configFiles: configFiles.slice(0, 1) });
+  };
+  await assert.rejects(beginAnewAfterStartIn(genesis.clusterId), failsWith(/m1 has been started before/));
+  assert.equal((await beginAnewAfterStartIn(7n)).keys, 100);
 });
