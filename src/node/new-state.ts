@@ -118,15 +118,16 @@ function readNewMaster(configFile: string): { readonly config: Config; readonly 
       `${name} joins a cluster that runs: it takes the state from the others when it starts`,
     );
   }
-  if (existsSync(join(dataDir, STATE_FOLDER))) {
-    throw new RestoreError(
-      `${dataDir} has a state already, which is never overwritten: if it is of no use, remove ${join(dataDir, STATE_FOLDER)}`,
-    );
-  }
+  // First: the state of one that has served may be all that is left, and to remove it would not help.
   if (!isNewIn(clusterLineOf(genesis.clusterId), dirname(resolve(configFile)), dataDir)) {
     throw new RestoreError(
       `${name} has been started before, and a snapshot begins a new cluster: make that with kmmr init, and restore into it ` +
         "(a single master that lost its data needs no snapshot: start it, and it takes the state from the others)",
+    );
+  }
+  if (existsSync(join(dataDir, STATE_FOLDER))) {
+    throw new RestoreError(
+      `${dataDir} has a state already, which is never overwritten: if it is of no use, remove ${join(dataDir, STATE_FOLDER)}`,
     );
   }
   return { config, quotaBytes: beginningOf(genesis).settings.quotaBytes };

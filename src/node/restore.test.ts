@@ -233,3 +233,11 @@ test("a master whose folder was copied again gets no state: it would never vote 
   await assert.rejects(beginAnewAfterStartIn(genesis.clusterId), failsWith(/m1 has been started before/));
   assert.equal((await beginAnewAfterStartIn(7n)).keys, 100);
 });
+
+test("a second run does not tell the operator to remove the state of a master that has served", async (context) => {
+  const { folder, file, configFiles } = await prepare(context);
+  const run = () => restore({ file, configFiles: configFiles.slice(0, 1) });
+  await run();
+  rmSync(join(folder, "m1", "first-start"));
+  await assert.rejects(run(), failsWith(/^(?!.*remove).*m1 has been started before/));
+});
