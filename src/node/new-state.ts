@@ -94,7 +94,7 @@ export async function lockMaster(
     const isAwaited = isMade();
     try {
       const lock = await lockFolder(dataDir, `master ${name}`, LOCK_WAIT_MS);
-      if (!wasMade || existsSync(join(dataDir, STATE_FOLDER))) return lock;
+      if (!(wasMade || isMade()) || existsSync(join(dataDir, STATE_FOLDER))) return lock;
       const path = join(dataDir, BUILDING_FOLDER);
       // Also for its next start, such as that of the host: masters without a state would begin an empty cluster.
       makeFolder(path);

@@ -241,3 +241,14 @@ test("a second run does not tell the operator to remove the state of a master th
   rmSync(join(folder, "m1", "first-start"));
   await assert.rejects(run(), failsWith(/^(?!.*remove).*m1 has been started before/));
 });
+
+test("a master does not begin without a state that was begun only while it waited", async (context) => {
+  const { configFiles } = await prepare(context);
+  const config = loadConfig(configFiles[0]!);
+  // kmmr recover load reads all of its file first.
+  const maker = await lockFolder(config.dataDir, "the maker");
+  const started = lockMaster(config, { info: () => {} });
+  mkdirSync(join(config.dataDir, BUILDING_FOLDER));
+  maker.release();
+  await assert.rejects(started, failsWith(/was never finished/, ConfigError));
+});
