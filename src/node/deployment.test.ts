@@ -1,15 +1,32 @@
 import assert from "node:assert/strict";
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
 import tls from "node:tls";
+import { newAuthorityKey } from "./authority.ts";
 import { ConfigError, loadConfig } from "./config.ts";
-import { configText, type Deployment, withAddresses, writeDeployment } from "./deployment.ts";
+import {
+  configText,
+  createMasterKeys,
+  type Deployment,
+  withAddresses,
+  writeDeployment,
+  writeMaster,
+} from "./deployment.ts";
 import { GenesisError, parseGenesis } from "./genesis.ts";
 import { checkFiles, makeDataDir } from "./member-files.ts";
+import { createAuthority } from "./pki.ts";
 
 function deploymentOf(n: number): Deployment {
   const masters = Array.from({ length: n }, (_, i) => ({
@@ -200,4 +217,14 @@ test("a config without client TLS names no certificates", () => {
   const text = configText(masters[0]!, { clientTls: false });
   assert.match(text, /listen: http:\/\/0\.0\.0\.0:2379/);
   assert.doesNotMatch(text, /certFile: server/);
+});
+
+test("a token that stops signing leaves no half master, which would keep all certificates from being renewed", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-deployment-"));
+  context.after(() => rmSync(folder, { recursive: true }));
+  const another = () => ({ ...newAuthorityKey(), sign: () => assert.fail("wrong PIN") });
+  const authority = { ...(await createAuthority("operator")), another };
+  const [master, keys] = [deploymentOf(1).masters[0]!, await createMasterKeys("cp1")];
+  await assert.rejects(writeMaster(folder, { master, keys, authority, clientTls: true }), /wrong PIN/);
+  assert.deepEqual(readdirSync(folder), []);
 });

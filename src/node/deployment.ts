@@ -229,6 +229,13 @@ export interface MasterFiles extends Omit<Deployment, "masters"> {
 export async function writeMaster(folder: string, files: MasterFiles): Promise<void> {
   const { master, keys, genesis, authority, view, isLater, services } = files;
   const pki = await loadPki();
+  // All is signed before the first file: a token may refuse, or be given up while it waits for its PIN.
+  const hosts = [master.host, master.name];
+  const server = await pki.issueServerCertificate(authority, { commonName: master.name, hosts });
+  const client = { commonName: `kube-apiserver-${master.name}` };
+  // An authority for each master's own clients: the certificate of one opens no other master.
+  const own = await pki.createAuthority(clientsAuthorityOf(master.name), authority.another());
+  const ofClient = await pki.issueClientCertificate(own, client);
   const into = newFolder(folder, master.name);
   put(into, CONFIG_FILE, configText(master, files, isLater));
   for (const kind of services?.kinds ?? []) {
@@ -240,14 +247,9 @@ export async function writeMaster(folder: string, files: MasterFiles): Promise<v
   putPair(pki, into, "peer", keys.peer);
   // Made in any case, so that TLS for clients can be switched on later.
   put(into, "ca.crt", authority.cert);
-  const hosts = [master.host, master.name];
-  const server = await pki.issueServerCertificate(authority, { commonName: master.name, hosts });
   putPair(pki, into, "server", server);
-  const client = { commonName: `kube-apiserver-${master.name}` };
-  // An authority for each master's own clients: the certificate of one opens no other master.
-  const own = await pki.createAuthority(clientsAuthorityOf(master.name), authority.another());
   putPair(pki, join(folder, AUTHORITY_FOLDER), `clients-of-${master.name}`, own);
-  putPair(pki, into, "apiserver-client", await pki.issueClientCertificate(own, client));
+  putPair(pki, into, "apiserver-client", ofClient);
   put(into, "clients.crt", own.cert + authority.cert);
   writeFirstStartMark(into);
 }
