@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import {
+import fs, {
   copyFileSync,
   mkdtempSync,
   readdirSync,
@@ -8,6 +8,7 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -227,4 +228,22 @@ test("a token that stops signing leaves no half master, which would keep all cer
   const [master, keys] = [deploymentOf(1).masters[0]!, await createMasterKeys("cp1")];
   await assert.rejects(writeMaster(folder, { master, keys, authority, clientTls: true }), /wrong PIN/);
   assert.deepEqual(readdirSync(folder), []);
+});
+
+test("all that a master begins with is on the disk before it can be made a member", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-deployment-"));
+  const synced = new Set<number>();
+  const { mock } = context.mock.method(fs, "fsyncSync", (fd: number) => synced.add(fs.fstatSync(fd).ino));
+  syncBuiltinESMExports();
+  context.after(() => {
+    mock.restore();
+    syncBuiltinESMExports();
+    rmSync(folder, { recursive: true });
+  });
+  await writeDeployment(folder, deploymentOf(4));
+  const paths = [".", ...readdirSync(folder, { recursive: true, encoding: "utf8" })];
+  // Of the mark only the name counts.
+  const isLost = (path: string) =>
+    !path.endsWith("first-start") && !synced.has(statSync(join(folder, path)).ino);
+  assert.deepEqual(paths.filter(isLost), []);
 });

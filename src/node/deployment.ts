@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { Document, parse } from "yaml";
 import { OPERATORS } from "../gateway/client-name.ts";
 import { soleOperator } from "../replica/signed-change.ts";
+import { syncDirectory } from "../storage/log-segment.ts";
 import { certificateFingerprint } from "../transport/identity.ts";
 import { formatAddress, formatEndpoint, isLoopback } from "./address.ts";
 import type { Authority } from "./authority.ts";
@@ -159,6 +160,7 @@ export async function writeDeployment(folder: string, deployment: Deployment): P
   const authority = await writeOperator(folder, operator);
   // The folders of masters go to their hosts, and what an operator signs is for one cluster.
   put(join(folder, OPERATOR_FOLDER), GENESIS_FILE, formatGenesis(genesis));
+  syncDirectory(join(folder, OPERATOR_FOLDER));
   for (const [index, master] of deployment.masters.entries()) {
     await writeMaster(folder, { master, keys: keys[index]!, genesis, authority, ...deployment });
   }
@@ -174,6 +176,7 @@ export async function writeOperator(folder: string, operator: IdentityKey): Prom
   const admin = newFolder(folder, ADMIN_FOLDER);
   put(admin, "ca.crt", authority.cert);
   putPair(pki, admin, "client", await pki.issueClientCertificate(authority, ADMIN_SUBJECT));
+  for (const path of [admin, join(folder, OPERATOR_FOLDER)]) syncDirectory(path);
   return authority;
 }
 
@@ -252,6 +255,8 @@ export async function writeMaster(folder: string, files: MasterFiles): Promise<v
   putPair(pki, into, "apiserver-client", ofClient);
   put(into, "clients.crt", own.cert + authority.cert);
   writeFirstStartMark(into);
+  // The cluster may count on this master a moment later.
+  for (const path of [into, join(folder, AUTHORITY_FOLDER), folder]) syncDirectory(path);
 }
 
 export function newFolder(parent: string, name: string): string {
@@ -260,7 +265,7 @@ export function newFolder(parent: string, name: string): string {
 }
 
 function put(folder: string, name: string, text: string): void {
-  writeFileSync(join(folder, name), text, { flag: "wx" });
+  writeFileSync(join(folder, name), text, { flag: "wx", flush: true });
 }
 
 function putPair(pki: Pki, folder: string, name: string, { key, cert }: KeyAndCertificate): void {
