@@ -326,26 +326,31 @@ test("a backup goes on where the state shrinks while it is read", async (context
   await backup(context, [newPath()], { ...large, signedState });
 });
 
-test("a backup goes on where the state is replaced before all of its tree is read", async (context) => {
-  const chunks = many(12, new Uint8Array(2 ** 17 + 1));
-  let [cid, nodesLeft] = [0, 0];
-  let state: Answers;
-  const signedState: Answers["signedState"] = (request, url) => {
-    const [part] = (request.parts ?? []) as string[];
-    if (part === undefined) [state, nodesLeft] = [withState({ cid: ++cid, chunks, hasNodes: true }), 8];
-    else if (decodeRequest(fromByteString(part))?.type === "node" && --nodesLeft < 0) return {};
-    return state.signedState!(request, url);
-  };
-  const endpoints = [await master(context, { signState: () => ({ instance: 1 }), signedState })];
-  const fetched = await fetchSignedState({
-    target: { endpoints, tls: {}, timeoutMs: 60_000 },
-    membership: begin.membership,
-    rateBytes: 2 ** 30,
-    write: () => 0,
-    progress: () => {},
+for (const [where, chunks, callsMax] of [
+  ["before all of its tree is read", many(40, new Uint8Array(2 ** 17 + 1)), 2],
+  ["often, and is so old that each key has a node of its own", many(1000, new Uint8Array(4)), 8],
+] as const) {
+  test(`a backup goes on where the state is replaced ${where}`, async (context) => {
+    let [cid, callsLeft] = [0, 0];
+    let state: Answers;
+    const signedState: Answers["signedState"] = (request, url) => {
+      const [part] = (request.parts ?? []) as string[];
+      if (part === undefined)
+        [state, callsLeft] = [withState({ cid: ++cid, chunks, hasNodes: true }), callsMax];
+      else if (decodeRequest(fromByteString(part))?.type === "node" && --callsLeft < 0) return {};
+      return state.signedState!(request, url);
+    };
+    const endpoints = [await master(context, { signState: () => ({ instance: 1 }), signedState })];
+    const fetched = await fetchSignedState({
+      target: { endpoints, tls: {}, timeoutMs: 60_000 },
+      membership: begin.membership,
+      rateBytes: 2 ** 30,
+      write: () => 0,
+      progress: () => {},
+    });
+    assert.equal(fetched.chunks.length, chunks.length);
   });
-  assert.equal(fetched.chunks.length, chunks.length);
-});
+}
 
 test("a recovery leaves out and names a host that has another cluster", async (context) => {
   const old = { status: () => ({ header: { cluster_id: 5n, revision: 9 }, raftAppliedIndex: 9 }) };

@@ -12,7 +12,14 @@ import { BackupFileError, isChunk, type StoredChunk, signedCheckpoint } from "..
 import { NodeHasher } from "../node/crypto.ts";
 import { encodeRequest } from "../replica/state-requests.ts";
 import type { TransferRequest } from "../store/state-transfer.ts";
-import { type Child, decodeManifest, decodeMisc, decodeNode, rootHash } from "../store/state-tree.ts";
+import {
+  type Child,
+  decodeManifest,
+  decodeMisc,
+  decodeNode,
+  NODE_CHILDREN,
+  rootHash,
+} from "../store/state-tree.ts";
 import { BackupPace, BackupProgress } from "./backup-pace.ts";
 import { CommandError } from "./exit-code.ts";
 import type { Target } from "./target.ts";
@@ -26,6 +33,8 @@ const RANKED_WITHIN_MS = 3_000;
 const REQUESTS_AT_ONCE = 4;
 /** Small chunks are asked for together, up to this size: all writers wait while a master reads, hashes and sends an answer. */
 const TOGETHER_MAX_BYTES = 256 * 1024;
+/** What a node has for each child, and no more beside them. */
+const CHILD_SIZE_BYTES = 56;
 /** Half of what a master keeps of chunks that it has read: with more it reads and hashes a whole chunk again for each of its parts. */
 const AT_ONCE_MAX_BYTES = 8 * 2 ** 20;
 /** The masters sign the time with the state. This machine's clock may be off by so much. */
@@ -120,8 +129,8 @@ class Fetch {
   readonly #written: Map<number, StoredChunk>;
   readonly #pace: BackupPace;
   readonly #progress = new BackupProgress();
-  /** Those of the last whole tree and all since, by their hashes: the next one has most of them, too. */
-  #nodes = new Map<string, Uint8Array>();
+  /** The children of the last whole tree's nodes and of all since, by their hashes: the next one has most of them, too. */
+  #nodes = new Map<string, readonly Child[]>();
   /** Of the last round, as it was signed. */
   #cid = -1;
   #isOver = false;
@@ -190,26 +199,39 @@ class Fetch {
       );
     }
     let { level, nodes } = manifest.top;
-    const seen = new Map<string, Uint8Array>();
+    const seen = new Map<string, readonly Child[]>();
     for (; level > 0; level--) {
-      const below: Child[] = [];
-      await inOrder(
-        nodes,
-        async ({ number, hash }) =>
-          this.#nodes.get(toHex(hash)) ?? this.#part(instance, { type: "node", level, number }),
-        ({ number, hash }, bytes) => {
-          if (!equalBytes(hasher.hash(bytes), hash))
-            throw new BackupFileError("shows another state than was signed");
-          seen.set(toHex(hash), bytes);
-          // At once: a large tree may take longer than one state is handed out.
-          this.#nodes.set(toHex(hash), bytes);
-          for (const child of decodeNode(level, number, bytes)) below.push(child);
-        },
-      );
-      nodes = below;
+      const names = nodes.map(({ hash }) => toByteString(hash));
+      const missing = nodes.filter((_, i) => !this.#nodes.has(names[i]!));
+      await this.#open(instance, level, missing);
+      nodes = names.flatMap((name) => {
+        const children = this.#nodes.get(name)!;
+        seen.set(name, children);
+        return children;
+      });
     }
     this.#nodes = seen;
     return { instance, certificate, root, signatures: signatures.length, misc: manifest.misc, leaves: nodes };
+  }
+
+  /** Many in one answer: in an old state each key may have a node of its own. */
+  async #open(instance: number, level: number, nodes: readonly Child[]): Promise<void> {
+    await inOrder(
+      together(nodes, ({ rowCount }) => CHILD_SIZE_BYTES * (1 + Math.min(rowCount, NODE_CHILDREN))),
+      (some) =>
+        this.#parts(
+          instance,
+          some.map(({ number }) => ({ type: "node", level, number })),
+        ),
+      (some, contents) => {
+        for (const [i, { number, hash }] of some.entries()) {
+          if (!equalBytes(hasher.hash(contents[i]!), hash))
+            throw new BackupFileError("shows another state than was signed");
+          // At once: a large tree may take longer than one state is handed out.
+          this.#nodes.set(toByteString(hash), decodeNode(level, number, contents[i]!));
+        }
+      },
+    );
   }
 
   async #certificate(after: number): Promise<{ instance: number; certificate: Uint8Array }> {
@@ -233,7 +255,7 @@ class Fetch {
     progress.noteState(sizeOf(leaves), sizeOf(wanted));
     this.#pace.noteNeeded(progress.neededBytes, performance.now());
     await inOrder(
-      together(wanted),
+      together(wanted, ({ sizeBytes }) => sizeBytes),
       (leaves) => this.#some(instance, leaves),
       (leaves, contents) => {
         for (const [i, leaf] of leaves.entries()) {
@@ -285,16 +307,16 @@ function sizeOf(leaves: readonly Child[]): number {
 }
 
 /** Small ones in groups, each for one answer. */
-function together(leaves: readonly Child[]): Child[][] {
+function together(parts: readonly Child[], sizeBytesOf: (part: Child) => number): Child[][] {
   const groups: Child[][] = [];
   let leftBytes = 0;
-  for (const leaf of leaves) {
-    if (groups.length === 0 || leaf.sizeBytes > leftBytes) {
+  for (const part of parts) {
+    if (groups.length === 0 || sizeBytesOf(part) > leftBytes) {
       groups.push([]);
       leftBytes = TOGETHER_MAX_BYTES;
     }
-    groups.at(-1)!.push(leaf);
-    leftBytes -= leaf.sizeBytes;
+    groups.at(-1)!.push(part);
+    leftBytes -= sizeBytesOf(part);
   }
   return groups;
 }

@@ -147,7 +147,7 @@ export function withState({
     signature: signerOf(member).sign(checkpointStatement(begin.membership.digest, cid, root)),
   }));
   const decision = { cid, regency: 1, digest: root, accepts: [] };
-  const content = ([part]: string[]) => {
+  const content = (part: string | undefined) => {
     if (part === undefined) return encodeCertified({ certificate: { cid, root, signatures }, decision });
     const request = decodeRequest(fromByteString(part));
     if (request?.type === "node") return node(request.number);
@@ -157,9 +157,11 @@ export function withState({
   };
   return {
     signState: () => ({ instance: cid }),
-    signedState: ({ parts = [] }) => ({
+    signedState: ({ parts = [undefined] }) => ({
       instance: cid,
-      contents: [Buffer.from(content(parts as string[])).toString("latin1")],
+      contents: (parts as (string | undefined)[]).map((part) =>
+        Buffer.from(content(part)).toString("latin1"),
+      ),
     }),
   };
 }
