@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
-import { createServer, type Http2Server, type ServerHttp2Session } from "node:http2";
+import { type ClientHttp2Stream, createServer, type Http2Server, type ServerHttp2Session } from "node:http2";
 import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
@@ -43,6 +44,21 @@ test("calls at the same time share one connection, and a call after its end open
     return put();
   });
   assert.equal(next, 2);
+});
+
+test("a connection whose stream ids run out, as after six days at 2,000 calls a second, gives way to another", async (context) => {
+  const server = createServer((request, response) => {
+    request.resume();
+    response.writeHead(200, { "grpc-status": 0 }).end(encodeFrame(rpcs.put.response, {}));
+  });
+  const client = await clientOf(server, context);
+  const age = (message: unknown) => {
+    const { session } = (message as { stream: ClientHttp2Stream }).stream;
+    (session as unknown as { setNextStreamID(id: number): void }).setNextStreamID(2 ** 31 - 9);
+  };
+  subscribe("http2.client.stream.created", age);
+  await client.call(rpcs.put, { key: "k" }).finally(() => unsubscribe("http2.client.stream.created", age));
+  for (let i = 0; i < 10; i++) await client.call(rpcs.put, { key: "k" });
 });
 
 test("who closes a connection that is on its way has none", async (context) => {

@@ -50,6 +50,8 @@ const SENT = { mayBeDone: true };
 const RESPONSE_LIMIT_BYTES = 16 * 2 ** 20;
 /** Beside its timeout a request has the time that a slow link takes to send it. */
 const SLOW_LINK_BYTES_PER_MS = 100;
+/** Half of all. When none is left Node refuses every further call, and keeps the connection. */
+const STREAM_ID_MAX = 2 ** 30;
 
 /** How a member is, by its own word. */
 export interface MemberStatus {
@@ -107,6 +109,8 @@ export class EtcdClient {
 
   #connected(): Promise<ClientHttp2Session> {
     const session = this.#session;
+    // Calls that are under way there go on to their end.
+    if ((session?.state.nextStreamID ?? 0) > STREAM_ID_MAX) session?.close();
     if (session !== undefined && !session.closed && !session.destroyed) return Promise.resolve(session);
     this.#opening ??= this.#open().finally(() => {
       this.#opening = undefined;
