@@ -8,11 +8,13 @@ import {
   MAX_OPERATIONS_PER_BUNDLE,
   POOL_SIZE_BYTES_PER_ORIGIN,
 } from "../base/limits.ts";
+import { rollCall } from "../replica/state-requests.ts";
 import { testHasher } from "../replica/testing/cluster.ts";
 import { Solo } from "../replica/testing/solo.ts";
 import { BundlePool } from "./bundle-pool.ts";
 import type { Core } from "./core.ts";
 import { type DecidedInstance, decodeMessage, encodeMessage } from "./messages.ts";
+import { CAPACITY_UNITS } from "./work-budget.ts";
 
 const LEADER = 0;
 /** It leads regency 4. */
@@ -63,6 +65,12 @@ test("so are two that take turns at the end of a full pool", () => {
   const pair = [bundle(count + 3, 1), bundle(count + 2, 30_000)];
   for (let i = 0; i < 1_100; i++) solo.receive(LIAR, ...pair);
   assert.ok(solo.complaints.includes(`${LIAR}: causes too much work`));
+});
+
+test("a member may ask for thousands of small parts of a state a second: an old one has some for each key", () => {
+  const solo = new Solo({ self: 1 });
+  for (let i = 0; i < 3 * CAPACITY_UNITS; i++) solo.receive(2, rollCall(i));
+  assert.deepEqual(solo.complaints, []);
 });
 
 test("a bundle just short of what a unit pays for costs nearly one", (context) => {

@@ -17,7 +17,8 @@ const COSTS_NOTHING: ReadonlySet<Message["type"]> = new Set([
  * out, or an origin, has to ask for parts in every instance.
  */
 const ANSWER_UNITS: Partial<Record<Message["type"], number>> = {
-  stateRequest: 1,
+  // What is read for it is paid apart (replica/state-server.ts). An old state has a part or two for each key.
+  stateRequest: 0.25,
   decisionsRequest: 1,
   acceptRequest: 1,
   // Its certificate has the votes of an old instance unpacked (vote-archive.ts).

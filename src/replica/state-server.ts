@@ -5,7 +5,7 @@
  */
 import { ANSWER_BYTES_PER_UNIT, DEAR_BYTES_PER_UNIT } from "../consensus/costs.ts";
 import { encodeMessage, type Message } from "../consensus/messages.ts";
-import type { WorkBudget } from "../consensus/work-budget.ts";
+import { UNITS_PER_SECOND, type WorkBudget } from "../consensus/work-budget.ts";
 import { EngineCorruptError } from "../store/engine.ts";
 import type { TransferRequest } from "../store/state-transfer.ts";
 import type { Store } from "../store/store.ts";
@@ -127,7 +127,9 @@ export class StateServer {
     // A liar could else have the same ones copied, encrypted and written all the time.
     if (reply.length > 0 && !this.#given.add(to, cid, request, turn.monotonicMs)) {
       this.#budget.charge(to, reply.length / DEAR_BYTES_PER_UNIT);
-      this.#logBudget?.charge(to, reply.length / DEAR_BYTES_PER_UNIT);
+      // A second of debt at most: one that has begun its transfer anew needs decisions next.
+      if (this.#logBudget !== undefined && this.#logBudget.left(to, turn.monotonicMs) > -UNITS_PER_SECOND)
+        this.#logBudget.charge(to, reply.length / DEAR_BYTES_PER_UNIT);
     }
     this.#answeredAtMs.set(to, turn.monotonicMs);
     return units;
