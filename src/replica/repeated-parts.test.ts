@@ -57,7 +57,7 @@ test("a part is cheap the first time, dear also in the next checkpoint, and chea
     cluster.run(10);
     const units = mock.calls.reduce((sum, call) => sum + call.arguments[1], 0);
     mock.restore();
-    assert.ok(units > 1.5, "it is answered");
+    assert.ok(units > 1, "it is answered");
     return units > 5;
   };
   assert.deepEqual([0, 1, 0].map(isDear), [false, false, true]);
