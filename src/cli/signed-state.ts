@@ -13,6 +13,7 @@ import { NodeHasher } from "../node/crypto.ts";
 import { encodeRequest } from "../replica/state-requests.ts";
 import type { TransferRequest } from "../store/state-transfer.ts";
 import {
+  CHILD_SIZE_BYTES,
   type Child,
   decodeManifest,
   decodeMisc,
@@ -33,8 +34,6 @@ const RANKED_WITHIN_MS = 3_000;
 const REQUESTS_AT_ONCE = 4;
 /** Small chunks are asked for together, up to this size: all writers wait while a master reads, hashes and sends an answer. */
 const TOGETHER_MAX_BYTES = 256 * 1024;
-/** What a node has for each child, and no more beside them. */
-const CHILD_SIZE_BYTES = 56;
 /** Half of what a master keeps of chunks that it has read: with more it reads and hashes a whole chunk again for each of its parts. */
 const AT_ONCE_MAX_BYTES = 8 * 2 ** 20;
 /** The masters sign the time with the state. This machine's clock may be off by so much. */

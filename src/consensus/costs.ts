@@ -65,12 +65,12 @@ export function chargeMessage(
   answeredSizeBytes: number,
 ): void {
   const units = ANSWER_UNITS[message.type];
-  const long =
-    answeredSizeBytes / (message.type === "valueRequest" ? DEAR_BYTES_PER_UNIT : ANSWER_BYTES_PER_UNIT);
+  const isDear = message.type === "valueRequest";
+  const long = answeredSizeBytes / (isDear ? DEAR_BYTES_PER_UNIT : ANSWER_BYTES_PER_UNIT);
   // What is rounded off must not be more than the question costs.
   const answer = units === undefined ? 0 : Math.max(units + Math.floor(long), long);
   // Else it could have as much again of bundles and decisions. Values never wait for that budget.
-  if (message.type === "valueRequest") core.logBudget.charge(from, long);
+  if (isDear) core.logBudget.charge(from, long);
   const asked = message.type === "bundleRequest" ? message.digests.length * ASKED_BUNDLE_UNITS : 0;
   if (isAlwaysHeard(core, from, message.type)) core.budget.chargeWithoutDebt(from, signatures);
   else core.budget.charge(from, signatures + answer + asked);

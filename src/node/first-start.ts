@@ -33,7 +33,7 @@ export function writeFirstStartMark(folder: string): string {
 }
 
 /** Whether the master of this config file is new: no start has used up the mark, and nothing says that there was one. */
-export function isBeforeFirstStart(configFolder: string, dataDir: string): boolean {
+function isBeforeFirstStart(configFolder: string, dataDir: string): boolean {
   return existsSync(join(configFolder, MARK_FILE)) && !hasIncarnation(dataDir);
 }
 

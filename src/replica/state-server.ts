@@ -126,10 +126,11 @@ export class StateServer {
     this.#budget.charge(to, units);
     // A liar could else have the same ones copied, encrypted and written all the time.
     if (reply.length > 0 && !this.#given.add(to, cid, request, turn.monotonicMs)) {
-      this.#budget.charge(to, reply.length / DEAR_BYTES_PER_UNIT);
+      const repeatUnits = reply.length / DEAR_BYTES_PER_UNIT;
+      this.#budget.charge(to, repeatUnits);
       // A second of debt at most: one that has begun its transfer anew needs decisions next.
       if (this.#logBudget !== undefined && this.#logBudget.left(to, turn.monotonicMs) > -UNITS_PER_SECOND)
-        this.#logBudget.charge(to, reply.length / DEAR_BYTES_PER_UNIT);
+        this.#logBudget.charge(to, repeatUnits);
     }
     this.#answeredAtMs.set(to, turn.monotonicMs);
     return units;

@@ -16,6 +16,8 @@ import { TOP_NODES_MAX } from "../base/limits.ts";
 
 export const CHUNK_ROWS = 64;
 export const NODE_CHILDREN = 256;
+/** What a node has for each child; beside them it has less than for one. */
+export const CHILD_SIZE_BYTES = 56;
 /** The highest level of nodes; leaves are level 0. */
 export const TOP_LEVEL = 4;
 /** Work on the digest is counted in records: so many bytes are as much as one. */
@@ -119,7 +121,7 @@ function countRows(bytes: Uint8Array): number {
 
 /** Canonical bytes of a node: its children, ascending. */
 export function encodeNode(level: number, number: number, children: readonly Child[]): Uint8Array {
-  const writer = new Writer(32 + children.length * 56).raw(NODE_DOMAIN).u8(level).u53(number);
+  const writer = new Writer(32 + children.length * CHILD_SIZE_BYTES).raw(NODE_DOMAIN).u8(level).u53(number);
   return writeChildren(writer, children).finish();
 }
 
@@ -151,7 +153,7 @@ export function nodeOf(hasher: Hasher, number: number, children: readonly Child[
 }
 
 export function encodeManifest(manifest: Manifest): Uint8Array {
-  const writer = new Writer(64 + manifest.misc.length + manifest.top.nodes.length * 56);
+  const writer = new Writer(64 + manifest.misc.length + manifest.top.nodes.length * CHILD_SIZE_BYTES);
   writer.raw(ROOT_DOMAIN).bytes(manifest.misc).u8(manifest.top.level);
   return writeChildren(writer, manifest.top.nodes).finish();
 }
