@@ -125,11 +125,15 @@ export class EtcdProcess {
     this.#child = child;
     let said = "";
     // Before anything can throw: an error that nobody hears of ends the master.
-    child.once("error", (error) => {
+    child.on("error", (error) => {
       said = error.message;
     });
+    // One that the system has refused has no id, and may have no pipe.
+    await once(child, "spawn").catch(() => {
+      throw new EtcdProcessError(`${this.#program} does not start: ${said}`);
+    });
     endWithThisProcess(child);
-    writeFileSync(join(this.#folder, "pid"), String(child.pid ?? ""));
+    writeFileSync(join(this.#folder, "pid"), String(child.pid));
     child.stderr.on("data", (chunk: Buffer) => {
       said = (said + chunk.toString()).slice(-2_000);
     });
@@ -172,7 +176,6 @@ export class EtcdProcess {
  * pipe from here. Where there is none, as in the image, the end of the container does the same, or the next start.
  */
 function endWithThisProcess(child: ChildProcess): void {
-  if (child.pid === undefined) return;
   const guard = spawn("/bin/sh", ["-c", `read -r _; kill -KILL ${child.pid}`], {
     stdio: ["pipe", "ignore", "ignore"],
   });

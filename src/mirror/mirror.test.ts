@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { promisify } from "node:util";
 import { NodeHasher } from "../node/crypto.ts";
+import { withFilesLeft } from "../node/few-files.fixture.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Store } from "../store/store.ts";
 import { Mirror } from "./mirror.ts";
@@ -26,19 +25,16 @@ test("a master goes on where its etcd can write nothing", async (context) => {
   assert.equal(said, "the etcd beside this master does not follow");
 });
 
-test("a master goes on where no file is left to start its etcd with", async (context) => {
-  const folder = mkdtempSync(join(tmpdir(), "kmmr-mirror-"));
-  context.after(() => rmSync(folder, { recursive: true }));
-  const script = `
-    import { openSync } from "node:fs";
-    import { EtcdProcess } from ${JSON.stringify(new URL("./etcd-process.ts", import.meta.url))};
-    const { stdout } = process;
-    try { for (;;) openSync("/dev/null"); } catch {}
-    await new EtcdProcess("/bin/true", ${JSON.stringify(folder)}).start().catch((error) => stdout.write(error.message));`;
-  const limited = 'ulimit -n 128 && exec "$0" --input-type=module -e "$1"';
-  const { stdout } = await promisify(execFile)("sh", ["-c", limited, process.execPath, script]);
-  assert.match(stdout, /EMFILE/);
-});
+// With one file left that of the process id can be written, but no pipe be made.
+for (const left of [0, 1]) {
+  test(`a master goes on where no file is left to start its etcd with: ${left} free`, async (context) => {
+    const folder = mkdtempSync(join(tmpdir(), "kmmr-mirror-"));
+    context.after(() => rmSync(folder, { recursive: true }));
+    const start = `new loaded.EtcdProcess("/bin/true", ${JSON.stringify(folder)}).start()`;
+    const said = await withFilesLeft(left, new URL("./etcd-process.ts", import.meta.url), start);
+    assert.match(said, /EtcdProcessError: .* does not start: .*EMFILE/);
+  });
+}
 
 test("log and metric tell of a copy that is behind, the log once, and not of one that is only busy", async (context) => {
   context.mock.timers.enable({ apis: ["setInterval"] });

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { LmdbEngine } from "../storage/lmdb-engine.ts";
 import { Table } from "../store/engine.ts";
+import { withFilesLeft } from "./few-files.fixture.ts";
 import { copyTable } from "./state-copy.ts";
 
 const COUNT = 12;
@@ -23,4 +24,12 @@ test("large rows are copied few at a time, and all of them", async (context) => 
   await copyTable(Table.meta, from, to);
   for (const { result } of mock.calls) assert.ok(result!.length <= 4, `${result!.length} rows at once`);
   for (let i = 0; i < COUNT; i++) assert.equal(to.get(Table.meta, Uint8Array.of(i))?.at(-1), i);
+});
+
+test("a state is not judged where no file is left to start its reader with", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-state-copy-"));
+  context.after(() => rmSync(folder, { recursive: true }));
+  const copy = `loaded.copyState(${JSON.stringify(join(folder, "state"))})`;
+  const said = await withFilesLeft(0, new URL("./state-copy.ts", import.meta.url), copy);
+  assert.match(said, /"state":"unknown".*EMFILE/);
 });

@@ -66,7 +66,8 @@ function runCopier(folders: readonly string[], timeoutMs: number): Promise<CopyR
       stdio: ["ignore", "ignore", "pipe"],
     });
     let said = "";
-    child.stderr.on("data", (text) => {
+    // There is no pipe where no file was left for it: the error follows.
+    child.stderr?.on("data", (text) => {
       said = `${said}${text}`.slice(0, 1000);
     });
     let isLate = false;
