@@ -134,3 +134,18 @@ test("the next short answer goes on as soon as the one before it is read", () =>
   a.forget(first);
   assert.ok(isWoken);
 });
+
+test("the many pages of one client are made one by one, beside another one's that is never read", () => {
+  const { connect } = connections(1024);
+  const [slow, other] = [connect("slow", "slow"), connect("other", "other")];
+  const [first, second] = [{}, {}];
+  const mayGrow = (answer: object, sizeMib = 5) => other.mayGrow(answer, sizeMib * MIB, () => {});
+  slow.mayGrow({}, 5 * MIB, () => {});
+  slow.add(5 * MIB);
+  other.add(260 * MIB);
+  assert.deepEqual([mayGrow(first), mayGrow(second)], [true, false]);
+  assert.equal(mayGrow(first, 200), false, "what is longer than a page waits");
+  for (const name of ["third", "fourth"]) connect(name, name).add(320 * MIB);
+  assert.equal(mayGrow(first), false, "not where that could cost somebody a connection");
+  for (const answer of [first, second]) other.forget(answer);
+});

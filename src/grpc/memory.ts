@@ -84,12 +84,14 @@ class Account implements ClientShare {
   }
 
   /** Whether there is room for this answer to grow, here and above. */
-  hasRoomFor(answer: object): boolean {
+  hasRoomFor(answer: object, fitsPage: boolean): boolean {
     let below: Account = this;
     for (let each: Account | undefined = this; each !== undefined; below = each, each = each.parent) {
       if (!each.#isFull || each.#isOldest(answer)) continue;
-      // A client that holds little does not wait until another one has read its answers.
-      const passes = each.parent === undefined && !below.#isFull && (each.leavesMargin(0) || each.#hasHog);
+      // A client that holds little does not wait until another one has read its answers. Nor does a page: what its
+      // client holds may be other pages that wait, and then never gets less.
+      if (each.parent !== undefined) return false;
+      const passes = each.leavesMargin(0) ? fitsPage || !below.#isFull : !below.#isFull && each.#hasHog;
       if (!passes || !below.#isOldest(answer)) return false;
     }
     return true;
@@ -171,7 +173,9 @@ export class ConnectionMemory extends Account {
    */
   isTooLong(answer: object, sizeBytes: number, countedBytes: number): boolean {
     return (
-      sizeBytes >= SHORT_ANSWER_BYTES && !this.canTake(sizeBytes - countedBytes) && this.hasRoomFor(answer)
+      sizeBytes >= SHORT_ANSWER_BYTES &&
+      !this.canTake(sizeBytes - countedBytes) &&
+      this.hasRoomFor(answer, sizeBytes <= this.pageSizeBytesMax)
     );
   }
 
@@ -188,7 +192,7 @@ export class ConnectionMemory extends Account {
     if (sizeBytes < TINY_ANSWER_BYTES) return true;
     // One that has shrunk stays long: the oldest short one may have become long, and wait for it.
     const isShort = sizeBytes < SHORT_ANSWER_BYTES && !this.answers.has(answer);
-    const hasRoom = () => (isShort ? this.#admitsShort(answer) : this.#admitsLong(answer));
+    const hasRoom = () => (isShort ? this.#admitsShort(answer) : this.#admitsLong(answer, sizeBytes));
     if (hasRoom()) return true;
     this.#memory.wait(answer, hasRoom, wake);
     return false;
@@ -201,10 +205,10 @@ export class ConnectionMemory extends Account {
     return oldest === answer;
   }
 
-  #admitsLong(answer: object): boolean {
+  #admitsLong(answer: object, sizeBytes: number): boolean {
     for (let each: Account | undefined = this; each !== undefined; each = each.parent)
       each.answers.add(answer);
-    return this.hasRoomFor(answer);
+    return this.hasRoomFor(answer, sizeBytes <= this.pageSizeBytesMax);
   }
 
   forget(answer: object): void {
