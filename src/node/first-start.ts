@@ -49,7 +49,12 @@ export function clusterLineOf(clusterId: bigint): string {
 
 /** Whether the next start in this cluster counts as the first one, so that the master votes at once. Throws ConfigError. */
 export function isNewIn(cluster: string, configFolder: string, dataDir: string): boolean {
-  return isBeforeFirstStart(configFolder, dataDir) && startedIn(join(configFolder, RECORD_FILE)) !== cluster;
+  return isBeforeFirstStart(configFolder, dataDir) && !wasStartedIn(cluster, configFolder);
+}
+
+/** Whether the master of this config file was last started in this cluster, whatever became of its data. Throws ConfigError. */
+export function wasStartedIn(cluster: string, configFolder: string): boolean {
+  return startedIn(join(configFolder, RECORD_FILE)) === cluster;
 }
 
 export interface FirstStartOptions {

@@ -29,6 +29,7 @@ import { formatChange } from "./change-file.ts";
 import { NodeHasher, NodeSigner, NodeVerifier } from "./crypto.ts";
 import { writeDeployment } from "./deployment.ts";
 import { hashOfFile } from "./file-hash.ts";
+import { clusterLineOf, useFirstStartMark } from "./first-start.ts";
 import { formatGenesis, type Genesis } from "./genesis.ts";
 import { nextIncarnation } from "./incarnation.ts";
 import { genesisAfter, loadRecovery } from "./recovery.ts";
@@ -94,6 +95,17 @@ test("a recovery is loaded again after a master was started in between", async (
   assert.equal((await load()).root, root);
   const kept = `before-recovery-${genesis.clusterId.toString(16)}`;
   assert.deepEqual(readdirSync(dataDir).sort(), [kept, `${kept}-2`, "lock", "state"]);
+});
+
+test("a recovery is not loaded again where the data was removed after a start with it: that master would not vote", async (context) => {
+  const { genesis, view, own, dataDir, load } = await prepare(context);
+  const cluster = clusterLineOf(genesisAfter(genesis, view, 2 ** 31, 1n).clusterId);
+  const votesAtOnce = () =>
+    useFirstStartMark({ configFolder: own, dataDir, logFolder: join(dataDir, "log"), cluster });
+  await load();
+  assert.ok(votesAtOnce());
+  rmSync(dataDir, { recursive: true });
+  assert.match(String(await load().then(votesAtOnce, String)), /has been started with it already/);
 });
 
 test("no recovery is loaded that leaves out a view which the master knows, also after its state was set aside", async (context) => {

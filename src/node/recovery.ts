@@ -22,7 +22,7 @@ import type { SignedChange } from "../replica/signed-change.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { parseChange } from "./change-file.ts";
 import { hashOfOpenFile } from "./file-hash.ts";
-import { writeFirstStartMark } from "./first-start.ts";
+import { clusterLineOf, wasStartedIn, writeFirstStartMark } from "./first-start.ts";
 import { replaceFile } from "./folder.ts";
 import { formatGenesis, type Genesis, parseGenesis } from "./genesis.ts";
 import { hasIncarnation } from "./incarnation.ts";
@@ -147,7 +147,7 @@ async function load(files: OpenRecovery, { configFile, progress }: LoadOptions):
     const keptFile = join(configFolder, KEPT_GENESIS);
     const next = parseGenesis(files.genesis);
     const isAgain = present.clusterId === next.clusterId;
-    if (isAgain && hasIncarnation(dataDir))
+    if (isAgain && (hasIncarnation(dataDir) || wasStartedIn(clusterLineOf(next.clusterId), configFolder)))
       throw new RestoreError(`${name} has been started with it already`);
     const before = isAgain ? parseGenesis(readFileSync(keptFile, "utf8")) : present;
     const aside = readdirSync(dataDir).filter((entry) => entry.startsWith(asideName(before.clusterId)));
