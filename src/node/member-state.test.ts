@@ -201,6 +201,14 @@ describe("the state of a member", () => {
     assert.deepEqual(lines, []);
   });
 
+  test("the half copy that such a start has left does not stay on the disk", async () => {
+    const dataDir = await written("half-copied");
+    new StateMark(dataDir).examining();
+    mkdirSync(join(dataDir, "state-copy"));
+    await (await open(dataDir)).close();
+    assert.deepEqual(readdirSync(dataDir), ["state"]);
+  });
+
   test("a death counts also where the process has lived long, up to a day", async (context) => {
     const dataDir = await written("long");
     context.mock.timers.enable({ apis: ["setTimeout"] });

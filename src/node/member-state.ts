@@ -11,7 +11,7 @@ import { syncDirectory } from "../storage/log-segment.ts";
 import { EngineCorruptError } from "../store/engine.ts";
 import { installStaged } from "../store/staging.ts";
 import type { Logger } from "./logger.ts";
-import { copyState } from "./state-copy.ts";
+import { copyOf, copyState } from "./state-copy.ts";
 import { StateMark } from "./state-mark.ts";
 
 /** Folder of the state in the data directory. */
@@ -57,6 +57,7 @@ export async function openState<T>(
     mark.examining();
     await examine(options, mark);
   } else {
+    rmSync(copyOf(join(dataDir, STATE_FOLDER)), { recursive: true, force: true });
     mark.opening();
   }
   try {

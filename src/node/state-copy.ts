@@ -28,12 +28,17 @@ export interface CopyResult {
   readonly reason: string;
 }
 
+/** Where the copy of a state is made, and stays if this process is ended meanwhile. */
+export function copyOf(folder: string): string {
+  return `${folder}-copy`;
+}
+
 /**
  * Puts a copy of all rows in the place of the state's file: the rows were checked, and the structure around them is new.
  * What cannot be read is left as it is, and so is everything where there is no room for a copy. Nobody has the state open.
  */
 export async function copyState(folder: string): Promise<CopyResult> {
-  const copy = `${folder}-copy`;
+  const copy = copyOf(folder);
   rmSync(copy, { recursive: true, force: true });
   const sizeBytes = statSync(join(folder, DATA_FILE), { throwIfNoEntry: false })?.size ?? 0;
   const timeoutMs = TIMEOUT_MS + sizeBytes / SLOWEST_BYTES_PER_MS;
