@@ -61,6 +61,22 @@ test("a connection whose stream ids run out, as after six days at 2,000 calls a 
   for (let i = 0; i < 10; i++) await client.call(rpcs.put, { key: "k" });
 });
 
+test("no call fails that has been given the connection just before that gives way", async (context) => {
+  const server = createServer((request, response) => {
+    request.resume();
+    response.writeHead(200, { "grpc-status": 0 }).end(encodeFrame(rpcs.put.response, {}));
+  });
+  const client = await clientOf(server, context);
+  const put = () => client.call(rpcs.put, { key: "k" });
+  const age = (message: unknown) => {
+    const { session } = (message as { stream: ClientHttp2Stream }).stream;
+    (session as unknown as { setNextStreamID(id: number): void }).setNextStreamID(2 ** 30 - 1);
+  };
+  subscribe("http2.client.stream.created", age);
+  await put().finally(() => unsubscribe("http2.client.stream.created", age));
+  await Promise.all([put(), Promise.resolve().then(put), put()]);
+});
+
 test("who closes a connection that is on its way has none", async (context) => {
   // It takes connections and says nothing.
   const server = createTcpServer().listen(0, "127.0.0.1");

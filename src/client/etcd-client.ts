@@ -109,9 +109,9 @@ export class EtcdClient {
 
   #connected(): Promise<ClientHttp2Session> {
     const session = this.#session;
-    // Calls that are under way there go on to their end.
-    if ((session?.state.nextStreamID ?? 0) > STREAM_ID_MAX) session?.close();
-    if (session !== undefined && !session.closed && !session.destroyed) return Promise.resolve(session);
+    // Not before the calls have begun that were just given it. They go on to their end.
+    if ((session?.state.nextStreamID ?? 0) > STREAM_ID_MAX) setImmediate(() => session?.close());
+    else if (session !== undefined && !session.closed && !session.destroyed) return Promise.resolve(session);
     this.#opening ??= this.#open().finally(() => {
       this.#opening = undefined;
     });
