@@ -265,7 +265,8 @@ function chooseCollects(core: Core): readonly CheckedCollect[] | undefined {
       for (const value of lost) sought.push(value);
       return lost;
     },
-    ({ report }, value) => names(report, value),
+    // So few logged WRITEs bind nothing. One may be of a correct member that alone has come to that instance.
+    ({ report }, { cid, digestKey }) => claimFor(report.claims, cid)?.digestKey === digestKey,
   );
   core.change.sought = used === undefined ? sought : [];
   return used;

@@ -87,7 +87,7 @@ export function selectForInstance(
 /**
  * The reports that a leader goes by, of all that it has. A claim proves that a correct member once found the value right,
  * not that anybody still has it: that member may have restarted since, and the claim may be a faulty member's. Nobody could
- * vote for such a value, so the reports that name it are left out, and another value, or none, is bound by the others.
+ * vote for such a value, so the reports that claim it are left out, and another value, or none, is bound by the others.
  *
  * That is safe, because nothing is taken from the rule above: what it makes of ANY quorum of reports can be proposed, and a
  * value that was decided is bound in every one of them. And it gets stuck no more than before: a value in the reports of
@@ -100,14 +100,16 @@ export function withoutLostValues<Report, Lost>(
   reports: readonly Report[],
   quorum: number,
   lostIn: (reports: readonly Report[]) => readonly Lost[] | undefined,
-  names: (report: Report, lost: Lost) => boolean,
+  claims: (report: Report, lost: Lost) => boolean,
 ): readonly Report[] | undefined {
   let left = reports;
   while (left.length >= quorum) {
     const lost = lostIn(left);
     if (lost === undefined) return undefined;
     if (lost.length === 0) return left;
-    left = left.filter((report) => !lost.some((value) => names(report, value)));
+    const rest = left.filter((report) => !lost.some((value) => claims(report, value)));
+    if (rest.length === left.length) return undefined;
+    left = rest;
   }
   return undefined;
 }
