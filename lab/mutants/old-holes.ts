@@ -28,7 +28,11 @@ export const OLD_HOLES: readonly OldHole[] = [
     "A2, a value is bound that nobody has",
     "consensus/lost-value.test.ts",
     "a value that nobody has any more is not bound",
-    patch("consensus/leader-change.ts", "bound.filter((value) => !canBeHad(value))", "[]"),
+    patch(
+      "consensus/leader-change.ts",
+      "bound.filter((value) => !canBeHad(value) && !isTrusted(value))",
+      "[]",
+    ),
   ),
   hole(
     "A2b, a deceived leader stays",

@@ -49,6 +49,8 @@ export class LeaderChange {
    * It asks for those of the instance in progress.
    */
   sought: readonly { readonly cid: number; readonly digestKey: string }[] = [];
+  /** Whether it has waited for those, or for further reports, for half of the time that it has. */
+  isOverdue = false;
 
   /** A regency begins: what was gathered for it is of no use any more. */
   clear(): void {
@@ -56,6 +58,7 @@ export class LeaderChange {
     this.ownStopData = undefined;
     this.syncTurn = 0;
     this.sought = [];
+    this.isOverdue = false;
     this.stops.clear();
     this.neglects.clear();
     this.collects.clear();

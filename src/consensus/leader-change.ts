@@ -223,7 +223,8 @@ function trySync(core: Core): void {
   if (core.promises.regencySequence > core.disk.durableSequence) return;
   // A leader that restarted in this regency may have sent a SYNC already; it hands over instead.
   if (core.pen.isBurned(core.regency) || core.onProbation) return;
-  const used = chooseCollects(core);
+  const used =
+    chooseCollects(core, false) ?? (core.change.isOverdue ? chooseCollects(core, true) : undefined);
   if (used === undefined) return;
   const reports = used.map(({ report }) => report);
   const content = { authority: core.installed.authority!, collects: used.map(({ collect }) => collect) };
@@ -235,16 +236,25 @@ function trySync(core: Core): void {
   acceptSync(core, sync, reports, message);
 }
 
-/** The leader goes on with its SYNC when something has come that it lacked for it. */
+/** The leader goes on with its SYNC when something has come that it lacked for it, or half of its time is over. */
 export function resumeSync(core: Core): void {
   if (core.change.sought.length === 0) return;
-  if (core.change.sought.some((value) => isAtHand(core, value))) trySync(core);
+  const waitedMs = core.monotonicMs - core.installed.installedAtMs;
+  if (!core.change.isOverdue && 2 * waitedMs > core.options.syncTimeoutMs * core.timers.timeoutFactor) {
+    core.change.isOverdue = true;
+    trySync(core);
+  } else if (core.change.sought.some((value) => isAtHand(core, value))) trySync(core);
   // A value of an instance to come is asked for once this member is there.
   else if (core.change.sought.some(({ cid }) => cid === core.instance.cid)) core.noteMissing();
 }
 
-/** Those of the collects that settle every open instance for values that can be had, or undefined. */
-function chooseCollects(core: Core): readonly CheckedCollect[] | undefined {
+/**
+ * Those of the collects that settle every open instance for values that can be had, or undefined.
+ *
+ * @param trustsAhead whether a value counts as such that cannot be asked for until this SYNC has had the instance before it decided.
+ * If it is lost that costs this leader its place, but the next one begins in its instance.
+ */
+function chooseCollects(core: Core, trustsAhead: boolean): readonly CheckedCollect[] | undefined {
   const { quorum, f } = core.membership;
   const all = [...core.change.collects.values()].sort((a, b) => a.collect.member - b.collect.member);
   const sought: BoundValue[] = [];
@@ -261,14 +271,17 @@ function chooseCollects(core: Core): readonly CheckedCollect[] | undefined {
       );
       if (derived === undefined) return undefined;
       const bound = [...derived.bindings].map(([cid, { digestKey }]) => ({ cid, digestKey }));
-      const lost = bound.filter((value) => !canBeHad(value));
+      const isTrusted = ({ cid }: BoundValue) =>
+        trustsAhead && cid > core.instance.cid && derived.bindings.has(cid - 1);
+      const lost = bound.filter((value) => !canBeHad(value) && !isTrusted(value));
       for (const value of lost) sought.push(value);
       return lost;
     },
     // So few logged WRITEs bind nothing. One may be of a correct member that alone has come to that instance.
     ({ report }, { cid, digestKey }) => claimFor(report.claims, cid)?.digestKey === digestKey,
   );
-  core.change.sought = used === undefined ? sought : [];
+  if (used !== undefined) core.change.sought = [];
+  else if (!trustsAhead) core.change.sought = sought;
   return used;
 }
 

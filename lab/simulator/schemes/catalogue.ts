@@ -12,6 +12,7 @@ import {
 } from "./absences.ts";
 import { adaptive } from "./adaptive.ts";
 import { delaying, splitting } from "./calculating.ts";
+import { claimAhead } from "./claim-ahead.ts";
 import { lostValue, privateCertificate, slowKnower } from "./decisions.ts";
 import { censor, halfLink, lateToOne, leftOut, oneShort, twoValues } from "./leading.ts";
 import { askedBundles, bundlesToLeader, hiddenBundles, unsignedBundles } from "./origins.ts";
@@ -46,6 +47,7 @@ const ENTRIES = {
     role: "leader",
   },
   lostValue: { make: lostValue, role: "leader" },
+  claimAhead: { make: claimAhead, role: "leader" },
   slowKnower: {
     make: slowKnower,
     role: "leader",

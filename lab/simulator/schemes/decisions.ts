@@ -21,7 +21,7 @@ const isBallot = (ballot: Ballot | undefined, other: Ballot): boolean =>
  * When a correct member has entered a regency that it leads, and says so, the liars' reports are there before any other
  * can be: sent earlier they would be nothing to it yet.
  */
-function reportFirst(
+export function reportFirst(
   ring: Ring,
   from: MemberIndex,
   message: Message,
@@ -112,7 +112,7 @@ export function lostValue(ring: Ring): Scheme {
 }
 
 /** The report of a liar's own replica, with the claim in it. */
-function claimed(liar: MemberIndex, body: Uint8Array, claim: AcceptClaim, { forge }: Ring): Message {
+export function claimed(liar: MemberIndex, body: Uint8Array, claim: AcceptClaim, { forge }: Ring): Message {
   const { regency, decided, claims, logged } = decodeStopDataBody(body);
   const before = <T extends { readonly cid: number }>(votes: readonly T[]): T[] =>
     votes.filter(({ cid }) => cid < claim.cid);
