@@ -10,6 +10,7 @@ import { type SpawnSyncReturns, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { delimiter, join, resolve } from "node:path";
+import { grouped } from "./test-groups.ts";
 
 const root = resolve(import.meta.dirname, "..");
 /** In this order: the longest tests first, so that no processor waits for them at the end. */
@@ -72,7 +73,8 @@ const files =
 if (files.length === 0) throw new Error(`no *.test.ts under ${paths.join(", ")}`);
 const concurrency = Math.max(2, availableParallelism());
 const runner = ["--test", `--test-concurrency=${concurrency}`, `--test-timeout=${TEST_TIMEOUT_MS}`];
-if (run(process.execPath, [...runner, ...options, ...files]).status !== 0) failed.push("tests");
+const entries = paths.length > 0 || isSlow ? files : grouped(files, root, join(root, ".cache", "tests"));
+if (run(process.execPath, [...runner, ...options, ...entries]).status !== 0) failed.push("tests");
 
 const seconds = Math.round((performance.now() - startMs) / 1000);
 console.log(

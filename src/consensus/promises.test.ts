@@ -255,7 +255,6 @@ for (const [mutation, violation] of [
 ] as const) {
   test(`with the planted ${mutation} it does`, () => {
     const samples = fc.sample(runs, { numRuns: 300, seed: 7 });
-    const violations = samples.flatMap((steps) => play(steps, mutation).violations);
-    assert.ok(violations.some((what) => violation.test(what)));
+    assert.ok(samples.some((steps) => play(steps, mutation).violations.some((what) => violation.test(what))));
   });
 }
