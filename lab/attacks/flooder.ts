@@ -19,6 +19,7 @@ import { Forge } from "../../src/replica/testing/forge.ts";
 import { encodeOperation } from "../../src/store/operation.ts";
 import { FRAME_HEADER_SIZE_BYTES } from "../../src/transport/frame.ts";
 import { Links } from "../../src/transport/links.ts";
+import { DROPS, drip } from "./dripping.ts";
 import { reconnect } from "./reconnecting.ts";
 
 /** What the others are behind with, beyond which nothing more is queued here. */
@@ -141,9 +142,11 @@ function fixed(message: Message): () => Uint8Array {
   return () => (bytes ??= encodeMessage(message));
 }
 
+// Only who has the lower index dials.
+const dialed = peers.filter(({ index }) => index > self);
+const drops = DROPS[mode ?? ""];
+if (drops !== undefined) await drip(drops, dialed, parseAddress(config.peer.listen)!.port, linkCredentials);
 if (mode === "reconnects") {
-  // Only who has the lower index dials.
-  const dialed = peers.filter(({ index }) => index > self);
   await Promise.all(
     dialed.map((peer) => reconnect(peer, linkCredentials, MAKERS.heartbeats!(peer.index, "vote")!)),
   );

@@ -15,6 +15,8 @@ export class HandMadeTls {
   readonly socket: Socket;
   #secret: Buffer;
   #sequence: number;
+  /** Of the secret, once they were needed. */
+  #keys: { readonly key: Buffer; readonly iv: Buffer } | undefined;
 
   /** `sequence` counts the records sent with this secret so far. The cipher is AES-128-GCM. */
   constructor(socket: Socket, secret: Buffer, sequence: number) {
@@ -24,7 +26,12 @@ export class HandMadeTls {
   }
 
   sendData(content: Uint8Array): void {
-    this.socket.write(this.#record(DATA, content));
+    this.socket.write(this.seal(content));
+  }
+
+  /** The next record of data, which the caller has to send. */
+  seal(content: Uint8Array): Buffer {
+    return this.#record(DATA, content);
   }
 
   /** Sends key updates in one write. */
@@ -33,6 +40,7 @@ export class HandMadeTls {
     for (let i = 0; i < count; i++) {
       records.push(this.#record(HANDSHAKE, KEY_UPDATE));
       this.#secret = expandLabel(this.#secret, "traffic upd", 32);
+      this.#keys = undefined;
       this.#sequence = 0;
     }
     this.socket.write(Buffer.concat(records));
@@ -41,9 +49,10 @@ export class HandMadeTls {
   #record(type: number, content: Uint8Array): Buffer {
     const sizeBytes = content.length + 17;
     const header = Uint8Array.of(DATA, 3, 3, sizeBytes >> 8, sizeBytes & 255);
-    const nonce = expandLabel(this.#secret, "iv", 12);
+    this.#keys ??= { key: expandLabel(this.#secret, "key", 16), iv: expandLabel(this.#secret, "iv", 12) };
+    const nonce = Buffer.from(this.#keys.iv);
     nonce.writeUInt32BE((nonce.readUInt32BE(8) ^ this.#sequence++) >>> 0, 8);
-    const cipher = createCipheriv("aes-128-gcm", expandLabel(this.#secret, "key", 16), nonce);
+    const cipher = createCipheriv("aes-128-gcm", this.#keys.key, nonce);
     cipher.setAAD(header);
     const body = cipher.update(Buffer.concat([content, Uint8Array.of(type)]));
     return Buffer.concat([header, body, cipher.final(), cipher.getAuthTag()]);
@@ -87,11 +96,11 @@ export async function dialByHand(port: number, options: SecureContextOptions): P
   return new HandMadeTls(socket, secret!, 0);
 }
 
-/** Listens on a port of this machine; `onConnection` is told of each finished handshake. */
+/** Listens on a port of this machine; `onConnection` is told of each finished handshake, and of the first data behind it. */
 export function listenByHand(
   port: number,
   options: SecureContextOptions,
-  onConnection: (tls: HandMadeTls) => void,
+  onConnection: (tls: HandMadeTls, first: Promise<Buffer>) => void,
 ): Promise<Server> {
   const plain = createServer((socket) => {
     const server = createTlsServer({ ...options, requestCert: true, rejectUnauthorized: false });
@@ -101,9 +110,10 @@ export function listenByHand(
     });
     server.on("secureConnection", async (secure) => {
       secure.on("error", () => {});
+      const first = new Promise<Buffer>((resolve) => secure.once("data", resolve));
       secure.on("data", () => {});
       await handshakeSent();
-      onConnection(new HandMadeTls(socket, secret!, TICKETS));
+      onConnection(new HandMadeTls(socket, secret!, TICKETS), first);
     });
     socket.on("error", () => {});
     server.emit("connection", socket);
