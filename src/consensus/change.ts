@@ -49,6 +49,8 @@ export class LeaderChange {
    * It asks for those of the instance in progress.
    */
   sought: readonly { readonly cid: number; readonly digestKey: string }[] = [];
+  /** Whom it has asked for which part of which of those (missing-parts.ts). */
+  readonly askedOfClaimants = new Set<string>();
   /** Whether it has waited for those, or for further reports, for half of the time that it has. */
   isOverdue = false;
 
@@ -59,6 +61,7 @@ export class LeaderChange {
     this.syncTurn = 0;
     this.sought = [];
     this.isOverdue = false;
+    this.askedOfClaimants.clear();
     this.stops.clear();
     this.neglects.clear();
     this.collects.clear();

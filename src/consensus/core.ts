@@ -181,7 +181,7 @@ export class Core {
   nextSeq = 1;
   /**
    * Own messages of the instance in progress, for sending again; before them those for the decision before it,
-   * where this member proposed that once more.
+   * where this member proposed that, or voted for it, once more.
    */
   ownVotes: {
     again?: readonly Uint8Array[];

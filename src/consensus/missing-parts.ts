@@ -4,6 +4,7 @@ import { toByteString } from "../base/bytes.ts";
 import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
 import { MAX_BODIES_SIZE_BYTES, VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
 import { wantedValues } from "./awaited.ts";
+import { claimFor } from "./bindings.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { DEAR_BYTES_PER_UNIT } from "./costs.ts";
@@ -17,6 +18,7 @@ import { lateMs } from "./outbox.ts";
 export function askForInstance(core: Core): void {
   const { instance, monotonicMs: now, options } = core;
   askHolders(core);
+  askClaimants(core);
   if (instance.missingSinceMs === 0) return;
   const isKnownLate = lacksBodyOf(core, (origin) => core.lateBodies.patience.isUsedUp(origin));
   // What comes in another order than usual is here in a moment: this is looked at with each message.
@@ -50,6 +52,22 @@ function askHolders(core: Core): void {
   ballot.askedOfHolders = part;
   for (const member of sync.holders.get(instance.cid)!) {
     if (member !== core.self) askForParts(core, member, bound.digestKey);
+  }
+}
+
+/** The same for a value that the leader needs for its SYNC. No more than f claim it, or it would be bound. */
+function askClaimants(core: Core): void {
+  const { change, instance } = core;
+  for (const { cid, digestKey } of change.sought) {
+    if (cid !== instance.cid) continue;
+    const part = instance.values.has(digestKey) ? "bodies" : "value";
+    for (const [member, { report }] of change.collects) {
+      const question = `${member}:${part}:${digestKey}`;
+      if (member === core.self || change.askedOfClaimants.has(question)) continue;
+      if (claimFor(report.claims, cid)?.digestKey !== digestKey) continue;
+      change.askedOfClaimants.add(question);
+      askForParts(core, member, digestKey);
+    }
   }
 }
 

@@ -10,7 +10,7 @@ export interface SyncState {
   readonly message: Uint8Array;
   /** Instances after the highest certified decision for which a claim binds the value. */
   readonly bindings: ReadonlyMap<number, BallotClaim>;
-  /** For each of those, members whose reports name the value: f + 1 at most. Of so many one is correct; with fewer the leader has it. */
+  /** For each of those, members whose reports name the value: f + 1 at most. Of so many one is correct; with fewer the leader has it, or trusts the claim. */
   readonly holders: ReadonlyMap<number, readonly number[]>;
   /** The highest of those instances; 0 for none. */
   readonly lastBound: number;

@@ -153,10 +153,21 @@ function considerJoining(core: Core, member: number, stops: number): void {
 export function askForUnburned(core: Core): void {
   const { instance, regency } = core;
   if (core.installed.isSyncing || !core.pen.isBurned(regency, instance.cid)) return;
-  if (instance.writtenIn === regency) return;
-  if (instance.find(regency)?.writes.winner(core.quorum) !== undefined) return;
-  if (!isOverdue(core, 2 * core.options.fastWaitMs)) return;
+  const isMissedHere =
+    instance.writtenIn !== regency &&
+    instance.find(regency)?.writes.winner(core.quorum) === undefined &&
+    isOverdue(core, 2 * core.options.fastWaitMs);
+  if (!isMissedHere && !isMissedBehind(core)) return;
   core.accuse(OWN_VOTE_MISSING);
+}
+
+/** Whether a correct member has long been short of the last decision, which is voted on again (vote-again.ts). */
+function isMissedBehind(core: Core): boolean {
+  const { lastDecided, installed, timers } = core;
+  if (!installed.sync?.bindings.has(lastDecided) || lastDecided <= core.history.covered) return false;
+  const waitedMs = core.monotonicMs - Math.max(installed.readyAtMs, timers.lastDecidedAtMs);
+  const behind = core.peers.filter(({ decided }, member) => member !== core.self && decided < lastDecided);
+  return behind.length > core.membership.f && waitedMs >= STUCK_MS * timers.timeoutFactor;
 }
 
 /**

@@ -25,7 +25,9 @@ export function voteForDecided(
   if (!core.mayAnswer(cid === core.lastDecided ? "vote" : "earlierVote", from)) return;
   const signature = mayWriteAgain(core, cid) ? core.pen.write(cid, regency, digest) : undefined;
   if (signature !== undefined) {
-    core.broadcast({ type: "write", regency, cid, digest, signature, logged: undefined });
+    const bytes = core.broadcast({ type: "write", regency, cid, digest, signature, logged: undefined });
+    // It is signed once, and a link may lose it.
+    if (cid === core.lastDecided) core.ownVotes.again = [bytes];
   }
   const decided = signDecided(core, cid);
   if (decided !== undefined) core.broadcast(decided);
