@@ -1,4 +1,5 @@
 /** Hashes the chunks that a checkpoint has to look at: of what lies in the engine, or was hashed when it was written. */
+
 import { concatBytes } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
 import { unshared } from "../base/slab.ts";
@@ -9,6 +10,7 @@ import type { Engine } from "./engine.ts";
 import { GroupLeaves } from "./group-leaves.ts";
 import type { HashTree } from "./hash-tree.ts";
 import type { Keyspace } from "./keyspace.ts";
+import { lean } from "./lean-bytes.ts";
 import type { NewLeaves } from "./new-leaves.ts";
 import { decodeRecord } from "./record.ts";
 import { keyOfRecord } from "./record-chunks.ts";
@@ -119,7 +121,8 @@ export class ChunkHashing {
       // Kept until the group is hashed, which the garbage that was read with it need not be.
       else if (job.type === "checkpoint") open.leaves.add(mayHaveGarbage ? unshared(record) : record);
     }
-    if (keys.length > 0 && !open.isAgain) job.garbage.push({ group: open.group, keys: concatBytes(keys) });
+    if (keys.length > 0 && !open.isAgain)
+      job.garbage.push({ group: open.group, keys: lean(concatBytes(keys)) });
     return records.length + sizeBytes / BYTES_PER_RECORD;
   }
 }

@@ -1,4 +1,5 @@
 /** What the state digest (state-digest.ts) works on: a checkpoint on its way, and those that are computed. */
+
 import { equalBytes } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
 import { type FoundChunk, type SiftedRecord, storedParts } from "./chunk-reader.ts";
@@ -6,9 +7,10 @@ import type { GarbageCollector } from "./compaction.ts";
 import type { Engine } from "./engine.ts";
 import type { ChunkGarbage } from "./garbage-removal.ts";
 import type { GroupLeaves } from "./group-leaves.ts";
-import { changeTree, findIn, type HashTree, leavesBelow } from "./hash-tree.ts";
+import { changeTree, findIn, type HashTree, isSameLeaf, leavesBelow } from "./hash-tree.ts";
 import type { Checkpoint } from "./kept-checkpoint.ts";
 import { hasPart, type PartName, putKeptRows, putNodes } from "./kept-parts.ts";
+import { ChangedLeaves } from "./packed-node.ts";
 import { isOneChunk, lastRevisionOf, nodesOfParts } from "./record-chunks.ts";
 import type { FixedRows } from "./rows.ts";
 import { type Child, leafOf } from "./state-tree.ts";
@@ -56,7 +58,7 @@ export interface Job extends Capture {
   /** `changedParts` of the group that is looked at next, where that is begun. */
   search: Iterator<void, number[]> | undefined;
   open: OpenGroup | undefined;
-  readonly leaves: Map<number, Child | undefined>;
+  readonly leaves: ChangedLeaves;
   /** Once all leaves are there: the steps that hash the nodes above them, and write those. */
   nodes: Iterator<number, HashTree> | undefined;
   /** Once they are hashed. */
@@ -75,7 +77,7 @@ export function newJob(type: Job["type"], of: Capture, collector: GarbageCollect
     newGroups: undefined,
     search: undefined,
     open: undefined,
-    leaves: new Map(),
+    leaves: new ChangedLeaves(),
     nodes: undefined,
     tree: undefined,
     garbage: [],
@@ -142,10 +144,7 @@ export function putRows(
   tree: HashTree,
 ): void {
   const leaf = bytes.length === 0 ? undefined : leafOf(hasher, chunk, bytes);
-  const before = findIn(tree, 0, chunk);
-  const isSame =
-    leaf === undefined || before === undefined ? leaf === before : equalBytes(leaf.hash, before.hash);
-  if (isSame) return;
+  if (isSameLeaf(leaf, findIn(tree, 0, chunk))) return;
   job.leaves.set(chunk, leaf);
   if (leaf !== undefined) putKeptRows(engine, leaf, bytes);
 }

@@ -2,8 +2,10 @@
  * Takes records that no kept checkpoint contains out of the engine, in bounded units, oldest first, so that a
  * crash in between never brings a deleted key back.
  */
+
 import { compareBytes, toByteString } from "../base/bytes.ts";
 import { type Engine, Table } from "./engine.ts";
+import { bytesOf, type LeanBytes } from "./lean-bytes.ts";
 import { RECORD_KEY_SIZE_BYTES } from "./record.ts";
 import { groupOf, spanOf } from "./record-chunks.ts";
 
@@ -16,7 +18,7 @@ const HELD_INDEX_PART = 1 / 8;
 export interface ChunkGarbage {
   readonly group: number;
   /** Keys of the records, one behind the other, for there can be millions. Ascending: neighbours lie on one page. */
-  readonly keys: Uint8Array;
+  readonly keys: LeanBytes;
 }
 
 function countOf(keys: Uint8Array): number {
@@ -100,8 +102,8 @@ export class GarbageRemoval {
     const span = spanOf(chunk);
     const found = new Set<string>();
     for (let i = this.#head; i < this.#queue.length; i++) {
-      const { group: of, keys } = this.#queue[i]!;
-      if (of !== group) continue;
+      if (this.#queue[i]!.group !== group) continue;
+      const keys = bytesOf(this.#queue[i]!.keys);
       // A large group has much garbage, of which a part has little.
       if (compareBytes(keyAt(keys, countOf(keys) - 1), span.from) < 0) continue;
       if (compareBytes(keyAt(keys, 0), span.to) >= 0) continue;
@@ -114,7 +116,7 @@ export class GarbageRemoval {
   removeSome(): number {
     let count = 0;
     while (count < REMOVALS_PER_UNIT && !this.isEmpty) {
-      const { keys } = this.#queue[this.#head]!;
+      const keys = bytesOf(this.#queue[this.#head]!.keys);
       const end = Math.min(countOf(keys), this.#removed + REMOVALS_PER_UNIT - count);
       // The engine keeps each until it is written: a view would keep all.
       for (let i = this.#removed; i < end; i++) this.#engine.delete(Table.record, keyAt(keys, i).slice());

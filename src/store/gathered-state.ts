@@ -3,9 +3,12 @@
  * hands out a state of its own. Parts are known by their hashes, so what came for one state serves for every other that has it; and
  * what a supplier's state needs is not pushed out by what other suppliers send.
  */
+
 import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { STATE_PART_SIZE_BYTES } from "../base/limits.ts";
+import { ChunkVersions, type Versions } from "./chunk-versions.ts";
+import type { PackedNode } from "./packed-node.ts";
 import { isRowChunk, onlyRowOf, RowTable } from "./rows.ts";
 import { stageChunk, stagedChunk } from "./staging.ts";
 import { CHUNK_ROWS, type Child, leafOf, rowsOfChunk, TOP_LEVEL } from "./state-tree.ts";
@@ -30,7 +33,7 @@ export interface Wanted {
 /** What one supplier has sent, and is asked for. */
 interface Supply {
   /** The nodes that its states had last, by level, then by number. */
-  readonly nodes: readonly Map<number, { readonly hash: Uint8Array; readonly children: readonly Child[] }>[];
+  readonly nodes: readonly Map<number, PackedNode>[];
   wanted: Map<number, Wanted>;
   /** Chunks of an earlier state of which some parts are here. */
   begun: Wanted[];
@@ -41,21 +44,13 @@ interface Supply {
   raceSizeBytes: number;
 }
 
-/** The versions of one chunk that are here. Kept small, for a state may have some hundred thousand chunks. */
-interface Versions {
-  /** Undefined where the local state has no such chunk. */
-  readonly localHash: Uint8Array | undefined;
-  /** By shelf (staging.ts), with a bit for each supplier whose state has it. So there are no more shelves than suppliers. */
-  staged: readonly { readonly hash: Uint8Array; neededBy: number }[];
-}
-
 export class GatheredState {
   readonly target: InstallTarget;
   readonly localRevision: number;
   /** What was read of the engine to find out what is here; whoever asks for that does it in slices. */
   readonly read = { chunks: 0, sizeBytes: 0 };
   readonly #supplies = new Map<number, Supply>();
-  readonly #chunks = new Map<number, Versions>();
+  readonly #chunks = new ChunkVersions();
 
   /** Until a state is put in place, or the transfer is given up, the store must execute nothing. */
   constructor(store: Store) {
@@ -79,17 +74,17 @@ export class GatheredState {
     return supply.wanted;
   }
 
-  /** Of a node that any supplier has sent. */
-  childrenOf(level: number, { number, hash }: Child): readonly Child[] | undefined {
+  /** A node that any supplier has sent. */
+  node(level: number, { number, hash }: Child): PackedNode | undefined {
     for (const { nodes } of this.#supplies.values()) {
       const known = nodes[level]!.get(number);
-      if (known !== undefined && equalBytes(known.hash, hash)) return known.children;
+      if (known !== undefined && equalBytes(known.hash, hash)) return known;
     }
     return undefined;
   }
 
-  keepNode(supplier: number, level: number, { number, hash }: Child, children: readonly Child[]): void {
-    this.#supplies.get(supplier)!.nodes[level]!.set(number, { hash, children });
+  keepNode(supplier: number, level: number, node: PackedNode): void {
+    this.#supplies.get(supplier)!.nodes[level]!.set(node.number, node);
   }
 
   /** How many suppliers are asked for this chunk. */
@@ -133,10 +128,9 @@ export class GatheredState {
     const { localHash, staged } = this.#versionsOf(leaf);
     for (const version of staged) version.neededBy &= ~(1 << supplier);
     const same = staged.find(({ hash }) => equalBytes(hash, leaf.hash));
-    if (same !== undefined) {
-      same.neededBy |= 1 << supplier;
-      return true;
-    }
+    if (same !== undefined) same.neededBy |= 1 << supplier;
+    if (staged.length > 0) this.#chunks.set(leaf.number, { localHash, staged });
+    if (same !== undefined) return true;
     if (localHash === undefined || !equalBytes(localHash, leaf.hash)) return false;
     // Rows go on to change: those of the checkpoint are kept beside them, so these are put there like others.
     if (isRowChunk(leaf.number)) this.stage(supplier, leaf, this.#readLocal(leaf.number));
@@ -150,7 +144,8 @@ export class GatheredState {
     const shelf = free < 0 ? versions.staged.length : free;
     stageChunk(this.target.engine, leaf.number, bytes, shelf);
     this.target.engine.commit();
-    versions.staged = versions.staged.toSpliced(shelf, 1, { hash: leaf.hash, neededBy: 1 << supplier });
+    versions.staged[shelf] = { hash: leaf.hash, neededBy: 1 << supplier };
+    this.#chunks.set(leaf.number, versions);
   }
 
   /** Where a chunk lies that was claimed or staged for a supplier; undefined where it is that of the local state. */
@@ -167,15 +162,11 @@ export class GatheredState {
     return bytes && rowsOfChunk(bytes)[0]?.slice(8);
   }
 
-  #versionsOf({ number: chunk, hash }: Child): Versions {
+  #versionsOf({ number: chunk }: Child): Versions {
     const known = this.#chunks.get(chunk);
     if (known !== undefined) return known;
     const { engine, hasher } = this.target;
-    const hashOf = (bytes: Uint8Array) => {
-      const found = leafOf(hasher, chunk, bytes).hash;
-      // The leaf's is in memory anyway.
-      return equalBytes(found, hash) ? hash : found;
-    };
+    const hashOf = (bytes: Uint8Array) => leafOf(hasher, chunk, bytes).hash;
     const local = this.#readLocal(chunk);
     const versions: Versions = { localHash: local.length === 0 ? undefined : hashOf(local), staged: [] };
     // What a transfer has left that was broken off.
@@ -185,7 +176,7 @@ export class GatheredState {
       left = stagedChunk(engine, chunk, versions.staged.length)
     ) {
       this.read.sizeBytes += left.length;
-      versions.staged = versions.staged.concat({ hash: hashOf(left), neededBy: 0 });
+      versions.staged.push({ hash: hashOf(left), neededBy: 0 });
     }
     this.#chunks.set(chunk, versions);
     return versions;

@@ -27,7 +27,7 @@ test("a tree that was changed is that of its leaves, the one before stays, and w
         tree = atOnce(changeTree(hasher, before, leaves));
         assert.equal(JSON.stringify(before), copy);
         for (const [at, leaf] of leaves) model.set(at, leaf);
-        for (const [at, leaf] of model) assert.equal(findIn(tree, 0, at), leaf);
+        for (const [at, leaf] of model) assert.deepEqual(findIn(tree, 0, at), leaf);
         const all = [...model.values()].filter((leaf) => leaf !== undefined);
         assert.deepEqual(tree, treeOf(hasher, all));
         assert.deepEqual(

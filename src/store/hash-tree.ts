@@ -2,11 +2,14 @@
  * The tree of hashes (state-tree.ts) in memory. It never changes: a later one shares with it what has stayed the same, so that
  * several checkpoints cost little more than one, and one takes the place of another in no time.
  */
+import { equalBytes } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
 import { atOnce } from "../base/steps.ts";
+import { PackedNode } from "./packed-node.ts";
+import { isRowChunk } from "./rows.ts";
 import { type Child, encodeNode, NODE_CHILDREN, nodeOf, TOP_LEVEL, type Top } from "./state-tree.ts";
 
-/** A leaf, or a node with its children, ascending. */
+/** A leaf, or a node with its children, ascending. Nodes of the first level are `PackedNode`s. */
 export interface Branch extends Child {
   readonly children?: readonly Branch[];
 }
@@ -21,11 +24,41 @@ const SPANS = Array.from({ length: TOP_LEVEL + 1 }, (_, levels) => NODE_CHILDREN
 
 /** The node, or at level 0 the leaf, with this number. */
 export function findIn(tree: HashTree, level: number, number: number): Branch | undefined {
+  if (level === 0) return packedIn(tree, Math.floor(number / NODE_CHILDREN))?.child(number);
   let found = search(tree, Math.floor(number / SPANS[TOP_LEVEL - level]!));
   for (let above = TOP_LEVEL - level - 1; above >= 0 && found !== undefined; above--) {
     found = search(found.children!, Math.floor(number / SPANS[above]!));
   }
   return found;
+}
+
+function packedIn(tree: HashTree, number: number): PackedNode | undefined {
+  return findIn(tree, 1, number) as PackedNode | undefined;
+}
+
+/** Whether both have the same hash, or neither is there. */
+export function isSameLeaf(a: Child | undefined, b: Child | undefined): boolean {
+  return a === undefined || b === undefined ? a === b : equalBytes(a.hash, b.hash);
+}
+
+/** Without unpacking them. */
+export function childCountOf(branch: Branch): number {
+  return branch instanceof PackedNode ? branch.childCount : (branch.children?.length ?? 0);
+}
+
+/** The canonical bytes of a node. */
+export function encodeBranch(level: number, node: Branch): Uint8Array {
+  return node instanceof PackedNode ? node.encode(level) : encodeNode(level, node.number, node.children!);
+}
+
+/** Whether the leaves of this node of the first level are of rows. No node has both kinds. */
+function hasRowChunks({ number }: Branch): boolean {
+  return isRowChunk(number * NODE_CHILDREN);
+}
+
+/** The leaves of all chunks of rows, ascending. */
+export function* rowLeaves(tree: HashTree): Generator<Child, void> {
+  for (const node of levelOf(tree, 1)) if (hasRowChunks(node)) yield* node.children!;
 }
 
 function search(branches: readonly Branch[], number: number): Branch | undefined {
@@ -63,7 +96,7 @@ export function levelOf(tree: HashTree, level: number): readonly Branch[] {
 export function topOf(tree: HashTree): Top {
   let nodes = tree;
   for (let level = TOP_LEVEL; level > 0; level--) {
-    const count = nodes.reduce((sum, { children }) => sum + children!.length, 0);
+    const count = nodes.reduce((sum, node) => sum + childCountOf(node), 0);
     if (count > NODE_CHILDREN) return { level, nodes };
     nodes = nodes.flatMap(({ children }) => children!);
   }
@@ -79,10 +112,37 @@ export function treeOf(hasher: Hasher, leaves: readonly Child[]): HashTree {
 export function* changeTree(
   hasher: Hasher,
   tree: HashTree,
-  leaves: ReadonlyMap<number, Child | undefined>,
+  leaves: Pick<ReadonlyMap<number, Child | undefined>, "keys" | "get">,
 ): Generator<number, HashTree> {
-  let changes: ReadonlyMap<number, Branch | undefined> = leaves;
-  for (let level = 1; level <= TOP_LEVEL; level++) {
+  const byNode = new Map<number, number[]>();
+  let count = 0;
+  for (const chunk of leaves.keys()) {
+    const parent = Math.floor(chunk / NODE_CHILDREN);
+    if (byNode.has(parent)) byNode.get(parent)!.push(chunk);
+    else byNode.set(parent, [chunk]);
+    if (++count % CHILDREN_PER_RECORD === 0) yield 1;
+  }
+  const nodes = new Map<number, PackedNode | undefined>();
+  for (const [number, chunks] of byNode) {
+    const before = packedIn(tree, number);
+    chunks.sort((a, b) => a - b);
+    nodes.set(
+      number,
+      PackedNode.changed(hasher, number, before, chunks, (chunk) => leaves.get(chunk)),
+    );
+    yield 1 + ((before?.childCount ?? 0) + chunks.length) / CHILDREN_PER_RECORD;
+  }
+  return yield* changeNodes(hasher, tree, nodes);
+}
+
+/** The same with other nodes of the first level. */
+export function* changeNodes(
+  hasher: Hasher,
+  tree: HashTree,
+  lowest: ReadonlyMap<number, PackedNode | undefined>,
+): Generator<number, HashTree> {
+  let changes: ReadonlyMap<number, Branch | undefined> = lowest;
+  for (let level = 2; level <= TOP_LEVEL; level++) {
     const added = new Map<number, Branch[]>();
     let count = 0;
     for (const [number, child] of changes) {
@@ -118,7 +178,7 @@ function branchOf(hasher: Hasher, level: number, number: number, children: Branc
 }
 
 /**
- * The nodes and leaves of a tree, each behind its level, that it does not share with another one that it was made from, or into.
+ * The nodes of a tree and its leaves of rows, each behind its level, that it does not share with another one that it was made from, or into.
  * A node comes before what is below it.
  */
 export function* branchesNotIn(
@@ -128,8 +188,9 @@ export function* branchesNotIn(
 ): Generator<readonly [level: number, branch: Branch], void> {
   for (const branch of tree) {
     const counterpart = search(other, branch.number);
-    if (counterpart === branch) continue;
+    if (level === 0 ? isSameLeaf(counterpart, branch) : counterpart === branch) continue;
     yield [level, branch];
-    if (level > 0) yield* branchesNotIn(branch.children!, counterpart?.children ?? [], level - 1);
+    if (level > 1 || (level === 1 && hasRowChunks(branch)))
+      yield* branchesNotIn(branch.children!, counterpart?.children ?? [], level - 1);
   }
 }

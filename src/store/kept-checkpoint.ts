@@ -8,7 +8,7 @@ import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { DIGEST_SIZE_BYTES, type Hasher } from "../base/crypto.ts";
 import { storedChunks } from "./chunk-reader.ts";
 import { type Engine, EngineCorruptError, Table } from "./engine.ts";
-import { CHILDREN_PER_RECORD, type HashTree, levelOf, topOf } from "./hash-tree.ts";
+import { CHILDREN_PER_RECORD, childCountOf, type HashTree, levelOf, topOf } from "./hash-tree.ts";
 import { readNodes } from "./kept-parts.ts";
 import { metaKey } from "./meta-keys.ts";
 import { groupOf, isPart } from "./record-chunks.ts";
@@ -141,7 +141,7 @@ export function* loadChunks(
       if (isPart(number)) split.add(groupOf(number));
       else if (isRowChunk(number)) rowChunks.add(number);
     }
-    yield 1 + node.children!.length / CHILDREN_PER_RECORD;
+    yield 1 + childCountOf(node) / CHILDREN_PER_RECORD;
   }
   for (const { chunk, readBytes } of storedChunks(engine, Table.row)) {
     rowChunks.add(chunk);

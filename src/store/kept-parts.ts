@@ -5,15 +5,24 @@
  * A part lies under its place and its hash. So those of a checkpoint are written ahead, some at a time, beside those of the one that
  * is kept; and a crash leaves at worst some that nobody needs. All steps here yield their work, in records, and end no unit.
  */
+
 import { equalBytes, readU53 } from "../base/bytes.ts";
 import { DecodeError, Writer } from "../base/codec.ts";
 import { DIGEST_SIZE_BYTES, type Hasher } from "../base/crypto.ts";
 import { storedEntries } from "./chunk-reader.ts";
 import { type Engine, Table } from "./engine.ts";
-import { type Branch, branchesNotIn, CHILDREN_PER_RECORD, findIn, type HashTree } from "./hash-tree.ts";
+import {
+  type Branch,
+  branchesNotIn,
+  CHILDREN_PER_RECORD,
+  childCountOf,
+  encodeBranch,
+  findIn,
+  type HashTree,
+} from "./hash-tree.ts";
 import { metaKey } from "./meta-keys.ts";
-import { isRowChunk } from "./rows.ts";
-import { BYTES_PER_RECORD, type Child, decodeNode, encodeNode, nodeOf, TOP_LEVEL } from "./state-tree.ts";
+import { PackedNode } from "./packed-node.ts";
+import { BYTES_PER_RECORD, type Child, decodeNode, nodeOf, TOP_LEVEL } from "./state-tree.ts";
 
 const NAME = metaKey("store/part/").subarray(4);
 /** Level, number, hash. */
@@ -55,9 +64,8 @@ export function keptRows(engine: Engine, leaf: Child): Uint8Array | undefined {
 export function* putNodes(engine: Engine, tree: HashTree, there: HashTree): Generator<number, void> {
   for (const [level, node] of branchesNotIn(tree, there)) {
     if (level === 0) continue;
-    const children = node.children!;
-    engine.put(Table.meta, keyOf(level, node), encodeNode(level, node.number, children));
-    yield RECORDS_PER_ROW + children.length / CHILDREN_PER_RECORD;
+    engine.put(Table.meta, keyOf(level, node), encodeBranch(level, node));
+    yield RECORDS_PER_ROW + childCountOf(node) / CHILDREN_PER_RECORD;
   }
 }
 
@@ -68,7 +76,6 @@ export function* readNodes(
   level: number,
   nodes: readonly Child[],
 ): Generator<number, readonly Branch[]> {
-  if (level === 0) return nodes;
   const branches: Branch[] = [];
   for (const node of nodes) {
     const { number, sizeBytes, rowCount, hash } = node;
@@ -80,6 +87,10 @@ export function* readNodes(
       throw new DecodeError("a node does not fit the one above");
     }
     yield RECORDS_PER_ROW + below.length / CHILDREN_PER_RECORD;
+    if (level === 1) {
+      branches.push(PackedNode.of(node, bytes, below.length));
+      continue;
+    }
     const children = yield* readNodes(engine, hasher, level - 1, below);
     branches.push({ number, sizeBytes, rowCount, hash, children });
   }
@@ -119,9 +130,8 @@ export class PartRemoval {
   }
 
   #remove(level: number, part: Branch): number {
-    if (level === 0 && !isRowChunk(part.number)) return 0;
     if (!this.#isNeeded(level, part)) this.#engine.delete(Table.meta, keyOf(level, part));
-    return RECORDS_PER_ROW + (part.children?.length ?? 0) / CHILDREN_PER_RECORD;
+    return RECORDS_PER_ROW + childCountOf(part) / CHILDREN_PER_RECORD;
   }
 
   clear(): void {

@@ -25,7 +25,7 @@ import {
 import { convertEarlier } from "./earlier-checkpoint.ts";
 import { type Engine, Table } from "./engine.ts";
 import { GarbageRemoval } from "./garbage-removal.ts";
-import { childrenOf, findIn, type HashTree, topOf } from "./hash-tree.ts";
+import { encodeBranch, findIn, type HashTree, isSameLeaf, topOf } from "./hash-tree.ts";
 import {
   type Checkpoint,
   type KeptCheckpoint,
@@ -47,7 +47,6 @@ import {
   type Child,
   chunkBytes,
   encodeManifest,
-  encodeNode,
   rootHash,
   TOP_LEVEL,
 } from "./state-tree.ts";
@@ -355,7 +354,7 @@ export class StateDigest {
   /** Whether rows of this chunk may be others than in the kept checkpoint. */
   hasChanged(chunk: number): boolean {
     if (this.#rows.hasChanged(chunk) || this.#job?.leaves.has(chunk) === true) return true;
-    return findIn(this.#newestTree(), 0, chunk) !== findIn(this.#tree, 0, chunk);
+    return !isSameLeaf(findIn(this.#newestTree(), 0, chunk), findIn(this.#tree, 0, chunk));
   }
 
   // Serving
@@ -367,8 +366,8 @@ export class StateDigest {
 
   /** A node of the kept checkpoint, encoded; undefined when it has none with this number. */
   node(level: number, number: number): Uint8Array | undefined {
-    const children = level >= 1 && level <= TOP_LEVEL ? childrenOf(this.#tree, level, number) : [];
-    return children.length === 0 ? undefined : encodeNode(level, number, children);
+    const node = level >= 1 && level <= TOP_LEVEL ? findIn(this.#tree, level, number) : undefined;
+    return node && encodeBranch(level, node);
   }
 
   /** At most `sizeMaxBytes` of a chunk's bytes from an offset on, or undefined when there are none (yet). */

@@ -6,6 +6,7 @@
  * What the local state has, or another supplier has sent, is not asked for (gathered-state.ts). What another supplier is asked for
  * comes last, and is not waited for. The local state stays as it is until `finish`.
  */
+
 import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
@@ -15,13 +16,13 @@ import { type FoundChunk, storedChunks, storedParts } from "./chunk-reader.ts";
 import type { Difference } from "./differences.ts";
 import { type Engine, Table } from "./engine.ts";
 import { GatheredState, type Wanted } from "./gathered-state.ts";
-import { changeTree, type HashTree, leavesBelow } from "./hash-tree.ts";
+import { changeNodes, findIn, type HashTree, leavesBelow, rowLeaves, treeOf } from "./hash-tree.ts";
 import { putKeptRows, putNodes } from "./kept-parts.ts";
+import { PackedNode } from "./packed-node.ts";
 import { firstRevisionOf, nodesOfParts, revisionsOf } from "./record-chunks.ts";
 import { isRowChunk } from "./rows.ts";
 import { installStaged, sortStaged, stageChunk, stagedChunk, switchOver } from "./staging.ts";
 import {
-  CHUNK_ROWS,
   type Child,
   decodeManifest,
   decodeMisc,
@@ -72,12 +73,11 @@ export class StateInstaller {
   #misc: StateMisc | undefined;
   /** Nodes to fetch, by level, then by number. */
   readonly #nodes: readonly Map<number, Child>[] = Array.from({ length: TOP_LEVEL + 1 }, () => new Map());
-  /** Leaves, node by node: all suppliers share these lists. */
-  readonly #found: (readonly Child[])[] = [];
-  /** The same by number, once this state is the one that is put in place. */
-  readonly #leaves = new Map<number, Child>();
-  /** Leaves not yet held against what is here. */
-  readonly #unexamined: Child[] = [];
+  /** Nodes of the first level: all suppliers share them. */
+  readonly #found = new Map<number, PackedNode>();
+  #chunkCount = 0;
+  /** Leaves not yet held against what is here, and whole nodes of them. */
+  readonly #unexamined: (Child | PackedNode)[] = [];
   /** Leaves that another supplier is asked for. */
   readonly #leftToOthers: Child[] = [];
   /** Chunks to fetch, with what there is of them. */
@@ -114,7 +114,7 @@ export class StateInstaller {
 
   /** Chunks that the state is known to have so far: the work that it took to go through them. */
   get chunkCount(): number {
-    return this.#found.reduce((sum, { length }) => sum + length, 0);
+    return this.#chunkCount;
   }
 
   /** Whether `requests` has stopped in the middle of comparing, and is to be called again soon. */
@@ -176,7 +176,7 @@ export class StateInstaller {
   }
 
   #expect(level: number, children: readonly Child[]): void {
-    if (level === 0) this.#found.push(children);
+    if (level === 0) this.#chunkCount += children.length;
     for (const child of children) {
       if (level === 0) this.#unexamined.push(child);
       else this.#nodes[level]!.set(child.number, child);
@@ -193,17 +193,21 @@ export class StateInstaller {
     for (let level = TOP_LEVEL; level > 0; level--) {
       let missing = 0;
       for (const node of this.#nodes[level]!.values()) {
-        const children = this.#gathered.childrenOf(level, node);
-        if (children !== undefined) this.#open(level, node, children);
+        const known = gathered.node(level, node);
+        if (known !== undefined) this.#open(level, known);
         else if (++missing === countMax) break;
       }
     }
   }
 
-  #open(level: number, node: Child, children: readonly Child[]): void {
+  #open(level: number, node: PackedNode): void {
     this.#nodes[level]!.delete(node.number);
-    this.#gathered.keepNode(this.#supplier, level, node, children);
-    this.#expect(level - 1, children);
+    this.#gathered.keepNode(this.#supplier, level, node);
+    if (level === 1) {
+      this.#found.set(node.number, node);
+      this.#unexamined.push(node);
+      this.#chunkCount += node.childCount;
+    } else this.#expect(level - 1, node.children);
   }
 
   /** Takes a node. Throws TransferError when it is not what the one above says. */
@@ -213,8 +217,8 @@ export class StateInstaller {
     if (!equalBytes(this.#hasher.hash(bytes), node.hash)) {
       throw new TransferError(`node ${number} of level ${level} does not have the certified hash`);
     }
-    const known = this.#gathered.childrenOf(level, node);
-    this.#open(level, node, known ?? refusing(() => decodeNode(level, number, bytes)));
+    const read = () => PackedNode.of(node, bytes, decodeNode(level, number, bytes).length);
+    this.#open(level, this.#gathered.node(level, node) ?? refusing(read));
   }
 
   /**
@@ -225,6 +229,8 @@ export class StateInstaller {
     const { read } = this.#gathered;
     const end = { chunks: read.chunks + COMPARED_MAX, sizeBytes: read.sizeBytes + COMPARED_SIZE_BYTES };
     for (let i = 0; i < EXAMINED_MAX && read.chunks < end.chunks && read.sizeBytes <= end.sizeBytes; i++) {
+      const last = this.#unexamined.at(-1);
+      if (last instanceof PackedNode) this.#unexamined.splice(-1, 1, ...last.children);
       const leaf = this.#unexamined.at(-1);
       if (leaf === undefined || this.#wanted.size >= wantedMax) return true;
       if (!this.#gathered.claim(this.#supplier, leaf)) {
@@ -305,15 +311,16 @@ export class StateInstaller {
     );
     const misc = this.#misc;
     const manifest = encodeManifest(this.#manifest);
-    for (const _ of inSlices(this.#listLeaves(), 16 * EXAMINED_MAX)) yield false;
+    const { top } = this.#manifest;
+    const making = inSlices(changeNodes(this.#hasher, [], this.#found), RECORDS_AT_ONCE);
+    let made = making.next();
+    for (; made.done !== true; made = making.next()) yield false;
+    const tree = top.level === 0 ? treeOf(this.#hasher, top.nodes) : made.value;
     const shelfOf = (chunk: number) =>
-      this.#leaves.has(chunk) ? this.#gathered.shelfOf(this.#supplier, chunk) : undefined;
+      findIn(tree, 0, chunk) && this.#gathered.shelfOf(this.#supplier, chunk);
     for (const _ of sortStaged(this.#engine, shelfOf)) yield* this.#letWrite();
     this.#engine.commit();
-    const making = inSlices(this.#putParts(), RECORDS_AT_ONCE);
-    let made = making.next();
-    for (; made.done !== true; made = making.next()) yield* this.#letWrite();
-    const tree = made.value;
+    for (const _ of inSlices(this.#putParts(tree), RECORDS_AT_ONCE)) yield* this.#letWrite();
     yield* this.#letWrite();
     for (const _ of this.#stageRemovals(tree)) yield false;
     this.#engine.commit();
@@ -329,14 +336,6 @@ export class StateInstaller {
     return misc.extra;
   }
 
-  /** Yields how many. */
-  *#listLeaves(): Generator<number, void> {
-    for (const leaves of this.#found) {
-      for (const leaf of leaves) this.#leaves.set(leaf.number, leaf);
-      yield leaves.length;
-    }
-  }
-
   /** Ends the unit, and the step; the next one waits until the engine is not behind. */
   *#letWrite(): Generator<boolean, void> {
     this.#engine.commit();
@@ -345,14 +344,12 @@ export class StateInstaller {
   }
 
   /** Writes what the kept checkpoint needs beside the state, which changes nothing yet. Yields its work, in records. */
-  *#putParts(): Generator<number, HashTree> {
-    const tree = yield* changeTree(this.#hasher, [], this.#leaves);
+  *#putParts(tree: HashTree): Generator<number, void> {
     yield* putNodes(this.#engine, tree, []);
-    for (const [chunk, leaf] of this.#leaves) {
-      const bytes = isRowChunk(chunk) ? stagedChunk(this.#engine, chunk) : undefined;
-      yield bytes === undefined ? 1 / CHUNK_ROWS : putKeptRows(this.#engine, leaf, bytes);
+    for (const leaf of rowLeaves(tree)) {
+      const bytes = stagedChunk(this.#engine, leaf.number);
+      if (bytes !== undefined) yield putKeptRows(this.#engine, leaf, bytes);
     }
-    return tree;
   }
 
   /** Chunks that the local state has and the new one has not become empty. */
@@ -365,8 +362,7 @@ export class StateInstaller {
         this.#engine.commit();
         yield;
       }
-      if (this.#leaves.has(chunk)) continue;
-      stageChunk(this.#engine, chunk, new Uint8Array(0));
+      if (findIn(tree, 0, chunk) === undefined) stageChunk(this.#engine, chunk, new Uint8Array(0));
     }
   }
 
@@ -375,7 +371,7 @@ export class StateInstaller {
     yield* storedChunks(this.#engine, Table.row);
     for (const group of storedChunks(this.#engine, Table.record)) {
       const isSplit =
-        !this.#leaves.has(group.chunk) && leavesBelow(tree, ...nodesOfParts(group.chunk)).length > 0;
+        !findIn(tree, 0, group.chunk) && leavesBelow(tree, ...nodesOfParts(group.chunk)).length > 0;
       const chunks = isSplit ? storedParts(this.#engine, ...revisionsOf(group.chunk)) : [group.chunk];
       let { readBytes } = group;
       for (const chunk of chunks) {

@@ -125,6 +125,11 @@ export function encodeNode(level: number, number: number, children: readonly Chi
   return writeChildren(writer, children).finish();
 }
 
+/** What `encodeNode` has in front of so many children. */
+export function nodeHead(level: number, number: number, count: number): Uint8Array {
+  return new Writer(32).raw(NODE_DOMAIN).u8(level).u53(number).u32(count).finish();
+}
+
 /**
  * Reads the children of a node, or of `count` nodes from that one on. Throws DecodeError when they are not of those or not in
  * order.
