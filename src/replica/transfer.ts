@@ -25,7 +25,7 @@ const PART_BUYS_MS = 50;
 /** The checkpoint of a member that has handed out nothing for this long makes no other one outdated: its link may have failed. */
 const SILENT_MS = 5_000;
 /** Chunks that are gone through in the time of one unit of work (consensus/work-budget.ts). */
-const CHUNKS_PER_UNIT = 256;
+const CHUNKS_PER_UNIT = 64;
 
 export interface TransferHost {
   readonly core: Core;
