@@ -30,6 +30,8 @@ const HAND_OVER_SIZE_BYTES = 1 << 20;
 const HANDED_OVER_SIZE_MIN_BYTES = 8 << 10;
 /** The leader's own bundles are gone through so often at most: it can have thousands wait, and heartbeats are always heard. */
 const OWN_HELD_INTERVAL_MS = 10;
+/** More than go by while a link is down for as long as it may be: what is handed over then is lost, and owed all the same. */
+const UNTOLD_HEARTBEATS = 5;
 
 /** Notes since when the leader has this bundle for certain, and gives that time. A PROPOSE may take `wayMs` more to get here. */
 export function noteHas(core: Core, pooled: Pooled, sinceMs: number, wayMs = 0): number {
@@ -48,6 +50,7 @@ function* owed({ pool, leader }: Core, origin: number): Iterable<Pooled> {
 
 /** The leader says how far it holds each origin's bundles. What it lacks, and has been here for a while, it is given. */
 export function onLeaderHolds(core: Core, held: readonly HeldRun[]): void {
+  if (held.length >= core.membership.n) core.timers.leaderToldAtMs = core.monotonicMs;
   for (const [origin, upTo] of held.entries()) {
     if (origin >= core.membership.n) return;
     if (origin === core.leader && !core.mayAnswer("holds", origin, OWN_HELD_INTERVAL_MS)) continue;
@@ -58,6 +61,22 @@ export function onLeaderHolds(core: Core, held: readonly HeldRun[]): void {
       if (regency !== core.regency || sinceMs > core.monotonicMs) noteHas(core, pooled, core.monotonicMs);
     }
     if (origin !== core.self && origin !== core.leader) handOver(core, origin, HAND_OVER_AFTER_MS);
+  }
+}
+
+/**
+ * A leader that does not say what it holds gets large bundles as one that says that it lacks them. Else only their origin would time it,
+ * which gives it all the time again after each new connection. Called on ticks.
+ */
+export function handOverUntold(core: Core): void {
+  const { monotonicMs: now, options, timers } = core;
+  if (now - timers.leaderToldAtMs <= UNTOLD_HEARTBEATS * options.heartbeatIntervalMs) return;
+  for (let origin = 0; origin < core.membership.n; origin++) {
+    if (origin === core.self || origin === core.leader) continue;
+    const next = core.pool.next(origin);
+    if (next === undefined || laneFor(next.bundle.encoded) === "vote") continue;
+    if (core.mayAnswer("untold", origin, options.heartbeatIntervalMs))
+      handOver(core, origin, HAND_OVER_AFTER_MS);
   }
 }
 

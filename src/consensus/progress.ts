@@ -8,7 +8,7 @@ import { CAUGHT, type Core } from "./core.ts";
 import { spread } from "./late-bodies.ts";
 import { noteLateness } from "./lateness.ts";
 import { askNext, sendStopData } from "./leader-change.ts";
-import { noteNeglect, onLeaderHolds, witness } from "./leader-holds.ts";
+import { handOverUntold, noteNeglect, onLeaderHolds, witness } from "./leader-holds.ts";
 import { complaint } from "./leader-watch.ts";
 import type { Message } from "./messages.ts";
 import { memberInTurn } from "./missing-parts.ts";
@@ -305,7 +305,7 @@ function watchLeader(core: Core): void {
     now - core.peers[core.leader]!.unlinkedAtMs > options.leaderUnlinkedTimeoutMs * factor
   ) {
     core.accuse("the link to the leader is down");
-  }
+  } else handOverUntold(core);
 }
 
 /** Timeouts come down, too, while a leader is heard of and nothing waits. */

@@ -8,6 +8,8 @@ export class Timers {
   /** Since when agreed time lags behind what a lease waits for; now while none does. */
   timeDueSinceMs = 0;
   leaderHeardAtMs = 0;
+  /** When a leader last said of all origins what it holds. */
+  leaderToldAtMs = 0;
   tickedAtMs = 0;
   lastDecidedAtMs = 0;
   /** Until when the milliseconds are used up that decisions have added to a time that was ahead of the clock (proposal-check.ts). */
