@@ -9,7 +9,7 @@ import { EarlyPort } from "../gateway/early-port.ts";
 import type { Mirror } from "../mirror/mirror.ts";
 import { parseEndpoint } from "../node/address.ts";
 import { ConfigError, configKeys, loadConfig } from "../node/config.ts";
-import { endAtOnce } from "../node/end-at-once.ts";
+import { endAtOnce, keepMemoryOutOfCoreFiles } from "../node/end-at-once.ts";
 import { createLogger, type LogFields, type Logger } from "../node/logger.ts";
 import type { Member } from "../node/member.ts";
 import { setV8Flags } from "../node/v8-flags.ts";
@@ -106,6 +106,7 @@ async function checkConfig(options: NodeOptions): Promise<void> {
 }
 
 async function runNode(options: NodeOptions): Promise<void> {
+  keepMemoryOutOfCoreFiles();
   if (options.check === true) return checkConfig(options);
   const config = await starting(async () => loadConfig(options.config));
   const logger = createLogger(config.log.level);

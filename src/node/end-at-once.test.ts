@@ -40,3 +40,13 @@ test("a process that cannot go on ends though LMDB's writer waits for it", () =>
 test("it ends also where a signal to itself does nothing, as for process 1 of a container", () => {
   assertEndsAfter("process.kill = () => true;");
 });
+
+test("a master keeps its memory out of core files before it reads a key", {
+  skip: process.platform !== "linux",
+}, () => {
+  const tell = `import { readFileSync } from "node:fs";
+    process.on("exit", () => console.log(readFileSync("/proc/self/coredump_filter", "utf8")));`;
+  const main = fileURLToPath(new URL("../cli/main.ts", import.meta.url));
+  const args = [`--import=data:text/javascript,${tell}`, main, "node", "--config", "/no/such/file"];
+  assert.equal(spawnSync(process.execPath, args, { encoding: "utf8" }).stdout.trim(), "00000000");
+});
