@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { withFilesLeft } from "./few-files.fixture.ts";
 import { clientConnectionsMax } from "./open-files.ts";
 
 const CONFIG = `
@@ -25,4 +26,13 @@ test("clients get what the system's limit leaves beside the reserve", () => {
   const cwd = fileURLToPath(new URL("../..", import.meta.url));
   const printed = execFileSync("sh", ["-c", shell, process.execPath, program], { cwd, encoding: "utf8" });
   assert.equal(printed, "640\n");
+});
+
+test("passwords work again after the first one came where no file was left", async () => {
+  const passwords = new URL("../gateway/auth/passwords.ts", import.meta.url);
+  const hash = 'new loaded.Passwords(4).hash({}, "secret")';
+  for (const count of [0, 1]) {
+    const said = await withFilesLeft(count, passwords, `${hash}.catch(freeFiles).then(() => ${hash})`);
+    assert.match(said, /^"\$2b\$04\$/);
+  }
 });

@@ -3,6 +3,10 @@
  * done in the thread pool, one at a time, and each client has its turn.
  */
 
+import { closeSync, openSync } from "node:fs";
+import { createRequire } from "node:module";
+import { devNull } from "node:os";
+import type Bcrypt from "bcrypt";
 import type { ClientShare } from "../../grpc/memory.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import { BACKEND_STATUS, StatusError } from "../errors.ts";
@@ -55,7 +59,7 @@ export class Passwords {
   /** Rejects with a StatusError. */
   async hash(client: ClientShare, password: string): Promise<string> {
     if (Buffer.byteLength(password) > PASSWORD_SIZE_MAX_BYTES) throw new StatusError(TOO_LONG);
-    return this.#inTurn(client, async () => (await library()).hash(password, this.#cost));
+    return this.#inTurn(client, async () => library().hash(password, this.#cost));
   }
 
   /** Whether it is the password of this hash. Rejects with a StatusError, also where it was wrong too often. */
@@ -70,7 +74,7 @@ export class Passwords {
       // Those that waited before it may have been wrong.
       this.#mayTry(suspect);
       // PHP's and htpasswd's name for the same, which etcd takes and the library does not.
-      const isRight = await (await library()).compare(password, hash.replace(/^\$2y/, "$2b"));
+      const isRight = await library().compare(password, hash.replace(/^\$2y/, "$2b"));
       if (!isRight) this.#wrong(suspect);
       return isRight;
     });
@@ -122,7 +126,13 @@ export class Passwords {
   }
 }
 
-/** Loaded when the first password comes: most clusters have none. */
-async function library(): Promise<typeof import("bcrypt")["default"]> {
-  return (await import("bcrypt")).default;
+let bcrypt: typeof Bcrypt | undefined;
+
+/** Loaded when the first password comes: most clusters have none. Throws while no file can be opened. */
+function library(): typeof Bcrypt {
+  if (bcrypt !== undefined) return bcrypt;
+  // Node would take the package for missing, and never look again. In one step, so that no connection comes between.
+  closeSync(openSync(devNull, "r"));
+  bcrypt = createRequire(import.meta.url)("bcrypt") as typeof Bcrypt;
+  return bcrypt;
 }
