@@ -25,6 +25,7 @@ import { rowKey } from "../store/rows.ts";
 import { Store } from "../store/store.ts";
 import { op, rangeOf } from "../store/test-kit.ts";
 import { NodeHasher } from "./crypto.ts";
+import { withFilesLeft } from "./few-files.fixture.ts";
 import type { Logger } from "./logger.ts";
 import { makesSuspect, markSuspect, openState } from "./member-state.ts";
 import { StateMark } from "./state-mark.ts";
@@ -218,6 +219,18 @@ describe("the state of a member", () => {
     assert.match(readFileSync(join(dataDir, "state-in-use"), "utf8"), /^1\n/);
     context.mock.timers.tick(1);
     assert.deepEqual(readdirSync(dataDir), ["state"]);
+  });
+
+  test("the end of that day does not end a master that has no file left", async () => {
+    const steps = `(async () => {
+      let dayEnds;
+      globalThis.setTimeout = (then) => ({ unref: () => void (dayEnds = then) });
+      new loaded.StateMark(${JSON.stringify(await written("day"))}).opened();
+      openSync("/dev/null");
+      dayEnds();
+      return "lives";
+    })()`;
+    assert.equal(await withFilesLeft(1, new URL("./state-mark.ts", import.meta.url), steps), '"lives"');
   });
 
   test("deaths that the state is not to blame for: after four of them it is written anew, and loses nothing", async () => {

@@ -54,7 +54,15 @@ export class StateMark {
   /** All of it has been read once. */
   opened(): void {
     this.#write(this.#deaths + 1);
-    this.#timer = setTimeout(() => this.closed(), SETTLED_MS).unref();
+    this.#timer = setTimeout(() => this.#settled(), SETTLED_MS).unref();
+  }
+
+  #settled(): void {
+    try {
+      this.closed();
+    } catch {
+      // No reason to end a master: at worst its next death counts.
+    }
   }
 
   /** After the state was closed in order. */
