@@ -34,6 +34,12 @@ export class LogForeignError extends LogError {
   override name = "LogForeignError";
 }
 
+const WRITE_ADVICE: Readonly<Record<string, string>> = {
+  ENOSPC: "The disk is full: free space on it",
+  EMFILE: "Allow this process more open files (ulimit -n, LimitNOFILE)",
+  ENFILE: "This machine has too many open files: end what holds them, or raise fs.file-max",
+};
+
 /**
  * The disk refused a write (full, broken, gone). What was not acknowledged is not durable, and nothing can be
  * any more: the process must stop, and may be started again once the disk is in order.
@@ -45,10 +51,7 @@ export class LogWriteError extends LogError {
 
   constructor(file: string, cause: NodeJS.ErrnoException) {
     const code = cause.code ?? "unknown";
-    const advice =
-      code === "ENOSPC"
-        ? "The disk is full: free space on it"
-        : "Check the disk and the permissions of the data directory";
+    const advice = WRITE_ADVICE[code] ?? "Check the disk and the permissions of the data directory";
     super(`cannot write the log ${file}: ${cause.message}. ${advice}, then start this member again.`, {
       cause,
     });

@@ -365,6 +365,13 @@ describe("log", () => {
     assert.equal(ended.stdout, "durable 20\n", ended.stderr);
   });
 
+  it("does not blame the disk where no file is left", () => {
+    const said = (code: string) =>
+      new LogWriteError("1.log", Object.assign(new Error(code), { code })).message;
+    assert.match(said("EMFILE"), /ulimit -n/);
+    assert.match(said("ENFILE"), /fs.file-max/);
+  });
+
   it("keeps all that it acknowledged through kill -9", async () => {
     const directory = freshDirectory();
     const program = `
