@@ -66,3 +66,18 @@ test("who alone has decided, and may not vote again after its restart, asks for 
   cluster.start(AHEAD);
   assertWrites(cluster, 400, 3);
 });
+
+test("a restarted member does not take those for behind that it has not heard yet", () => {
+  const cluster = new TestCluster(4, DEFAULT_OPTIONS);
+  cluster.run(300);
+  assertWrites(cluster, 100, 1);
+  cluster.handOver(LEADER);
+  cluster.run(2_000);
+  cluster.crash(3);
+  cluster.drop = (from, to) => to === 3 && from !== 1;
+  cluster.start(3);
+  cluster.run(330);
+  for (const to of [1, 2]) cluster.send(LEADER, to, new Forge(cluster.membership).stop(LEADER, 3));
+  cluster.run(100);
+  assert.equal(cluster.nodes[1]!.replica.regency, 2);
+});

@@ -166,7 +166,8 @@ function isMissedBehind(core: Core): boolean {
   const { lastDecided, installed, timers } = core;
   if (!installed.sync?.bindings.has(lastDecided) || lastDecided <= core.history.covered) return false;
   const waitedMs = core.monotonicMs - Math.max(installed.readyAtMs, timers.lastDecidedAtMs);
-  const behind = core.peers.filter(({ decided }, member) => member !== core.self && decided < lastDecided);
+  // Of one that has not been heard since the restart nothing is known.
+  const behind = core.peers.filter(({ decided, heardAtMs }) => heardAtMs > 0 && decided < lastDecided);
   return behind.length > core.membership.f && waitedMs >= STUCK_MS * timers.timeoutFactor;
 }
 
