@@ -70,7 +70,8 @@ export function onLeaderHolds(core: Core, held: readonly HeldRun[]): void {
  */
 export function handOverUntold(core: Core): void {
   const { monotonicMs: now, options, timers } = core;
-  if (now - timers.leaderToldAtMs <= UNTOLD_HEARTBEATS * options.heartbeatIntervalMs) return;
+  const untoldMs = now - Math.max(timers.leaderToldAtMs, core.installed.readyAtMs);
+  if (untoldMs <= UNTOLD_HEARTBEATS * options.heartbeatIntervalMs) return;
   for (let origin = 0; origin < core.membership.n; origin++) {
     if (origin === core.self || origin === core.leader) continue;
     const next = core.pool.next(origin);
