@@ -1,8 +1,8 @@
 /** Keys that were last written far apart each have a leaf in the tree of hashes, or even a node. The quota counts neither. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { writeSync } from "node:fs";
 import { test } from "node:test";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { StateInstaller } from "./state-transfer.ts";
@@ -12,8 +12,6 @@ import { Store } from "./store.ts";
 import { fetchAll, finishAll, op } from "./test-kit.ts";
 import { checkpointOf, execute, NO_EXTRA, PROOF } from "./test-states.test.ts";
 
-setFlagsFromString("--expose-gc");
-const collect = runInNewContext("gc") as () => void;
 const hasher = new NodeHasher();
 /** Just above a power of two, where maps have most room to spare. */
 const COUNT = 8300;
@@ -35,8 +33,8 @@ function sparseEngine(distance: number): MemoryEngine {
 
 function used(): NodeJS.MemoryUsage {
   // The second one waits until the buffers that the first one found are freed.
-  collect();
-  collect();
+  gc!();
+  gc!();
   return process.memoryUsage();
 }
 
@@ -83,8 +81,23 @@ function measure(distance: number) {
   return { quota: source.quotaUsedBytes / COUNT, times: { hashing, serving, taking, compacting } };
 }
 
+/**
+ * In a process where V8 does nothing by the clock or on other threads. What it optimizes there holds on to a store, the longer the
+ * busier the machine is; and code that it drops for its age would count as the store's.
+ */
+function measureApart(distance: number): ReturnType<typeof measure> {
+  const flags = ["--expose-gc", "--predictable", "--no-flush-bytecode"];
+  const command = [...flags, import.meta.filename, "measure", String(distance)];
+  return JSON.parse(execFileSync(process.execPath, command, { encoding: "utf8" }));
+}
+
+if (process.argv[2] === "measure") {
+  writeSync(1, JSON.stringify(measure(Number(process.argv[3]))));
+  process.exit();
+}
+
 test("keys with a chunk each take no more of the heap than the quota counts", (context) => {
-  const { quota, times } = measure(CHUNK_ROWS);
+  const { quota, times } = measureApart(CHUNK_ROWS);
   context.diagnostic(JSON.stringify({ quota, ...times }));
   for (const [time, { heap, beside }] of Object.entries(times)) {
     // The map of dropped revisions, which stops growing at 10 MB (compaction.ts).
@@ -94,7 +107,7 @@ test("keys with a chunk each take no more of the heap than the quota counts", (c
 });
 
 test("keys with a node each take no more than SECURITY.md says", (context) => {
-  const { times } = measure(CHUNK_ROWS * NODE_CHILDREN);
+  const { times } = measureApart(CHUNK_ROWS * NODE_CHILDREN);
   context.diagnostic(JSON.stringify(times));
   for (const [time, { heap }] of Object.entries(times))
     assert.ok(heap <= (time === "serving" ? 250 : 700), time);
