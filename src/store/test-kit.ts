@@ -93,6 +93,7 @@ export function finishAll(...[installer, ...of]: [StateInstaller, ...Parameters<
   for (;;) {
     const { done, value } = steps.next();
     if (done === true) return value;
+    if (value) throw new Error("the engine is behind, and catches up only between turns");
   }
 }
 
