@@ -123,7 +123,7 @@ export class PackedNode implements Child {
   }
 
   get hash(): Uint8Array {
-    return bytesOf(this.packed).slice(HASH_AT, CHILD_SIZE_BYTES);
+    return bytesOf(this.packed.slice(HASH_AT, CHILD_SIZE_BYTES));
   }
 
   get childCount(): number {
