@@ -174,8 +174,8 @@ class BallotModel {
       return values.length === 1 && (held & values[0]!) === 0 ? values : [];
     };
     if (!lostValuesAreLeftOut) return lostIn(contents)?.length === 0;
-    const names = (report: number, value: number) => (valuesIn([report]) & value) !== 0;
-    return withoutLostValues(contents, quorum, lostIn, names) !== undefined;
+    const claims = (report: number, value: number) => modelReport(report).accepted?.value === value;
+    return withoutLostValues(contents, quorum, lostIn, claims) !== undefined;
   }
 
   /**
