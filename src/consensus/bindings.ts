@@ -36,3 +36,11 @@ export function claimFor(claims: readonly LoggedWrite[], cid: number): BallotCla
   const claim = claims.find((candidate) => candidate.cid === cid);
   return claim && { regency: claim.regency, digestKey: toByteString(claim.digest) };
 }
+
+/** Whether these votes have one for this value in its instance. */
+export function hasVoteFor(
+  votes: readonly LoggedWrite[],
+  { cid, digestKey }: { readonly cid: number; readonly digestKey: string },
+): boolean {
+  return claimFor(votes, cid)?.digestKey === digestKey;
+}

@@ -5,7 +5,7 @@
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, readIf } from "../base/codec.ts";
 import { STOP_DATA_SIZE_BYTES, SYNC_AMONG_VOTES_SIZE_BYTES } from "../base/limits.ts";
-import { claimFor, settledBy } from "./bindings.ts";
+import { hasVoteFor, settledBy } from "./bindings.ts";
 import type { CheckedCollect } from "./change.ts";
 import { compareReports, compareWithVotes, falseReport, isFirstSync, unsoundSync } from "./contradictions.ts";
 import type { Core } from "./core.ts";
@@ -278,7 +278,7 @@ function chooseCollects(core: Core, trustsAhead: boolean): readonly CheckedColle
       return lost;
     },
     // So few logged WRITEs bind nothing. One may be of a correct member that alone has come to that instance.
-    ({ report }, { cid, digestKey }) => claimFor(report.claims, cid)?.digestKey === digestKey,
+    ({ report }, value) => hasVoteFor(report.claims, value),
   );
   if (used !== undefined) core.change.sought = [];
   else if (!trustsAhead) core.change.sought = sought;
@@ -290,8 +290,8 @@ interface BoundValue {
   readonly digestKey: string;
 }
 
-function names({ claims, logged }: StopDataBody, { cid, digestKey }: BoundValue): boolean {
-  return claimFor(claims, cid)?.digestKey === digestKey || claimFor(logged, cid)?.digestKey === digestKey;
+function names({ claims, logged }: StopDataBody, value: BoundValue): boolean {
+  return hasVoteFor(claims, value) || hasVoteFor(logged, value);
 }
 
 /** Whether this member can hand out the value that reports bind in an instance. */

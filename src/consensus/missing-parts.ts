@@ -4,7 +4,7 @@ import { toByteString } from "../base/bytes.ts";
 import { SIGNATURE_SIZE_BYTES } from "../base/crypto.ts";
 import { MAX_BODIES_SIZE_BYTES, VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
 import { wantedValues } from "./awaited.ts";
-import { claimFor } from "./bindings.ts";
+import { hasVoteFor } from "./bindings.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { DEAR_BYTES_PER_UNIT } from "./costs.ts";
@@ -64,7 +64,7 @@ function askClaimants(core: Core): void {
     for (const [member, { report }] of change.collects) {
       const question = `${member}:${part}:${digestKey}`;
       if (member === core.self || change.askedOfClaimants.has(question)) continue;
-      if (claimFor(report.claims, cid)?.digestKey !== digestKey) continue;
+      if (!hasVoteFor(report.claims, { cid, digestKey })) continue;
       change.askedOfClaimants.add(question);
       askForParts(core, member, digestKey);
     }

@@ -121,13 +121,16 @@ function countRows(bytes: Uint8Array): number {
 
 /** Canonical bytes of a node: its children, ascending. */
 export function encodeNode(level: number, number: number, children: readonly Child[]): Uint8Array {
-  const writer = new Writer(32 + children.length * CHILD_SIZE_BYTES).raw(NODE_DOMAIN).u8(level).u53(number);
-  return writeChildren(writer, children).finish();
+  return writeChildren(beginNode(level, number, children.length * CHILD_SIZE_BYTES), children).finish();
 }
 
 /** What `encodeNode` has in front of so many children. */
 export function nodeHead(level: number, number: number, count: number): Uint8Array {
-  return new Writer(32).raw(NODE_DOMAIN).u8(level).u53(number).u32(count).finish();
+  return beginNode(level, number, 0).u32(count).finish();
+}
+
+function beginNode(level: number, number: number, roomBytes: number): Writer {
+  return new Writer(32 + roomBytes).raw(NODE_DOMAIN).u8(level).u53(number);
 }
 
 /**
