@@ -106,7 +106,7 @@ test("keys with a chunk each take no more of the heap than the quota counts", (c
   }
 });
 
-test("keys with a node each take no more than SECURITY.md says", (context) => {
+test("keys with a node each take no more than docs/known-holes.md says", (context) => {
   const { times } = measureApart(CHUNK_ROWS * NODE_CHILDREN);
   context.diagnostic(JSON.stringify(times));
   for (const [time, { heap }] of Object.entries(times))
