@@ -18,6 +18,7 @@ const USAGE = `usage: npm run attacks -- [options] [ATTACK...]
   --short              one attack of each kind, each for a short time (about five minutes)
   --behaviours         the simulator's single behaviours instead (does-...), each by a real master
   --seconds N          how long each attack lasts (15; 8 with --short)
+  --eager              honest clients write without a pause
   --no-etcd            no real etcd beside it, where there is one
   --write              put the results into docs/attacks.md, too
   --list               what there is
@@ -30,6 +31,7 @@ type AttacksExit = (typeof AttacksExit)[keyof typeof AttacksExit];
 interface Arguments {
   readonly attacks: readonly Attack[];
   readonly attackMs: number;
+  readonly isEager: boolean;
   readonly besideEtcd: boolean;
   readonly list: boolean;
   readonly json: boolean;
@@ -45,6 +47,7 @@ function readArguments(argv: readonly string[]): Arguments | string {
       short: { type: "boolean" },
       behaviours: { type: "boolean" },
       seconds: { type: "string" },
+      eager: { type: "boolean" },
       etcd: { type: "boolean" },
       list: { type: "boolean" },
       write: { type: "boolean" },
@@ -64,6 +67,7 @@ function readArguments(argv: readonly string[]): Arguments | string {
   return {
     attacks: names.length === 0 ? unnamed : all.filter(({ name }) => names.includes(name)),
     attackMs: seconds * 1000,
+    isEager: values.eager ?? false,
     besideEtcd: (values.etcd ?? true) && !short && etcdBinaries().etcd !== undefined,
     list: values.list ?? false,
     json: values.output === "json",
@@ -104,7 +108,7 @@ async function tryAttack(
   const attackMs = Math.max(args.attackMs, attack.leastMs ?? 0);
   let exit: AttacksExit = AttacksExit.borne;
   for (const kind of kinds) {
-    const attempt = (name: string) => measure(attack, kind, join(folder, attack.name, name), attackMs);
+    const attempt = (name: string) => measure(attack, kind, join(folder, attack.name, name), attackMs, args.isEager);
     const seen = await tryThatCounts(attack, attempt);
     const harm = harmOf(attack, seen);
     tried.push({ attack, kind, seen, harm });

@@ -77,6 +77,7 @@ export async function measure(
   kind: "kmmr" | "etcd",
   folder: string,
   attackMs: number,
+  isEager = false,
 ): Promise<Sighting> {
   const options = { members: MEMBERS[kind], clientTls: true, probePorts: true, folder: join(folder, kind) };
   const isLiar = attack.by === "master";
@@ -98,7 +99,7 @@ export async function measure(
     const warmByMs = performance.now() + WARM_UP_MAX_MS;
     if (kind === "kmmr")
       await Promise.all(witnesses.map((witness) => witness.warmUp(WARM_UP_WRITES, warmByMs)));
-    for (const witness of witnesses) witness.start();
+    for (const witness of witnesses) witness.start(isEager);
     if (attack.leads) await (kind === "kmmr" ? makeLead(arena) : moveLead(cluster, target));
     await sleep(STRIDE_MS);
     const calmFromMs = performance.now();

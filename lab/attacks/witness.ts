@@ -37,8 +37,9 @@ export class Witness {
     for (let i = 0; i < count && performance.now() < deadlineMs; i++) await this.#turn();
   }
 
-  start(): void {
-    this.#ended = this.#work();
+  /** `isEager`: without pauses, which hide much of what each write takes longer. */
+  start(isEager = false): void {
+    this.#ended = this.#work(isEager);
   }
 
   async stop(): Promise<void> {
@@ -58,21 +59,23 @@ export class Witness {
     return true;
   }
 
-  async #work(): Promise<void> {
+  async #work(isEager: boolean): Promise<void> {
     while (this.#running) {
-      await this.#turn();
-      await sleep(PAUSE_MS);
+      const isAnswered = await this.#turn();
+      if (!isEager || !isAnswered) await sleep(PAUSE_MS);
     }
     this.#client.close();
   }
 
-  async #turn(): Promise<void> {
+  async #turn(): Promise<boolean> {
     try {
       await this.#write();
       if (this.#answeredAtMs.length % WRITES_PER_READ === 0) await this.#read();
+      return true;
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
       this.#note(this.#failedAtMs);
+      return false;
     }
   }
 
