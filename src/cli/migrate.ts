@@ -42,6 +42,7 @@ async function migrateMasters(options: MigrateOptions): Promise<void> {
     throw new CommandError("name the new master's config file with --config", ExitCode.usage);
   const { MIGRATION_STEPS, migrate } = await import("../migration/migration.ts");
   const { MigrationError, NotEtcdError } = await import("../migration/old-etcd.ts");
+  const { RESTORED_FILE } = await import("../node/first-start.ts");
   const { BUILDING_FOLDER, RestoreError } = await import("../node/new-state.ts");
   const isJson = options.output === "json";
   const bar = progressBar(MIGRATION_STEPS);
@@ -70,7 +71,7 @@ ${WAY_BACK}`);
     if (error instanceof ConfigError) throw new CommandError(error.message, ExitCode.usage);
     if (error instanceof NotEtcdError) {
       throw new CommandError(`${error.message}. If the masters have taken etcd's place, remove ${BUILDING_FOLDER} from this
-master's data directory and start it: it takes the state from them. Else name etcd with --from`);
+master's data directory and ${RESTORED_FILE} from beside its config, and start it: it takes the state from them. Else name etcd with --from`);
     }
     const known = [MigrationError, RestoreError, LockedError, UnfitStateError];
     if (known.some((type) => error instanceof type))

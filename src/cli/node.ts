@@ -98,9 +98,10 @@ function reportChanges(member: Member): void {
 
 /** Checks the config and the files it names, without starting anything. */
 async function checkConfig(options: NodeOptions): Promise<void> {
-  const { checkFiles, checkHeapOfNewMaster } = await import("../node/member-files.ts");
+  const { checkHeapOfNewMaster } = await import("../node/member-files.ts");
+  const { checkBeforeStart } = await import("../node/new-state.ts");
   const config = await starting(async () => loadConfig(options.config));
-  await starting(async () => checkFiles(config));
+  await starting(async () => checkBeforeStart(config, options.config));
   await starting(async () => checkHeapOfNewMaster(config, resolve(options.config)));
   console.log(options.output === "json" ? JSON.stringify(config) : `${options.config}: no problem found`);
 }

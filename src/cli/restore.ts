@@ -25,8 +25,12 @@ export async function restoreMasters(
   const { RestoreError } = await import("../node/new-state.ts");
   const { RESTORE_STEPS, restore } = await import("../node/restore.ts");
   const bar = progressBar(RESTORE_STEPS);
+  const warn = (text: string) => {
+    bar.end();
+    console.error(`kmmr: ${text}`);
+  };
   try {
-    return await restore({ ...options, file, configFiles, progress: bar.note });
+    return await restore({ ...options, file, configFiles, warn, progress: bar.note });
   } catch (error) {
     if (error instanceof ConfigError) throw new CommandError(error.message, ExitCode.usage);
     if (error instanceof RestoreError) throw new CommandError(error.message);

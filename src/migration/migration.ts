@@ -67,7 +67,7 @@ const TAKEN_BACK = "etcd takes writes again: the migration was given up (kmmr mi
 /** Resolves once etcd has refused writes and all that it held is here. Throws MigrationError, UnfitStateError, and as `makeStates`. */
 export async function migrate(given: MigrationOptions): Promise<MigratedState> {
   const options: Move = { ...given, pin: {} };
-  return await makeStates(options.configFiles, async (path, quotaBytes, promise) => {
+  const make = async (path: string, quotaBytes: number, promise: () => void) => {
     const engine = new LmdbEngine({ path });
     try {
       const since = await begin(options, engine, `${path}.db`);
@@ -80,7 +80,8 @@ export async function migrate(given: MigrationOptions): Promise<MigratedState> {
     } finally {
       await engine.close();
     }
-  });
+  };
+  return await makeStates(options.configFiles, make, options.warn);
 }
 
 /** Has one member after the other do it, for as long as that may help. Throws MigrationError, and what `use` throws. */

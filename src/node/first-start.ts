@@ -13,12 +13,14 @@ import { Writer } from "../base/codec.ts";
 import { markFresh } from "../storage/log-marks.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { ConfigError } from "./config.ts";
-import { errorCode, fileProblem } from "./folder.ts";
+import { errorCode, fileProblem, replaceFile } from "./folder.ts";
 import { hasIncarnation } from "./incarnation.ts";
 
 const MARK_FILE = "first-start";
 /** Holds the cluster in which the master of this config file has been started; a copy of the folder does not touch it. */
 const RECORD_FILE = "started";
+/** Holds the cluster for which this master was given a state. Not in the data directory: that is what may be missing. */
+export const RESTORED_FILE = "restored";
 
 /** Puts the mark into the folder of a config file; gives its path. */
 export function writeFirstStartMark(folder: string): string {
@@ -30,6 +32,19 @@ export function writeFirstStartMark(folder: string): string {
     { mode: 0o600 },
   );
   return path;
+}
+
+/** Notes, durably, that the first start in this cluster needs a state; gives the path. Throws what the system says. */
+export function writeRestoredMark(cluster: string, configFolder: string): string {
+  const path = join(configFolder, RESTORED_FILE);
+  replaceFile(path, `${cluster}\n`);
+  syncDirectory(configFolder);
+  return path;
+}
+
+/** Whether the next start is the first one, and needs a state. One that loses it later gets it from the others. Throws ConfigError. */
+export function beginsWithState(cluster: string, configFolder: string, dataDir: string): boolean {
+  return isNewIn(cluster, configFolder, dataDir) && clusterIn(join(configFolder, RESTORED_FILE)) === cluster;
 }
 
 /** Whether the master of this config file is new: no start has used up the mark, and nothing says that there was one. */
@@ -54,7 +69,7 @@ export function isNewIn(cluster: string, configFolder: string, dataDir: string):
 
 /** Whether the master of this config file was last started in this cluster, whatever became of its data. Throws ConfigError. */
 export function wasStartedIn(cluster: string, configFolder: string): boolean {
-  return startedIn(join(configFolder, RECORD_FILE)) === cluster;
+  return clusterIn(join(configFolder, RECORD_FILE)) === cluster;
 }
 
 export interface FirstStartOptions {
@@ -79,6 +94,7 @@ export function useFirstStartMark({ configFolder, dataDir, logFolder, cluster }:
   try {
     writeFileSync(record, `${cluster}\n`, { mode: 0o600, flush: true });
     rmSync(mark);
+    rmSync(join(configFolder, RESTORED_FILE), { force: true });
   } catch (error) {
     throw new ConfigError([
       `${configFolder}: ${MARK_FILE} cannot be replaced by ${RECORD_FILE} (${fileProblem(error)}): ` +
@@ -89,7 +105,7 @@ export function useFirstStartMark({ configFolder, dataDir, logFolder, cluster }:
   return isFirst;
 }
 
-function startedIn(record: string): string | undefined {
+function clusterIn(record: string): string | undefined {
   try {
     return readFileSync(record, "utf8").trim();
   } catch (error) {

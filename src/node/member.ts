@@ -38,7 +38,7 @@ import { type MemberReport, reportOf } from "./member-report.ts";
 import { type OpenedState, openState } from "./member-state.ts";
 import { Metrics } from "./metrics.ts";
 import { metricsListener } from "./metrics-listener.ts";
-import { lockMaster } from "./new-state.ts";
+import { checkBeforeStart, lockMaster } from "./new-state.ts";
 import { PeerLinks } from "./peer-links.ts";
 import type { ProcessLock } from "./process-lock.ts";
 import { viewOf } from "./replica-view.ts";
@@ -89,7 +89,7 @@ export class Member {
    */
   static async open(config: Config, configFile: string, logger: Logger): Promise<Member> {
     // Before the lock is taken and an incarnation used up: a config that cannot be used leaves nothing behind.
-    checkFiles(config);
+    checkBeforeStart(config, configFile);
     makeDataDir(config);
     const lock = await lockMaster(config, logger);
     // While it waited, kmmr recover load may have brought another genesis.

@@ -8,8 +8,8 @@ import { syncDirectory } from "../storage/log-segment.ts";
 import { UnfitStateError } from "../store/restored-state.ts";
 import type { Store } from "../store/store.ts";
 import { type Config, ConfigError, loadConfig } from "./config.ts";
-import { clusterLineOf, isNewIn } from "./first-start.ts";
-import { makeFolder } from "./folder.ts";
+import { beginsWithState, clusterLineOf, isNewIn, RESTORED_FILE, writeRestoredMark } from "./first-start.ts";
+import { fileProblem, makeFolder } from "./folder.ts";
 import { beginningOf } from "./genesis.ts";
 import type { Logger } from "./logger.ts";
 import { checkFiles, makeDataDir } from "./member-files.ts";
@@ -32,10 +32,12 @@ const LOCK_WAIT_MS = 5_000;
  * Has `make` write a state into a folder, for a quota, and gives it to all masters of these config files. Throws ConfigError,
  * RestoreError, LockedError, what `make` throws, or what the system says.
  * @param make calls `promise` before it says that the masters may be started: after a failure they do not begin without a state then
+ * @param warn told of a master that nothing keeps from beginning without its volume
  */
 export async function makeStates<T>(
   configFiles: readonly string[],
   make: (path: string, quotaBytes: number, promise: () => void) => Promise<T>,
+  warn: (text: string) => void = () => {},
 ): Promise<T> {
   const configs = configFiles.map((file) => readNewMaster(file));
   const quotaBytes = Math.min(...configs.map(({ quotaBytes: each }) => each));
@@ -49,6 +51,10 @@ export async function makeStates<T>(
   const building: string[] = [];
   /** Those for which a master may have been enabled, also after a try before this one. */
   const promised = new Set<string>();
+  const unmarked = [...configs];
+  const mark = () => {
+    for (const master of unmarked.splice(0)) markRestored(master, warn);
+  };
   try {
     for (const { config } of configs) {
       makeDataDir(config);
@@ -63,9 +69,11 @@ export async function makeStates<T>(
     rmSync(join(first!, DATA_FILE), { force: true });
     const made = await make(first!, quotaBytes, () => {
       for (const path of building) promised.add(path);
+      mark();
     });
     for (const other of others) copyDurably(first!, other);
     for (const { config } of configs) giveToMaster(config, [config.dataDir]);
+    mark();
     for (const folder of folders) {
       renameSync(join(folder, BUILDING_FOLDER), join(folder, STATE_FOLDER));
       syncDirectory(folder);
@@ -76,6 +84,35 @@ export async function makeStates<T>(
       rmSync(promised.has(path) ? join(path, DATA_FILE) : path, { recursive: true, force: true });
     for (const lock of locks) lock.release();
   }
+}
+
+/** No reason to give the state up where this fails: the folder may be a Secret, of which the master gets a copy. */
+function markRestored({ config, configFolder, cluster }: NewMaster, warn: (text: string) => void): void {
+  try {
+    giveToMaster(config, [writeRestoredMark(cluster, configFolder)]);
+  } catch (error) {
+    warn(
+      `${join(configFolder, RESTORED_FILE)}: cannot be written (${fileProblem(error)}), so ${config.name} would begin empty ` +
+        `if it were started without ${config.dataDir}. Against that, give it a file of that name with this line: ${cluster}`,
+    );
+  }
+}
+
+/**
+ * As `checkFiles`, for a master that is about to start. Throws ConfigError also where the state that was made for it is not
+ * there: a quorum of such masters would begin an empty cluster, and could never take that state.
+ */
+export function checkBeforeStart(config: Config, configFile: string): void {
+  const { genesis } = checkFiles(config);
+  const { dataDir, name } = config;
+  const configFolder = dirname(resolve(configFile));
+  if (!beginsWithState(clusterLineOf(genesis.clusterId), configFolder, dataDir)) return;
+  // In this order, for the first becomes the second. lockMaster sees to one that is not finished.
+  if ([BUILDING_FOLDER, STATE_FOLDER].some((folder) => existsSync(join(dataDir, folder)))) return;
+  throw new ConfigError([
+    `dataDir: ${dataDir} has not the state that was made for ${name}: mount its volume, or make that state again. ` +
+      `If the other masters serve already, remove ${join(configFolder, RESTORED_FILE)}: this one then takes it from them`,
+  ]);
 }
 
 /**
@@ -108,8 +145,16 @@ export async function lockMaster(
   }
 }
 
+interface NewMaster {
+  readonly config: Config;
+  readonly configFolder: string;
+  /** Its id, in a form of one line. */
+  readonly cluster: string;
+  readonly quotaBytes: number;
+}
+
 /** Reads a master's config, and sees that nothing of it would be lost. */
-function readNewMaster(configFile: string): { readonly config: Config; readonly quotaBytes: number } {
+function readNewMaster(configFile: string): NewMaster {
   const config = loadConfig(configFile);
   const { genesis } = checkFiles(config);
   const { dataDir, name } = config;
@@ -118,8 +163,9 @@ function readNewMaster(configFile: string): { readonly config: Config; readonly 
       `${name} joins a cluster that runs: it takes the state from the others when it starts`,
     );
   }
+  const [configFolder, cluster] = [dirname(resolve(configFile)), clusterLineOf(genesis.clusterId)];
   // First: the state of one that has served may be all that is left, and to remove it would not help.
-  if (!isNewIn(clusterLineOf(genesis.clusterId), dirname(resolve(configFile)), dataDir)) {
+  if (!isNewIn(cluster, configFolder, dataDir)) {
     throw new RestoreError(
       `${name} has been started before, and a snapshot begins a new cluster: make that with kmmr init, and restore into it ` +
         "(a single master that lost its data needs no snapshot: start it, and it takes the state from the others)",
@@ -130,7 +176,7 @@ function readNewMaster(configFile: string): { readonly config: Config; readonly 
       `${dataDir} has a state already, which is never overwritten: if it is of no use, remove ${join(dataDir, STATE_FOLDER)}`,
     );
   }
-  return { config, quotaBytes: beginningOf(genesis).settings.quotaBytes };
+  return { config, configFolder, cluster, quotaBytes: beginningOf(genesis).settings.quotaBytes };
 }
 
 function copyDurably(from: string, to: string): void {

@@ -26,12 +26,15 @@ import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Store } from "../store/store.ts";
 import { putOf } from "../store/test-kit.ts";
 import { formatChange } from "./change-file.ts";
+import { loadConfig } from "./config.ts";
 import { NodeHasher, NodeSigner, NodeVerifier } from "./crypto.ts";
 import { writeDeployment } from "./deployment.ts";
 import { hashOfFile } from "./file-hash.ts";
 import { clusterLineOf, useFirstStartMark } from "./first-start.ts";
 import { formatGenesis, type Genesis } from "./genesis.ts";
 import { nextIncarnation } from "./incarnation.ts";
+import { createLogger } from "./logger.ts";
+import { Member } from "./member.ts";
 import { genesisAfter, loadRecovery } from "./recovery.ts";
 import { encodeRecovery } from "./recovery-order.ts";
 import { followViews, signatoriesFor } from "./view-chain.ts";
@@ -168,6 +171,18 @@ test("a recovery whose state cannot be made leaves the master as it was: it woul
   await assert.rejects(loadRecovery({ folder: recovered, configFile, progress }), /no space left/);
   assert.deepEqual([readdirSync(own), readdirSync(dataDir)], [before, ["lock", "log"]]);
   assert.equal((await load()).keys, 1);
+});
+
+test("a recovered master does not begin before its volume is mounted", async (context) => {
+  const { own, dataDir, load } = await prepare(context);
+  await load();
+  rmSync(dataDir, { recursive: true });
+  const file = join(own, "kmmr.yaml");
+  const started = Member.open(loadConfig(file), file, createLogger("error"));
+  await assert.rejects(
+    started.then((member) => member.stop()),
+    /has not the state/,
+  );
 });
 
 test("root loads and converts as the master's user, whose links and config reach nothing of root's", {

@@ -22,7 +22,7 @@ import type { SignedChange } from "../replica/signed-change.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { parseChange } from "./change-file.ts";
 import { hashOfOpenFile } from "./file-hash.ts";
-import { clusterLineOf, wasStartedIn, writeFirstStartMark } from "./first-start.ts";
+import { clusterLineOf, wasStartedIn, writeFirstStartMark, writeRestoredMark } from "./first-start.ts";
 import { replaceFile } from "./folder.ts";
 import { formatGenesis, type Genesis, parseGenesis } from "./genesis.ts";
 import { hasIncarnation } from "./incarnation.ts";
@@ -184,6 +184,7 @@ async function load(files: OpenRecovery, { configFile, progress }: LoadOptions):
       document.delete("viewFile");
       replaceFile(configFile, String(document));
     }
+    writeRestoredMark(clusterLineOf(next.clusterId), configFolder);
     writeFirstStartMark(configFolder);
     syncDirectory(configFolder);
     renameSync(building, join(dataDir, STATE_FOLDER));

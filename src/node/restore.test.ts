@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import {
   appendFileSync,
   chownSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -26,6 +27,8 @@ import { ConfigError, loadConfig } from "./config.ts";
 import { NodeHasher } from "./crypto.ts";
 import { writeDeployment } from "./deployment.ts";
 import { useFirstStartMark, writeFirstStartMark } from "./first-start.ts";
+import { createLogger } from "./logger.ts";
+import { Member } from "./member.ts";
 import { STATE_FOLDER } from "./member-state.ts";
 import { BUILDING_FOLDER, lockMaster, makeStates, RestoreError } from "./new-state.ts";
 import { LockedError, lockFolder } from "./process-lock.ts";
@@ -81,6 +84,7 @@ test("what root restores is the master's, who runs as another user", {
   rmSync(join(dataOf("m1"), "link"));
   const restored = readdirSync(dataOf("m1"), { recursive: true, encoding: "utf8" });
   assert.ok(restored.length > 2);
+  assert.equal(statSync(join(folder, "m1", "restored")).uid, 65_532);
   for (const name of [".", ...restored]) assert.equal(statSync(join(dataOf("m1"), name)).uid, 65_532, name);
 });
 
@@ -251,4 +255,67 @@ test("a master does not begin without a state that was begun only while it waite
   mkdirSync(join(config.dataDir, BUILDING_FOLDER));
   maker.release();
   await assert.rejects(started, failsWith(/was never finished/, ConfigError));
+});
+
+/** Opens a master, and stops it. Gives the revision of its state. */
+async function revisionAtStart(configFile: string): Promise<unknown> {
+  const logger = createLogger("error");
+  let revision: unknown;
+  logger.info = (message, fields) => {
+    if (message === "opened") revision = fields?.revision;
+  };
+  const member = await Member.open(loadConfig(configFile), configFile, logger);
+  await member.stop();
+  return revision;
+}
+
+const lacksState = failsWith(/has not the state .* mount/, ConfigError);
+
+test("a restored master does not begin before its volume is mounted, and uses nothing up by trying", async (context) => {
+  const { folder, file, configFiles, dataOf } = await prepare(context);
+  const [m1, volume] = [configFiles[0]!, join(folder, "volume")];
+  await restore({ file, configFiles: [m1] });
+  renameSync(dataOf("m1"), volume);
+  mkdirSync(dataOf("m1"));
+  await assert.rejects(revisionAtStart(m1), lacksState);
+  // As when its folder is copied to the host again.
+  writeFirstStartMark(join(folder, "m1"));
+  await assert.rejects(revisionAtStart(m1), lacksState);
+  assert.deepEqual(readdirSync(dataOf("m1")), []);
+  renameSync(volume, dataOf("m1"));
+  assert.equal(await revisionAtStart(m1), 201);
+  assert.ok(!existsSync(join(folder, "m1", "restored")));
+});
+
+test("nor does one that may have been enabled while its state was made", async (context) => {
+  const { configFiles, dataOf } = await prepare(context);
+  const broken = makeStates(configFiles.slice(0, 1), (_path, _quota, promise) => {
+    promise();
+    return Promise.reject(new Error("the host goes down"));
+  });
+  await assert.rejects(broken, /goes down/);
+  rmSync(dataOf("m1"), { recursive: true });
+  await assert.rejects(revisionAtStart(configFiles[0]!), lacksState);
+});
+
+test("the mark of a restore holds back no master that has lost its disk, nor one of another cluster", async (context) => {
+  const { folder, file, configFiles, dataOf } = await prepare(context);
+  await restore({ file, configFiles: configFiles.slice(0, 2) });
+  // As in a pod, which gets all files anew from its Secret.
+  rmSync(join(folder, "m1", "first-start"));
+  writeFileSync(join(folder, "m2", "restored"), "0000000000000007\n");
+  for (const name of ["m1", "m2"]) {
+    rmSync(dataOf(name), { recursive: true });
+    await revisionAtStart(join(folder, name, "kmmr.yaml"));
+  }
+});
+
+test("a restore that cannot write beside the config is done, and says what is not guarded", async (context) => {
+  const { folder, file, configFiles } = await prepare(context);
+  // Permissions would not stop root.
+  mkdirSync(join(folder, "m1", "restored.new"));
+  const warnings: string[] = [];
+  await restore({ file, configFiles: configFiles.slice(0, 1), warn: (text) => warnings.push(text) });
+  assert.match(warnings.join(), /restored: .*would begin empty/);
+  assert.equal(await revisionAtStart(configFiles[0]!), 201);
 });

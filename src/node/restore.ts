@@ -32,6 +32,8 @@ export interface RestoreOptions extends BackupKeys {
   readonly bumpRevision?: number | undefined;
   /** Told how much of each step is done, from 0 to 1. */
   readonly progress?: ((step: number, part: number) => void) | undefined;
+  /** Told of a master that nothing keeps from beginning without its volume. */
+  readonly warn?: (text: string) => void;
 }
 
 export const RESTORE_STEPS = 3;
@@ -67,7 +69,8 @@ export type StateReader = SnapshotReader | BackupReader;
 
 /** Writes the state of all these masters. Throws ConfigError, RestoreError, LockedError, or what the system says. */
 export async function restore(options: RestoreOptions): Promise<RestoredState> {
-  return await makeStates(options.configFiles, (path, quotaBytes) => restoreInto(path, quotaBytes, options));
+  const make = (path: string, quotaBytes: number) => restoreInto(path, quotaBytes, options);
+  return await makeStates(options.configFiles, make, options.warn);
 }
 
 /** Writes the state into a folder that has none. Throws RestoreError, or what the system says. */
