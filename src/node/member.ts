@@ -41,6 +41,7 @@ import { metricsListener } from "./metrics-listener.ts";
 import { checkBeforeStart, lockMaster } from "./new-state.ts";
 import { PeerLinks } from "./peer-links.ts";
 import type { ProcessLock } from "./process-lock.ts";
+import { noteRemoval, sayRemoved, wasToldRemoved } from "./removal.ts";
 import { viewOf } from "./replica-view.ts";
 import { Roster } from "./roster.ts";
 import { warnOfRole, warnOfSettings } from "./settings-warnings.ts";
@@ -118,6 +119,7 @@ export class Member {
         genesis: membership,
         self,
         told,
+        isRemoved: wasToldRemoved(dataDir, files),
         signer,
         verifier: new NodeVerifier(),
         hasher: new NodeHasher(),
@@ -148,7 +150,7 @@ export class Member {
     });
     member.#checkSettings();
     warnOfRole(config, state.made, logger);
-    if (isRemoved) member.#sayRemoved();
+    if (isRemoved) sayRemoved(logger);
     return member;
   }
 
@@ -320,13 +322,7 @@ export class Member {
     if (event.kind !== "view") return;
     warnOfRole(this.#config, this.#succession, this.#logger);
     if (event.isMember) this.#peerLinks.changeMembers();
-    else this.#sayRemoved();
-  }
-
-  #sayRemoved(): void {
-    this.#logger.warn(
-      "this master is no member any more: it serves nobody, and can be stopped once the others are well",
-    );
+    else noteRemoval(this.#config.dataDir, this.#files, this.#succession, this.#logger);
   }
 
   #nameOf(index: number): string {

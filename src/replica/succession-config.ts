@@ -12,6 +12,8 @@ export interface SuccessionConfig extends Omit<ReplicaConfig, "membership" | "ge
   readonly self: MemberIndex;
   /** The view in which a new member begins, as the operator gave it to it. */
   readonly told?: SignedChange | undefined;
+  /** Whether others have told it of its removal before this start: of that neither state nor log has anything. */
+  readonly isRemoved?: boolean;
   /** Makes what runs in each view, where that is not the real one: a liar, or one with a planted bug. */
   readonly makeReplica?: ((config: ReplicaConfig) => Replica) | undefined;
 }

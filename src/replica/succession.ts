@@ -73,7 +73,7 @@ export class Succession {
     const { membership, signed, members } = isNews
       ? { membership: membershipOf(change, hasher), signed: told, members: change.members }
       : own!;
-    this.#isRemoved = !isNews && own !== views.current;
+    this.#isRemoved = config.isRemoved === true || (!isNews && own !== views.current);
     const records = this.#log.recordsOf(membership.viewId);
     const state = this.#log.isCutBehind(membership.viewId) ? "uncertain" : recovery.state;
     this.#seat = this.#take(membership, signed, members, { ...recovery, records, state });
