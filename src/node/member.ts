@@ -38,9 +38,10 @@ import { type MemberReport, reportOf } from "./member-report.ts";
 import { type OpenedState, openState } from "./member-state.ts";
 import { Metrics } from "./metrics.ts";
 import { metricsListener } from "./metrics-listener.ts";
-import { lockMaster } from "./new-state.ts";
+import { checkBeforeStart, lockMaster } from "./new-state.ts";
 import { PeerLinks } from "./peer-links.ts";
 import type { ProcessLock } from "./process-lock.ts";
+import { noteRemoval, sayRemoved, wasToldRemoved } from "./removal.ts";
 import { viewOf } from "./replica-view.ts";
 import { Roster } from "./roster.ts";
 import { warnOfRole, warnOfSettings } from "./settings-warnings.ts";
@@ -89,7 +90,7 @@ export class Member {
    */
   static async open(config: Config, configFile: string, logger: Logger): Promise<Member> {
     // Before the lock is taken and an incarnation used up: a config that cannot be used leaves nothing behind.
-    checkFiles(config);
+    checkBeforeStart(config, configFile);
     makeDataDir(config);
     const lock = await lockMaster(config, logger);
     // While it waited, kmmr recover load may have brought another genesis.
@@ -118,6 +119,7 @@ export class Member {
         genesis: membership,
         self,
         told,
+        isRemoved: wasToldRemoved(dataDir, files),
         signer,
         verifier: new NodeVerifier(),
         hasher: new NodeHasher(),
@@ -148,7 +150,7 @@ export class Member {
     });
     member.#checkSettings();
     warnOfRole(config, state.made, logger);
-    if (isRemoved) member.#sayRemoved();
+    if (isRemoved) sayRemoved(logger);
     return member;
   }
 
@@ -320,13 +322,7 @@ export class Member {
     if (event.kind !== "view") return;
     warnOfRole(this.#config, this.#succession, this.#logger);
     if (event.isMember) this.#peerLinks.changeMembers();
-    else this.#sayRemoved();
-  }
-
-  #sayRemoved(): void {
-    this.#logger.warn(
-      "this master is no member any more: it serves nobody, and can be stopped once the others are well",
-    );
+    else noteRemoval(this.#config.dataDir, this.#files, this.#succession, this.#logger);
   }
 
   #nameOf(index: number): string {
