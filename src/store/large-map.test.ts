@@ -1,24 +1,29 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../base/prng.ts";
-import { LargeMap } from "./large-map.ts";
+import { LARGE_MAPS, LargeMap } from "./large-map.ts";
 
-test("a large map agrees with a plain one over many parts", () => {
+test("a large map agrees with a plain one over many parts", (context) => {
+  context.mock.property(LARGE_MAPS, "entriesPerMap", 10);
   const prng = new Prng(4);
-  const large = new LargeMap<string, number>(10);
+  const large = new LargeMap<string, number>();
   const plain = new Map<string, number>();
   for (let i = 1; i < 20_000; i++) {
     const key = String(prng.below(i < 10_000 ? 200 : 30));
     assert.equal(large.get(key), plain.get(key));
-    if (plain.has(key)) {
-      large.delete(key);
+    assert.equal(large.has(key), plain.has(key));
+    if (prng.chance(0.3)) {
+      large.set(key, i);
+      plain.set(key, i);
+    } else if (plain.has(key)) {
+      for (let twice = 0; twice < 2; twice++) large[prng.chance(0.8) ? "delete" : "deleteForGood"](key);
       plain.delete(key);
-      large.delete(key);
     } else {
       large.add(key, i);
       plain.set(key, i);
     }
     assert.equal(large.size, plain.size);
+    if (i % 100 === 0) assert.deepEqual([...large].sort(), [...plain].sort());
   }
   large.clear();
   assert.equal(large.size, 0);
@@ -26,7 +31,8 @@ test("a large map agrees with a plain one over many parts", () => {
 });
 
 test("a key that comes and goes leaves few dead entries in V8's table", (context) => {
-  const large = new LargeMap<number, number>(3000);
+  context.mock.property(LARGE_MAPS, "entriesPerMap", 3000);
+  const large = new LargeMap<number, number>();
   const count = 10_000;
   const { mock } = context.mock.method(Map.prototype, "delete");
   for (let i = 0; i < count; i++) {

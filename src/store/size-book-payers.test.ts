@@ -2,13 +2,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reader, Writer } from "../base/codec.ts";
+import { LARGE_MAPS } from "./large-map.ts";
 import { SizeBook } from "./size-book.ts";
 
 const ENTRIES_PER_MAP = 16;
 const LAST = 100;
 
-test("no map has an entry for each revision that several authors pay for", () => {
-  const book = new SizeBook(ENTRIES_PER_MAP);
+test("no map has an entry for each revision that several authors pay for", (context) => {
+  context.mock.property(LARGE_MAPS, "entriesPerMap", ENTRIES_PER_MAP);
+  const book = new SizeBook();
   const maps = new Set<Map<unknown, unknown>>();
   const { set } = Map.prototype;
   Map.prototype.set = function (key, value) {
@@ -28,7 +30,7 @@ test("no map has an entry for each revision that several authors pay for", () =>
   book.compact(10);
   const writer = new Writer();
   book.write(writer);
-  const again = new SizeBook(ENTRIES_PER_MAP);
+  const again = new SizeBook();
   again.read(new Reader(writer.finish()));
   again.compact(LAST);
   assert.deepEqual([again.totalBytes, again.bytesOf(1), again.bytesOf(2)], [0, 0, 0]);

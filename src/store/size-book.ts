@@ -37,17 +37,12 @@ export class SizeBook {
   #historyByRevision = new Float64Array(0);
   /** Whom those bytes count for; where a revision has changed several keys, others may have a part of them. */
   #payers = new Uint32Array(0);
-  readonly #otherPayers: LargeMap<number, Map<number, number>>;
+  readonly #otherPayers = new LargeMap<number, Map<number, number>>();
   /** What counts for each author: the versions that it wrote, and their deletions. */
   #byAuthor: number[] = [];
   #head = 0;
   #end = 0;
   #base = 0;
-
-  /** @param entriesPerMap smaller in tests */
-  constructor(entriesPerMap?: number) {
-    this.#otherPayers = new LargeMap(entriesPerMap);
-  }
 
   get totalBytes(): number {
     return this.#liveBytes + this.#historyBytes;
