@@ -95,15 +95,11 @@ export class ChunkHashing {
     const { value: records } = open.steps.next();
     if (records === undefined) {
       job.open = undefined;
-      if (job.type === "cleaning") return 1;
-      const isWhole = putGroup(
-        job,
-        open,
-        this.#parts.split,
-        this.#parts.tree(),
-        this.#parts.groupSizeMaxBytes,
-      );
-      if (!isWhole) this.#open(job, open.group, undefined, true);
+      const { split, tree, groupSizeMaxBytes } = this.#parts;
+      const isDone = job.type === "cleaning" || putGroup(job, open, split, tree(), groupSizeMaxBytes);
+      // Its leaf and its garbage take memory from here on, and there may be a group for each key.
+      if (isDone) job.collector.groups.delete(open.group);
+      else this.#open(job, open.group, undefined, true);
       return 1;
     }
     const mayHaveGarbage = this.#parts.reader.mayHaveGarbage(open.group);

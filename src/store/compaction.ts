@@ -33,7 +33,7 @@ export function isIndexed(space: Keyspace, record: StoredRecord): boolean {
 
 /** Walks over all keys and lets the index forget what a compaction at `revision` removes. */
 export class GarbageCollector {
-  /** Groups of records in which there is garbage now. */
+  /** Groups of records in which there is garbage now, until they are read. */
   readonly groups = new Set<number>();
   /** Of those that have several chunks, the chunks. */
   readonly parts = new Map<number, Set<number>>();

@@ -86,7 +86,7 @@ export function newJob(type: Job["type"], of: Capture, collector: GarbageCollect
 
 /** Whether the index has forgotten records for these, or may soon, that are still in the engine. */
 export function mayLeaveGarbage(job: Job | undefined, computed: readonly ComputedCheckpoint[]): boolean {
-  const hasFound = job !== undefined && (!job.isCollected || job.collector.groups.size > 0);
+  const hasFound = job !== undefined && (!job.isCollected || job.collector.forgottenBytes > 0);
   return hasFound || computed.some(({ garbage }) => garbage.length > 0);
 }
 
