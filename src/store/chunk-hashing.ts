@@ -98,7 +98,7 @@ export class ChunkHashing {
       const { split, tree, groupSizeMaxBytes } = this.#parts;
       const isDone = job.type === "cleaning" || putGroup(job, open, split, tree(), groupSizeMaxBytes);
       // Its leaf and its garbage take memory from here on, and there may be a group for each key.
-      if (isDone) job.collector.groups.delete(open.group);
+      if (isDone) job.collector.groups.deleteForGood(open.group);
       else this.#open(job, open.group, undefined, true);
       return 1;
     }

@@ -1,6 +1,7 @@
 /** Which versions of each chunk are here during a transfer (gathered-state.ts). Outside the heap: each key may have a chunk of its own. */
 import { readU32, writeU32 } from "../base/bytes.ts";
 import { DIGEST_SIZE_BYTES } from "../base/crypto.ts";
+import { LargeMap } from "./large-map.ts";
 
 /** The versions of one chunk that are here. */
 export interface Versions {
@@ -24,7 +25,7 @@ const placeOf = (slot: number): number => (slot % SLOTS_PER_BLOCK) * SLOT_SIZE_B
 export class ChunkVersions {
   readonly #blocks: Uint8Array[] = [];
   /** The last slot of each chain. */
-  readonly #chains = new Map<number, number>();
+  readonly #chains = new LargeMap<number, number>();
   #slotCount = 0;
 
   /** A copy of what was set. */

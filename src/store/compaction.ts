@@ -7,6 +7,7 @@ import { readU32, readU53 } from "../base/bytes.ts";
 import type { KeyEntry } from "./key-index.ts";
 import { lastVersionAt, weightOf } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
+import { LargeMap } from "./large-map.ts";
 import { RECORD_KEY_SIZE_BYTES, type StoredRecord } from "./record.ts";
 import { partOf } from "./record-chunks.ts";
 import { KEY_COST_BYTES, VERSION_COST_BYTES } from "./size-book.ts";
@@ -34,7 +35,7 @@ export function isIndexed(space: Keyspace, record: StoredRecord): boolean {
 /** Walks over all keys and lets the index forget what a compaction at `revision` removes. */
 export class GarbageCollector {
   /** Groups of records in which there is garbage now, until they are read. */
-  readonly groups = new Set<number>();
+  readonly groups = new LargeMap<number, true>();
   /** Of those that have several chunks, the chunks. */
   readonly parts = new Map<number, Set<number>>();
   /** What all that took in the index. It would again after a start, as long as its records are on the disk. */
@@ -119,7 +120,7 @@ export class GarbageCollector {
       this.#dropped.set(word, (this.#dropped.get(word) ?? 0) | (1 << (revision % WORD_BITS)));
     }
     const group = Math.floor(revision / CHUNK_ROWS);
-    this.groups.add(group);
+    if (!this.groups.has(group)) this.groups.add(group, true);
     if (!this.#split.has(group)) return;
     const parts = this.parts.get(group);
     if (parts === undefined) this.parts.set(group, new Set([partOf(revision, sub)]));

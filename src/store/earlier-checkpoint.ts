@@ -9,6 +9,7 @@ import { type Engine, Table } from "./engine.ts";
 import { CHILDREN_PER_RECORD, changeTree, topOf } from "./hash-tree.ts";
 import { decodeHead, HEAD_KEY, putKept } from "./kept-checkpoint.ts";
 import { keptRows, putKeptRows, putNodes } from "./kept-parts.ts";
+import { LargeMap } from "./large-map.ts";
 import { metaKey, numberedMeta } from "./meta-keys.ts";
 import { isRowChunk } from "./rows.ts";
 import { type Child, decodeNode, encodeManifest, rootHash } from "./state-tree.ts";
@@ -42,7 +43,7 @@ export function* convertEarlier(engine: Engine, hasher: Hasher): Generator<numbe
 
 function* convert(engine: Engine, hasher: Hasher, head: Uint8Array): Generator<number, void> {
   const { cid, root, manifest, proof } = decodeHead(hasher, head);
-  const leaves = new Map<number, Child>();
+  const leaves = new LargeMap<number, Child>();
   for (const { number, row } of numberedMeta(engine, LEAVES_PREFIX)) {
     const found = decodeNode(1, number, row.value, NODES_PER_ROW);
     for (const leaf of found) leaves.set(leaf.number, leaf);
@@ -55,7 +56,7 @@ function* convert(engine: Engine, hasher: Hasher, head: Uint8Array): Generator<n
     const leaf = leaves.get(number);
     if (leaf !== undefined) yield putKeptRows(engine, leaf, row.value);
   }
-  for (const leaf of leaves.values()) {
+  for (const [, leaf] of leaves) {
     if (!isRowChunk(leaf.number)) continue;
     // That version was stopped while it took this state: to keep it would be taken for damage later.
     if (keptRows(engine, leaf) === undefined) return;

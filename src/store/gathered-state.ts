@@ -8,6 +8,7 @@ import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { STATE_PART_SIZE_BYTES } from "../base/limits.ts";
 import { ChunkVersions, type Versions } from "./chunk-versions.ts";
+import { LargeMap } from "./large-map.ts";
 import type { PackedNode } from "./packed-node.ts";
 import { isRowChunk, onlyRowOf, RowTable } from "./rows.ts";
 import { stageChunk, stagedChunk } from "./staging.ts";
@@ -33,7 +34,7 @@ export interface Wanted {
 /** What one supplier has sent, and is asked for. */
 interface Supply {
   /** The nodes that its states had last, by level, then by number. */
-  readonly nodes: readonly Map<number, PackedNode>[];
+  readonly nodes: readonly LargeMap<number, PackedNode>[];
   wanted: Map<number, Wanted>;
   /** Chunks of an earlier state of which some parts are here. */
   begun: Wanted[];
@@ -65,7 +66,7 @@ export class GatheredState {
     const before = this.#supplies.get(supplier);
     const begun = [...(before?.wanted.values() ?? [])].filter(({ receivedBytes }) => receivedBytes > 0);
     const supply: Supply = {
-      nodes: before?.nodes ?? Array.from({ length: TOP_LEVEL + 1 }, () => new Map()),
+      nodes: before?.nodes ?? Array.from({ length: TOP_LEVEL + 1 }, () => new LargeMap()),
       wanted: new Map(),
       begun: begun.length > 0 ? begun : (before?.begun ?? []),
       raceSizeBytes: FIRST_RACE_SIZE_BYTES,

@@ -5,6 +5,7 @@
 import { equalBytes } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
 import { atOnce } from "../base/steps.ts";
+import { LargeMap } from "./large-map.ts";
 import { PackedNode } from "./packed-node.ts";
 import { isRowChunk } from "./rows.ts";
 import { type Child, encodeNode, NODE_CHILDREN, nodeOf, TOP_LEVEL, type Top } from "./state-tree.ts";
@@ -112,67 +113,65 @@ export function treeOf(hasher: Hasher, leaves: readonly Child[]): HashTree {
 export function* changeTree(
   hasher: Hasher,
   tree: HashTree,
-  leaves: Pick<ReadonlyMap<number, Child | undefined>, "keys" | "get">,
+  leaves: { keys(): Iterable<number>; get(chunk: number): Child | undefined },
 ): Generator<number, HashTree> {
-  const byNode = new Map<number, number[]>();
+  const byNode = new LargeMap<number, number[]>();
   let count = 0;
   for (const chunk of leaves.keys()) {
     const parent = Math.floor(chunk / NODE_CHILDREN);
     if (byNode.has(parent)) byNode.get(parent)!.push(chunk);
-    else byNode.set(parent, [chunk]);
+    else byNode.add(parent, [chunk]);
     if (++count % CHILDREN_PER_RECORD === 0) yield 1;
   }
-  const nodes = new Map<number, PackedNode | undefined>();
+  const nodes = new LargeMap<number, PackedNode | null>();
   for (const [number, chunks] of byNode) {
     const before = packedIn(tree, number);
     chunks.sort((a, b) => a - b);
-    nodes.set(
-      number,
-      PackedNode.changed(hasher, number, before, chunks, (chunk) => leaves.get(chunk)),
-    );
+    const node = PackedNode.changed(hasher, number, before, chunks, (chunk) => leaves.get(chunk));
+    nodes.add(number, node ?? null);
     yield 1 + ((before?.childCount ?? 0) + chunks.length) / CHILDREN_PER_RECORD;
   }
   return yield* changeNodes(hasher, tree, nodes);
 }
 
+/** Nodes of one level by their numbers, null for one that goes. */
+type ChangedNodes = Iterable<readonly [number, Branch | null]> & { has(number: number): boolean };
+
 /** The same with other nodes of the first level. */
 export function* changeNodes(
   hasher: Hasher,
   tree: HashTree,
-  lowest: ReadonlyMap<number, PackedNode | undefined>,
+  lowest: ChangedNodes,
 ): Generator<number, HashTree> {
-  let changes: ReadonlyMap<number, Branch | undefined> = lowest;
+  let changes = lowest;
   for (let level = 2; level <= TOP_LEVEL; level++) {
-    const added = new Map<number, Branch[]>();
+    const added = new LargeMap<number, Branch[]>();
     let count = 0;
     for (const [number, child] of changes) {
       const parent = Math.floor(number / NODE_CHILDREN);
-      if (!added.has(parent)) added.set(parent, []);
-      if (child !== undefined) added.get(parent)!.push(child);
+      if (!added.has(parent)) added.add(parent, []);
+      if (child !== null) added.get(parent)!.push(child);
       if (++count % CHILDREN_PER_RECORD === 0) yield 1;
     }
-    const nodes = new Map<number, Branch | undefined>();
+    const nodes = new LargeMap<number, Branch | null>();
     for (const [number, others] of added) {
       const before = childrenOf(tree, level, number);
-      nodes.set(number, branchOf(hasher, level, number, merged(before, changes, others)));
+      nodes.add(number, branchOf(hasher, level, number, merged(before, changes, others)));
       yield 1 + (before.length + others.length) / CHILDREN_PER_RECORD;
     }
     changes = nodes;
   }
-  return merged(
-    tree,
-    changes,
-    [...changes.values()].filter((node) => node !== undefined),
-  );
+  const highest = [...changes].flatMap(([, node]) => node ?? []);
+  return merged(tree, changes, highest);
 }
 
-function merged(before: readonly Branch[], changes: ReadonlyMap<number, unknown>, added: Branch[]): Branch[] {
+function merged(before: readonly Branch[], changes: ChangedNodes, added: Branch[]): Branch[] {
   const same = before.filter(({ number }) => !changes.has(number));
   return same.concat(added).sort((a, b) => a.number - b.number);
 }
 
-function branchOf(hasher: Hasher, level: number, number: number, children: Branch[]): Branch | undefined {
-  if (children.length === 0) return undefined;
+function branchOf(hasher: Hasher, level: number, number: number, children: Branch[]): Branch | null {
+  if (children.length === 0) return null;
   const { sizeBytes, rowCount, hash } = nodeOf(hasher, number, children, encodeNode(level, number, children));
   return { number, sizeBytes, rowCount, hash, children };
 }

@@ -10,9 +10,10 @@ import { storedChunks } from "./chunk-reader.ts";
 import { type Engine, EngineCorruptError, Table } from "./engine.ts";
 import { CHILDREN_PER_RECORD, childCountOf, type HashTree, levelOf, topOf } from "./hash-tree.ts";
 import { readNodes } from "./kept-parts.ts";
+import { LargeMap } from "./large-map.ts";
 import { metaKey } from "./meta-keys.ts";
 import { groupOf, isPart } from "./record-chunks.ts";
-import { isRowChunk } from "./rows.ts";
+import { type FixedRows, isRowChunk } from "./rows.ts";
 import {
   BYTES_PER_RECORD,
   decodeManifest,
@@ -133,18 +134,18 @@ export function* loadChunks(
   engine: Engine,
   tree: HashTree,
   split: Set<number>,
-): Generator<number, Set<number>> {
-  const rowChunks = new Set<number>();
+): Generator<number, FixedRows> {
+  const rowChunks: FixedRows = new LargeMap();
   split.clear();
   for (const node of levelOf(tree, 1)) {
     for (const { number } of node.children!) {
       if (isPart(number)) split.add(groupOf(number));
-      else if (isRowChunk(number)) rowChunks.add(number);
+      else if (isRowChunk(number)) rowChunks.add(number, null);
     }
     yield 1 + childCountOf(node) / CHILDREN_PER_RECORD;
   }
   for (const { chunk, readBytes } of storedChunks(engine, Table.row)) {
-    rowChunks.add(chunk);
+    rowChunks.set(chunk, null);
     yield 1 + readBytes / BYTES_PER_RECORD;
   }
   return rowChunks;

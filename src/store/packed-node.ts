@@ -5,6 +5,7 @@
 
 import { concatBytes, readU53, writeU53 } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
+import { LargeMap } from "./large-map.ts";
 import { bytesOf, type LeanBytes, lean } from "./lean-bytes.ts";
 import { CHILD_SIZE_BYTES, type Child, nodeHead } from "./state-tree.ts";
 
@@ -48,22 +49,22 @@ function isAt(bytes: Uint8Array, at: number, number: number): boolean {
 
 /** Leaves by their numbers, undefined for one that goes. One checkpoint may change all that there are. */
 export class ChangedLeaves {
-  readonly #packed = new Map<number, LeanBytes | undefined>();
+  readonly #packed = new LargeMap<number, LeanBytes | null>();
 
   set(chunk: number, leaf: Child | undefined): void {
-    this.#packed.set(chunk, leaf && lean(packChild(leaf)));
+    this.#packed.set(chunk, leaf === undefined ? null : lean(packChild(leaf)));
   }
 
   get(chunk: number): Child | undefined {
     const packed = this.#packed.get(chunk);
-    return packed === undefined ? undefined : unpackChild(bytesOf(packed));
+    return packed ? unpackChild(bytesOf(packed)) : undefined;
   }
 
   has(chunk: number): boolean {
     return this.#packed.has(chunk);
   }
 
-  keys(): MapIterator<number> {
+  keys(): Iterable<number> {
     return this.#packed.keys();
   }
 }

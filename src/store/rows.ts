@@ -11,6 +11,7 @@ import { concatBytes } from "../base/bytes.ts";
 import { Reader, Writer } from "../base/codec.ts";
 import type { ChangeDigest } from "./change-digest.ts";
 import { type Engine, type EngineEntry, Table } from "./engine.ts";
+import { LargeMap } from "./large-map.ts";
 import { FIRST_PART } from "./record-chunks.ts";
 import { CHUNK_ROWS, chunkBytes } from "./state-tree.ts";
 
@@ -58,13 +59,13 @@ function rowsBytes(entries: readonly EngineEntry[]): Uint8Array {
 }
 
 /** Chunks that changed between two checkpoints, with their bytes as of the second where those changed since. */
-export type FixedRows = Map<number, Uint8Array | undefined>;
+export type FixedRows = LargeMap<number, Uint8Array | null>;
 
 export class Rows {
   readonly #engine: Engine;
   readonly #changes: ChangeDigest;
-  /** Chunks that changed since the last checkpoint was fixed. */
-  #changed = new Set<number>();
+  /** Chunks that changed since the last checkpoint was fixed, none with bytes. Each lease may have one of its own. */
+  #changed: FixedRows = new LargeMap();
   /** What checkpoints on their way have to hash. */
   readonly #fixed = new Set<FixedRows>();
   /** How many rows there ever were. Part of the state. */
@@ -97,9 +98,9 @@ export class Rows {
   #touch(number: number): void {
     const chunk = Math.floor(number / CHUNK_ROWS);
     for (const fixed of this.#fixed) {
-      if (fixed.has(chunk) && fixed.get(chunk) === undefined) fixed.set(chunk, this.read(chunk));
+      if (fixed.get(chunk) === null) fixed.set(chunk, this.read(chunk));
     }
-    this.#changed.add(chunk);
+    if (!this.#changed.has(chunk)) this.#changed.add(chunk, null);
   }
 
   /** At most `limit` rows of a table from a number on, ascending. */
@@ -136,29 +137,28 @@ export class Rows {
 
   /** Fixes all rows as they are, and gives those that changed since the last time; `take` them all, or `release` them. */
   fix(): FixedRows {
-    const fixed: FixedRows = new Map();
-    for (const chunk of this.#changed) fixed.set(chunk, undefined);
+    const fixed = this.#changed;
     if (fixed.size > 0) this.#fixed.add(fixed);
-    this.#changed = new Set();
+    this.#changed = new LargeMap();
     return fixed;
   }
 
   /** Bytes of a chunk as it was when these were fixed. */
   take(fixed: FixedRows, chunk: number): Uint8Array {
     const bytes = fixed.get(chunk) ?? this.read(chunk);
-    fixed.delete(chunk);
+    fixed.deleteForGood(chunk);
     if (fixed.size === 0) this.#fixed.delete(fixed);
     return bytes;
   }
 
   /** No checkpoint is made of these: they count as changed still. */
   release(fixed: FixedRows): void {
-    for (const chunk of fixed.keys()) this.#changed.add(chunk);
+    for (const chunk of fixed.keys()) this.#changed.set(chunk, null);
     this.#fixed.delete(fixed);
   }
 
   /** Starts over with what is in the engine. Any of these chunks may have changed since the last checkpoint. */
-  reset(chunks: Set<number>): void {
+  reset(chunks: FixedRows): void {
     this.#fixed.clear();
     this.#changed = chunks;
   }

@@ -37,6 +37,7 @@ import {
 } from "./kept-checkpoint.ts";
 import { hasPart, type PartName, PartRemoval, sweepParts } from "./kept-parts.ts";
 import type { Keyspace } from "./keyspace.ts";
+import { LargeMap } from "./large-map.ts";
 import { NewLeaves } from "./new-leaves.ts";
 import { isRowChunk, type Rows } from "./rows.ts";
 import { ServedChunks } from "./served-chunks.ts";
@@ -226,17 +227,17 @@ export class StateDigest {
 
   #beginHashing(job: Job): void {
     const { groups, parts } = job.collector;
-    for (const group of groups) this.#newLeaves.noteGarbage(group, parts.get(group));
-    const chunks = new Set([...job.collector.groups, ...job.fixed.keys()]);
+    for (const group of groups.keys()) this.#newLeaves.noteGarbage(group, parts.get(group));
+    let chunks = [...groups.keys(), ...job.fixed.keys()];
     if (job.type === "checkpoint") {
       job.hashedRevision = (this.#computed.at(-1) ?? this.#kept)?.revision ?? 0;
       const first = Math.floor((job.hashedRevision + 1) / CHUNK_ROWS);
       const last = Math.floor(job.revision / CHUNK_ROWS);
-      for (const chunk of chunks) if (chunk > first && chunk <= last) chunks.delete(chunk);
-      if (first <= last) chunks.add(first);
+      chunks = chunks.filter((chunk) => chunk < first || chunk > last);
+      if (first <= last) chunks.push(first);
       job.newGroups = storedChunks(this.#engine, Table.record, first + 1, last);
     }
-    job.chunks = [...chunks].sort((a, b) => b - a);
+    job.chunks = chunks.sort((a, b) => b - a);
     job.isCollected = true;
   }
 
@@ -331,7 +332,8 @@ export class StateDigest {
     const { compactRevision } = loaded;
     if (this.reader.collectedRevision >= compactRevision) return;
     // A crash came before all garbage was gone.
-    this.#begin("cleaning", { cid, revision, compactRevision, misc: new Uint8Array(0), fixed: new Map() });
+    const nothing = { misc: new Uint8Array(0), fixed: new LargeMap<number, null>() };
+    this.#begin("cleaning", { cid, revision, compactRevision, ...nothing });
   }
 
   /** While it is paused, until the next `load` or `capture` at most, nothing leaves the engine. */

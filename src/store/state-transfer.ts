@@ -18,6 +18,7 @@ import { type Engine, Table } from "./engine.ts";
 import { GatheredState, type Wanted } from "./gathered-state.ts";
 import { changeNodes, findIn, type HashTree, leavesBelow, rowLeaves, treeOf } from "./hash-tree.ts";
 import { putKeptRows, putNodes } from "./kept-parts.ts";
+import { LargeMap } from "./large-map.ts";
 import { PackedNode } from "./packed-node.ts";
 import { firstRevisionOf, nodesOfParts, revisionsOf } from "./record-chunks.ts";
 import { isRowChunk } from "./rows.ts";
@@ -72,9 +73,9 @@ export class StateInstaller {
   #manifest: Manifest | undefined;
   #misc: StateMisc | undefined;
   /** Nodes to fetch, by level, then by number. */
-  readonly #nodes: readonly Map<number, Child>[] = Array.from({ length: TOP_LEVEL + 1 }, () => new Map());
+  readonly #nodes = Array.from({ length: TOP_LEVEL + 1 }, () => new LargeMap<number, Child>());
   /** Nodes of the first level: all suppliers share them. */
-  readonly #found = new Map<number, PackedNode>();
+  readonly #found = new LargeMap<number, PackedNode>();
   #chunkCount = 0;
   /** Leaves not yet held against what is here, and whole nodes of them. */
   readonly #unexamined: (Child | PackedNode)[] = [];
@@ -192,7 +193,7 @@ export class StateInstaller {
     for (const leaf of this.#leftToOthers.splice(0)) this.#unexamined.push(leaf);
     for (let level = TOP_LEVEL; level > 0; level--) {
       let missing = 0;
-      for (const node of this.#nodes[level]!.values()) {
+      for (const [, node] of this.#nodes[level]!) {
         const known = gathered.node(level, node);
         if (known !== undefined) this.#open(level, known);
         else if (++missing === countMax) break;
@@ -201,7 +202,7 @@ export class StateInstaller {
   }
 
   #open(level: number, node: PackedNode): void {
-    this.#nodes[level]!.delete(node.number);
+    this.#nodes[level]!.deleteForGood(node.number);
     this.#gathered.keepNode(this.#supplier, level, node);
     if (level === 1) {
       this.#found.set(node.number, node);

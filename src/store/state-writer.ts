@@ -9,6 +9,7 @@ import { CHANGES_PER_REVISION_MAX } from "../base/limits.ts";
 import { AuthBook, type AuthContent, ROOT } from "./auth-book.ts";
 import { ChangeDigest } from "./change-digest.ts";
 import { type Engine, Table } from "./engine.ts";
+import { LargeMap } from "./large-map.ts";
 import { encodeLease } from "./lease-book.ts";
 import { LEASE_TTL_MAX_SECONDS, LEASE_TTL_MIN_SECONDS } from "./lease-terms.ts";
 import { type OrderedMap, orderedMap } from "./ordered-map.ts";
@@ -75,7 +76,7 @@ export class StateWriter {
   /** Revisions above the compaction that have changes. */
   #filledCount = 0;
   /** Ids as text, as in `#checkLeases`. */
-  readonly #leases = new Set<string>();
+  readonly #leases = new LargeMap<string, true>();
   readonly #size = new RevisionSize();
 
   constructor({ engine, hasher, compactRevision, bumpRevision }: StateWriterOptions) {
@@ -174,7 +175,7 @@ export class StateWriter {
     if (id === 0n || this.#leases.has(String(id)) || !isTtl(ttlSeconds) || !isTtl(remainingSeconds)) {
       throw new UnfitStateError(`lease ${id.toString(16)} is damaged: take another snapshot`);
     }
-    this.#leases.add(String(id));
+    this.#leases.add(String(id), true);
     const row = this.#rows.nextNumber(RowTable.lease);
     const expiresAtMs = Math.max(remainingSeconds, LEASE_TTL_MIN_SECONDS) * 1000;
     const ttl = Math.max(ttlSeconds, LEASE_TTL_MIN_SECONDS);
@@ -219,7 +220,7 @@ export class StateWriter {
 
   #checkLeases(): void {
     // By ids as text: clients choose them, and can give all bigints the same hash (lease-book.ts).
-    const keys = new Map<string, { count: number; sizeBytes: number }>();
+    const keys = new LargeMap<string, { count: number; sizeBytes: number }>();
     this.#newest.scan("", undefined, ({ key, lease }) => {
       if (lease === 0n) return true;
       const of = keys.get(String(lease)) ?? { count: 0, sizeBytes: 0 };
