@@ -117,7 +117,7 @@ export class Writer {
   }
 
   /** A count followed by that many items. */
-  list<T>(items: readonly T[], write: (item: T, writer: this) => void): this {
+  list<T>(items: ArrayLike<T> & Iterable<T>, write: (item: T, writer: this) => void): this {
     this.u32(items.length);
     for (const item of items) write(item, this);
     return this;

@@ -4,7 +4,7 @@
  * deleted key back.
  */
 import { readU32, readU53 } from "../base/bytes.ts";
-import type { KeyEntry } from "./key-index.ts";
+import type { KeyEntry, Versions } from "./key-index.ts";
 import { lastVersionAt, weightOf } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { LargeMap } from "./large-map.ts";
@@ -108,7 +108,7 @@ export class GarbageCollector {
     return { ...entry, history: end === history.length ? undefined : history.slice(end) };
   }
 
-  #drop(history: readonly number[], end: number): void {
+  #drop(history: Versions, end: number): void {
     for (let i = 0; i < end; i += 2) this.#dropVersion(history[i]!, Math.floor(history[i + 1]! / 2));
   }
 

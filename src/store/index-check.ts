@@ -1,5 +1,5 @@
 /** Whether the index in memory says of a record what the record says. */
-import { lastVersionAt } from "./key-index.ts";
+import { lastVersionAt, type Versions } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { StoredRecord } from "./record.ts";
 
@@ -25,7 +25,7 @@ export function fitsIndex({ index }: Keyspace, record: StoredRecord): boolean {
   );
 }
 
-function isOlderVersion(history: readonly number[], record: StoredRecord): boolean {
+function isOlderVersion(history: Versions, record: StoredRecord): boolean {
   const place = record.sub * 2 + (record.type === "delete" ? 1 : 0);
   for (let at = lastVersionAt(history, record.modRevision); history[at] === record.modRevision; at -= 2) {
     if (history[at + 1] === place) return follows(history, at - 2, record);
@@ -34,7 +34,7 @@ function isOlderVersion(history: readonly number[], record: StoredRecord): boole
 }
 
 /** Whether the version at that place, if there is one, may be the one before the record: no deletion is made up between them. */
-function follows(history: readonly number[], at: number, { prevRevision, prevSub }: StoredRecord): boolean {
+function follows(history: Versions, at: number, { prevRevision, prevSub }: StoredRecord): boolean {
   if (at < 0 || prevRevision === 0) return true;
   return history[at] === prevRevision && Math.floor(history[at + 1]! / 2) === prevSub;
 }

@@ -13,6 +13,11 @@ const HEAD_KEY: Uint8Array = metaKey("store/index");
 const ROWS_PREFIX = "store/index/";
 /** What is written and read in one step. */
 const ROW_SIZE_BYTES = 1 << 20;
+/**
+ * The versions of a key are in one row, and the sizes of all revisions in the head. No index is kept with a larger one: lists are read
+ * into arrays, which V8 ends at 2^27 numbers of eight bytes.
+ */
+const ROW_SIZE_MAX_BYTES = 2 ** 30;
 /** Stands first, in this machine's byte order. To be raised when a block lies otherwise in memory (key-block.ts). */
 const LAYOUT = new Uint8Array(Uint32Array.of(1).buffer);
 
@@ -21,16 +26,20 @@ type IndexedSpace = Pick<Keyspace, "index" | "sizes" | "revision">;
 /**
  * Keeps the index, some of it at each step, which ends a unit. `state` names the state that it is of. Nothing may change any
  * more, and the engine must hold what the index names and nothing else.
+ *
+ * @param rowSizeMaxBytes smaller in tests
  */
 export function* putIndex(
   engine: Engine,
   { index, sizes }: IndexedSpace,
   state: Uint8Array,
+  rowSizeMaxBytes: number = ROW_SIZE_MAX_BYTES,
 ): Generator<void, void> {
   const writer = new Writer(2 * ROW_SIZE_BYTES);
   let count = 0;
   const putRow = () => engine.put(Table.meta, numberedMetaKey(ROWS_PREFIX, count++), writer.finish());
   for (const _ of index.writeBlocks(writer)) {
+    if (writer.length > rowSizeMaxBytes) return;
     if (writer.length < ROW_SIZE_BYTES) continue;
     putRow();
     engine.commit();
@@ -39,7 +48,7 @@ export function* putIndex(
   putRow();
   writer.bytes(LAYOUT).bytes(state).u32(count);
   sizes.write(writer);
-  engine.put(Table.meta, HEAD_KEY, writer.finish());
+  if (writer.length <= rowSizeMaxBytes) engine.put(Table.meta, HEAD_KEY, writer.finish());
   engine.commit();
 }
 

@@ -4,7 +4,7 @@
  */
 import { toByteString } from "../base/bytes.ts";
 import { DecodeError, type Reader, type Writer } from "../base/codec.ts";
-import type { KeyEntry } from "./key-index.ts";
+import type { KeyEntry, Versions } from "./key-index.ts";
 import type { Block } from "./ordered-map.ts";
 import { readSparse, writeSparse } from "./sparse-list.ts";
 
@@ -38,8 +38,6 @@ const HASHED_SIZE_BYTES = 64;
 
 /** What is written as one block ends behind so many bytes of long keys and older versions. */
 const WRITTEN_APART_BYTES = 1 << 18;
-
-type Versions = number[] | undefined;
 
 /** The same number. V8 takes all from a Float64Array for fractions, and keeps those in a box of their own in each object. */
 function asInteger(value: number): number {
@@ -78,7 +76,7 @@ export class KeyBlock implements Block<KeyEntry> {
   /** Of the text, what belongs to keys that are there. */
   #usedBytes = 0;
   /** Older versions of each key; undefined while no key has any. */
-  #histories: Versions[] | undefined;
+  #histories: (Versions | undefined)[] | undefined;
   /** Keys that are too long to have text, each at its place; undefined until there is one. */
   #unpacked: (string | undefined)[] | undefined;
 
@@ -243,10 +241,10 @@ export class KeyBlock implements Block<KeyEntry> {
     this.setHistory(at, entry.history);
   }
 
-  setHistory(at: number, history: Versions): void {
+  setHistory(at: number, history: Versions | undefined): void {
     if (this.#histories !== undefined) this.#histories[at] = history;
     else if (history !== undefined) {
-      this.#histories = new Array<Versions>(this.#size).fill(undefined);
+      this.#histories = new Array<Versions | undefined>(this.#size).fill(undefined);
       this.#histories[at] = history;
     }
   }

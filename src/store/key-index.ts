@@ -23,8 +23,13 @@ export interface KeyEntry {
   /** Size of the newest record. */
   readonly sizeBytes: number;
   /** Older versions, oldest first, two numbers each: revision, then 2 * sub + (1 for a tombstone). */
-  readonly history: number[] | undefined;
+  readonly history: Versions | undefined;
 }
+
+/** Many are the start of a buffer outside the heap: V8's arrays end at 2^27 numbers, for which a quota of 10.4 GiB has room. */
+export type Versions = number[] | Float64Array;
+/** From so many numbers on. */
+export const LONG_HISTORY: number = 1 << 16;
 
 /** Names one record: main revision and index of the change in it. */
 export interface RecordPosition {
@@ -146,11 +151,26 @@ export class KeyIndex {
 }
 
 /** The older versions of a key whose newest one is no longer that of `entry`. */
-export function withOlder(entry: KeyEntry): number[] {
-  const place = entry.sub * 2 + (entry.tombstone ? 1 : 0);
-  if (entry.history === undefined) return [entry.modRevision, place];
-  entry.history.push(entry.modRevision, place);
-  return entry.history;
+export function withOlder({ history, modRevision, sub, tombstone }: KeyEntry): Versions {
+  const place = sub * 2 + (tombstone ? 1 : 0);
+  if (history === undefined) return [modRevision, place];
+  const { length } = history;
+  if (length < LONG_HISTORY && Array.isArray(history)) {
+    history.push(modRevision, place);
+    return history;
+  }
+  const longer = new Float64Array(withRoom(history), 0, length + 2);
+  longer[length] = modRevision;
+  longer[length + 1] = place;
+  return longer;
+}
+
+/** A buffer that begins with these, and has room for one more version. */
+function withRoom(history: Versions): ArrayBufferLike {
+  if (!Array.isArray(history) && history.buffer.byteLength > history.byteLength) return history.buffer;
+  const larger = new Float64Array(2 * Math.ceil(0.75 * history.length));
+  larger.set(history);
+  return larger.buffer;
 }
 
 /** The record that holds the key's value as of `revision`, or undefined when the key did not exist then. */
@@ -176,7 +196,7 @@ export function existedAt(entry: KeyEntry, revision: number): boolean {
 }
 
 /** Index in `history` of the newest version whose revision is not above the given one, or -1. */
-export function lastVersionAt(history: readonly number[], revision: number): number {
+export function lastVersionAt(history: Versions, revision: number): number {
   let low = 0;
   let high = history.length / 2;
   while (low < high) {
