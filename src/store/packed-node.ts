@@ -3,23 +3,20 @@
  * of the heap; a client can give each key a leaf of its own, which the quota does not count.
  */
 
-import { concatBytes, readU53, writeU53 } from "../base/bytes.ts";
+import { concatBytes, readU53 } from "../base/bytes.ts";
+import { Writer } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
 import { LargeMap } from "./large-map.ts";
 import { bytesOf, type LeanBytes, lean } from "./lean-bytes.ts";
-import { CHILD_SIZE_BYTES, type Child, nodeHead } from "./state-tree.ts";
+import { CHILD_SIZE_BYTES, type Child, nodeHead, writeChild } from "./state-tree.ts";
 
 /** In the canonical bytes of a child, behind its number. */
 const [SIZE_AT, ROWS_AT, HASH_AT] = [8, 16, 24];
 
-/** The canonical bytes of a child. */
-function packChild({ number, sizeBytes, rowCount, hash }: Child): Uint8Array {
-  const bytes = new Uint8Array(CHILD_SIZE_BYTES);
-  writeU53(bytes, 0, number);
-  writeU53(bytes, SIZE_AT, sizeBytes);
-  writeU53(bytes, ROWS_AT, rowCount);
-  bytes.set(hash, HASH_AT);
-  return bytes;
+const scratch = new Writer(CHILD_SIZE_BYTES);
+
+function packChild(child: Child): Uint8Array {
+  return writeChild(child, scratch).finish();
 }
 
 /** What `packChild` gave; it shares no memory with that. */

@@ -121,7 +121,9 @@ function countRows(bytes: Uint8Array): number {
 
 /** Canonical bytes of a node: its children, ascending. */
 export function encodeNode(level: number, number: number, children: readonly Child[]): Uint8Array {
-  return writeChildren(beginNode(level, number, children.length * CHILD_SIZE_BYTES), children).finish();
+  return beginNode(level, number, children.length * CHILD_SIZE_BYTES)
+    .list(children, writeChild)
+    .finish();
 }
 
 /** What `encodeNode` has in front of so many children. */
@@ -163,7 +165,7 @@ export function nodeOf(hasher: Hasher, number: number, children: readonly Child[
 export function encodeManifest(manifest: Manifest): Uint8Array {
   const writer = new Writer(64 + manifest.misc.length + manifest.top.nodes.length * CHILD_SIZE_BYTES);
   writer.raw(ROOT_DOMAIN).bytes(manifest.misc).u8(manifest.top.level);
-  return writeChildren(writer, manifest.top.nodes).finish();
+  return writer.list(manifest.top.nodes, writeChild).finish();
 }
 
 /** Reads a manifest. Throws DecodeError. */
@@ -206,10 +208,9 @@ export function decodeMisc(bytes: Uint8Array): StateMisc {
   return { revision, compactRevision, timeMs, resumedAtMs, rowCount, extra };
 }
 
-function writeChildren(writer: Writer, children: readonly Child[]): Writer {
-  return writer.list(children, ({ number, sizeBytes, rowCount, hash }, to) =>
-    to.u53(number).u53(sizeBytes).u53(rowCount).raw(hash),
-  );
+/** The canonical bytes of a child. */
+export function writeChild({ number, sizeBytes, rowCount, hash }: Child, writer: Writer): Writer {
+  return writer.u53(number).u53(sizeBytes).u53(rowCount).raw(hash);
 }
 
 function readChildren(reader: Reader, countMax: number, first: number): Child[] {
