@@ -1,9 +1,11 @@
 /** A state is fetched of all members side by side: what that costs, and what a liar gains by being slow or quick. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Core } from "../consensus/core.ts";
 import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { StateInstaller } from "../store/state-transfer.ts";
+import { decodeManifest } from "../store/state-tree.ts";
 import { Store } from "../store/store.ts";
 import { fetchAll, finishAll } from "../store/test-kit.ts";
 import { decodeRequest, replyTo } from "./state-requests.ts";
@@ -126,8 +128,8 @@ for (const [what, offerMs, takenMax] of [
   });
 }
 
-test("a liar keeps no transfer going with the manifests of two checkpoints by turns", () => {
-  const cluster = withoutVictim(0, 0);
+/** Starts the victim, which gets no offer, and no part but the manifests of two saved checkpoints. Gives those two. */
+function withManifestsAlone(cluster: TestCluster) {
   const saved = savedUp(cluster, 2).map((store) => store.checkpoint()!);
   cluster.alter = (_from, to, bytes) => {
     const message = decodeMessage(bytes);
@@ -138,11 +140,37 @@ test("a liar keeps no transfer going with the manifests of two checkpoints by tu
     return reply && [encodeMessage({ ...message, reply: isManifest ? reply : new Uint8Array(0) }).slice()];
   };
   cluster.start(VICTIM);
+  return saved;
+}
+
+test("a liar keeps no transfer going with the manifests of two checkpoints by turns", () => {
+  const cluster = withoutVictim(0, 0);
+  const saved = withManifestsAlone(cluster);
   for (let i = 0; i < 350; i++) {
     cluster.send(LIAR, VICTIM, saved[i % 2]!.proof);
     cluster.run(40);
   }
   assert.equal(transfers(cluster, "failed"), 1);
+});
+
+test("a liar that goes back to an older checkpoint pays a unit for every 64 chunks that were gone through", (context) => {
+  const cluster = withoutVictim(150, 1);
+  const [older, newer] = withManifestsAlone(cluster);
+  const { budget } = cluster.nodes[VICTIM]!.replica.seat as Core;
+  // Alone it is followed after a while.
+  for (let i = 0; i < 100; i++) {
+    cluster.send(LIAR, VICTIM, older!.proof);
+    cluster.run(40);
+  }
+  const { mock } = context.mock.method(budget, "charge");
+  const unitsFor = (proof: Uint8Array) => {
+    mock.resetCalls();
+    cluster.send(LIAR, VICTIM, proof);
+    cluster.run(40);
+    return mock.calls.reduce((sum, { arguments: [peer, units] }) => sum + (peer === LIAR ? units : 0), 0);
+  };
+  const [forward, back] = [unitsFor(newer!.proof), unitsFor(older!.proof)];
+  assert.equal(back - forward, decodeManifest(newer!.manifest).top.nodes.length / 64);
 });
 
 test("members whose answers share one link do not each send all of the last chunks", () => {
