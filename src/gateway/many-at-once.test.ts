@@ -71,3 +71,26 @@ test("progress is told in a client's turns, also where all its timers fire at on
     assert.ok(told - before <= 4, `${told - before} in one turn`);
   }
 });
+
+test("the thousands of requests of one frame are answered in turns, all of them and in order", async (context) => {
+  const { port } = await startGateway(context);
+  const count = 2_000;
+  const keys: string[] = [];
+  context.mock.method(WatchHub.prototype, "deniedRead", (_call: unknown, { key }: { key: string }) => {
+    // As on a slow master.
+    for (const endMs = performance.now() + 0.03; performance.now() < endMs; );
+    keys.push(key);
+    return "denied";
+  });
+  const caller = new FrameCaller(port);
+  context.after(() => caller.raw.socket.destroy());
+  const streamId = caller.call(WATCH, Buffer.concat(Array(count).fill(plain(field(1, "")))), false);
+  caller.data(streamId, plain(field(1, field(1, "last"))), true);
+  for (const endMs = performance.now() + 10_000; keys.length <= count; ) {
+    assert.ok(performance.now() < endMs, "a request is lost");
+    const before = keys.length;
+    await new Promise((resolve) => setImmediate(resolve));
+    assert.ok(keys.length - before <= 500, `${keys.length - before} in one turn`);
+  }
+  assert.equal(keys.indexOf("last"), count);
+});

@@ -161,6 +161,10 @@ abstract class Http2Call<M extends Method> extends CallWork<M> implements Expiri
         time: (durationMs) =>
           context.unpackingTime.charge(this.client.name, durationMs, performance.now()) === 0,
         elsewhere: (packed) => this.#unpack(packed, counted),
+        later: () => {
+          stream.holdChunk();
+          stream.finishChunk(0, () => this.assemble(Buffer.alloc(0), take));
+        },
       },
     );
     this.#assembled(this.assembler.push(chunk, this.encoding, counted));

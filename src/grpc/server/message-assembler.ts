@@ -29,12 +29,17 @@ const PACKED_TOO_DEARLY: GrpcStatus = {
 /** zlib takes 3 ms for so much at worst. */
 const SHORT_PACKED_BYTES = 16 * 1024;
 
+/** A frame can have thousands, and so many watches take a slow master some 2 ms. */
+const MESSAGES_AT_ONCE_MAX = 64;
+
 /** Each counts what unpacking has come to beyond the usual, and says whether its client may go on. */
 export interface Unpacking {
   bytes(sizeBytes: number): boolean;
   time(durationMs: number): boolean;
   /** Takes a long message away. No more may be pushed until `goOn` has got what came of it. */
   elsewhere?(packed: Buffer): void;
+  /** Is told that whole messages are left for another turn. They come with the next push, which should be of no bytes. */
+  later?(): void;
 }
 
 const UNCOUNTED: Unpacking = { bytes: () => true, time: () => true };
@@ -82,12 +87,16 @@ export class MessageAssembler {
     }
     let at = 0;
     let freeMs = FREE_UNPACKING_MS;
-    while (bytes.length - at >= PREFIX_SIZE_BYTES) {
+    for (let taken = 0; bytes.length - at >= PREFIX_SIZE_BYTES; taken++) {
       const size = bytes.readUInt32BE(at + 1);
       const flag = bytes[at]!;
       const failure = checkPrefix(flag, size, this.#sizeBytesMax, encoding);
       if (failure !== undefined) return failure;
       if (bytes.length - at - PREFIX_SIZE_BYTES < size) break;
+      if (taken === MESSAGES_AT_ONCE_MAX && this.#unpacking.later !== undefined) {
+        this.#unpacking.later();
+        break;
+      }
       at += PREFIX_SIZE_BYTES + size;
       let message: Buffer | GrpcStatus = bytes.subarray(at - size, at);
       if (flag === COMPRESSED) {
