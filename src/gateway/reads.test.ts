@@ -7,6 +7,7 @@ import { ClientMemory } from "../grpc/memory.ts";
 import { frameBytes, RawClient, requestFrame, u32 } from "../grpc/testing/raw-client.ts";
 import { encodeMessage, type Message } from "./testing/client.ts";
 import { KV, startGateway, until } from "./testing/fixture.ts";
+import { FrameCaller, plain } from "./testing/frame-caller.ts";
 import { brief, create, put, putAll } from "./testing/watching.ts";
 
 test("a long list is made between other work, and shows one revision", async (context) => {
@@ -172,4 +173,31 @@ test("a long list that a compaction makes begin anew does not wait for a short o
   );
   list(3);
   await until(() => answered === 15, 20_000);
+});
+
+test("a list that is larger than a page is made beside one that another client never reads", async (context) => {
+  const { port, client, backend } = await startGateway(context, {
+    limits: { clientMemorySizeBytesMax: 64 * 2 ** 20 },
+  });
+  for (let i = 0; i < 200; i++) put(backend, `k${1000 + i}`, "x".repeat(100_000));
+  const rangeTo = (end: string) => encodeMessage("etcdserverpb.RangeRequest", { key: "k", range_end: end });
+  // Both come from this machine, without a certificate.
+  const { connect } = ClientMemory.prototype;
+  let clients = 0;
+  let heldBytes = () => 0;
+  context.mock.method(
+    ClientMemory.prototype,
+    "connect",
+    function (this: ClientMemory, _: string, end: () => void) {
+      heldBytes = () => this.sizeBytes;
+      return connect.call(this, `client ${clients++}`, end);
+    },
+  );
+  const idle = new FrameCaller(port, 0);
+  context.after(() => idle.raw.socket.destroy());
+  idle.call(`${KV}/Range`, plain(rangeTo("k1060")));
+  await until(() => heldBytes() > 5e6);
+  let sizeBytes = 0;
+  void client.raw(`${KV}/Range`, rangeTo("l")).then((answer) => (sizeBytes = answer.length));
+  await until(() => sizeBytes > 20e6, 10_000);
 });

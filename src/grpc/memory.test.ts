@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { ClientMemory } from "./memory.ts";
+import { ClientMemory, type ConnectionMemory } from "./memory.ts";
 
 const MIB = 1024 * 1024;
 
@@ -144,8 +144,92 @@ test("the many pages of one client are made one by one, beside another one's tha
   slow.add(5 * MIB);
   other.add(260 * MIB);
   assert.deepEqual([mayGrow(first), mayGrow(second)], [true, false]);
-  assert.equal(mayGrow(first, 200), false, "what is longer than a page waits");
   for (const name of ["third", "fourth"]) connect(name, name).add(320 * MIB);
   assert.equal(mayGrow(first), false, "not where that could cost somebody a connection");
   for (const answer of [first, second]) other.forget(answer);
+});
+
+/** A client that holds so much over two connections, with a long answer that it never reads. */
+function neverReading(connect: (client: string, name: string) => ConnectionMemory, sizeMib: number) {
+  const [first, second] = [connect("idle", "idle"), connect("idle", "idle")];
+  first.mayGrow({}, 5 * MIB, () => {});
+  for (const each of [first, second]) each.add((sizeMib / 2) * MIB);
+  return first;
+}
+
+/** Makes an answer, a MiB at a time, until it has this size or has to wait. Returns how far it has come. */
+function make(connection: ConnectionMemory, answer: object, sizeMib: number): number {
+  let madeMib = 0;
+  for (; madeMib < sizeMib && connection.mayGrow(answer, madeMib * MIB, () => {}); madeMib++)
+    connection.add(MIB);
+  return madeMib;
+}
+
+test("pages that wait for each other are all made, however much another client leaves unread", () => {
+  for (let unreadMib = 10; unreadMib <= 760; unreadMib += 10) {
+    const { connect, ended } = connections(1024);
+    neverReading(connect, unreadMib);
+    const [one, two] = [connect("other", "other"), connect("other", "other")];
+    const pages = Array.from({ length: 80 }, (_, i) => ({ connection: i % 2 === 0 ? one : two }));
+    for (const page of pages) assert.equal(make(page.connection, page, 4), 4);
+    for (const page of pages) page.connection.mayGrow(page, 4 * MIB, () => {});
+    for (const page of pages) {
+      assert.equal(make(page.connection, page, 100), 100, `beside ${unreadMib} MiB`);
+      page.connection.add(-104 * MIB);
+      page.connection.forget(page);
+    }
+    assert.ok(!ended.includes("other"));
+  }
+});
+
+test("the longest list is made, however much another client leaves unread, and who reads one slowly is not ended", () => {
+  for (let unreadMib = 10; unreadMib <= 760; unreadMib += 10) {
+    const { connect, ended } = connections(1024);
+    neverReading(connect, unreadMib);
+    connect("third", "third").add(60 * MIB);
+    assert.equal(make(connect("other", "other"), {}, 448), 448, `beside ${unreadMib} MiB`);
+    assert.deepEqual(ended, unreadMib > 512 ? ["idle"] : []);
+  }
+});
+
+test("a client that has the memory full with short requests is not waited for, and is the one to be ended", () => {
+  for (const [heldMib, requestsMib] of [
+    [510, 384],
+    [200, 400],
+  ] as const) {
+    const { connect, ended } = connections(1024);
+    const idle = neverReading(connect, heldMib);
+    idle.addRequest(requestsMib * MIB);
+    idle.whenEnded(() => idle.addRequest(-requestsMib * MIB));
+    connect("third", "third").add(100 * MIB);
+    const other = connect("other", "other");
+    other.mayGrow(other, 5 * MIB, () => {});
+    assert.equal(make(other, other, 400), 400);
+    assert.deepEqual(ended, ["idle"]);
+  }
+});
+
+test("lists of several clients that are larger than a page are made one by one beside a slow reader, and end nobody", () => {
+  const { connect, ended } = connections(1024);
+  const slow = connect("slow", "slow");
+  const [a, b] = [connect("a", "a"), connect("b", "b")];
+  const [older, newer] = [{}, {}];
+  assert.equal(make(slow, older, 300), 300);
+  slow.mayGrow(newer, 5 * MIB, () => {});
+  a.mayGrow(a, 5 * MIB, () => {});
+  assert.equal(make(b, b, 440), 192, "not its turn");
+  assert.equal(make(a, a, 440), 440);
+  a.add(-440 * MIB);
+  a.forget(a);
+  connect("third", "third").add(300 * MIB);
+  const mayGrow = () => b.mayGrow(b, 192 * MIB, () => {});
+  assert.equal(mayGrow(), false, "not where that could cost the reader its connection");
+  slow.forget(older);
+  assert.ok(mayGrow(), "the next answer of the reader comes behind");
+  assert.deepEqual(ended, []);
+  for (const [connection, answer] of [
+    [slow, newer],
+    [b, b],
+  ] as const)
+    connection.forget(answer);
 });

@@ -6,25 +6,16 @@
  *
  * Requests that are being worked on count for all together only, and have bounds of their own at which more are refused:
  * to end a connection would not free those that wait for agreement, and an honest client may have many.
+ * Only for a client that has more than half with them do they decide who is ended (memory-accounts.ts).
  */
+import { Account, AllClients, CLIENT_PART, type ClientShare, CONNECTION_PART } from "./memory-accounts.ts";
 
-export interface MemoryBounds {
-  readonly growSizeBytes: number;
-  readonly endSizeBytes: number;
-}
+export type { ClientShare };
 
-/** Bounds in relation to that of all clients together. One client leaves room for others. */
-const CLIENT_PART = 0.75;
-const CONNECTION_PART = 0.5;
-const GROW_PART = 0.25;
 /** Answers up to this size do not wait for long ones: clients that list in pages do not wait for those that do not. */
 const SHORT_ANSWER_BYTES = 4 * 1024 * 1024;
-/** From this part of its own bounds on a client's short answers are made one after the other: hundreds would cost it a connection. */
-const SHORT_ANSWERS_PART = 0.5;
 /** Up to this size they are made in any case. */
 const TINY_ANSWER_BYTES = 128 * 1024;
-/** A long answer leaves the rest to the short ones beside it. */
-const LONG_ANSWERS_PART = 7 / 8;
 /** What requests may take, of one client and of all; from a part of that on they are copied out of what they came in. */
 const CLIENT_REQUESTS_PART = 0.25;
 const ALL_REQUESTS_PART = 0.5;
@@ -37,84 +28,6 @@ const SHORT_REQUEST_BYTES = 4096;
 /** With no more than this it is not the clients that fill a heap. A kube-apiserver at rest has less. */
 const HARMLESS_PART = 1 / 32;
 const WAKE_INTERVAL_MS = 50;
-
-/** What services count for a client over all its connections. */
-export interface ClientShare {
-  /** The same for all connections of a client. */
-  readonly name: string;
-  /** Whether it may ask for what only those who run this process need. */
-  readonly isOperator: boolean;
-  /** Of the certificate that it had to show. */
-  readonly commonName: string | undefined;
-  /** Requests of it that wait for agreement. */
-  pendingRequests: number;
-}
-
-class Account implements ClientShare {
-  sizeBytes = 0;
-  requestsSizeBytes = 0;
-  pendingRequests = 0;
-  name = "";
-  isOperator = false;
-  commonName: string | undefined;
-  readonly bounds: MemoryBounds;
-  readonly parent: Account | undefined;
-  /** What is counted in this one, too. */
-  readonly parts = new Set<Account>();
-  /** Long answers that are being made or read, the oldest first. */
-  readonly answers = new Set<object>();
-  /** Of a client: those that were still short when it held too much for all of them, the oldest first. */
-  readonly shortAnswers = new Set<object>();
-
-  constructor(totalSizeBytes: number, part: number, parent?: Account) {
-    this.bounds = { growSizeBytes: totalSizeBytes * part * GROW_PART, endSizeBytes: totalSizeBytes * part };
-    this.parent = parent;
-    parent?.parts.add(this);
-  }
-
-  /** Ends what the account stands for, if it can be ended. */
-  end(): void {}
-
-  leavesMargin(moreBytes: number): boolean {
-    return this.sizeBytes + moreBytes <= this.bounds.endSizeBytes * LONG_ANSWERS_PART;
-  }
-
-  get hasRoomForShort(): boolean {
-    return this.sizeBytes < this.bounds.endSizeBytes * SHORT_ANSWERS_PART;
-  }
-
-  /** Whether there is room for this answer to grow, here and above. */
-  hasRoomFor(answer: object, fitsPage: boolean): boolean {
-    let below: Account = this;
-    for (let each: Account | undefined = this; each !== undefined; below = each, each = each.parent) {
-      if (!each.#isFull || each.#isOldest(answer)) continue;
-      // A client that holds little does not wait until another one has read its answers. Nor does a page: what its
-      // client holds may be other pages that wait, and then never gets less.
-      if (each.parent !== undefined) return false;
-      const passes = each.leavesMargin(0) ? fitsPage || !below.#isFull : !below.#isFull && each.#hasHog;
-      if (!passes || !below.#isOldest(answer)) return false;
-    }
-    return true;
-  }
-
-  /** Whether one client has more than its part, with its requests. It could use up the margin alone, and is the one to be ended. */
-  get #hasHog(): boolean {
-    for (const { sizeBytes, requestsSizeBytes, bounds } of this.parts) {
-      if (sizeBytes + requestsSizeBytes > bounds.endSizeBytes && 2 * sizeBytes > this.bounds.endSizeBytes)
-        return true;
-    }
-    return false;
-  }
-
-  get #isFull(): boolean {
-    return this.sizeBytes >= this.bounds.growSizeBytes;
-  }
-
-  #isOldest(answer: object): boolean {
-    const [oldest] = this.answers;
-    return oldest === answer;
-  }
-}
 
 /** What one connection holds. */
 export class ConnectionMemory extends Account {
@@ -157,11 +70,6 @@ export class ConnectionMemory extends Account {
     return this.#memory.requestsTake(this.parent!, CROWDED_PART);
   }
 
-  /** It holds so much that what can wait should. */
-  get isLarge(): boolean {
-    return this.sizeBytes >= this.bounds.growSizeBytes;
-  }
-
   /** Whether so much more leaves this connection and its client a margin. What other clients hold does not matter here. */
   canTake(sizeBytes: number): boolean {
     return this.leavesMargin(sizeBytes) && this.parent!.leavesMargin(sizeBytes);
@@ -175,7 +83,7 @@ export class ConnectionMemory extends Account {
     return (
       sizeBytes >= SHORT_ANSWER_BYTES &&
       !this.canTake(sizeBytes - countedBytes) &&
-      this.hasRoomFor(answer, sizeBytes <= this.pageSizeBytesMax)
+      this.#hasRoomFor(answer, sizeBytes)
     );
   }
 
@@ -206,17 +114,24 @@ export class ConnectionMemory extends Account {
   }
 
   #admitsLong(answer: object, sizeBytes: number): boolean {
-    for (let each: Account | undefined = this; each !== undefined; each = each.parent)
-      each.answers.add(answer);
-    return this.hasRoomFor(answer, sizeBytes <= this.pageSizeBytesMax);
+    this.answers.add(answer);
+    this.#memory.all.lineUp(this.parent!, answer);
+    return this.#hasRoomFor(answer, sizeBytes);
+  }
+
+  #hasRoomFor(answer: object, sizeBytes: number): boolean {
+    const client = this.parent!;
+    return (
+      (!this.isLarge || this.isOldest(answer)) &&
+      (!client.isLarge || client.isOldest(answer)) &&
+      this.#memory.all.hasRoomFor(client, answer, sizeBytes <= this.pageSizeBytesMax)
+    );
   }
 
   forget(answer: object): void {
     const { shortAnswers } = this.parent!;
     const wasShort = shortAnswers.delete(answer);
-    for (let each: Account | undefined = this; each !== undefined; each = each.parent) {
-      each.answers.delete(answer);
-    }
+    if (this.answers.delete(answer)) this.#memory.all.leaveLine(this.parent!, answer);
     this.#memory.stopWaiting(answer);
     // By the timer alone they would be twenty a second.
     const [next] = wasShort ? shortAnswers : [];
@@ -246,7 +161,7 @@ export class ConnectionMemory extends Account {
 
 export class ClientMemory {
   readonly #totalSizeBytes: number;
-  readonly #all: Account;
+  readonly all: AllClients;
   readonly #clients = new Map<string, Account>();
   readonly #waiting = new Map<object, { readonly hasRoom: () => boolean; readonly wake: () => void }>();
   #timer: NodeJS.Timeout | undefined;
@@ -256,11 +171,11 @@ export class ClientMemory {
 
   constructor(totalSizeBytes: number) {
     this.#totalSizeBytes = totalSizeBytes;
-    this.#all = new Account(totalSizeBytes, 1);
+    this.all = new AllClients(totalSizeBytes);
   }
 
   get sizeBytes(): number {
-    return this.#all.sizeBytes;
+    return this.all.sizeBytes;
   }
 
   /** A new connection of the client of this name; `end` ends it. */
@@ -271,7 +186,7 @@ export class ClientMemory {
   ): ConnectionMemory {
     let account = this.#clients.get(client);
     if (account === undefined) {
-      account = Object.assign(new Account(this.#totalSizeBytes, CLIENT_PART, this.#all), who);
+      account = Object.assign(new Account(this.#totalSizeBytes, CLIENT_PART, this.all), who);
       account.name = client;
       this.#clients.set(client, account);
     }
@@ -281,11 +196,11 @@ export class ClientMemory {
   addRequest(client: Account, sizeBytes: number): void {
     // Short ones go beyond the bound of their client: that must not use up the room of others.
     const sizeBytesMax = this.#totalSizeBytes * CLIENT_REQUESTS_PART;
-    this.#all.requestsSizeBytes -= Math.min(client.requestsSizeBytes, sizeBytesMax);
+    this.all.requestsSizeBytes -= Math.min(client.requestsSizeBytes, sizeBytesMax);
     client.requestsSizeBytes += sizeBytes;
-    this.#all.requestsSizeBytes += Math.min(client.requestsSizeBytes, sizeBytesMax);
-    this.#all.sizeBytes += sizeBytes;
-    if (sizeBytes > 0) this.relieve(this.#all);
+    this.all.requestsSizeBytes += Math.min(client.requestsSizeBytes, sizeBytesMax);
+    this.all.sizeBytes += sizeBytes;
+    if (sizeBytes > 0) this.relieve(this.all);
     else this.#forgetIfIdle(client);
   }
 
@@ -296,7 +211,7 @@ export class ClientMemory {
     return (
       (this.#isHeapFull && !isModest) ||
       client.requestsSizeBytes >= sizeBytes * CLIENT_REQUESTS_PART ||
-      this.#all.requestsSizeBytes >= sizeBytes * (isModest ? ALL_REQUESTS_PART_MAX : ALL_REQUESTS_PART)
+      this.all.requestsSizeBytes >= sizeBytes * (isModest ? ALL_REQUESTS_PART_MAX : ALL_REQUESTS_PART)
     );
   }
 
@@ -309,7 +224,7 @@ export class ClientMemory {
   #forgetIfIdle(client: Account): void {
     // Who connects anew has not more than before.
     if (client.parts.size > 0 || client.pendingRequests > 0 || client.requestsSizeBytes > 0) return;
-    if (this.#all.parts.delete(client)) this.#clients.delete(client.name);
+    if (this.all.parts.delete(client)) this.#clients.delete(client.name);
   }
 
   /** What a collection has left of the heap. Where it is nearly full, connections are ended, and requests, which no end frees, are refused. */
@@ -320,7 +235,7 @@ export class ClientMemory {
 
   /** Ends connections until they hold half as much, or next to nothing, in the order of `relieve`. */
   #halve(): void {
-    const all = [...this.#all.parts].flatMap(({ parts, sizeBytes }) => {
+    const all = [...this.all.parts].flatMap(({ parts, sizeBytes }) => {
       let clientBytes = sizeBytes;
       const largestFirst = [...parts].sort((a, b) => b.sizeBytes - a.sizeBytes);
       return largestFirst.map((connection) => {
@@ -343,13 +258,8 @@ export class ClientMemory {
   relieve(account: Account): void {
     while (account.sizeBytes > account.bounds.endSizeBytes) {
       let largest = account;
-      while (largest.parts.size > 0) {
-        let next: Account | undefined;
-        for (const part of largest.parts)
-          if (next === undefined || part.sizeBytes > next.sizeBytes) next = part;
-        largest = next!;
-      }
-      if (largest.sizeBytes === 0 || largest === this.#all) return;
+      while (largest.parts.size > 0) largest = largest.greediestPart;
+      if (largest.sizeBytes === 0 || largest === this.all) return;
       this.endedTotal++;
       largest.end();
     }
