@@ -929,7 +929,7 @@ return readRange(this.#space, request);`,
     patches: [
       {
         file: "src/replica/broadcasts.ts",
-        find: `for (const asker of this.#takeWaiting(identity)) this.#answerAgain(asker, this.#answers.get(identity));
+        find: `for (const asker of this.#takeWaiting(identity)) this.#answerAgain(asker, this.#answers.get(done));
       return;`,
         replace: "",
       },

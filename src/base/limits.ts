@@ -96,7 +96,7 @@ export const TXN_OPS_TOTAL_MAX = 16_384;
 export const LEASE_KEYS_MAX: number = OPERATION_RECORDS_MAX - TXN_OPS_TOTAL_MAX;
 /** The same for what their deletions write. */
 export const LEASE_KEYS_SIZE_MAX_BYTES: number = OPERATION_WRITTEN_MAX_BYTES / 2;
-/** Requests to all masters that are known to be done at a time, which takes some 50 MiB. */
+/** Requests to all masters that are known to be done at a time, which takes some 50 MiB, and by calculation half as much again with users. */
 export const DONE_REQUESTS_MAX: number = 1 << 18;
 /** Changes that one revision has room for in the state digest (store/record-chunks.ts). Part of its format. */
 export const CHANGES_PER_REVISION_MAX = 65_536;

@@ -12,6 +12,8 @@ import type { Operation } from "../store/types.ts";
 
 /** The first rules of execution with such requests. */
 export const BROADCAST_RULES = 3;
+/** The first rules by which copies with and without a user are one request, whenever users are switched on or off. */
+export const ANY_USER_RULES = 19;
 /** What clients draw at random for each name anew: who can guess one can have its request done beforehand. */
 export const CLIENT_ID_SIZE_BYTES = 16;
 
@@ -33,6 +35,7 @@ const TAG = 0x20;
 /** Behind the tag and the revision of users, which may differ between the masters that a client asks. */
 const IDENTITY_AT = 9;
 const CALLER_AT = IDENTITY_AT + CLIENT_ID_SIZE_BYTES + 17;
+const NO_CALLER = new Writer(8).boolean(false).byteString("").finish();
 
 export function isBroadcast(bytes: Uint8Array): boolean {
   return bytes[0] === TAG;
@@ -53,6 +56,11 @@ export function encodeBroadcast({ name, operation }: BroadcastRequest): Uint8Arr
 /** The bytes that are the same in all copies of a request, and in no other one. */
 export function identityOf(bytes: Uint8Array): Uint8Array {
   return bytes.subarray(IDENTITY_AT);
+}
+
+/** The same of the copy that a master makes while users are off, in parts. */
+export function identityWithoutUser(bytes: Uint8Array): Uint8Array[] {
+  return [bytes.subarray(IDENTITY_AT, CALLER_AT - 1), NO_CALLER, bytes.subarray(operationStartOf(bytes))];
 }
 
 /** Where the operation begins in the bytes of a request; at their end or behind it where they are none. */

@@ -16,11 +16,13 @@ import {
   StoreErrorCode,
 } from "../store/types.ts";
 import {
+  ANY_USER_RULES,
   BROADCAST_RULES,
   type BroadcastRequest,
   decodeBroadcast,
   encodeBroadcast,
   identityOf,
+  identityWithoutUser,
 } from "./broadcast-request.ts";
 import { type Bundling, NOBODY } from "./bundling.ts";
 import type { ClusterState } from "./cluster-state.ts";
@@ -144,7 +146,7 @@ export class Broadcasts {
     const bytes = encodeBroadcast(request);
     const identity = this.#identityOf(bytes);
     const asker = { id, client: client?.name ?? this };
-    const done = this.#done.has(identity) ? identity : this.#doneWithoutUser(request);
+    const done = this.#done.find(identity, this.#withoutUser(request, bytes));
     if (done !== undefined) {
       this.#answerAgain(asker, this.#answers.get(done));
       return;
@@ -169,16 +171,9 @@ export class Broadcasts {
     return toByteString(this.#host.hasher.hash(identityOf(encoded)));
   }
 
-  /**
-   * The identity of a copy that names no user, if that was done: it came to another master before users were switched on. Who names
-   * a user has executed that far, and from there on such a copy is refused, unless it touches nothing.
-   */
-  #doneWithoutUser(request: BroadcastRequest): string | undefined {
-    if (request.operation.type !== "asUser") return undefined;
-    const identity = this.#identityOf(
-      encodeBroadcast({ ...request, operation: request.operation.operation }),
-    );
-    return this.#done.has(identity) ? identity : undefined;
+  /** Of a copy that names a user, the identity of one that came to another master while users were off. */
+  #withoutUser({ operation }: BroadcastRequest, encoded: Uint8Array): Uint8Array | undefined {
+    return operation.type === "asUser" ? this.#host.hasher.hash(...identityWithoutUser(encoded)) : undefined;
   }
 
   /** A learner, by its place, hands in a request. */
@@ -271,7 +266,7 @@ export class Broadcasts {
 
   /** Executes a copy that a master, by its place, has handed in; `id` is that of who asked this one for it. */
   execute(bytes: Uint8Array, origin: number, id: number | undefined): void {
-    const { core, store, hasher, answer, failed } = this.#host;
+    const { core, store, hasher, cluster, answer, failed } = this.#host;
     const request = this.#read(bytes);
     if (request === undefined) {
       if (id !== undefined) answer(id, MALFORMED);
@@ -279,9 +274,13 @@ export class Broadcasts {
     }
     const digest = hasher.hash(identityOf(bytes));
     const identity = toByteString(digest);
-    if (this.#done.has(identity)) {
-      // Only where a state of others took the place of the execution does anybody still wait.
-      for (const asker of this.#takeWaiting(identity)) this.#answerAgain(asker, this.#answers.get(identity));
+    // Most copies are like the one that was done, and are hashed once.
+    const isHashed = cluster.rules >= ANY_USER_RULES && !this.#done.has(identity);
+    const withoutUser = isHashed ? this.#withoutUser(request, bytes) : undefined;
+    const done = this.#done.find(identity, withoutUser);
+    if (done !== undefined) {
+      // Somebody still waits only where users were switched, or a state of others took the place of the execution.
+      for (const asker of this.#takeWaiting(identity)) this.#answerAgain(asker, this.#answers.get(done));
       return;
     }
     const master = core.membership.numberOf(origin);
@@ -303,7 +302,7 @@ export class Broadcasts {
       if (id !== undefined && this.#stopsWaiting(identity, id)) answer(id, result);
       return;
     }
-    this.#done.add(digest, master, name.sentAtMs);
+    this.#done.add(digest, withoutUser, master, name.sentAtMs);
     const kept = weighed(result);
     // That is said of this master's answer alone: others have a whole one.
     if (result.type !== "error" || result.error !== StoreErrorCode.answerTooLarge) this.#keep(identity, kept);

@@ -20,12 +20,16 @@ interface DoneRequest {
   /** Number of the master whose copy was the first. */
   readonly master: number;
   readonly untilMs: number;
+  /** Of one that names a user: the identity of a copy that names none. */
+  readonly withoutUser: string | undefined;
 }
 
 export class DoneRequests {
   readonly #store: Store;
   /** By identity, the one that was done first in front. */
   readonly #done = new Map<string, DoneRequest>();
+  /** The identity of the last one that was done for some user, by that without the user. */
+  readonly #ofAnyUser = new Map<string, string>();
   readonly #counts = new Map<number, number>();
   /** What one master may have brought: whoever fills it shuts out nobody's copies at the others. */
   readonly shareMax: number;
@@ -39,32 +43,53 @@ export class DoneRequests {
     return this.#done.has(identity);
   }
 
+  /**
+   * The identity under which a copy was done: its own, or that of a copy from the other side of a switch of users.
+   * @param withoutUser where it names a user
+   */
+  find(identity: string, withoutUser: Uint8Array | undefined): string | undefined {
+    if (this.#done.has(identity)) return identity;
+    // While users are on, a copy without one is refused, and must not get the answer of one that had rights.
+    if (withoutUser === undefined)
+      return this.#store.auth.isEnabled ? undefined : this.#ofAnyUser.get(identity);
+    // Not that of another user: a liar's copy in a stranger's name would keep the request from being done.
+    const plain = toByteString(withoutUser);
+    return this.#done.has(plain) ? plain : undefined;
+  }
+
   hasRoomFor(master: number): boolean {
     return (this.#counts.get(master) ?? 0) < this.shareMax;
   }
 
-  /** Notes one that was just done. */
-  add(identity: Uint8Array, master: number, sentAtMs: number): void {
+  /** Notes one that was just done; `withoutUser` only from ANY_USER_RULES on, for earlier versions cannot read that row. */
+  add(identity: Uint8Array, withoutUser: Uint8Array | undefined, master: number, sentAtMs: number): void {
     const untilMs = sentAtMs + REQUEST_TIME_MS;
-    const row = this.#store.addRow(
-      "broadcast",
-      new Writer(48).raw(identity).u32(master).u53(untilMs).finish(),
-    );
-    this.#put(toByteString(identity), { row, master, untilMs });
+    const writer = new Writer(withoutUser === undefined ? 48 : 80).raw(identity).u32(master).u53(untilMs);
+    if (withoutUser !== undefined) writer.raw(withoutUser);
+    const row = this.#store.addRow("broadcast", writer.finish());
+    this.#put(toByteString(identity), {
+      row,
+      master,
+      untilMs,
+      withoutUser: withoutUser && toByteString(withoutUser),
+    });
   }
 
   #put(identity: string, done: DoneRequest): void {
     this.#done.set(identity, done);
+    if (done.withoutUser !== undefined) this.#ofAnyUser.set(done.withoutUser, identity);
     this.#counts.set(done.master, (this.#counts.get(done.master) ?? 0) + 1);
   }
 
   /** Forgets those of which no copy would be taken any more. Gives their identities. */
   forget(): string[] {
     const forgotten: string[] = [];
-    for (const [identity, { row, master, untilMs }] of this.#done) {
+    for (const [identity, { row, master, untilMs, withoutUser }] of this.#done) {
       // One whose client's clock is ahead keeps those behind it a little longer.
       if (untilMs > this.#store.timeMs || forgotten.length >= FORGOTTEN_PER_BATCH) break;
       this.#done.delete(identity);
+      if (withoutUser !== undefined && this.#ofAnyUser.get(withoutUser) === identity)
+        this.#ofAnyUser.delete(withoutUser);
       this.#counts.set(master, this.#counts.get(master)! - 1);
       this.#store.removeRow(row);
       forgotten.push(identity);
@@ -75,13 +100,15 @@ export class DoneRequests {
   /** Takes up the table as it is in the store. Throws DecodeError. */
   load(): void {
     this.#done.clear();
+    this.#ofAnyUser.clear();
     this.#counts.clear();
     for (const { number: row, value } of this.#store.numberedRowsOf("broadcast")) {
       const reader = new Reader(value);
       const identity = toByteString(reader.raw(DIGEST_SIZE_BYTES));
       const done = { row, master: reader.u32(), untilMs: reader.u53() };
+      const withoutUser = reader.remaining > 0 ? toByteString(reader.raw(DIGEST_SIZE_BYTES)) : undefined;
       reader.end();
-      this.#put(identity, done);
+      this.#put(identity, { ...done, withoutUser });
     }
   }
 }
