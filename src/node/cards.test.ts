@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RESCUE_RULES } from "../replica/cluster-state.ts";
+import { RESCUE_RULES } from "../replica/view-rules.ts";
 import { type Card, checkOwnCards, formatCard, genesisOf, parseCard, writePartyMaster } from "./cards.ts";
 import { beginningOf, formatGenesis, GenesisError } from "./genesis.ts";
 

@@ -27,3 +27,7 @@ test("no learner takes the place of a master in one change, and seven do not bec
   assert.throws(() => check(4, [0, 1, 2, 4]), /one at a time/);
   assert.throws(() => check(7, upTo(5)), /one at a time/);
 });
+
+test("two are not replaced in one change", () => {
+  assert.throws(() => check(7, [...upTo(5), 8, 9]), /one at a time/);
+});

@@ -4,8 +4,8 @@
  */
 import { toHex } from "../base/bytes.ts";
 import type { Membership } from "../consensus/membership.ts";
-import { liarsMaxOf } from "../replica/announcements.ts";
 import { decodeViewChange, type MemberCard } from "../replica/view-change.ts";
+import { isTooMuchAtOnce } from "../replica/view-readiness.ts";
 import { duplicates, GenesisError, memberDocument, memberSchema } from "./genesis.ts";
 import type { KnownView } from "./view-chain.ts";
 
@@ -58,16 +58,8 @@ export function checkNextMembers(
   if (problems.length > 0) throw new GenesisError(problems);
 }
 
-/**
- * Who is late follows only more members of the next view than may lie (replica/announcements.ts), and the state of the view before is
- * given up for the first one of that. So the correct ones among those that decide the change and stay, and among new masters, which
- * begin there, have to be so many. Learners may be late, too. Throws GenesisError.
- */
+/** Masters refuse the same, but only from rules 19. Throws GenesisError. */
 export function checkLateOnesCome(current: Membership, next: Membership): void {
-  const numbersOf = (view: Membership) => view.members.map((_, place) => view.numberOf(place));
-  const gone = numbersOf(current).filter((number) => next.placeOf(number) < 0).length;
-  const added = numbersOf(next).filter((number) => current.seatOf(number) < 0).length;
-  const liars = Math.min(next.f, current.f + added);
-  if (current.quorum - gone + added - liars > liarsMaxOf(current, next)) return;
+  if (!isTooMuchAtOnce(current, next)) return;
   throw new GenesisError(["masters that miss this change might never follow it: change them one at a time"]);
 }

@@ -41,6 +41,8 @@ export type ClusterRefusal =
   | "tooManyNew"
   /** Those that stay would be no quorum of this view, and only they can say that the next one came. */
   | "tooManyGone"
+  /** Masters that miss the change might never follow it. */
+  | "tooMuchAtOnce"
   /** Too few of those that stay have come to this view. */
   | "notReady"
   /** A learner that shall vote has not got the state yet. Of the master that was asked alone: the others cannot all know. */

@@ -34,6 +34,7 @@ import {
   writeOperators,
 } from "./signed-change.ts";
 import { NOT_SAID, whyNotReady } from "./view-readiness.ts";
+import { READY_RULES } from "./view-rules.ts";
 import type { View, Views } from "./views.ts";
 import { type WitnessedChange, Witnesses } from "./witnesses.ts";
 
@@ -46,12 +47,6 @@ export const EXECUTION_RULES = 19;
 const AUTH_RULES = 2;
 /** The first rules by which a lease ends a moment after its time. */
 export const LEASE_GRACE_RULES = 4;
-/** The first rules by which the owners of a quorum of masters replace operators whose keys are lost. */
-export const RESCUE_RULES = 6;
-/** The first rules by which a change of members waits until no liar is needed for it (view-readiness.ts). */
-const READY_RULES = 9;
-/** The first rules by which a signature over the digest of a long change counts (signed-change.ts). */
-export const SHORTENED_RULES = 11;
 
 /** Least agreed time between two checkpoints out of turn. */
 export const CHECKPOINT_ASKED_MS = 10_000;
@@ -347,9 +342,9 @@ export class ClusterState {
     known: readonly number[] = this.#known,
   ): View | ClusterRefusal {
     const { views, membership } = this.#options;
-    const view = views.read(signed, this.#operators, rules >= RESCUE_RULES, rules >= SHORTENED_RULES);
+    const view = views.read(signed, this.#operators, rules);
     if (typeof view === "string" || rules < READY_RULES) return view;
-    return whyNotReady(membership, view.membership, known) ?? view;
+    return whyNotReady(membership, view.membership, known, rules) ?? view;
   }
 
   /** Changes settings if the operator has signed it; else says why not, and changes nothing. */

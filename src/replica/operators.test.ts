@@ -1,7 +1,6 @@
 /** The operators' keys are those that the view in force names, for all that they sign, and for who learns of it late. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RESCUE_RULES, SHORTENED_RULES } from "./cluster-state.ts";
 import { unwrap, wrapAnnouncement } from "./envelope.ts";
 import { encodeExecutionChoice } from "./execution-choice.ts";
 import { encodeSettingsChange } from "./settings.ts";
@@ -9,6 +8,7 @@ import { type Operators, type SignedChange, shortened, soleOperator } from "./si
 import { OPERATOR, OPERATOR_KEY, put, TestCluster, testHasher, testOperator } from "./testing/cluster.ts";
 import { operatorsOf, signWith, viewChange } from "./testing/operator.ts";
 import { decodeViewChange, encodeViewChange } from "./view-change.ts";
+import { RESCUE_RULES, SHORTENED_RULES } from "./view-rules.ts";
 
 const FIRST = soleOperator(OPERATOR_KEY);
 const NEXT = operatorsOf(2, [201, 202, 203]);

@@ -9,19 +9,14 @@ import { TestCluster } from "./testing/cluster.ts";
 import { assertGoesOn } from "./testing/going-on.ts";
 import { changeTo } from "./testing/operator.ts";
 import { NOT_SAID } from "./view-readiness.ts";
+import { ONE_AT_A_TIME_RULES } from "./view-rules.ts";
 
 const LIAR = 0;
 const CORRECT = 1;
 
 /** By the rules that a new cluster has, whatever a liar says. */
-function started(n = 4): TestCluster {
-  const cluster = new TestCluster(
-    n,
-    { certifyInstances: 4, checkpointInstances: 8 },
-    [],
-    undefined,
-    FIRST_RULES,
-  );
+function started(n = 4, rules = FIRST_RULES): TestCluster {
+  const cluster = new TestCluster(n, { certifyInstances: 4, checkpointInstances: 8 }, [], undefined, rules);
   cluster.run(300);
   return cluster;
 }
@@ -91,7 +86,7 @@ test("nor do two of seven, one after the other", () => {
 });
 
 test("no change takes away so many members that a liar can keep back the last witness", () => {
-  const cluster = started(10);
+  const cluster = started(10, ONE_AT_A_TIME_RULES - 1);
   cluster.alter = (from, _to, bytes) => (from === LIAR && !isPlain(bytes) ? [] : undefined);
   const refusal = change(cluster, [0, 1, 2, 3]);
   cluster.run(4_000);

@@ -5,8 +5,8 @@ import { TestCluster } from "./testing/cluster.ts";
 import { assertGoesOn } from "./testing/going-on.ts";
 import { changeTo } from "./testing/operator.ts";
 import { writeKeys } from "./testing/writes.ts";
+import { ONE_AT_A_TIME_RULES } from "./view-rules.ts";
 
-const ONE_AT_A_TIME_RULES = 19;
 const LIAR = 0;
 const upTo = (n: number) => [...Array(n).keys()];
 
@@ -65,6 +65,10 @@ test("nor are several masters replaced at once; one after the other they are, al
   assertGoesOn(cluster, 1);
 });
 
-test("by earlier rules such a change is done, as earlier versions do", () => {
-  assert.equal(order(started(7, ONE_AT_A_TIME_RULES - 1), upTo(5)), undefined);
+test("by earlier rules such a change is done, as earlier versions do, and a late master follows it where it is announced", () => {
+  const cluster = started(7, ONE_AT_A_TIME_RULES - 1);
+  assert.equal(miss(cluster, upTo(5), [4], []), undefined);
+  cluster.run(3_000);
+  cluster.kill(LIAR);
+  assertGoesOn(cluster, 4);
 });

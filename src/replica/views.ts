@@ -26,6 +26,7 @@ import {
   signatoriesOfView,
   type ViewChange,
 } from "./view-change.ts";
+import { RESCUE_RULES, SHORTENED_RULES } from "./view-rules.ts";
 
 export interface View {
   readonly membership: Membership;
@@ -130,23 +131,17 @@ export class Views {
   /**
    * The next view that this makes, or why it makes none.
    * @param inForce whose word it is until then
-   * @param knowsRescue whether all members know that kind of change: to earlier versions it is malformed
-   * @param knowsShortened the same of a signature over the digest, which is a bad one to them
+   * @param rules of execution: what earlier versions do not know is refused as they refuse it
    */
-  read(
-    signed: SignedChange,
-    inForce: Operators,
-    knowsRescue: boolean,
-    knowsShortened: boolean,
-  ): View | ClusterRefusal {
+  read(signed: SignedChange, inForce: Operators, rules: number): View | ClusterRefusal {
     const { hasher, verifier: plain } = this.#options;
-    const verifier = knowsShortened ? orShortened(plain, hasher) : plain;
+    const verifier = rules >= SHORTENED_RULES ? orShortened(plain, hasher) : plain;
     const { membership: current } = this.current;
     let change: ViewChange;
     let membership: Membership;
     try {
       change = decodeViewChange(signed.change);
-      if (change.isRescue === true && !knowsRescue) return "malformed";
+      if (change.isRescue === true && rules < RESCUE_RULES) return "malformed";
       if (change.clusterId !== current.clusterId) return "otherCluster";
       const follows = change.viewId === current.viewId + 1 && equalBytes(change.previous, current.digest);
       if (!follows) return "otherVersion";

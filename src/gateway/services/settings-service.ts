@@ -45,6 +45,10 @@ const REFUSALS: Readonly<Record<ClusterRefusal, GrpcStatus>> = {
     GrpcCode.failedPrecondition,
     "those that stay must be a quorum of the present members: remove fewer at a time",
   ),
+  tooMuchAtOnce: status(
+    GrpcCode.failedPrecondition,
+    "masters that miss this change might never follow it: change them one at a time",
+  ),
   notReady: status(
     GrpcCode.failedPrecondition,
     "too few of the masters that stay have caught up with the last change",
