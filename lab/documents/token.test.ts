@@ -77,7 +77,7 @@ test("an operator's key is made in a token, and signs a change of ten masters", 
   const genesis = { ...made, operators: { needed: 2, publicKeys: [first.publicKey, publicKey] } };
   writeFileSync(file("cluster/operator/genesis.json"), formatGenesis(genesis));
   const current = followViews(genesis, []);
-  const begun = signMembers(first, genesis, current, current.members.slice(1));
+  const begun = signMembers(first, genesis, current, current.members.slice(1), undefined);
   assert.ok(begun.change.length > 1024, "pkcs11-tool hands no more to a token in one piece");
   writeFileSync(file("members.change"), formatChange(begun, "", []));
   await run("kmmr party sign members.change --operator-key token.json");

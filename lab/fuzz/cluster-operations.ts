@@ -28,6 +28,7 @@ import { encodeSettingsChange, SETTINGS } from "../../src/replica/settings.ts";
 import type { Operators, SignedChange } from "../../src/replica/signed-change.ts";
 import { OPERATOR, testHasher, testSigner } from "../../src/replica/testing/cluster.ts";
 import { operatorsOf, signWith, viewChange } from "../../src/replica/testing/operator.ts";
+import { decodeViewChange, encodeViewChange } from "../../src/replica/view-change.ts";
 import { damaged } from "./damage.ts";
 import type { Operations } from "./operations.ts";
 
@@ -141,7 +142,9 @@ export class ClusterOperations {
     const next = prng.chance(0.7)
       ? operators
       : operatorsOf(prng.between(1, 2), [OPERATOR, OPERATOR + prng.between(1, 3)]);
-    return this.#signed(viewChange(membership, voters, next, learners), operators, next);
+    const change = decodeViewChange(viewChange(membership, voters, next, learners));
+    const expiresAtMs = prng.pick([undefined, undefined, 1, Number.MAX_SAFE_INTEGER]);
+    return this.#signed(encodeViewChange({ ...change, expiresAtMs }), operators, next);
   }
 
   #digest(): Uint8Array {

@@ -190,7 +190,7 @@ class Executor {
     this.#outputs.begin([]);
     this.#own = instance.bundles.filter(({ origin }) => origin === this.#number);
     this.#asked = [];
-    const endsView = this.cluster.endsView(instance.bundles);
+    const endsView = this.cluster.endsView(instance.bundles, instance.value.timestampMs);
     this.#execution.decided(instance as DecidedEntry, 0);
     this.#execution.run(() => true);
     const { executionHash } = this.#execution.report();

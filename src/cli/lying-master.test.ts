@@ -29,6 +29,7 @@ import {
   type Answers,
   begin,
   changedTo,
+  changing,
   cluster,
   folder,
   LOST,
@@ -177,16 +178,8 @@ test("a master that drops its own removal, and says that it is done, is found ou
   await assert.rejects(run(context, memberCommand(), ["remove", "m1"], {}, {}), {
     exitCode: ExitCode.unknown,
   });
-  const honest: Answers = {
-    changeMembers: () => {
-      Object.assign(honest, without("m1"));
-      return {};
-    },
-  };
-  assert.match(
-    await run(context, memberCommand(), ["remove", "m1"], honest, without("m1")),
-    /no member any more/,
-  );
+  const honest = changing();
+  assert.match(await run(context, memberCommand(), ["remove", "m1"], honest, honest), /no member any more/);
 });
 
 test("a new master keeps its keys after a refusal: who refused has the signed change, and can have it done", async (context) => {

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { CARD_ENDING, formatCard } from "../node/cards.ts";
 import { createMasterKeys, memberOf } from "../node/deployment.ts";
 import { memberCommand } from "./member.ts";
-import { type Answers, begin, changedTo, folder, masters, run } from "./testing/lying-masters.ts";
+import { begin, changedTo, changing, folder, masters, run } from "./testing/lying-masters.ts";
 
 test("no voter takes the place of a learner", async (context) => {
   const planned = { ...masters[0]!, name: "m6", peerPort: 10_006, clientPort: 11_006 };
@@ -24,15 +24,7 @@ test("who adds an observer by its card is told that its config needs the role", 
   const before = process.cwd();
   process.chdir(folder);
   context.after(() => process.chdir(before));
-  const after = changedTo([...begin.members, { ...card, number: begin.nextNumber, isLearner: true }]);
-  let isDone = false;
-  const answers: Answers = {
-    changeMembers: () => {
-      isDone = true;
-      return {};
-    },
-    views: (request, url) => (isDone ? after.views!(request, url) : {}),
-  };
+  const answers = changing();
   const said = await run(context, memberCommand(), ["add", file, "--observer"], answers, answers);
   assert.match(said, /m6 follows without a vote.*A card does not bring that line/s);
 });

@@ -25,6 +25,7 @@ test("nothing is signed on top of a change from seven masters to six that nobody
     genesis,
     first,
     first.members.slice(1),
+    undefined,
   );
   const changes = [{ change: toByteString(change), signature: toByteString(signature) }];
   const endpoints = await master(context, { views: ({ behind }) => (behind === 1 ? { changes } : {}) });

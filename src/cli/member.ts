@@ -6,7 +6,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Command, Option } from "commander";
-import { faultsTolerated, partyOf } from "../consensus/membership.ts";
+import { partyOf } from "../consensus/membership.ts";
 import { isLoopback, parseEndpoint } from "../node/address.ts";
 import { readAuthority } from "../node/authority.ts";
 import { CARD_ENDING, type Card, parseCard } from "../node/cards.ts";
@@ -21,12 +21,13 @@ import {
 import { type KnownView, signatoriesFor } from "../node/view-chain.ts";
 import type { SignedChange } from "../replica/signed-change.ts";
 import type { MemberCard } from "../replica/view-change.ts";
-import { callAny } from "./call-any.ts";
 import { checkParty } from "./card-party.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
+import { type ExpiryOptions, expiryOf, validDaysOption } from "./expiry.ts";
 import { type NamedHost, parseMaster } from "./init.ts";
+import { type ListOptions, listMembers } from "./member-list.ts";
 import { checkCaughtStayOut, checkIsVoter, checkQuorumStays } from "./member-quorum.ts";
-import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
+import { integerOption, outputOption, withExamples } from "./output-option.ts";
 import { readPassphrase } from "./passphrase.ts";
 import { readAs } from "./read-as.ts";
 import { readChange } from "./read-change.ts";
@@ -49,14 +50,9 @@ import {
   withOperatorOptions,
   writeChange,
 } from "./signing.ts";
-import { formatTable } from "./table.ts";
-import { type TargetOptions, withTargetOptions } from "./target.ts";
+import { withTargetOptions } from "./target.ts";
 
-interface ListOptions extends TargetOptions {
-  readonly output: OutputFormat;
-}
-
-interface ChangeOptions extends ListOptions, OperatorOptions {}
+interface ChangeOptions extends ListOptions, OperatorOptions, ExpiryOptions {}
 
 interface NewMasterOptions extends ChangeOptions, ServiceOptions {
   readonly masterDataDir: string;
@@ -65,28 +61,6 @@ interface NewMasterOptions extends ChangeOptions, ServiceOptions {
   readonly consolePort: number;
   readonly learner?: boolean;
   readonly observer?: boolean;
-}
-
-async function askMembers(options: TargetOptions) {
-  return callAny(options, "read", (client) => client.members());
-}
-
-async function list(options: ListOptions): Promise<void> {
-  const members = await askMembers(options);
-  if (options.output === "json") {
-    const shown = members.map(({ id, ...member }) => ({ ...member, id: id.toString(16) }));
-    console.log(JSON.stringify({ members: shown }));
-    return;
-  }
-  const rows = members.map(({ id, name, clientUrls, isLearner }) => [
-    name,
-    id.toString(16),
-    isLearner ? "none: learner" : "yes",
-    clientUrls.join(","),
-  ]);
-  process.stdout.write(formatTable(["NAME", "ID", "VOTE", "CLIENTS"], rows));
-  const n = members.filter(({ isLearner }) => !isLearner).length;
-  console.log(`${n} masters go on while ${faultsTolerated(n)} of them fail or lie`);
 }
 
 function withoutMember(members: readonly MemberCard[], name: string): MemberCard[] {
@@ -142,9 +116,16 @@ async function bringIn(
   if (before !== undefined) checkIsVoter(before);
   if (options.learner !== true) await checkQuorumStays(options, current, staying);
   const place = { number: current.nextNumber, ...(options.learner === true ? { isLearner: true } : {}) };
+  const expiresAtMs = await expiryOf(options, genesis);
   if (!isHere) {
     if (before !== undefined) checkParty(newcomer, before, staying);
-    const signed = signMembers(signer, genesis, current, [...staying, { ...newcomer, ...place }]);
+    const signed = signMembers(
+      signer,
+      genesis,
+      current,
+      [...staying, { ...newcomer, ...place }],
+      expiresAtMs,
+    );
     return order(options, current, signed, name, gone);
   }
   if (current.operators.needed > 1) {
@@ -165,10 +146,13 @@ async function bringIn(
   const master = plan({ ...newcomer, party }, like, options);
   const clientTls = parseEndpoint(like.clientUrls[0]!)!.tls;
   const keys = await createMasterKeys(name);
-  const signed = signMembers(signer, genesis, current, [
-    ...staying,
-    { ...memberOf(master, keys, clientTls), ...place },
-  ]);
+  const signed = signMembers(
+    signer,
+    genesis,
+    current,
+    [...staying, { ...memberOf(master, keys, clientTls), ...place }],
+    expiresAtMs,
+  );
   const authority = readAuthority(join(cluster, AUTHORITY_FOLDER), "ca", readPassphrase);
   const view = formatChange(signed, readChange(signed.change, current).says, current.changes);
   const services = await laterServicesOf(options, genesis, staying.length + 1);
@@ -202,7 +186,7 @@ async function promote(name: string, options: ChangeOptions): Promise<void> {
   }
   const { isLearner: _, ...voter } = learner;
   const members = [...withoutMember(current.members, name), voter];
-  const signed = signMembers(signer, genesis, current, members);
+  const signed = signMembers(signer, genesis, current, members, await expiryOf(options, genesis));
   const signatories = signatoriesFor(current, signed.change);
   if (needsOthers(signatories, signed)) {
     handOn(signatories, signed, current, options.output);
@@ -218,7 +202,8 @@ async function remove(name: string, options: ChangeOptions): Promise<void> {
   const genesis = genesisIn(options.cluster);
   const signer = operatorSigner(options);
   const current = await currentView(options, genesis);
-  const signed = signMembers(signer, genesis, current, withoutMember(current.members, name));
+  const members = withoutMember(current.members, name);
+  const signed = signMembers(signer, genesis, current, members, await expiryOf(options, genesis));
   await checkCaughtStayOut(options, current, name);
   await order(options, current, signed, undefined, name);
 }
@@ -293,7 +278,9 @@ function tell(
 }
 
 function withChangeOptions(command: Command): Command {
-  return withTargetOptions(withOperatorOptions(command)).addOption(outputOption());
+  return withTargetOptions(withOperatorOptions(command))
+    .addOption(validDaysOption())
+    .addOption(outputOption());
 }
 
 function withNewMasterOptions(command: Command): Command {
@@ -328,7 +315,7 @@ const EXIT_CODES = [
 export function memberCommand(): Command {
   const command = new Command("member").description("list the masters, or change them while all goes on");
   const listCommand = new Command("list").description("who the masters are");
-  withTargetOptions(listCommand).addOption(outputOption()).action(list);
+  withTargetOptions(listCommand).addOption(outputOption()).action(listMembers);
   const addCommand = new Command("add")
     .description("add a master: makes its keys and its folder")
     .argument(

@@ -15,6 +15,7 @@ import { indexOfKey, type Operators, soleOperator } from "../replica/signed-chan
 import { encodeViewChange } from "../replica/view-change.ts";
 import { callAny } from "./call-any.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
+import { type ExpiryOptions, expiryOf, validDaysOption } from "./expiry.ts";
 import { operatorFileCommands } from "./operator-files.ts";
 import { type OperatorKey, readOperatorKey, readOthersKey } from "./operator-key.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
@@ -37,7 +38,7 @@ interface ListOptions extends TargetOptions {
   readonly output: OutputFormat;
 }
 
-interface ChangeOptions extends ListOptions {
+interface ChangeOptions extends ListOptions, ExpiryOptions {
   readonly cluster: string;
   readonly operatorKey?: string;
 }
@@ -122,7 +123,15 @@ async function change(
   const { clusterId } = genesis;
   const { members } = current;
   const { digest: previous, viewId } = current.membership;
-  const bytes = encodeViewChange({ clusterId, viewId: viewId + 1, previous, operators, members });
+  const expiresAtMs = await expiryOf(options, genesis);
+  const bytes = encodeViewChange({
+    clusterId,
+    viewId: viewId + 1,
+    previous,
+    operators,
+    members,
+    expiresAtMs,
+  });
   const signatories = signatoriesFor(current, bytes);
   const own = signedBy(signer, signatories, { change: bytes });
   const isOther = coming !== undefined && !equalBytes(coming.publicKey, signer.publicKey);
@@ -148,6 +157,7 @@ async function rescue(keyFile: string, others: readonly string[], options: Chang
     operators: { needed: quorumSize(publicKeys.length), publicKeys },
     members: current.members,
     isRescue: true,
+    expiresAtMs: await expiryOf(options, genesis),
   };
   const bytes = encodeViewChange({ clusterId, viewId: viewId + 1, previous, ...next });
   const file = writeChange(signedBy(signer, signatoriesFor(current, bytes), { change: bytes }), current);
@@ -171,7 +181,7 @@ function rescueCommand(): Command {
     .argument("<file>", "your key as an operator from then on (kmmr operator new)")
     .argument("[others...]", "keys or cards of further operators: 3 of 4 sign then, 5 of 7, as masters agree")
     .option("--cluster <folder>", "with the genesis; that of a master will do", "cluster");
-  withTargetOptions(command).addOption(outputOption()).action(rescue);
+  withTargetOptions(command).addOption(validDaysOption()).addOption(outputOption()).action(rescue);
   return withExamples(command, ["kmmr operator rescue new.key --cluster cluster"]);
 }
 
@@ -187,7 +197,7 @@ const OLD_KEY = "its first digits, the card of its party, or its file";
 
 function changeCommand(name: string, about: string, examples: readonly string[]): Command {
   const command = new Command(name).description(about);
-  withTargetOptions(withOperatorOptions(command)).addOption(outputOption());
+  withTargetOptions(withOperatorOptions(command)).addOption(validDaysOption()).addOption(outputOption());
   return withExamples(command, examples, EXIT_CODES);
 }
 

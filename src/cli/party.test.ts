@@ -113,7 +113,7 @@ test("who signs is warned of a party that gets more than f votes", () => {
   const shown = (fifth: object) =>
     readChange(nextView({ members: [...before.members, { ...begin.members[4]!, ...fifth }] }), before).text;
   assert.match(shown({ party: "m4" }), /^WARNING: m4 gets more votes than may lie/m);
-  assert.doesNotMatch(shown({ party: "m4", isLearner: true }) + shown({}), /WARNING/);
+  assert.doesNotMatch(shown({ party: "m4", isLearner: true }) + shown({}), /WARNING: m/);
   const ofM4 = (count: number) =>
     begin.members.slice(0, 5).map((one, i) => (i < 5 - count ? one : { ...one, party: "m4" }));
   const { says } = readChange(nextView({ members: ofM4(3) }), { ...begin, members: ofM4(2) });

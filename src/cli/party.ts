@@ -26,6 +26,7 @@ import { signatoriesFor } from "../node/view-chain.ts";
 import { decodeSettingsChange } from "../replica/settings.ts";
 import { joined } from "../replica/signed-change.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
+import { checkNotExpired } from "./expiry.ts";
 import { deploymentOf, type MasterOptions, type NamedHost, parseMaster, withMasterOptions } from "./init.ts";
 import { integerOption, type OutputFormat, outputOption, withExamples } from "./output-option.ts";
 import { readPassphrase } from "./passphrase.ts";
@@ -102,10 +103,11 @@ function readFiled(file: string, { cluster }: SignOptions): ReadChange {
 }
 
 function show({ signed, current }: FiledChange, options: SignOptions): void {
-  const { kind, version, says, text, isRescue, members } = readChange(signed.change, current);
+  const { kind, version, says, text, isRescue, expiresAt, members } = readChange(signed.change, current);
   const [now, next] = tallyOf(signatoriesFor(current, signed.change), signed);
   if (options.output === "json") {
-    console.log(JSON.stringify({ kind, version, says, isRescue: isRescue === true, members, ...now, next }));
+    const about = { kind, version, says, isRescue: isRescue === true, expiresAt, members };
+    console.log(JSON.stringify({ ...about, ...now, next }));
     return;
   }
   process.stdout.write(
@@ -174,6 +176,7 @@ async function askSettingsVersion(clusterId: bigint, options: TargetOptions): Pr
 
 async function sign(file: string, options: SigningOptions): Promise<void> {
   const { signed, current, text } = readFiled(file, options);
+  checkNotExpired(signed.change);
   await checkIsNext(signed.change, options);
   const signatories = signatoriesFor(current, signed.change);
   const more = signedBy(operatorSigner(options), signatories, signed);

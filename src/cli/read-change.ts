@@ -10,6 +10,7 @@ import { indexOfKey, type Operators } from "../replica/signed-change.ts";
 import { decodeViewChange, type MemberCard } from "../replica/view-change.ts";
 import { movesOf, operatorMovesOf, partiesBeyondF, partiesTaken, weakerOperators } from "./card-party.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
+import { formatExpiry } from "./expiry.ts";
 import { formatSize, formatTable, printable } from "./table.ts";
 
 type Kind = "members" | "settings" | "execution" | "recovery";
@@ -25,6 +26,8 @@ export interface ReadChange {
   readonly text: string;
   /** Whether the keys of masters sign it, and not those of the operators in force. */
   readonly isRescue?: boolean;
+  /** Of a change of members or operators; null where it never does. */
+  readonly expiresAt?: string | null;
   /** Those from now on, for programs. */
   readonly members?: readonly Record<"name" | "party" | "host" | "fingerprint", string>[];
 }
@@ -89,7 +92,7 @@ function sameKeys(some: Operators, others: Operators): boolean {
 }
 
 function readView(bytes: Uint8Array, before: Basis | undefined): ReadChange {
-  const { viewId: version, members, operators, isRescue = false } = decodeViewChange(bytes);
+  const { viewId: version, members, operators, isRescue = false, expiresAtMs } = decodeViewChange(bytes);
   const nameOf = ({ name, isLearner }: MemberCard) => (isLearner === true ? `${name} (learner)` : name);
   const rowOf = (member: MemberCard) => [nameOf(member), member.peerHost, memberFingerprint(member)];
   const rows = members.map(rowOf);
@@ -126,6 +129,11 @@ function readView(bytes: Uint8Array, before: Basis | undefined): ReadChange {
   if (!haveMembersChanged && !haveOperatorsChanged)
     text +=
       "All stays as it is. Changes of members or operators that were signed before cannot be done after this one\n";
+  const expiresAt = expiresAtMs === undefined ? null : formatExpiry(expiresAtMs);
+  text +=
+    expiresAt === null
+      ? "WARNING: it never expires. Whoever has the signatures can have it done at any time\n"
+      : `it can be done until ${expiresAt}\n`;
   const about = haveMembersChanged ? "members" : "operators";
   const shown = members.map((member) => ({
     name: member.name,
@@ -140,6 +148,7 @@ function readView(bytes: Uint8Array, before: Basis | undefined): ReadChange {
     says: printable(says.join("; ")),
     text,
     isRescue,
+    expiresAt,
     members: shown,
   };
 }

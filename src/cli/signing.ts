@@ -143,17 +143,21 @@ export function signedBy(
   );
 }
 
-/** The change to these members, with this operator's signature. Throws CommandError where they may not be the next ones. */
+/**
+ * The change to these members, with this operator's signature. Throws CommandError where they may not be the next ones.
+ * @param expiresAtMs as `expiryOf` gives it
+ */
 export function signMembers(
   signer: OperatorKey,
   genesis: Genesis,
   current: KnownView,
   members: readonly MemberCard[],
+  expiresAtMs: number | undefined,
 ): SignedChange {
   const { clusterId } = genesis;
   const { operators } = current;
   const { digest: previous, viewId } = current.membership;
-  const next = { clusterId, viewId: viewId + 1, previous, operators, members };
+  const next = { clusterId, viewId: viewId + 1, previous, operators, members, expiresAtMs };
   try {
     membershipOf(next, new NodeHasher());
     checkNextMembers(firstMembers(genesis), current, members);
@@ -246,7 +250,7 @@ export function needsOthers(signatories: Signatories, signed: SignedChange): boo
 export function whatStays(kind: ReadChange["kind"]): string {
   const stays = "A signature that others have cannot be taken back";
   if (kind === "members")
-    return `${stays}. To give a change up, have another one done, such as kmmr operator threshold with the present number. Until then keep all keys and hosts that it names`;
+    return `${stays}. To give a change up, have another one done, such as kmmr operator threshold with the present number. Until then, or until it has expired and a write was done since, keep all keys and hosts that it names`;
   return kind === "settings"
     ? `${stays}. To give a change up, have another one done, such as kmmr settings set with a present value`
     : stays;

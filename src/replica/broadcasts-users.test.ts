@@ -1,7 +1,8 @@
 /** Copies of one request to all masters, of which some name its user and some do not: users were switched in between. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AuthChange, Operation } from "../store/types.ts";
+import type { AuthChange } from "../store/auth-change.ts";
+import type { Operation } from "../store/types.ts";
 import { ANY_USER_RULES, type BroadcastRequest } from "./broadcast-request.ts";
 import { put, readKey, TestCluster } from "./testing/cluster.ts";
 

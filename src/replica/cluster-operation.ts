@@ -37,6 +37,8 @@ export type ClusterRefusal =
   /** Settings, or members, were changed since the operator looked at them, or this very change was made already. */
   | "otherVersion"
   | "badSignature"
+  /** The time that the change names has come. */
+  | "expired"
   /** Those that stay would be no quorum of the next view, and nobody else has the state. */
   | "tooManyNew"
   /** Those that stay would be no quorum of this view, and only they can say that the next one came. */

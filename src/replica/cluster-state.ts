@@ -304,7 +304,7 @@ export class ClusterState {
 
   /** Ends the view behind instance `cid` if the operator has signed it; else says why not, and changes nothing. */
   changeMembers(signed: SignedChange, cid: number): ClusterRefusal | undefined {
-    const view = this.readMembers(signed, this.#rulesBefore, this.#knownBefore);
+    const view = this.readMembers(signed, this.#options.store.timeMs, this.#rulesBefore, this.#knownBefore);
     if (typeof view === "string") return view;
     this.#options.views.add(view, cid);
     this.#nextView = this.#options.views.current;
@@ -317,8 +317,10 @@ export class ClusterState {
     return undefined;
   }
 
-  /** Whether the execution of these bundles will end the view; of their operations those are looked at that count there. */
-  endsView(bundles: readonly Bundle[]): boolean {
+  /** Whether the next instance, of these bundles and this time, will end the view; of their operations those are looked at that count there. */
+  endsView(bundles: readonly Bundle[], timestampMs: number): boolean {
+    // As the store will have it.
+    const timeMs = Math.max(timestampMs, this.#options.store.timeMs);
     const asked = new Set<number>();
     return bundles.some(({ origin, operations }) => {
       const bytes = operations.find(isClusterOperation);
@@ -327,7 +329,7 @@ export class ClusterState {
       try {
         const operation = decodeClusterOperation(bytes);
         asked.add(origin);
-        return operation.type === "changeMembers" && typeof this.readMembers(operation) !== "string";
+        return operation.type === "changeMembers" && typeof this.readMembers(operation, timeMs) !== "string";
       } catch (error) {
         if (error instanceof DecodeError) return false;
         throw error;
@@ -338,11 +340,12 @@ export class ClusterState {
   /** The next view, if it could be made now. */
   readMembers(
     signed: SignedChange,
+    timeMs: number = this.#options.store.timeMs,
     rules: number = this.#rules,
     known: readonly number[] = this.#known,
   ): View | ClusterRefusal {
     const { views, membership } = this.#options;
-    const view = views.read(signed, this.#operators, rules);
+    const view = views.read(signed, this.#operators, rules, timeMs);
     if (typeof view === "string" || rules < READY_RULES) return view;
     return whyNotReady(membership, view.membership, known, rules) ?? view;
   }

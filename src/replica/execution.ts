@@ -136,7 +136,8 @@ export class Execution {
     if (next === undefined) return false;
     // Messages come meanwhile, and each asks again.
     if (this.#awaited?.cid !== next.cid) {
-      this.#awaited = { cid: next.cid, endsView: cluster.endsView(bundlesOf(core, next) ?? []) };
+      const endsView = cluster.endsView(bundlesOf(core, next) ?? [], next.value.timestampMs);
+      this.#awaited = { cid: next.cid, endsView };
     }
     return this.#awaited.endsView;
   }

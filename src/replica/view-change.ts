@@ -39,6 +39,11 @@ export interface ViewChange {
   readonly members: readonly MemberCard[];
   /** Whether the keys of the operators are lost, so that the masters' own keys sign in their place. */
   readonly isRescue?: boolean;
+  /**
+   * From this agreed time on it is refused, in milliseconds since 1970. Only its execution looks at that: who is late, is new or reads
+   * the chain of views has to follow it long after, and learns from others that it was done.
+   */
+  readonly expiresAtMs?: number | undefined;
 }
 
 const DOMAIN = "kmmr/view/1";
@@ -54,21 +59,23 @@ export function encodeViewChange({
   operators,
   members,
   isRescue = false,
+  expiresAtMs,
 }: ViewChange): Uint8Array {
   const writer = new Writer(1024).byteString(isRescue ? RESCUE_DOMAIN : DOMAIN);
   writer.i64(clusterId).u53(viewId).raw(previous);
   writeOperators(operators, writer);
-  return writer
-    .list(members, (member, w) => {
-      w.u53(member.number)
-        .boolean(member.isLearner === true)
-        .byteString(member.name)
-        .byteString(member.party ?? "");
-      w.i64(member.id).raw(member.publicKey);
-      w.byteString(member.peerHost).u16(member.peerPort).byteString(member.tlsKeyFingerprint);
-      w.list(member.clientUrls, (url, to) => to.byteString(url));
-    })
-    .finish();
+  writer.list(members, (member, w) => {
+    w.u53(member.number)
+      .boolean(member.isLearner === true)
+      .byteString(member.name)
+      .byteString(member.party ?? "");
+    w.i64(member.id).raw(member.publicKey);
+    w.byteString(member.peerHost).u16(member.peerPort).byteString(member.tlsKeyFingerprint);
+    w.list(member.clientUrls, (url, to) => to.byteString(url));
+  });
+  // At the end, so that changes without it are as they always were.
+  if (expiresAtMs !== undefined) writer.u53(expiresAtMs);
+  return writer.finish();
 }
 
 /** Throws DecodeError; whether a cluster can run with these members is not looked at. */
@@ -94,6 +101,7 @@ export function decodeViewChange(bytes: Uint8Array): ViewChange {
       tlsKeyFingerprint: text(),
       clientUrls: r.list(CLIENT_URLS_MAX, text),
     })),
+    ...(r.remaining > 0 ? { expiresAtMs: r.u53() } : {}),
   };
   r.end();
   return domain === RESCUE_DOMAIN ? { ...change, isRescue: true } : change;

@@ -8,3 +8,5 @@ export const READY_RULES = 9;
 export const SHORTENED_RULES = 11;
 /** The first rules that refuse a change which late masters might never follow (view-readiness.ts). */
 export const ONE_AT_A_TIME_RULES = 19;
+/** The first rules by which a change may name the time at which it expires (view-change.ts). */
+export const EXPIRY_RULES = 19;

@@ -26,7 +26,7 @@ import {
   signatoriesOfView,
   type ViewChange,
 } from "./view-change.ts";
-import { RESCUE_RULES, SHORTENED_RULES } from "./view-rules.ts";
+import { EXPIRY_RULES, RESCUE_RULES, SHORTENED_RULES } from "./view-rules.ts";
 
 export interface View {
   readonly membership: Membership;
@@ -132,8 +132,9 @@ export class Views {
    * The next view that this makes, or why it makes none.
    * @param inForce whose word it is until then
    * @param rules of execution: what earlier versions do not know is refused as they refuse it
+   * @param timeMs agreed
    */
-  read(signed: SignedChange, inForce: Operators, rules: number): View | ClusterRefusal {
+  read(signed: SignedChange, inForce: Operators, rules: number, timeMs: number): View | ClusterRefusal {
     const { hasher, verifier: plain } = this.#options;
     const verifier = rules >= SHORTENED_RULES ? orShortened(plain, hasher) : plain;
     const { membership: current } = this.current;
@@ -142,6 +143,7 @@ export class Views {
     try {
       change = decodeViewChange(signed.change);
       if (change.isRescue === true && rules < RESCUE_RULES) return "malformed";
+      if (change.expiresAtMs !== undefined && rules < EXPIRY_RULES) return "malformed";
       if (change.clusterId !== current.clusterId) return "otherCluster";
       const follows = change.viewId === current.viewId + 1 && equalBytes(change.previous, current.digest);
       if (!follows) return "otherVersion";
@@ -150,6 +152,7 @@ export class Views {
       if (error instanceof DecodeError || error instanceof MembershipError) return "malformed";
       throw error;
     }
+    if (change.expiresAtMs !== undefined && timeMs >= change.expiresAtMs) return "expired";
     if (!this.#areKnownOrNew(change.members)) return "malformed";
     const staying = membership.members.filter((_, place) => current.placeOf(membership.numberOf(place)) >= 0);
     // Those have the state, and the others get it from them: without a quorum of them nothing would go on until then.

@@ -118,6 +118,18 @@ export function changedTo(members: typeof begin.members, saidBy = [0, 1]): Answe
   return { views: ({ behind }) => (behind === 1 ? { changes } : {}) };
 }
 
+/** Does the change of members that it is given, and shows it from then on. */
+export function changing(): Answers {
+  const changes: object[] = [];
+  return {
+    changeMembers: (signed) => {
+      changes.push(signed);
+      return {};
+    },
+    views: ({ behind }) => (behind === 1 ? { changes } : {}),
+  };
+}
+
 export const AHEAD = { status: () => ({ raftAppliedIndex: 1 }) };
 
 /** Has a signed state of these chunks, of which it hands out what `cut` leaves. With `hasNodes` each has a node above it. */

@@ -37,6 +37,10 @@ const REFUSALS: Readonly<Record<ClusterRefusal, GrpcStatus>> = {
     GrpcCode.permissionDenied,
     "the cluster's operators have not signed this, or too few of them",
   ),
+  expired: status(
+    GrpcCode.failedPrecondition,
+    "the change has expired by the masters' time: make it anew, with more --valid-days if need be",
+  ),
   tooManyNew: status(
     GrpcCode.failedPrecondition,
     "those that stay must be a quorum of the new members: change fewer at a time",
