@@ -37,10 +37,14 @@ export type ClusterRefusal =
   /** Settings, or members, were changed since the operator looked at them, or this very change was made already. */
   | "otherVersion"
   | "badSignature"
+  /** The time that the change names has come. */
+  | "expired"
   /** Those that stay would be no quorum of the next view, and nobody else has the state. */
   | "tooManyNew"
   /** Those that stay would be no quorum of this view, and only they can say that the next one came. */
   | "tooManyGone"
+  /** Masters that miss the change might never follow it. */
+  | "tooMuchAtOnce"
   /** Too few of those that stay have come to this view. */
   | "notReady"
   /** A learner that shall vote has not got the state yet. Of the master that was asked alone: the others cannot all know. */

@@ -34,6 +34,7 @@ import {
   writeOperators,
 } from "./signed-change.ts";
 import { NOT_SAID, whyNotReady } from "./view-readiness.ts";
+import { READY_RULES } from "./view-rules.ts";
 import type { View, Views } from "./views.ts";
 import { type WitnessedChange, Witnesses } from "./witnesses.ts";
 
@@ -41,17 +42,11 @@ import { type WitnessedChange, Witnesses } from "./witnesses.ts";
  * The newest rules of execution that this program knows. Whoever changes what an operation does, or which are refused,
  * adds one, and leaves what was before in place for `ClusterState.rules` below it: masters are upgraded one by one.
  */
-export const EXECUTION_RULES = 18;
+export const EXECUTION_RULES = 19;
 /** The first rules with users and roles. */
 const AUTH_RULES = 2;
 /** The first rules by which a lease ends a moment after its time. */
 export const LEASE_GRACE_RULES = 4;
-/** The first rules by which the owners of a quorum of masters replace operators whose keys are lost. */
-export const RESCUE_RULES = 6;
-/** The first rules by which a change of members waits until no liar is needed for it (view-readiness.ts). */
-const READY_RULES = 9;
-/** The first rules by which a signature over the digest of a long change counts (signed-change.ts). */
-export const SHORTENED_RULES = 11;
 
 /** Least agreed time between two checkpoints out of turn. */
 export const CHECKPOINT_ASKED_MS = 10_000;
@@ -309,7 +304,7 @@ export class ClusterState {
 
   /** Ends the view behind instance `cid` if the operator has signed it; else says why not, and changes nothing. */
   changeMembers(signed: SignedChange, cid: number): ClusterRefusal | undefined {
-    const view = this.readMembers(signed, this.#rulesBefore, this.#knownBefore);
+    const view = this.readMembers(signed, this.#options.store.timeMs, this.#rulesBefore, this.#knownBefore);
     if (typeof view === "string") return view;
     this.#options.views.add(view, cid);
     this.#nextView = this.#options.views.current;
@@ -322,8 +317,10 @@ export class ClusterState {
     return undefined;
   }
 
-  /** Whether the execution of these bundles will end the view; of their operations those are looked at that count there. */
-  endsView(bundles: readonly Bundle[]): boolean {
+  /** Whether the next instance, of these bundles and this time, will end the view; of their operations those are looked at that count there. */
+  endsView(bundles: readonly Bundle[], timestampMs: number): boolean {
+    // As the store will have it.
+    const timeMs = Math.max(timestampMs, this.#options.store.timeMs);
     const asked = new Set<number>();
     return bundles.some(({ origin, operations }) => {
       const bytes = operations.find(isClusterOperation);
@@ -332,7 +329,7 @@ export class ClusterState {
       try {
         const operation = decodeClusterOperation(bytes);
         asked.add(origin);
-        return operation.type === "changeMembers" && typeof this.readMembers(operation) !== "string";
+        return operation.type === "changeMembers" && typeof this.readMembers(operation, timeMs) !== "string";
       } catch (error) {
         if (error instanceof DecodeError) return false;
         throw error;
@@ -343,13 +340,14 @@ export class ClusterState {
   /** The next view, if it could be made now. */
   readMembers(
     signed: SignedChange,
+    timeMs: number = this.#options.store.timeMs,
     rules: number = this.#rules,
     known: readonly number[] = this.#known,
   ): View | ClusterRefusal {
     const { views, membership } = this.#options;
-    const view = views.read(signed, this.#operators, rules >= RESCUE_RULES, rules >= SHORTENED_RULES);
+    const view = views.read(signed, this.#operators, rules, timeMs);
     if (typeof view === "string" || rules < READY_RULES) return view;
-    return whyNotReady(membership, view.membership, known) ?? view;
+    return whyNotReady(membership, view.membership, known, rules) ?? view;
   }
 
   /** Changes settings if the operator has signed it; else says why not, and changes nothing. */

@@ -37,6 +37,10 @@ const REFUSALS: Readonly<Record<ClusterRefusal, GrpcStatus>> = {
     GrpcCode.permissionDenied,
     "the cluster's operators have not signed this, or too few of them",
   ),
+  expired: status(
+    GrpcCode.failedPrecondition,
+    "the change has expired by the masters' time: make it anew, with more --valid-days if need be",
+  ),
   tooManyNew: status(
     GrpcCode.failedPrecondition,
     "those that stay must be a quorum of the new members: change fewer at a time",
@@ -44,6 +48,10 @@ const REFUSALS: Readonly<Record<ClusterRefusal, GrpcStatus>> = {
   tooManyGone: status(
     GrpcCode.failedPrecondition,
     "those that stay must be a quorum of the present members: remove fewer at a time",
+  ),
+  tooMuchAtOnce: status(
+    GrpcCode.failedPrecondition,
+    "masters that miss this change might never follow it: change them one at a time",
   ),
   notReady: status(
     GrpcCode.failedPrecondition,
