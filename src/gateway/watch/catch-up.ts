@@ -19,6 +19,8 @@ const READ_TIMES = 4;
 const SHARING_STREAMS_MAX = 1024;
 /** Among so many streams and watchers the one is looked for that is furthest behind. */
 const COMPARED_MAX = 2 * SHARING_STREAMS_MAX;
+/** A slice that is read for many streams has the events of so many at most. */
+const SWEEP_SLICES_MAX = 16;
 /** A watcher's turn ends behind the revision with which it gets so much: previous values do not count for the size of a slice. */
 const TURN_SIZE_BYTES = 4 * 1024 * 1024;
 
@@ -50,6 +52,10 @@ interface Shared {
   readonly slice: Slice;
   readonly readMs: number;
   readonly streams: WatchStream[];
+}
+
+function canUse(revision: number, { from, slice }: Shared): boolean {
+  return revision >= from && revision <= slice.to;
 }
 
 export class CatchUp {
@@ -161,7 +167,7 @@ export class CatchUp {
       // last one, which takes along those that it reaches. Its stream keeps its place, for the sake of its other watchers.
       const last = this.#isForLast ? this.#furthestBehind() : undefined;
       this.#isForLast = false;
-      if (last !== undefined) return { stream: last.stream, parts: this.#feed(last, upTo) };
+      if (last !== undefined) return { stream: last.stream, parts: this.#sweep(last, upTo) };
     }
     const [stream] = sharing === undefined ? this.#streams : [sharing];
     if (stream === undefined || !this.#streams.delete(stream) || stream.blocked) return undefined;
@@ -184,22 +190,29 @@ export class CatchUp {
     return last;
   }
 
-  /**
-   * Else each stream would read all that others write anew, and hundreds of them could not keep up with that. Undefined when it was
-   * compacted while it was read.
-   */
+  /** The last watcher's slice is the longer the more streams wait: of a short one, each of a hundred streams would get two events in a write of their own. */
+  *#sweep(last: Watcher, upTo: number): Generator<void, void, void> {
+    const { stream, nextRevision: from } = last;
+    const count = Math.min(this.#streams.size, SWEEP_SLICES_MAX);
+    const read = yield* this.#options.slices.readLong(from, upTo, count);
+    if (read !== undefined) this.#share(stream, { ...read, from, streams: [] });
+    if (last.state === "behind") yield* this.#feed(last, upTo);
+  }
+
+  /** Undefined when it was compacted while it was read. */
   #read({ stream, nextRevision: from }: Watcher, upTo: number): Shared | undefined {
-    const canUse = (revision: number, shared: Shared) =>
-      revision >= shared.from && revision <= shared.slice.to;
     if (this.#shared !== undefined && canUse(from, this.#shared)) return this.#shared;
     const beganMs = performance.now();
     const slice = from > upTo ? { events: [], to: upTo } : this.#options.slices.read(from, upTo);
-    if (slice === undefined) return undefined;
-    const shared: Shared = { from, slice, readMs: performance.now() - beganMs, streams: [] };
+    return slice && this.#share(stream, { from, slice, readMs: performance.now() - beganMs, streams: [] });
+  }
+
+  /** Else each stream would read all that others write anew, and hundreds of them could not keep up with that. */
+  #share(reader: WatchStream, shared: Shared): Shared {
     let left = SHARING_STREAMS_MAX;
     for (const other of this.#streams) {
       if (left-- === 0) break;
-      if (other === stream) continue;
+      if (other === reader) continue;
       const [first] = other.behind;
       if (first !== undefined && canUse(first.nextRevision, shared)) shared.streams.push(other);
     }

@@ -24,21 +24,49 @@ export class EventSlices {
   /** For watchers that keep up: a compaction takes nothing from them that is still in memory. */
   readRecent(from: number, to: number): Slice | undefined {
     const events = this.#store.recentEvents(from, to, SLICE);
-    return events === undefined ? this.read(from, to) : this.#slice(events, to);
+    return events === undefined ? this.read(from, to) : sliceOf(events, to, SLICE);
   }
 
   /** Events from revision `from` to at most `to`; undefined when they were compacted. */
-  read(from: number, to: number): Slice | undefined {
+  read(from: number, to: number, bounds: EventBounds = SLICE): Slice | undefined {
     assert(from <= to, "events are read forwards");
     try {
-      return this.#slice(this.#store.events(from, to, SLICE), to);
+      return sliceOf(this.#store.events(from, to, bounds), to, bounds);
     } catch (error) {
       if (error instanceof StoreError) return undefined;
       throw error;
     }
   }
 
-  #slice(events: readonly StoredRecord[], to: number): Slice {
-    return { events, to: reachesBounds(events, SLICE) ? events.at(-1)!.modRevision : to };
+  /**
+   * The events of so many slices, but the bytes of one, each read in a step; `readMs` is what those took. It ends where a compaction
+   * has come between two of them.
+   */
+  *readLong(
+    from: number,
+    to: number,
+    partsMax: number,
+  ): Generator<void, { slice: Slice; readMs: number } | undefined, void> {
+    const events: StoredRecord[] = [];
+    let next = from;
+    let sizeMaxBytes = SLICE.sizeMaxBytes;
+    let readMs = 0;
+    for (let parts = 0; parts < partsMax && next <= to && sizeMaxBytes > 0; parts++) {
+      if (parts > 0) yield;
+      const beganMs = performance.now();
+      const part = this.read(next, to, { ...SLICE, sizeMaxBytes });
+      if (part === undefined) break;
+      for (const event of part.events) {
+        events.push(event);
+        sizeMaxBytes -= event.bytes.length;
+      }
+      next = part.to + 1;
+      readMs += performance.now() - beganMs;
+    }
+    return next === from ? undefined : { slice: { events, to: next - 1 }, readMs };
   }
+}
+
+function sliceOf(events: readonly StoredRecord[], to: number, bounds: EventBounds): Slice {
+  return { events, to: reachesBounds(events, bounds) ? events.at(-1)!.modRevision : to };
 }

@@ -330,3 +330,28 @@ for (const isCrowded of [true, false]) {
     assert.ok(isRead);
   });
 }
+
+test("a hundred streams that go on from one old revision get their events in few writes", async () => {
+  const backend = new LocalBackend();
+  const [streamCount, eventCount] = [100, 20_000];
+  for (let i = 0; i < eventCount; i++) put(backend, `k${i % streamCount}`);
+  const hubs = new WatchHubs(new ServiceContext(backend, DEFAULT_LIMITS), new Turns());
+  let writeCount = 0;
+  const seen = Array.from({ length: streamCount }, (_, i) => {
+    const revisions: number[] = [];
+    const call = callOf("apiserver", (frame) => {
+      writeCount++;
+      const { events = [] } = decodeMessage(rpcs.watch.response, frame.subarray(PREFIX_SIZE_BYTES));
+      revisions.push(...events.map(({ kv }) => Number(kv?.mod_revision)));
+    });
+    const create_request = { key: `k${i}`, start_revision: 2 };
+    hubs.open(call).message(encodeMessage(rpcs.watch.request, { create_request }));
+    return revisions;
+  });
+  while (hubs.behindCount > 0) await new Promise(setImmediate);
+  for (const [i, revisions] of seen.entries()) {
+    const wanted = Array.from({ length: eventCount / streamCount }, (_, at) => 2 + i + at * streamCount);
+    assert.deepEqual(revisions, wanted);
+  }
+  assert.ok(writeCount < 15 * streamCount, `${writeCount} writes`);
+});
