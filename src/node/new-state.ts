@@ -14,7 +14,7 @@ import { beginningOf } from "./genesis.ts";
 import type { Logger } from "./logger.ts";
 import { checkFiles, makeDataDir } from "./member-files.ts";
 import { STATE_FOLDER } from "./member-state.ts";
-import { giveToMaster } from "./owner.ts";
+import { giveFileToMaster, giveToMaster } from "./owner.ts";
 import { LockedError, lockFolder, type ProcessLock } from "./process-lock.ts";
 import { DATA_FILE } from "./state-copy.ts";
 
@@ -89,7 +89,7 @@ export async function makeStates<T>(
 /** No reason to give the state up where this fails: the folder may be a Secret, of which the master gets a copy. */
 function markRestored({ config, configFolder, cluster }: NewMaster, warn: (text: string) => void): void {
   try {
-    giveToMaster(config, [writeRestoredMark(cluster, configFolder)]);
+    giveFileToMaster(config, writeRestoredMark(cluster, configFolder));
   } catch (error) {
     warn(
       `${join(configFolder, RESTORED_FILE)}: cannot be written (${fileProblem(error)}), so ${config.name} would begin empty ` +

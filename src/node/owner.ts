@@ -43,6 +43,13 @@ export function checkWritable(folder: string, at = folder): void {
   }
 }
 
+/** As `giveToMaster`, for one file in a folder of the master's user, who can put a link in its place at any moment. */
+export function giveFileToMaster({ identityKeyFile }: Config, path: string): void {
+  if (process.getuid?.() !== 0) return;
+  const { uid, gid } = statSync(identityKeyFile);
+  lchownSync(path, uid, gid);
+}
+
 /**
  * Gives files, and all that is in folders, to the user as whom the master runs: the one who can read its identity key. For
  * commands that an operator runs as root on its host, before its first start.

@@ -319,3 +319,20 @@ test("a restore that cannot write beside the config is done, and says what is no
   assert.match(warnings.join(), /restored: .*would begin empty/);
   assert.equal(await revisionAtStart(configFiles[0]!), 201);
 });
+
+test("root gives away nothing that a link in the place of the mark leads to", {
+  skip: process.getuid?.() !== 0 && "only root can give files away",
+}, async (context) => {
+  const { folder, file, configFiles } = await prepare(context);
+  const mark = join(folder, "m1", "restored");
+  chownSync(join(folder, "m1", "identity.key"), 65_532, 65_532);
+  // The master's user is quick: root asks who it is just before it gives something away.
+  context.mock.method(process as { getuid(): number }, "getuid", () => {
+    if (!existsSync(mark)) return 0;
+    rmSync(mark);
+    symlinkSync(join(folder, "m2"), mark);
+    return 0;
+  });
+  await restore({ file, configFiles: configFiles.slice(0, 1) });
+  assert.equal(statSync(join(mark, "kmmr.yaml")).uid, 0);
+});
