@@ -13,7 +13,7 @@ import { Writer } from "../base/codec.ts";
 import { markFresh } from "../storage/log-marks.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { ConfigError } from "./config.ts";
-import { errorCode, fileProblem, replaceFile } from "./folder.ts";
+import { errorCode, fileProblem, isFile, replaceFile } from "./folder.ts";
 import { hasIncarnation } from "./incarnation.ts";
 
 const MARK_FILE = "first-start";
@@ -44,7 +44,12 @@ export function writeRestoredMark(cluster: string, configFolder: string): string
 
 /** Whether the next start is the first one, and needs a state. One that loses it later gets it from the others. Throws ConfigError. */
 export function beginsWithState(cluster: string, configFolder: string, dataDir: string): boolean {
-  return isNewIn(cluster, configFolder, dataDir) && clusterIn(join(configFolder, RESTORED_FILE)) === cluster;
+  return isNewIn(cluster, configFolder, dataDir) && wasRestoredFor(cluster, configFolder);
+}
+
+function wasRestoredFor(cluster: string, configFolder: string): boolean {
+  const path = join(configFolder, RESTORED_FILE);
+  return isFile(path) && clusterIn(path) === cluster;
 }
 
 /** Whether the master of this config file is new: no start has used up the mark, and nothing says that there was one. */
@@ -94,7 +99,7 @@ export function useFirstStartMark({ configFolder, dataDir, logFolder, cluster }:
   try {
     writeFileSync(record, `${cluster}\n`, { mode: 0o600, flush: true });
     rmSync(mark);
-    rmSync(join(configFolder, RESTORED_FILE), { force: true });
+    if (isFile(join(configFolder, RESTORED_FILE))) rmSync(join(configFolder, RESTORED_FILE));
   } catch (error) {
     throw new ConfigError([
       `${configFolder}: ${MARK_FILE} cannot be replaced by ${RECORD_FILE} (${fileProblem(error)}): ` +

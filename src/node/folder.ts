@@ -1,7 +1,7 @@
 /**
  * Making folders and replacing files, and what the system's refusals mean in words.
  */
-import { renameSync, rmSync, writeFileSync } from "node:fs";
+import { renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { makeDirectory } from "../storage/log-segment.ts";
 
 /** A folder that is not there and cannot be made; the message names it and says why. */
@@ -29,6 +29,11 @@ export function fileProblem(error: unknown): string {
 /** Why a folder could not be used or made, in words. */
 export function folderProblem(error: unknown): string {
   return errorCode(error) === "ENOENT" ? "no folder can be made there" : fileProblem(error);
+}
+
+/** Whether a file is there: a folder that somebody gave the name of a mark is none. Throws what the system says. */
+export function isFile(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.isFile() === true;
 }
 
 /** Makes a folder, private to its owner, and those above it that are missing; throws FolderError. */

@@ -2,12 +2,12 @@
  * What a master keeps of its removal. One that has executed the end of its view finds that in state and log. One that was too
  * far behind has only been told so, and nobody tells it again: without a mark it would serve its old state after its next start.
  */
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Succession } from "../replica/succession.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { clusterLineOf } from "./first-start.ts";
-import { fileProblem, replaceFile } from "./folder.ts";
+import { fileProblem, isFile, replaceFile } from "./folder.ts";
 import type { LogFields, Logger } from "./logger.ts";
 import type { MemberFiles } from "./member-files.ts";
 
@@ -21,7 +21,7 @@ function textOf({ genesis, self }: MemberFiles): string {
 /** Whether this master was told of its removal before this start. */
 export function wasToldRemoved(dataDir: string, files: MemberFiles): boolean {
   const path = join(dataDir, FILE_NAME);
-  return existsSync(path) && readFileSync(path, "utf8") === textOf(files);
+  return isFile(path) && readFileSync(path, "utf8") === textOf(files);
 }
 
 /** When it has just left its view: says so, and makes that durable where nothing else does. */

@@ -336,3 +336,11 @@ test("root gives away nothing that a link in the place of the mark leads to", {
   await restore({ file, configFiles: configFiles.slice(0, 1) });
   assert.equal(statSync(join(mark, "kmmr.yaml")).uid, 0);
 });
+
+test("a folder with the name of a mark is none, and stays", async (context) => {
+  const { folder, file, configFiles } = await prepare(context, { dataDir: "restored" });
+  await restore({ file, configFiles: configFiles.slice(0, 1) });
+  // As where the data of the master before was moved away, within its volume.
+  mkdirSync(join(folder, "m1", "restored", "removed"));
+  assert.equal(await revisionAtStart(configFiles[0]!), 201);
+});
