@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { toHex } from "../base/bytes.ts";
 import { Writer } from "../base/codec.ts";
 import { markFresh } from "../storage/log-marks.ts";
+import { ownerOfLog } from "../storage/log-recovery.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { ConfigError } from "./config.ts";
 import { errorCode, fileProblem, isFile, replaceFile } from "./folder.ts";
@@ -45,6 +46,14 @@ export function writeRestoredMark(cluster: string, configFolder: string): string
 /** Whether the next start is the first one, and needs a state. One that loses it later gets it from the others. Throws ConfigError. */
 export function beginsWithState(cluster: string, configFolder: string, dataDir: string): boolean {
   return isNewIn(cluster, configFolder, dataDir) && wasRestoredFor(cluster, configFolder);
+}
+
+/** Whether it was given a state for its first start, and this data directory is one of another cluster. Throws ConfigError. */
+export function hasOtherVolume(cluster: string, configFolder: string, dataDir: string): boolean {
+  if (!existsSync(join(configFolder, MARK_FILE)) || !wasRestoredFor(cluster, configFolder)) return false;
+  // The cluster's id comes first, then the member's.
+  const owner = ownerOfLog(join(dataDir, "log"));
+  return owner !== undefined && !toHex(owner).startsWith(cluster);
 }
 
 function wasRestoredFor(cluster: string, configFolder: string): boolean {

@@ -8,7 +8,14 @@ import { syncDirectory } from "../storage/log-segment.ts";
 import { UnfitStateError } from "../store/restored-state.ts";
 import type { Store } from "../store/store.ts";
 import { type Config, ConfigError, loadConfig } from "./config.ts";
-import { beginsWithState, clusterLineOf, isNewIn, RESTORED_FILE, writeRestoredMark } from "./first-start.ts";
+import {
+  beginsWithState,
+  clusterLineOf,
+  hasOtherVolume,
+  isNewIn,
+  RESTORED_FILE,
+  writeRestoredMark,
+} from "./first-start.ts";
 import { fileProblem, makeFolder } from "./folder.ts";
 import { beginningOf } from "./genesis.ts";
 import type { Logger } from "./logger.ts";
@@ -106,7 +113,14 @@ export function checkBeforeStart(config: Config, configFile: string): void {
   const { genesis } = checkFiles(config);
   const { dataDir, name } = config;
   const configFolder = dirname(resolve(configFile));
-  if (!beginsWithState(clusterLineOf(genesis.clusterId), configFolder, dataDir)) return;
+  const cluster = clusterLineOf(genesis.clusterId);
+  // Its log would be refused, but only after the first start is used up: with the right volume it would not vote then.
+  if (hasOtherVolume(cluster, configFolder, dataDir)) {
+    throw new ConfigError([
+      `dataDir: ${dataDir} has not the state that was made for ${name}, but data of another cluster: mount its volume, or make that state again`,
+    ]);
+  }
+  if (!beginsWithState(cluster, configFolder, dataDir)) return;
   // In this order, for the first becomes the second. lockMaster sees to one that is not finished.
   if ([BUILDING_FOLDER, STATE_FOLDER].some((folder) => existsSync(join(dataDir, folder)))) return;
   throw new ConfigError([

@@ -8,6 +8,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -183,6 +184,24 @@ test("a recovered master does not begin before its volume is mounted", async (co
     started.then((member) => member.stop()),
     /has not the state/,
   );
+});
+
+test("nor on a volume with the data of the cluster that was, and it can be loaded there as it is told", async (context) => {
+  const { own, dataDir, load } = await prepare(context);
+  const [file, volume] = [join(own, "kmmr.yaml"), join(own, "volume")];
+  const start = async () => (await Member.open(loadConfig(file), file, createLogger("error"))).stop();
+  await start();
+  // Loaded before its volume was mounted.
+  renameSync(dataDir, volume);
+  await load();
+  rmSync(dataDir, { recursive: true });
+  renameSync(volume, dataDir);
+  await assert.rejects(start(), /has not the state/);
+  await assert.rejects(load(), /put genesis.before-recovery.json back/);
+  renameSync(join(own, "genesis.before-recovery.json"), join(own, "genesis.json"));
+  await load();
+  await start();
+  assert.ok(readdirSync(join(dataDir, "log")).includes("fresh"), "it votes at once");
 });
 
 test("root loads and converts as the master's user, whose links and config reach nothing of root's", {

@@ -22,7 +22,13 @@ import type { SignedChange } from "../replica/signed-change.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { parseChange } from "./change-file.ts";
 import { hashOfOpenFile } from "./file-hash.ts";
-import { clusterLineOf, wasStartedIn, writeFirstStartMark, writeRestoredMark } from "./first-start.ts";
+import {
+  clusterLineOf,
+  hasOtherVolume,
+  wasStartedIn,
+  writeFirstStartMark,
+  writeRestoredMark,
+} from "./first-start.ts";
 import { replaceFile } from "./folder.ts";
 import { formatGenesis, type Genesis, parseGenesis } from "./genesis.ts";
 import { hasIncarnation } from "./incarnation.ts";
@@ -147,6 +153,11 @@ async function load(files: OpenRecovery, { configFile, progress }: LoadOptions):
     const keptFile = join(configFolder, KEPT_GENESIS);
     const next = parseGenesis(files.genesis);
     const isAgain = present.clusterId === next.clusterId;
+    if (isAgain && hasOtherVolume(clusterLineOf(next.clusterId), configFolder, dataDir)) {
+      throw new RestoreError(
+        `it was loaded into another volume than is at ${dataDir} now: mount that one, or put ${KEPT_GENESIS} back as the genesis and load it again`,
+      );
+    }
     if (isAgain && (hasIncarnation(dataDir) || wasStartedIn(clusterLineOf(next.clusterId), configFolder)))
       throw new RestoreError(`${name} has been started with it already`);
     const before = isAgain ? parseGenesis(readFileSync(keptFile, "utf8")) : present;

@@ -8,6 +8,7 @@
  * - uncertain otherwise: all its sectors were written, so the write may have been acknowledged before it
  *   was damaged; it is cut, and the caller is told.
  */
+import { existsSync } from "node:fs";
 import { equalBytes } from "../base/bytes.ts";
 import type { LogRecord } from "../replica/contract.ts";
 import { LogDamagedError, LogForeignError } from "./log-errors.ts";
@@ -93,6 +94,13 @@ export interface RecoveredLog {
 interface Position {
   readonly nextSequence: number;
   readonly chain: number;
+}
+
+/** Whose log this is; undefined where there is none, or it does not say. Throws what the system says. */
+export function ownerOfLog(directory: string): Uint8Array | undefined {
+  const last = existsSync(directory) ? listSegments(directory).at(-1) : undefined;
+  const header = last && parseSegmentHeader(readSegment(last.path));
+  return header !== undefined && "owner" in header ? header.owner : undefined;
 }
 
 /** Reads and checks all of a log; throws LogDamagedError or LogForeignError. */
