@@ -38,7 +38,11 @@ const ADVICE: readonly (readonly [says: RegExp, what: string | undefined, action
     "it signed another state or execution than a quorum in the last day: it was damaged, or it lies",
     "kmmr evidence list says when. If its log names no damage at that time: kmmr member replace.",
   ],
-  [/no member any more/, undefined, "Stop it, and destroy its keys."],
+  [
+    /no member any more/,
+    undefined,
+    "Stop it, and destroy its keys. Not if the others still list it: kmmr doctor 'this master is no member any more'.",
+  ],
   [
     new RegExp(LOST_DATA),
     undefined,

@@ -303,7 +303,8 @@ export const LOG_LINES: readonly Explanation[] = [
   {
     name: "this master is no member any more",
     means: "it was replaced or removed",
-    action: "stop it, and destroy its keys",
+    action:
+      "stop it, and destroy its keys. But if kmmr member list on the other hosts still has it, it was lied to: delete the file removed in its data directory, and restart it",
   },
   { name: "a request met a fault of this process", ...FAULT },
   { name: "a connection met a fault of this process", ...FAULT },

@@ -41,7 +41,7 @@ import { metricsListener } from "./metrics-listener.ts";
 import { checkBeforeStart, lockMaster } from "./new-state.ts";
 import { PeerLinks } from "./peer-links.ts";
 import type { ProcessLock } from "./process-lock.ts";
-import { noteRemoval, sayRemoved, wasToldRemoved } from "./removal.ts";
+import { noteRemoval, recallRemoval, wasToldRemoved } from "./removal.ts";
 import { viewOf } from "./replica-view.ts";
 import { Roster } from "./roster.ts";
 import { warnOfRole, warnOfSettings } from "./settings-warnings.ts";
@@ -150,7 +150,7 @@ export class Member {
     });
     member.#checkSettings();
     warnOfRole(config, state.made, logger);
-    if (isRemoved) sayRemoved(logger);
+    if (isRemoved) recallRemoval(dataDir, files, logger);
     return member;
   }
 

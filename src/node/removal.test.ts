@@ -90,6 +90,19 @@ test("a master that was told of its removal answers no read after its next start
   assert.ok(!wasToldRemoved(config.dataDir, { ...files, self: 5 }), "another master in its folder");
 });
 
+test("each start names the mark, without which one that was lied to is a member again", async (context) => {
+  const { open, learn } = await prepare(context);
+  await learn();
+  const warn = context.mock.method(logger, "warn");
+  await (await open()).stop();
+  const said = warn.mock.calls.find(({ arguments: [text] }) => text.includes("no member any more"));
+  rmSync(String(said?.arguments[1]?.toldIn));
+  const member = await open();
+  const isRead = member.store !== undefined;
+  await member.stop();
+  assert.ok(isRead);
+});
+
 test("one that cannot keep that on its disk goes on refusing", async (context) => {
   const { config, learn } = await prepare(context);
   mkdirSync(join(config.dataDir, "removed.new"), { recursive: true });

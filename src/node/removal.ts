@@ -44,8 +44,12 @@ export function noteRemoval(
   }
 }
 
-/** The line of the log, also for each later start. */
-export function sayRemoved(logger: Logger, fields?: LogFields): void {
+/** At a start. Names the mark: more liars than may be can bring that about, and no restart undoes it. */
+export function recallRemoval(dataDir: string, files: MemberFiles, logger: Logger): void {
+  sayRemoved(logger, wasToldRemoved(dataDir, files) ? { toldIn: join(dataDir, FILE_NAME) } : undefined);
+}
+
+function sayRemoved(logger: Logger, fields?: LogFields): void {
   logger.warn(
     "this master is no member any more: it serves nobody, and can be stopped once the others are well",
     fields,
