@@ -8,13 +8,20 @@ import { syncDirectory } from "../storage/log-segment.ts";
 import { UnfitStateError } from "../store/restored-state.ts";
 import type { Store } from "../store/store.ts";
 import { type Config, ConfigError, loadConfig } from "./config.ts";
-import { beginsWithState, clusterLineOf, isNewIn, RESTORED_FILE, writeRestoredMark } from "./first-start.ts";
+import {
+  beginsWithState,
+  clusterLineOf,
+  hasOtherVolume,
+  isNewIn,
+  RESTORED_FILE,
+  writeRestoredMark,
+} from "./first-start.ts";
 import { fileProblem, makeFolder } from "./folder.ts";
 import { beginningOf } from "./genesis.ts";
 import type { Logger } from "./logger.ts";
 import { checkFiles, makeDataDir } from "./member-files.ts";
 import { STATE_FOLDER } from "./member-state.ts";
-import { giveToMaster } from "./owner.ts";
+import { giveFileToMaster, giveToMaster } from "./owner.ts";
 import { LockedError, lockFolder, type ProcessLock } from "./process-lock.ts";
 import { DATA_FILE } from "./state-copy.ts";
 
@@ -89,7 +96,7 @@ export async function makeStates<T>(
 /** No reason to give the state up where this fails: the folder may be a Secret, of which the master gets a copy. */
 function markRestored({ config, configFolder, cluster }: NewMaster, warn: (text: string) => void): void {
   try {
-    giveToMaster(config, [writeRestoredMark(cluster, configFolder)]);
+    giveFileToMaster(config, writeRestoredMark(cluster, configFolder));
   } catch (error) {
     warn(
       `${join(configFolder, RESTORED_FILE)}: cannot be written (${fileProblem(error)}), so ${config.name} would begin empty ` +
@@ -106,7 +113,14 @@ export function checkBeforeStart(config: Config, configFile: string): void {
   const { genesis } = checkFiles(config);
   const { dataDir, name } = config;
   const configFolder = dirname(resolve(configFile));
-  if (!beginsWithState(clusterLineOf(genesis.clusterId), configFolder, dataDir)) return;
+  const cluster = clusterLineOf(genesis.clusterId);
+  // Its log would be refused, but only after the first start is used up: with the right volume it would not vote then.
+  if (hasOtherVolume(cluster, configFolder, dataDir)) {
+    throw new ConfigError([
+      `dataDir: ${dataDir} has not the state that was made for ${name}, but data of another cluster: mount its volume, or make that state again`,
+    ]);
+  }
+  if (!beginsWithState(cluster, configFolder, dataDir)) return;
   // In this order, for the first becomes the second. lockMaster sees to one that is not finished.
   if ([BUILDING_FOLDER, STATE_FOLDER].some((folder) => existsSync(join(dataDir, folder)))) return;
   throw new ConfigError([
