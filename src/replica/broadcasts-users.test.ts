@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AuthChange } from "../store/auth-change.ts";
+import { op } from "../store/test-kit.ts";
 import type { Operation } from "../store/types.ts";
 import { ANY_USER_RULES, type BroadcastRequest } from "./broadcast-request.ts";
 import { put, readKey, TestCluster } from "./testing/cluster.ts";
@@ -96,6 +97,23 @@ test("while users are on, a copy in another name or in none neither keeps a requ
     (copy) => (ask(cluster, 0, copy) as { type: string }).type,
   );
   assert.deepEqual(kinds, ["error", "error", "put", "error", "error"]);
+});
+
+test("where users are off, a liar's copy in any name takes no long answer from those who wait", () => {
+  const cluster = new TestCluster(4, {}, [], undefined, ANY_USER_RULES);
+  cluster.run(300);
+  for (const key of ["a", "b", "c"]) cluster.submit(1, put(key, "v".repeat(500_000)));
+  cluster.run(300);
+  const read: Operation = { type: "txn", txn: { compare: [], success: [op.range("a", "d")], failure: [] } };
+  const name = { client: new Uint8Array(16).fill(7), number: 1, sentAtMs: 1_700_000_000_000 + cluster.now };
+  const ids = [1, 2, 3].map((member) => cluster.submit(member, { type: "broadcast", name, operation: read }));
+  cluster.submit(0, { type: "broadcast", name, operation: asUser(cluster, "anybody", read) });
+  cluster.run(300);
+  const answers = ids.map((id) => cluster.results.get(id));
+  assert.deepEqual(
+    answers.map((answer) => (typeof answer === "object" ? answer.type : answer)),
+    ["txn", "txn", "txn"],
+  );
 });
 
 test("by earlier rules both copies are done, as earlier versions do", () => {

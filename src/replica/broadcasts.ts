@@ -290,7 +290,9 @@ export class Broadcasts {
       return;
     }
     const { operation, name } = request;
-    const result = store.executeForAll(operation, this.#waiting.has(identity));
+    // While users are off any name does, and a liar could put one in: nobody would seem to wait, and a long answer not be read.
+    const alike = withoutUser === undefined || store.auth.isEnabled ? identity : toByteString(withoutUser);
+    const result = store.executeForAll(operation, this.#waiting.has(identity) || this.#waiting.has(alike));
     if (result.type === "error" && OF_ONE_COPY.has(result.error)) {
       // All copies that a learner has sent say the same of its user, who is looked up anew, under the same name. Only where
       // users are switched off within seconds could one that another master has be done after all. When a master has made another
@@ -306,7 +308,7 @@ export class Broadcasts {
     const kept = weighed(result);
     // That is said of this master's answer alone: others have a whole one.
     if (result.type !== "error" || result.error !== StoreErrorCode.answerTooLarge) this.#keep(identity, kept);
-    const [first, ...others] = this.#takeWaiting(identity);
+    const [first, ...others] = [...this.#takeWaiting(identity), ...this.#takeWaiting(alike)];
     if (first !== undefined) answer(first.id, result);
     for (const asker of others) this.#answerAgain(asker, kept);
   }
