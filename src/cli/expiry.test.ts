@@ -3,6 +3,7 @@ import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fromByteString } from "../base/bytes.ts";
+import { startGateway } from "../gateway/testing/fixture.ts";
 import { formatChange, parseView } from "../node/change-file.ts";
 import { followViews } from "../node/view-chain.ts";
 import { decodeViewChange } from "../replica/view-change.ts";
@@ -38,7 +39,7 @@ test("changes of members and of operators are good for two weeks, or for as long
 });
 
 async function expiryWhere(context: TestContext, rules: number | undefined, said: readonly number[]) {
-  const all = await Promise.all(said.map((one) => master(context, { settings: () => ({ rules: one }) })));
+  const all = await Promise.all(said.map((one) => master(context, { views: () => ({ rules: one }) })));
   return expiryOf({ endpoints: all.join(), timeout: 60_000, validDays: 1 }, { ...genesis, rules });
 }
 
@@ -50,6 +51,24 @@ test("an upgraded cluster gets a time once it knows such changes, and no liar ta
   assert.equal(typeof (await expiryWhere(context, known, [old])), "number");
   await assert.rejects(expiryWhere(context, old, [old, known]), /nothing is signed/);
   assert.equal(warned.mock.callCount(), 1);
+});
+
+test("it gets one where users are on and log in by passwords, which no command can", async (context) => {
+  const { backend, client, port } = await startGateway(context);
+  backend.cluster.rules = EXPIRY_RULES;
+  await client.unary("/etcdserverpb.Auth/UserAdd", { name: "root", password: "root's" });
+  await client.unary("/etcdserverpb.Auth/UserGrantRole", { user: "root", role: "root" });
+  await client.unary("/etcdserverpb.Auth/AuthEnable");
+  const options = { endpoints: `127.0.0.1:${port}`, timeout: 60_000, validDays: 1 };
+  assert.equal(typeof (await expiryOf(options, { ...genesis, rules: EXPIRY_RULES - 1 })), "number");
+});
+
+test("a liar that says that the rules have come does not have the correct masters blamed", async (context) => {
+  const said = [EXPIRY_RULES - 1, EXPIRY_RULES - 1, EXPIRY_RULES];
+  await assert.rejects(
+    expiryWhere(context, undefined, said),
+    /in force at [^,]+, but not at .+, .+ the fewer/,
+  );
 });
 
 test("who signs is told until when it can be done, whatever time it names", () => {

@@ -38,14 +38,16 @@ export async function expiryOf(options: ExpiryOptions, genesis: Genesis): Promis
 /** By the word of all that answer: a liar would like to get a change that it can keep, or one that is refused. */
 async function knowExpiry(options: TargetOptions): Promise<boolean> {
   const { answers, problems } = await askEach(options, async (client) => {
-    const { rules = 1 } = await client.call(kmmrRpcs.settings, {});
+    // The settings are only for who has a login, and a change of members takes none.
+    const { rules = 1 } = await client.call(kmmrRpcs.views, { behind: Number.MAX_SAFE_INTEGER });
     return rules >= EXPIRY_RULES;
   });
   if (answers.size === 0) throw new CommandError(["no endpoint did it:", ...problems].join("\n"));
   const deniers = [...answers.keys()].filter((endpoint) => !answers.get(endpoint));
   if (deniers.length === 0 || deniers.length === answers.size) return deniers.length === 0;
+  const others = [...answers.keys()].filter((endpoint) => answers.get(endpoint));
   throw new CommandError(
-    `nothing is signed: some masters say that rules ${EXPIRY_RULES} are in force, but not ${deniers.join(", ")}. Try again. If it stays so somebody lies: leave out that endpoint`,
+    `nothing is signed: rules ${EXPIRY_RULES} are said to be in force at ${others.join(", ")}, but not at ${deniers.join(", ")}. Try again. If it stays so somebody lies: leave out the fewer of these endpoints`,
   );
 }
 

@@ -251,6 +251,8 @@ export const kmmrRpcs = {
     response: messageType("ViewsResponse", {
       header: [1, () => responseHeader],
       changes: [2, () => witnessedChange, "repeated"],
+      /** Those by which the next change is judged, for who has no login. Versions before rules 19 leave it out. */
+      rules: [3, "int64"],
     }),
   },
 } satisfies { readonly [name: string]: Rpc };

@@ -91,7 +91,8 @@ export class SettingsService {
               neededWitnesses,
             }));
           const header = context.responseHeader(context.revision);
-          call.reply(encodeFrame(kmmrRpcs.views.response, { header, changes }));
+          const { rules } = context.backend.cluster;
+          call.reply(encodeFrame(kmmrRpcs.views.response, { header, changes, rules }));
         };
         // What the operators signed speaks for itself, and where half of the masters differ nobody serves.
         if (serializable) reply();
