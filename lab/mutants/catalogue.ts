@@ -678,6 +678,18 @@ return readRange(this.#space, request);`,
     focus: { behaviours: ["falseAnnouncements"], ambushes: [], views: true },
   },
   {
+    name: "expiredChangeDone",
+    rule: "a change of members is refused once its time is over (L674)",
+    patches: [
+      {
+        file: "src/replica/views.ts",
+        find: 'if (change.expiresAtMs !== undefined && timeMs >= change.expiresAtMs) return "expired";',
+        replace: "",
+      },
+    ],
+    focus: { behaviours: NONE, ambushes: [], views: true },
+  },
+  {
     name: "unorderedViewBelieved",
     rule: "a view that may never have been ordered has as many liars as the one before (L111)",
     patches: [

@@ -21,6 +21,7 @@ import {
   type MemberCard,
   membershipOf,
 } from "../../src/replica/view-change.ts";
+import { EPOCH_MS } from "./clock.ts";
 import { SimulatedHasher, type SimulatedSigner } from "./crypto.ts";
 import type { Host } from "./host.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -31,6 +32,10 @@ const LOOK_INTERVAL_MS = 50;
 export const NOBODY = -(2 ** 40);
 /** Keys that operators have, or will have. */
 export const OPERATOR_KEYS = 3;
+/** A change expires so soon at the latest: about when it is decided, so that masters would differ if they went by different times. */
+const VALID_MAX_MS = 200;
+/** Before any time that masters can agree on. */
+const LONG_AGO_MS = EPOCH_MS - 86_400_000;
 
 export interface OperatorParts {
   readonly scheduler: Scheduler;
@@ -75,7 +80,8 @@ export class Operator {
   #look(): void {
     const { scheduler, newest } = this.#parts;
     const view = newest();
-    assert(!this.#void.has(toHex(view.digest)), "no view is made with past keys, or without being ordered");
+    const isVoid = this.#void.has(toHex(view.digest));
+    assert(!isVoid, "no view is made with past keys, after its time, or without being ordered");
     const signed = this.#signed.get(toHex(view.digest));
     if (signed !== undefined) this.#startNew(view, signed);
     scheduler.after(LOOK_INTERVAL_MS, () => this.#look());
@@ -175,6 +181,14 @@ export class Operator {
     return { needed: prng.between(1, count), publicKeys };
   }
 
+  /** Most have none, for before rules 19 the others are refused. */
+  #drawExpiry(): number | undefined {
+    const { prng, scheduler } = this.#parts;
+    if (prng.chance(0.7)) return undefined;
+    if (prng.chance(0.3)) return LONG_AGO_MS;
+    return EPOCH_MS + Math.floor(scheduler.nowMs) + prng.below(VALID_MAX_MS);
+  }
+
   /** By all that have to, or by those whose keys are in force no more, if there are any and they try it. */
   #sign(
     view: Membership,
@@ -193,6 +207,7 @@ export class Operator {
         ...members.map((member) => this.#cardOf(member)),
         ...learners.map((member) => ({ ...this.#cardOf(member), isLearner: true })),
       ],
+      expiresAtMs: this.#drawExpiry(),
     };
     const change = encodeViewChange(next);
     const inForce = this.#operatorsOf(view);
@@ -213,7 +228,7 @@ export class Operator {
     );
     const digest = toHex(membershipOf(next, this.#hasher).digest);
     // The same change may have been signed rightly before.
-    if (!isForged && !isDraft) {
+    if (!isForged && !isDraft && next.expiresAtMs !== LONG_AGO_MS) {
       this.#void.delete(digest);
       this.#signed.set(digest, signed);
     } else if (!this.#signed.has(digest)) this.#void.add(digest);
