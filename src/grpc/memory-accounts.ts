@@ -110,11 +110,16 @@ export class AllClients extends Account {
     if (!this.isLarge) return true;
     if (!client.isOldest(answer)) return false;
     const [first, second] = this.#line;
-    if (client === first) return true;
+    if (client === first) return second === undefined || !this.#isOvertaken(client, second);
     const isModest = fitsPage || !client.isLarge;
     if (isModest && this.leavesMargin(0)) return true;
     // Of larger ones only one, or they would share the room and none be finished.
     return (isModest || client === second) && this.#canMakeRoomFor(client);
+  }
+
+  /** Whether the second in line has taken the room that the first would need. Never where it has to wait itself. */
+  #isOvertaken(first: Account, second: Account): boolean {
+    return !this.leavesMargin(0) && !this.#canMakeRoomFor(first) && this.#canMakeRoomFor(second);
   }
 
   /**

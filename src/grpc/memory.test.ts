@@ -233,3 +233,17 @@ test("lists of several clients that are larger than a page are made one by one b
   ] as const)
     connection.forget(answer);
 });
+
+test("a list that the next in line has overtaken waits for that one, and ends nobody", () => {
+  const { connect, ended } = connections(1024);
+  connect("third", "third").add(200 * MIB);
+  const [slow, quick] = [connect("slow", "slow"), connect("quick", "quick")];
+  slow.mayGrow(slow, 5 * MIB, () => {});
+  const quickMib = make(quick, quick, 430);
+  const slowMib = make(slow, slow, 420);
+  assert.deepEqual(ended, []);
+  quick.add(-quickMib * MIB);
+  quick.forget(quick);
+  assert.equal(slowMib + make(slow, slow, 420 - slowMib), 420);
+  slow.forget(slow);
+});
