@@ -108,7 +108,8 @@ async function tryAttack(
   const attackMs = Math.max(args.attackMs, attack.leastMs ?? 0);
   let exit: AttacksExit = AttacksExit.borne;
   for (const kind of kinds) {
-    const attempt = (name: string) => measure(attack, kind, join(folder, attack.name, name), attackMs, args.isEager);
+    const attempt = (name: string) =>
+      measure(attack, kind, join(folder, attack.name, name), attackMs, args.isEager);
     const seen = await tryThatCounts(attack, attempt);
     const harm = harmOf(attack, seen);
     tried.push({ attack, kind, seen, harm });
