@@ -21,7 +21,7 @@ import { Disk } from "./disk.ts";
 import type { EffectSink } from "./effects.ts";
 import { FastPolicy } from "./fast-policy.ts";
 import type { Duty, FaultKind, SignedStatement } from "./fault.ts";
-import { Instance, type KeptValue } from "./instance.ts";
+import { type EarlyMessage, Instance, type KeptValue } from "./instance.ts";
 import { restoreBody } from "./kept-values.ts";
 import { LateBodies } from "./late-bodies.ts";
 import { LeaderWatch } from "./leader-watch.ts";
@@ -121,7 +121,7 @@ export class Core {
   instance: Instance;
   readonly archive = new VoteArchive();
   /** Messages for the instances after the one in progress. */
-  readonly future = new TransientMap<number, { readonly from: number; readonly message: Message }[]>();
+  readonly future = new TransientMap<number, EarlyMessage[]>();
   /** The instance up to which a state that is being fetched reaches; 0 when none is. */
   stateComing = 0;
 

@@ -18,7 +18,7 @@ import { atCostOf } from "./costs.ts";
 import { compareExecution } from "./dissent.ts";
 import { isEndorsed } from "./endorsed.ts";
 import { helpLate } from "./fast-path.ts";
-import type { Ballot } from "./instance.ts";
+import type { Ballot, EarlyMessage } from "./instance.ts";
 import { keepBundle, keepEncodedValue, keepForValues } from "./kept-values.ts";
 import { noteProposal } from "./leader-watch.ts";
 import { noteLateProposal, onValue } from "./left-out.ts";
@@ -80,7 +80,7 @@ export function onInstanceMessage(core: Core, from: number, message: InstanceMes
     // Three messages a member and ballot, with room for one leader change: beyond that, resending helps. The
     // bound is each member's own, so that nobody takes the others' places.
     const own = waiting.reduce((count, kept) => (kept.from === from ? count + 1 : count), 0);
-    if (own < places) waiting.push({ from, message });
+    if (own < places) waiting.push({ from, message, atMs: core.monotonicMs });
     return;
   }
   record(core, from, message, isShown);
@@ -348,6 +348,17 @@ export function onUnsigned(core: Core, bundle: Bundle): void {
   }
 }
 
+/** Notes when ACCEPTs of more than f members had come: a correct one had seen a quorum vote for the leader's value by then. */
+function noteAccepted(core: Core, early: readonly EarlyMessage[]): void {
+  const members = new Set<number>();
+  for (const { from, message, atMs } of early) {
+    if (message.type !== "accept" || message.regency !== core.regency) continue;
+    if (members.add(from).size <= core.membership.f) continue;
+    core.instance.ballot(core.regency).acceptedEarlyAtMs = atMs;
+    return;
+  }
+}
+
 /** Takes the messages that came for the instance in progress while it lay ahead. */
 export function replayFuture(core: Core): void {
   if (core.future.size === 0) return;
@@ -356,6 +367,7 @@ export function replayFuture(core: Core): void {
   const waiting = core.future.get(cid);
   if (waiting === undefined) return;
   core.future.delete(cid);
+  noteAccepted(core, waiting);
   for (const { from, message } of waiting)
     atCostOf(core, from, message, () => record(core, from, message as InstanceMessage, false));
 }

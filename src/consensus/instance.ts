@@ -129,10 +129,19 @@ export interface Ballot {
   vouchedAtMs: number;
   /** When more than f members had voted for the proposal and this one had not; 0 before. */
   bodiesVouchedAtMs: number;
+  /** When more than f ACCEPTs had come, while this member was in an earlier instance; else 0. */
+  acceptedEarlyAtMs: number;
   /** Whether this member has asked those that voted for bodies that it lacks (missing-parts.ts). */
   areVotersAsked: boolean;
   /** What it has asked those for that hold the bound value (missing-parts.ts). */
   askedOfHolders: "value" | "bodies" | undefined;
+}
+
+/** A message for an instance that lay ahead when it came. */
+export interface EarlyMessage {
+  readonly from: number;
+  readonly message: Message;
+  readonly atMs: number;
 }
 
 /** An ACCEPT as it is kept in certificates and as it is sent. */
@@ -247,6 +256,7 @@ export class Instance {
         quorumSeenAtMs: 0,
         vouchedAtMs: 0,
         bodiesVouchedAtMs: 0,
+        acceptedEarlyAtMs: 0,
         areVotersAsked: false,
         askedOfHolders: undefined,
       };

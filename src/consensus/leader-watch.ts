@@ -222,10 +222,12 @@ export function noteProposal(core: Core, value: Pick<Value, "cid" | "bundles">):
   if (core.isLeader || !timesLeader(core) || core.installed.sync?.bindings.has(value.cid) === true) return;
   // Bundles that are not here yet were proposed at once: that makes up for the moment by which their origin can have them come late.
   let waitedMs = value.bundles.length > 0 ? 0 : -1;
+  // Where this member trails the leader owed the PROPOSE until others accepted it, at most. The rest is the own lag.
+  const lagMs = core.monotonicMs - (core.instance.find(core.regency)?.acceptedEarlyAtMs || core.monotonicMs);
   for (let origin = 0; origin < core.membership.n; origin++) {
     if (core.pool.next(origin) === undefined) continue;
     // A full value excuses that a bundle is left out, and not the time before it.
-    const owed = owedMs(core, origin);
+    const owed = Math.max(0, owedMs(core, origin) - lagMs);
     if (owed > 0 || isAmong(origin, value.bundles)) waitedMs = Math.max(waitedMs, owed);
   }
   if (waitedMs >= 0) watch.noteWait(waitedMs, core.monotonicMs);

@@ -4,6 +4,7 @@
 import { areOfOneTime, STOPS_APART_MAX } from "./certificates.ts";
 import type { HeardStop } from "./change.ts";
 import type { Core } from "./core.ts";
+import { decidedByOthers } from "./lateness.ts";
 import { askAuthority, installRegency, sendAuthority } from "./leader-change.ts";
 import type { Message, StopSignature } from "./messages.ts";
 import { transferMs } from "./outbox.ts";
@@ -175,9 +176,11 @@ function isMissedBehind(core: Core): boolean {
  * Whether the value that is proposed has waited for its decision for so much longer than usual. All correct members are a quorum,
  * so that a faulty one cannot bring that about alone, unless it leads.
  */
-function isOverdue({ instance, regency, monotonicMs, watch }: Core, byMs: number): boolean {
+function isOverdue(core: Core, byMs: number): boolean {
+  const { instance, regency, monotonicMs, watch } = core;
   const value = instance.find(regency)?.proposal?.value;
-  if (value === undefined) return false;
+  // Where the next one is decided, too, no vote is missing: this member trails.
+  if (value === undefined || decidedByOthers(core) > instance.cid) return false;
   const sizeBytes = value.bundles.reduce((sum, reference) => sum + reference.sizeBytes, 0);
   return monotonicMs - instance.proposalSeenAtMs >= watch.agreementMs + transferMs(sizeBytes) + byMs;
 }
