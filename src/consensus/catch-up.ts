@@ -8,7 +8,7 @@ import { DecodeError } from "../base/codec.ts";
 import { DECISIONS_SIZE_BYTES, MAX_CLAIMS } from "../base/limits.ts";
 import { isHistoryFull } from "./alone.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
-import { completeCertificate, LEARNER_INTERVAL_MS } from "./certifying.ts";
+import { asProof, completeCertificate, LEARNER_INTERVAL_MS } from "./certifying.ts";
 import { compareCertified } from "./contradictions.ts";
 import type { Core } from "./core.ts";
 import { chargeMessage, DEAR_BYTES_PER_UNIT } from "./costs.ts";
@@ -50,6 +50,7 @@ export function askForDecisions(core: Core): void {
     core.lag.behindSinceMs = 0;
     return;
   }
+  askSigners(core);
   if (core.lag.behindSinceMs === 0) core.lag.behindSinceMs = now;
   const delays = !isBehind ? 2 : core.lag.isRejoining ? 0 : 1;
   const waitMs = delays * options.catchUpDelayMs + lateMs(missingSizeBytes(core));
@@ -57,6 +58,22 @@ export function askForDecisions(core: Core): void {
   const trails = core.lag.trailingMs(core.lastDecided, ahead, now) > TRAILING_WAITS * waitMs;
   if (!stalled && !trails && ahead - core.lastDecided < FAR_BEHIND) return;
   if (!core.lag.awaitsDisk && !awaitsAnswer(core)) askDecisions(core);
+}
+
+/**
+ * All may wait for a member that lacks what a SYNC shows to be decided, and a wait for each liar would use up the new leader's time.
+ * Of f + 1 signers one is correct. Once only: so many copies of each run would fill a slow link.
+ */
+function askSigners(core: Core): void {
+  const certificate = core.change.lacked;
+  core.change.lacked = undefined;
+  if (certificate === undefined || certificate.cid <= core.lastDecided) return;
+  const signers = certificate.accepts.filter(({ member }) => member !== core.self);
+  for (const { member } of signers.slice(0, core.membership.f + 1)) {
+    // Liars may have given it false ACCEPTs, and without a proof it hands nothing out.
+    core.send(member, asProof(certificate));
+    core.send(member, { type: "decisionsRequest", from: core.lastDecided + 1 });
+  }
 }
 
 /** Whether a correct member is among those that are heard, and say that they are ahead. Heartbeats do not wait behind runs. */
@@ -119,10 +136,8 @@ function askFor(core: Core, member: number, isStanding: boolean): void {
   core.sources.beginTurn({ member, first, atMs: core.monotonicMs, isStanding, isHearsay });
   // Of a state that a crash has taken. The others may have the decisions up to there, and no proof of them.
   const certificate = core.checkpointDecision;
-  if (certificate !== undefined && certificate.cid >= first && !core.isLearner) {
-    const empty = { first: certificate.cid + 1, instances: [], links: [] };
-    core.send(member, { type: "decisions", ...empty, certificate });
-  }
+  if (certificate !== undefined && certificate.cid >= first && !core.isLearner)
+    core.send(member, asProof(certificate));
   core.send(member, { type: "decisionsRequest", from: first });
 }
 

@@ -1,6 +1,6 @@
 /** Certificates for what is decided here: a fast instance leaves none, and those who are behind need one (catch-up.ts). */
 import type { Core } from "./core.ts";
-import type { Message } from "./messages.ts";
+import type { DecisionCertificate, Message } from "./messages.ts";
 import { signAccept, signDecided } from "./votes.ts";
 
 /**
@@ -57,6 +57,11 @@ export function completeCertificate(core: Core, intervalMs = core.options.resend
   core.lag.certificateAskedAtMs = core.monotonicMs;
   signDecided(core, core.lastDecided);
   core.broadcast({ type: "acceptRequest", cid: core.lastDecided });
+}
+
+/** A certificate alone travels as a run without instances. */
+export function asProof(certificate: DecisionCertificate): Message {
+  return { type: "decisions", first: certificate.cid + 1, instances: [], links: [], certificate };
 }
 
 /** The own ACCEPT of the instance in progress, once it is on disk: it may be given again and again. */

@@ -1,6 +1,6 @@
 /** What a change of leader has gathered so far (leader-change.ts). */
 
-import type { Collect, StopDataBody, StopSignature } from "./messages.ts";
+import type { Collect, DecisionCertificate, StopDataBody, StopSignature } from "./messages.ts";
 import type { Fading } from "./patience.ts";
 
 /** A valid STOPDATA, with what it reports. */
@@ -53,6 +53,10 @@ export class LeaderChange {
   readonly askedOfClaimants = new Set<string>();
   /** Whether it has waited for those, or for further reports, for half of the time that it has. */
   isOverdue = false;
+  /** The highest certificate of the SYNC, where this member lacked that decision and has not asked its signers yet (catch-up.ts). */
+  lacked: DecisionCertificate | undefined;
+  /** The last bound instance whose proof was shown, or not needed (vote-again.ts). */
+  provenCid = 0;
 
   /** A regency begins: what was gathered for it is of no use any more. */
   clear(): void {
@@ -61,6 +65,8 @@ export class LeaderChange {
     this.syncTurn = 0;
     this.sought = [];
     this.isOverdue = false;
+    this.lacked = undefined;
+    this.provenCid = 0;
     this.askedOfClaimants.clear();
     this.stops.clear();
     this.neglects.clear();

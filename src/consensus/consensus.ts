@@ -39,6 +39,7 @@ import { proveOffChain, refuseByBodies } from "./refused-proposals.ts";
 import { onReminder } from "./reminder.ts";
 import { askForUnburned, onStop, settleAccusation } from "./stops.ts";
 import { moveOn } from "./turns.ts";
+import { proveBound } from "./vote-again.ts";
 
 /** Messages that the core itself handles; the others are the replica's. */
 export type CoreMessage = Exclude<
@@ -98,6 +99,7 @@ export class Consensus {
     core.stranded.tick(core);
     // A learner takes whole instances alone.
     if (!core.isLearner) askForInstance(core);
+    proveBound(core);
     askForDecisions(core);
     askWhoHears(core);
     core.watch.roundTrips.ask(core);

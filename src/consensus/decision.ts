@@ -75,7 +75,9 @@ function decide(core: Core, outcome: Outcome): boolean {
   core.lag.isRejoining = false;
   adopt(core, entry, fast);
   // Its ACCEPT will never come: where a faulty member gave its votes to this one alone, the others are one short.
-  if (accepted === undefined && !fast) tellDecided(core, entry.cid);
+  // One in an older ballot is of no use to those who go on in this one.
+  const votedIn = fast ? outcome.regency : accepted?.regency;
+  if (votedIn !== core.regency) tellDecided(core, entry.cid);
   return true;
 }
 

@@ -366,6 +366,7 @@ function acceptSync(core: Core, sync: SyncBody, reports: readonly StopDataBody[]
   }
   const { highest, bindings } = derived;
   if (highest !== undefined) core.learnDecision(highest);
+  if (highest !== undefined && highest.cid > core.lastDecided) core.change.lacked = highest;
   const lastBound = Math.max(0, ...bindings.keys());
   const holders = new Map<number, number[]>();
   for (const [cid, { digestKey }] of bindings) {

@@ -1,5 +1,6 @@
 /** What a member says in a new ballot for what it has decided already: the others may not be able to know, and need it. */
 import { equalBytes, toByteString } from "../base/bytes.ts";
+import { asProof } from "./certifying.ts";
 import type { Core } from "./core.ts";
 import type { Message } from "./messages.ts";
 import { valueDigest } from "./value.ts";
@@ -31,6 +32,18 @@ export function voteForDecided(
   }
   const decided = signDecided(core, cid);
   if (decided !== undefined) core.broadcast(decided);
+}
+
+/**
+ * Who can prove a decision does not vote on it again. A liar can bring that about after the member's report, and those who are
+ * held to the SYNC would be one vote short: they get the proof instead.
+ */
+export function proveBound(core: Core): void {
+  const { covered: cid } = core.history;
+  if (cid === core.change.provenCid || core.installed.sync?.bindings.has(cid) !== true) return;
+  core.change.provenCid = cid;
+  const certificate = core.pen.mayHaveWritten(cid, core.regency) ? undefined : core.history.certify(cid);
+  if (certificate !== undefined) core.broadcast(asProof(certificate));
 }
 
 /** Whether this member may WRITE in its present regency for what it has decided, perhaps in an earlier one. */
