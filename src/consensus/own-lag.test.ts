@@ -36,17 +36,19 @@ function run({ lateMs, isAsked = false, leftOutMs = 0 }: Scene) {
   };
   const leader = cluster.nodes[LEADER]!.replica.seat as Core;
   if (leftOutMs > 0) leavesOut(leader, leftOutMs);
-  let [id, ms, lag] = [0, 0, 0];
+  const trailing = cluster.nodes[TRAILING]!.replica.seat as Core;
+  let [id, ms, lag, heldBackMs] = [0, 0, 0, 0];
   for (; ms < 3_000 && leader.isLeader; ms++, agenda.run(1)) {
     if (id === 0 || cluster.results.has(id)) id = cluster.submit(TRAILING, put("small", "v"));
     if (ms < 2_000 && ms % 20 === 0) cluster.submit(WRITER, put("large", "x".repeat(20_000)));
     if (isAsked && ms % 200 === 0)
       for (const to of [LEADER, WRITER, TRAILING])
         cluster.send(OTHER, to, forge.stop(OTHER, 2, leader.lastDecided));
-    lag = Math.max(lag, leader.lastDecided - cluster.nodes[TRAILING]!.replica.lastDecided);
+    lag = Math.max(lag, leader.lastDecided - trailing.lastDecided);
+    heldBackMs = Math.max(heldBackMs, trailing.watch.heldBackMs);
   }
   const stops = cluster.traces.flatMap(({ event }) => (event.kind === "stop" ? [event.reason] : []));
-  return { ledMs: ms, lag, stops };
+  return { ledMs: ms, lag, heldBackMs, stops };
 }
 
 function leavesOut(leader: Core, forMs: number): void {
@@ -67,6 +69,11 @@ test("a member that has trailed does not hold that time against the leader", () 
 
 test("nor does it miss votes in an instance that the others have long decided", () => {
   assert.deepEqual(run({ lateMs: 400, isAsked: true }).stops, []);
+});
+
+test("it still counts the time for which the leader did leave its bundles out", () => {
+  const { heldBackMs } = run({ lateMs: 200, leftOutMs: 90 });
+  assert.ok(heldBackMs > 200, `${heldBackMs} ms`);
 });
 
 for (const [lateMs, leftOutMs, withinMs] of [
