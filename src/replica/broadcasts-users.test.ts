@@ -116,6 +116,18 @@ test("where users are off, a liar's copy in any name takes no long answer from t
   );
 });
 
+test("where users are off, a liar's copies in several names do not have correct masters give several answers", () => {
+  const cluster = new TestCluster(4, {}, [], undefined, ANY_USER_RULES);
+  cluster.run(300);
+  const name = { client: new Uint8Array(16).fill(7), number: 1, sentAtMs: 1_700_000_000_000 + cluster.now };
+  const [first, ...others] = [1, 2, 3].map((member) => {
+    ask(cluster, 0, { type: "broadcast", name, operation: asUser(cluster, `user ${member}`, PUT) });
+    return ask(cluster, member, { type: "broadcast", name, operation: PUT });
+  });
+  assert.equal((first as { type: string }).type, "put");
+  assert.deepEqual(others, [first, first]);
+});
+
 test("by earlier rules both copies are done, as earlier versions do", () => {
   const { cluster, plain, of } = withUsers(ANY_USER_RULES - 1);
   const copies = [plain, of("root")];

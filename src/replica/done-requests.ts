@@ -28,8 +28,11 @@ export class DoneRequests {
   readonly #store: Store;
   /** By identity, the one that was done first in front. */
   readonly #done = new Map<string, DoneRequest>();
-  /** The identity of the last one that was done for some user, by that without the user. */
-  readonly #ofAnyUser = new Map<string, string>();
+  /**
+   * Identities of those that were done for some user, by that without the user. The first has the answer: a liar can add
+   * more, in other names, and each master would give another one.
+   */
+  readonly #ofAnyUser = new Map<string, { readonly first: string; readonly last: string }>();
   readonly #counts = new Map<number, number>();
   /** What one master may have brought: whoever fills it shuts out nobody's copies at the others. */
   readonly shareMax: number;
@@ -51,7 +54,7 @@ export class DoneRequests {
     if (this.#done.has(identity)) return identity;
     // While users are on, a copy without one is refused, and must not get the answer of one that had rights.
     if (withoutUser === undefined)
-      return this.#store.auth.isEnabled ? undefined : this.#ofAnyUser.get(identity);
+      return this.#store.auth.isEnabled ? undefined : this.#ofAnyUser.get(identity)?.first;
     // Not that of another user: a liar's copy in a stranger's name would keep the request from being done.
     const plain = toByteString(withoutUser);
     return this.#done.has(plain) ? plain : undefined;
@@ -77,7 +80,10 @@ export class DoneRequests {
 
   #put(identity: string, done: DoneRequest): void {
     this.#done.set(identity, done);
-    if (done.withoutUser !== undefined) this.#ofAnyUser.set(done.withoutUser, identity);
+    if (done.withoutUser !== undefined) {
+      const first = this.#ofAnyUser.get(done.withoutUser)?.first ?? identity;
+      this.#ofAnyUser.set(done.withoutUser, { first, last: identity });
+    }
     this.#counts.set(done.master, (this.#counts.get(done.master) ?? 0) + 1);
   }
 
@@ -88,7 +94,7 @@ export class DoneRequests {
       // One whose client's clock is ahead keeps those behind it a little longer.
       if (untilMs > this.#store.timeMs || forgotten.length >= FORGOTTEN_PER_BATCH) break;
       this.#done.delete(identity);
-      if (withoutUser !== undefined && this.#ofAnyUser.get(withoutUser) === identity)
+      if (withoutUser !== undefined && this.#ofAnyUser.get(withoutUser)?.last === identity)
         this.#ofAnyUser.delete(withoutUser);
       this.#counts.set(master, this.#counts.get(master)! - 1);
       this.#store.removeRow(row);
