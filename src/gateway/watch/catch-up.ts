@@ -65,7 +65,8 @@ export class CatchUp {
   readonly #lane: Lane;
   #turn: Turn | undefined;
   #shared: Shared | undefined;
-  #isForLast = false;
+  /** So many streams have their turn before the last watcher has one again: as many as slices were read for that. */
+  #turnsBeforeLast = 1;
   #running = false;
   /** What is written may let a request in, and that may begin a delivery. */
   #isFeeding = false;
@@ -165,14 +166,14 @@ export class CatchUp {
       this.#shared = undefined;
       // Watchers that go on at one pace never meet, and each reads all history for itself. So every other slice is for the
       // last one, which takes along those that it reaches. Its stream keeps its place, for the sake of its other watchers.
-      const last = this.#isForLast ? this.#furthestBehind() : undefined;
-      this.#isForLast = false;
+      const last = this.#turnsBeforeLast <= 0 ? this.#furthestBehind() : undefined;
+      this.#turnsBeforeLast = Math.max(this.#turnsBeforeLast, 1);
       if (last !== undefined) return { stream: last.stream, parts: this.#sweep(last, upTo) };
     }
     const [stream] = sharing === undefined ? this.#streams : [sharing];
     if (stream === undefined || !this.#streams.delete(stream) || stream.blocked) return undefined;
     const [first] = stream.behind;
-    if (sharing === undefined) this.#isForLast = true;
+    if (sharing === undefined) this.#turnsBeforeLast--;
     return first === undefined ? undefined : { stream, parts: this.#feed(first, upTo) };
   }
 
@@ -196,6 +197,7 @@ export class CatchUp {
     const count = Math.min(this.#streams.size, SWEEP_SLICES_MAX);
     const read = yield* this.#options.slices.readLong(from, upTo, count);
     if (read !== undefined) this.#share(stream, { ...read, from, streams: [] });
+    this.#turnsBeforeLast = read?.partCount ?? 1;
     if (last.state === "behind") yield* this.#feed(last, upTo);
   }
 
@@ -204,7 +206,10 @@ export class CatchUp {
     if (this.#shared !== undefined && canUse(from, this.#shared)) return this.#shared;
     const beganMs = performance.now();
     const slice = from > upTo ? { events: [], to: upTo } : this.#options.slices.read(from, upTo);
-    return slice && this.#share(stream, { from, slice, readMs: performance.now() - beganMs, streams: [] });
+    if (slice === undefined) return undefined;
+    const shared = this.#share(stream, { from, slice, readMs: performance.now() - beganMs, streams: [] });
+    this.#turnsBeforeLast -= shared.streams.length;
+    return shared;
   }
 
   /** Else each stream would read all that others write anew, and hundreds of them could not keep up with that. */

@@ -46,13 +46,14 @@ export class EventSlices {
     from: number,
     to: number,
     partsMax: number,
-  ): Generator<void, { slice: Slice; readMs: number } | undefined, void> {
+  ): Generator<void, { slice: Slice; readMs: number; partCount: number } | undefined, void> {
     const events: StoredRecord[] = [];
     let next = from;
     let sizeMaxBytes = SLICE.sizeMaxBytes;
     let readMs = 0;
-    for (let parts = 0; parts < partsMax && next <= to && sizeMaxBytes > 0; parts++) {
-      if (parts > 0) yield;
+    let partCount = 0;
+    for (; partCount < partsMax && next <= to && sizeMaxBytes > 0; partCount++) {
+      if (partCount > 0) yield;
       const beganMs = performance.now();
       const part = this.read(next, to, { ...SLICE, sizeMaxBytes });
       if (part === undefined) break;
@@ -63,7 +64,7 @@ export class EventSlices {
       next = part.to + 1;
       readMs += performance.now() - beganMs;
     }
-    return next === from ? undefined : { slice: { events, to: next - 1 }, readMs };
+    return next === from ? undefined : { slice: { events, to: next - 1 }, readMs, partCount };
   }
 }
 

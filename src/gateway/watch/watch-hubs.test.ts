@@ -355,3 +355,22 @@ test("a hundred streams that go on from one old revision get their events in few
   }
   assert.ok(writeCount < 15 * streamCount, `${writeCount} writes`);
 });
+
+test("a stream that lacks one revision waits for two slices of each that is far behind, not for all history", async (context) => {
+  const backend = new LocalBackend();
+  const keys = Array.from({ length: 128 }, (_, i) => `n${i}`);
+  for (let i = 0; i < 600; i++) putAll(backend, keys);
+  put(backend, "w");
+  const hubs = new WatchHubs(new ServiceContext(backend, DEFAULT_LIMITS), new Turns());
+  const reads = context.mock.method(backend.store, "events").mock;
+  const watch = (start_revision: number, write: () => void) => {
+    const create_request = { key: "w", start_revision };
+    hubs.open(callOf("apiserver", write)).message(encodeMessage(rpcs.watch.request, { create_request }));
+  };
+  const streamCount = 30;
+  for (let i = 0; i < streamCount; i++) watch(2 + 19 * i, () => {});
+  let readCount = 0;
+  watch(backend.store.revision, () => (readCount = reads.callCount()));
+  while (hubs.behindCount > 0) await new Promise(setImmediate);
+  assert.ok(readCount > 0 && readCount <= 3 * streamCount, `${readCount} reads`);
+});
