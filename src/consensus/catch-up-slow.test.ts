@@ -9,6 +9,7 @@ import { decodeMessage } from "./messages.ts";
 const [SLOW, LIAR, AWAY] = [1, 2, 3];
 const RUNS = 30;
 const FIRST_RUNS = 5;
+const HEARD = ["heartbeat", "stop", "sync"];
 
 /** A member has missed so many runs, of one instance each. `delayMs` says how long each takes; undefined for never. */
 function late(delayMs: (from: number, nowMs: number) => number | undefined) {
@@ -24,7 +25,7 @@ function late(delayMs: (from: number, nowMs: number) => number | undefined) {
   cluster.alter = (from, to, bytes) => {
     if (to !== AWAY) return undefined;
     const run = decodeMessage(bytes.slice());
-    if (run.type !== "decisions") return run.type === "heartbeat" ? undefined : [];
+    if (run.type !== "decisions") return HEARD.includes(run.type) ? undefined : [];
     const certificate = (cluster.nodes[from]!.replica.seat as Core).history.certify(run.first)!;
     const one = { ...run, instances: run.instances.slice(0, 1), certificate };
     const ms = delayMs(from, cluster.now);
@@ -79,4 +80,21 @@ test("runs that are lost, of members that are heard, stretch no wait", () => {
   catchUpMs(30_000);
   isLost = false;
   assert.ok(catchUpMs(10_000) < 600);
+});
+
+test("a leader change puts no copies of a run on a slow link", () => {
+  let [freeAtMs, sent] = [0, 0];
+  const { cluster, catchUpMs } = late((_, nowMs) => {
+    sent += 1;
+    freeAtMs = Math.max(freeAtMs, nowMs) + 400;
+    return freeAtMs - nowMs;
+  });
+  const { replica } = cluster.nodes[AWAY]!;
+  while (replica.lastDecided <= FIRST_RUNS) catchUpMs(10);
+  const lacked = RUNS - replica.lastDecided;
+  sent = 0;
+  cluster.handOver(0);
+  catchUpMs(30_000);
+  assert.equal(replica.regency, 2);
+  assert.ok(replica.lastDecided >= RUNS && sent <= lacked, `${sent} runs for ${lacked}`);
 });

@@ -62,7 +62,7 @@ export function askForDecisions(core: Core): void {
 
 /**
  * All may wait for a member that lacks what a SYNC shows to be decided, and a wait for each liar would use up the new leader's time.
- * Of f + 1 signers one is correct. Once only: so many copies of each run would fill a slow link.
+ * Of f + 1 signers one is correct. Once only, and not while slow runs come: so many copies would fill the link.
  */
 function askSigners(core: Core): void {
   const certificate = core.change.lacked;
@@ -72,6 +72,7 @@ function askSigners(core: Core): void {
   for (const { member } of signers.slice(0, core.membership.f + 1)) {
     // Liars may have given it false ACCEPTs, and without a proof it hands nothing out.
     core.send(member, asProof(certificate));
+    if (core.sources.awaitsSlowRun(membersAhead(core))) continue;
     core.send(member, { type: "decisionsRequest", from: core.lastDecided + 1 });
   }
 }

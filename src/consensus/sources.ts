@@ -77,6 +77,11 @@ export class Sources {
     );
   }
 
+  /** Whether a question is open, and runs of correct members were seen to take long. */
+  awaitsSlowRun(ahead: readonly number[]): boolean {
+    return this.question !== undefined && this.waitMs(ahead) > this.#waitMinMs;
+  }
+
   /** The turn in progress is over without an answer. */
   missTurn(ahead: readonly number[]): void {
     this.#all[this.question!.member]!.hasMissed = true;
