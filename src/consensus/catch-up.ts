@@ -48,6 +48,7 @@ export function askForDecisions(core: Core): void {
   );
   if (!(isBehind || mayBeBehind) || core.disk.isBehind) {
     core.lag.behindSinceMs = 0;
+    core.sources.isPutOff = false;
     return;
   }
   askSigners(core);
@@ -56,7 +57,7 @@ export function askForDecisions(core: Core): void {
   const waitMs = delays * options.catchUpDelayMs + lateMs(missingSizeBytes(core));
   const stalled = now - Math.max(core.lag.behindSinceMs, core.timers.lastDecidedAtMs) >= waitMs;
   const trails = core.lag.trailingMs(core.lastDecided, ahead, now) > TRAILING_WAITS * waitMs;
-  if (!stalled && !trails && ahead - core.lastDecided < FAR_BEHIND) return;
+  if (!stalled && !trails && !core.sources.isPutOff && ahead - core.lastDecided < FAR_BEHIND) return;
   if (!core.lag.awaitsDisk && !awaitsAnswer(core)) askDecisions(core);
 }
 
@@ -74,6 +75,7 @@ function askSigners(core: Core): void {
     core.send(member, asProof(certificate));
     if (core.sources.awaitsSlowRun(membersAhead(core))) continue;
     core.send(member, { type: "decisionsRequest", from: core.lastDecided + 1 });
+    core.sources.noteAsked(member, core.monotonicMs);
   }
 }
 
@@ -128,7 +130,8 @@ export function askDecisions(core: Core): void {
   const isNew = unheard.some((member) => sources.askedAtMs(member) <= core.timers.lastDecidedAtMs);
   const target = sources.next(isNew || (unheard.length > 0 && turn % 2 === 0) ? unheard : ahead);
   // Else it would not answer; the next tick asks.
-  if (now - sources.askedAtMs(target) >= DECISIONS_INTERVAL_MS || core.isLearner) askFor(core, target, false);
+  sources.isPutOff = now - sources.askedAtMs(target) < DECISIONS_INTERVAL_MS && !core.isLearner;
+  if (!sources.isPutOff) askFor(core, target, false);
 }
 
 function askFor(core: Core, member: number, isStanding: boolean): void {

@@ -47,6 +47,8 @@ class Source {
 export class Sources {
   /** The one whose turn it is. */
   question: Question | undefined;
+  /** Whether the next question waits for a tick, since its member was asked a moment ago. */
+  isPutOff = false;
   readonly #all: Source[];
   readonly #f: number;
   readonly #waitMinMs: number;
@@ -112,6 +114,11 @@ export class Sources {
     // Long turns of correct members are no credit for a liar once the link is quick again.
     const mostMs = Math.max(DECISIONS_WAIT_MAX_MS, this.#stretchedMs);
     for (const source of this.#all) source.spentMs = Math.max(0, Math.min(source.spentMs, mostMs) - leastMs);
+  }
+
+  /** A question out of turn: its member would drop another one right behind it. */
+  noteAsked(member: number, atMs: number): void {
+    this.#all[member]!.askedAtMs = atMs;
   }
 
   beginTurn(question: Question): void {
