@@ -164,7 +164,7 @@ export class CatchUp {
     const sharing = this.#shared?.streams.pop();
     if (sharing === undefined) {
       this.#shared = undefined;
-      // Watchers that go on at one pace never meet, and each reads all history for itself. So every other slice is for the
+      // Watchers that go on at one pace never meet, and each reads all history for itself. So half of the slices are for the
       // last one, which takes along those that it reaches. Its stream keeps its place, for the sake of its other watchers.
       const last = this.#turnsBeforeLast <= 0 ? this.#furthestBehind() : undefined;
       this.#turnsBeforeLast = Math.max(this.#turnsBeforeLast, 1);
