@@ -62,6 +62,8 @@ function readArguments(argv: readonly string[]): Arguments | string {
   const short = values.short ?? false;
   const seconds = Number(values.seconds ?? (short ? 8 : 15));
   if (!(seconds >= 5 && seconds <= 600)) return "--seconds wants a number from 5 to 600";
+  if (values.eager && values.write)
+    return "--eager and --write exclude each other: the table is of clients that pause";
   const names = positionals.length === 0 && short && !values.behaviours ? SHORT_SET : positionals;
   const unnamed = values.behaviours ? BEHAVIOUR_ATTACKS : ATTACKS;
   return {
