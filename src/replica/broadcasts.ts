@@ -146,7 +146,8 @@ export class Broadcasts {
     const bytes = encodeBroadcast(request);
     const identity = this.#identityOf(bytes);
     const asker = { id, client: client?.name ?? this };
-    const done = this.#done.find(identity, this.#withoutUser(request, bytes));
+    const withoutUser = this.#done.has(identity) ? undefined : this.#withoutUser(request, bytes);
+    const done = this.#done.find(identity, withoutUser);
     if (done !== undefined) {
       this.#answerAgain(asker, this.#answers.get(done));
       return;
