@@ -10,13 +10,14 @@ import { temporaryFolder } from "../clusters/processes.ts";
 import { type ClusterKind, startCluster } from "../clusters/start.ts";
 import { installed, type OtherClient } from "./client.ts";
 import { coreDns } from "./coredns.ts";
+import { etcd3gw } from "./etcd3gw.ts";
 import { goRecipes } from "./go-recipes.ts";
 import { jetcd } from "./jetcd.ts";
 import { nodeEtcd3 } from "./node-etcd3.ts";
 import { patroni } from "./patroni.ts";
 import { pythonEtcd3 } from "./python-etcd3.ts";
 
-const CLIENTS: readonly OtherClient[] = [goRecipes, nodeEtcd3, pythonEtcd3, patroni, coreDns, jetcd];
+const CLIENTS: readonly OtherClient[] = [goRecipes, nodeEtcd3, pythonEtcd3, etcd3gw, patroni, coreDns, jetcd];
 
 async function complaintsOn(
   kind: ClusterKind,

@@ -138,8 +138,7 @@ export class Gateway {
       context: calls,
     });
     this.#leaderStreams = dispatcher.leaderStreams;
-    const { versions } = dispatcher;
-    const json = new JsonGateway(new InnerCalls(methods, calls), messageSizeBytesMax, versions);
+    const json = new JsonGateway(new InnerCalls(methods, calls), messageSizeBytesMax, dispatcher);
     this.#listener = new Listener({
       limits: this.#limits,
       turns,
@@ -158,7 +157,7 @@ export class Gateway {
       listener: this.#listener,
       memory,
       traffic,
-      versions,
+      versions: dispatcher.versions,
     });
   }
 

@@ -79,6 +79,8 @@ export class HttpEndpoints {
 
   /** Answers a request; never rejects. */
   async handle(request: HttpRequest): Promise<HttpResponse> {
+    // As etcd: it is what HAProxy checks with by default.
+    if (request.method === "OPTIONS") return plain(200, "");
     const url = URL.parse(request.target, "http://door");
     if (url === null) return failure(400, "400 Bad Request");
     const { pathname: path, searchParams: query } = url;

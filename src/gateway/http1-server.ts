@@ -29,6 +29,8 @@ export interface Http1Options extends PageContext {
 
 /** An HTTP/1.1 connection on which nothing moves for so long is closed. */
 const HTTP1_IDLE_MS = 30_000;
+/** But between requests: longer than clients keep theirs (Go: 90 s), so that it is not closed under a request. */
+const HTTP1_BETWEEN_MS = 120_000;
 /** Requests that come in one piece are all answered at once; a client of more has to connect again. */
 const HTTP1_REQUESTS_MAX = 100;
 /** The target of a request for health is kept so many times more while it waits: as a URL, and as its query. */
@@ -95,6 +97,7 @@ export function createHttp1Server(
   });
   server.maxHeadersCount = HEADERS_MAX;
   server.timeout = HTTP1_IDLE_MS;
+  server.keepAliveTimeout = HTTP1_BETWEEN_MS;
   server.maxRequestsPerSocket = HTTP1_REQUESTS_MAX;
   return server;
 }

@@ -1,6 +1,7 @@
 /** An HTTP request whose body and answer may be long, whichever HTTP it came by. */
 
 import type http from "node:http";
+import { assert } from "../../base/assert.ts";
 import type { Http2Connection } from "../../grpc/http2/connection.ts";
 import { ErrorCode } from "../../grpc/http2/constants.ts";
 import { bearerOf, encodeHeaders, type RequestHead } from "../../grpc/http2/hpack.ts";
@@ -16,6 +17,10 @@ export interface Exchange extends Origin {
   readonly path: string;
   /** A browser sends it for a page. */
   readonly isOfPage: boolean;
+  /** Its metadata has `hasleader: true`. */
+  readonly requiresLeader: boolean;
+  /** `Grpc-Timeout`, as it came. */
+  readonly timeout: string | undefined;
   /** Who is told what happens: `data` and `end` are of the body. */
   events: StreamEvents | undefined;
   /** Written and not sent. */
@@ -23,6 +28,8 @@ export interface Exchange extends Origin {
   /** Begins the answer; its size if it is known. */
   begin(status: number, sizeBytes?: number): void;
   write(text: string): void;
+  /** Where clients can tell how the text was cut: the next so many bytes are to come as one piece. */
+  keepTogether?(sizeBytes: number): void;
   finish(): void;
   /** Breaks it off. */
   abort(): void;
@@ -63,6 +70,8 @@ export class Http2Exchange implements Exchange {
   readonly method: string;
   readonly path: string;
   readonly isOfPage: boolean;
+  readonly requiresLeader: boolean;
+  readonly timeout: string | undefined;
   readonly token: string | undefined;
   readonly headSizeBytes: number;
   readonly seat: CallSeat;
@@ -72,12 +81,14 @@ export class Http2Exchange implements Exchange {
   constructor(
     connection: Http2Connection,
     stream: Http2Stream,
-    { method, path, isOfPage, token, sizeBytes }: RequestHead,
+    { method, path, isOfPage, hasLeader, grpcTimeout, token, sizeBytes }: RequestHead,
     onFault: OnFault,
   ) {
     this.method = method;
     this.path = path;
     this.isOfPage = isOfPage;
+    this.requiresLeader = hasLeader === "true";
+    this.timeout = grpcTimeout;
     this.token = token;
     this.headSizeBytes = sizeBytes;
     this.seat = connection;
@@ -133,6 +144,8 @@ export class Http1Exchange implements Exchange {
   readonly method: string;
   readonly path: string;
   readonly isOfPage: boolean;
+  readonly requiresLeader: boolean;
+  readonly timeout: string | undefined;
   readonly token: string | undefined;
   readonly headSizeBytes: number;
   readonly seat: CallSeat;
@@ -142,6 +155,8 @@ export class Http1Exchange implements Exchange {
   readonly #response: http.ServerResponse;
   readonly #idleMs: number;
   readonly #onFault: OnFault;
+  /** What is left of a chunk that is written in parts. */
+  #chunkLeftBytes = 0;
 
   /** @param idleMs for how long nothing may move while something should */
   constructor(
@@ -152,10 +167,13 @@ export class Http1Exchange implements Exchange {
     onFault: OnFault,
   ) {
     const { method = "", url = "", headers } = request;
-    const token = headers["grpc-metadata-token"] ?? headers.authorization;
+    const token =
+      headers["grpc-metadata-token"] ?? headers.authorization ?? headers["grpc-metadata-authorization"];
     this.method = method;
     this.path = url;
     this.isOfPage = headers.origin !== undefined;
+    this.requiresLeader = headers["grpc-metadata-hasleader"] === "true";
+    this.timeout = headers["grpc-timeout"]?.toString();
     this.token = token === undefined ? undefined : bearerOf(String(token));
     this.headSizeBytes = headSizeBytesOf(request);
     this.seat = seat;
@@ -191,12 +209,33 @@ export class Http1Exchange implements Exchange {
     this.#response.writeHead(status, headersOf(sizeBytes));
   }
 
+  /** Clients such as etcd3gw take each chunk for an answer, as etcd sends them. Node would make one of each write. */
+  keepTogether(sizeBytes: number): void {
+    // HTTP/1.0 has none.
+    if (!this.#response.chunkedEncoding) return;
+    this.#response.chunkedEncoding = false;
+    this.#chunkLeftBytes = sizeBytes;
+    this.#send(`${sizeBytes.toString(16)}\r\n`);
+  }
+
   write(text: string): void {
+    const sizeBytes = this.#send(text);
+    if (this.#chunkLeftBytes === 0) return;
+    this.#chunkLeftBytes -= sizeBytes;
+    assert(this.#chunkLeftBytes >= 0, "a chunk is as long as was said");
+    if (this.#chunkLeftBytes > 0) return;
+    this.#send("\r\n");
+    this.#response.chunkedEncoding = true;
+  }
+
+  /** Gives the size of the text. */
+  #send(text: string): number {
     const sizeBytes = Buffer.byteLength(text);
     if (this.queuedBytes === 0) this.#request.socket.setTimeout(this.#idleMs);
     this.queuedBytes += sizeBytes;
     this.seat.memory.add(sizeBytes);
     this.#response.write(text, () => this.#sent(sizeBytes));
+    return sizeBytes;
   }
 
   #sent(sizeBytes: number): void {

@@ -3,14 +3,16 @@
  * and made from within, so that rights, limits and answers are the same.
  */
 import type { ClientVersions } from "../../grpc/server/client-versions.ts";
+import type { Dispatcher } from "../../grpc/server/dispatcher.ts";
 import type { InnerCalls } from "../../grpc/server/inner-call.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import type { Rpc } from "../messages/etcd-api.ts";
 import type { Exchange } from "./exchange.ts";
 import { ManyAnswers } from "./many-answers.ts";
 import { OneAnswer } from "./one-answer.ts";
-import { refuse } from "./refusals.ts";
+import { refuse, refuseStream } from "./refusals.ts";
 import { ROUTES } from "./routes.ts";
+import { Terms } from "./terms.ts";
 
 /** A request in JSON takes so many times the bytes of the same in protobuf: base64 and names. */
 const JSON_PART = 1.5;
@@ -39,12 +41,17 @@ export class JsonGateway {
   readonly #calls: InnerCalls;
   readonly #bodySizeBytesMax: number;
   readonly #versions: ClientVersions;
+  readonly #terms: Terms;
 
-  /** @param messageSizeBytesMax of a request in protobuf */
-  constructor(calls: InnerCalls, messageSizeBytesMax: number, versions: ClientVersions) {
+  /**
+   * @param messageSizeBytesMax of a request in protobuf
+   * @param grpc has what these calls share with those by gRPC
+   */
+  constructor(calls: InnerCalls, messageSizeBytesMax: number, grpc: Dispatcher) {
     this.#calls = calls;
     this.#bodySizeBytesMax = messageSizeBytesMax * JSON_PART;
-    this.#versions = versions;
+    this.#versions = grpc.versions;
+    this.#terms = new Terms(calls, grpc);
   }
 
   /** Whether a path stands for a call with any number of answers. */
@@ -58,11 +65,17 @@ export class JsonGateway {
     if (rpc === undefined) refuse(exchange, NOT_FOUND);
     else if (exchange.isOfPage) refuse(exchange, NO_PAGES);
     else if (exchange.method !== "POST") refuse(exchange, NOT_ALLOWED);
+    else this.#call(exchange, rpc);
+  }
+
+  #call(exchange: Exchange, rpc: Rpc): void {
+    const isStream = this.#calls.isStream(rpc.path);
+    this.#versions.count(isStream ? "stream" : "unary");
+    const refusal = this.#terms.refusalOf(exchange);
+    if (refusal !== undefined) (isStream ? refuseStream : refuse)(exchange, refusal);
     else {
-      const isStream = this.#calls.isStream(rpc.path);
-      this.#versions.count(isStream ? "stream" : "unary");
       const Answer = isStream ? ManyAnswers : OneAnswer;
-      exchange.events = new Answer(exchange, rpc, this.#calls, this.#bodySizeBytesMax);
+      exchange.events = new Answer(exchange, rpc, this.#calls, this.#terms, this.#bodySizeBytesMax);
     }
   }
 }

@@ -2,24 +2,22 @@
 
 import { BUFFER_SIZE_BYTES, fitted } from "../../grpc/held-bytes.ts";
 import type { StreamEvents } from "../../grpc/http2/stream.ts";
-import { jsonOf } from "../../grpc/protobuf/json-writer.ts";
 import { TOO_SLOW } from "../../grpc/server/call-work.ts";
 import type { InnerCalls, InnerReader, InnerStreamCall } from "../../grpc/server/inner-call.ts";
 import type { Patience } from "../../grpc/server/patience.ts";
 import type { GrpcStatus } from "../../grpc/status.ts";
 import { Errand } from "../../grpc/turns.ts";
 import { type Rpc, rpcs } from "../messages/etcd-api.ts";
+import { lineOf } from "./answer-line.ts";
 import type { Exchange } from "./exchange.ts";
 import { PacedText } from "./paced-text.ts";
-import { CUT_SHORT, httpStatusOf, statusOf, tooLarge } from "./refusals.ts";
+import { CUT_SHORT, errorLine, httpStatusOf, statusOf, tooLarge } from "./refusals.ts";
 import { messageOf } from "./request-text.ts";
+import type { Terms } from "./terms.ts";
 import { ValueSplitter } from "./value-splitter.ts";
 
 /** Without a request these are not asked anything; for the others nothing stands for the empty request. */
 const TAKES_MANY: ReadonlySet<string> = new Set([rpcs.watch.path, rpcs.leaseKeepAlive.path]);
-
-/** Text of an answer that is written at once. */
-const PART_LENGTH = 64 * 1024;
 
 export class ManyAnswers implements StreamEvents, InnerReader {
   readonly #exchange: Exchange;
@@ -28,6 +26,8 @@ export class ManyAnswers implements StreamEvents, InnerReader {
   readonly #sizeBytesMax: number;
   readonly #splitter: ValueSplitter;
   readonly #call: InnerStreamCall;
+  /** Not there yet where the service ends the call as it opens. */
+  readonly #liftTerms: (() => void) | undefined;
   #asked = 0;
   /** While a request is not complete. */
   #patience: Patience | undefined;
@@ -46,13 +46,14 @@ export class ManyAnswers implements StreamEvents, InnerReader {
   #isOver = false;
   #hasBegun = false;
 
-  constructor(exchange: Exchange, rpc: Rpc, calls: InnerCalls, sizeBytesMax: number) {
+  constructor(exchange: Exchange, rpc: Rpc, calls: InnerCalls, terms: Terms, sizeBytesMax: number) {
     this.#exchange = exchange;
     this.#rpc = rpc;
     this.#calls = calls;
     this.#sizeBytesMax = sizeBytesMax;
     this.#splitter = new ValueSplitter((sizeBytes) => exchange.seat.memory.add(sizeBytes));
     this.#call = calls.stream(exchange, rpc.path, this);
+    this.#liftTerms = terms.limitStream(exchange, this.#call);
   }
 
   data(chunk: Buffer): void {
@@ -153,15 +154,7 @@ export class ManyAnswers implements StreamEvents, InnerReader {
       // Each is let go of when it counts no more.
       answers.reverse();
       for (let answer = answers.pop(); answer !== undefined; answer = answers.pop()) {
-        let text = '{"result":';
-        for (const part of jsonOf(this.#rpc.response, answer)) {
-          if (text.length >= PART_LENGTH) {
-            yield text;
-            text = "";
-          }
-          text += part;
-        }
-        yield `${text}}\n`;
+        yield* lineOf(this.#rpc.response, answer, this.#exchange);
         // Not before: it is kept as long as its last part waits.
         this.#wait(-BUFFER_SIZE_BYTES - answer.length);
       }
@@ -188,9 +181,8 @@ export class ManyAnswers implements StreamEvents, InnerReader {
       return;
     }
     if (status !== undefined) {
-      const { code, message } = status;
-      this.#begin(httpStatusOf(code));
-      this.#exchange.write(`${JSON.stringify({ error: { code, message } })}\n`);
+      this.#begin(httpStatusOf(status.code));
+      this.#exchange.write(errorLine(status));
     } else if (!this.#hasBegun) this.#exchange.begin(200, 0);
     this.#exchange.finish();
     this.closed();
@@ -224,6 +216,7 @@ export class ManyAnswers implements StreamEvents, InnerReader {
 
   closed(): void {
     this.#isOver = true;
+    this.#liftTerms?.();
     this.#reading.cancel();
     this.#patience?.stop();
     this.#text?.stop();

@@ -15,6 +15,7 @@ import type { Exchange } from "./exchange.ts";
 import { PacedText } from "./paced-text.ts";
 import { refuse, statusOf, tooLarge } from "./refusals.ts";
 import { messageOf } from "./request-text.ts";
+import type { Terms } from "./terms.ts";
 
 /** What a client has to read of an answer in the time that it has to go on. */
 const READ_BYTES_MIN = 64 * 1024;
@@ -23,6 +24,7 @@ export class OneAnswer implements StreamEvents {
   readonly #exchange: Exchange;
   readonly #rpc: Rpc;
   readonly #calls: InnerCalls;
+  readonly #terms: Terms;
   readonly #sizeBytesMax: number;
   readonly #body: HeldBytes;
   /** Of the answer. */
@@ -32,12 +34,14 @@ export class OneAnswer implements StreamEvents {
   #patience: Patience;
   #asking: Errand | undefined;
   #call: InnerUnaryCall | undefined;
+  #liftTerms: (() => void) | undefined;
   #isOver = false;
 
-  constructor(exchange: Exchange, rpc: Rpc, calls: InnerCalls, sizeBytesMax: number) {
+  constructor(exchange: Exchange, rpc: Rpc, calls: InnerCalls, terms: Terms, sizeBytesMax: number) {
     this.#exchange = exchange;
     this.#rpc = rpc;
     this.#calls = calls;
+    this.#terms = terms;
     this.#sizeBytesMax = sizeBytesMax;
     this.#body = new HeldBytes((sizeBytes) => exchange.seat.memory.add(sizeBytes));
     this.#patience = calls.expect(
@@ -87,6 +91,7 @@ export class OneAnswer implements StreamEvents {
       if ("code" in answer) this.#fail(answer);
       else this.#reply(Buffer.concat(answer));
     });
+    this.#liftTerms = this.#terms.limitTime(this.#exchange, this.#call);
   }
 
   #reply(message: Buffer): void {
@@ -124,6 +129,7 @@ export class OneAnswer implements StreamEvents {
 
   #over(): void {
     this.#isOver = true;
+    this.#liftTerms?.();
     this.#asking?.cancel();
     this.#text?.stop();
     this.#body.clear();

@@ -35,7 +35,7 @@ export class PacedText {
         this.#done();
         return false;
       }
-      this.#exchange.write(value);
+      if (value !== "") this.#exchange.write(value);
       this.writtenBytes += value.length;
     } catch (error) {
       this.#exchange.fault(error);

@@ -23,6 +23,18 @@ export function refuse(exchange: Exchange, { code, message }: GrpcStatus): void 
   exchange.finish();
 }
 
+/** The last line of a stream that ends with an error. */
+export function errorLine({ code, message }: GrpcStatus): string {
+  return `${JSON.stringify({ error: { code, message } })}\n`;
+}
+
+/** As `refuse`, for a call with any number of answers. */
+export function refuseStream(exchange: Exchange, status: GrpcStatus): void {
+  exchange.begin(httpStatusOf(status.code));
+  exchange.write(errorLine(status));
+  exchange.finish();
+}
+
 /** What to say about a body that is no request; what else was thrown is thrown on. */
 export function statusOf(error: unknown): GrpcStatus {
   if (!(error instanceof JsonMessageError || error instanceof NoObjectError)) throw error;

@@ -4,14 +4,17 @@ import { encodeMessage, type MessageType } from "../../grpc/protobuf/message-typ
 
 /** Of objects, lists and what is in them. A request may be large; one of so many parts only keeps others waiting. */
 const VALUES_MAX = 20_000;
+/** Of a field's name. V8 keeps all names in one table, where very long ones are each compared with all of their length. */
+const NAME_LENGTH_MAX = 256;
+const REST_OF_NUMBER = /[-+.\deE]{0,64}/y;
 
 /** An empty text stands for the empty message. Throws JsonMessageError. */
 export function messageOf(type: MessageType, text: string): Buffer {
   return encodeMessage(type, messageOfJson(type, text.trim() === "" ? {} : parse(text)));
 }
 
-function parse(text: string): unknown {
-  if (!hasFewValues(text)) throw new JsonMessageError(`a request has more than ${VALUES_MAX} values`);
+function parse(given: string): unknown {
+  const text = prepared(given);
   try {
     return JSON.parse(text);
   } catch (error) {
@@ -22,14 +25,40 @@ function parse(text: string): unknown {
   }
 }
 
-function hasFewValues(text: string): boolean {
+/**
+ * The text with quotes around each number that JSON.parse would round, as it would the ids of leases. Throws
+ * JsonMessageError for what would cost too much to parse.
+ */
+function prepared(text: string): string {
+  const pieces: string[] = [];
+  let piecesEnd = 0;
   let values = 0;
-  for (let at = 0; at < text.length && values <= VALUES_MAX; at++) {
-    const character = text[at];
-    if (character === '"') at = endOfString(text, at);
-    else if (character === "," || character === "{" || character === "[") values++;
+  let numbers = 0;
+  let lastStringLength = 0;
+  for (let at = 0; at < text.length; at++) {
+    const character = text[at]!;
+    const start = at;
+    if (character === '"') {
+      at = endOfString(text, start);
+      lastStringLength = at - start - 1;
+    } else if (character === ":") {
+      if (lastStringLength > NAME_LENGTH_MAX)
+        throw new JsonMessageError(`a field's name has more than ${NAME_LENGTH_MAX} characters`);
+    } else if (character === "," || character === "{" || character === "[") values++;
+    else if (character === "-" || (character >= "0" && character <= "9")) {
+      numbers++;
+      REST_OF_NUMBER.lastIndex = start + 1;
+      at += REST_OF_NUMBER.exec(text)![0].length;
+      const number = text.slice(start, at + 1);
+      if (Math.abs(Number(number)) > Number.MAX_SAFE_INTEGER) {
+        pieces.push(text.slice(piecesEnd, start), number);
+        piecesEnd = at + 1;
+      }
+    }
+    if (values > VALUES_MAX || numbers > VALUES_MAX)
+      throw new JsonMessageError(`a request has more than ${VALUES_MAX} values`);
   }
-  return values <= VALUES_MAX;
+  return pieces.length === 0 ? text : [...pieces, text.slice(piecesEnd)].join('"');
 }
 
 /** Where the string that begins here ends. */

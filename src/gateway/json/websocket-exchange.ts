@@ -46,6 +46,9 @@ export class WebSocketExchange implements Exchange {
   readonly path: string;
   /** See `asksForWebSocket`. */
   readonly isOfPage = false;
+  /** etcd passes no such header of a WebSocket on, either. */
+  readonly requiresLeader = false;
+  readonly timeout = undefined;
   readonly token: string | undefined;
   readonly headSizeBytes: number;
   readonly seat: CallSeat;

@@ -52,6 +52,10 @@ const APPLY: ReadonlyMap<string, Apply> = new Map<string, Apply>([
   ["kmmr-request", (head, value) => void (head.requestName = value)],
   ["token", (head, value) => void (head.token = bearerOf(value))],
   ["authorization", (head, value) => void (head.token ??= bearerOf(value))],
+  // So calls in JSON name their metadata.
+  ["grpc-metadata-hasleader", (head, value) => void (head.hasLeader = value)],
+  ["grpc-metadata-token", (head, value) => void (head.token = bearerOf(value))],
+  ["grpc-metadata-authorization", (head, value) => void (head.token ??= bearerOf(value))],
 ]);
 
 /** The token in the value of an `authorization` field. */

@@ -93,18 +93,21 @@ const READ: Readonly<Record<ScalarKind, (value: unknown) => unknown>> = {
   id: (value) => wholeWithin(value, -(2n ** 63n), 2n ** 63n - 1n),
   unsignedId: (value) => wholeWithin(value, 0n, 2n ** 64n - 1n),
   bool: (value) => (typeof value === "boolean" ? value : undefined),
-  bytes: (value) => (typeof value === "string" && BASE64.test(value) ? fromBase64(value) : undefined),
+  bytes: (value) => (typeof value === "string" ? fromBase64(value) : undefined),
   string: (value) => (typeof value === "string" && value.isWellFormed() ? value : undefined),
 };
 
-/** The usual alphabet or the one of URLs, with or without padding. */
-const BASE64 = /^[A-Za-z0-9+/_-]*={0,2}$/;
+/** The usual alphabet or the one of URLs, with or without padding; Perl, Ruby and base64(1) put line ends into it. */
+const BASE64 = /^[A-Za-z0-9+/_\r\n-]*(?:=[\r\n]{0,2}){0,2}$/;
 
 function fromBase64(text: string): string | undefined {
+  if (!BASE64.test(text)) return undefined;
+  let length = text.length;
+  for (const filler of "=\r\n") {
+    for (let at = text.indexOf(filler); at >= 0; at = text.indexOf(filler, at + 1)) length--;
+  }
   // One character more than whole groups stands for no byte.
-  return text.replace(/=+$/, "").length % 4 === 1
-    ? undefined
-    : Buffer.from(text, "base64").toString("latin1");
+  return length % 4 === 1 ? undefined : Buffer.from(text, "base64").toString("latin1");
 }
 
 function numberWithin(value: unknown, least: bigint, most: bigint): number | undefined {
@@ -113,11 +116,25 @@ function numberWithin(value: unknown, least: bigint, most: bigint): number | und
 }
 
 function wholeWithin(value: unknown, least: bigint, most: bigint): bigint | undefined {
-  let whole: bigint;
-  if (typeof value === "number" && Number.isInteger(value)) whole = BigInt(value);
-  else if (typeof value === "string" && /^-?\d{1,20}$/.test(value)) whole = BigInt(value);
-  else return undefined;
-  return whole >= least && whole <= most ? whole : undefined;
+  let whole: bigint | undefined;
+  if (typeof value === "string") whole = wholeOf(value);
+  // A larger one may have been rounded: it has to come as a text.
+  else if (Number.isSafeInteger(value)) whole = BigInt(value as number);
+  return whole !== undefined && whole >= least && whole <= most ? whole : undefined;
+}
+
+/** As long as 64 bits need, and some more. Lua writes large numbers with an exponent. */
+const NUMBER = /^(-?\d{1,20})(?:\.(\d{1,20}))?(?:[eE]([+-]?\d{1,2}))?$/;
+
+/** The number that a text names, if that is a whole one. */
+function wholeOf(text: string): bigint | undefined {
+  const [, before, behind = "", exponent = "0"] = NUMBER.exec(text) ?? [];
+  if (before === undefined) return undefined;
+  const digits = BigInt(before + behind);
+  const shift = BigInt(Number(exponent) - behind.length);
+  if (shift >= 0n) return digits * 10n ** shift;
+  const divisor = 10n ** -shift;
+  return digits % divisor === 0n ? digits / divisor : undefined;
 }
 
 const SHOWN_LENGTH_MAX = 100;

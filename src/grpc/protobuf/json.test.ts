@@ -67,7 +67,8 @@ test("names, numbers and bytes are taken in all the forms that protobuf knows", 
   assert.deepEqual(read({ choice: "SEVEN", nothing: 1, text: null, __proto__: 5 }), {});
   for (const wrong of [
     { number: 1.5 },
-    { number: "1e3" },
+    { number: "1e-3" },
+    { id: 2 ** 60 },
     { wide: -1 },
     { small: 2 ** 31 },
     { text: 1 },
@@ -76,4 +77,11 @@ test("names, numbers and bytes are taken in all the forms that protobuf knows", 
     assert.throws(() => read(wrong), JsonMessageError, JSON.stringify(wrong));
   for (const wrong of [{ is_flag: "true" }, { some_bytes: "a" }, { inner: 1 }, { inner: [] }, 5, null, []])
     assert.throws(() => read(wrong), JsonMessageError, JSON.stringify(wrong));
+});
+
+test("base64 may have line ends", () => {
+  const bytesOf = (text: string) => messageOfJson(everything, { some_bytes: text }).some_bytes;
+  assert.deepEqual(["Zm9v\n", "Zm9v\r\nYg==\r\n", "Zm9vYg=\n=\n"].map(bytesOf), ["foo", "foob", "foob"]);
+  for (const wrong of ["Zm9vY\n", "Zm9v Yg==", "Yg==\nYg=="])
+    assert.throws(() => bytesOf(wrong), JsonMessageError);
 });

@@ -24,16 +24,16 @@ export interface DispatcherOptions {
 
 export class Dispatcher {
   readonly leaderStreams: LeaderStreams;
+  readonly leaderMissing: DispatcherOptions["leaderMissing"];
   readonly versions = new ClientVersions();
   readonly #context: CallContext;
   readonly #methods = new Map<string, Method>();
   readonly #services = new Set<string>();
-  readonly #leaderMissing: () => GrpcStatus | undefined;
 
   constructor(options: DispatcherOptions) {
     this.#context = options.context;
     this.leaderStreams = new LeaderStreams(options.context.turns);
-    this.#leaderMissing = options.leaderMissing;
+    this.leaderMissing = options.leaderMissing;
     for (const method of options.methods) {
       this.#methods.set(method.path, method);
       this.#services.add(method.stats.service);
@@ -77,7 +77,7 @@ export class Dispatcher {
     this.versions.count(method.kind, head.apiVersion);
     const requireLeader = head.hasLeader === "true";
     if (requireLeader) {
-      const missing = this.#leaderMissing();
+      const missing = this.leaderMissing();
       if (missing !== undefined) {
         method.stats.started++;
         method.stats.end(missing.code, 0);

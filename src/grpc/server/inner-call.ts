@@ -70,6 +70,11 @@ export class InnerCalls {
     return new Patience(deadlines, progressTimeoutMs, progress, growthMin, end);
   }
 
+  /** Calls `end` when so much time is over, unless it is stopped before. */
+  after(timeoutMs: number, end: () => void): Patience {
+    return new Patience(this.#context.deadlines, timeoutMs, () => 0, 1, end);
+  }
+
   isStream(path: string): boolean {
     return this.#methods.get(path)?.kind === "stream";
   }
