@@ -12,7 +12,7 @@ import { runProgram } from "../clients/client.ts";
 import type { Cluster, ClusterMember } from "../clusters/cluster.ts";
 import { logTail, spawnLogged, stopChild } from "../clusters/processes.ts";
 import { STOP_PATIENCE_MS } from "../kubernetes/control-plane.ts";
-import { eventually } from "../kubernetes/steps.ts";
+import { eventually } from "../kubernetes/eventually.ts";
 
 /** In the order of their masters, whose parties are m1 to m4. */
 export const SITES = ["west", "east", "south", "north"] as const;

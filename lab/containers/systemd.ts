@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join, resolve } from "node:path";
-import { eventually } from "../kubernetes/steps.ts";
+import { eventually } from "../kubernetes/eventually.ts";
 import type { Podman } from "./podman.ts";
 
 const SYSTEMD = "/lib/systemd/systemd";

@@ -137,7 +137,7 @@ async function main(): Promise<number> {
           console.log(`FAILED           the trouble: ${error}`);
         });
   try {
-    const scenario = new Scenario(plane);
+    const scenario = new Scenario(plane, store);
     for (const step of steps) {
       const outcome = await runStep(step, scenario);
       printOutcome(outcome);

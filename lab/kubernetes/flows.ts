@@ -7,9 +7,8 @@ import assert from "node:assert/strict";
 import { Command, Option } from "commander";
 import type { Cluster } from "../clusters/cluster.ts";
 import { Api } from "./api.ts";
-import { APISERVER_OPTIONS, type Flows, type Stage } from "./flow.ts";
+import { APISERVER_OPTIONS, type Flows, runFlow, type Shared } from "./flow.ts";
 import { startNodes } from "./kwok.ts";
-import { core } from "./objects.ts";
 import { atLeast, failure, inSession, type Session, storeOption } from "./session.ts";
 import { startReady } from "./steps.ts";
 import { type ErrorCounts, kindsBetween, storageErrors } from "./storage-errors.ts";
@@ -32,20 +31,14 @@ const options = new Command("conformance:flows")
   .parse()
   .opts<{ store: Cluster["name"][]; trouble: string[]; masters: number; keep: boolean }>();
 
-let namespaces = 0;
-
 /** Runs them all at once; gives how many failed. */
-async function runFlows(flows: Flows, shared: Omit<Stage, "namespace" | "path">): Promise<number> {
+async function runFlows(flows: Flows, shared: Shared): Promise<number> {
   let failed = 0;
   const running = Object.entries(flows).map(async ([name, flow]) => {
-    const namespace = `flow-${++namespaces}`;
-    const path: Stage["path"] = (resource, group) =>
-      `${group === undefined ? "/api/v1" : `/apis/${group}`}/namespaces/${namespace}/${resource}`;
     const startedMs = performance.now();
     const line = () => `${((performance.now() - startedMs) / 1000).toFixed(1).padStart(6)} s  ${name}`;
     try {
-      await shared.apis[0].apply("/api/v1/namespaces", core("Namespace", namespace));
-      await flow({ ...shared, namespace, path });
+      await runFlow(flow, shared);
       console.log(`ok     ${line()}`);
     } catch (error) {
       failed += 1;

@@ -7,7 +7,7 @@ import { parse } from "yaml";
 import { logTail, spawnBound, spawnLogged } from "../clusters/processes.ts";
 import type { NetworkHost } from "../experiments/network.ts";
 import type { Json } from "./api.ts";
-import { eventually } from "./steps.ts";
+import { eventually } from "./eventually.ts";
 
 /** So long that no slow machine fails by it. */
 export const PATIENCE_SECONDS = 180;

@@ -17,8 +17,8 @@ import {
 import { temporaryFolder } from "../clusters/processes.ts";
 import { enterOwnNetwork, missingForNetwork, Network } from "../experiments/network.ts";
 import type { Json } from "./api.ts";
+import { eventually } from "./eventually.ts";
 import { KubeadmHost, NoHostError, PATIENCE_SECONDS } from "./kubeadm-host.ts";
-import { eventually } from "./steps.ts";
 
 const LINK_MBIT = 10_000;
 const POLL_MS = 1_000;

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { buildGoProgram, KubernetesBuildError, kubernetesFolder } from "../../scripts/build-kubernetes.ts";
 import type { Api, Json } from "./api.ts";
 import type { ControlPlane } from "./control-plane.ts";
+import { eventually } from "./eventually.ts";
 import { core } from "./objects.ts";
-import { eventually } from "./steps.ts";
 
 const VERSION = "v0.8.0";
 /** Of its module, as in a go.sum. */

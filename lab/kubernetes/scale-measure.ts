@@ -1,34 +1,29 @@
 /** Fills a control plane through its API, and measures it. */
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
-import { Histogram } from "../bench/histogram.ts";
 import { usageOf } from "../bench/process-usage.ts";
 import { Api } from "./api.ts";
+import { eventually } from "./eventually.ts";
 import { startNodes } from "./kwok.ts";
-import { core, deployment } from "./objects.ts";
-import { applyObjects, BULK, copyObjects, inParallel } from "./scale-fill.ts";
+import { deployment } from "./objects.ts";
+import { applyObjects, BULK, copyObjects } from "./scale-fill.ts";
+import { type Load, measureVerbs } from "./scale-verbs.ts";
 import type { Session } from "./session.ts";
-import { eventually, startReady } from "./steps.ts";
+import { startReady } from "./steps.ts";
 
 /** As the options of scale.ts say. */
-export interface Sizes {
+export interface Sizes extends Load {
   readonly nodes: number;
   readonly pods: number;
   readonly objects: number;
   readonly applied: number;
   readonly megabytes: number;
-  readonly requests: number;
-  readonly clients: number;
 }
 
 /** By their names, which end with the unit. Less is better. */
 export type Figures = Map<string, number>;
 
-const PROBES = "/api/v1/namespaces/default/secrets";
 const DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments";
 const PODS_PER_DEPLOYMENT = 100;
-/** Latency is measured in so many parts: how far their p99 are apart shows what is chance. */
-const ROUNDS = 6;
 /** kubectl's. */
 const PAGE = 500;
 const PATIENCE_SECONDS = 1_800;
@@ -58,34 +53,9 @@ async function listAll(api: Api, collection: string, expected: number): Promise<
   assert.equal(count, expected, `${collection} has ${count} objects, not ${expected}`);
 }
 
-/** Each client takes one object of 1 KB after the other through all verbs. Nothing is asked twice. */
-async function latencies(
-  apis: readonly Api[],
-  { requests, clients }: Sizes,
-): Promise<Map<string, Histogram>> {
-  const byVerb = new Map<string, Histogram>();
-  await inParallel(requests, clients, async (number) => {
-    const ask = async (verb: string, method: string, path: string, body?: object) => {
-      if (!byVerb.has(verb)) byVerb.set(verb, new Histogram());
-      const startedMs = performance.now();
-      await apis[number % apis.length]!.once(method, path, body);
-      byVerb.get(verb)!.record(performance.now() - startedMs);
-    };
-    const name = `probe-${number}`;
-    const path = `${PROBES}/${name}`;
-    const probe = () => core("Secret", name, { data: { value: randomBytes(1_000).toString("base64") } });
-    await ask("create", "POST", PROBES, probe());
-    await ask("get", "GET", path);
-    await ask("update", "PUT", path, probe());
-    await ask("patch", "PATCH", `${path}?fieldManager=lab&force=true`, probe());
-    await ask("list", "GET", PROBES);
-    await ask("delete", "DELETE", path);
-  });
-  return byVerb;
-}
-
 /** Prints each figure as it comes. Rejects when an object is missing, or a measured request fails. */
-export async function measure({ plane, store, kwok }: Session, sizes: Sizes): Promise<Figures> {
+export async function measure(session: Session, sizes: Sizes): Promise<Figures> {
+  const { plane, store, kwok } = session;
   const figures: Figures = new Map();
   const note = (name: string, value: number, remark = "") => {
     figures.set(name, value);
@@ -114,29 +84,7 @@ export async function measure({ plane, store, kwok }: Session, sizes: Sizes): Pr
     await copyObjects(first, store, applied, sizes.objects);
     for (const api of apis) await answers(api, `${BULK}?labelSelector=nothing`);
   });
-  const oneRound = () => latencies(apis, { ...sizes, requests: Math.ceil(sizes.requests / ROUNDS) });
-  // So that connections are open, and nobody is still busy with the filling.
-  await oneRound();
-  const processes = {
-    members: store.members.map(({ pid }) => pid!),
-    apiservers: plane.apiServers.map((server) => server.process.pid!),
-  };
-  const cpuMs = (pids: readonly number[]) => pids.reduce((sum, pid) => sum + usageOf(pid).cpuMs, 0);
-  const before = Object.values(processes).map(cpuMs);
-  const startedMs = performance.now();
-  const rounds: Map<string, Histogram>[] = [];
-  while (rounds.length < ROUNDS) rounds.push(await oneRound());
-  for (const verb of rounds[0]!.keys()) {
-    const all = new Histogram();
-    for (const round of rounds) all.merge(round.get(verb)!);
-    const tailsMs = rounds.map((round) => round.get(verb)!.quantileMs(0.99).toFixed(0));
-    note(`${verb} p50, ms`, all.quantileMs(0.5));
-    note(`${verb} p99, ms`, all.quantileMs(0.99), ` (in its parts: ${tailsMs.join(", ")})`);
-  }
-  for (const [i, [name, pids]] of Object.entries(processes).entries()) {
-    const share = (cpuMs(pids) - before[i]!) / (performance.now() - startedMs);
-    note(`meanwhile all ${name} take of a processor, %`, 100 * share);
-  }
+  await measureVerbs(session, apis, sizes, note);
   const list = async (from: string) => {
     await timed(`list of pods from the ${from}`, () => listAll(last, "/api/v1/pods", sizes.pods));
     await timed(`list of objects from the ${from}`, () => listAll(last, BULK, sizes.objects));

@@ -5,6 +5,7 @@
 import { Command } from "commander";
 import type { Cluster } from "../clusters/cluster.ts";
 import { type Figures, measure, type Sizes } from "./scale-measure.ts";
+import { WITH_PRECEDENCE } from "./scale-verbs.ts";
 import { atLeast, failure, inSession, storeOption } from "./session.ts";
 
 const options = new Command("conformance:scale")
@@ -42,7 +43,9 @@ async function main(): Promise<number> {
   );
   for (const [name, value] of kmmr)
     console.log(`| ${name} | ${value.toFixed(1)} | ${etcd.get(name)!.toFixed(1)} |`);
-  const slower = [...kmmr].filter(([name, value]) => name.includes("p99") && value > etcd.get(name)!);
+  // Precedence only shows where a difference comes from: nobody runs a store so.
+  const judged = [...kmmr].filter(([name]) => name.includes("p99") && !name.startsWith(WITH_PRECEDENCE));
+  const slower = judged.filter(([name, value]) => value > etcd.get(name)!);
   console.log(`\np99 above etcd's: ${slower.map(([name]) => name.split(" ")[0]).join(", ") || "none"}`);
   return slower.length === 0 ? 0 : 3;
 }

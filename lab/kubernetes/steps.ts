@@ -5,8 +5,13 @@
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import type { Cluster } from "../clusters/cluster.ts";
 import { stopChild } from "../clusters/processes.ts";
+import { Api } from "./api.ts";
 import { type ApiServer, type ControlPlane, KubernetesError, STOP_PATIENCE_MS } from "./control-plane.ts";
+import { eventually } from "./eventually.ts";
+import { type Flow, runFlow, SECRETS_FROM_STORE } from "./flow.ts";
+import { compactedByApiServers, lastFlows, storageFlows } from "./storage-flows.ts";
 
 /** Kubernetes objects as kubectl prints them, as far as the steps look. */
 interface KubernetesObject {
@@ -29,13 +34,22 @@ interface KubernetesList {
 }
 
 const namespace = "first-contact";
-const POLL_MS = 500;
+/** An apiserver compacts what is as old as the interval: no step reads so far back. */
+const APISERVER_OPTIONS = [SECRETS_FROM_STORE, "--etcd-compaction-interval=30s"];
 
 /** What the steps share. */
 export class Scenario {
   readonly plane: ControlPlane;
-  constructor(plane: ControlPlane) {
+  readonly store: Cluster;
+  constructor(plane: ControlPlane, store: Cluster) {
     this.plane = plane;
+    this.store = store;
+  }
+
+  /** Through the apiservers of the first three masters. */
+  run(flow: Flow): Promise<void> {
+    const apis = [1, 2, 3].map((number) => new Api(this.server(number))) as [Api, Api, Api];
+    return runFlow(flow, { plane: this.plane, store: this.store, apis, schedulers: [] });
   }
 
   /** The apiserver of master 1 to n; with fewer masters they are taken in turn. */
@@ -58,27 +72,6 @@ export class Scenario {
   apply(number: number, objects: readonly object[]): Promise<string> {
     const list = { apiVersion: "v1", kind: "List", items: objects };
     return this.kubectl(number, ["create", "-f", "-"], JSON.stringify(list));
-  }
-}
-
-/** Asks until the answer is not undefined. @throws KubernetesError with the last reason when time is up */
-export async function eventually<T>(
-  what: string,
-  seconds: number,
-  ask: () => Promise<T | undefined>,
-  pollMs: number = POLL_MS,
-): Promise<T> {
-  const deadline = Date.now() + seconds * 1000;
-  let last = "not yet";
-  for (;;) {
-    try {
-      const answer = await ask();
-      if (answer !== undefined) return answer;
-    } catch (error) {
-      last = error instanceof Error ? error.message : String(error);
-    }
-    if (Date.now() > deadline) throw new KubernetesError(`${what}: not within ${seconds} s; ${last}`);
-    await new Promise((resolve) => setTimeout(resolve, pollMs));
   }
 }
 
@@ -345,7 +338,7 @@ export const steps: readonly Step[] = [
   step("kubeadm accepts the store as its external etcd", async ({ plane }) => {
     assert.deepEqual(await plane.preflightFindings(), []);
   }),
-  step("every kube-apiserver is ready", ({ plane }) => startReady(plane), true),
+  step("every kube-apiserver is ready", ({ plane }) => startReady(plane, APISERVER_OPTIONS), true),
   step("controller-manager and scheduler lead", controllersLead, true),
   step(
     "a namespace made through master 1 is there through master 2",
@@ -374,6 +367,11 @@ export const steps: readonly Step[] = [
   step("the `kubernetes` endpoint slice lists every kube-apiserver", (scenario) =>
     endpointsAre(scenario, 60).then(() => {}),
   ),
+  ...Object.entries({
+    ...storageFlows(),
+    "the kube-apiservers compact the store by themselves": compactedByApiServers,
+    ...lastFlows,
+  }).map(([name, flow]) => step(name, (scenario) => scenario.run(flow))),
   step("the last master's host dies, the others write and read on", masterDies),
   step("the dead master leaves the `kubernetes` endpoint slice", deadMasterLeaves),
   step("deleting: pods are collected, kind and namespace go", everythingGoes),

@@ -141,6 +141,17 @@ async function goneAfterCompaction({ apis: [a, b, c], path, store }: Stage): Pro
   assert.equal(nameOf(await firstAfter(revision)), "d");
 }
 
+/** For apiservers that compact every half minute or more often, and before anybody else has compacted. */
+export async function compactedByApiServers({ store }: Stage): Promise<void> {
+  const client = new EtcdClient(store.members[0]!.clientUrl, readTlsFiles(store.tls ?? {}), 15_000);
+  await until("the first revisions are gone", () =>
+    client.call(rpcs.range, { key: "any", revision: 2 }).then(
+      () => false,
+      (error: Error) => /has been compacted/.test(error.message),
+    ),
+  ).finally(() => client.close());
+}
+
 /** Whether this Kubernetes asks for RangeStream. */
 export function readsByStream(): boolean {
   return Number(kubernetesVersion().split(".")[1]) >= 37;

@@ -114,8 +114,10 @@ export class Checks {
   }
 
   #notInMixin(name: string): void {
-    if (this.#etcd.alerts.length > 0 && !NOT_IN_EVERY_MIXIN.has(name))
-      this.report(`nothing in etcd's mixin matches ${name}`, false);
+    if (this.#etcd.alerts.length === 0) return;
+    if (NOT_IN_EVERY_MIXIN.has(name))
+      say("--", `not tried, for this version of etcd's mixin has none: ${name}`);
+    else this.report(`nothing in etcd's mixin matches ${name}`, false);
   }
 
   #named(names: readonly string[]): Query[] {
