@@ -8,7 +8,7 @@ import { join, resolve } from "node:path";
 import protobuf from "protobufjs";
 
 /** Fields of 64 bits with these names are ids, of which every bit counts: bigint. All others count something: number. */
-const IDS = new Set(["ID", "lease", "cluster_id", "member_id", "memberID", "targetID", "leader"]);
+const IDS = new Set(["ID", "lease", "cluster_id", "member_id", "memberID", "targetID", "leader", "watch_id"]);
 
 /** Strings, but the store has them as bytes already, or the door has to see whether they are UTF-8. */
 const AS_BYTES = new Set(["User.roles", "HealthCheckRequest.service"]);

@@ -38,5 +38,5 @@ export function watchFrame(key: string): Buffer {
 }
 
 export function cancelFrame(id: number): Buffer {
-  return encodeFrame(rpcs.watch.request, { cancel_request: { watch_id: id } });
+  return encodeFrame(rpcs.watch.request, { cancel_request: { watch_id: BigInt(id) } });
 }

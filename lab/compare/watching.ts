@@ -290,7 +290,7 @@ export class StreamPair {
 
   async #askProgress(side: StreamSide, head: number): Promise<void> {
     const wanted = (message: Message): boolean =>
-      message.watch_id === -1 && message.created !== true && message.canceled !== true;
+      message.watch_id === -1n && message.created !== true && message.canceled !== true;
     for (let waitedMs = 0; waitedMs < WAIT_MS; waitedMs += PROGRESS_RETRY_MS) {
       const answer = side.wait(wanted, PROGRESS_RETRY_MS);
       side.send({ progress_request: {} });

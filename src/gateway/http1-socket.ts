@@ -29,6 +29,7 @@ export class Http1Socket extends Duplex {
   /** Nothing comes behind the chunk. */
   #hasEnded = false;
   #isWanted = false;
+  #isEnding = false;
   #isHandingOver = false;
 
   /**
@@ -72,10 +73,18 @@ export class Http1Socket extends Duplex {
   /** Calls this once, when the message closes or the connection does: behind an upgrade Node tells no response that waits. */
   whenOver(message: IncomingMessage | ServerResponse, over: () => void): void {
     const closed = (): void => {
-      if (this.#whenClosed.delete(closed)) over();
+      if (!this.#whenClosed.delete(closed)) return;
+      over();
+      if (this.#isEnding) this.endWhenIdle();
     };
     this.#whenClosed.add(closed);
     message.on("close", closed);
+  }
+
+  /** Ends the connection once no request on it waits for its answer. Node's server does that only where it listens itself. */
+  endWhenIdle(): void {
+    this.#isEnding = true;
+    if (this.#whenClosed.size === 0) this.end(() => this.destroy());
   }
 
   /** Does this in the connection's turn, unless it has ended by then. */

@@ -69,6 +69,7 @@ export class Listener {
   /** The newest yields: who cannot be told from a flood keeps what it had before. */
   readonly #places = new Places("newest");
   readonly #connections = new Set<Http2Connection>();
+  readonly #http1Sockets = new Set<Http1Socket>();
   readonly #seats = new WeakMap<net.Socket, CallSeat>();
   /** HTTP/2 connections that have not been greeted yet, with what ends their count; undefined while none is kept waiting. */
   #held: Map<net.Socket, () => void> | undefined;
@@ -126,7 +127,7 @@ export class Listener {
     // Who is in its handshake now would miss the word to go away, and lose its requests at the end.
     this.hold(true);
     for (const connection of this.#connections) connection.goAway();
-    this.#http1.closeIdleConnections();
+    for (const socket of this.#http1Sockets) socket.endWhenIdle();
     const timer = setInterval(() => {
       if (isAnswering()) return;
       for (const socket of this.#sockets) socket.destroy();
@@ -223,6 +224,7 @@ export class Listener {
     const { lane, memory } = this.#seatOf(socket);
     const count = (sizeBytes: number): void => memory.add(sizeBytes);
     const paced = new Http1Socket(socket, this.#options.turns, lane, this.#options.onFault, count);
+    this.#http1Sockets.add(paced.once("close", () => this.#http1Sockets.delete(paced)));
     this.#http1.emit("connection", paced);
     countUnread(paced, count);
   }

@@ -61,7 +61,10 @@ for (const [protocol, connect] of Object.entries(PROTOCOLS)) {
     // Who has given up leaves the queue.
     while ((await client.unary(`${KV}/Range`, { key: "l", range_end: "m" })).count !== "1");
     assert.equal(lastLineOf((await post("watch", WATCH_A, soon))[1]).error.code, 4);
-    assert.equal((await post("kv/put", '{"key":"YQ=="}', { "grpc-timeout": "0S" }))[0], 504);
+    for (const timeout of ["1n", "-1S"])
+      assert.equal((await post("kv/put", '{"key":"YQ=="}', { "grpc-timeout": timeout }))[0], 504, timeout);
+    for (const timeout of ["0S", "", "+5S", "5000000000n", "9999999999999999999H"])
+      assert.equal((await post("kv/put", '{"key":"Yg=="}', { "grpc-timeout": timeout }))[0], 200, timeout);
     assert.deepEqual(await post("kv/put", '{"key":"YQ=="}', { "grpc-timeout": "soon" }), [
       400,
       '{"code":3,"message":"invalid grpc-timeout: soon"}',
@@ -93,6 +96,42 @@ test("the id of a lease may come as a number, and names no other lease", async (
   );
   assert.equal((await post("lease/revoke", '{"ID":7587869753191549702}'))[0], 404);
   assert.equal((await post("kv/range", '{"key":"YQ==","limit":9223372036854775807}'))[0], 200);
+});
+
+test("a watcher keeps all bits of its id", async (context) => {
+  const { port } = await startGateway(context);
+  const create = '{"create_request":{"key":"YQ==","watch_id":9007199254740993}}';
+  const [, text] = await PROTOCOLS["HTTP/1.1"]!(context, port)("watch", create, { "grpc-timeout": "1S" });
+  assert.match(text, /"watch_id":"9007199254740993","created":true/);
+});
+
+test("HEAD gets no body, for which a client of HTTP/2 would end its connection", async (context) => {
+  const { port } = await startGateway(context);
+  const session = http2.connect(`http://127.0.0.1:${port}`);
+  context.after(() => session.destroy());
+  for (let i = 0; i < 2; i++) {
+    const stream = session.request({ ":method": "HEAD", ":path": "/v3/kv/range" });
+    assert.equal((await once(stream, "response"))[0][":status"], 501);
+    assert.deepEqual(await stream.toArray(), []);
+  }
+});
+
+test("a master that stops closes a connection by HTTP/1.1 as soon as that has its answers", async (context) => {
+  const { port, gateway } = await startGateway(context);
+  const [idle, busy] = [net.connect(port, "127.0.0.1"), net.connect(port, "127.0.0.1")];
+  idle.write("GET /version HTTP/1.1\r\nHost: x\r\n\r\n");
+  busy.write(
+    "GET /version HTTP/1.1\r\nHost: x\r\n\r\nPOST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 14\r\n\r\n{",
+  );
+  let answers = "";
+  busy.setEncoding("latin1").on("data", (part: string) => (answers += part));
+  await Promise.all([once(idle, "data"), once(busy, "data")]);
+  // With a grace time that never ends.
+  const closed = gateway.close(() => true);
+  await once(idle.resume(), "close");
+  busy.write('"key":"YQ=="}');
+  await Promise.all([once(busy, "close"), closed]);
+  assert.match(answers, /"revision":"2"/);
 });
 
 /** The whole chunks of an answer by HTTP/1.1, as far as it has come. */

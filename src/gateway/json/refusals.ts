@@ -19,7 +19,7 @@ export function httpStatusOf(code: GrpcCode): number {
 export function refuse(exchange: Exchange, { code, message }: GrpcStatus): void {
   const text = JSON.stringify({ code, message });
   exchange.begin(httpStatusOf(code), Buffer.byteLength(text));
-  exchange.write(text);
+  if (exchange.method !== "HEAD") exchange.write(text);
   exchange.finish();
 }
 

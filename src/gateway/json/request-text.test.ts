@@ -5,6 +5,7 @@ import { JsonMessageError } from "../../grpc/protobuf/json-reader.ts";
 import { decodeMessage } from "../../grpc/protobuf/message-type.ts";
 import { rpcs } from "../messages/etcd-api.ts";
 import { messageOf } from "./request-text.ts";
+import { ROUTES } from "./routes.ts";
 
 const { request } = rpcs.put;
 const read = (text: string) => decodeMessage(request, messageOf(request, text));
@@ -14,10 +15,19 @@ test("no digit of a number is lost, however it is written", () => {
   const ids = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
   fc.assert(fc.property(ids, (id) => leaseOf(`${id}`) === id && leaseOf(`"${id}"`) === id));
   assert.equal(leaseOf("9007199254740993"), 9007199254740993n);
-  assert.equal(leaseOf("7.587869753191549701e+18"), 7587869753191549701n);
+  assert.equal(leaseOf("7.587869753191549701e+018"), 7587869753191549701n);
   assert.deepEqual(['"1e1"', '"1.0"', "-2E2", '"1200e-2"'].map(leaseOf), [10n, 1n, -200n, 12n]);
   for (const wrong of ["9223372036854775808", "9007199254740993.5", "1e400", "9".repeat(1000), '"1."', '""'])
     assert.throws(() => leaseOf(wrong), JsonMessageError, wrong);
+});
+
+test("a large number is no key, no name and no value of an enum", () => {
+  assert.throws(() => read('{"key":12345678901234567890}'), /bytes field key: 12345678901234567890$/);
+  assert.throws(
+    () => messageOf(ROUTES.get("/v3/auth/role/add")!.request, '{"name":1e30}'),
+    /string field name: 1e30$/,
+  );
+  assert.throws(() => messageOf(rpcs.range.request, '{"sort_order":1e30}'), /field sort_order: 1e30$/);
 });
 
 test("digits in a text stay as they are, beside any JSON in a field that is not known", () => {

@@ -1,5 +1,5 @@
 /** The bytes of a request by the text that stands for it. */
-import { JsonMessageError, messageOfJson } from "../../grpc/protobuf/json-reader.ts";
+import { EXACT_NUMBER, JsonMessageError, messageOfJson } from "../../grpc/protobuf/json-reader.ts";
 import { encodeMessage, type MessageType } from "../../grpc/protobuf/message-type.ts";
 
 /** Of objects, lists and what is in them. A request may be large; one of so many parts only keeps others waiting. */
@@ -7,6 +7,7 @@ const VALUES_MAX = 20_000;
 /** Of a field's name. V8 keeps all names in one table, where very long ones are each compared with all of their length. */
 const NAME_LENGTH_MAX = 256;
 const REST_OF_NUMBER = /[-+.\deE]{0,64}/y;
+const EXACT_NUMBER_OPENS = JSON.stringify(EXACT_NUMBER).slice(0, -1);
 
 /** An empty text stands for the empty message. Throws JsonMessageError. */
 export function messageOf(type: MessageType, text: string): Buffer {
@@ -26,7 +27,7 @@ function parse(given: string): unknown {
 }
 
 /**
- * The text with quotes around each number that JSON.parse would round, as it would the ids of leases. Throws
+ * The text with an EXACT_NUMBER for each one that JSON.parse would round, as it would the ids of leases. Throws
  * JsonMessageError for what would cost too much to parse.
  */
 function prepared(text: string): string {
@@ -51,14 +52,14 @@ function prepared(text: string): string {
       at += REST_OF_NUMBER.exec(text)![0].length;
       const number = text.slice(start, at + 1);
       if (Math.abs(Number(number)) > Number.MAX_SAFE_INTEGER) {
-        pieces.push(text.slice(piecesEnd, start), number);
+        pieces.push(text.slice(piecesEnd, start), `${EXACT_NUMBER_OPENS}${number}"`);
         piecesEnd = at + 1;
       }
     }
     if (values > VALUES_MAX || numbers > VALUES_MAX)
       throw new JsonMessageError(`a request has more than ${VALUES_MAX} values`);
   }
-  return pieces.length === 0 ? text : [...pieces, text.slice(piecesEnd)].join('"');
+  return pieces.length === 0 ? text : [...pieces, text.slice(piecesEnd)].join("");
 }
 
 /** Where the string that begins here ends. */

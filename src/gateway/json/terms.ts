@@ -1,5 +1,5 @@
 /** What the headers of a call in JSON ask beside it: that there is a leader, and how long it may take. */
-import { parseTimeoutMs } from "../../grpc/server/deadline.ts";
+import { TIMEOUT_MIN_MS, UNIT_MS } from "../../grpc/server/deadline.ts";
 import type { Dispatcher } from "../../grpc/server/dispatcher.ts";
 import type { InnerCalls, InnerStreamCall, InnerUnaryCall } from "../../grpc/server/inner-call.ts";
 import { DEADLINE_EXCEEDED, GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
@@ -7,6 +7,14 @@ import type { Exchange } from "./exchange.ts";
 
 /** Of calls by gRPC, with which these share it. */
 export type LeaderGuard = Pick<Dispatcher, "leaderMissing" | "leaderStreams">;
+
+/** NaN for a text that is no timeout. etcd's gateway takes more forms than gRPC does, and 0 for none. */
+function timeoutMsOf({ timeout = "" }: Exchange): number | undefined {
+  if (timeout === "") return undefined;
+  const [, number, unit = ""] = /^([+-]?\d{1,19})(.)$/.exec(timeout) ?? [];
+  const timeoutMs = Number(number) * (UNIT_MS[unit] ?? Number.NaN);
+  return timeoutMs === 0 ? undefined : timeoutMs;
+}
 
 export class Terms {
   readonly #calls: InnerCalls;
@@ -18,20 +26,19 @@ export class Terms {
   }
 
   /** Why the call is not made at all, if it is not. */
-  refusalOf({ timeout, requiresLeader }: Exchange): GrpcStatus | undefined {
-    if (timeout !== undefined) {
-      const timeoutMs = parseTimeoutMs(timeout);
-      if (timeoutMs === undefined)
-        return { code: GrpcCode.invalidArgument, message: `invalid grpc-timeout: ${timeout}` };
-      if (timeoutMs === 0) return DEADLINE_EXCEEDED;
-    }
-    return requiresLeader ? this.#guard.leaderMissing() : undefined;
+  refusalOf(exchange: Exchange): GrpcStatus | undefined {
+    const timeoutMs = timeoutMsOf(exchange) ?? Number.POSITIVE_INFINITY;
+    if (Number.isNaN(timeoutMs))
+      return { code: GrpcCode.invalidArgument, message: `invalid grpc-timeout: ${exchange.timeout}` };
+    if (timeoutMs < TIMEOUT_MIN_MS) return DEADLINE_EXCEEDED;
+    return exchange.requiresLeader ? this.#guard.leaderMissing() : undefined;
   }
 
   /** Ends a call that was not refused when its time is over. Gives what is to be called when it is over otherwise. */
-  limitTime({ timeout }: Exchange, call: InnerUnaryCall | InnerStreamCall): (() => void) | undefined {
-    if (timeout === undefined || call.finished) return undefined;
-    const deadline = this.#calls.after(parseTimeoutMs(timeout)!, () => call.fail(DEADLINE_EXCEEDED));
+  limitTime(exchange: Exchange, call: InnerUnaryCall | InnerStreamCall): (() => void) | undefined {
+    const timeoutMs = timeoutMsOf(exchange);
+    if (timeoutMs === undefined || call.finished) return undefined;
+    const deadline = this.#calls.after(timeoutMs, () => call.fail(DEADLINE_EXCEEDED));
     return () => deadline.stop();
   }
 

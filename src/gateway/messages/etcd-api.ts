@@ -135,11 +135,11 @@ export const watchCreateRequest = messageType("WatchCreateRequest", {
   progress_notify: [4, "bool"],
   filters: [5, ["NOPUT", "NODELETE"], "repeated"],
   prev_kv: [6, "bool"],
-  watch_id: [7, "int64"],
+  watch_id: [7, "id"],
   fragment: [8, "bool"],
 });
 
-const watchCancelRequest = messageType("WatchCancelRequest", { watch_id: [1, "int64"] });
+const watchCancelRequest = messageType("WatchCancelRequest", { watch_id: [1, "id"] });
 
 const watchProgressRequest = messageType("WatchProgressRequest", {});
 
@@ -332,7 +332,7 @@ export const rpcs = {
     }),
     messageType("WatchResponse", {
       header: [1, () => responseHeader],
-      watch_id: [2, "int64"],
+      watch_id: [2, "id"],
       created: [3, "bool"],
       canceled: [4, "bool"],
       compact_revision: [5, "int64"],

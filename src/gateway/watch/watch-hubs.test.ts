@@ -324,7 +324,7 @@ for (const isCrowded of [true, false]) {
     });
     put(backend, "k", "v".repeat(isCrowded ? 40_000 : DEFAULT_LIMITS.streamBufferSizeBytesMax));
     hubs.goOn();
-    const request = isCrowded ? { progress_request: {} } : { cancel_request: { watch_id: 0 } };
+    const request = isCrowded ? { progress_request: {} } : { cancel_request: { watch_id: 0n } };
     stream.message(encodeMessage(rpcs.watch.request, request));
     for (let i = 0; i < 20; i++) await new Promise(setImmediate);
     assert.ok(isRead);

@@ -12,6 +12,12 @@ export class JsonMessageError extends Error {
 /** Messages within messages; a request that nests deeper has no meaning. */
 const DEPTH_MAX = 100;
 
+/**
+ * Half of a character, which no text may have. What follows it in one stood there as a number, too large for JSON.parse
+ * to keep exact.
+ */
+export const EXACT_NUMBER = "\ud800";
+
 /** The message that a parsed JSON value stands for. Throws JsonMessageError. */
 export function messageOfJson<Specs>(type: MessageType<Specs>, value: unknown): MessageOf<Specs> {
   return readMessage(type, value, 0) as MessageOf<Specs>;
@@ -62,7 +68,7 @@ function camelCase(name: string): string {
 function readValue(field: Field, value: unknown, depth: number): unknown {
   const { kind, valueNames, name } = field;
   if (typeof kind === "function") return readMessage(kind(), value, depth + 1);
-  if (valueNames !== undefined && typeof value === "string") {
+  if (valueNames !== undefined && typeof value === "string" && !value.startsWith(EXACT_NUMBER)) {
     const number = valueNames.indexOf(value);
     return number < 0 ? undefined : number;
   }
@@ -117,14 +123,14 @@ function numberWithin(value: unknown, least: bigint, most: bigint): number | und
 
 function wholeWithin(value: unknown, least: bigint, most: bigint): bigint | undefined {
   let whole: bigint | undefined;
-  if (typeof value === "string") whole = wholeOf(value);
+  if (typeof value === "string") whole = wholeOf(value.startsWith(EXACT_NUMBER) ? value.slice(1) : value);
   // A larger one may have been rounded: it has to come as a text.
   else if (Number.isSafeInteger(value)) whole = BigInt(value as number);
   return whole !== undefined && whole >= least && whole <= most ? whole : undefined;
 }
 
 /** As long as 64 bits need, and some more. Lua writes large numbers with an exponent. */
-const NUMBER = /^(-?\d{1,20})(?:\.(\d{1,20}))?(?:[eE]([+-]?\d{1,2}))?$/;
+const NUMBER = /^(-?\d{1,20})(?:\.(\d{1,20}))?(?:[eE]([+-]?0?\d{1,2}))?$/;
 
 /** The number that a text names, if that is a whole one. */
 function wholeOf(text: string): bigint | undefined {
@@ -141,6 +147,8 @@ const SHOWN_LENGTH_MAX = 100;
 
 function shown(value: unknown): string {
   if (typeof value === "object" && value !== null) return Array.isArray(value) ? "[" : "{";
+  if (typeof value === "string" && value.startsWith(EXACT_NUMBER))
+    return value.slice(1, SHOWN_LENGTH_MAX).toWellFormed();
   // Cut first: a slice keeps all of its string.
   const short = typeof value === "string" ? value.slice(0, SHOWN_LENGTH_MAX) : value;
   return String(JSON.stringify(short)).slice(0, SHOWN_LENGTH_MAX);

@@ -1,7 +1,10 @@
 /** Deadlines of calls: one coarse timer for all of them instead of one each. */
 import { TransientMap } from "../../base/transient-map.ts";
 
-const UNIT_MS: Readonly<Record<string, number>> = {
+/** A call with less time is over before it begins: it is not executed, as etcd does not. */
+export const TIMEOUT_MIN_MS = 0.01;
+
+export const UNIT_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,
   S: 1_000,

@@ -7,13 +7,10 @@ import { DEADLINE_EXCEEDED, GrpcCode, type GrpcStatus } from "../status.ts";
 import { refuse, refuseEncoding, StreamHttp2Call, UnaryHttp2Call } from "./call.ts";
 import type { CallContext } from "./call-work.ts";
 import { ClientVersions } from "./client-versions.ts";
-import { parseTimeoutMs, timeoutComplaint } from "./deadline.ts";
+import { parseTimeoutMs, TIMEOUT_MIN_MS, timeoutComplaint } from "./deadline.ts";
 import { LeaderStreams } from "./leader-streams.ts";
 import { isKnownEncoding } from "./message-assembler.ts";
 import type { Method } from "./method.ts";
-
-/** A call with less time is over before it begins: it is not executed, as etcd does not. */
-const TIMEOUT_MIN_MS = 0.01;
 
 export interface DispatcherOptions {
   readonly context: CallContext;
