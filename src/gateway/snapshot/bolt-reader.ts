@@ -2,6 +2,7 @@
  * Reads files of bbolt, etcd's database, a page at a time, whatever their size. Nothing in them is believed: of any bytes
  * come rows in the order of their keys, or a BoltFileError, and no page is read more than once for a bucket.
  */
+import { HASHED_LENGTH_MAX } from "../../base/bytes.ts";
 import {
   BUCKET_FLAG,
   ELEMENT_SIZE_BYTES,
@@ -50,7 +51,7 @@ export class BoltReader {
       throw new BoltFileError("it is no snapshot of etcd, or its beginning is damaged");
     this.#pageSizeBytes = newest.pageSizeBytes;
     for (const { key, value, isBucket } of this.#rowsFrom(newest.root)) {
-      if (!isBucket || value.length < HEADER_SIZE_BYTES)
+      if (!isBucket || value.length < HEADER_SIZE_BYTES || key.length > HASHED_LENGTH_MAX)
         throw new BoltFileError("the list of buckets is damaged");
       this.#buckets.set(key.toString("latin1"), numberAt(value, 0) || value.subarray(HEADER_SIZE_BYTES));
     }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
+import { HASHED_LENGTH_MAX } from "../../base/bytes.ts";
 import { MAX_OPERATION_SIZE_BYTES } from "../../base/limits.ts";
 import { MemoryEngine } from "../../storage/memory-engine.ts";
 import { type RestoredChange, UnfitStateError } from "../../store/restored-state.ts";
@@ -9,6 +10,7 @@ import { Store } from "../../store/store.ts";
 import { operation } from "../../store/test-arbitraries.test.ts";
 import { askedOfMaps, weakHasher as hasher, leaseOf, op, rangeOf } from "../../store/test-kit.ts";
 import type { Operation } from "../../store/types.ts";
+import { LeafPlan, LeafWriter, layOut } from "./bolt-file.ts";
 import { BoltFileError } from "./bolt-reader.ts";
 import { SnapshotFile } from "./snapshot-file.ts";
 import { SnapshotReader } from "./snapshot-reader.ts";
@@ -353,4 +355,26 @@ test("a user in a snapshot has no role whose name is not UTF-8: etcd would not s
   ]);
   assert.equal(store.auth.user("u")!.roles.length, 2);
   assert.deepEqual(restored(fileOf(store)).auth.user("u")!.roles, ["r\xc3\xa4"]);
+});
+
+/** A file with no keys, and one row in another bucket. */
+function forged(name: string, key: string, value = Buffer.alloc(1)): Buffer {
+  const row = { key: Buffer.from(key), value };
+  const plan = new LeafPlan();
+  plan.add(row.key.length, value.length, () => row.key);
+  const { head, tail, firstPages } = layOut([
+    { name: "key", rows: [] },
+    { name, plan },
+  ]);
+  const writer = new LeafWriter(firstPages[0]!);
+  return Buffer.concat([head, writer.add(row) ?? Buffer.alloc(0), writer.end(), ...tail]);
+}
+
+test("long names of notes and buckets, which V8 hashes by their length, are in no map", () => {
+  const long = "x".repeat(HASHED_LENGTH_MAX + 1);
+  const asked = askedOfMaps(() => {
+    for (const bucket of ["auth", "meta"]) assert.equal(restored(forged(bucket, long)).revision, 1);
+    assert.throws(() => restored(forged(long, "a")), BoltFileError);
+  });
+  assert.ok(!asked.includes(long));
 });

@@ -42,12 +42,9 @@ export class SnapshotReader {
     }
     if (!buckets.includes("key"))
       throw new BoltFileError("it is a database of another program: it has no keys");
-    const notes = new Map(
-      [...this.#file.rows("meta")].map(({ key, value }) => [key.toString("latin1"), value]),
-    );
     // One that was begun goes on once the state is opened again.
     const compactions = ["finishedCompactRev", "scheduledCompactRev"].flatMap(
-      (name) => notes.get(name) ?? [],
+      (name) => this.#note("meta", name) ?? [],
     );
     this.compactRevision = Math.max(-1, ...compactions.map((value) => readPlace(value).revision));
   }
@@ -83,12 +80,9 @@ export class SnapshotReader {
 
   /** Users and roles. Throws BoltFileError. */
   users(): AuthContent {
-    const notes = new Map(
-      [...this.#file.rows("auth")].map(({ key, value }) => [key.toString("latin1"), value]),
-    );
-    const revision = notes.get("authRevision");
+    const revision = this.#note("auth", "authRevision");
     return {
-      isEnabled: notes.get("authEnabled")?.[0] === 1,
+      isEnabled: this.#note("auth", "authEnabled")?.[0] === 1,
       revision: revision === undefined ? 1 : readNumber(revision, 0),
       users: this.#rowsAs("authUsers", ({ value }) => {
         const { name = "", password = "", roles = [], options } = decodeMessage(authUser, value);
@@ -105,6 +99,14 @@ export class SnapshotReader {
         return { name, permissions };
       }),
     };
+  }
+
+  /** Not from a map of all: a file may have thousands of keys that V8 hashes alike (base/bytes.ts). */
+  #note(bucket: string, name: string): Buffer | undefined {
+    const wanted = Buffer.from(name);
+    let found: Buffer | undefined;
+    for (const { key, value } of this.#file.rows(bucket)) if (key.equals(wanted)) found = value;
+    return found;
   }
 
   #rowsAs<T>(bucket: string, read: (row: Row) => T): T[] {
