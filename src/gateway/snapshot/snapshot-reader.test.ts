@@ -378,3 +378,12 @@ test("long names of notes and buckets, which V8 hashes by their length, are in n
   });
   assert.ok(!asked.includes(long));
 });
+
+test("a permission of a type that only etcd takes is refused, with what to do", () => {
+  // The role "r", with type 5 for the key "a".
+  const role = Buffer.from("0a017212050805120161", "hex");
+  assert.throws(
+    () => restored(forged("authRoles", "r", role)),
+    /role "r" .* type 5 for "a".*etcdctl role revoke-permission.*take another snapshot/,
+  );
+});

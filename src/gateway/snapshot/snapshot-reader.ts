@@ -92,8 +92,7 @@ export class SnapshotReader {
       roles: this.#rowsAs("authRoles", ({ value }) => {
         const { name = "", keyPermission = [] } = decodeMessage(authRole, value);
         const permissions = keyPermission.map(({ permType = 0, key = "", range_end: rangeEnd = "" }) => {
-          if (permType < 0 || permType > 2)
-            throw new BoltFileError(`the role ${name} has an unknown permission`);
+          if (permType < 0 || permType > 2) throw unknownPermission(name, permType, key, rangeEnd);
           return { type: permType as 0 | 1 | 2, key, rangeEnd };
         });
         return { name, permissions };
@@ -112,6 +111,16 @@ export class SnapshotReader {
   #rowsAs<T>(bucket: string, read: (row: Row) => T): T[] {
     return [...this.#file.rows(bucket)].map((row) => decoding(() => read(row)));
   }
+}
+
+/** etcd stores whatever type it is given. */
+function unknownPermission(role: string, type: number, key: string, rangeEnd: string): BoltFileError {
+  const shown = (text: string) => `"${text.replace(/[^ -~]/g, "?")}"`;
+  const range = rangeEnd === "" ? shown(key) : `${shown(key)} to ${shown(rangeEnd)}`;
+  return new BoltFileError(
+    `the role ${shown(role)} has a permission of the unknown type ${type} for ${range}: take it away in etcd ` +
+      "(etcdctl role revoke-permission ROLE KEY [END]), and take another snapshot",
+  );
 }
 
 function decoding<T>(decode: () => T): T {
