@@ -1,6 +1,7 @@
 /** grpc.health.v1.Health: whether this process may answer, for the whole server (service ""). */
 
 import { isUtf8 } from "node:buffer";
+import type { ClientShare } from "../../grpc/memory.ts";
 import {
   decodeMessage,
   encodeFrame,
@@ -36,12 +37,21 @@ export function readHealthRequest(bytes: Buffer): string {
   return service;
 }
 
+/** The watches of one client. */
+interface ClientWatches {
+  readonly lane: Lane;
+  readonly watches: Set<HealthWatch>;
+  /** Whether the status has changed since their last round began. */
+  isStale: boolean;
+}
+
 export class HealthService {
   readonly methods: readonly Method[];
   readonly #context: ServiceContext;
-  readonly #watches = new Set<HealthWatch>();
+  readonly #clients = new Map<ClientShare, ClientWatches>();
   readonly #turns: Turns;
-  readonly #lane = new Lane();
+  /** Of the whole server, as watches are told it. */
+  #known: ServingStatus = ServingStatus.notServing;
 
   constructor(context: ServiceContext, turns: Turns) {
     this.#turns = turns;
@@ -53,20 +63,54 @@ export class HealthService {
         const statuses = [{ key: "", value: { status: this.#status("") } }];
         call.reply(encodeFrame(healthRpcs.list.response, { statuses }));
       }),
-      streaming(healthRpcs.watch.path, (call) => new HealthWatch(call, this.#watches, this.#status)),
+      streaming(healthRpcs.watch.path, (call) => new HealthWatch(call, this)),
     ];
   }
 
   /** Tells the watching clients when the status changed; called every now and then. */
   tick(): void {
-    const stale = () => [...this.#watches].filter((watch) => watch.isStale);
-    this.#turns.forEach(this.#lane, stale, (watch) => watch.update());
+    this.#look();
+    for (const own of this.#clients.values()) {
+      // A round that is still going on may have passed some before the change: the next one follows it.
+      if (!own.isStale || own.lane.queued) continue;
+      own.isStale = false;
+      this.#turns.forEach(
+        own.lane,
+        () => [...own.watches],
+        (watch) => watch.update(),
+      );
+    }
   }
 
-  readonly #status = (service: string): ServingStatus => {
+  /** What a watch of this service is to be told. */
+  known(service: string): ServingStatus {
+    return service === "" ? this.#known : ServingStatus.serviceUnknown;
+  }
+
+  /** Has it told of changes from now on, until it is removed. */
+  add(client: ClientShare, watch: HealthWatch): void {
+    this.#look();
+    const own = this.#clients.get(client) ?? { lane: new Lane(client), watches: new Set(), isStale: false };
+    this.#clients.set(client, own);
+    own.watches.add(watch);
+  }
+
+  remove(client: ClientShare, watch: HealthWatch): void {
+    const watches = this.#clients.get(client)?.watches;
+    if (watches?.delete(watch) && watches.size === 0) this.#clients.delete(client);
+  }
+
+  #look(): void {
+    const status = this.#status("");
+    if (status === this.#known) return;
+    this.#known = status;
+    for (const own of this.#clients.values()) own.isStale = true;
+  }
+
+  #status(service: string): ServingStatus {
     if (service !== "") return ServingStatus.serviceUnknown;
     return this.#context.backend.unready() === undefined ? ServingStatus.serving : ServingStatus.notServing;
-  };
+  }
 
   #check(message: Buffer, call: UnaryCall): void {
     const status = this.#status(readHealthRequest(message));
@@ -78,15 +122,13 @@ export class HealthService {
 
 /** One Health.Watch call: the status now, and again whenever it changes. */
 class HealthWatch extends AnswerStream<string> {
-  readonly #watches: Set<HealthWatch>;
-  readonly #status: (service: string) => ServingStatus;
+  readonly #health: HealthService;
   #service = "";
   #sent: ServingStatus | undefined;
 
-  constructor(call: StreamCall, watches: Set<HealthWatch>, status: (service: string) => ServingStatus) {
+  constructor(call: StreamCall, health: HealthService) {
     super(call);
-    this.#watches = watches;
-    this.#status = status;
+    this.#health = health;
   }
 
   protected read(message: Buffer): string {
@@ -95,19 +137,16 @@ class HealthWatch extends AnswerStream<string> {
 
   protected begin(service: string): void {
     this.#service = service;
-    this.#watches.add(this);
+    this.#health.add(this.call.client, this);
     this.update();
   }
 
-  /** Whether the status is another one than the last sent, and can be sent. */
-  get isStale(): boolean {
-    return this.#status(this.#service) !== this.#sent && this.call.bufferedBytes === 0;
-  }
-
+  /** Sends the status if it is another one than the last; where that still waits, `drain` does. */
   update(): void {
-    if (!this.isStale) return;
-    this.#sent = this.#status(this.#service);
-    this.call.write(encodeFrame(healthRpcs.watch.response, { status: this.#sent }));
+    const status = this.#health.known(this.#service);
+    if (this.call.bufferedBytes > 0 || status === this.#sent) return;
+    this.#sent = status;
+    this.call.write(encodeFrame(healthRpcs.watch.response, { status }));
   }
 
   drain(): void {
@@ -115,6 +154,6 @@ class HealthWatch extends AnswerStream<string> {
   }
 
   close(): void {
-    this.#watches.delete(this);
+    this.#health.remove(this.call.client, this);
   }
 }
