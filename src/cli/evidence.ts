@@ -1,6 +1,7 @@
+import { hash } from "node:crypto";
 import { Command, InvalidArgumentError } from "commander";
 import { z } from "zod";
-import { equalBytes, fromByteString, toHex } from "../base/bytes.ts";
+import { equalBytes, toHex } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import { CallError, type EtcdClient } from "../client/etcd-client.ts";
 import { decodeEvidence, isProven, readEvidence, statementsOf, viewOf } from "../consensus/evidence.ts";
@@ -44,7 +45,9 @@ async function proofsOf(client: EtcdClient): Promise<Proof[]> {
   return [...convictions, ...dissents].map(({ member = "", what = "", atMs = 0, by = "", evidence = "" }) => {
     const at = new Date(atMs);
     if (Number.isNaN(at.getTime())) throw new CallError("tells a proof of a time that there is not");
-    return { master: member, what, at: at.toISOString(), by, evidence: toHex(fromByteString(evidence)) };
+    // Not by toHex, whose text takes dozens of bytes for each until it is read.
+    const hex = Buffer.from(evidence, "latin1").toString("hex");
+    return { master: member, what, at: at.toISOString(), by, evidence: hex };
   });
 }
 
@@ -53,14 +56,16 @@ async function ask(options: TargetOptions): Promise<ToldProof[]> {
   const { answers, problems } = await askEach(options, proofsOf);
   if (answers.size === 0)
     throw new CommandError(["no endpoint did it:", ...problems].join("\n"), ExitCode.failure);
-  const tellers = new Map<string, Set<string>>();
+  // By digests: a liar can tell thousands of proofs whose texts V8 hashes alike (base/bytes.ts).
+  const told = new Map<string, { readonly proof: Proof; readonly endpoints: Set<string> }>();
   for (const [endpoint, proofs] of answers) {
-    for (const text of proofs.map((proof) => JSON.stringify(proof))) {
-      tellers.set(text, (tellers.get(text) ?? new Set<string>()).add(endpoint));
+    for (const proof of proofs) {
+      const digest = hash("sha256", JSON.stringify(proof));
+      const endpoints = told.get(digest)?.endpoints ?? new Set<string>();
+      told.set(digest, { proof, endpoints: endpoints.add(endpoint) });
     }
   }
-  return [...tellers].map(([text, endpoints]) => {
-    const proof = JSON.parse(text) as Proof;
+  return [...told.values()].map(({ proof, endpoints }) => {
     const confirmed = 2 * endpoints.size > answers.size;
     if (!confirmed) {
       console.error(

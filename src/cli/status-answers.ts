@@ -1,4 +1,5 @@
 /** What `kmmr status` and `kmmr doctor` hear from the masters, of which some may lie. */
+import { HASHED_LENGTH_MAX } from "../base/bytes.ts";
 import {
   CallError,
   EtcdClient,
@@ -67,6 +68,10 @@ async function ask(endpoint: string, tls: TlsMaterial, timeoutMs: number): Promi
       restraints = [],
       unlinked = [],
     } = await client.call(kmmrRpcs.convictions, {});
+    const named = [...convictions, ...said, ...dissents, ...restraints].map(({ member = "" }) => member);
+    // In the maps a thousand of them would hold the thread until the answers of the others are late.
+    if ([...named, ...unlinked].some((name) => name.length > HASHED_LENGTH_MAX))
+      throw new CallError("tells of a name that no master can have");
     const { version } = await client.call(kmmrRpcs.software, {}).catch(() => ({ version: undefined }));
     const present = convictions.filter(({ isMember }) => isMember === true);
     const caught = new Map(
