@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { stringify } from "yaml";
+import { CLIENT_URLS_MAX, MAX_MEMBERS } from "../base/limits.ts";
 import { NodeHasher } from "./crypto.ts";
 import {
   formatGenesis,
@@ -137,4 +138,32 @@ it("nothing of a genesis comes to the terminal as a warning", (context) => {
   const warn = context.mock.method(process, "emitWarning", () => {});
   assert.throws(() => parseGenesis('a: !tag "\x1b[2J"'), GenesisError);
   assert.equal(warn.mock.callCount(), 0);
+});
+
+describe("a genesis that a forged backup brings", () => {
+  const fields = (count: number, length: number) =>
+    JSON.stringify(Object.fromEntries(Array.from({ length: count }, (_, i) => [`${i}`.padStart(length), 0])));
+
+  it("is not read to its end where each field would be compared with very many others", () => {
+    assert.throws(() => parseGenesis(fields(20, 16_384)), /longer than any genesis/);
+    assert.throws(() => parseGenesis(fields(1_000, 4)), /more fields than any genesis/);
+    assert.throws(() => parseGenesis('{"members": 1, "members": 2}'), /keys must be unique/);
+  });
+
+  it("may be the largest that there can be", () => {
+    const some = someGenesis(MAX_MEMBERS);
+    const members = some.members.map((member) => ({
+      ...member,
+      name: member.name.padEnd(63, "x"),
+      party: member.name.padEnd(63, "x"),
+      peerHost: "h".repeat(253),
+      clientUrls: Array.from(
+        { length: CLIENT_URLS_MAX },
+        (_, i) => `https://${"h".repeat(240)}:${10_000 + i}`,
+      ),
+    }));
+    const operators = { needed: 1, publicKeys: members.map((_, i) => new Uint8Array(32).fill(100 + i)) };
+    const genesis = { ...some, members, operators };
+    assert.deepEqual(parseGenesis(formatGenesis(genesis)), genesis);
+  });
 });

@@ -4,7 +4,7 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { parse } from "yaml";
+import { isScalar, parse } from "yaml";
 import { z } from "zod";
 import { fromHex, toHex } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
@@ -72,6 +72,9 @@ export const CLOCK_BOUND_MS = { min: 1_000, max: 60_000 } as const;
 
 const FORMAT = "kmmr-genesis/1";
 const KEY_SIZE_BYTES = 32;
+/** The largest that there can be has some 160,000 characters, and its fields are compared a thousand times. */
+const LENGTH_MAX = 2 ** 18;
+const COMPARISONS_MAX = 100_000;
 
 const id = z
   .string("must be 16 hexadecimal digits in quotes")
@@ -140,10 +143,17 @@ const schema = z.strictObject({
 
 /** Reads a genesis from JSON or YAML; throws GenesisError. */
 export function parseGenesis(text: string): Genesis {
+  if (text.length > LENGTH_MAX) throw new GenesisError(["it is longer than any genesis"]);
+  let comparisons = 0;
+  // To find one that is there twice, the parser compares each field with all before it.
+  const uniqueKeys = (a: unknown, b: unknown): boolean => {
+    if (++comparisons > COMPARISONS_MAX) throw new Error("more fields than any genesis");
+    return isScalar(a) && isScalar(b) && a.value === b.value;
+  };
   let document: unknown;
   try {
     // A warning would put a line of the text on the terminal as it is, and a backup may bring any text.
-    document = parse(text, { logLevel: "error" });
+    document = parse(text, { logLevel: "error", uniqueKeys });
   } catch (error) {
     throw new GenesisError([`not YAML or JSON: ${String((error as Error).message).split("\n")[0]}`]);
   }
