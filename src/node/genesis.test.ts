@@ -147,7 +147,11 @@ describe("a genesis that a forged backup brings", () => {
   it("is not read to its end where each field would be compared with very many others", () => {
     assert.throws(() => parseGenesis(fields(20, 16_384)), /longer than any genesis/);
     assert.throws(() => parseGenesis(fields(1_000, 4)), /more fields than any genesis/);
-    assert.throws(() => parseGenesis('{"members": 1, "members": 2}'), /keys must be unique/);
+    assert.throws(() => parseGenesis(`[${"&a 1, *a, ".repeat(200)}]`), /too many aliases/);
+    assert.throws(
+      () => parseGenesis('{"members": 1, "members": 2}'),
+      /keys must be unique at line 1, column 16$/,
+    );
   });
 
   it("may be the largest that there can be", () => {

@@ -4,7 +4,7 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { isScalar, parse } from "yaml";
+import { isScalar, LineCounter, parse, YAMLError } from "yaml";
 import { z } from "zod";
 import { fromHex, toHex } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
@@ -75,6 +75,8 @@ const KEY_SIZE_BYTES = 32;
 /** The largest that there can be has some 160,000 characters, and its fields are compared a thousand times. */
 const LENGTH_MAX = 2 ** 18;
 const COMPARISONS_MAX = 100_000;
+/** For each alias of YAML the parser goes through the document. */
+const ALIASES_MAX = 100;
 
 const id = z
   .string("must be 16 hexadecimal digits in quotes")
@@ -144,18 +146,23 @@ const schema = z.strictObject({
 /** Reads a genesis from JSON or YAML; throws GenesisError. */
 export function parseGenesis(text: string): Genesis {
   if (text.length > LENGTH_MAX) throw new GenesisError(["it is longer than any genesis"]);
+  if (text.split("*").length - 1 > ALIASES_MAX) throw new GenesisError(["it has too many aliases (*)"]);
   let comparisons = 0;
   // To find one that is there twice, the parser compares each field with all before it.
   const uniqueKeys = (a: unknown, b: unknown): boolean => {
     if (++comparisons > COMPARISONS_MAX) throw new Error("more fields than any genesis");
     return isScalar(a) && isScalar(b) && a.value === b.value;
   };
+  // Left to the parser, each of thousands of errors would be shown with its line.
+  const lineCounter = new LineCounter();
   let document: unknown;
   try {
     // A warning would put a line of the text on the terminal as it is, and a backup may bring any text.
-    document = parse(text, { logLevel: "error", uniqueKeys });
+    document = parse(text, { logLevel: "error", uniqueKeys, lineCounter, prettyErrors: false });
   } catch (error) {
-    throw new GenesisError([`not YAML or JSON: ${String((error as Error).message).split("\n")[0]}`]);
+    const at = error instanceof YAMLError ? lineCounter.linePos(error.pos[0]) : undefined;
+    const where = at === undefined ? "" : ` at line ${at.line}, column ${at.col}`;
+    throw new GenesisError([`not YAML or JSON: ${String((error as Error).message).split("\n")[0]}${where}`]);
   }
   const result = schema.safeParse(document, { reportInput: true });
   if (!result.success) throw new GenesisError(result.error.issues.map(problemOf));
