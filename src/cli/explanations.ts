@@ -270,6 +270,12 @@ export const LOG_LINES: readonly Explanation[] = [
     action: "nothing, unless it comes each time: then run kmmr doctor",
   },
   {
+    name: "a client was refused for its certificate",
+    means:
+      "the first in a minute. UNABLE_TO_GET_ISSUER_CERT_LOCALLY and the like: its authority is not in client.caFile. INVALID_PURPOSE: it lacks clientAuth, or its keyUsage lacks digitalSignature",
+    action: "if the client at that address is yours, give it a certificate that this master takes",
+  },
+  {
     name: "client connections were ended",
     means: "clients asked for more at a time than this process may hold, or do not read their answers",
     action: "find the client: docs/configuration.md, What to watch",

@@ -49,6 +49,8 @@ function connectGated(url: URL, tls: ConnectionOptions, timeMs: Quota): TLSSocke
     host,
     port: Number(url.port || 443),
     ...(isIP(host) === 0 && { servername: host }),
+    // As etcd's clients do, an intermediate authority is trusted without its root.
+    ...(tls.ca !== undefined && { allowPartialTrustChain: true }),
     ...tls,
     ALPNProtocols: ["h2"],
     // With TLS 1.2 it could show them later, behind the gate.

@@ -48,6 +48,19 @@ export interface GatewayLogger {
   error(details: object, message: string): void;
 }
 
+/** Any stranger can have its certificate refused: the log tells of one in so much time. */
+const REFUSAL_INTERVAL_MS = 60_000;
+
+/** The client itself sees only that its connection ends. One that shows no certificate is told so by TLS. */
+function refusalLog(logger: GatewayLogger | undefined): (address: string, code: string) => void {
+  let quietUntilMs = 0;
+  return (address, reason) => {
+    if (performance.now() < quietUntilMs) return;
+    quietUntilMs = performance.now() + REFUSAL_INTERVAL_MS;
+    logger?.warn({ address, reason }, "a client was refused for its certificate");
+  };
+}
+
 export interface GatewayOptions {
   readonly backend: Backend;
   /** Those of the last minute. */
@@ -147,6 +160,7 @@ export class Gateway {
       endpoints: new HttpEndpoints(context, this.registry),
       onGrpc: (connection, stream, head) => dispatcher.dispatch(connection, stream, head),
       onJson: (exchange) => json.handle(exchange),
+      onRefusedCertificate: refusalLog(options.logger),
       isJsonStream: (path) => json.isStream(path),
       onFault,
     });

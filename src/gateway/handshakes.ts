@@ -48,7 +48,18 @@ export function secureContextOf(settings: GatewayTls): SecureContext {
   const secureOptions = constants.SSL_OP_NO_RENEGOTIATION;
   // As a server of Node's has them. Without a name for its sessions, a client that resumes one is refused.
   const asServer = { honorCipherOrder: true, sessionIdContext: "kmmr" };
-  return createSecureContext({ cert, key, ca, secureOptions, minVersion, maxVersion, ciphers, ...asServer });
+  // As in etcd, an intermediate authority is trusted without its root, which would let in all others below that, too.
+  const trust = ca === undefined ? {} : { ca, allowPartialTrustChain: true };
+  return createSecureContext({
+    cert,
+    key,
+    secureOptions,
+    minVersion,
+    maxVersion,
+    ciphers,
+    ...trust,
+    ...asServer,
+  });
 }
 
 /** How handshakes are made, and who is told. */
@@ -59,6 +70,8 @@ export interface HandshakeOptions {
   readonly onSecure: (socket: TLSSocket) => void;
   /** Told of each that was begun and came to nothing. */
   readonly onFailed: () => void;
+  /** Told besides where that was for the client's certificate, with OpenSSL's code for what is wrong. */
+  readonly onRefused?: ((address: string, code: string) => void) | undefined;
 }
 
 /** Makes the handshakes of one port. Without a server of Node's, which shows its socket only when the handshake is over. */
@@ -139,7 +152,7 @@ export class Handshakes {
   }
 
   #begin(plain: net.Socket, source: string): void {
-    const { tls, timeoutMs, onSecure, onFailed } = this.#options;
+    const { tls, timeoutMs, onSecure, onFailed, onRefused } = this.#options;
     // Node would hand these to TLS past the gate, and a client of TLS 1.2 can send its certificates unasked.
     const first: Buffer | null = plain.read();
     // To answer those who gave up waiting would keep the others waiting until they give up, too.
@@ -158,7 +171,9 @@ export class Handshakes {
     socket.once("secure", () => {
       // As Node's server does it: OpenSSL goes on whatever it thinks of the certificate.
       const inner = socket as unknown as Inner;
-      const isVerified = tls.requestCert === true && !inner._handle.verifyError();
+      const fault = tls.requestCert === true ? inner._handle.verifyError() : null;
+      const isVerified = tls.requestCert === true && !fault;
+      if (fault && tls.rejectUnauthorized) onRefused?.(socket.remoteAddress ?? "", fault.code);
       // Node finds no fault with a resumed session of TLS 1.3 in which no certificate was ever shown.
       try {
         socket.authorized = isVerified && readCertificate(socket);
@@ -187,5 +202,5 @@ interface Plain {
 interface Inner {
   /** From then on errors of TLS are told as any others. */
   _releaseControl(): void;
-  readonly _handle: { verifyError(): Error | null };
+  readonly _handle: { verifyError(): { readonly code: string } | null };
 }

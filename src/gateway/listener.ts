@@ -37,6 +37,8 @@ export interface ListenerOptions extends Http1Options {
   readonly memory: ClientMemory;
   /** Takes the HTTP/2 streams that are gRPC calls. */
   readonly onGrpc: (connection: Http2Connection, stream: Http2Stream, head: RequestHead) => void;
+  /** With the address of the client, and OpenSSL's code for what is wrong. */
+  readonly onRefusedCertificate?: (address: string, code: string) => void;
 }
 
 const WINDOW_SIZE_BYTES = 1024 * 1024;
@@ -174,6 +176,7 @@ export class Listener {
       strangersMax: () =>
         Math.min(STRANGERS_MAX, Math.ceil(connectionsMax / 2), connectionsMax - this.#places.size),
       onFailed: () => this.handshakesFailed++,
+      onRefused: this.#options.onRefusedCertificate,
       onSecure: (socket) => {
         try {
           this.#admit(socket, knownMax);

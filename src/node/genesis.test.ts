@@ -148,6 +148,9 @@ describe("a genesis that a forged backup brings", () => {
     assert.throws(() => parseGenesis(fields(20, 16_384)), /longer than any genesis/);
     assert.throws(() => parseGenesis(fields(1_000, 4)), /more fields than any genesis/);
     assert.throws(() => parseGenesis(`[${"&a 1, *a, ".repeat(200)}]`), /too many aliases/);
+    assert.throws(() => parseGenesis("{{{a}}}"), /all keys must be strings/);
+    // As an ordered map it would be refused for the key that is there twice.
+    assert.throws(() => parseGenesis("!!omap [a, a]"), /this is no genesis/);
     assert.throws(
       () => parseGenesis('{"members": 1, "members": 2}'),
       /keys must be unique at line 1, column 16$/,

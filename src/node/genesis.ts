@@ -77,6 +77,8 @@ const LENGTH_MAX = 2 ** 18;
 const COMPARISONS_MAX = 100_000;
 /** For each alias of YAML the parser goes through the document. */
 const ALIASES_MAX = 100;
+/** Maps as keys are written out again at each level, and an `!!omap` compares each key with all others. */
+const PLAIN_YAML = { stringKeys: true, resolveKnownTags: false, schema: "core" } as const;
 
 const id = z
   .string("must be 16 hexadecimal digits in quotes")
@@ -158,7 +160,13 @@ export function parseGenesis(text: string): Genesis {
   let document: unknown;
   try {
     // A warning would put a line of the text on the terminal as it is, and a backup may bring any text.
-    document = parse(text, { logLevel: "error", uniqueKeys, lineCounter, prettyErrors: false });
+    document = parse(text, {
+      ...PLAIN_YAML,
+      logLevel: "error",
+      uniqueKeys,
+      lineCounter,
+      prettyErrors: false,
+    });
   } catch (error) {
     const at = error instanceof YAMLError ? lineCounter.linePos(error.pos[0]) : undefined;
     const where = at === undefined ? "" : ` at line ${at.line}, column ${at.col}`;
