@@ -48,13 +48,18 @@ test("a master's long chain of certificates is not checked", async (context) => 
   await assert.rejects(client.connect(), /certificates are too long/);
 });
 
-test("a master's costly handshakes get a small part of the client's thread", async (context) => {
-  const client = await clientOf(context, "https", createTlsServer(withCostlyChain({ cert, key }, 10)));
-  const [usedBefore, beforeMs] = [process.threadCpuUsage(), performance.now()];
-  while (performance.now() - beforeMs < 3_000) await assert.rejects(client.connect());
-  const part = process.threadCpuUsage(usedBefore).user / 1000 / (performance.now() - beforeMs);
-  assert.ok(part < 0.3, `${part} of the thread`);
-});
+for (const [what, ask] of Object.entries({
+  calls: (client: EtcdClient) => assert.rejects(client.connect()),
+  pages: async (client: EtcdClient) => assert.equal(await client.healthy(), false),
+})) {
+  test(`a master's costly handshakes get a small part of the client's thread: for ${what}`, async (context) => {
+    const client = await clientOf(context, "https", createTlsServer(withCostlyChain({ cert, key }, 10)));
+    const [usedBefore, beforeMs] = [process.threadCpuUsage(), performance.now()];
+    while (performance.now() - beforeMs < 3_000) await ask(client);
+    const part = process.threadCpuUsage(usedBefore).user / 1000 / (performance.now() - beforeMs);
+    assert.ok(part < 0.3, `${part} of the thread`);
+  });
+}
 
 test("a master that says goodbye and never closes leaves the client no socket", async (context) => {
   let isClosed = false;

@@ -1,5 +1,6 @@
 /** Connections to a master that may lie from its first byte to its last: what they can cost the client has a bound. */
 import { constants } from "node:crypto";
+import { type ClientRequest, get } from "node:http";
 import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
 import { connect as connectSocket, isIP, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
@@ -18,23 +19,42 @@ export type Dial = () => ClientHttp2Session;
 
 /** `endpoint` may be an address such as `unix:///run/etcd.sock`, as etcdctl takes it, too. */
 export function dialerOf(endpoint: string, tls: ConnectionOptions): Dial {
-  const timeMs = new Quota(HANDSHAKE_MS_PER_SECOND, HANDSHAKE_MS_AT_ONCE, performance.now());
+  const connect = connectorOf(endpoint, tls, "h2");
   // Nobody would listen to a stream that a liar pushes, and its error would end the process.
   const settings = { enablePush: false };
-  const isUnix = endpoint.startsWith(UNIX);
-  const connect = (url: URL): Socket => {
-    if (isUnix) return connectSocket(endpoint.slice(UNIX.length));
-    if (url.protocol === "https:") return connectGated(url, tls, timeMs);
-    if (url.protocol !== "http:") throw new TypeError(`${endpoint} is no endpoint: write https://HOST:PORT`);
-    return connectSocket({ host: hostOf(url), port: Number(url.port || 80) });
-  };
   return () => {
-    const url = new URL(isUnix ? "http://localhost" : endpoint);
+    const url = urlOf(endpoint);
     const socket = connect(url);
     const session = connectHttp2(url, { settings, createConnection: () => socket });
     endWithSession(session, socket);
     // An older Node keeps all that ORIGIN frames name, without a bound. No master sends one.
     return session.once("origin", () => session.destroy(new Error("it names origins, as no master does")));
+  };
+}
+
+/** Begins a GET on a connection of its own. */
+export type Get = (path: string, signal: AbortSignal) => ClientRequest;
+
+/** By HTTP/1.1: an etcd on a plain port serves its pages by no other. */
+export function getterOf(endpoint: string, tls: ConnectionOptions): Get {
+  const connect = connectorOf(endpoint, tls, "http/1.1");
+  return (path, signal) => {
+    const url = urlOf(endpoint);
+    return get({ path, signal, headers: { host: url.host }, createConnection: () => connect(url) });
+  };
+}
+
+function urlOf(endpoint: string): URL {
+  return new URL(endpoint.startsWith(UNIX) ? "http://localhost" : endpoint);
+}
+
+function connectorOf(endpoint: string, tls: ConnectionOptions, protocol: string): (url: URL) => Socket {
+  const timeMs = new Quota(HANDSHAKE_MS_PER_SECOND, HANDSHAKE_MS_AT_ONCE, performance.now());
+  return (url) => {
+    if (endpoint.startsWith(UNIX)) return connectSocket(endpoint.slice(UNIX.length));
+    if (url.protocol === "https:") return connectGated(url, { ...tls, ALPNProtocols: [protocol] }, timeMs);
+    if (url.protocol !== "http:") throw new TypeError(`${endpoint} is no endpoint: write https://HOST:PORT`);
+    return connectSocket({ host: hostOf(url), port: Number(url.port || 80) });
   };
 }
 
@@ -52,7 +72,6 @@ function connectGated(url: URL, tls: ConnectionOptions, timeMs: Quota): TLSSocke
     // As etcd's clients do, an intermediate authority is trusted without its root.
     ...(tls.ca !== undefined && { allowPartialTrustChain: true }),
     ...tls,
-    ALPNProtocols: ["h2"],
     // With TLS 1.2 it could show them later, behind the gate.
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
   });

@@ -2,9 +2,7 @@
  * The little of an etcd client that the command needs, and whatever in lab/ asks a member something: unary calls over
  * HTTP/2, and GET of /health.
  */
-import { get as httpGet } from "node:http";
 import type { ClientHttp2Session } from "node:http2";
-import { get as httpsGet } from "node:https";
 import { unescape as percentDecoded } from "node:querystring";
 import type { checkServerIdentity } from "node:tls";
 import { type Rpc, rpcs } from "../gateway/messages/etcd-api.ts";
@@ -15,7 +13,7 @@ import { GrpcCode, TOOK_TRAILER } from "../grpc/status.ts";
 import type { RequestName } from "../replica/broadcast-request.ts";
 import { CallError, connectError } from "./call-error.ts";
 import { decodeAnswer } from "./decode-answer.ts";
-import { type Dial, dialerOf } from "./dial.ts";
+import { type Dial, dialerOf, type Get, getterOf } from "./dial.ts";
 import { HeldBytes } from "./held-bytes.ts";
 
 export { CallError };
@@ -87,7 +85,7 @@ interface Exchanged {
 /** One connection to one endpoint, opened by the first call, and again by the next one after it has ended. */
 export class EtcdClient {
   readonly endpoint: string;
-  readonly #tls: TlsMaterial;
+  readonly #get: Get;
   readonly #dial: Dial;
   readonly timeoutMs: number;
   #session: ClientHttp2Session | undefined;
@@ -98,7 +96,7 @@ export class EtcdClient {
 
   constructor(endpoint: string, tls: TlsMaterial, timeoutMs: number) {
     this.endpoint = endpoint;
-    this.#tls = tls;
+    this.#get = getterOf(endpoint, tls);
     this.#dial = dialerOf(endpoint, tls);
     this.timeoutMs = timeoutMs;
   }
@@ -334,10 +332,9 @@ export class EtcdClient {
 
   /** Undefined unless all of it comes in time, with status 200. */
   #page(path: string): Promise<string | undefined> {
-    const get = this.endpoint.startsWith("https:") ? httpsGet : httpGet;
     return new Promise((resolve) => {
-      const options = { ...this.#tls, signal: AbortSignal.timeout(Math.ceil(this.timeoutMs)), agent: false };
-      const request = get(`${this.endpoint}${path}`, options, (response) => {
+      const request = this.#get(path, AbortSignal.timeout(Math.ceil(this.timeoutMs)));
+      request.on("response", (response) => {
         let text = "";
         response.setEncoding("utf8").on("data", (part: string) => {
           text += part;

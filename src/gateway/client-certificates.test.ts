@@ -39,10 +39,12 @@ async function underOneRoot(...names: string[]): Promise<Authority[]> {
 async function isServed(port: number, tls: TlsMaterial): Promise<boolean> {
   const client = new EtcdClient(`https://127.0.0.1:${port}`, tls, 10_000);
   const asked = client.call(rpcs.range, { key: "a" }).finally(() => client.close());
-  return asked.then(
+  const isAnswered = await asked.then(
     () => true,
     () => false,
   );
+  assert.equal(await client.serves(), isAnswered, "pages are asked for with the same trust");
+  return isAnswered;
 }
 
 test("an intermediate authority is trusted without its root, by master and client, and no other below that root", async (context) => {
