@@ -272,6 +272,9 @@ export class Keyspace implements PreviousSource {
       if (prevRevision < record.modRevision)
         return keyValueOfRecord(bytes, record.key, prevRevision, prevSub);
       ({ prevRevision, prevSub } = this.record(prevRevision, prevSub));
+      // Made in this revision, which may have deleted it before that: no record leads there.
+      const entry = prevRevision === 0 && !isCompacted ? this.index.get(record.key) : undefined;
+      if (entry !== undefined) return this.keyValueAt(entry, record.modRevision - 1);
     }
     return undefined;
   }

@@ -333,3 +333,20 @@ test("a revision that took the place of much comes as one response, with all tha
   put(backend, "k", "later");
   for (const stream of [watch, plain]) assert.equal((await stream.next()).events[0].kv.value, "later");
 });
+
+test("a key that one transaction deletes, makes and deletes again has its value from before with both deletions", async (context) => {
+  const { client, backend } = await startGateway(context);
+  put(backend, "a", "before");
+  // etcd does not see that a deletion to the end of all keys meets a put.
+  const all = { request_delete_range: { key: "\0", range_end: "\0" } };
+  const puts = ["a", "new"].map((key) => ({ request_put: { key, value: "between" } }));
+  await client.unary(`${KV}/Txn`, { success: [all, ...puts, all] });
+  const watch = create(client, { key: "a", range_end: "z", prev_kv: true, start_revision: 3 });
+  await watch.next();
+  assert.deepEqual(
+    (await watch.next()).events.map(
+      ({ type, kv, prev_kv }: Message) => `${type} ${kv.key} ${prev_kv?.value}`,
+    ),
+    ["DELETE a before", "PUT a undefined", "PUT new undefined", "DELETE a before", "DELETE new undefined"],
+  );
+});
