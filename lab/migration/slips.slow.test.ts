@@ -33,13 +33,13 @@ const TIMEOUT_MS = 20_000;
 const WITH_ETCD = { skip, timeout: 60_000 };
 const WAY_BACK = /step 5.*systemctl disable --now kmmr.*remove.*state.*kmmr migrate abort/s;
 
-async function newMaster(quotaBytes?: number): Promise<string> {
+async function newMaster(quotaBytes?: number, clientTls = false): Promise<string> {
   const folder = join(temporaryFolder(), "cluster");
   const masters = [1, 2, 3, 4].map((i) => ({
     ...{ name: `m${i}`, host: "127.0.0.1", listenHost: "127.0.0.1", clientListenHost: "127.0.0.1" },
     ...{ peerPort: 10_000 + i, clientPort: 11_000 + i, dataDir: "data" },
   }));
-  await writeDeployment(folder, { masters, clientTls: false, quotaBytes });
+  await writeDeployment(folder, { masters, clientTls, quotaBytes });
   return join(folder, "m1", CONFIG_FILE);
 }
 
@@ -226,6 +226,35 @@ for (const isOld of [false, true]) {
     },
   );
 }
+
+test("the users that the new certificates lack are named while it follows", WITH_ETCD, async (context) => {
+  const etcd = await startEtcd({ members: 1, clientTls: true, folder: temporaryFolder(), sync: false });
+  const [url, tls] = [etcd.members[0]!.clientUrl, readTlsFiles(etcd.tls!)];
+  const [client, old] = [new EtcdClient(url, tls, TIMEOUT_MS), new OldEtcd(url, tls, TIMEOUT_MS)];
+  context.after(async () => {
+    client.close();
+    old.close();
+    await etcd.stop();
+  });
+  for (const user of ["root", "client"]) {
+    await client.call(authRpcs.userAdd, { name: user, options: { no_password: true } });
+    await client.call(authRpcs.userGrantRole, { user, role: "root" });
+  }
+  await client.call(authRpcs.authEnable, {});
+  const follows = Promise.withResolvers<void>();
+  const warnings: string[] = [];
+  const moved = migrate({
+    ...{ endpoints: [url], tls, timeoutMs: TIMEOUT_MS, configFiles: [await newMaster(undefined, true)] },
+    progress: () => {},
+    warn: (text) => warnings.push(text),
+    following: () => follows.resolve(),
+  });
+  await Promise.race([follows.promise, moved]);
+  const said = warnings.join();
+  await old.holdWrites(true);
+  await moved;
+  assert.match(said, /Once the masters serve.*user add kube-apiserver-m4 --no-password/s);
+});
 
 test("the state comes with its index, which is the one that its records give", WITH_ETCD, async (context) => {
   const { url, client, old } = await server(context);

@@ -102,6 +102,7 @@ test("hosts with IPv6 addresses listen on IPv6, and the steps can be pasted", as
   );
   assert(text.includes(`scp -p '${out}/c'/* 10.0.0.3:/etc/kmmr/\n`));
   assert(text.includes("  kmmr status --endpoints https://127.0.0.1:2379 "));
+  assert.match(text, /restore it before the first start.*\n {2}2\. On each host, start it/);
 });
 
 test("what is written for kubeadm, Helm and kustomize is of this cluster", async (context) => {

@@ -256,7 +256,8 @@ ${n} masters go on while ${f} of them crash${f === 1 ? "es, lies or is" : ", lie
 
 What to do next:
   1. Copy each master's folder to its host, and to no other (it holds private keys):
-${copies}  2. On each host, start it${services === undefined ? " (--write systemd or --write pod makes a service of it)" : ""}:
+${copies}     To begin with a snapshot of etcd, restore it before the first start: kmmr restore --help
+  2. On each host, start it${services === undefined ? " (--write systemd or --write pod makes a service of it)" : ""}:
 ${startCommands(services?.kinds, first.dataDir)
   .map((command) => `     ${command}\n`)
   .join("")}  3. Look at the cluster${isLocal ? ", on any of the hosts" : ""}:

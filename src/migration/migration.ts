@@ -11,6 +11,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 import { toHex } from "../base/bytes.ts";
 import { CallError, type TlsMaterial } from "../client/etcd-client.ts";
 import { NodeHasher } from "../node/crypto.ts";
+import { warnOfMissingUsers } from "../node/missing-users.ts";
 import { checkQuota, makeStates } from "../node/new-state.ts";
 import { readState, writeState } from "../node/restore.ts";
 import { LmdbEngine } from "../storage/lmdb-engine.ts";
@@ -32,7 +33,7 @@ export interface MigrationOptions {
   readonly progress: (step: number, part: number) => void;
   /** Told once all is there, and what comes is followed. */
   readonly following: (since: number, revision: number) => void;
-  /** Told of what would be lost without notice. */
+  /** Told of what would be lost, or who would be shut out, without notice. */
   readonly warn: (text: string) => void;
 }
 
@@ -76,6 +77,7 @@ export async function migrate(given: MigrationOptions): Promise<MigratedState> {
       checkQuota(store, quotaBytes);
       promise();
       options.following(since, store.revision);
+      warnOfMissingUsers(store.auth, options.configFiles[0]!, options.warn);
       return await new Follower(options, store, quotaBytes).run(since);
     } finally {
       await engine.close();

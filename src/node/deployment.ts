@@ -44,6 +44,9 @@ export const OPERATORS_AUTHORITY = "kmmr operator";
 export const clientsAuthorityOf = (master: string): string => `kmmr clients of ${master}`;
 export const ADMIN_SUBJECT = { commonName: "admin", organization: OPERATORS } as const;
 
+/** The common name in a master's apiserver-client.crt, and so its user where auth is enabled. */
+export const apiserverOf = (master: string) => `kube-apiserver-${master}`;
+
 /** A master as it shall be. */
 export interface PlannedMaster {
   readonly name: string;
@@ -235,7 +238,7 @@ export async function writeMaster(folder: string, files: MasterFiles): Promise<v
   // All is signed before the first file: a token may refuse, or be given up while it waits for its PIN.
   const hosts = [master.host, master.name];
   const server = await pki.issueServerCertificate(authority, { commonName: master.name, hosts });
-  const client = { commonName: `kube-apiserver-${master.name}` };
+  const client = { commonName: apiserverOf(master.name) };
   // An authority for each master's own clients: the certificate of one opens no other master.
   const own = await pki.createAuthority(clientsAuthorityOf(master.name), authority.another());
   const ofClient = await pki.issueClientCertificate(own, client);

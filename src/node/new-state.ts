@@ -51,7 +51,9 @@ export async function makeStates<T>(
   const folders = configs.map(({ config }) => config.dataDir);
   const twice = folders.find((folder, i) => folders.indexOf(folder) !== i);
   if (twice !== undefined) {
-    throw new ConfigError([`dataDir: ${twice} is that of two masters: restore each one on its own host`]);
+    throw new ConfigError([
+      `dataDir: ${twice} is that of two masters: restore each one on its own host. Masters on one machine each need their own dataDir, and their own listen addresses`,
+    ]);
   }
   const locks = [];
   /** In folders that are locked: another process may make a state in the others. */

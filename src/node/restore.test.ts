@@ -21,6 +21,7 @@ import { type TestContext, test } from "node:test";
 import { SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
 import { LmdbEngine } from "../storage/lmdb-engine.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
+import type { AuthChange } from "../store/auth-change.ts";
 import { Store } from "../store/store.ts";
 import { putOf, rangeOf } from "../store/test-kit.ts";
 import { ConfigError, loadConfig } from "./config.ts";
@@ -39,20 +40,25 @@ const hasher = new NodeHasher();
 /** A new cluster, and a snapshot with some keys. */
 async function prepare(
   context: TestContext,
-  options: { readonly quotaBytes?: number; readonly dataDir?: string } = {},
+  options: {
+    readonly quotaBytes?: number;
+    readonly dataDir?: string;
+    readonly auth?: readonly AuthChange[];
+  } = {},
 ) {
   const folder = mkdtempSync(join(tmpdir(), "kmmr-restore-"));
   context.after(() => rmSync(folder, { recursive: true }));
-  const { quotaBytes, dataDir = "data" } = options;
+  const { quotaBytes, dataDir = "data", auth } = options;
   const masters = [1, 2, 3, 4].map((i) => ({
     ...{ name: `m${i}`, host: "127.0.0.1", listenHost: "127.0.0.1", clientListenHost: "127.0.0.1" },
     ...{ peerPort: 10_000 + i, clientPort: 11_000 + i, dataDir },
   }));
-  const genesis = await writeDeployment(folder, { masters, clientTls: false, quotaBytes });
+  const genesis = await writeDeployment(folder, { masters, clientTls: auth !== undefined, quotaBytes });
   const store = new Store({ engine: new MemoryEngine(), hasher });
   store.beginBatch(1);
   for (let i = 0; i < 200; i++)
     store.execute({ type: "put", put: putOf(`key${i % 100}`, "x".repeat(10_000)) });
+  for (const change of auth ?? []) store.execute({ type: "auth", change });
   store.endBatch();
   const snapshot = new SnapshotFile(store, "3.7.0");
   for (const _ of snapshot.plan());
@@ -164,7 +170,7 @@ test("what does not fit the cluster is refused, with what to do", async (context
   const shared = await prepare(context, { dataDir: join(small.folder, "shared") });
   await assert.rejects(
     restore({ file: shared.file, configFiles: shared.configFiles }),
-    failsWith(/is that of two masters/, ConfigError),
+    failsWith(/is that of two masters.*on one machine each need their own dataDir/, ConfigError),
   );
 });
 
@@ -343,4 +349,32 @@ test("a folder with the name of a mark is none, and stays", async (context) => {
   // As where the data of the master before was moved away, within its volume.
   mkdirSync(join(folder, "m1", "restored", "removed"));
   assert.equal(await revisionAtStart(configFiles[0]!), 201);
+});
+
+test("where auth is enabled, the users that the new certificates lack are named, with what adds them", async (context) => {
+  const warningsOf = async (auth: readonly AuthChange[]) => {
+    const { file, configFiles } = await prepare(context, { auth });
+    const warnings: string[] = [];
+    await restore({ file, configFiles: configFiles.slice(0, 1), warn: (text) => warnings.push(text) });
+    return warnings.join("\n");
+  };
+  const add = (name: string): AuthChange => ({
+    type: "addUser",
+    name,
+    hasPassword: false,
+    passwordHash: new Uint8Array(0),
+  });
+  const root: AuthChange[] = [add("root"), { type: "grantRole", name: "root", role: "root" }];
+  const all = [1, 2, 3, 4].map((i) => add(`kube-apiserver-m${i}`));
+  const text = await warningsOf([...root, all[1]!, { type: "enable" }]);
+  assert.match(text, /permission denied.*admin\//s);
+  assert.deepEqual(
+    text.match(/etcdctl.*/g),
+    ["m1", "m3", "m4"].map(
+      (name) =>
+        `etcdctl user add kube-apiserver-${name} --no-password; etcdctl user grant-role kube-apiserver-${name} root`,
+    ),
+  );
+  assert.equal(await warningsOf(root), "");
+  assert.equal(await warningsOf([...root, ...all, { type: "enable" }]), "");
 });

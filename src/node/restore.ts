@@ -8,7 +8,7 @@ import { toHex } from "../base/bytes.ts";
 import { BoltFileError, type BoltSource } from "../gateway/snapshot/bolt-reader.ts";
 import { SnapshotReader } from "../gateway/snapshot/snapshot-reader.ts";
 import { LmdbEngine } from "../storage/lmdb-engine.ts";
-import type { AuthContent } from "../store/auth-book.ts";
+import type { AuthBook, AuthContent } from "../store/auth-book.ts";
 import { markBeginning } from "../store/beginning.ts";
 import { type RestoredChange, type RestoredLease, UnfitStateError } from "../store/restored-state.ts";
 import { StateWriter } from "../store/state-writer.ts";
@@ -19,6 +19,7 @@ import { BackupReader } from "./backup/backup-reader.ts";
 import { type BackupKeys, fileSource, openBackup } from "./backup/open-backup.ts";
 import { NodeHasher } from "./crypto.ts";
 import { fileProblem } from "./folder.ts";
+import { warnOfMissingUsers } from "./missing-users.ts";
 import { checkQuota, makeStates, RestoreError } from "./new-state.ts";
 
 export interface RestoreOptions extends BackupKeys {
@@ -32,7 +33,7 @@ export interface RestoreOptions extends BackupKeys {
   readonly bumpRevision?: number | undefined;
   /** Told how much of each step is done, from 0 to 1. */
   readonly progress?: ((step: number, part: number) => void) | undefined;
-  /** Told of a master that nothing keeps from beginning without its volume. */
+  /** Told of a master that nothing keeps from beginning without its volume, and of clients that would be shut out. */
   readonly warn?: (text: string) => void;
 }
 
@@ -69,8 +70,11 @@ export type StateReader = SnapshotReader | BackupReader;
 
 /** Writes the state of all these masters. Throws ConfigError, RestoreError, LockedError, or what the system says. */
 export async function restore(options: RestoreOptions): Promise<RestoredState> {
-  const make = (path: string, quotaBytes: number) => restoreInto(path, quotaBytes, options);
-  return await makeStates(options.configFiles, make, options.warn);
+  const { configFiles, warn = () => {} } = options;
+  const checkUsers = (auth: AuthBook) => warnOfMissingUsers(auth, configFiles[0]!, warn);
+  const make = (path: string, quotaBytes: number) =>
+    readState(options, (reader) => build(reader, path, quotaBytes, options, checkUsers));
+  return await makeStates(configFiles, make, warn);
 }
 
 /** Writes the state into a folder that has none. Throws RestoreError, or what the system says. */
@@ -164,6 +168,7 @@ async function build(
   path: string,
   quotaBytes: number,
   { bumpRevision, progress, genesis }: Omit<RestoreOptions, "configFiles">,
+  checkUsers?: (auth: AuthBook) => void,
 ): Promise<RestoredState> {
   const hasher = new NodeHasher();
   const engine = new LmdbEngine({ path });
@@ -177,6 +182,7 @@ async function build(
     const marking = markBeginning(store);
     let marked = marking.next();
     for (; !marked.done; marked = marking.next()) progress?.(2, marked.value);
+    checkUsers?.(store.auth);
     const { revision, compactRevision, keyCount: keys, quotaUsedBytes: sizeBytes } = store;
     return {
       root: toHex(marked.value),
