@@ -79,17 +79,32 @@ async function renew(
   const { cluster } = options;
   let passphrase: string | undefined;
   const askOnce = () => (passphrase ??= readPassphrase(join(cluster, AUTHORITY_FOLDER)));
-  const { renewed, missing, hosts } = await inFolder(() =>
+  const { renewed, missing, hosts, notRenewed, widened } = await inFolder(() =>
     renewCertificates(cluster, askOnce, options.trustHost),
   );
   if (missing.length > 0) process.exitCode = ExitCode.failure;
+  const left = notRenewed.map(({ path, endsAtMs }) => ({
+    file: path,
+    endsAt: new Date(endsAtMs).toISOString(),
+  }));
   if (options.output === "json") {
-    console.log(JSON.stringify({ masters: renewed, missing, hosts }));
+    console.log(JSON.stringify({ masters: renewed, missing, hosts, notRenewed: left, widened }));
     return;
   }
+  const except = left.length === 0 ? "" : ", except those named below";
   console.log(
-    `New certificates are in ${cluster}, for ${[...renewed, "the operator"].join(", ")}. The old ones stay good until they end.`,
+    `New certificates are in ${cluster}, for ${[...renewed, "the operator"].join(", ")}${except}. The old ones stay good until they end.`,
   );
+  if (left.length > 0) {
+    const cells = left.map(({ file, endsAt }) => [file, endsAt.slice(0, 10)]);
+    console.log(
+      `NOT renewed is what other authorities have issued. That is yours to renew:\n${formatTable(["IN THE FILE", "ENDS"], cells)}`,
+    );
+  }
+  if (widened.length > 0) {
+    console.log(`An authority of ${join(cluster, AUTHORITY_FOLDER)} was ADDED to these files, which were not here or trusted the one that it replaces.
+Look at them before you copy them: ${widened.join(", ")}`);
+  }
   const signed = Object.entries(hosts).map(([name, list]) => [name, list.join(", ")]);
   if (signed.length > 0) {
     console.log(
@@ -167,7 +182,11 @@ export function certificatesCommand(): Command {
         )
         .action(renew),
       ["kmmr certificates renew", "kmmr certificates renew --cluster mine"],
-      ["0  all are new", "1  some are not: the text says whose", "2  wrong use"],
+      [
+        "0  all that these authorities have issued are new",
+        "1  some are not: the text says whose",
+        "2  wrong use",
+      ],
     ),
   );
   const replaceCommand = withFolder(new Command("replace"))

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { connect, createServer } from "node:tls";
+import { kmmrIn } from "../cli/testing/demo.ts";
 import { newAuthorityKey, readAuthority, tokenAuthorityKey } from "./authority.ts";
 import {
   certificatesIn,
@@ -57,6 +58,8 @@ test("renewed certificates say the same, and old and new ones are good with each
     renewed: ["a", "b", "d"],
     missing: ["c"],
     hosts: { a: [...local, "10.0.0.1", "a"], b: [...local, "10.0.0.2", "b"] },
+    notRenewed: [{ path: "d/server.crt", endsAtMs: Date.parse(certificate("d/server.crt").validTo) }],
+    widened: [],
   });
   const after = [...paths, ...authorities].map((path) => certificate(`${path}.crt`));
   for (const [index, old] of before.slice(0, 3).entries()) {
@@ -79,6 +82,34 @@ test("renewed certificates say the same, and old and new ones are good with each
   const found = certificatesIn(folder);
   assert.ok(found.some(({ path }) => path === join("b", "server.crt")));
   assert.ok(found.every(({ endsAtMs }) => endsAtMs > Date.now() + 3_000 * DAY_MS));
+});
+
+test("an authority that was taken out of a file stays out, and what is not renewed is named with its end", async (context) => {
+  const folder = await freshFolder(context);
+  const company = await createAuthority("company");
+  const server = await issueServerCertificate(company, { commonName: "a", hosts: [] });
+  const files = { "a/clients.crt": company.cert, "a/ca.crt": company.cert, "a/server.crt": server.cert };
+  for (const [path, text] of Object.entries(files)) writeFileSync(join(folder, path), text);
+  rmSync(join(folder, "b/clients.crt"));
+  const { code, stdout } = await kmmrIn(folder, ["certificates", "renew", "--cluster", "."]);
+  assert.equal(code, 0);
+  for (const [path, text] of Object.entries(files)) {
+    assert.equal(readFileSync(join(folder, path), "utf8"), text, path);
+    const end = new Date(new X509Certificate(text).validTo).toISOString().slice(0, 10);
+    assert.match(stdout, new RegExp(`except those named below.*NOT renewed.*${path} +${end}`, "s"));
+  }
+  assert.match(stdout, /was ADDED.*\n.*: b\/clients.crt\n/);
+});
+
+test("a new authority is added where the one that it replaces is trusted, and that is said", async (context) => {
+  const folder = await freshFolder(context);
+  const old = readFileSync(join(folder, "a/clients.crt"));
+  await replaceAuthorities(folder, newAuthorityKey());
+  // As if it was fetched again from a host that never got the new one.
+  writeFileSync(join(folder, "a/clients.crt"), old);
+  const { widened, notRenewed } = await renewCertificates(folder);
+  assert.deepEqual([widened, notRenewed], [["a/clients.crt"], []]);
+  assert.ok(await connects(endsOf(folder), endsOf(folder)));
 });
 
 test("a damaged file is named, and nothing is replaced then", async (context) => {

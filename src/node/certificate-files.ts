@@ -49,6 +49,10 @@ interface Masters {
 export interface RenewedMasters extends Masters {
   /** What each new certificate of a client port is good for, by the name of its master. */
   readonly hosts: Readonly<Record<string, readonly string[]>>;
+  /** Files with certificates of other authorities, and when the first of those ends. */
+  readonly notRenewed: readonly CertificateFile[];
+  /** Files that trust an authority now which was not in them. */
+  readonly widened: readonly string[];
 }
 
 function oddFile(file: string, problem: string): KeyError {
@@ -132,6 +136,43 @@ function install(folder: string, { name, trustedIn }: Duty, authority: Authority
   newFolder(folder, ADMIN_FOLDER);
   for (const path of trustedIn)
     write(folder, path, [...read(folder, path).filter((other) => !isSame(other, own)), own]);
+}
+
+/**
+ * The files in which a renewed authority belongs, and those of them that lack it. Who has taken it out of one meant that. It is
+ * added only where the file is lost, or trusts the one that it replaces: else the new certificates would be shut out there.
+ */
+function placesOf(folder: string, { trustedIn }: Duty, authority: Authority) {
+  const own = new X509Certificate(authority.cert);
+  const before = read(folder, REPLACED).filter(({ subject }) => subject === own.subject);
+  const trusts = (path: string, one: X509Certificate) =>
+    read(folder, path).some((other) => isSame(one, other));
+  const kept = trustedIn.filter((path) => trusts(path, own));
+  const added = trustedIn.filter(
+    (path) =>
+      !kept.includes(path) && (!existsSync(join(folder, path)) || before.some((one) => trusts(path, one))),
+  );
+  return { kept, added };
+}
+
+/** What a renewal has left as it was, for it is of other authorities. */
+function foreignFiles(
+  folder: string,
+  duties: readonly Duty[],
+  renewed: readonly string[],
+): CertificateFile[] {
+  const own = [...duties.map(({ name }) => join(AUTHORITY_FOLDER, `${name}.crt`)), REPLACED].flatMap((path) =>
+    read(folder, path),
+  );
+  const left = duties.flatMap(({ issues }) => issues).filter((path) => !renewed.includes(path));
+  const paths = new Set([
+    ...left.map((path) => `${path}.crt`),
+    ...duties.flatMap(({ trustedIn }) => trustedIn),
+  ]);
+  return [...paths].sort().flatMap((path) => {
+    const foreign = read(folder, path).filter((one) => !own.some((other) => isSame(one, other)));
+    return foreign.length === 0 ? [] : [{ path, endsAtMs: endOfCertificates(Buffer.from(foreign.join(""))) }];
+  });
 }
 
 /** The masters of the genesis, where there is one: only certificates are fetched from hosts. Throws KeyError. */
@@ -228,13 +269,20 @@ export async function renewCertificates(
   const made = [];
   for (const [index, duty] of duties.entries()) {
     const authority = await pki.renewAuthority(authorities[index]!);
-    made.push({ duty, authority, pairs: await issuedAnew(folder, duty, authority) });
+    const pairs = await issuedAnew(folder, duty, authority);
+    made.push({ duty, authority, pairs, ...placesOf(folder, duty, authority) });
   }
-  for (const { duty, authority, pairs } of made) {
-    install(folder, duty, authority);
+  for (const { duty, authority, pairs, kept, added } of made) {
+    install(folder, { ...duty, trustedIn: [...kept, ...added] }, authority);
     for (const [path, pair] of pairs) replacePair(folder, path, pair);
   }
-  return { ...masters, hosts: Object.fromEntries(servers.map(({ name, hosts }) => [name, hosts])) };
+  const issued = made.flatMap(({ pairs }) => [...pairs.keys()]);
+  return {
+    ...masters,
+    hosts: Object.fromEntries(servers.map(({ name, hosts }) => [name, hosts])),
+    notRenewed: foreignFiles(folder, duties, issued),
+    widened: [...new Set(made.flatMap(({ added }) => added))].sort(),
+  };
 }
 
 function dutiesOfAll(folder: string): readonly Duty[] {
