@@ -62,6 +62,7 @@ test("who has a certificate that ended, or that the master does not take, is not
   const actionFor = (problem: string) => diagnose(summarize([{ ...down(1), problem }])).complaints[0]!.action;
   assert.match(actionFor("certificate has expired"), /kmmr certificates renew/);
   assert.match(actionFor("connection broken"), /does not take your --cert/);
+  assert.match(actionFor("connection broken"), /clientAuth.*a client was refused for its certificate/);
 });
 
 test("lines have eighty columns at most", () => {

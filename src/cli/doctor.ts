@@ -76,7 +76,7 @@ const ADVICE: readonly (readonly [says: RegExp, what: string | undefined, action
   [
     /broken/,
     undefined,
-    "If it runs, it does not take your --cert: that has ended, or is of another host or cluster. Else start it.",
+    "If it runs, it does not take your --cert: that has ended, lacks clientAuth, or is of another host or cluster. Its log says which, once a minute: 'a client was refused for its certificate'. If it does not run, start it.",
   ],
   [/refused|no answer|ENOTFOUND|EHOSTUNREACH/, undefined, START_OR_REPLACE],
 ];
@@ -177,7 +177,7 @@ function explainText(text: string, output: OutputFormat): void {
   const found = explain(text);
   if (found === undefined) {
     throw new CommandError(
-      "it is no alert, and no line that a master logs, unless at the level debug. For what kmmr status or a client says, run kmmr doctor without a text",
+      "it is no alert, and no line that a master logs, unless at the level debug. For what kmmr status says, and other errors of clients, run kmmr doctor without a text",
     );
   }
   const { name, means, action } = found;
@@ -211,7 +211,7 @@ export function doctorCommand(): Command {
     .description(
       "say in plain words how the cluster is and what to do, or what an alert or a line of the log means",
     )
-    .argument("[text]", "name of an alert, or a line of a master's log");
+    .argument("[text]", "name of an alert, a line of a master's log, or a client's error");
   withTargetOptions(command).addOption(watchOption()).addOption(outputOption()).action(doctor);
   return withExamples(
     command,

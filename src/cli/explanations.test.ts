@@ -75,3 +75,18 @@ test("a word that only occurs in a text is not taken for the line of that name",
   assert.equal(explain(journal)?.name, "link down");
   assert.equal(explain("refused")?.name, "refused");
 });
+
+test("what shuts a kube-apiserver out is explained, also in a line of its own log", () => {
+  const denied = '{"msg":"retrying of unary invoker failed","error":"desc = etcdserver: permission denied"}';
+  for (const text of ["etcdserver: permission denied", denied])
+    assert.match(explain(text)!.action, /user add kube-apiserver-NAME --no-password/);
+  for (const text of ["database space exceeded", "etcdserver: mvcc: database space exceeded"])
+    assert.match(explain(text)!.means, /the quota is used up/);
+  assert.equal(explain("open /etc/kmmr/server.key: permission denied"), undefined);
+});
+
+test("a stranger does not choose by the name in its certificate what a line is taken for", () => {
+  const msg = "a client was refused for its certificate";
+  assert.equal(explain(JSON.stringify({ commonName: "KmmrMasterCaught", msg }))?.name, msg);
+  assert.equal(explain(`12:30:59.123 warn  gateway: ${msg} commonName=KmmrMasterCaught`)?.name, msg);
+});

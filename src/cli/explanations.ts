@@ -272,7 +272,7 @@ export const LOG_LINES: readonly Explanation[] = [
   {
     name: "a client was refused for its certificate",
     means:
-      "the first in a minute. UNABLE_TO_GET_ISSUER_CERT_LOCALLY and the like: its authority is not in client.caFile. INVALID_PURPOSE: it lacks clientAuth, or its keyUsage lacks digitalSignature",
+      "the first in a minute. UNABLE_TO_GET_ISSUER_CERT_LOCALLY and the like: its authority is not in client.caFile. INVALID_PURPOSE: it lacks clientAuth, or its keyUsage lacks digitalSignature. CERT_HAS_EXPIRED: it or its authority has ended, or this clock is wrong. commonName is the certificate's own word",
     action: "if the client at that address is yours, give it a certificate that this master takes",
   },
   {
@@ -318,16 +318,34 @@ export const LOG_LINES: readonly Explanation[] = [
   { name: "the page met a fault of this process", ...FAULT },
 ];
 
-/** What is known of an alert, or of a line of the log, as it stands there or in part. */
+/** What clients are told, and no master logs. */
+const CLIENT_ERRORS: readonly Explanation[] = [
+  {
+    name: "etcdserver: permission denied",
+    means:
+      "auth is enabled, and the client's user is missing or has no role that allows this. A certificate's common name is its user. A state that came from etcd has no users for the new certificates",
+    action:
+      "for the kube-apiserver of master NAME, with the certificate of admin/: etcdctl user add kube-apiserver-NAME --no-password; etcdctl user grant-role kube-apiserver-NAME root",
+  },
+  {
+    name: "database space exceeded",
+    means: "the quota is used up, and only deletes are taken. DB SIZE is not what counts for it",
+    action:
+      "delete and compact, or raise the quota with kmmr settings set. The metric etcd_mvcc_db_total_size_in_use_in_bytes says how much is used",
+  },
+];
+
+/** What is known of an alert, a line of the log or a client's error, as it stands there or in part. */
 export function explain(text: string): Explanation | undefined {
-  const alert = ALERTS.find(({ name }) => text.toLowerCase().includes(name.toLowerCase()));
-  if (alert !== undefined) return alert;
   const line = messageOf(text);
   const known = [...LOG_LINES, ...NOTICES];
   return (
     known.find(({ name }) => line.startsWith(name)) ??
+    // Not first: a stranger can have the name of an alert in a line, by its certificate.
+    ALERTS.find(({ name }) => text.toLowerCase().includes(name.toLowerCase())) ??
     // A single word, such as "refused", stands in many other texts, too.
-    known.find(({ name }) => name.includes(" ") && line.includes(name))
+    known.find(({ name }) => name.includes(" ") && line.includes(name)) ??
+    CLIENT_ERRORS.find(({ name }) => text.includes(name))
   );
 }
 

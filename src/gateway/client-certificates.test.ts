@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { webcrypto } from "node:crypto";
 import test from "node:test";
+import type { TLSSocket } from "node:tls";
 import { EtcdClient, type TlsMaterial } from "../client/etcd-client.ts";
 import type { Authority } from "../node/authority.ts";
 import { createAuthority, issueClientCertificate, issueServerCertificate } from "../node/pki.ts";
+import { claimedNameOf } from "./client-name.ts";
 import { rpcs } from "./messages/etcd-api.ts";
 import { createCertificates } from "./testing/certificates.ts";
 import { startGateway } from "./testing/fixture.ts";
@@ -63,15 +65,25 @@ test("an intermediate authority is trusted without its root, by master and clien
 
 test("the log says why a client was refused, but not of each", async (context) => {
   const { ca, serverCert: cert, serverKey: key } = await createCertificates();
-  const stranger = await issueClientCertificate(await createAuthority("another"), { commonName: "client" });
-  for (const [shown, reason] of [
-    [stranger, "UNABLE_TO_GET_ISSUER_CERT_LOCALLY"],
-    [{ cert, key }, "INVALID_PURPOSE"],
+  const another = await createAuthority("another");
+  const stranger = (commonName: string) => issueClientCertificate(another, { commonName });
+  const unknown = "UNABLE_TO_GET_ISSUER_CERT_LOCALLY";
+  for (const [shown, reason, commonName] of [
+    [await stranger("client"), unknown, "client"],
+    [await stranger(`a\u202e\u009b${"b".repeat(100)}`), unknown, `a??${"b".repeat(61)}`],
+    [{ cert, key }, "INVALID_PURPOSE", new x509.X509Certificate(cert).subjectName.getField("CN")[0]],
   ] as const) {
     const lines: object[] = [];
     const logger = { warn: (details: object) => lines.push(details), error: assert.fail as () => void };
     const { port } = await startGateway(context, { tls: { cert, key, ca, requireClientCert: true }, logger });
     for (let i = 0; i < 2; i++) assert.ok(!(await isServed(port, { ca, ...shown })));
-    assert.deepEqual(lines, [{ address: "127.0.0.1", reason }]);
+    assert.deepEqual(lines, [{ address: "127.0.0.1", reason, commonName }]);
   }
+});
+
+test("a refused certificate that cannot be read has no name, and none has quotes", () => {
+  for (const getPeerCertificate of [assert.fail, () => null, () => ({})])
+    assert.equal(claimedNameOf({ getPeerCertificate } as unknown as TLSSocket), "");
+  const quoting = { getPeerCertificate: () => ({ subject: { CN: '"msg":"diverged"' } }) };
+  assert.equal(claimedNameOf(quoting as unknown as TLSSocket), "?msg?:?diverged?");
 });

@@ -31,6 +31,23 @@ export function readCertificate(socket: tls.TLSSocket): boolean {
   return true;
 }
 
+/** The longest common name that X.509 allows. */
+const NAME_CHARACTERS_MAX = 64;
+
+/** The common name in a certificate that was refused, fit for a log: anybody can have written it. Empty where none can be read. */
+export function claimedNameOf(socket: tls.TLSSocket): string {
+  try {
+    const name = [socket.getPeerCertificate().subject?.CN].flat().at(-1) ?? "";
+    // Nor quotes: the log of a terminal escapes none, and kmmr doctor looks for "msg" in a line.
+    return [...name]
+      .slice(0, NAME_CHARACTERS_MAX)
+      .join("")
+      .replace(/["\p{C}\p{Zl}\p{Zp}]/gu, "?");
+  } catch {
+    return "";
+  }
+}
+
 /** Of the client's certificate. Empty for none, and for one that no authority of ours has signed: anybody can make those. */
 export function fingerprintOf(socket: net.Socket): string {
   return shownOn.get(socket)?.fingerprint ?? "";

@@ -19,6 +19,7 @@ import type { TokenKind } from "./auth/tokens.ts";
 import type { Backend } from "./backend.ts";
 import type { EarlyPort } from "./early-port.ts";
 import { BACKEND_STATUS, statusOfThrown } from "./errors.ts";
+import type { OnRefused } from "./handshakes.ts";
 import { HttpEndpoints } from "./http-endpoints.ts";
 import { JsonGateway } from "./json/json-gateway.ts";
 import { DEFAULT_LIMITS, type GatewayLimits } from "./limits.ts";
@@ -52,12 +53,12 @@ export interface GatewayLogger {
 const REFUSAL_INTERVAL_MS = 60_000;
 
 /** The client itself sees only that its connection ends. One that shows no certificate is told so by TLS. */
-function refusalLog(logger: GatewayLogger | undefined): (address: string, code: string) => void {
+function refusalLog(logger: GatewayLogger | undefined): OnRefused {
   let quietUntilMs = 0;
-  return (address, reason) => {
+  return (address, reason, readName) => {
     if (performance.now() < quietUntilMs) return;
     quietUntilMs = performance.now() + REFUSAL_INTERVAL_MS;
-    logger?.warn({ address, reason }, "a client was refused for its certificate");
+    logger?.warn({ address, reason, commonName: readName() }, "a client was refused for its certificate");
   };
 }
 

@@ -14,7 +14,7 @@ import {
   type TLSSocketOptions,
 } from "node:tls";
 import { Gate } from "../transport/gate.ts";
-import { placeOf, readCertificate } from "./client-name.ts";
+import { claimedNameOf, placeOf, readCertificate } from "./client-name.ts";
 import { HandshakeTime } from "./handshake-time.ts";
 import { Places } from "./places.ts";
 
@@ -62,6 +62,9 @@ export function secureContextOf(settings: GatewayTls): SecureContext {
   });
 }
 
+/** With the address of the client, and OpenSSL's code for what is wrong. To read the certificate's name costs time. */
+export type OnRefused = (address: string, code: string, readName: () => string) => void;
+
 /** How handshakes are made, and who is told. */
 export interface HandshakeOptions {
   readonly tls: Pick<TLSSocketOptions, "ALPNProtocols" | "requestCert" | "rejectUnauthorized">;
@@ -70,8 +73,8 @@ export interface HandshakeOptions {
   readonly onSecure: (socket: TLSSocket) => void;
   /** Told of each that was begun and came to nothing. */
   readonly onFailed: () => void;
-  /** Told besides where that was for the client's certificate, with OpenSSL's code for what is wrong. */
-  readonly onRefused?: ((address: string, code: string) => void) | undefined;
+  /** Told besides where that was for the client's certificate. */
+  readonly onRefused?: OnRefused | undefined;
 }
 
 /** Makes the handshakes of one port. Without a server of Node's, which shows its socket only when the handshake is over. */
@@ -173,7 +176,8 @@ export class Handshakes {
       const inner = socket as unknown as Inner;
       const fault = tls.requestCert === true ? inner._handle.verifyError() : null;
       const isVerified = tls.requestCert === true && !fault;
-      if (fault && tls.rejectUnauthorized) onRefused?.(socket.remoteAddress ?? "", fault.code);
+      if (fault && tls.rejectUnauthorized)
+        onRefused?.(socket.remoteAddress ?? "", fault.code, () => claimedNameOf(socket));
       // Node finds no fault with a resumed session of TLS 1.3 in which no certificate was ever shown.
       try {
         socket.authorized = isVerified && readCertificate(socket);

@@ -20,7 +20,7 @@ import { Lane } from "../grpc/turns.ts";
 import { countUnread, countWaiting } from "../grpc/unread-bytes.ts";
 import { clientOf, commonNameOf, isOperator } from "./client-name.ts";
 import { BACKLOG, type EarlyPort } from "./early-port.ts";
-import { type GatewayTls, Handshakes, secureContextOf } from "./handshakes.ts";
+import { type GatewayTls, Handshakes, type OnRefused, secureContextOf } from "./handshakes.ts";
 import type { HttpResponse } from "./http-endpoints.ts";
 import { createHttp1Server, type Http1Options, httpHeaders, PARSED_TIMES } from "./http1-server.ts";
 import { Http1Socket } from "./http1-socket.ts";
@@ -37,8 +37,7 @@ export interface ListenerOptions extends Http1Options {
   readonly memory: ClientMemory;
   /** Takes the HTTP/2 streams that are gRPC calls. */
   readonly onGrpc: (connection: Http2Connection, stream: Http2Stream, head: RequestHead) => void;
-  /** With the address of the client, and OpenSSL's code for what is wrong. */
-  readonly onRefusedCertificate?: (address: string, code: string) => void;
+  readonly onRefusedCertificate?: OnRefused;
 }
 
 const WINDOW_SIZE_BYTES = 1024 * 1024;
