@@ -241,7 +241,7 @@ test("an etcd beside a master has the same revisions, leases and compactions, an
   }
 });
 
-test("after kmmr leave an etcd goes on at the master's address, with its revisions and the real time of leases", {
+test("after kmmr leave an etcd goes on at the master's address, with its revisions and the granted time of leases", {
   skip,
 }, async (context) => {
   // An etcdutl, which runs after the snapshot, that can be made to wait until something is written.
