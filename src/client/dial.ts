@@ -5,6 +5,7 @@ import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
 import { connect as connectSocket, isIP, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
 import { Gate } from "../transport/gate.ts";
+import { readServerSafely } from "../transport/peer-certificate.ts";
 import { Quota } from "../transport/quota.ts";
 
 /** Of the thread, for the handshakes with one endpoint. An honest one takes a few milliseconds. */
@@ -75,6 +76,7 @@ function connectGated(url: URL, tls: ConnectionOptions, timeMs: Quota): TLSSocke
     // With TLS 1.2 it could show them later, behind the gate.
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
   });
+  readServerSafely(socket);
   let gate: Gate | undefined;
   socket.once("connect", () => {
     // A program that uses the library may run on a Node before 22.19, which cannot say what a thread has used.

@@ -23,7 +23,7 @@ export interface TlsMaterial {
   readonly ca?: string | Buffer;
   readonly cert?: string | Buffer;
   readonly key?: string | Buffer;
-  /** In the place of Node's own check of a server's name. */
+  /** In the place of Node's own check of a server's name. It gets what `readServerSafely` gives. */
   readonly checkServerIdentity?: typeof checkServerIdentity;
 }
 

@@ -71,6 +71,7 @@ test("the log says why a client was refused, but not of each", async (context) =
   for (const [shown, reason, commonName] of [
     [await stranger("client"), unknown, "client"],
     [await stranger(`a\u202e\u009b${"b".repeat(100)}`), unknown, `a??${"b".repeat(61)}`],
+    [await stranger('\\"msg\\":b'), unknown, "?msg?:b"],
     [{ cert, key }, "INVALID_PURPOSE", new x509.X509Certificate(cert).subjectName.getField("CN")[0]],
   ] as const) {
     const lines: object[] = [];
@@ -81,9 +82,7 @@ test("the log says why a client was refused, but not of each", async (context) =
   }
 });
 
-test("a refused certificate that cannot be read has no name, and none has quotes", () => {
-  for (const getPeerCertificate of [assert.fail, () => null, () => ({})])
-    assert.equal(claimedNameOf({ getPeerCertificate } as unknown as TLSSocket), "");
-  const quoting = { getPeerCertificate: () => ({ subject: { CN: '"msg":"diverged"' } }) };
-  assert.equal(claimedNameOf(quoting as unknown as TLSSocket), "?msg?:?diverged?");
+test("a refused certificate that cannot be read has no name", () => {
+  for (const getSession of [assert.fail, () => undefined, () => Buffer.from("3003a30100", "hex")])
+    assert.equal(claimedNameOf({ _handle: { getSession } } as unknown as TLSSocket), "");
 });

@@ -1,6 +1,7 @@
 /** Who is at the other end of a connection, for all that each client has its share of. */
 import type net from "node:net";
 import tls from "node:tls";
+import { attributesOf, peerCertificateOf } from "../transport/peer-certificate.ts";
 
 /** The same for all connections of one place that show the same certificate. */
 export function clientOf(socket: net.Socket): string {
@@ -17,17 +18,17 @@ interface Shown {
   readonly commonName: string;
 }
 
-/** Node makes a large object of a certificate each time that it is asked. */
+/** A certificate is parsed each time that it is asked for. */
 const shownOn = new WeakMap<net.Socket, Shown>();
 
 /** Reads the certificate of a connection in which TLS found no fault; whether there is one. Else its client is a stranger. */
 export function readCertificate(socket: tls.TLSSocket): boolean {
-  // Not getPeerX509Certificate: see transport/identity.ts.
-  const { raw, subject, fingerprint256: fingerprint } = socket.getPeerCertificate();
-  if (raw === undefined) return false;
-  const isOperator = [subject?.O].flat().includes(OPERATORS);
+  const certificate = peerCertificateOf(socket);
+  if (certificate === undefined) return false;
+  const { subject, fingerprint256: fingerprint } = certificate;
+  const isOperator = attributesOf(subject, "O").includes(OPERATORS);
   // As Go's, the last one where there are many.
-  shownOn.set(socket, { fingerprint, isOperator, commonName: [subject?.CN].flat().at(-1) ?? "" });
+  shownOn.set(socket, { fingerprint, isOperator, commonName: attributesOf(subject, "CN").at(-1) ?? "" });
   return true;
 }
 
@@ -37,7 +38,7 @@ const NAME_CHARACTERS_MAX = 64;
 /** The common name in a certificate that was refused, fit for a log: anybody can have written it. Empty where none can be read. */
 export function claimedNameOf(socket: tls.TLSSocket): string {
   try {
-    const name = [socket.getPeerCertificate().subject?.CN].flat().at(-1) ?? "";
+    const name = attributesOf(peerCertificateOf(socket)?.subject, "CN").at(-1) ?? "";
     // Nor quotes: the log of a terminal escapes none, and kmmr doctor looks for "msg" in a line.
     return [...name]
       .slice(0, NAME_CHARACTERS_MAX)

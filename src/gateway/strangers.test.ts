@@ -1,10 +1,13 @@
 /** What Node gets wrong about the certificates of the other end. */
 import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import test from "node:test";
 import tls from "node:tls";
+import { EtcdClient } from "../client/etcd-client.ts";
 import { peerFingerprint } from "../transport/identity.ts";
+import { withOddName } from "../transport/odd-certificate.fixture.ts";
 import { readCertificate } from "./client-name.ts";
 import { Places } from "./places.ts";
 import { createCertificates } from "./testing/certificates.ts";
@@ -33,12 +36,12 @@ test("who resumes a session without a certificate is served as a stranger", asyn
 
 test("a client's certificate is read once for a connection", async (context) => {
   const { port } = await startGateway(context, { tls: { ...own, requireClientCert: true } });
-  const { mock } = context.mock.method(tls.TLSSocket.prototype, "getPeerCertificate");
+  const { mock } = context.mock.getter(X509Certificate.prototype, "fingerprint256");
   const socket = tls.connect({ port, host: "127.0.0.1", ca, cert: clientCert, key: clientKey });
   context.after(() => socket.destroy());
   socket.on("error", () => {}).write("GET /version HTTP/1.1\r\nHost: x\r\n\r\n");
   await once(socket, "data");
-  assert.equal(mock.calls.filter((call) => call.this !== socket).length, 1);
+  assert.equal(mock.callCount(), 1);
 });
 
 for (const nameOf of [peerFingerprint, readCertificate]) {
@@ -60,8 +63,7 @@ for (const nameOf of [peerFingerprint, readCertificate]) {
 test("a certificate that Node cannot read costs its connection, and no more", async (context) => {
   const { port } = await startGateway(context, { tls: { ...own, requireClientCert: true } });
   const socket = tls.connect({ port, host: "127.0.0.1", ca, cert: clientCert, key: clientKey });
-  socket.getPeerCertificate = socket.getPeerCertificate.bind(socket);
-  const { mock } = context.mock.method(tls.TLSSocket.prototype, "getPeerCertificate", () =>
+  const { mock } = context.mock.getter(X509Certificate.prototype, "fingerprint256", () =>
     assert.fail("planted"),
   );
   await new Promise((resolve) =>
@@ -71,4 +73,23 @@ test("a certificate that Node cannot read costs its connection, and no more", as
       .resume(),
   );
   assert.equal(mock.callCount(), 1);
+});
+
+test("a name that is no text ends neither a master nor the client of a liar", async (context) => {
+  // A Node that is mended would not show it.
+  const { mock } = context.mock.method(tls.TLSSocket.prototype, "getPeerCertificate");
+  const lines: object[] = [];
+  const logger = { warn: (details: object) => lines.push(details), error: assert.fail as () => void };
+  const cert = serverCert + withOddName(ca);
+  const { port } = await startGateway(context, { tls: { ...own, cert, requireClientCert: true }, logger });
+  for (const [shown, isServed] of [
+    [withOddName(clientCert), false],
+    [withOddName(clientCert, "subject"), false],
+    [clientCert + withOddName(ca), true],
+  ] as const) {
+    const client = new EtcdClient(`https://127.0.0.1:${port}`, { ca, cert: shown, key: clientKey }, 10_000);
+    assert.equal(await client.serves(), isServed);
+  }
+  assert.equal(lines.length, 1);
+  assert.equal(mock.callCount(), 0);
 });

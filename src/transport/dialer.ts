@@ -6,6 +6,7 @@ import { Backoff } from "./backoff.ts";
 import { type CloseReason, Connection, type LaneTerms } from "./connection.ts";
 import { Gate } from "./gate.ts";
 import { encodeHello, parseHello, peerFingerprint } from "./identity.ts";
+import { readServerSafely } from "./peer-certificate.ts";
 import { Quota } from "./quota.ts";
 import { readBuffer } from "./read-into.ts";
 
@@ -89,6 +90,7 @@ export class Dialer {
       onread,
     };
     const socket = connect(options);
+    readServerSafely(socket);
     this.#socket = socket;
     socket.setNoDelay(true);
     this.#timer = setTimeout(() => socket.destroy(), handshakeTimeoutMs);

@@ -5,6 +5,7 @@
 import { createHash, type KeyObject, X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import type { Lane } from "../replica/contract.ts";
+import { peerCertificateOf } from "./peer-certificate.ts";
 
 /** SHA-256 over a key's SubjectPublicKeyInfo, in lower-case hexadecimal. */
 function keyFingerprint(publicKey: KeyObject): string {
@@ -21,12 +22,8 @@ export function certificateFingerprint(certificate: string): string {
 /** Fingerprint of the key that the other end proved to hold in the handshake; undefined when it showed none. */
 export function peerFingerprint(socket: TLSSocket): string | undefined {
   try {
-    // Not getPeerX509Certificate, which never frees the other certificates that the peer has sent.
-    const { raw } = socket.getPeerCertificate();
-    if (raw === undefined) return undefined;
-    // Not as DER: Node looks for PEM in that first, and a stranger can have a member's certificate inside its own.
-    const lines = raw.toString("base64").replace(/.{1,64}/g, "$&\n");
-    return certificateFingerprint(`-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`);
+    const certificate = peerCertificateOf(socket);
+    return certificate && keyFingerprint(certificate.publicKey);
   } catch {
     // A certificate with a key of a kind that is not supported.
     return undefined;
