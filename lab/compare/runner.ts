@@ -6,7 +6,7 @@ import type { Answer } from "./client.ts";
 import { Coverage } from "./coverage.ts";
 import type { Message, Value } from "./message.ts";
 import { type Divergence, describe, firstDivergence, normalizeResponse } from "./normalize.ts";
-import { isLocal, isRead, leavesIdToStore, type Operation, type SymbolicMessage } from "./operation.ts";
+import { isLocal, isRead, leavesIdToStore, type Operation } from "./operation.ts";
 import { type CallName, OWN_ANSWERS } from "./rpcs.ts";
 import type { Progress, Side } from "./side.ts";
 import { StreamPair } from "./watching.ts";
@@ -153,7 +153,7 @@ export class Runner {
     // After a compaction at revision 0 etcd takes the hash of that for the newest one (docs/etcd-compatibility.md).
     if (rpc === "hashKv" && left.ok && right.ok && left.message.hash_revision === undefined) return;
     if (rpc === "downgrade" && [left, right].every(refusesDowngrade)) return;
-    if (left.ok && right.ok && rpc === "leaseGrant") await this.#granted(operation.request, left, right);
+    if (left.ok && right.ok && rpc === "leaseGrant") await this.#granted(operation, left, right);
     // A request that was refused need not have gone further than the door: that member may lag behind the last write.
     if (!isRead(operation) && left.ok && right.ok) this.#writer = member;
     const pair = [left, right].map((answer, i) => comparable(this.#sides[i]!, requests[i]!, answer));
@@ -177,7 +177,7 @@ export class Runner {
 
   /** Names leases whose ids the servers chose, and ends those that would expire while they are compared. */
   async #granted(
-    request: SymbolicMessage,
+    { request, as: user }: Extract<Operation, { kind: "call" }>,
     left: Extract<Answer, { ok: true }>,
     right: Extract<Answer, { ok: true }>,
   ): Promise<void> {
@@ -186,8 +186,9 @@ export class Runner {
     for (const [i, id] of ids.entries()) {
       if (id === undefined) continue;
       if (chosen) this.#sides[i]!.addChosenLease(id);
+      // As who has granted it: root's token may have ended with its password.
       if (Number(request.TTL) < SHORT_LEASE_SECONDS)
-        await this.#sides[i]!.call(this.#writer, "leaseRevoke", { ID: id });
+        await this.#sides[i]!.call(this.#writer, "leaseRevoke", { ID: id }, user);
     }
   }
 
