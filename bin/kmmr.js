@@ -12,7 +12,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const NODE_MAJOR_NEEDED = 24;
-/** That of the bundled one. Earlier ones, and those of 25, may hash strings of digits without a secret: a client could choose keys with one hash. */
+/** That of the bundled one. Earlier ones have known holes. Those of 25, too, may hash strings of digits without a secret: a client could choose keys with one hash. */
 const NODE_MINOR_WANTED = 24;
 const NODE_MAJOR_SAFE = 26;
 const EXIT_FAILURE = 1;

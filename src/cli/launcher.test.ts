@@ -18,7 +18,7 @@ function startsAnother(version: string): boolean {
   return execFileSync(process.execPath, parameters, { encoding: "utf8" }) === "another\n";
 }
 
-test("a Node that may hash strings of digits without a secret hands over to the bundled one", {
+test("a Node with known holes hands over to the bundled one", {
   skip: process.platform !== "linux",
 }, () => {
   assert.deepEqual(["22.1.0", "24.20.0", "25.1.0"].map(startsAnother), [true, true, true]);

@@ -11,7 +11,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 import { toHex } from "../base/bytes.ts";
 import { CallError, type TlsMaterial } from "../client/etcd-client.ts";
 import { NodeHasher } from "../node/crypto.ts";
-import { warnOfMissingUsers } from "../node/missing-users.ts";
+import { apiserverUsers, warnOfMissingUsers } from "../node/missing-users.ts";
 import { checkQuota, makeStates } from "../node/new-state.ts";
 import { readState, writeState } from "../node/restore.ts";
 import { LmdbEngine } from "../storage/lmdb-engine.ts";
@@ -69,6 +69,7 @@ const TAKEN_BACK = "etcd takes writes again: the migration was given up (kmmr mi
 export async function migrate(given: MigrationOptions): Promise<MigratedState> {
   const options: Move = { ...given, pin: {} };
   const make = async (path: string, quotaBytes: number, promise: () => void) => {
+    const users = apiserverUsers(options.configFiles[0]!);
     const engine = new LmdbEngine({ path });
     try {
       const since = await begin(options, engine, `${path}.db`);
@@ -77,7 +78,7 @@ export async function migrate(given: MigrationOptions): Promise<MigratedState> {
       checkQuota(store, quotaBytes);
       promise();
       options.following(since, store.revision);
-      warnOfMissingUsers(store.auth, options.configFiles[0]!, options.warn);
+      warnOfMissingUsers(store.auth, users, options.warn);
       return await new Follower(options, store, quotaBytes).run(since);
     } finally {
       await engine.close();

@@ -4,14 +4,25 @@ import { loadConfig } from "./config.ts";
 import { apiserverOf } from "./deployment.ts";
 import { checkFiles } from "./member-files.ts";
 
-/** Tells of the certificates that would be denied everything. Of all masters: users are added once, for the whole cluster. */
-export function warnOfMissingUsers(auth: AuthBook, configFile: string, warn: (text: string) => void): void {
-  if (!auth.isEnabled) return;
+/**
+ * The users that the kube-apiservers of all masters would be: users are added once, for the whole cluster. To be read before a
+ * state is made, which a file that is being replaced must not fail at its end. Throws ConfigError.
+ */
+export function apiserverUsers(configFile: string): readonly string[] {
   const config = loadConfig(configFile);
   const { caFile, requireClientCert = true } = config.client;
   // No certificate names a user then.
-  if (caFile === undefined || !requireClientCert) return;
-  const names = checkFiles(config).genesis.members.map(({ name }) => apiserverOf(name));
+  if (caFile === undefined || !requireClientCert) return [];
+  return checkFiles(config).genesis.members.map(({ name }) => apiserverOf(name));
+}
+
+/** Tells of those among them that would be denied everything. */
+export function warnOfMissingUsers(
+  auth: AuthBook,
+  names: readonly string[],
+  warn: (text: string) => void,
+): void {
+  if (!auth.isEnabled) return;
   const commands = names
     .filter((name) => auth.user(name) === undefined)
     .map((name) => `  etcdctl user add ${name} --no-password; etcdctl user grant-role ${name} root`);

@@ -19,7 +19,7 @@ import { BackupReader } from "./backup/backup-reader.ts";
 import { type BackupKeys, fileSource, openBackup } from "./backup/open-backup.ts";
 import { NodeHasher } from "./crypto.ts";
 import { fileProblem } from "./folder.ts";
-import { warnOfMissingUsers } from "./missing-users.ts";
+import { apiserverUsers, warnOfMissingUsers } from "./missing-users.ts";
 import { checkQuota, makeStates, RestoreError } from "./new-state.ts";
 
 export interface RestoreOptions extends BackupKeys {
@@ -71,9 +71,11 @@ export type StateReader = SnapshotReader | BackupReader;
 /** Writes the state of all these masters. Throws ConfigError, RestoreError, LockedError, or what the system says. */
 export async function restore(options: RestoreOptions): Promise<RestoredState> {
   const { configFiles, warn = () => {} } = options;
-  const checkUsers = (auth: AuthBook) => warnOfMissingUsers(auth, configFiles[0]!, warn);
-  const make = (path: string, quotaBytes: number) =>
-    readState(options, (reader) => build(reader, path, quotaBytes, options, checkUsers));
+  const make = (path: string, quotaBytes: number) => {
+    const users = apiserverUsers(configFiles[0]!);
+    const checkUsers = (auth: AuthBook) => warnOfMissingUsers(auth, users, warn);
+    return readState(options, (reader) => build(reader, path, quotaBytes, options, checkUsers));
+  };
   return await makeStates(configFiles, make, warn);
 }
 
