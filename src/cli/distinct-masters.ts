@@ -3,6 +3,7 @@ import { checkServerIdentity } from "node:tls";
 import type { TlsMaterial } from "../client/etcd-client.ts";
 import { isLoopback } from "../node/address.ts";
 import { OPERATORS_AUTHORITY } from "../node/deployment.ts";
+import { signedHashOf } from "../transport/peer-certificate.ts";
 import { CommandError } from "./exit-code.ts";
 import { printable } from "./table.ts";
 
@@ -31,7 +32,7 @@ export class DistinctMasters {
     const tls: TlsMaterial = {
       ...material,
       checkServerIdentity: (host, certificate) => {
-        const name = String(certificate.subject?.CN ?? certificate.fingerprint256);
+        const name = String(certificate.subject?.CN ?? signedHashOf(certificate.raw));
         const isOurs = certificate.issuer?.CN === OPERATORS_AUTHORITY;
         const altNames = isOurs ? undefined : certificate.subjectaltname?.split(", ").sort().join();
         return checkServerIdentity(host, certificate) ?? this.#note({ tls, endpoint, host, name, altNames });

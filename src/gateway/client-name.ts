@@ -1,7 +1,7 @@
 /** Who is at the other end of a connection, for all that each client has its share of. */
 import type net from "node:net";
 import tls from "node:tls";
-import { attributesOf, peerCertificateOf } from "../transport/peer-certificate.ts";
+import { attributesOf, peerCertificateOf, signedHashOf } from "../transport/peer-certificate.ts";
 
 /** The same for all connections of one place that show the same certificate. */
 export function clientOf(socket: net.Socket): string {
@@ -25,7 +25,8 @@ const shownOn = new WeakMap<net.Socket, Shown>();
 export function readCertificate(socket: tls.TLSSocket): boolean {
   const certificate = peerCertificateOf(socket);
   if (certificate === undefined) return false;
-  const { subject, fingerprint256: fingerprint } = certificate;
+  const { subject, raw } = certificate;
+  const fingerprint = signedHashOf(raw);
   const isOperator = attributesOf(subject, "O").includes(OPERATORS);
   // As Go's, the last one where there are many.
   shownOn.set(socket, { fingerprint, isOperator, commonName: attributesOf(subject, "CN").at(-1) ?? "" });

@@ -7,8 +7,8 @@ import test from "node:test";
 import tls from "node:tls";
 import { EtcdClient } from "../client/etcd-client.ts";
 import { peerFingerprint } from "../transport/identity.ts";
-import { withOddName } from "../transport/odd-certificate.fixture.ts";
-import { readCertificate } from "./client-name.ts";
+import { twinOf, withOddName } from "../transport/odd-certificate.fixture.ts";
+import { clientOf, readCertificate } from "./client-name.ts";
 import { Places } from "./places.ts";
 import { createCertificates } from "./testing/certificates.ts";
 import { startGateway } from "./testing/fixture.ts";
@@ -36,7 +36,7 @@ test("who resumes a session without a certificate is served as a stranger", asyn
 
 test("a client's certificate is read once for a connection", async (context) => {
   const { port } = await startGateway(context, { tls: { ...own, requireClientCert: true } });
-  const { mock } = context.mock.getter(X509Certificate.prototype, "fingerprint256");
+  const { mock } = context.mock.getter(X509Certificate.prototype, "subject");
   const socket = tls.connect({ port, host: "127.0.0.1", ca, cert: clientCert, key: clientKey });
   context.after(() => socket.destroy());
   socket.on("error", () => {}).write("GET /version HTTP/1.1\r\nHost: x\r\n\r\n");
@@ -63,9 +63,7 @@ for (const nameOf of [peerFingerprint, readCertificate]) {
 test("a certificate that Node cannot read costs its connection, and no more", async (context) => {
   const { port } = await startGateway(context, { tls: { ...own, requireClientCert: true } });
   const socket = tls.connect({ port, host: "127.0.0.1", ca, cert: clientCert, key: clientKey });
-  const { mock } = context.mock.getter(X509Certificate.prototype, "fingerprint256", () =>
-    assert.fail("planted"),
-  );
+  const { mock } = context.mock.getter(X509Certificate.prototype, "subject", () => assert.fail("planted"));
   await new Promise((resolve) =>
     socket
       .on("error", () => {})
@@ -92,4 +90,21 @@ test("a name that is no text ends neither a master nor the client of a liar", as
   }
   assert.equal(lines.length, 1);
   assert.equal(mock.callCount(), 0);
+});
+
+test("a certificate and its twin, which anybody can make, are one client", async (context) => {
+  const { port } = await startGateway(context, { tls: { ...own, requireClientCert: true } });
+  const { mock } = context.mock.method(Places.prototype, "add");
+  const twin = twinOf(clientCert);
+  assert.notEqual(new X509Certificate(twin).fingerprint256, new X509Certificate(clientCert).fingerprint256);
+  const names: string[] = [];
+  for (const cert of [clientCert, twin]) {
+    const socket = tls.connect({ port, host: "127.0.0.1", ca, cert, key: clientKey });
+    context.after(() => socket.destroy());
+    socket.on("error", () => {}).write("GET /version HTTP/1.1\r\nHost: x\r\n\r\n");
+    await once(socket, "data");
+    names.push(clientOf(mock.calls.at(-1)!.arguments[0]!));
+  }
+  assert.match(names[0]!, /^localhost \S+$/);
+  assert.equal(names[1], names[0]);
 });

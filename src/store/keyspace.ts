@@ -263,20 +263,16 @@ export class Keyspace implements PreviousSource {
    * The version before a change: what a read one revision earlier would find. Where that revision is compacted it is given
    * while this master still holds it, so no execution may ask.
    */
-  previousOf(record: StoredRecord): KeyValue | undefined {
-    const isCompacted = record.modRevision <= this.#compactRevision;
-    // A key can change twice in one revision (see request-checks.ts); watchers get what was before both.
-    for (let { prevRevision, prevSub } = record; prevRevision !== 0; ) {
-      const bytes = isCompacted ? this.#held(prevRevision, prevSub) : this.#bytesOf(prevRevision, prevSub);
-      if (bytes === undefined) break;
-      if (prevRevision < record.modRevision)
-        return keyValueOfRecord(bytes, record.key, prevRevision, prevSub);
-      ({ prevRevision, prevSub } = this.record(prevRevision, prevSub));
-      // Made in this revision, which may have deleted it before that: no record leads there.
-      const entry = prevRevision === 0 && !isCompacted ? this.index.get(record.key) : undefined;
-      if (entry !== undefined) return this.keyValueAt(entry, record.modRevision - 1);
+  previousOf({ key, modRevision, prevRevision, prevSub }: StoredRecord): KeyValue | undefined {
+    if (prevRevision === 0) return undefined;
+    const isCompacted = modRevision <= this.#compactRevision;
+    if (prevRevision === modRevision) {
+      // A key can change several times in one revision (duplicate-keys.ts); watchers get what was before all of them.
+      const entry = isCompacted ? undefined : this.index.get(key);
+      return entry && this.keyValueAt(entry, modRevision - 1);
     }
-    return undefined;
+    const bytes = isCompacted ? this.#held(prevRevision, prevSub) : this.#bytesOf(prevRevision, prevSub);
+    return bytes && keyValueOfRecord(bytes, key, prevRevision, prevSub);
   }
 
   /** Compacts logically: older revisions can not be read any more. The caller checked the revision. */

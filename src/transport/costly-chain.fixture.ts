@@ -2,12 +2,13 @@
 import { createPublicKey } from "node:crypto";
 import type { LinkCredentials } from "./tls.ts";
 
-const SEQUENCE = 0x30;
+export const SEQUENCE = 0x30;
 /** OpenSSL takes an exponent of any size with a modulus of up to 3072 bits. */
 const RSA_SIZE_BYTES = 384;
 const SHA256_WITH_RSA = Buffer.from("300d06092a864886f70d01010b0500", "hex");
 
-function der(tag: number, ...parts: Uint8Array[]): Buffer {
+/** An element of up to 64 KiB. */
+export function der(tag: number, ...parts: Uint8Array[]): Buffer {
   const body = Buffer.concat(parts);
   const length = body.length < 128 ? [body.length] : [0x82, body.length >> 8, body.length & 255];
   return Buffer.concat([Uint8Array.of(tag, ...length), body]);

@@ -2,7 +2,7 @@
  * The certificate that the other end has shown, by neither of Node's own ways. `getPeerCertificate` ends the process where
  * a name in it holds something else than text (seen in 24.20), and `getPeerX509Certificate` never frees the rest of the chain.
  */
-import { X509Certificate } from "node:crypto";
+import { hash, X509Certificate } from "node:crypto";
 import type { PeerCertificate, TLSSocket } from "node:tls";
 
 /** Of the field `peer` in OpenSSL's encoding of a session (ssl/ssl_asn1.c). */
@@ -39,6 +39,15 @@ export function peerCertificateOf(socket: TLSSocket): X509Certificate | undefine
   return new X509Certificate(`-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`);
 }
 
+/**
+ * Names a certificate, given as DER, by what its authority has signed. Not by all of it: of each signature by ECDSA anybody
+ * can make a second one that is as good.
+ */
+export function signedHashOf(der: Buffer): string {
+  const { start } = contentAt(der, 0);
+  return hash("sha256", der.subarray(start, contentAt(der, start).end));
+}
+
 /** The values of one attribute, such as "CN", in the `subject` or `issuer` of an X509Certificate. That escapes as RFC 2253 does. */
 export function attributesOf(name: string | undefined, type: string): string[] {
   const unescaped = (_: string, hex: string | undefined, plain: string) =>
@@ -57,23 +66,16 @@ function commonNamesOf(name: string | undefined): { readonly CN?: string | strin
 
 /**
  * For a socket that dials. To check the server's name Node reads all certificates that came, in its own way: from now on it gets
- * the common names, the alternative names and the fingerprint of the first.
+ * the common names, the alternative names and the bytes of the first.
  */
 export function readServerSafely(socket: TLSSocket): void {
   const describe = (): Partial<Record<keyof PeerCertificate, unknown>> => {
     try {
-      const {
-        subject,
-        issuer,
-        subjectAltName: subjectaltname,
-        fingerprint256,
-        raw,
-      } = peerCertificateOf(socket)!;
+      const { subject, issuer, subjectAltName: subjectaltname, raw } = peerCertificateOf(socket)!;
       return {
         subject: commonNamesOf(subject),
         issuer: commonNamesOf(issuer),
         subjectaltname,
-        fingerprint256,
         raw,
       };
     } catch {
