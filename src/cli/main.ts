@@ -15,10 +15,9 @@ enableCompileCache(cache);
 process.env.NODE_COMPILE_CACHE ??= cache;
 
 // Before the program is loaded, or a master would do that twice while its kube-apiserver waits.
-if (process.argv[2] === "node") {
-  const { keepShapeOfTicks, startAgainWithFlags } = await import("../node/v8-flags.ts");
-  if (!process.argv.includes("--supervised")) startAgainWithFlags();
-  keepShapeOfTicks();
+if (process.argv[2] === "node" && !process.argv.includes("--supervised")) {
+  const { startAgainWithFlags } = await import("../node/v8-flags.ts");
+  startAgainWithFlags();
 }
 
 const { run } = await import("./run.ts");

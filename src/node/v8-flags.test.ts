@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
@@ -86,31 +86,6 @@ test("a master's process starts once more, with its heap's limit and the allocat
   assert.equal(run({}), "2 1");
   assert.equal(run({ MALLOC_ARENA_MAX: "3", NODE_OPTIONS: "--max-old-space-size=900" }), "3 0");
   rmSync(dirname(file), { recursive: true });
-});
-
-test("from a master's very start ticks keep their shape over collections, without which V8 makes each one the slow way", () => {
-  const program = `
-    // Ends long before a master's code is loaded.
-    process.argv = [process.execPath, "kmmr", "node", "--supervised", "--help"];
-    process.exit = () => {};
-    await import("./src/cli/main.ts");
-    for (let i = 0; i < 3; i++) {
-      for (let k = 0; k < 20; k++) await new Promise(process.nextTick);
-      await new Promise(setImmediate);
-      for (let k = 0; k < 3; k++) gc();
-    }
-    new Function("f", "%DebugPrint(f)")(process.nextTick);`;
-  const flags = ["--expose-gc", "--allow-natives-syntax", "--input-type=module-typescript"];
-  const cwd = fileURLToPath(new URL("../..", import.meta.url));
-  // No pipe: once Node has written to one, V8 drops what does not fit in.
-  const file = join(mkdtempSync(join(tmpdir(), "kmmr-flags-")), "printed");
-  const output = openSync(file, "w");
-  execFileSync(process.execPath, [...flags, "-e", program], { cwd, stdio: ["ignore", output, "inherit"] });
-  closeSync(output);
-  const printed = readFileSync(file, "utf8");
-  rmSync(dirname(file), { recursive: true });
-  assert.match(printed, /DefineKeyedOwnPropertyInLiteral MONOMORPHIC/);
-  assert.doesNotMatch(printed, /DefineKeyedOwnPropertyInLiteral MEGAMORPHIC/);
 });
 
 test("the best compiler takes up a master's code sooner while it serves few, and not while it catches up or has a crowd", () => {

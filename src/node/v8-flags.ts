@@ -1,5 +1,4 @@
 /** What V8 does by itself is made for pages in a browser. These settings are for a master. */
-import { executionAsyncResource } from "node:async_hooks";
 import { totalmem } from "node:os";
 import { setFlagsFromString } from "node:v8";
 import { containerMemoryBytes } from "./container-memory.ts";
@@ -20,17 +19,6 @@ const RUNTIME_FLAGS = [
   // With a limit of gigabytes V8 lets garbage grow to three times what is alive, buffers included, and malloc keeps the peak.
   "--heap-growing-percent=50",
 ] as const;
-
-/**
- * One of the objects that `process.nextTick` makes. Once none is alive at a collection V8 forgets their shape, and from then on makes each of
- * them the slow way: 600 ns instead of 100, several times for each message.
- */
-const keptTicks: object[] = [];
-
-/** To be called before the program is loaded: the first collection comes while it is. */
-export function keepShapeOfTicks(): void {
-  process.nextTick(() => keptTicks.push(executionAsyncResource()));
-}
 
 /**
  * Sets what can be set in a running process. To be called before the work begins. A V8 without one of these flags says
