@@ -17,7 +17,7 @@ import { refuse } from "../grpc/server/call.ts";
 import type { CallSeat } from "../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../grpc/status.ts";
 import { Lane } from "../grpc/turns.ts";
-import { countUnread, countWaiting } from "../grpc/unread-bytes.ts";
+import { countUnread, countWaiting, readOwnPieces } from "../grpc/unread-bytes.ts";
 import { clientOf, commonNameOf, isOperator } from "./client-name.ts";
 import { BACKLOG, type EarlyPort } from "./early-port.ts";
 import { type GatewayTls, Handshakes, type OnRefused, secureContextOf } from "./handshakes.ts";
@@ -142,6 +142,7 @@ export class Listener {
   #track(socket: net.Socket): void {
     this.connectionsTotal++;
     this.#sockets.add(socket);
+    readOwnPieces(socket);
     socket.setNoDelay(true);
     socket.setKeepAlive(true, 30_000);
     socket.on("error", ignore);
@@ -229,6 +230,7 @@ export class Listener {
     this.#http1Sockets.add(paced.once("close", () => this.#http1Sockets.delete(paced)));
     this.#http1.emit("connection", paced);
     countUnread(paced, count);
+    this.#noisy.noteReads(socket);
   }
 
   #connectMemory(socket: net.Socket): ConnectionMemory {
@@ -309,7 +311,7 @@ export class Listener {
     );
     this.#connections.add(connection);
     keepAlive(socket, connection.sender, limits.keepAlive);
-    if (socket instanceof tls.TLSSocket) socket.on("data", () => this.#noisy.read(socket));
+    this.#noisy.noteReads(socket);
   }
 
   #answerHttp2(seat: CallSeat, stream: Http2Stream, { method, path }: RequestHead): void {

@@ -3,6 +3,7 @@
  * its connections. From who brings more those that are noisy are closed, and for a while it gets no new ones.
  */
 
+import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { onPulse } from "../transport/pulse.ts";
 import { Quota } from "../transport/quota.ts";
@@ -34,7 +35,7 @@ interface NoisyConnection {
 
 export class NoisyClients {
   readonly #limits: NoiseLimits;
-  readonly #connections = new Map<TLSSocket, NoisyConnection>();
+  readonly #connections = new Map<Socket, NoisyConnection>();
   /** Of clients that were noisy lately. */
   readonly #quotas = new Map<string, Quota>();
   readonly stop: () => void;
@@ -60,9 +61,10 @@ export class NoisyClients {
     return true;
   }
 
-  /** Call it for each piece of data that is read from a watched connection. */
-  read(socket: TLSSocket): void {
-    this.#connections.get(socket)?.noise.read();
+  /** Call it once the connection's data is read: what its records need beside that is no noise. */
+  noteReads(socket: Socket): void {
+    const noise = this.#connections.get(socket)?.noise;
+    if (noise !== undefined) socket.on("data", () => noise.read());
   }
 
   #check(): void {

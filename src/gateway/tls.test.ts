@@ -3,14 +3,17 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import https from "node:https";
 import net from "node:net";
-import test from "node:test";
+import test, { type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import tls from "node:tls";
 import { credentials } from "@grpc/grpc-js";
 import { Gate } from "../transport/gate.ts";
 import { dialByHand } from "../transport/key-updates.fixture.ts";
+import type { GatewayOptions } from "./gateway.ts";
 import { createCertificates } from "./testing/certificates.ts";
 import { EtcdClient } from "./testing/client.ts";
-import { KV, startGateway } from "./testing/fixture.ts";
+import { KV, startGateway, until } from "./testing/fixture.ts";
+import { TIMEOUT_MS, usedBytes } from "./testing/memory-scene.ts";
 
 test("TLS with required client certificates serves both protocols, and renews certificates", async (context) => {
   const certificates = await createCertificates();
@@ -102,6 +105,63 @@ test("a client that sends key updates without end is closed, and gets no connect
   // Of the same client, but not noisy.
   assert.equal((await older.unary(`${KV}/Range`, { key: "a" })).count, "0");
   assert.equal((await quiet.unary(`${KV}/Range`, { key: "a" })).count, "0");
+});
+
+/** Gives what dials a new door for HTTP/1.1. Each `send` there is a record of its own. */
+async function startForHttp1(context: TestContext, limits: GatewayOptions["limits"] = {}) {
+  const { ca, serverCert, serverKey } = await createCertificates();
+  const settings = { cert: serverCert, key: serverKey, requireClientCert: false };
+  const { port } = await startGateway(context, { tls: settings, limits });
+  return async () => {
+    const socket = tls.connect({ port, host: "127.0.0.1", ca, ALPNProtocols: ["http/1.1"] });
+    context.after(() => socket.destroy());
+    await once(socket, "secureConnect");
+    let text = "";
+    socket.on("data", (chunk) => (text += chunk)).on("error", () => {});
+    const send = (data: string) => new Promise((sent) => socket.setNoDelay(true).write(data, sent));
+    return { socket, send, answers: () => text.split("HTTP/1.1 200").length - 1 };
+  };
+}
+
+const VERSION = "GET /version HTTP/1.1\r\nHost: x\r\n";
+
+test("single bytes that wait keep nothing of what other connections have sent between them", async (context) => {
+  const dial = await startForHttp1(context);
+  const [waiting, other] = [await dial(), await dial()];
+  // Requests behind one that never ends: from some on the connection is not read any more.
+  const watch = '{"create_request":{"key":"YQ=="}}';
+  await waiting.send(`POST /v3/watch HTTP/1.1\r\nHost: x\r\nContent-Length: ${watch.length}\r\n\r\n${watch}`);
+  await other.send(`${VERSION}Content-Length: 1000000000\r\n\r\n`);
+  const filler = "a".repeat(65_536);
+  const passFiller = () => other.send(filler).then(() => sleep(1));
+  for (let i = 0; i < 60; i++) {
+    await waiting.send(`GET /metrics HTTP/1.1\r\nHost: x\r\nX: ${"a".repeat(200)}\r\n\r\n`);
+    await passFiller();
+  }
+  const beforeBytes = usedBytes();
+  for (let i = 0; i < 400; i++) {
+    await waiting.send("x");
+    await passFiller();
+  }
+  const keptBytes = usedBytes() - beforeBytes;
+  assert.ok(keptBytes < 8_000_000, `${keptBytes} bytes are kept`);
+  assert.ok(!waiting.socket.destroyed && !other.socket.destroyed);
+});
+
+test("records of data over HTTP/1.1 are no noise, however many", async (context) => {
+  const noise = { freeSizeBytes: 4096, burstSizeBytes: 4096, bytesPerSecond: 16 };
+  const dial = await startForHttp1(context, { noise });
+  const first = await dial();
+  const records = 2000;
+  await first.send(`${VERSION}Content-Length: ${records}\r\n\r\n`);
+  for (let i = 0; i < records; i++) await first.send("x");
+  await first.send(`${VERSION}Connection: close\r\n\r\n`);
+  // A client is charged at the end of a connection at the latest.
+  await until(() => first.socket.closed, TIMEOUT_MS);
+  const second = await dial();
+  await second.send(`${VERSION}Connection: close\r\n\r\n`);
+  await until(() => second.socket.closed, TIMEOUT_MS);
+  assert.deepEqual([first.answers(), second.answers()], [2, 1]);
 });
 
 test("strangers that ask for handshakes all at once get them a few at a time", async (context) => {

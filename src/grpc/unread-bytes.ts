@@ -1,6 +1,20 @@
 /** Node goes on filling a stream that is paused, up to a number of bytes: of which each may come in a buffer of its own. */
 import type { Readable } from "node:stream";
-import { BUFFER_SIZE_BYTES, type CountBytes } from "./held-bytes.ts";
+import { BUFFER_SIZE_BYTES, type CountBytes, ownCopy } from "./held-bytes.ts";
+
+/**
+ * Gives each piece that is read from now on memory of its own, so that it keeps no more than is counted. Node cuts what comes
+ * over TLS from buffers of 64 KiB, which all connections share.
+ */
+export function readOwnPieces(stream: Readable): void {
+  const { push } = stream;
+  stream.push = (chunk: Buffer | null, encoding) =>
+    push.call(
+      stream,
+      chunk !== null && chunk.buffer.byteLength > chunk.length ? ownCopy(chunk) : chunk,
+      encoding,
+    );
+}
 
 /** Counts what waits in a stream that is read by its `data` events. Returns what ends that, and gives all back. */
 export function countUnread(stream: Readable, count: CountBytes): () => void {
