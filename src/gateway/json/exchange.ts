@@ -139,6 +139,10 @@ export class Http2Exchange implements Exchange {
   }
 }
 
+function chunkHead(sizeBytes: number): string {
+  return `${sizeBytes.toString(16)}\r\n`;
+}
+
 /** While there is something to send or to come, it has to move; while we think, the client waits. */
 export class Http1Exchange implements Exchange {
   readonly method: string;
@@ -155,6 +159,8 @@ export class Http1Exchange implements Exchange {
   readonly #response: http.ServerResponse;
   readonly #idleMs: number;
   readonly #onFault: OnFault;
+  /** Chunks are made here: clients such as etcd3gw take each for an answer, as etcd sends them. HTTP/1.0 has none. */
+  #isChunked = false;
   /** What is left of a chunk that is written in parts. */
   #chunkLeftBytes = 0;
 
@@ -207,25 +213,26 @@ export class Http1Exchange implements Exchange {
 
   begin(status: number, sizeBytes?: number): void {
     this.#response.writeHead(status, headersOf(sizeBytes));
+    // Before the first write and for good: Node keeps chunks back, and aborts where this changes under them.
+    this.#isChunked = this.#response.chunkedEncoding;
+    this.#response.chunkedEncoding = false;
   }
 
-  /** Clients such as etcd3gw take each chunk for an answer, as etcd sends them. Node would make one of each write. */
   keepTogether(sizeBytes: number): void {
-    // HTTP/1.0 has none.
-    if (!this.#response.chunkedEncoding) return;
-    this.#response.chunkedEncoding = false;
+    if (!this.#isChunked) return;
     this.#chunkLeftBytes = sizeBytes;
-    this.#send(`${sizeBytes.toString(16)}\r\n`);
+    this.#send(chunkHead(sizeBytes));
   }
 
   write(text: string): void {
-    const sizeBytes = this.#send(text);
-    if (this.#chunkLeftBytes === 0) return;
-    this.#chunkLeftBytes -= sizeBytes;
-    assert(this.#chunkLeftBytes >= 0, "a chunk is as long as was said");
-    if (this.#chunkLeftBytes > 0) return;
-    this.#send("\r\n");
-    this.#response.chunkedEncoding = true;
+    // A chunk of nothing would be the last.
+    if (!this.#isChunked || text === "") this.#send(text);
+    else if (this.#chunkLeftBytes === 0) this.#send(`${chunkHead(Buffer.byteLength(text))}${text}\r\n`);
+    else {
+      this.#chunkLeftBytes -= this.#send(text);
+      assert(this.#chunkLeftBytes >= 0, "a chunk is as long as was said");
+      if (this.#chunkLeftBytes === 0) this.#send("\r\n");
+    }
   }
 
   /** Gives the size of the text. */
@@ -248,6 +255,8 @@ export class Http1Exchange implements Exchange {
 
   finish(): void {
     this.#request.socket.setTimeout(this.#idleMs);
+    if (this.#isChunked) this.#response.write(`${chunkHead(0)}\r\n`);
+    this.#isChunked = false;
     this.#response.end();
   }
 

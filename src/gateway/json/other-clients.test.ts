@@ -1,5 +1,6 @@
 /** What clients of the JSON gateway rely on beside the messages. What is expected was seen with a real etcd 3.7.4. */
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import http2 from "node:http2";
 import net from "node:net";
@@ -179,6 +180,21 @@ for (const version of ["1.1", "1.0"]) {
     );
   });
 }
+
+test("short and long answers that are made at the same moment are a chunk each, in their order", async (context) => {
+  const { port, client } = await startGateway(context);
+  await client.unary(`${KV}/Put`, { key: "a", value: "v".repeat(200_000) });
+  // How many are made at once depends on how quick the code has become.
+  for (let i = 0; i < 60; i++) {
+    const socket = net.connect(port, "127.0.0.1").setEncoding("latin1");
+    context.after(() => socket.destroy());
+    socket.write("POST /v3/maintenance/snapshot HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
+    const chunks = chunksOf((await socket.toArray()).join(""));
+    assert.equal(chunks.pop(), "");
+    const file = Buffer.concat(chunks.map((chunk) => Buffer.from(JSON.parse(chunk).result.blob, "base64")));
+    assert.deepEqual(file.subarray(-32), createHash("sha256").update(file.subarray(0, -32)).digest());
+  }
+});
 
 test("OPTIONS is answered, and lets no page in; a connection is kept for longer than clients keep theirs", async (context) => {
   const { port } = await startGateway(context);
