@@ -112,8 +112,8 @@ async function startForHttp1(context: TestContext, limits: GatewayOptions["limit
   const { ca, serverCert, serverKey } = await createCertificates();
   const settings = { cert: serverCert, key: serverKey, requireClientCert: false };
   const { port } = await startGateway(context, { tls: settings, limits });
-  return async () => {
-    const socket = tls.connect({ port, host: "127.0.0.1", ca, ALPNProtocols: ["http/1.1"] });
+  return async (maxVersion: tls.SecureVersion = "TLSv1.3") => {
+    const socket = tls.connect({ port, host: "127.0.0.1", ca, maxVersion, ALPNProtocols: ["http/1.1"] });
     context.after(() => socket.destroy());
     await once(socket, "secureConnect");
     let text = "";
@@ -125,44 +125,63 @@ async function startForHttp1(context: TestContext, limits: GatewayOptions["limit
 
 const VERSION = "GET /version HTTP/1.1\r\nHost: x\r\n";
 
+/** Requests behind one that never ends: from some on the connection is not read any more. */
+async function block(send: (data: string) => Promise<unknown>): Promise<void> {
+  const watch = '{"create_request":{"key":"YQ=="}}';
+  await send(`POST /v3/watch HTTP/1.1\r\nHost: x\r\nContent-Length: ${watch.length}\r\n\r\n${watch}`);
+  for (let i = 0; i < 60; i++) {
+    await send(`GET /metrics HTTP/1.1\r\nHost: x\r\nX: ${"a".repeat(200)}\r\n\r\n`);
+    await sleep(2);
+  }
+}
+
 test("single bytes that wait keep nothing of what other connections have sent between them", async (context) => {
   const dial = await startForHttp1(context);
   const [waiting, other] = [await dial(), await dial()];
-  // Requests behind one that never ends: from some on the connection is not read any more.
-  const watch = '{"create_request":{"key":"YQ=="}}';
-  await waiting.send(`POST /v3/watch HTTP/1.1\r\nHost: x\r\nContent-Length: ${watch.length}\r\n\r\n${watch}`);
+  await block(waiting.send);
   await other.send(`${VERSION}Content-Length: 1000000000\r\n\r\n`);
   const filler = "a".repeat(65_536);
-  const passFiller = () => other.send(filler).then(() => sleep(1));
-  for (let i = 0; i < 60; i++) {
-    await waiting.send(`GET /metrics HTTP/1.1\r\nHost: x\r\nX: ${"a".repeat(200)}\r\n\r\n`);
-    await passFiller();
-  }
   const beforeBytes = usedBytes();
   for (let i = 0; i < 400; i++) {
     await waiting.send("x");
-    await passFiller();
+    await other.send(filler);
+    await sleep(1);
   }
   const keptBytes = usedBytes() - beforeBytes;
   assert.ok(keptBytes < 8_000_000, `${keptBytes} bytes are kept`);
   assert.ok(!waiting.socket.destroyed && !other.socket.destroyed);
 });
 
-test("records of data over HTTP/1.1 are no noise, however many", async (context) => {
+for (const version of ["TLSv1.2", "TLSv1.3"] as const) {
   const noise = { freeSizeBytes: 4096, burstSizeBytes: 4096, bytesPerSecond: 16 };
-  const dial = await startForHttp1(context, { noise });
-  const first = await dial();
-  const records = 2000;
-  await first.send(`${VERSION}Content-Length: ${records}\r\n\r\n`);
-  for (let i = 0; i < records; i++) await first.send("x");
-  await first.send(`${VERSION}Connection: close\r\n\r\n`);
-  // A client is charged at the end of a connection at the latest.
-  await until(() => first.socket.closed, TIMEOUT_MS);
-  const second = await dial();
-  await second.send(`${VERSION}Connection: close\r\n\r\n`);
-  await until(() => second.socket.closed, TIMEOUT_MS);
-  assert.deepEqual([first.answers(), second.answers()], [2, 1]);
-});
+  const records = 3000;
+
+  test(`${version}: records of data over HTTP/1.1 are no noise, however many`, async (context) => {
+    const dial = await startForHttp1(context, { noise });
+    const first = await dial(version);
+    await first.send(`${VERSION}Content-Length: ${records}\r\n\r\n`);
+    for (let i = 0; i < records; i++) {
+      await first.send("x");
+      if (i % 100 === 0) await sleep(5);
+    }
+    await first.send(`${VERSION}Connection: close\r\n\r\n`);
+    // A client is charged at the end of a connection at the latest.
+    await until(() => first.socket.closed, TIMEOUT_MS);
+    const second = await dial(version);
+    await second.send(`${VERSION}Connection: close\r\n\r\n`);
+    await until(() => second.socket.closed, TIMEOUT_MS);
+    assert.deepEqual([first.answers(), second.answers()], [2, 1]);
+  });
+
+  test(`${version}: thousands of single bytes that wait are noise, and end their connection`, async (context) => {
+    const dial = await startForHttp1(context, { noise });
+    const { socket, send } = await dial(version);
+    await block(send);
+    assert.ok(!socket.closed);
+    for (let i = 0; i < records && !socket.destroyed; i++) await send("x");
+    await until(() => socket.closed);
+  });
+}
 
 test("strangers that ask for handshakes all at once get them a few at a time", async (context) => {
   const { ca, serverCert, serverKey } = await createCertificates();

@@ -37,6 +37,30 @@ export class TlsNoise {
 }
 
 /**
+ * The same for TLS 1.2, which has no key updates, and records of many sizes. What counts is those that are still to be read, as
+ * they do in TLS 1.3: Node decrypts as many as make 64 KiB of data, in nobody's time.
+ */
+export class WaitingRecords {
+  #count = 0;
+
+  constructor(socket: TLSSocket) {
+    const { push } = socket;
+    socket.push = (chunk, encoding) => {
+      this.#count++;
+      return push.call(socket, chunk, encoding);
+    };
+  }
+
+  read(): void {
+    this.#count--;
+  }
+
+  get sizeBytes(): number {
+    return RECORD_SIZE_BYTES * this.#count;
+  }
+}
+
+/**
  * The connection below TLS. Node has no other name for it where it makes that one itself, as for links that are dialed; to make
  * it for Node would cost each read there another 2 us (see dialer.ts).
  */
