@@ -10,6 +10,7 @@ import { createServer as createTlsServer } from "node:tls";
 import { createCertificates } from "../gateway/testing/certificates.ts";
 import { startGateway, until } from "../gateway/testing/fixture.ts";
 import { withCostlyChain } from "../transport/costly-chain.fixture.ts";
+import { type HandMadeOldTls, RecordType, serveOldByHand } from "../transport/old-tls.fixture.ts";
 import { EtcdClient } from "./etcd-client.ts";
 
 const { ca, serverCert: cert, serverKey: key } = await createCertificates();
@@ -60,6 +61,19 @@ for (const [what, ask] of Object.entries({
     assert.ok(part < 0.3, `${part} of the thread`);
   });
 }
+
+test("a master that asks for a second handshake loses its connection at once", async (context) => {
+  const connected = Promise.withResolvers<HandMadeOldTls>();
+  const liar = serveOldByHand({ cert, key }, (tls) => {
+    tls.socket.write(tls.seal(RecordType.data, SETTINGS));
+    connected.resolve(tls);
+  });
+  await (await clientOf(context, "https", liar, 60_000)).connect();
+  const tls = await connected.promise;
+  const helloRequest = new Uint8Array(4);
+  tls.socket.write(tls.seal(RecordType.handshake, helloRequest));
+  await until(() => tls.socket.closed);
+});
 
 test("a master that says goodbye and never closes leaves the client no socket", async (context) => {
   let isClosed = false;

@@ -83,8 +83,19 @@ function connectGated(url: URL, tls: ConnectionOptions, timeMs: Quota): TLSSocke
     if (typeof process.threadCpuUsage !== "function") return;
     gate = new Gate(socket, timeMs, () => socket.destroy(new Error("its certificates are too long")));
   });
-  socket.once("secureConnect", () => gate?.open());
-  return socket;
+  socket.once("secureConnect", () => {
+    gate?.open();
+    endAtSecondHandshake(socket);
+  });
+  // After an error of TLS Node leaves the connection open, and keeps all that still comes.
+  return socket.on("error", () => socket.destroy());
+}
+
+/** OpenSSL answers each request for one with a refusal, without end, and Node tells no client of them in public. */
+function endAtSecondHandshake(socket: TLSSocket): void {
+  if (socket.getProtocol() !== "TLSv1.2") return;
+  const { _handle: handle } = socket as unknown as { _handle: { onhandshakestart(): void } };
+  handle.onhandshakestart = () => socket.destroy(new Error("it asks for a second handshake"));
 }
 
 /**

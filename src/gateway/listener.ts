@@ -145,7 +145,8 @@ export class Listener {
     readOwnPieces(socket);
     socket.setNoDelay(true);
     socket.setKeepAlive(true, 30_000);
-    socket.on("error", ignore);
+    // After an error of TLS Node leaves the connection open, and keeps all that still comes.
+    socket.on("error", () => socket.destroy());
     socket.on("close", () => this.#sockets.delete(socket));
   }
 
@@ -359,5 +360,4 @@ function notGrpc(contentType: string): GrpcStatus {
   return { code: GrpcCode.invalidArgument, message };
 }
 
-/** Broken connections are the client's business; their streams end by themselves. */
 function ignore(): void {}

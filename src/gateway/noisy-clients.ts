@@ -7,7 +7,7 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { onPulse } from "../transport/pulse.ts";
 import { Quota } from "../transport/quota.ts";
-import { TLS_RECORD_SIZE_BYTES, TlsNoise, WaitingRecords } from "../transport/tls-noise.ts";
+import { recordSizeBytesOf, TLS_RECORD_SIZE_BYTES, TlsNoise } from "../transport/tls-noise.ts";
 import { clientOf } from "./client-name.ts";
 
 export interface NoiseLimits {
@@ -28,7 +28,7 @@ const CHECK_MS = 200;
 
 interface NoisyConnection {
   readonly client: string;
-  readonly noise: TlsNoise | WaitingRecords;
+  readonly noise: TlsNoise;
   /** What the client has been charged for it. */
   chargedSizeBytes: number;
 }
@@ -49,7 +49,7 @@ export class NoisyClients {
   admit(socket: TLSSocket): boolean {
     const client = clientOf(socket);
     if (this.#quotas.get(client)?.isSpent(performance.now())) return false;
-    const noise = socket.getProtocol() === "TLSv1.3" ? new TlsNoise(socket) : new WaitingRecords(socket);
+    const noise = new TlsNoise(socket, recordSizeBytesOf(socket));
     const connection = { client, noise, chargedSizeBytes: 0 };
     this.#connections.set(socket, connection);
     socket.once("close", () => {

@@ -1,29 +1,34 @@
 /**
  * What comes over a TLS connection beside data. A key update has 27 bytes and takes as long as several messages, any number
- * of them may come, and Node says nothing of them: only the bytes on the wire tell.
+ * of them may come, and Node says nothing of them: only the bytes on the wire tell. So it is with empty records, and with what follows
+ * the other end's goodbye.
  */
 import type { TLSSocket } from "node:tls";
 
-/** What a record of data has beside it: header, type and tag. */
+/** What a record of data has beside it in TLS 1.3: header, type and tag. */
 const RECORD_SIZE_BYTES = 22;
 
 /** The largest record, about. What is here of one that is not complete looks like noise. */
 export const TLS_RECORD_SIZE_BYTES: number = 16 * 1024 + 256;
 
-/** The noise of one connection. */
+/** The noise of one connection whose handshake is done. */
 export class TlsNoise {
   readonly #socket: TLSSocket;
   readonly #wire: { readonly bytesRead: number } | undefined;
-  #reads = 0;
+  readonly #recordSizeBytes: number;
+  /** What the records that were read have needed beside their data. */
+  #neededSizeBytes = 0;
 
-  constructor(socket: TLSSocket) {
+  /** `recordSizeBytes`: by `recordSizeBytesOf`, where it may be TLS 1.2. */
+  constructor(socket: TLSSocket, recordSizeBytes: number = RECORD_SIZE_BYTES) {
     this.#socket = socket;
     this.#wire = wireOf(socket);
+    this.#recordSizeBytes = recordSizeBytes;
   }
 
   /** Call it for each piece of data that is read: that is one record. */
   read(): void {
-    this.#reads++;
+    this.#neededSizeBytes += this.#recordSizeBytes;
   }
 
   /**
@@ -31,33 +36,19 @@ export class TlsNoise {
    * thousand belong to the handshake, and what is still to be read may look like more. Padding counts.
    */
   get sizeBytes(): number {
-    const wireSizeBytes = this.#wire?.bytesRead ?? 0;
-    return wireSizeBytes - this.#socket.bytesRead - RECORD_SIZE_BYTES * this.#reads;
+    const besideSizeBytes = (this.#wire?.bytesRead ?? 0) - this.#socket.bytesRead;
+    // What records have not needed cannot be saved up for later.
+    this.#neededSizeBytes = Math.min(this.#neededSizeBytes, besideSizeBytes);
+    return besideSizeBytes - this.#neededSizeBytes;
   }
 }
 
-/**
- * The same for TLS 1.2, which has no key updates, and records of many sizes. What counts is those that are still to be read, as
- * they do in TLS 1.3: Node decrypts as many as make 64 KiB of data, in nobody's time.
- */
-export class WaitingRecords {
-  #count = 0;
-
-  constructor(socket: TLSSocket) {
-    const { push } = socket;
-    socket.push = (chunk, encoding) => {
-      this.#count++;
-      return push.call(socket, chunk, encoding);
-    };
-  }
-
-  read(): void {
-    this.#count--;
-  }
-
-  get sizeBytes(): number {
-    return RECORD_SIZE_BYTES * this.#count;
-  }
+/** What a record of data has beside it: header, tag, and type or nonce. With CBC it is the most that an honest sender needs. */
+export function recordSizeBytesOf(socket: TLSSocket): number {
+  if (socket.getProtocol() !== "TLSv1.2") return RECORD_SIZE_BYTES;
+  const { standardName } = socket.getCipher();
+  if (standardName.includes("_CHACHA20_")) return 21;
+  return standardName.includes("_CBC_") ? 85 : 29;
 }
 
 /**
