@@ -75,8 +75,12 @@ test("a store that begins with the snapshot of another one has all that it had, 
       for (let revision = Math.max(first.compactRevision, 1); revision <= first.revision; revision++) {
         const all = rangeOf("\0", "\0", { revision });
         assert.deepEqual(second.range(all), first.range(all));
+        // What was before the compaction's own revision is in no snapshot, though the first store may hold it still.
+        const hasPrevious = revision > first.compactRevision;
         const events = (store: Store) =>
-          store.events(revision, revision).map(({ type, key, kv, prevKv }) => ({ type, key, kv, prevKv }));
+          store
+            .events(revision, revision)
+            .map(({ type, key, kv, prevKv }) => [type, key, kv, hasPrevious && prevKv]);
         assert.deepEqual(events(second), events(first));
       }
       // Leases have their whole time again, so only what does not depend on time.
