@@ -8,6 +8,7 @@ import { DecodeError } from "../base/codec.ts";
 import { CallError, EtcdClient } from "../client/etcd-client.ts";
 import type { Membership } from "../consensus/membership.ts";
 import { kmmrRpcs, SIGNED_PARTS_SIZE_BYTES } from "../gateway/messages/kmmr-api.ts";
+import { REQUEST_FIELDS_MAX } from "../grpc/protobuf/proto-reader.ts";
 import { BackupFileError, isChunk, type StoredChunk, signedCheckpoint } from "../node/backup/backup-file.ts";
 import { NodeHasher } from "../node/crypto.ts";
 import { encodeRequest } from "../replica/state-requests.ts";
@@ -34,6 +35,8 @@ const RANKED_WITHIN_MS = 3_000;
 const REQUESTS_AT_ONCE = 4;
 /** Small chunks are asked for together, up to this size: all writers wait while a master reads, hashes and sends an answer. */
 const TOGETHER_MAX_BYTES = 256 * 1024;
+/** Each is a field of the request, beside the instance. */
+const TOGETHER_MAX = REQUEST_FIELDS_MAX - 1;
 /** Half of what a master keeps of chunks that it has read: with more it reads and hashes a whole chunk again for each of its parts. */
 const AT_ONCE_MAX_BYTES = 8 * 2 ** 20;
 /** The masters sign the time with the state. This machine's clock may be off by so much. */
@@ -310,7 +313,7 @@ function together(parts: readonly Child[], sizeBytesOf: (part: Child) => number)
   const groups: Child[][] = [];
   let leftBytes = 0;
   for (const part of parts) {
-    if (groups.length === 0 || sizeBytesOf(part) > leftBytes) {
+    if (groups.length === 0 || sizeBytesOf(part) > leftBytes || groups.at(-1)!.length === TOGETHER_MAX) {
       groups.push([]);
       leftBytes = TOGETHER_MAX_BYTES;
     }

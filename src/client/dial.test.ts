@@ -10,6 +10,7 @@ import { createServer as createTlsServer } from "node:tls";
 import { createCertificates } from "../gateway/testing/certificates.ts";
 import { startGateway, until } from "../gateway/testing/fixture.ts";
 import { withCostlyChain } from "../transport/costly-chain.fixture.ts";
+import { type HandMadeTls, listenByHand } from "../transport/key-updates.fixture.ts";
 import { type HandMadeOldTls, RecordType, serveOldByHand } from "../transport/old-tls.fixture.ts";
 import { EtcdClient } from "./etcd-client.ts";
 
@@ -72,6 +73,24 @@ test("a master that asks for a second handshake loses its connection at once", a
   const tls = await connected.promise;
   const helloRequest = new Uint8Array(4);
   tls.socket.write(tls.seal(RecordType.handshake, helloRequest));
+  await until(() => tls.socket.closed);
+});
+
+test("a master that sends key updates by the hundred loses its connection", async (context) => {
+  const connected = Promise.withResolvers<HandMadeTls>();
+  const liar = await listenByHand(0, { cert, key, ciphers: "TLS_AES_128_GCM_SHA256" }, (tls) => {
+    tls.sendKeyUpdates(2);
+    tls.sendData(SETTINGS);
+    connected.resolve(tls);
+  });
+  const client = new EtcdClient(`https://127.0.0.1:${(liar.address() as AddressInfo).port}`, { ca }, 60_000);
+  context.after(() => {
+    client.close();
+    liar.close();
+  });
+  await client.connect();
+  const tls = await connected.promise;
+  tls.sendKeyUpdates(500);
   await until(() => tls.socket.closed);
 });
 

@@ -7,12 +7,15 @@ import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "n
 import { Gate } from "../transport/gate.ts";
 import { readServerSafely } from "../transport/peer-certificate.ts";
 import { Quota } from "../transport/quota.ts";
+import { onKeyUpdate } from "../transport/tls-noise.ts";
 
 /** Of the thread, for the handshakes with one endpoint. An honest one takes a few milliseconds. */
 const HANDSHAKE_MS_PER_SECOND = 50;
 const HANDSHAKE_MS_AT_ONCE = 100;
 /** A socket outlives its session by so long at most. */
 const LINGER_MS = 1_000;
+/** Each is charged as so much of a handshake, far more than it takes: a correct server makes one after gigabytes. */
+const KEY_UPDATE_MS = 1;
 const UNIX = "unix://";
 
 /** Begins a connection. */
@@ -86,6 +89,10 @@ function connectGated(url: URL, tls: ConnectionOptions, timeMs: Quota): TLSSocke
   socket.once("secureConnect", () => {
     gate?.open();
     endAtSecondHandshake(socket);
+    onKeyUpdate(socket, () => {
+      timeMs.take(KEY_UPDATE_MS);
+      if (timeMs.isSpent(performance.now())) socket.destroy(new Error("it changes its keys without end"));
+    });
   });
   // After an error of TLS Node leaves the connection open, and keeps all that still comes.
   return socket.on("error", () => socket.destroy());

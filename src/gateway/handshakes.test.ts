@@ -34,12 +34,26 @@ function isAnswered(socket: tls.TLSSocket, request = `${REQUEST}\r\n`): Promise<
 
 for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
   test(`${maxVersion}: a long chain of certificates is not checked, one of 8 KB is`, async (context) => {
-    const port = await start(context, false);
-    assert.equal(
-      await isAnswered(dial(context, port, { ...withCostlyChain(honest, 20), maxVersion })),
-      false,
-    );
-    assert.ok(await isAnswered(dial(context, port, { ...withCostlyChain(honest, 6), maxVersion })));
+    const port = await start(context, true);
+    const withMore = (issuers: number) => {
+      const cert = `${clientCert}\n${withCostlyChain(honest, issuers).cert}`;
+      return dial(context, port, { ...honest, cert, maxVersion });
+    };
+    assert.equal(await isAnswered(withMore(20)), false);
+    assert.ok(await isAnswered(withMore(5)));
+  });
+
+  // OpenSSL has one list of errors for the whole thread.
+  test(`${maxVersion}: a forged signature in a certificate costs its own connection, and no other`, async (context) => {
+    for (const requireClientCert of [false, true]) {
+      const port = await start(context, requireClientCert);
+      const other = dial(context, port, { ...honest, maxVersion });
+      assert.ok(await isAnswered(other));
+      const forged = dial(context, port, { ...withCostlyChain(honest, 2), maxVersion });
+      assert.equal(await isAnswered(forged), false);
+      assert.ok(await isAnswered(other));
+      assert.ok(await isAnswered(other));
+    }
   });
 
   test(`${maxVersion}: much may follow the handshake, sessions resume, strangers are refused`, async (context) => {

@@ -13,6 +13,9 @@ import {
   TLSSocket,
   type TLSSocketOptions,
 } from "node:tls";
+import { GREETING_SIZE_BYTES_MAX } from "../base/limits.ts";
+import { BUFFER_SIZE_BYTES } from "../grpc/held-bytes.ts";
+import { countWaiting } from "../grpc/unread-bytes.ts";
 import { Gate } from "../transport/gate.ts";
 import { claimedNameOf, placeOf, readCertificate } from "./client-name.ts";
 import { HandshakeTime } from "./handshake-time.ts";
@@ -23,6 +26,8 @@ const BEGUN_IN_A_TURN = 4;
 const MS_AT_ONCE = 50;
 /** How soon those who wait for time are looked at again. */
 const RETRY_MS = 5;
+/** What one who waits may have sent: all that the gate lets through, in as many pieces as TCP can make of it. */
+const WAITING_SIZE_BYTES_MAX = GREETING_SIZE_BYTES_MAX + 64 * BUFFER_SIZE_BYTES;
 
 /** TLS of the client port. */
 export interface GatewayTls {
@@ -103,6 +108,12 @@ export class Handshakes {
     this.#places.add(socket);
     this.#places.trimTo(this.#options.strangersMax());
     const timer = setTimeout(() => socket.destroy(), this.#options.timeoutMs).unref();
+    let sizeBytes = 0;
+    // Once its handshake has begun, nothing comes this way.
+    countWaiting(socket, (moreBytes) => {
+      sizeBytes += moreBytes;
+      if (sizeBytes > WAITING_SIZE_BYTES_MAX) socket.destroy();
+    });
     socket.on("error", () => {});
     socket.on("close", () => {
       clearTimeout(timer);

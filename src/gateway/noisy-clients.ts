@@ -7,7 +7,13 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { onPulse } from "../transport/pulse.ts";
 import { Quota } from "../transport/quota.ts";
-import { recordSizeBytesOf, TLS_RECORD_SIZE_BYTES, TlsNoise } from "../transport/tls-noise.ts";
+import {
+  KEY_UPDATE_SIZE_BYTES,
+  onKeyUpdate,
+  recordSizeBytesOf,
+  TLS_RECORD_SIZE_BYTES,
+  TlsNoise,
+} from "../transport/tls-noise.ts";
 import { clientOf } from "./client-name.ts";
 
 export interface NoiseLimits {
@@ -25,6 +31,8 @@ export const NOISE_LIMITS: NoiseLimits = {
 };
 
 const CHECK_MS = 200;
+/** A connection is found out within a read, but that is done to its end: 30 ms. Who has lost so many loses all others, too. */
+const CAUGHT_MAX = 8;
 
 interface NoisyConnection {
   readonly client: string;
@@ -38,6 +46,8 @@ export class NoisyClients {
   readonly #connections = new Map<Socket, NoisyConnection>();
   /** Of clients that were noisy lately. */
   readonly #quotas = new Map<string, Quota>();
+  /** Connections that were ended in a key update, for as long as their client has this quota. */
+  readonly #caught = new WeakMap<Quota, number>();
   readonly stop: () => void;
 
   constructor(limits: NoiseLimits) {
@@ -52,6 +62,7 @@ export class NoisyClients {
     const noise = new TlsNoise(socket, recordSizeBytesOf(socket));
     const connection = { client, noise, chargedSizeBytes: 0 };
     this.#connections.set(socket, connection);
+    onKeyUpdate(socket, () => this.#chargeKeyUpdate(socket, client));
     socket.once("close", () => {
       this.#connections.delete(socket);
       // Who breaks off before the next look has to pay, too.
@@ -81,14 +92,29 @@ export class NoisyClients {
 
   /** Charges the client for what came since the last time, but for what may be data that is still to be read. */
   #charge(connection: NoisyConnection, unreadSizeBytes: number): void {
-    const { freeSizeBytes, burstSizeBytes, bytesPerSecond } = this.#limits;
-    const sizeBytes = Math.max(0, connection.noise.sizeBytes - freeSizeBytes - unreadSizeBytes);
+    const sizeBytes = Math.max(0, connection.noise.sizeBytes - this.#limits.freeSizeBytes - unreadSizeBytes);
     if (sizeBytes === connection.chargedSizeBytes) return;
-    const { client } = connection;
+    // Less than before is what has been read since.
+    this.#quotaOf(connection.client).take(sizeBytes - connection.chargedSizeBytes);
+    connection.chargedSizeBytes = sizeBytes;
+  }
+
+  /** At once, from the first one on, and besides its bytes: what connections have free adds up, and no look comes within a turn. */
+  #chargeKeyUpdate(socket: Socket, client: string): void {
+    const quota = this.#quotaOf(client);
+    quota.take(KEY_UPDATE_SIZE_BYTES);
+    if (!quota.isSpent(performance.now())) return;
+    socket.destroy();
+    const caught = (this.#caught.get(quota) ?? 0) + 1;
+    this.#caught.set(quota, caught);
+    if (caught < CAUGHT_MAX) return;
+    for (const [other, connection] of this.#connections) if (connection.client === client) other.destroy();
+  }
+
+  #quotaOf(client: string): Quota {
+    const { burstSizeBytes, bytesPerSecond } = this.#limits;
     const quota = this.#quotas.get(client) ?? new Quota(bytesPerSecond, burstSizeBytes, performance.now());
     this.#quotas.set(client, quota);
-    // Less than before is what has been read since.
-    quota.take(sizeBytes - connection.chargedSizeBytes);
-    connection.chargedSizeBytes = sizeBytes;
+    return quota;
   }
 }

@@ -1,7 +1,6 @@
 /**
  * What comes over a TLS connection beside data. A key update has 27 bytes and takes as long as several messages, any number
- * of them may come, and Node says nothing of them: only the bytes on the wire tell. So it is with empty records, and with what follows
- * the other end's goodbye.
+ * of them may come. So it is with empty records, and with what follows the other end's goodbye. The bytes on the wire tell of all.
  */
 import type { TLSSocket } from "node:tls";
 
@@ -10,6 +9,21 @@ const RECORD_SIZE_BYTES = 22;
 
 /** The largest record, about. What is here of one that is not complete looks like noise. */
 export const TLS_RECORD_SIZE_BYTES: number = 16 * 1024 + 256;
+
+/** Its record, with the message's header and its one byte. */
+export const KEY_UPDATE_SIZE_BYTES: number = RECORD_SIZE_BYTES + 5;
+
+/**
+ * Tells of each key update while it is made: thousands fit one read, and thousands of reads one turn of the event loop.
+ * For a connection whose handshake is done. OpenSSL 3.0, which Node 20 has, tells of none.
+ */
+export function onKeyUpdate(socket: TLSSocket, told: () => void): void {
+  socket.on("keylog", (line: Buffer) => {
+    // It holds the new secret.
+    line.fill(0);
+    if (!socket.destroyed) told();
+  });
+}
 
 /** The noise of one connection whose handshake is done. */
 export class TlsNoise {

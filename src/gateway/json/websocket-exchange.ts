@@ -13,6 +13,8 @@ import { FrameReader, frameHead, Opcode, WebSocketError } from "./websocket-fram
 const ACCEPT_SUFFIX = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 const CLOSE_NORMAL = Buffer.from([0x03, 0xe8]);
 const CLOSE_PROTOCOL_ERROR = Buffer.from([0x03, 0xea]);
+/** Behind our goodbye so much is read, to see the client's. Who sends more is left to the time limit. */
+const LATE_SIZE_BYTES_MAX = 64 * 1024;
 
 /**
  * Whether a request asks for one. Browsers send an origin, and let any page open a WebSocket to anywhere: no page may read
@@ -91,7 +93,12 @@ export class WebSocketExchange implements Exchange {
     });
     socket.setTimeout(0);
     socket.on("timeout", () => socket.destroy());
-    socket.on("data", (chunk: Buffer) => this.#guard(() => reader.push(chunk)));
+    let lateSizeBytes = 0;
+    socket.on("data", (chunk: Buffer) => {
+      if (!socket.writableEnded) return this.#guard(() => reader.push(chunk));
+      lateSizeBytes += chunk.length;
+      if (lateSizeBytes > LATE_SIZE_BYTES_MAX) socket.pause();
+    });
     socket.on("error", () => {});
     socket.on("close", () => this.#guard(() => this.events?.closed()));
     seat.memory.add(HTTP1_REQUEST_SIZE_BYTES + this.headSizeBytes);

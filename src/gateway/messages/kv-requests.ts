@@ -8,6 +8,7 @@ import {
   messageShape,
   ProtoError,
   ProtoReader,
+  REQUEST_FIELDS_MAX,
 } from "../../grpc/protobuf/proto-reader.ts";
 import {
   type Compare,
@@ -204,7 +205,7 @@ export function readDeleteRangeRequest(reader: ProtoReader, end: number): Delete
 
 /** CompactionRequest: only the revision matters (`physical` waits for nothing here). */
 export function readCompactionRequest(bytes: Buffer): number {
-  const reader = new ProtoReader(bytes);
+  const reader = new ProtoReader(bytes, REQUEST_FIELDS_MAX);
   let revision = 0;
   while (reader.at < reader.end) {
     const tag = reader.tag();
@@ -379,9 +380,16 @@ const emptyOp = (key: string, sortOrder: number): RequestOp => ({
 /** Two ranges that are refused for different reasons; see KvService. */
 export const EMPTY_OP_PLACEHOLDERS: readonly [RequestOp, RequestOp] = [emptyOp("", 0), emptyOp("k", -1)];
 
-/** Reads a whole message with one of the readers above. */
-export function readMessage<T>(bytes: Buffer, read: (reader: ProtoReader, end: number) => T): T {
-  const reader = new ProtoReader(bytes);
+/** Of an operation of a transaction that has each of its fields once: a range has 13, in two messages around it. */
+const PART_FIELDS_MAX = 16;
+
+/** Reads a whole message with one of the readers above. A transaction has room for the fields of `partsMax` parts besides. */
+export function readMessage<T>(
+  bytes: Buffer,
+  read: (reader: ProtoReader, end: number) => T,
+  partsMax = 0,
+): T {
+  const reader = new ProtoReader(bytes, REQUEST_FIELDS_MAX + PART_FIELDS_MAX * partsMax);
   const message = read(reader, bytes.length);
   if (reader.at !== bytes.length) throw new ProtoError("unexpected EOF");
   return message;

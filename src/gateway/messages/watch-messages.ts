@@ -1,6 +1,6 @@
 /** Messages of etcd's Watch service. Field numbers: api/etcdserverpb/rpc.proto and api/mvccpb/kv.proto. */
 
-import { messageShape, ProtoReader } from "../../grpc/protobuf/proto-reader.ts";
+import { messageShape, ProtoReader, REQUEST_FIELDS_MAX } from "../../grpc/protobuf/proto-reader.ts";
 import {
   delimitedSize,
   numberFieldSize,
@@ -61,7 +61,7 @@ function readWatchId(reader: ProtoReader): WatchId {
 }
 
 export function readWatchRequest(bytes: Buffer): WatchRequest {
-  const reader = new ProtoReader(bytes);
+  const reader = new ProtoReader(bytes, REQUEST_FIELDS_MAX);
   const { end } = reader;
   let request: WatchRequest = { type: "unknown" };
   while (reader.at < end) {
@@ -132,7 +132,10 @@ function readCreate(reader: ProtoReader, end: number): WatchCreateRequest {
         break;
       case 0x2a: {
         const listEnd = reader.open();
-        while (reader.at < listEnd) filter(reader.int32());
+        while (reader.at < listEnd) {
+          reader.countField();
+          filter(reader.int32());
+        }
         break;
       }
       case 0x30:

@@ -4,12 +4,12 @@
  */
 import { fromByteString } from "../../base/bytes.ts";
 import {
-  decodeMessage,
   encodeFrame,
   encodeMessage,
   frameOfPieces,
   type MessageOf,
   type MessageType,
+  readRequest,
 } from "../../grpc/protobuf/message-type.ts";
 import type { Method, UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
@@ -65,11 +65,11 @@ export class AuthService {
         return { header, enabled, authRevision: revision };
       }),
       unary(authRpcs.authenticate.path, (message, call) => {
-        const { name = "", password = "" } = decodeMessage(authRpcs.authenticate.request, message);
+        const { name = "", password = "" } = readRequest(authRpcs.authenticate.request, message);
         context.fenced(call, () => this.#authenticate(call, nameOf(name), password));
       }),
       unary(authRpcs.userAdd.path, (message, call) => {
-        const { name = "", password = "", options } = decodeMessage(authRpcs.userAdd.request, message);
+        const { name = "", password = "", options } = readRequest(authRpcs.userAdd.request, message);
         const hasPassword = options?.no_password !== true;
         this.#withHash(call, hasPassword ? password : undefined, (passwordHash = NO_HASH) => {
           const change: AuthChange = { type: "addUser", name: nameOf(name), hasPassword, passwordHash };
@@ -78,7 +78,7 @@ export class AuthService {
       }),
       unary(authRpcs.userChangePassword.path, (message, call) => {
         const { request, response } = authRpcs.userChangePassword;
-        const { name = "", password = "", hashedPassword = "" } = decodeMessage(request, message);
+        const { name = "", password = "", hashedPassword = "" } = readRequest(request, message);
         // Who sends no password may send a hash, as to etcd.
         const given = Uint8Array.from(Buffer.from(hashedPassword, "base64"));
         this.#withHash(call, password === "" ? undefined : password, (passwordHash = given) => {
@@ -152,7 +152,7 @@ export class AuthService {
     changeOf: (message: MessageOf<Specs>, call: UnaryCall) => AuthChange,
   ): Method {
     return unary(path, (message, call) => {
-      this.#submit(call, message.length, changeOf(decodeMessage(request, message), call), response);
+      this.#submit(call, message.length, changeOf(readRequest(request, message), call), response);
     });
   }
 
@@ -162,7 +162,7 @@ export class AuthService {
     answer: (message: MessageOf<Request>, header: Header, call: UnaryCall) => MessageOf<Response>,
   ): Method {
     return unary(path, (message, call) => {
-      const decoded = decodeMessage(request, message);
+      const decoded = readRequest(request, message);
       this.#context.fenced(call, () => {
         const header = this.#context.responseHeader(this.#context.revision);
         call.reply(encodeFrame(response, answer(decoded, header, call)));
@@ -200,7 +200,7 @@ export class AuthService {
       call.replyInPieces(frameOfPieces(pieces));
     }
     return unary(path, (message, call) => {
-      decodeMessage(request, message);
+      readRequest(request, message);
       context.readInParts(call, false, () => reply(call));
     });
   }

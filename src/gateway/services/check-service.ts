@@ -3,7 +3,7 @@
  * sees the values that were wrong.
  */
 import { toByteString } from "../../base/bytes.ts";
-import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
+import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { Method } from "../../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import type { ValueMark } from "../../store/differences.ts";
@@ -29,7 +29,7 @@ export function checkMethods(context: ServiceContext): readonly Method[] {
   const { path, request, response } = kmmrRpcs.checkState;
   return [
     unary(path, (message, call) => {
-      const { start = false, withValues = false } = decodeMessage(request, message);
+      const { start = false, withValues = false } = readRequest(request, message);
       // The right to read a key is not enough: damage can put any bytes under it, and they are kept here when they are long deleted.
       if ((start || withValues) && !call.client.isOperator) {
         call.fail(NOT_OPERATOR);

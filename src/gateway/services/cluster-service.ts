@@ -3,7 +3,7 @@
  * room for neither. So what is true already, or what etcd refuses, is answered as by etcd; all else names the command that does it.
  */
 import { isDeepStrictEqual } from "node:util";
-import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
+import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { Method, UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import type { MemberInfo } from "../backend.ts";
@@ -64,30 +64,30 @@ export class ClusterService {
     const { memberList, memberAdd, memberRemove, memberUpdate, memberPromote } = rpcs;
     this.methods = [
       unary(memberList.path, (message, call) => {
-        const { linearizable } = decodeMessage(memberList.request, message);
+        const { linearizable } = readRequest(memberList.request, message);
         if (linearizable) context.fenced(call, () => this.#list(call));
         else this.#list(call);
       }),
       unary(memberAdd.path, (message, call) => {
-        const { peerURLs = [], isLearner = false } = decodeMessage(memberAdd.request, message);
+        const { peerURLs = [], isLearner = false } = readRequest(memberAdd.request, message);
         const command = (newcomer: string) => `add ${newcomer}${isLearner ? " --learner" : ""}`;
         // As with etcd, before it is asked who calls.
         if (!arePeerUrls(peerURLs)) call.fail(BAD_URLS);
         else this.#withMembers(call, (members) => call.fail(newcomerRefusal(peerURLs, members, command)));
       }),
       unary(memberRemove.path, (message, call) => {
-        const { ID } = decodeMessage(memberRemove.request, message);
+        const { ID } = readRequest(memberRemove.request, message);
         this.#withMember(call, ID, ({ name }) => call.fail(signed(`remove ${name}`)));
       }),
       unary(memberUpdate.path, (message, call) => {
-        const { ID, peerURLs = [] } = decodeMessage(memberUpdate.request, message);
+        const { ID, peerURLs = [] } = readRequest(memberUpdate.request, message);
         this.#withMember(call, ID, ({ name, peerUrls }, members) => {
           if (isDeepStrictEqual(peerURLs, peerUrls)) this.#list(call);
           else call.fail(newcomerRefusal(peerURLs, members, (newcomer) => `replace ${name} ${newcomer}`));
         });
       }),
       unary(memberPromote.path, (message, call) => {
-        const { ID } = decodeMessage(memberPromote.request, message);
+        const { ID } = readRequest(memberPromote.request, message);
         this.#withMember(call, ID, ({ name, isLearner }) =>
           call.fail(isLearner ? signed(`promote ${name}`) : NO_LEARNER),
         );

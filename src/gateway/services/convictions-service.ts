@@ -1,7 +1,7 @@
 /** Who was caught, with the proofs: anybody who may read the data may see them. */
 import { toByteString } from "../../base/bytes.ts";
 import { encodeEvidence } from "../../consensus/evidence.ts";
-import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
+import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { Method } from "../../grpc/server/method.ts";
 import type { ConvictionRecord } from "../../replica/convictions.ts";
 import { kmmrRpcs } from "../messages/kmmr-api.ts";
@@ -23,7 +23,7 @@ export function convictionMethods(
   const { path, request, response } = kmmrRpcs.convictions;
   return [
     unary(path, (message, call) => {
-      const { evidenceFrom = 0 } = decodeMessage(request, message);
+      const { evidenceFrom = 0 } = readRequest(request, message);
       context.access.toAsk(call);
       // What is here now: who asks wants to know it also where no quorum is left.
       const nameOf = (member: number) => context.backend.nameOf(member);

@@ -1,5 +1,5 @@
 /** v3electionpb.Election. */
-import { decodeMessage, encodeFrame, type MessageOf } from "../../grpc/protobuf/message-type.ts";
+import { encodeFrame, type MessageOf, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { InnerCalls } from "../../grpc/server/inner-call.ts";
 import type { Method } from "../../grpc/server/method.ts";
 import { electionRpcs, type leaderKey } from "../messages/concurrency-api.ts";
@@ -18,20 +18,20 @@ type LeaderKey = MessageOf<typeof leaderKey.specs>;
 export function electionMethods(calls: InnerCalls): readonly Method[] {
   return [
     unary(campaign.path, (message, call) => {
-      const { name = "", lease = 0n, value = "" } = decodeMessage(campaign.request, message);
+      const { name = "", lease = 0n, value = "" } = readRequest(campaign.request, message);
       call.waitLong(waitingSizeBytes(message.length));
       answerWith(call, stand(new InnerClient(calls, call, message.length), name, lease, value));
     }),
     unary(proclaim.path, (message, call) => {
-      const { leader: own, value = "" } = decodeMessage(proclaim.request, message);
+      const { leader: own, value = "" } = readRequest(proclaim.request, message);
       answerWith(call, changeValue(new InnerClient(calls, call, message.length), own, value));
     }),
     unary(leader.path, (message, call) => {
-      const { name = "" } = decodeMessage(leader.request, message);
+      const { name = "" } = readRequest(leader.request, message);
       answerWith(call, findLeader(new InnerClient(calls, call, message.length), name));
     }),
     unary(resign.path, (message, call) => {
-      const { leader: own } = decodeMessage(resign.request, message);
+      const { leader: own } = readRequest(resign.request, message);
       answerWith(call, stepDown(new InnerClient(calls, call, message.length), own));
     }),
     observing(calls),

@@ -3,10 +3,10 @@
 import { isUtf8 } from "node:buffer";
 import type { ClientShare } from "../../grpc/memory.ts";
 import {
-  decodeMessage,
   encodeFrame,
   type MessageOf,
   type MessageType,
+  readRequest,
 } from "../../grpc/protobuf/message-type.ts";
 import { messageShape, ProtoError } from "../../grpc/protobuf/proto-reader.ts";
 import type { Method, StreamCall, UnaryCall } from "../../grpc/server/method.ts";
@@ -21,9 +21,9 @@ const ServingStatus = { serving: 1, notServing: 2, serviceUnknown: 3 } as const;
 type ServingStatus = (typeof ServingStatus)[keyof typeof ServingStatus];
 
 /** In etcd gogo/protobuf does not read these: errors have other words, and a known field of a wrong type is an unknown one. */
-function readRequest<Specs>(type: MessageType<Specs>, bytes: Buffer): MessageOf<Specs> {
+function readAsGrpc<Specs>(type: MessageType<Specs>, bytes: Buffer): MessageOf<Specs> {
   try {
-    return decodeMessage({ ...type, shape: messageShape(type.name) }, bytes);
+    return readRequest({ ...type, shape: messageShape(type.name) }, bytes);
   } catch (error) {
     if (error instanceof ProtoError) throw new ProtoError("proto: cannot parse invalid wire-format data");
     throw error;
@@ -32,7 +32,7 @@ function readRequest<Specs>(type: MessageType<Specs>, bytes: Buffer): MessageOf<
 
 /** `service` of a HealthCheckRequest, as a byte string. Throws ProtoError. */
 export function readHealthRequest(bytes: Buffer): string {
-  const { service = "" } = readRequest(healthRpcs.check.request, bytes);
+  const { service = "" } = readAsGrpc(healthRpcs.check.request, bytes);
   if (!isUtf8(Buffer.from(service, "latin1"))) throw new ProtoError("string field contains invalid UTF-8");
   return service;
 }
@@ -59,7 +59,7 @@ export class HealthService {
     this.methods = [
       unary(healthRpcs.check.path, (message, call) => this.#check(message, call)),
       unary(healthRpcs.list.path, (message, call) => {
-        readRequest(healthRpcs.list.request, message);
+        readAsGrpc(healthRpcs.list.request, message);
         const statuses = [{ key: "", value: { status: this.#status("") } }];
         call.reply(encodeFrame(healthRpcs.list.response, { statuses }));
       }),

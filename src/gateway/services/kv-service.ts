@@ -134,16 +134,16 @@ export class KvService {
 
 /** Reads a TxnRequest; the code of its refusal when it has an operation of no kind. */
 function readTxn(message: Buffer, partsMax: number): TxnRequest | StoreErrorCode {
+  const read = (placeholder?: RequestOp): TxnRequest =>
+    readMessage(message, (reader, end) => readTxnRequest(reader, end, partsMax, placeholder), partsMax);
   try {
-    return readMessage(message, (reader, end) => readTxnRequest(reader, end, partsMax));
+    return read();
   } catch (error) {
     if (!(error instanceof EmptyRequestOpError)) throw error;
   }
   // etcd answers with the first mistake of a request. If it matters what stands for the empty operation,
   // that one is the first.
-  const [first, second] = EMPTY_OP_PLACEHOLDERS.map((placeholder) =>
-    checkTxn(readMessage(message, (reader, end) => readTxnRequest(reader, end, partsMax, placeholder))),
-  );
+  const [first, second] = EMPTY_OP_PLACEHOLDERS.map((placeholder) => checkTxn(read(placeholder)));
   return first === second && first !== undefined ? first : StoreErrorCode.keyNotFound;
 }
 

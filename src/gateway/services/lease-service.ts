@@ -1,10 +1,5 @@
 /** etcdserverpb.Lease. Leases live by the agreed time of executed batches, so renewing one is ordered too. */
-import {
-  decodeMessage,
-  encodeFrame,
-  encodeMessage,
-  frameOfPieces,
-} from "../../grpc/protobuf/message-type.ts";
+import { encodeFrame, encodeMessage, frameOfPieces, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { Method, StreamCall, StreamHandler, UnaryCall } from "../../grpc/server/method.ts";
 import type { BackendErrorCode, OperationResult } from "../../store/types.ts";
 import { BACKEND_STATUS, STORE_STATUS } from "../errors.ts";
@@ -36,7 +31,7 @@ export class LeaseService {
 
   #grant(message: Buffer, call: UnaryCall): void {
     // Without an id the store chooses.
-    const { ID: id = 0n, TTL = 0 } = decodeMessage(rpcs.leaseGrant.request, message);
+    const { ID: id = 0n, TTL = 0 } = readRequest(rpcs.leaseGrant.request, message);
     const { MAX_SAFE_INTEGER } = Number;
     const ttlSeconds = Math.min(Math.max(TTL, -MAX_SAFE_INTEGER), MAX_SAFE_INTEGER);
     this.#context.submit(call, message.length, { type: "leaseGrant", id, ttlSeconds }, (result) => {
@@ -47,7 +42,7 @@ export class LeaseService {
   }
 
   #revoke(message: Buffer, call: UnaryCall): void {
-    const { ID: id = 0n } = decodeMessage(rpcs.leaseRevoke.request, message);
+    const { ID: id = 0n } = readRequest(rpcs.leaseRevoke.request, message);
     this.#context.submit(call, message.length, { type: "leaseRevoke", id }, (result) => {
       if (result.type !== "leaseRevoke") return unexpected(call, result.type);
       const header = this.#context.responseHeader(result.revision);
@@ -56,7 +51,7 @@ export class LeaseService {
   }
 
   #timeToLive(message: Buffer, call: UnaryCall): void {
-    const { ID = 0n, keys = false } = decodeMessage(rpcs.leaseTimeToLive.request, message);
+    const { ID = 0n, keys = false } = readRequest(rpcs.leaseTimeToLive.request, message);
     if (keys) this.#context.readInParts(call, false, () => this.#replyWithKeys(call, ID));
     else
       this.#context.fenced(call, () =>
@@ -97,7 +92,7 @@ export class LeaseService {
   }
 
   #leases(message: Buffer, call: UnaryCall): void {
-    decodeMessage(rpcs.leaseLeases.request, message);
+    readRequest(rpcs.leaseLeases.request, message);
     this.#context.readInParts(call, false, () => this.#replyLeases(call));
   }
 
@@ -171,7 +166,7 @@ class KeepAliveStream implements StreamHandler {
   }
 
   message(message: Buffer): void {
-    const { ID: id = 0n } = decodeMessage(rpcs.leaseKeepAlive.request, message);
+    const { ID: id = 0n } = readRequest(rpcs.leaseKeepAlive.request, message);
     const { access, backend } = this.#context;
     const reason = backend.unavailable();
     if (reason !== undefined) {

@@ -1,5 +1,5 @@
 /** v3lockpb.Lock. */
-import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
+import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { InnerCalls } from "../../grpc/server/inner-call.ts";
 import type { Method } from "../../grpc/server/method.ts";
 import { lockRpcs } from "../messages/concurrency-api.ts";
@@ -12,12 +12,12 @@ export function lockMethods(calls: InnerCalls): readonly Method[] {
   const { lock, unlock } = lockRpcs;
   return [
     unary(lock.path, (message, call) => {
-      const { name = "", lease = 0n } = decodeMessage(lock.request, message);
+      const { name = "", lease = 0n } = readRequest(lock.request, message);
       call.waitLong(waitingSizeBytes(message.length));
       answerWith(call, takeLock(new InnerClient(calls, call, message.length), name, lease));
     }),
     unary(unlock.path, (message, call) => {
-      const { key = "" } = decodeMessage(unlock.request, message);
+      const { key = "" } = readRequest(unlock.request, message);
       const release = async (): Promise<Buffer> => {
         const { header } = await new InnerClient(calls, call, message.length).ask(rpcs.deleteRange, { key });
         return encodeFrame(unlock.response, { header: header! });

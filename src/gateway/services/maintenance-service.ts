@@ -1,6 +1,6 @@
 /** etcdserverpb.Maintenance. */
 
-import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
+import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { Method, UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode } from "../../grpc/status.ts";
 import { StoreError, StoreErrorCode } from "../../store/types.ts";
@@ -49,14 +49,14 @@ export class MaintenanceService {
       unary(rpcs.status.path, (message, call) => this.#status(message, call)),
       unary(rpcs.alarm.path, (message, call) => this.#alarm(message, call)),
       unary(rpcs.hash.path, (message, call) => {
-        decodeMessage(rpcs.hash.request, message);
+        readRequest(rpcs.hash.request, message);
         access.toAdminister(call);
         this.#hash(call, 0, ({ hash }) =>
           encodeFrame(rpcs.hash.response, { header: context.responseHeader(context.revision), hash }),
         );
       }),
       unary(rpcs.hashKv.path, (message, call) => {
-        const { revision = 0 } = decodeMessage(rpcs.hashKv.request, message);
+        const { revision = 0 } = readRequest(rpcs.hashKv.request, message);
         access.toAdminister(call);
         this.#hash(call, revision, ({ hash, compactRevision, hashRevision }) =>
           encodeFrame(rpcs.hashKv.response, {
@@ -68,7 +68,7 @@ export class MaintenanceService {
         );
       }),
       unary(rpcs.defragment.path, (message, call) => {
-        decodeMessage(rpcs.defragment.request, message);
+        readRequest(rpcs.defragment.request, message);
         access.toAdminister(call);
         // Room that compaction makes is used again by itself, and the quota counts data, not the file.
         call.reply(encodeFrame(rpcs.defragment.response, {}));
@@ -83,7 +83,7 @@ export class MaintenanceService {
   }
 
   #status(message: Buffer, call: UnaryCall): void {
-    decodeMessage(rpcs.status.request, message);
+    readRequest(rpcs.status.request, message);
     const { access, backend, revision } = this.#context;
     access.toAsk(call);
     const status = backend.status();
@@ -113,7 +113,7 @@ export class MaintenanceService {
   }
 
   #alarm(message: Buffer, call: UnaryCall): void {
-    const request = decodeMessage(rpcs.alarm.request, message);
+    const request = readRequest(rpcs.alarm.request, message);
     const { action = AlarmAction.get, alarm = ALARM_NONE } = request;
     const { access } = this.#context;
     if (action === AlarmAction.get) access.toAsk(call);

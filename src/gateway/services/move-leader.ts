@@ -1,6 +1,6 @@
 /** Maintenance.MoveLeader: as in etcd, the leader alone is asked, and answers once the other one leads. */
 import { MOVE_MS } from "../../consensus/turns.ts";
-import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
+import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode } from "../../grpc/status.ts";
 import { BACKEND_STATUS, status as refusal } from "../errors.ts";
@@ -24,7 +24,7 @@ const TOO_LONG = refusal(GrpcCode.unknown, "request timed out, leader transfer t
 
 /** Answers one call. */
 export function moveLeader({ access, backend }: ServiceContext, message: Buffer, call: UnaryCall): void {
-  const { targetID } = decodeMessage(rpcs.moveLeader.request, message);
+  const { targetID } = readRequest(rpcs.moveLeader.request, message);
   access.toAdminister(call);
   const leads = (id: bigint | undefined) => backend.status().leaderId === id;
   const answerBy = (deadlineMs: number): void => {

@@ -1,5 +1,5 @@
 /** v3electionpb.Election.Observe: who leads, and each who leads after them. */
-import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
+import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { InnerCalls } from "../../grpc/server/inner-call.ts";
 import type { Method, StreamCall } from "../../grpc/server/method.ts";
 import { electionRpcs } from "../messages/concurrency-api.ts";
@@ -32,7 +32,7 @@ class Observation extends AnswerStream<string> {
   }
 
   protected read(message: Buffer): string {
-    return decodeMessage(observe.request, message).name ?? "";
+    return readRequest(observe.request, message).name ?? "";
   }
 
   protected begin(name: string): void {

@@ -1,7 +1,7 @@
 /** Whose the masters are, which of them changed a key, and what they sign about one. */
 
 import { toByteString } from "../../base/bytes.ts";
-import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
+import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { Method } from "../../grpc/server/method.ts";
 import { RULES_KEY } from "../../store/permits.ts";
 import { attestationOf, CHALLENGE_SIZE_MAX_BYTES, encodeAttestation } from "../attestation.ts";
@@ -18,7 +18,7 @@ export function partyMethods(context: ServiceContext): readonly Method[] {
   const { permits } = backend.store;
   return [
     unary(kmmrRpcs.parties.path, (message, call) => {
-      decodeMessage(kmmrRpcs.parties.request, message);
+      readRequest(kmmrRpcs.parties.request, message);
       context.access.toAsk(call);
       context.fenced(call, () => {
         const { masters, voters, quorum } = permits.parties;
@@ -35,7 +35,7 @@ export function partyMethods(context: ServiceContext): readonly Method[] {
       });
     }),
     unary(kmmrRpcs.attest.path, (message, call) => {
-      const { key = "", challenge = "" } = decodeMessage(kmmrRpcs.attest.request, message);
+      const { key = "", challenge = "" } = readRequest(kmmrRpcs.attest.request, message);
       if (key === "" || challenge.length > CHALLENGE_SIZE_MAX_BYTES) {
         call.fail(key === "" ? STORE_STATUS.emptyKey : REQUEST_TOO_LARGE);
         return;
@@ -52,7 +52,7 @@ export function partyMethods(context: ServiceContext): readonly Method[] {
       });
     }),
     unary(kmmrRpcs.history.path, (message, call) => {
-      const { key = "", limit = 0 } = decodeMessage(kmmrRpcs.history.request, message);
+      const { key = "", limit = 0 } = readRequest(kmmrRpcs.history.request, message);
       const max = limit > 0 ? Math.min(limit, CHANGES_MAX) : CHANGES_MAX;
       context.fenced(call, () => {
         context.access.toRead(call, { key, rangeEnd: "" });

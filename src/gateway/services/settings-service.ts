@@ -7,7 +7,7 @@ import { getHeapStatistics } from "node:v8";
 import { fromByteString, toByteString } from "../../base/bytes.ts";
 import { SIGNATURE_SIZE_BYTES } from "../../base/crypto.ts";
 import { JOINT_SIGNATURE_MAX_BYTES } from "../../base/limits.ts";
-import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
+import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { Method, UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import type { ClusterRefusal, ClusterResult } from "../../replica/cluster-operation.ts";
@@ -74,12 +74,12 @@ export class SettingsService {
     this.#context = context;
     this.methods = [
       unary(kmmrRpcs.settings.path, (message, call) => {
-        decodeMessage(kmmrRpcs.settings.request, message);
+        readRequest(kmmrRpcs.settings.request, message);
         context.access.toAsk(call);
         context.fenced(call, () => this.#reply(call));
       }),
       unary(kmmrRpcs.views.path, (message, call) => {
-        const { behind = 1, serializable = false } = decodeMessage(kmmrRpcs.views.request, message);
+        const { behind = 1, serializable = false } = readRequest(kmmrRpcs.views.request, message);
         const reply = () => {
           const changes = context.backend.cluster
             .viewsBehind(behind)
@@ -99,14 +99,14 @@ export class SettingsService {
         else context.fenced(call, reply);
       }),
       unary(kmmrRpcs.changeSettings.path, (message, call) => {
-        const signed = this.#readChange(decodeMessage(kmmrRpcs.changeSettings.request, message), call);
+        const signed = this.#readChange(readRequest(kmmrRpcs.changeSettings.request, message), call);
         if (signed === undefined) return;
         context.backend.changeSettings(signed, (result) =>
           this.#answer(call, result, () => this.#reply(call)),
         );
       }),
       unary(kmmrRpcs.changeMembers.path, (message, call) => {
-        const signed = this.#readChange(decodeMessage(kmmrRpcs.changeMembers.request, message), call);
+        const signed = this.#readChange(readRequest(kmmrRpcs.changeMembers.request, message), call);
         if (signed !== undefined) context.backend.changeMembers(signed, this.#confirm(call));
       }),
       // These two also where nobody is served: it is for this that they are there.
@@ -117,7 +117,7 @@ export class SettingsService {
         call.reply(encodeFrame(kmmrRpcs.execution.response, { header, ...said, instance: cid, hash }));
       }),
       unary(kmmrRpcs.chooseExecution.path, (message, call) => {
-        const request = decodeMessage(kmmrRpcs.chooseExecution.request, message);
+        const request = readRequest(kmmrRpcs.chooseExecution.request, message);
         const signed = this.#readChange(request, call, false);
         if (signed !== undefined) context.backend.chooseExecution(signed, this.#confirm(call));
       }),

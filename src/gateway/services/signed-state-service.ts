@@ -5,7 +5,7 @@
 
 import { fromByteString } from "../../base/bytes.ts";
 import { DEFAULT_OPTIONS } from "../../consensus/options.ts";
-import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
+import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import { bytesFieldSize, numberFieldSize, writer } from "../../grpc/protobuf/proto-writer.ts";
 import type { Method, UnaryCall } from "../../grpc/server/method.ts";
 import { decodeRequest } from "../../replica/state-requests.ts";
@@ -23,12 +23,12 @@ export function signedStateMethods(context: ServiceContext): readonly Method[] {
   const { signState, signedState } = kmmrRpcs;
   return [
     unary(signState.path, (message, call) => {
-      decodeMessage(signState.request, message);
+      readRequest(signState.request, message);
       context.access.toAdminister(call);
       context.fenced(call, () => sign(context, call));
     }),
     unary(signedState.path, (message, call) => {
-      const { instance = 0, parts = [] } = decodeMessage(signedState.request, message);
+      const { instance = 0, parts = [] } = readRequest(signedState.request, message);
       context.access.toAdminister(call);
       // Also of a master that serves nobody: where most are lost it may be all that there is.
       const { store } = context.backend;

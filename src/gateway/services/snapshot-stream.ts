@@ -1,6 +1,6 @@
 /** etcdserverpb.Maintenance.Snapshot: a file for `etcdutl snapshot restore`, and behind it its SHA-256. */
 import { createHash } from "node:crypto";
-import { decodeMessage } from "../../grpc/protobuf/message-type.ts";
+import { readRequest } from "../../grpc/protobuf/message-type.ts";
 import { bytesFieldSize, numberFieldSize, writer } from "../../grpc/protobuf/proto-writer.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import { StoreError, StoreErrorCode } from "../../store/types.ts";
@@ -40,7 +40,7 @@ export class SnapshotStream extends PacedAnswer<void> {
   #timer: NodeJS.Timeout | undefined;
 
   protected read(message: Buffer): void {
-    decodeMessage(rpcs.snapshot.request, message);
+    readRequest(rpcs.snapshot.request, message);
   }
 
   protected begin(): void {

@@ -1,5 +1,5 @@
 /** Which version this master runs: etcd's own API says which etcd it is like. */
-import { decodeMessage, encodeFrame } from "../../grpc/protobuf/message-type.ts";
+import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { Method } from "../../grpc/server/method.ts";
 import { kmmrRpcs } from "../messages/kmmr-api.ts";
 import { packageVersion } from "../package-version.ts";
@@ -11,7 +11,7 @@ export function softwareMethods(context: ServiceContext): readonly Method[] {
   const version = packageVersion();
   return [
     unary(path, (message, call) => {
-      decodeMessage(request, message);
+      readRequest(request, message);
       context.access.toAsk(call);
       call.reply(encodeFrame(response, { header: context.responseHeader(context.revision), version }));
     }),

@@ -4,7 +4,7 @@
  * both mean the same. A message that is there and empty is `{}`.
  */
 import { assert } from "../../base/assert.ts";
-import { type MessageShape, ProtoError, ProtoReader } from "./proto-reader.ts";
+import { type MessageShape, ProtoError, ProtoReader, REQUEST_FIELDS_MAX } from "./proto-reader.ts";
 import { PREFIX_SIZE_BYTES, ProtoWriter, varint64Size, varintSize } from "./proto-writer.ts";
 
 /**
@@ -111,6 +111,12 @@ export function decodeMessage<Specs>(
   itemsMax: number = bytes.length,
 ): MessageOf<Specs> {
   return readFields(type, new ProtoReader(bytes), { keepUnknown, itemsLeft: itemsMax }) as MessageOf<Specs>;
+}
+
+/** The same for what a client asks, which may have REQUEST_FIELDS_MAX fields. */
+export function readRequest<Specs>(type: MessageType<Specs>, bytes: Buffer): MessageOf<Specs> {
+  const reader = new ProtoReader(bytes, REQUEST_FIELDS_MAX);
+  return readFields(type, reader, { keepUnknown: false, itemsLeft: REQUEST_FIELDS_MAX }) as MessageOf<Specs>;
 }
 
 interface Reading {

@@ -33,8 +33,16 @@ export function messageShape(name: string, ...fields: readonly string[]): Messag
   return { name, fields: Object.fromEntries(fields.map((field, i) => [i + 1, field])) };
 }
 
+/**
+ * Of a client's request, on all levels together: it is read in one step. A million empty ones fit 3 KB of gzip, and take a
+ * sixth of a second.
+ */
+export const REQUEST_FIELDS_MAX = 4096;
+
 /** For readers of answers, which look past what they do not know. */
 const ANY_MESSAGE = messageShape("message");
+/** More than fit a message, and still a small integer to V8. */
+const ANY_FIELDS = 2 ** 30 - 1;
 const TWO_32 = 4294967296;
 const END_GROUP = 4;
 
@@ -48,15 +56,23 @@ export class ProtoReader {
   at: number;
   /** Index after the last byte of the message being read. */
   end: number;
+  #fieldsLeft: number;
 
-  constructor(bytes: Buffer, start = 0, end = bytes.length) {
+  constructor(bytes: Buffer, fieldsMax: number = ANY_FIELDS) {
     this.bytes = bytes;
-    this.at = start;
-    this.end = end;
+    this.at = 0;
+    this.end = bytes.length;
+    this.#fieldsLeft = fieldsMax;
+  }
+
+  /** `tag` does it. For an item of a packed list, which has none. */
+  countField(): void {
+    if (--this.#fieldsLeft < 0) throw new ProtoError("proto: too many fields");
   }
 
   /** Field number (an int32, as in Go) times eight plus wire type. */
   tag(): number {
+    this.countField();
     const first = this.bytes[this.at]!;
     if (first < 0x80 && this.at < this.end) {
       this.at++;

@@ -1,0 +1,69 @@
+/** What a connection can cost the door in the states that nobody thinks of: before its handshake, and after its end. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import net from "node:net";
+import test from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { TLSSocket } from "node:tls";
+import { dialByHand } from "../transport/key-updates.fixture.ts";
+import { HandshakeTime } from "./handshake-time.ts";
+import { FrameReader } from "./json/websocket-frames.ts";
+import { NoisyClients } from "./noisy-clients.ts";
+import { createCertificates } from "./testing/certificates.ts";
+import { startGateway, until } from "./testing/fixture.ts";
+
+const { serverCert: cert, serverKey: key } = await createCertificates();
+const tls = { cert, key, requireClientCert: false };
+
+test("a stranger that waits for its handshake has no room for hundreds of single bytes", async (context) => {
+  context.mock.method(HandshakeTime.prototype, "mayBegin", () => false);
+  const { port } = await startGateway(context, { tls });
+  const dial = () => net.connect({ port, host: "127.0.0.1", noDelay: true }).on("error", () => {});
+  const [honest, dripping] = [dial(), dial()];
+  context.after(() => honest.destroy());
+  context.after(() => dripping.destroy());
+  for (let i = 0; i < 400 && !dripping.destroyed; i++) {
+    // A long hello, in the smallest segments that TCP has.
+    if (i < 16) honest.write(Buffer.alloc(536));
+    dripping.write("x");
+    await sleep(2);
+  }
+  await until(() => dripping.closed);
+  assert.ok(!honest.closed);
+});
+
+test("key updates on many connections at once are stopped within the turn", async (context) => {
+  const { mock } = context.mock.method(NoisyClients.prototype, "admit");
+  const noise = { freeSizeBytes: 8192, burstSizeBytes: 4096, bytesPerSecond: 16 };
+  const { port } = await startGateway(context, { tls, limits: { noise } });
+  const dial = () => dialByHand(port, { ciphers: "TLS_AES_128_GCM_SHA256" });
+  const clients = await Promise.all(Array.from({ length: 40 }, dial));
+  await until(() => mock.callCount() === clients.length);
+  const doors = mock.calls.map((call) => call.arguments[0] as TLSSocket);
+  let updates = 0;
+  for (const socket of doors) socket.on("keylog", () => updates++);
+  // Less than a connection has free.
+  for (const client of clients) client.sendKeyUpdates(200);
+  await until(() => doors.every((socket) => socket.destroyed));
+  assert.ok(updates > 0 && updates <= 10 * 200, `${updates} were made`);
+});
+
+test("a WebSocket that the master has closed is not read on and on", async (context) => {
+  const { port } = await startGateway(context);
+  const socket = net.connect({ port, host: "127.0.0.1", allowHalfOpen: true }).on("error", () => {});
+  socket.write(
+    "GET /v3/watch HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
+      "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n",
+  );
+  await once(socket, "data");
+  socket.resume().write(Buffer.from("888000000000", "hex"));
+  await once(socket, "end");
+  const { mock } = context.mock.method(FrameReader.prototype, "push");
+  let isTaken = false;
+  // More than the system holds for a connection.
+  socket.write(Buffer.alloc(48 * 1024 * 1024), (error) => (isTaken = !error));
+  await sleep(2_000);
+  const outcome = [mock.callCount(), isTaken];
+  socket.resetAndDestroy();
+  assert.deepEqual(outcome, [0, false]);
+});
