@@ -2,7 +2,7 @@
  * A KmMR cluster on this machine: `kmmr demo` without state, which tells in one line of JSON where its masters
  * are, and ends when its standard input closes.
  */
-import { closeSync, mkdirSync, openSync } from "node:fs";
+import { closeSync, existsSync, mkdirSync, openSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
@@ -36,6 +36,13 @@ const commandPath = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.u
 const START_TIMEOUT_MS = 150_000;
 const STOP_PATIENCE_MS = 10_000;
 
+/** Another checkout runs on the Node that it has installed: a new one can cost speed, too. */
+function nodeOf(checkout: string | undefined): string {
+  if (checkout === undefined) return process.execPath;
+  const own = join(checkout, "node_modules", `node-${process.platform}-${process.arch}`, "bin", "node");
+  return existsSync(own) ? own : process.execPath;
+}
+
 /** Starts the demo and waits until every master serves. Throws ClusterStartError. */
 export async function startKmmr(options: ClusterOptions): Promise<Cluster & { readonly page: string }> {
   mkdirSync(options.folder, { recursive: true });
@@ -57,7 +64,10 @@ export async function startKmmr(options: ClusterOptions): Promise<Cluster & { re
       : [`--set=limits.progressNotifyIntervalMs=${options.progressNotifyMs}`]),
   ];
   const log = openSync(logPath, "w");
-  const child = spawnBound(process.execPath, parameters, { stdio: ["pipe", "pipe", log], env: environment });
+  const child = spawnBound(nodeOf(options.checkout), parameters, {
+    stdio: ["pipe", "pipe", log],
+    env: environment,
+  });
   closeSync(log);
   let demo: Demo;
   try {
