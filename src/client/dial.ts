@@ -91,7 +91,8 @@ function connectGated(url: URL, tls: ConnectionOptions, timeMs: Quota): TLSSocke
     endAtSecondHandshake(socket);
     onKeyUpdate(socket, () => {
       timeMs.take(KEY_UPDATE_MS);
-      if (timeMs.isSpent(performance.now())) socket.destroy(new Error("it changes its keys without end"));
+      if (!socket.destroyed && timeMs.isSpent(performance.now()))
+        socket.destroy(new Error("it changes its keys without end"));
     });
   });
   // After an error of TLS Node leaves the connection open, and keeps all that still comes.

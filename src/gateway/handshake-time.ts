@@ -53,13 +53,21 @@ export class HandshakeTime {
   open(name: string): HandshakeAccount {
     let chargedMs = 0;
     let doubtedMs = 0;
+    let outcome: "known" | "unknown" | undefined;
     return {
       isSpent: (nowMs) => this.#isSpent(name, nowMs, 0),
       take: (usedMs) => {
+        if (outcome !== undefined) {
+          // What came with its last bytes was not in vain.
+          this.#allMs.take(usedMs);
+          if (outcome === "unknown") this.#sources.get(name)?.timeMs.take(usedMs);
+          return;
+        }
         chargedMs += usedMs;
         if (this.#charge(name, usedMs)) doubtedMs += usedMs;
       },
       succeed: (isKnown) => {
+        outcome = isKnown ? "known" : "unknown";
         const source = this.#sources.get(name);
         const usefulMs = isKnown ? chargedMs : Math.min(chargedMs, HONEST_MS_MAX);
         source?.vainMs.give(usefulMs);

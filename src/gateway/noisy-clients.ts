@@ -103,7 +103,7 @@ export class NoisyClients {
   #chargeKeyUpdate(socket: Socket, client: string): void {
     const quota = this.#quotaOf(client);
     quota.take(KEY_UPDATE_SIZE_BYTES);
-    if (!quota.isSpent(performance.now())) return;
+    if (socket.destroyed || !quota.isSpent(performance.now())) return;
     socket.destroy();
     const caught = (this.#caught.get(quota) ?? 0) + 1;
     this.#caught.set(quota, caught);

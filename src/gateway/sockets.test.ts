@@ -48,6 +48,28 @@ test("key updates on many connections at once are stopped within the turn", asyn
   assert.ok(updates > 0 && updates <= 10 * 200, `${updates} were made`);
 });
 
+test("what comes in one read with the end of a handshake takes the time of handshakes", async (context) => {
+  const { open } = HandshakeTime.prototype;
+  let time: HandshakeTime | undefined;
+  context.mock.method(HandshakeTime.prototype, "open", function (this: HandshakeTime, name: string) {
+    time = this;
+    return open.call(this, name);
+  });
+  const isOpenToOthers = Promise.withResolvers<boolean>();
+  // In the place of key updates, which OpenSSL makes before that read is over.
+  context.mock.method(NoisyClients.prototype, "admit", () => {
+    const [usedBefore, beforeMs] = [process.threadCpuUsage(), performance.now()];
+    for (let used = { user: 0, system: 0 }; used.user + used.system < 200_000; )
+      used = process.threadCpuUsage(usedBefore);
+    setImmediate(() => isOpenToOthers.resolve(time!.mayBegin("another", beforeMs)));
+    return true;
+  });
+  const { port } = await startGateway(context, { tls });
+  const client = await dialByHand(port, {});
+  context.after(() => client.socket.destroy());
+  assert.equal(await isOpenToOthers.promise, false);
+});
+
 test("a WebSocket that the master has closed is not read on and on", async (context) => {
   const { port } = await startGateway(context);
   const socket = net.connect({ port, host: "127.0.0.1", allowHalfOpen: true }).on("error", () => {});

@@ -62,7 +62,10 @@ export class Gate {
   open(): void {
     if (this.#timer === undefined || this.#socket.destroyed) return;
     // What this member does for a peer that has proved itself is no part of the handshake.
+    const isPassing = this.#usedBefore !== undefined;
     this.#charge();
+    // But a thousand clients can each have hundreds of key updates in the rest of this read.
+    if (isPassing && this.#crowd === "many") this.#usedBefore = process.threadCpuUsage();
     clearTimeout(this.#timer);
     this.#timer = undefined;
     this.#handle._parent.readStart();
