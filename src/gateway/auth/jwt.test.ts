@@ -43,6 +43,8 @@ test("tokens of every method are taken by whoever has the key, and no changed on
       `${head}.${body}.`,
       `${head}.${body}`,
       `${token}.x`,
+      `${token}!!`,
+      `${token}=`,
       "",
     ]) {
       assert.equal(other.callerOf(wrong, auth), undefined, `${method} ${wrong}`);

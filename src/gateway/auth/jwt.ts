@@ -81,7 +81,10 @@ export class JwtTokens implements TokenKind {
     if (head === undefined || body === undefined || signature === undefined || more !== undefined)
       return undefined;
     if (decode(head)?.alg !== this.#settings.method) return undefined;
-    if (!this.#signing.verify(`${head}.${body}`, Buffer.from(signature, "base64url"))) return undefined;
+    const signed = Buffer.from(signature, "base64url");
+    // Node skips what is no base64: a token would have endless spellings, each with a place among those that are known.
+    if (signed.toString("base64url") !== signature) return undefined;
+    if (!this.#signing.verify(`${head}.${body}`, signed)) return undefined;
     const { username, revision, exp = Number.POSITIVE_INFINITY, nbf = 0 } = decode(body) ?? {};
     if (typeof username !== "string" || typeof exp !== "number" || typeof nbf !== "number") return undefined;
     if (!Number.isSafeInteger(revision) || Date.now() < nbf * 1000) return undefined;

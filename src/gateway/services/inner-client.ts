@@ -8,6 +8,7 @@ import {
 import type { InnerCalls, InnerStreamCall } from "../../grpc/server/inner-call.ts";
 import type { Call, UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
+import { Errand } from "../../grpc/turns.ts";
 import { STORE_STATUS, StatusError } from "../errors.ts";
 import { type Rpc, rpcs, type watchCreateRequest } from "../messages/etcd-api.ts";
 
@@ -15,6 +16,8 @@ type WatchResponse = MessageOf<typeof rpcs.watch.response.specs>;
 
 /** A name is in the key, too. */
 const KEPT_COPIES = 2;
+/** The promises and closures of a call that waits for its turn. */
+const QUEUED_SIZE_BYTES = 1024;
 
 export class InnerClient {
   readonly #calls: InnerCalls;
@@ -41,11 +44,43 @@ export class InnerClient {
 
   /** One call. Rejects with StatusError. A read ends with the caller's call; a write is done all the same. */
   ask<Request, Response>(
+    rpc: Rpc<MessageType<Request>, MessageType<Response>>,
+    message: MessageOf<Request>,
+  ): Promise<MessageOf<Response>> {
+    const givenUp = () => Promise.reject(new StatusError(GIVEN_UP));
+    return this.#inTurn(() => this.#ask(rpc, message), rpc.path === rpcs.range.path ? givenUp : undefined);
+  }
+
+  /**
+   * What follows an `await` is in nobody's turn, thousands of calls can go on at once, and each has its token checked.
+   *
+   * @param instead where the caller's call is over before; without it the work is done all the same
+   */
+  #inTurn<Result>(begin: () => Promise<Result>, instead?: () => Promise<Result>): Promise<Result> {
+    if (instead !== undefined && this.isOver) return instead();
+    const { memory } = this.#call.seat;
+    // What outlasts its call is not counted by that any more.
+    const sizeBytes = QUEUED_SIZE_BYTES + KEPT_COPIES * this.#requestSizeBytes;
+    if (instead === undefined) memory.addRequest(sizeBytes);
+    return new Promise((resolve) => {
+      const goOn = (work: () => Promise<Result>): false => {
+        errand.cancel();
+        if (instead !== undefined) this.#call.whenOver = undefined;
+        else memory.addRequest(-sizeBytes);
+        resolve(work());
+        return false;
+      };
+      const errand = new Errand(() => goOn(begin));
+      if (instead !== undefined) this.#call.whenOver = () => goOn(instead);
+      this.#calls.inTurns(this.#call, errand.step);
+    });
+  }
+
+  #ask<Request, Response>(
     { path, request, response }: Rpc<MessageType<Request>, MessageType<Response>>,
     message: MessageOf<Request>,
   ): Promise<MessageOf<Response>> {
     const isRead = path === rpcs.range.path;
-    if (isRead && this.isOver) return Promise.reject(new StatusError(GIVEN_UP));
     // Whoever waits for a write keeps the caller's request, also when that call is over and counts no more.
     const { memory } = this.#call.seat;
     const keptBytes = isRead ? 0 : KEPT_COPIES * this.#requestSizeBytes;
@@ -75,8 +110,16 @@ export class InnerClient {
     range: MessageOf<typeof watchCreateRequest.specs>,
     see: (response: WatchResponse) => Found | undefined,
   ): Promise<Found | undefined> {
-    // Nobody would end it.
-    if (this.isOver) return Promise.resolve(undefined);
+    return this.#inTurn(
+      () => this.#watchNow(range, see),
+      () => Promise.resolve(undefined),
+    );
+  }
+
+  #watchNow<Found>(
+    range: MessageOf<typeof watchCreateRequest.specs>,
+    see: (response: WatchResponse) => Found | undefined,
+  ): Promise<Found | undefined> {
     const queuedBytes = this.#queuedBytes;
     const { request, response: type, path } = rpcs.watch;
     const watched = new Promise<Found | undefined>((resolve, reject) => {

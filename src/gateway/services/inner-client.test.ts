@@ -1,0 +1,54 @@
+import assert from "node:assert/strict";
+import http2 from "node:http2";
+import test from "node:test";
+import { InnerCalls } from "../../grpc/server/inner-call.ts";
+import { LEASE, startGateway, until } from "../testing/fixture.ts";
+
+const WAITERS = 30;
+/** A LockRequest behind its prefix: the name "it", the lease 2. */
+const SECOND_LOCK = Buffer.from("00000000060a0269741002", "hex");
+
+test("what a lock does is done in its client's turns: also the watch, and leaving the queue", async (context) => {
+  const { client, port } = await startGateway(context);
+  for (const ID of ["1", "2"]) await client.unary(`${LEASE}/LeaseGrant`, { TTL: "100", ID });
+  await client.unary("/v3lockpb.Lock/Lock", { name: Buffer.from("it"), lease: "1" });
+  // Each call takes more than a turn, as the check of a token can.
+  let [inTurn, most, watches, leaves] = [0, 0, 0, 0];
+  const takeLong = (): void => {
+    if (inTurn++ === 0) setImmediate(() => (inTurn = 0));
+    most = Math.max(most, inTurn);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+  };
+  const { unary, stream } = InnerCalls.prototype;
+  context.mock.method(
+    InnerCalls.prototype,
+    "unary",
+    function (this: InnerCalls, ...all: Parameters<typeof unary>) {
+      takeLong();
+      if (all[1].endsWith("/Txn")) leaves++;
+      return unary.apply(this, all);
+    },
+  );
+  context.mock.method(
+    InnerCalls.prototype,
+    "stream",
+    function (this: InnerCalls, ...all: Parameters<typeof stream>) {
+      takeLong();
+      watches++;
+      return stream.apply(this, all);
+    },
+  );
+  const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
+  context.after(() => session.destroy());
+  for (let i = 0; i < WAITERS; i++) {
+    const head = { ":method": "POST", ":path": "/v3lockpb.Lock/Lock", "content-type": "application/grpc" };
+    session
+      .request(head)
+      .on("error", () => {})
+      .end(SECOND_LOCK);
+  }
+  await until(() => watches === WAITERS, 30_000);
+  session.destroy();
+  await until(() => leaves === WAITERS, 30_000);
+  assert.ok(most <= 6, `${most} calls in one turn`);
+});
