@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import http2 from "node:http2";
 import test from "node:test";
 import { InnerCalls } from "../../grpc/server/inner-call.ts";
+import type { Step } from "../../grpc/turns.ts";
 import { LEASE, startGateway, until } from "../testing/fixture.ts";
 
 const WAITERS = 30;
@@ -51,4 +52,25 @@ test("what a lock does is done in its client's turns: also the watch, and leavin
   session.destroy();
   await until(() => leaves === WAITERS, 30_000);
   assert.ok(most <= 6, `${most} calls in one turn`);
+});
+
+test("a write that is given up before its turn is dropped: who resets its calls would pile them up", async (context) => {
+  const { port } = await startGateway(context);
+  const steps: Step[] = [];
+  context.mock.method(InnerCalls.prototype, "inTurns", (_: unknown, step: Step) => steps.push(step));
+  const { mock } = context.mock.method(InnerCalls.prototype, "unary");
+  const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
+  const paths = ["/v3lockpb.Lock/Lock", "/v3lockpb.Lock/Unlock", "/v3electionpb.Election/Campaign"];
+  for (const path of paths) {
+    const head = { ":method": "POST", ":path": path, "content-type": "application/grpc" };
+    session
+      .request(head)
+      .on("error", () => {})
+      .end(Buffer.from("00000000040a026974", "hex"));
+  }
+  await until(() => steps.length === paths.length);
+  session.destroy();
+  await until(() => steps.every((step) => step.isCancelled));
+  for (const step of steps) step();
+  assert.equal(mock.callCount(), 0);
 });

@@ -17,7 +17,7 @@ type WatchResponse = MessageOf<typeof rpcs.watch.response.specs>;
 /** A name is in the key, too. */
 const KEPT_COPIES = 2;
 /** The promises and closures of a call that waits for its turn. */
-const QUEUED_SIZE_BYTES = 1024;
+const QUEUED_SIZE_BYTES = 4096;
 
 export class InnerClient {
   readonly #calls: InnerCalls;
@@ -42,13 +42,18 @@ export class InnerClient {
     return this.#call.finished;
   }
 
-  /** One call. Rejects with StatusError. A read ends with the caller's call; a write is done all the same. */
+  /** One call. Rejects with StatusError. It ends with the caller's call, but for a write that has begun. */
   ask<Request, Response>(
     rpc: Rpc<MessageType<Request>, MessageType<Response>>,
     message: MessageOf<Request>,
   ): Promise<MessageOf<Response>> {
     const givenUp = () => Promise.reject(new StatusError(GIVEN_UP));
-    return this.#inTurn(() => this.#ask(rpc, message), rpc.path === rpcs.range.path ? givenUp : undefined);
+    return this.#inTurn(() => this.#ask(rpc, message), givenUp);
+  }
+
+  /** Takes back what a write of this call has done, also when the call is over. That write has had a turn, so these cannot pile up. */
+  undo(txn: MessageOf<typeof rpcs.txn.request.specs>): Promise<unknown> {
+    return this.#inTurn(() => this.#ask(rpcs.txn, txn));
   }
 
   /**
@@ -60,7 +65,7 @@ export class InnerClient {
     if (instead !== undefined && this.isOver) return instead();
     const { memory } = this.#call.seat;
     // What outlasts its call is not counted by that any more.
-    const sizeBytes = QUEUED_SIZE_BYTES + KEPT_COPIES * this.#requestSizeBytes;
+    const sizeBytes = QUEUED_SIZE_BYTES + this.#call.headSizeBytes + KEPT_COPIES * this.#requestSizeBytes;
     if (instead === undefined) memory.addRequest(sizeBytes);
     return new Promise((resolve) => {
       const goOn = (work: () => Promise<Result>): false => {

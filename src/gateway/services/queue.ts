@@ -138,10 +138,7 @@ async function leave(client: InnerClient, prefix: string, place: Place): Promise
     result: GREATER,
     create_revision: revision - 1,
   };
-  await client.ask(
-    rpcs.txn,
-    isTakenOver ? { compare: [isFirst], failure: [{ request_txn: giveUp }] } : giveUp,
-  );
+  await client.undo(isTakenOver ? { compare: [isFirst], failure: [{ request_txn: giveUp }] } : giveUp);
 }
 
 /** Who has the oldest place. */
