@@ -3,6 +3,7 @@ import http2 from "node:http2";
 import test from "node:test";
 import { InnerCalls } from "../../grpc/server/inner-call.ts";
 import type { Step } from "../../grpc/turns.ts";
+import { rangeOf } from "../../store/test-kit.ts";
 import { LEASE, startGateway, until } from "../testing/fixture.ts";
 
 const WAITERS = 30;
@@ -73,4 +74,22 @@ test("a write that is given up before its turn is dropped: who resets its calls 
   await until(() => steps.every((step) => step.isCancelled));
   for (const step of steps) step();
   assert.equal(mock.callCount(), 0);
+});
+
+test("who has gone leaves the queue before anything else is done for its client, which could put that off", async (context) => {
+  const { client, backend, port } = await startGateway(context);
+  for (const ID of ["1", "2"]) await client.unary(`${LEASE}/LeaseGrant`, { TTL: "100", ID });
+  await client.unary("/v3lockpb.Lock/Lock", { name: Buffer.from("it"), lease: "1" });
+  const watches = context.mock.method(InnerCalls.prototype, "stream").mock;
+  const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
+  const head = { ":method": "POST", ":path": "/v3lockpb.Lock/Lock", "content-type": "application/grpc" };
+  session
+    .request(head)
+    .on("error", () => {})
+    .end(SECOND_LOCK);
+  await until(() => watches.callCount() === 1);
+  // The usual turns never come.
+  context.mock.method(InnerCalls.prototype, "inTurns", () => {});
+  session.destroy();
+  await until(() => backend.store.range(rangeOf("\0", "\0")).kvs.length === 1);
 });

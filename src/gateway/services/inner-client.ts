@@ -76,7 +76,9 @@ export class InnerClient {
         return false;
       };
       const errand = new Errand(() => goOn(begin));
-      if (instead !== undefined) this.#call.whenOver = () => goOn(instead);
+      // No end of a connection frees it, so its client must not be able to put it off.
+      if (instead === undefined) return this.#calls.beforeAllElse(this.#call, errand.step);
+      this.#call.whenOver = () => goOn(instead);
       this.#calls.inTurns(this.#call, errand.step);
     });
   }

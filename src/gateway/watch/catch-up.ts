@@ -3,10 +3,11 @@
  * the other, each a slice of events at a time.
  */
 import type { ClientShare } from "../../grpc/memory.ts";
-import { type Lane, type Turns, UrgentLane } from "../../grpc/turns.ts";
+import { Lane, type Turns, UrgentLane } from "../../grpc/turns.ts";
 import type { StoredRecord } from "../../store/record.ts";
 import type { Backend } from "../backend.ts";
 import type { EventSlices, Slice } from "./event-slices.ts";
+import { STREAMS_AT_ONCE } from "./room-waits.ts";
 import { SharedEvent } from "./shared-event.ts";
 import type { WatchStream } from "./watch-stream.ts";
 import type { Watcher } from "./watcher.ts";
@@ -63,6 +64,7 @@ export class CatchUp {
   /** Streams with watchers that can go on. Those that are blocked come back when they are drained. */
   readonly #streams = new Set<WatchStream>();
   readonly #lane: Lane;
+  readonly #walkLane: Lane;
   #turn: Turn | undefined;
   #shared: Shared | undefined;
   /** So many streams have their turn before the last watcher has one again: as many as slices were read for that. */
@@ -75,6 +77,7 @@ export class CatchUp {
   constructor(options: CatchUpOptions) {
     this.#options = options;
     this.#lane = new UrgentLane(options.client);
+    this.#walkLane = new Lane(options.client);
   }
 
   /** Watchers that are behind. */
@@ -108,6 +111,20 @@ export class CatchUp {
     if (this.#running) return;
     this.#running = true;
     this.#options.turns.add(this.#lane, this.#step);
+  }
+
+  /** The same for all of these that are not blocked, in turns. Does nothing while it is still at those of the last time. */
+  goOnWithAll(all: ReadonlySet<WatchStream>): void {
+    if (this.#size === 0 || this.#walkLane.queued) return;
+    const streams = all.values();
+    this.#options.turns.run(this.#walkLane, () => {
+      for (let count = 0; count < STREAMS_AT_ONCE; count++) {
+        const stream = streams.next().value;
+        if (stream === undefined) return false;
+        if (!stream.blocked) this.goOn(stream);
+      }
+      return true;
+    });
   }
 
   /** Does a part now: those of its lane may all fall into deliveries, when nobody can read up. */

@@ -15,6 +15,7 @@ import { AwaitedProgress } from "./awaited-progress.ts";
 import { CatchUp } from "./catch-up.ts";
 import { EventSlices, type Slice } from "./event-slices.ts";
 import { pumpIntervalMs } from "./pump-interval.ts";
+import { RoomWaits } from "./room-waits.ts";
 import { SharedEvent } from "./shared-event.ts";
 import { WatchIndex } from "./watch-index.ts";
 import { WatchStream } from "./watch-stream.ts";
@@ -37,16 +38,16 @@ const REVISION_EVENTS_HELD = 65_536;
 const REVISION_HELD_SIZE_BYTES = 4 * HELD_SIZE_BYTES;
 /** Room that etcd gives a message above the request limit, and fragments with it. */
 const RESPONSE_OVERHEAD_BYTES = 512 * 1024;
-const PROGRESS_JITTER = 0.1;
 
 export class WatchHub {
   readonly watchersPerStreamMax: number;
   readonly bufferSizeBytesMax: number;
   readonly responseSizeBytesMax: number;
+  readonly progressIntervalMs: number;
   readonly awaitedProgress = new AwaitedProgress();
+  readonly roomWaits: RoomWaits;
   readonly #context: ServiceContext;
   readonly #turns: Turns;
-  readonly #progressIntervalMs: number;
   readonly #slices: EventSlices;
   readonly #synced = new WatchIndex<Watcher>();
   readonly #behind: CatchUp;
@@ -77,12 +78,13 @@ export class WatchHub {
     this.#lane = new UrgentLane(client);
     this.#abortLane = new Lane(client);
     this.#timerLane = new Lane(client);
+    this.roomWaits = new RoomWaits(turns, new UrgentLane(client));
     this.#idle = idle;
     const { limits, backend } = context;
     this.watchersPerStreamMax = limits.watchersPerStreamMax;
     this.bufferSizeBytesMax = limits.streamBufferSizeBytesMax;
     this.responseSizeBytesMax = limits.requestSizeBytesMax + RESPONSE_OVERHEAD_BYTES - 256;
-    this.#progressIntervalMs = Math.max(100, limits.progressNotifyIntervalMs);
+    this.progressIntervalMs = Math.max(100, limits.progressNotifyIntervalMs);
     this.#delivered = context.revision;
     this.#slices = new EventSlices(backend.store);
     this.#behind = new CatchUp({
@@ -139,11 +141,6 @@ export class WatchHub {
     return this.#behind.size;
   }
 
-  /** Milliseconds until the next progress notifications of a stream, spread so that not all come at once. */
-  progressDelayMs(): number {
-    return this.#progressIntervalMs * (1 + PROGRESS_JITTER * Math.random());
-  }
-
   /** Does what a stream's timer is for in this client's turns: all of its timers may fire at once. */
   inTurn({ step }: Errand): void {
     this.#turns.run(this.#timerLane, step);
@@ -171,6 +168,7 @@ export class WatchHub {
   closed(stream: WatchStream): void {
     this.#streams.delete(stream);
     this.#touchedStreams.delete(stream);
+    this.roomWaits.forget(stream);
     this.#behind.forget(stream);
     this.awaitedProgress.forget(stream);
     if (this.#streams.size === 0) {
@@ -239,7 +237,7 @@ export class WatchHub {
   /** Goes on with what waited for the process behind, or was forgotten. */
   goOn(): void {
     this.pump();
-    for (const stream of this.#streams) this.#behind.goOn(stream);
+    this.#behind.goOnWithAll(this.#streams);
   }
 
   /**

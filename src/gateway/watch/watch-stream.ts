@@ -26,9 +26,10 @@ const EMPTY_RANGE = "mvcc: watcher range is empty";
 const JOINED_SIZE_BYTES_MAX = 4 * 1024 * 1024;
 /** So little is sent whatever the connection holds: a stream that has any bytes waiting then gets no more. */
 const SHORT_SIZE_BYTES = 4096;
-/** How often a stream that waits for room looks for it. After so many times it tries anyway: it may have been compacted. */
-const ROOM_INTERVAL_MS = 50;
+/** After so many looks a stream that waits for room tries anyway: it may have been compacted. */
 const ROOM_LOOKS_MAX = 20;
+/** So that the progress notifications of all streams do not come at once. */
+const PROGRESS_JITTER = 0.1;
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 
 export class WatchStream implements StreamHandler {
@@ -52,7 +53,7 @@ export class WatchStream implements StreamHandler {
   #progressTimer: NodeJS.Timeout | undefined;
   #progressErrand: Errand | undefined;
   /** While it waits for room. */
-  #roomTimer: NodeJS.Timeout | undefined;
+  #room: { readonly sizeBytes: number; looks: number } | undefined;
 
   constructor(hub: WatchHub, call: StreamCall, header: HeaderEncoder) {
     this.#hub = hub;
@@ -66,7 +67,7 @@ export class WatchStream implements StreamHandler {
 
   /** Feed no more until it is drained. */
   get blocked(): boolean {
-    return this.#roomTimer !== undefined || this.#isFull;
+    return this.#room !== undefined || this.#isFull;
   }
 
   /** The client takes less than is sent. */
@@ -173,13 +174,17 @@ export class WatchStream implements StreamHandler {
 
   /** Blocks the stream until the client has read enough of its other answers. */
   waitForRoom(sizeBytes: number): void {
-    let looks = 0;
-    this.#roomTimer ??= setInterval(() => {
-      if (++looks < ROOM_LOOKS_MAX && !this.hasRoomFor(sizeBytes)) return;
-      clearInterval(this.#roomTimer);
-      this.#roomTimer = undefined;
-      this.attempt(() => this.drain());
-    }, ROOM_INTERVAL_MS).unref();
+    this.#room ??= { sizeBytes, looks: 0 };
+    if (!this.isOver) this.#hub.roomWaits.add(this);
+  }
+
+  /** Goes on where there is room now, or it has waited long enough. Returns whether it waits on. */
+  lookForRoom(): boolean {
+    const room = this.#room!;
+    if (++room.looks < ROOM_LOOKS_MAX && !this.hasRoomFor(room.sizeBytes)) return true;
+    this.#room = undefined;
+    this.attempt(() => this.drain());
+    return false;
   }
 
   get isOver(): boolean {
@@ -279,15 +284,18 @@ export class WatchStream implements StreamHandler {
 
   #startProgress(): void {
     if (this.#progressTimer !== undefined) return;
-    this.#progressTimer = setTimeout(() => {
-      this.#progressErrand = new Errand(() => {
-        this.#stopProgress();
-        this.#call.attempt(() => this.#notifyProgress());
-        if (!this.#call.finished) this.#startProgress();
-        return false;
-      });
-      this.#hub.inTurn(this.#progressErrand);
-    }, this.#hub.progressDelayMs());
+    this.#progressTimer = setTimeout(
+      () => {
+        this.#progressErrand = new Errand(() => {
+          this.#stopProgress();
+          this.#call.attempt(() => this.#notifyProgress());
+          if (!this.#call.finished) this.#startProgress();
+          return false;
+        });
+        this.#hub.inTurn(this.#progressErrand);
+      },
+      this.#hub.progressIntervalMs * (1 + PROGRESS_JITTER * Math.random()),
+    );
     this.#progressTimer.unref();
   }
 
@@ -344,7 +352,6 @@ export class WatchStream implements StreamHandler {
 
   close(): void {
     this.#stopProgress();
-    clearInterval(this.#roomTimer);
     this.#touched = [];
     this.#hub.closed(this);
   }

@@ -64,6 +64,11 @@ export class InnerCalls {
     else this.#context.turns.run(seat.lane, step);
   }
 
+  /** The same for work before which nothing more is done for this client. */
+  beforeAllElse({ seat }: Origin, step: () => boolean): void {
+    this.#context.turns.addFirst(seat.memory.client, step);
+  }
+
   /** Calls `end` as soon as `progress` grows by less than `growthMin` in the time that clients have to go on. */
   expect(progress: () => number, growthMin: number, end: () => void): Patience {
     const { deadlines, progressTimeoutMs } = this.#context;
