@@ -3,7 +3,7 @@
  * the other, each a slice of events at a time.
  */
 import type { ClientShare } from "../../grpc/memory.ts";
-import { Lane, type Turns, UrgentLane } from "../../grpc/turns.ts";
+import { type Lane, type Turns, UrgentLane } from "../../grpc/turns.ts";
 import type { StoredRecord } from "../../store/record.ts";
 import type { Backend } from "../backend.ts";
 import type { EventSlices, Slice } from "./event-slices.ts";
@@ -77,7 +77,8 @@ export class CatchUp {
   constructor(options: CatchUpOptions) {
     this.#options = options;
     this.#lane = new UrgentLane(options.client);
-    this.#walkLane = new Lane(options.client);
+    // An iterator that waits keeps all streams that are closed meanwhile.
+    this.#walkLane = new UrgentLane(options.client);
   }
 
   /** Watchers that are behind. */
