@@ -5,7 +5,7 @@
  */
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
-import { countWaiting } from "../grpc/unread-bytes.ts";
+import { limitWaiting } from "../grpc/unread-bytes.ts";
 
 export const BACKLOG = 4096;
 const WAITING_MAX = 256;
@@ -16,12 +16,7 @@ export class EarlyPort {
   /** With what ends the count. */
   readonly #waiting = new Map<Socket, () => void>();
   readonly #server = createServer((socket) => {
-    let sizeBytes = 0;
-    const endCount = countWaiting(socket, (moreBytes) => {
-      sizeBytes += moreBytes;
-      if (sizeBytes > WAITING_SIZE_MAX_BYTES) socket.destroy();
-    });
-    this.#waiting.set(socket, endCount);
+    this.#waiting.set(socket, limitWaiting(socket, WAITING_SIZE_MAX_BYTES));
     socket.on("error", () => {}).once("close", () => this.#waiting.delete(socket));
   });
 

@@ -15,7 +15,7 @@ import {
 } from "node:tls";
 import { GREETING_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { BUFFER_SIZE_BYTES } from "../grpc/held-bytes.ts";
-import { countWaiting } from "../grpc/unread-bytes.ts";
+import { limitWaiting } from "../grpc/unread-bytes.ts";
 import { Gate } from "../transport/gate.ts";
 import { claimedNameOf, placeOf, readCertificate } from "./client-name.ts";
 import { HandshakeTime } from "./handshake-time.ts";
@@ -108,12 +108,8 @@ export class Handshakes {
     this.#places.add(socket);
     this.#places.trimTo(this.#options.strangersMax());
     const timer = setTimeout(() => socket.destroy(), this.#options.timeoutMs).unref();
-    let sizeBytes = 0;
     // Once its handshake has begun, nothing comes this way.
-    countWaiting(socket, (moreBytes) => {
-      sizeBytes += moreBytes;
-      if (sizeBytes > WAITING_SIZE_BYTES_MAX) socket.destroy();
-    });
+    limitWaiting(socket, WAITING_SIZE_BYTES_MAX);
     socket.on("error", () => {});
     socket.on("close", () => {
       clearTimeout(timer);

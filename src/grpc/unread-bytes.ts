@@ -58,3 +58,12 @@ export function countWaiting(stream: Readable, count: CountBytes): () => void {
     stream.push = push;
   };
 }
+
+/** Destroys such a stream where what waits in it counts for more than this. Returns what ends that. */
+export function limitWaiting(stream: Readable, sizeBytesMax: number): () => void {
+  let sizeBytes = 0;
+  return countWaiting(stream, (moreBytes) => {
+    sizeBytes += moreBytes;
+    if (sizeBytes > sizeBytesMax) stream.destroy();
+  });
+}

@@ -53,31 +53,35 @@ export class InnerClient {
 
   /** Takes back what a write of this call has done, also when the call is over. That write has had a turn, so these cannot pile up. */
   undo(txn: MessageOf<typeof rpcs.txn.request.specs>): Promise<unknown> {
-    return this.#inTurn(() => this.#ask(rpcs.txn, txn));
+    const { memory } = this.#call.seat;
+    // What outlasts its call is not counted by that any more.
+    const sizeBytes = QUEUED_SIZE_BYTES + this.#call.headSizeBytes + KEPT_COPIES * this.#requestSizeBytes;
+    memory.addRequest(sizeBytes);
+    return new Promise((resolve) => {
+      // No end of a connection frees it, so its client must not be able to put it off.
+      this.#calls.beforeAllElse(this.#call, () => {
+        memory.addRequest(-sizeBytes);
+        resolve(this.#ask(rpcs.txn, txn));
+        return false;
+      });
+    });
   }
 
   /**
    * What follows an `await` is in nobody's turn, thousands of calls can go on at once, and each has its token checked.
    *
-   * @param instead where the caller's call is over before; without it the work is done all the same
+   * @param instead where the caller's call is over before
    */
-  #inTurn<Result>(begin: () => Promise<Result>, instead?: () => Promise<Result>): Promise<Result> {
-    if (instead !== undefined && this.isOver) return instead();
-    const { memory } = this.#call.seat;
-    // What outlasts its call is not counted by that any more.
-    const sizeBytes = QUEUED_SIZE_BYTES + this.#call.headSizeBytes + KEPT_COPIES * this.#requestSizeBytes;
-    if (instead === undefined) memory.addRequest(sizeBytes);
+  #inTurn<Result>(begin: () => Promise<Result>, instead: () => Promise<Result>): Promise<Result> {
+    if (this.isOver) return instead();
     return new Promise((resolve) => {
       const goOn = (work: () => Promise<Result>): false => {
         errand.cancel();
-        if (instead !== undefined) this.#call.whenOver = undefined;
-        else memory.addRequest(-sizeBytes);
+        this.#call.whenOver = undefined;
         resolve(work());
         return false;
       };
       const errand = new Errand(() => goOn(begin));
-      // No end of a connection frees it, so its client must not be able to put it off.
-      if (instead === undefined) return this.#calls.beforeAllElse(this.#call, errand.step);
       this.#call.whenOver = () => goOn(instead);
       this.#calls.inTurns(this.#call, errand.step);
     });
