@@ -1,7 +1,8 @@
 /** What an etcd holds, in a KmMR that was restored from its snapshot, and in the snapshot of that one. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { etcdBinaries, etcdMissingHint } from "../../src/cli/etcd-binaries.ts";
@@ -18,6 +19,15 @@ const { etcd, etcdctl } = etcdBinaries();
 const skip = (etcd === undefined || etcdctl === undefined) && etcdMissingHint;
 const TIMEOUT_MS = 20_000;
 const COMPACTED = 40;
+const BUMP = 1_000_000;
+
+function etcdutl(line: string, cwd: string): string {
+  return execFileSync(join(dirname(etcd!), "etcdutl"), line.split(" "), {
+    cwd,
+    encoding: "utf8",
+    stdio: "pipe",
+  });
+}
 
 /** Runs etcdctl at one endpoint. */
 function run(endpoint: string, line: string, cwd: string): string {
@@ -148,11 +158,7 @@ test("a KmMR that begins with the snapshot of an etcd answers as that did, and i
     return held;
   });
   await goOn(folder, "first.db", expected, "second.db");
-  const etcdutl = join(dirname(etcd!), "etcdutl");
-  const status = execFileSync(etcdutl, ["snapshot", "status", "second.db", "-w", "json"], {
-    cwd: folder,
-    encoding: "utf8",
-  });
+  const status = etcdutl("snapshot status second.db -w json", folder);
   assert.equal(JSON.parse(status).revision, expected.revision);
   await inEtcd(
     { folder: join(folder, "etcd-second"), snapshot: join(folder, "second.db") },
@@ -175,12 +181,12 @@ test("a KmMR that begins with the snapshot of an etcd answers as that did, and i
   const plain = commandsOf("backup.md", document).find(({ text }) =>
     text.startsWith("kmmr restore backup.db"),
   )!.text;
-  const bumped = `${plain} ${/--bump-revision \d+ --mark-compacted/.exec(document)![0]}`;
+  const raising = `${plain} ${/--bump-revision \d+ --mark-compacted/.exec(document)![0]}`;
   const states: string[] = [];
   for (const [i, [file, command]] of [
     ["first.db", plain],
     ["second.db", plain],
-    ["first.db", bumped],
+    ["first.db", raising],
   ].entries()) {
     const words = command!
       .replace("backup.db", file!)
@@ -192,4 +198,53 @@ test("a KmMR that begins with the snapshot of an etcd answers as that did, and i
   }
   assert.equal(states[1], states[0]);
   assert.notEqual(states[2], states[0]);
+});
+
+/** The snapshot of an etcd that has just been restored from this one with higher revisions. */
+function bumped(folder: string, file: string): string {
+  etcdutl(`snapshot restore ${file} --data-dir=${file}.d --bump-revision=${BUMP} --mark-compacted`, folder);
+  const pages = readFileSync(join(folder, `${file}.d/member/snap/db`));
+  const path = join(folder, `bumped-${file}`);
+  writeFileSync(path, Buffer.concat([pages, createHash("sha256").update(pages).digest()]));
+  return path;
+}
+
+/** Writes and compacts, and gives the revisions and hashes on the way. */
+async function hashesOnTheWay(client: EtcdClient): Promise<unknown[]> {
+  const seen: unknown[] = [];
+  for (const key of ["b", "c"]) {
+    const { revision } = (await client.call(rpcs.put, { key, value: "1" })).header!;
+    seen.push(revision, (await client.call(rpcs.hashKv, {})).hash);
+    await client.call(rpcs.compact, { revision: revision!, physical: true });
+  }
+  return [...seen, (await client.call(rpcs.range, { key: "\0", range_end: "\0" })).kvs];
+}
+
+test("a snapshot with no write since its revisions were raised has them for etcdutl, too", {
+  skip,
+}, async () => {
+  const folder = temporaryFolder();
+  await inEtcd({ folder: join(folder, "etcd") }, async (client, endpoint) => {
+    await client.call(rpcs.put, { key: "a", value: "1" });
+    run(endpoint, "snapshot save first.db", folder);
+  });
+  const { child, line } = await startDemo(
+    "--ephemeral",
+    "--client-tls=off",
+    "--restore",
+    bumped(folder, "first.db"),
+  );
+  const client = new EtcdClient(line.endpoints[0]!, {}, TIMEOUT_MS);
+  try {
+    run(line.endpoints[0]!, "snapshot save second.db", folder);
+    assert.equal(JSON.parse(etcdutl("snapshot status second.db -w json", folder)).revision, 2 + BUMP);
+    const second = { folder: join(folder, "etcd-second"), snapshot: join(folder, "second.db") };
+    assert.deepEqual(await inEtcd(second, hashesOnTheWay), await hashesOnTheWay(client));
+  } finally {
+    client.close();
+    child.stdin!.end();
+    await ended(child);
+  }
+  const third = { folder: join(folder, "etcd-third"), snapshot: bumped(folder, "second.db") };
+  assert.equal((await inEtcd(third, hashesOnTheWay))[0], 3 + 2 * BUMP);
 });

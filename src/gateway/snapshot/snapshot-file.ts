@@ -8,7 +8,7 @@ import type { Store } from "../../store/store.ts";
 import { type AuthRows, authRows, rowsSizeOf } from "./auth-rows.ts";
 import { type BoltLayout, LeafPlan, LeafWriter, layOut } from "./bolt-file.ts";
 import type { Row } from "./bolt-format.ts";
-import { encodeRow, revisionKey, rowKeySize, rowValueSize } from "./revision-rows.ts";
+import { encodeRow, revisionKey, revisionMark, rowKeySize, rowValueSize } from "./revision-rows.ts";
 
 /** Leases that are gone through between two pauses. */
 const PART_ROWS = 1024;
@@ -42,6 +42,8 @@ export class SnapshotFile {
   readonly #authSizeBytes: number;
   /** Of each lease its id, then its time to live. Not the store's objects, which would stay when the leases end. */
   #leases = new BigInt64Array(0);
+  /** Where no record has the newest revision. */
+  #lastRow: Row | undefined;
   #layout: BoltLayout | undefined;
 
   /**
@@ -83,16 +85,7 @@ export class SnapshotFile {
    */
   *plan(): Generator<void, number, void> {
     const leases = yield* this.#planLeases();
-    const keys = new LeafPlan();
-    for (const records of this.#history.first()) {
-      for (const record of records) {
-        const { modRevision, sub, type } = record;
-        keys.add(rowKeySize(record), rowValueSize(record), () =>
-          revisionKey(modRevision, sub, type === "delete"),
-        );
-      }
-      yield;
-    }
+    const keys = yield* this.#planKeys();
     // Behind the history, which a compaction can overtake.
     if (this.#authParts !== undefined) this.#auth = yield* this.#authParts;
     this.#authParts = undefined;
@@ -109,6 +102,26 @@ export class SnapshotFile {
     const leafCount = keys.leaves.length + leases.leaves.length;
     const listedBytes = this.#leases.byteLength + this.#authSizeBytes;
     return leafCount * PLANNED_LEAF_SIZE_BYTES + listedBytes;
+  }
+
+  *#planKeys(): Generator<void, LeafPlan, void> {
+    const plan = new LeafPlan();
+    let lastRevision = 1;
+    for (const records of this.#history.first()) {
+      for (const record of records) {
+        const { modRevision, sub, type } = record;
+        plan.add(rowKeySize(record), rowValueSize(record), () =>
+          revisionKey(modRevision, sub, type === "delete"),
+        );
+        lastRevision = modRevision;
+      }
+      yield;
+    }
+    if (lastRevision < this.#history.revision) {
+      const { key } = (this.#lastRow = revisionMark(this.#history.revision));
+      plan.add(key.length, 0, () => key);
+    }
+    return plan;
   }
 
   *#planLeases(): Generator<void, LeafPlan, void> {
@@ -164,6 +177,7 @@ export class SnapshotFile {
       }
       yield undefined;
     }
+    if (this.#lastRow !== undefined) yield this.#lastRow;
   }
 
   *#leaseRows(): Generator<Row, void, void> {
