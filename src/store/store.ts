@@ -622,8 +622,8 @@ export class Store {
   }
 
   /**
-   * The same for a watcher that keeps up: from memory, whatever was compacted since, so that a compaction in the
-   * batch of the changes takes nothing from it. Undefined when the first revision is not in memory (any more).
+   * The same for a watcher that has begun: from memory, whatever was compacted since, so that a compaction soon
+   * behind the changes takes nothing from it. Undefined when the first revision is not in memory (any more).
    */
   recentEvents(fromRevision: number, toRevision: number, bounds: EventBounds): StoredRecord[] | undefined {
     if (fromRevision < this.#space.recent.firstRevision) return undefined;

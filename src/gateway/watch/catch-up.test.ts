@@ -247,3 +247,24 @@ for (const isOneStream of [false, true]) {
     assert.ok(reads.calls.slice(0, sliceCount / 4).some((call) => call.arguments[0] === revision));
   });
 }
+
+test("a watcher that large values have left behind gets them after a compaction, but not one that begins below it", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const watch = create(client, { key: "a" });
+  await watch.next();
+  for (let i = 0; i < REVISIONS; i++) put(backend, "a", "x".repeat(VALUE_SIZE_BYTES));
+  const { revision } = backend.store;
+  backend.execute({ type: "compact", revision });
+  // In one stream, whose watchers share what is read.
+  watch.send({ create_request: { key: "a", start_revision: revision - 1, watch_id: 7 } });
+  let last = 1;
+  let isLateEnded = false;
+  while (last < revision || !isLateEnded) {
+    const { watch_id, canceled, events } = await watch.next();
+    if (Number(watch_id) === 7) {
+      assert.deepEqual(events, []);
+      isLateEnded = canceled;
+    } else assert.ok(!canceled, `ended behind revision ${last}`);
+    for (const { kv } of events) assert.equal(Number(kv.mod_revision), ++last);
+  }
+});

@@ -219,7 +219,7 @@ export class CatchUp {
     if (last.state === "behind") yield* this.#feed(last, upTo);
   }
 
-  /** Undefined when it was compacted while it was read. */
+  /** Undefined when it is compacted, and no longer in memory: a few large values leave the quickest client behind. */
   #read({ stream, nextRevision: from }: Watcher, upTo: number): Shared | undefined {
     if (this.#shared !== undefined && canUse(from, this.#shared)) return this.#shared;
     const beganMs = performance.now();
@@ -246,14 +246,11 @@ export class CatchUp {
   *#feed(first: Watcher, upTo: number): Generator<void, void, void> {
     const { stream, nextRevision: from } = first;
     const { backend, revisionSizeBytesMax } = this.#options;
-    const { compactRevision } = backend.store;
-    if (from < compactRevision) {
-      stream.cancelCompacted(first, compactRevision);
+    const shared = first.beginsCompacted ? undefined : this.#read(first, upTo);
+    if (shared === undefined) {
+      stream.cancelCompacted(first, backend.store.compactRevision);
       return;
     }
-    const shared = this.#read(first, upTo);
-    // The next round cancels it.
-    if (shared === undefined) return;
     const { slice, readMs } = shared;
     // What is encoded for this stream goes with its turn.
     const copies = new Map<StoredRecord, SharedEvent>();
@@ -264,7 +261,7 @@ export class CatchUp {
     // Those that have had this slice would only use up that time, unless they have caught up with it.
     const nextMax = slice.to < upTo ? slice.to : slice.to + 1;
     for (const watcher of stream.behind) {
-      if (watcher.nextRevision < from || watcher.nextRevision > nextMax) continue;
+      if (watcher.beginsCompacted || watcher.nextRevision < from || watcher.nextRevision > nextMax) continue;
       const turnMs = performance.now();
       const events = slice.events
         .filter(({ modRevision, key }) => modRevision >= watcher.nextRevision && watcher.watches(key))

@@ -21,17 +21,12 @@ export class EventSlices {
     this.#store = store;
   }
 
-  /** For watchers that keep up: a compaction takes nothing from them that is still in memory. */
-  readRecent(from: number, to: number): Slice | undefined {
-    const events = this.#store.recentEvents(from, to, SLICE);
-    return events === undefined ? this.read(from, to) : sliceOf(events, to, SLICE);
-  }
-
-  /** Events from revision `from` to at most `to`; undefined when they were compacted. */
+  /** Events from revision `from` to at most `to`; undefined when they were compacted, and are no longer in memory. */
   read(from: number, to: number, bounds: EventBounds = SLICE): Slice | undefined {
     assert(from <= to, "events are read forwards");
     try {
-      return sliceOf(this.#store.events(from, to, bounds), to, bounds);
+      const events = this.#store.recentEvents(from, to, bounds) ?? this.#store.events(from, to, bounds);
+      return sliceOf(events, to, bounds);
     } catch (error) {
       if (error instanceof StoreError) return undefined;
       throw error;

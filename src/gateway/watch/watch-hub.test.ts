@@ -72,7 +72,7 @@ test("a hub passes more than a slice of events in a turn of the event loop", asy
   // Work takes no time, so that what is counted does not depend on the machine.
   const nowMs = performance.now() + 1_000;
   context.mock.method(performance, "now", () => nowMs);
-  const reads = context.mock.method(EventSlices.prototype, "readRecent");
+  const reads = context.mock.method(EventSlices.prototype, "read");
   const keys = Array.from({ length: 128 }, (_, i) => `n${i}`);
   for (let i = 0; i < 100; i++) putAll(backend, keys);
   for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate);

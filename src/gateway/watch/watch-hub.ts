@@ -319,7 +319,7 @@ export class WatchHub {
   *#deliver(): Generator<void, boolean, void> {
     const revision = (this.#deliveredSoon = this.#context.revision);
     if (this.#synced.size > 0) {
-      const slice = this.#slices.readRecent(this.#delivered + 1, revision);
+      const slice = this.#slices.read(this.#delivered + 1, revision);
       if (slice === undefined) yield* this.#overtaken(revision);
       else {
         this.#deliveredSoon = slice.to;

@@ -362,7 +362,7 @@ test("a stream that lacks one revision waits for two slices of each that is far 
   for (let i = 0; i < 600; i++) putAll(backend, keys);
   put(backend, "w");
   const hubs = new WatchHubs(new ServiceContext(backend, DEFAULT_LIMITS), new Turns());
-  const reads = context.mock.method(backend.store, "events").mock;
+  const reads = context.mock.method(backend.store, "recentEvents").mock;
   const watch = (start_revision: number, write: () => void) => {
     const create_request = { key: "w", start_revision };
     hubs.open(callOf("apiserver", write)).message(encodeMessage(rpcs.watch.request, { create_request }));

@@ -51,22 +51,22 @@ test("a slow client is canceled only when compaction overtakes it", async (conte
   await watch.next();
   watch.stream.pause();
   const value = "x".repeat(20_000);
-  for (let i = 0; i < 600; i++) {
+  for (let i = 0; i < 1500; i++) {
     put(backend, "a", value);
     if (i % 20 === 0) await new Promise((resolve) => setImmediate(resolve));
   }
-  backend.execute({ type: "compact", revision: 590 });
+  backend.execute({ type: "compact", revision: 1490 });
   watch.stream.resume();
   let last = 1;
   for (;;) {
     const response = await watch.next();
     if (response.canceled) {
-      assert.equal(response.compact_revision, "590");
+      assert.equal(response.compact_revision, "1490");
       break;
     }
     for (const event of response.events) assert.equal(Number(event.kv.mod_revision), ++last);
   }
-  assert.ok(last < 590);
+  assert.ok(last < 1490);
 });
 
 test("a hasleader stream ends with Unavailable after a while without a leader, others go on", async (context) => {

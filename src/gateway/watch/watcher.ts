@@ -21,6 +21,8 @@ export class Watcher {
   readonly #noDelete: boolean;
   /** As the client asked for it, else the one at which it was created. No progress below it: clients go on from there. */
   readonly startRevision: number;
+  /** It asked for what was compacted already: it gets nothing of that, even if it is still in memory. */
+  readonly beginsCompacted: boolean;
   /**
    * `synced`: gets events as they happen. `behind`: reads up from the store. `gone`: canceled, or its stream
    * is closed.
@@ -52,6 +54,7 @@ export class Watcher {
     this.#noDelete = request.noDelete;
     this.startRevision = request.startRevision || store.revision;
     this.nextRevision = request.startRevision === 0 ? store.revision + 1 : request.startRevision;
+    this.beginsCompacted = this.nextRevision < store.compactRevision;
   }
 
   /** What it takes in memory. The index may have copies: of a watcher of the same keys that has gone, and as the end of one key. */
