@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { status } from "@grpc/grpc-js";
+import { CallWork } from "../grpc/server/call-work.ts";
+import { Errand } from "../grpc/turns.ts";
 import { StateInstaller } from "../store/state-transfer.ts";
 import { fetchAll, finishAll } from "../store/test-kit.ts";
 import type { Conversation, Message } from "./testing/client.ts";
@@ -174,4 +176,15 @@ test("what a stream can not do is refused in etcd's words", async (context) => {
     "OUT_OF_RANGE: etcdserver: mvcc: required revision has been compacted",
     "OUT_OF_RANGE: etcdserver: mvcc: required revision is a future revision",
   ]);
+});
+
+test("a stream keeps nothing of each time that it has waited for its reader", async (context) => {
+  const { client, backend } = await startGateway(context, { limits: { streamBufferSizeBytesMax: 1024 } });
+  for (const key of keysOf(40)) put(backend, key, "x".repeat(300_000));
+  const begun = context.mock.method(CallWork.prototype, "inTurns").mock;
+  // What its call still has at the end is called off.
+  const kept = context.mock.method(Errand.prototype, "cancel").mock;
+  await messagesOf(client.serverStream(PATH, EVERYTHING));
+  assert.ok(begun.callCount() > 20, `${begun.callCount()} waits`);
+  assert.ok(kept.callCount() <= 2, `${kept.callCount()} kept`);
 });

@@ -137,6 +137,7 @@ export abstract class CallWork<M extends Method> implements Call {
   inTurn(work: () => void): void {
     const once = this.#untilOver(() => {
       this.attempt(work);
+      this.#forget(once);
       return false;
     });
     this.context.turns.run(this.seat.lane, once);
@@ -149,6 +150,11 @@ export abstract class CallWork<M extends Method> implements Call {
     return errand.step;
   }
 
+  /** A stream begins anew behind each wait for its reader, a million times if that likes. */
+  #forget(done: Step): void {
+    if (!this.finished) this.#errands = this.#errands?.filter(({ step }) => step !== done);
+  }
+
   inTurns(step: () => boolean): void {
     const { seat, context } = this;
     const part = this.#untilOver(() => {
@@ -157,6 +163,7 @@ export abstract class CallWork<M extends Method> implements Call {
       this.attempt(() => {
         more = step();
       });
+      if (!more) this.#forget(part);
       return more && !this.finished;
     });
     const goOn = (): void => context.turns.add(seat.lane, part);
