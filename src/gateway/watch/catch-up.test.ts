@@ -248,23 +248,33 @@ for (const isOneStream of [false, true]) {
   });
 }
 
-test("a watcher that large values have left behind gets them after a compaction, but not one that begins below it", async (context) => {
+test("a watcher that large values have left behind gets them after a compaction", async (context) => {
   const { client, backend } = await startGateway(context);
   const watch = create(client, { key: "a" });
   await watch.next();
   for (let i = 0; i < REVISIONS; i++) put(backend, "a", "x".repeat(VALUE_SIZE_BYTES));
   const { revision } = backend.store;
   backend.execute({ type: "compact", revision });
-  // In one stream, whose watchers share what is read.
-  watch.send({ create_request: { key: "a", start_revision: revision - 1, watch_id: 7 } });
-  let last = 1;
-  let isLateEnded = false;
-  while (last < revision || !isLateEnded) {
-    const { watch_id, canceled, events } = await watch.next();
-    if (Number(watch_id) === 7) {
-      assert.deepEqual(events, []);
-      isLateEnded = canceled;
-    } else assert.ok(!canceled, `ended behind revision ${last}`);
+  for (let last = 1; last < revision; ) {
+    const { canceled, events } = await watch.next();
+    assert.ok(!canceled, `ended behind revision ${last}`);
     for (const { kv } of events) assert.equal(Number(kv.mod_revision), ++last);
   }
+});
+
+test("a watcher that begins below a compaction gets nothing of what is read for an older one", async (context) => {
+  const { client, backend } = await startGateway(context);
+  for (let i = 0; i < 3; i++) put(backend, "a");
+  const held = context.mock.method(CatchUp.prototype, "goOn", () => {});
+  const watch = create(client, { key: "a", start_revision: 2 });
+  await watch.next();
+  backend.execute({ type: "compact", revision: 4 });
+  watch.send({ create_request: { key: "a", start_revision: 3 } });
+  await watch.next();
+  const [first] = held.mock.calls;
+  held.mock.restore();
+  (first!.this as CatchUp).goOn(first!.arguments[0]!);
+  assert.deepEqual(brief(await watch.next()), ["PUT a 2", "PUT a 3", "PUT a 4"]);
+  const { canceled, compact_revision, events } = await watch.next();
+  assert.deepEqual([canceled, compact_revision, events], [true, "4", []]);
 });
