@@ -81,3 +81,18 @@ test("what the server throws for a piece is told, and ends that connection", asy
   await once(socket, "close");
   assert.match(String(faults), /of our own/);
 });
+
+test("answers that have piled up go out between other work", async (context) => {
+  const [client, socket] = await connect(context);
+  client.resume();
+  let [turn, left] = [0, 20];
+  const turnsOfWrites = new Set<number>();
+  const sent = (): void => {
+    turnsOfWrites.add(turn);
+    left--;
+    for (const endMs = performance.now() + 5; performance.now() < endMs; );
+  };
+  for (let i = left; i > 0; i--) socket.write("answer", sent);
+  for (; left > 0; turn++) await new Promise(setImmediate);
+  assert.ok(turnsOfWrites.size >= 10, `${turnsOfWrites.size} turns`);
+});

@@ -143,8 +143,14 @@ export class Http1Socket extends Duplex {
   }
 
   override _write(data: string | Buffer, encoding: BufferEncoding, done: Done): void {
-    if (typeof data === "string") this.connection.write(data, encoding, done);
-    else this.connection.write(data, done);
+    // `done` writes the next answer that waits, or gives up all of them, and a client can have thousands wait on each connection.
+    const doneInTurn: Done = (error) =>
+      this.#turns.run(this.#lane, () => {
+        this.#attempt(() => done(error));
+        return false;
+      });
+    if (typeof data === "string") this.connection.write(data, encoding, doneInTurn);
+    else this.connection.write(data, doneInTurn);
   }
 
   override _final(done: Done): void {
