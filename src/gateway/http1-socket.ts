@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type net from "node:net";
 import { Duplex } from "node:stream";
 import type { CountBytes } from "../grpc/held-bytes.ts";
-import type { Lane, Turns } from "../grpc/turns.ts";
+import { Errand, type Lane, type Turns } from "../grpc/turns.ts";
 import { countUnread } from "../grpc/unread-bytes.ts";
 
 /** The shortest requests that fit it take some two milliseconds. */
@@ -24,6 +24,10 @@ export class Http1Socket extends Duplex {
   readonly #lane: Lane;
   readonly #onFault: (error: unknown) => void;
   readonly #count: CountBytes;
+  /** What waits in its lane. A closed connection counts no more, and its client can make that wait long. */
+  readonly #errands = new Set<Errand>();
+  /** Ends a write that has gone out. */
+  #afterWrite: (() => void) | undefined;
   #chunk: Buffer | undefined;
   #at = 0;
   /** Nothing comes behind the chunk. */
@@ -89,10 +93,14 @@ export class Http1Socket extends Duplex {
 
   /** Does this in the connection's turn, unless it has ended by then. */
   inTurn(work: () => void): void {
-    this.#turns.run(this.#lane, () => {
-      if (!this.destroyed) this.#attempt(work);
+    if (this.destroyed) return;
+    const errand = new Errand(() => {
+      this.#errands.delete(errand);
+      this.#attempt(work);
       return false;
     });
+    this.#errands.add(errand);
+    this.#turns.run(this.#lane, errand.step);
   }
 
   #attempt(work: () => void): void {
@@ -112,17 +120,16 @@ export class Http1Socket extends Duplex {
   #handOver(): void {
     if (this.#isHandingOver || !this.#isWanted || (this.#chunk === undefined && !this.#hasEnded)) return;
     this.#isHandingOver = true;
-    this.#turns.run(this.#lane, this.#next);
+    this.inTurn(this.#next);
   }
 
-  readonly #next = (): boolean => {
+  readonly #next = (): void => {
     this.#isHandingOver = false;
-    if (this.destroyed) return false;
     this.#isWanted = false;
     const chunk = this.#chunk;
     if (chunk === undefined) {
       this.push(null);
-      return false;
+      return;
     }
     const piece = chunk.subarray(this.#at, this.#at + PIECE_SIZE_BYTES);
     this.#at += piece.length;
@@ -132,8 +139,7 @@ export class Http1Socket extends Duplex {
       if (!this.#hasEnded) this.connection.resume();
     }
     // The server asks for more, now or as soon as it has done what is in this one.
-    this.#attempt(() => this.push(piece));
-    return false;
+    this.push(piece);
   };
 
   override _read(): void {
@@ -142,15 +148,32 @@ export class Http1Socket extends Duplex {
     queueMicrotask(() => this.#handOver());
   }
 
-  override _write(data: string | Buffer, encoding: BufferEncoding, done: Done): void {
-    // `done` writes the next answer that waits, or gives up all of them, and a client can have thousands wait on each connection.
-    const doneInTurn: Done = (error) =>
-      this.#turns.run(this.#lane, () => {
-        this.#attempt(() => done(error));
-        return false;
-      });
-    if (typeof data === "string") this.connection.write(data, encoding, doneInTurn);
-    else this.connection.write(data, doneInTurn);
+  /** Also for one. All that waits goes out together: beside a busy client a connection has one write in each turn. */
+  override _writev(writes: { chunk: string | Buffer; encoding: BufferEncoding }[], done: Done): void {
+    const written: Done = (error) => {
+      // `done` sends the answers that wait, or gives them up, and a client can have thousands wait on each connection.
+      this.#afterWrite = () => done(error);
+      if (this.destroyed) this.#giveUpWrites();
+      else this.inTurn(this.#endWrite);
+    };
+    this.connection.cork();
+    for (const [i, { chunk, encoding }] of writes.entries())
+      this.connection.write(chunk, encoding, i === writes.length - 1 ? written : undefined);
+    this.connection.uncork();
+  }
+
+  readonly #endWrite = (): void => {
+    const afterWrite = this.#afterWrite;
+    this.#afterWrite = undefined;
+    afterWrite?.();
+  };
+
+  /** They are kept until then, uncounted, so their client must not be able to put it off. */
+  #giveUpWrites(): void {
+    this.#turns.addFirst(this.#lane.client, () => {
+      this.#attempt(this.#endWrite);
+      return false;
+    });
   }
 
   override _final(done: Done): void {
@@ -158,6 +181,8 @@ export class Http1Socket extends Duplex {
   }
 
   override _destroy(error: Error | null, done: Done): void {
+    for (const errand of this.#errands) errand.cancel();
+    if (this.#afterWrite !== undefined) this.#giveUpWrites();
     this.connection.destroy();
     done(error);
   }
