@@ -6,12 +6,14 @@ import { AUTH_NAME_SIZE_MAX_BYTES } from "../../base/limits.ts";
 import { decodeMessage } from "../../grpc/protobuf/message-type.ts";
 import { createAuthority, issueClientCertificate, issueServerCertificate } from "../../node/pki.ts";
 import type { AuthChange } from "../../store/auth-change.ts";
+import { StoreError, StoreErrorCode } from "../../store/types.ts";
 import { OPERATORS } from "../client-name.ts";
 import { authRpcs } from "../messages/auth-api.ts";
 import { formatRequestName, REQUEST_NAME_HEADER } from "../request-name.ts";
 import { createCertificates } from "../testing/certificates.ts";
 import { Conversation, EtcdClient, type Message } from "../testing/client.ts";
 import { type Fixture, KV, LEASE, startGateway, WATCH } from "../testing/fixture.ts";
+import { put } from "../testing/watching.ts";
 
 const AUTH = "/etcdserverpb.Auth";
 const MAINTENANCE = "/etcdserverpb.Maintenance";
@@ -351,3 +353,28 @@ test("a call in JSON brings its token in either of two headers", async (context)
   assert.equal(await put({ "Grpc-Metadata-Token": token }), 200);
   assert.equal(await put({ "Grpc-Metadata-Token": "other" }), 401);
 });
+
+for (const [what, method, ask] of [
+  ["range", "rangeInParts", (client) => client.unary(`${KV}/Range`, { key: "k", range_end: "l" })],
+  [
+    "transaction",
+    "chooseReadTxn",
+    (client) => client.unary(`${KV}/Txn`, { success: [{ request_range: { key: "k", range_end: "l" } }] }),
+  ],
+  ["snapshot", "leasesById", (client) => client.serverStream(`${MAINTENANCE}/Snapshot`, {}).next()],
+] as const satisfies readonly [string, string, (client: EtcdClient) => Promise<unknown>][]) {
+  test(`a ${what} that begins anew behind a compaction asks for its rights anew`, async (context) => {
+    const { client, backend, login } = await withUsers(context);
+    await client.unary(`${AUTH}/AuthDisable`, {}, withToken(await login("root")));
+    put(backend, "k");
+    const { mock } = context.mock.method(backend.store, method);
+    mock.mockImplementationOnce(function* () {
+      yield { kvs: [], heldSizeBytes: 0 };
+      put(backend, "k", "secret");
+      backend.execute({ type: "compact", revision: backend.store.revision });
+      backend.execute({ type: "auth", change: { type: "enable" } });
+      throw new StoreError(StoreErrorCode.compacted);
+    } as never);
+    await assert.rejects(ask(client), NOBODY);
+  });
+}

@@ -71,16 +71,14 @@ export class KvService {
 
   *#replyRange(call: UnaryCall, request: RangeRequest): Generator<void, void, void> {
     const { access, backend, header, term } = this.#context;
-    access.toRead(call, request);
-    const [body] = yield* readRanges(backend.store, call, [request]);
+    const [body] = yield* readRanges(backend.store, call, [request], () => access.toRead(call, request));
     if (body!.encoded.length === 0) call.reply(encodeRangeResponse(header, term, body!.end));
     else call.replyInPieces(encodeLongRange(header, term, body!));
   }
 
   *#replyReadTxn(call: UnaryCall, txn: TxnRequest): Generator<void, void, void> {
     const { access, backend, header, term } = this.#context;
-    access.toDo(call, { type: "txn", txn });
-    const read = yield* readInTxn(backend.store, call, txn);
+    const read = yield* readInTxn(backend.store, call, txn, () => access.toDo(call, { type: "txn", txn }));
     call.replyInPieces(encodeReadTxn(header, term, read, read.bodies));
   }
 

@@ -24,13 +24,18 @@ const TOO_LONG = status(
 
 type Parts<T> = Generator<void, T, void>;
 
-/** Answers these ranges in order, as of now. Throws StoreError, and StatusError for an answer that would cost the connection. */
+/**
+ * Answers these ranges in order, as of now. Throws StoreError, and StatusError for an answer that would cost the connection.
+ *
+ * @param checkRights throws where the caller may not have it; asked again when the read begins anew, at a later revision
+ */
 export function readRanges(
   store: Store,
   call: UnaryCall,
   ranges: readonly RangeRequest[],
+  checkRights: () => void,
 ): Parts<RangeBody[]> {
-  return untilRead(store, call, (at) => readAt(store, call, ranges, at));
+  return untilRead(store, call, checkRights, (at) => readAt(store, call, ranges, at));
 }
 
 /** The same for a transaction that only reads. */
@@ -38,8 +43,9 @@ export function readInTxn(
   store: Store,
   call: UnaryCall,
   txn: TxnRequest,
+  checkRights: () => void,
 ): Parts<{ revision: number; succeeded: boolean; bodies: RangeBody[] }> {
-  return untilRead(store, call, function* (revision) {
+  return untilRead(store, call, checkRights, function* (revision) {
     const { succeeded, ranges } = yield* store.chooseReadTxn(txn);
     return { revision, succeeded, bodies: yield* readAt(store, call, ranges, revision) };
   });
@@ -61,8 +67,14 @@ export function* ofOneState<Part, T>(
   }
 }
 
-function* untilRead<T>(store: Store, call: UnaryCall, read: (at: number) => Parts<T>): Parts<T> {
+function* untilRead<T>(
+  store: Store,
+  call: UnaryCall,
+  checkRights: () => void,
+  read: (at: number) => Parts<T>,
+): Parts<T> {
   for (let restarts = 0; ; restarts++) {
+    checkRights();
     const { revision: at, loadCount } = store;
     try {
       return yield* ofOneState(store, read(at));

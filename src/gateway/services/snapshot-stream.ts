@@ -71,6 +71,8 @@ export class SnapshotStream extends PacedAnswer<void> {
 
   *#plannedFile(): Generator<undefined, SnapshotFile, void> {
     for (let restarts = 0; ; restarts++) {
+      // Of the state that the file will have, which may be later than the call.
+      this.context.access.toAdminister(this.call);
       const file = new SnapshotFile(this.context.backend.store, FILE_VERSION);
       this.#file = file;
       const { planningSizeBytes } = file;

@@ -6,6 +6,7 @@ import { brief, create, put, putAll } from "../testing/watching.ts";
 import { CatchUp } from "./catch-up.ts";
 import { EventSlices } from "./event-slices.ts";
 import { SharedEvent } from "./shared-event.ts";
+import { WatchHub } from "./watch-hub.ts";
 import { WatchStream } from "./watch-stream.ts";
 
 const VALUE_SIZE_BYTES = 512 * 1024;
@@ -277,4 +278,19 @@ test("a watcher that begins below a compaction gets nothing of what is read for 
   assert.deepEqual(brief(await watch.next()), ["PUT a 2", "PUT a 3", "PUT a 4"]);
   const { canceled, compact_revision, events } = await watch.next();
   assert.deepEqual([canceled, compact_revision, events], [true, "4", []]);
+});
+
+test("a watcher that begins below a compaction is ended, also where others have not got that far", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const watch = create(client, { key: "other" });
+  await watch.next();
+  const held = context.mock.method(WatchHub.prototype, "pump", () => {});
+  for (let i = 0; i < 3; i++) put(backend, "a");
+  backend.execute({ type: "compact", revision: 4 });
+  watch.send({ create_request: { key: "a", start_revision: 2 } });
+  await watch.next();
+  held.mock.restore();
+  put(backend, "a");
+  const { canceled, compact_revision } = await watch.next();
+  assert.deepEqual([canceled, compact_revision], [true, "4"]);
 });

@@ -128,6 +128,10 @@ export class WatchHub {
     return this.#context.term;
   }
 
+  get unavailable(): BackendErrorCode | undefined {
+    return this.#context.backend.unavailable();
+  }
+
   get streamCount(): number {
     return this.#streams.size;
   }
@@ -202,7 +206,7 @@ export class WatchHub {
 
   /** Begins to feed a watcher that was announced to the client. */
   add(watcher: Watcher): void {
-    if (watcher.nextRevision > this.#toldRevision) this.#follow(watcher);
+    if (watcher.nextRevision > this.#toldRevision && !watcher.beginsCompacted) this.#follow(watcher);
     else this.#behind.add(watcher, watcher.nextRevision);
   }
 
@@ -271,7 +275,7 @@ export class WatchHub {
   /** Gives synced watchers what has happened. What takes long goes on by itself. */
   pump(): void {
     if (this.isDelivering || this.#closed || this.#context.revision === this.#delivered) return;
-    if (this.#context.backend.unavailable() !== undefined) return;
+    if (this.unavailable !== undefined) return;
     this.#pumpedAtMs = performance.now();
     this.#pumpedCount = this.#context.revision - this.#delivered;
     this.#fedStreamCount = 0;
@@ -294,8 +298,7 @@ export class WatchHub {
           continue;
         }
         // Only so long in a row: those that read up, and progress, wait for the end of a delivery.
-        const mayGoOn =
-          nowMs < this.#pumpedAtMs + PUMP_MS && this.#context.backend.unavailable() === undefined;
+        const mayGoOn = nowMs < this.#pumpedAtMs + PUMP_MS && this.unavailable === undefined;
         this.#delivery = isCutShort && mayGoOn ? this.#deliver() : undefined;
         // No pause before the rest: whoever writes more than a slice in each would have all watchers lag ever more.
         if (isCutShort && !mayGoOn) this.#pumpedAtMs = Number.NEGATIVE_INFINITY;

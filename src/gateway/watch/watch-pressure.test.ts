@@ -210,3 +210,12 @@ test("keep-alives and observers that want a leader are ended too, so that their 
   for (const stream of streams)
     await assert.rejects(stream.next(), { code: 14, details: "etcdserver: no leader" });
 });
+
+test("no watcher begins while the process may not answer: its users may be those of an old state", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const watch = create(client, { key: "a" });
+  await watch.next();
+  backend.reason = "stopped";
+  watch.send({ create_request: { key: "b" } });
+  await assert.rejects(watch.next(), { code: 14, details: "etcdserver: server stopped" });
+});

@@ -85,6 +85,12 @@ export class WatchStream implements StreamHandler {
   }
 
   #create(request: WatchCreateRequest): void {
+    // Its right is checked only now, and a state that is being mended may be from before there were users.
+    const { unavailable } = this.#hub;
+    if (unavailable !== undefined) {
+      this.abort(unavailable);
+      return;
+    }
     // etcd's reading of a request without a key: every key from the smallest on (or that one alone).
     const create = request.key === "" ? { ...request, key: "\0" } : request;
     const refusal = this.#refusalOf(create);
