@@ -96,6 +96,11 @@ export const TXN_OPS_TOTAL_MAX = 16_384;
 export const LEASE_KEYS_MAX: number = OPERATION_RECORDS_MAX - TXN_OPS_TOTAL_MAX;
 /** The same for what their deletions write. */
 export const LEASE_KEYS_SIZE_MAX_BYTES: number = OPERATION_WRITTEN_MAX_BYTES / 2;
+/**
+ * Longer keys get half of that. kube-apiserver puts a thousand events of all tenants on one lease, and a tenant chooses their names:
+ * those of usual length still find room behind the longest.
+ */
+export const LEASE_SHORT_KEY_SIZE_MAX_BYTES = 512;
 /** Requests to all masters that are known to be done at a time, which takes some 50 MiB, and by calculation half as much again with users. */
 export const DONE_REQUESTS_MAX: number = 1 << 18;
 /** Changes that one revision has room for in the state digest (store/record-chunks.ts). Part of its format. */

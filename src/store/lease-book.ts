@@ -6,7 +6,7 @@
 import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
-import { LEASE_KEYS_MAX, LEASE_KEYS_SIZE_MAX_BYTES } from "../base/limits.ts";
+import { LEASE_KEYS_MAX, LEASE_KEYS_SIZE_MAX_BYTES, LEASE_SHORT_KEY_SIZE_MAX_BYTES } from "../base/limits.ts";
 import { FullSpans } from "./full-spans.ts";
 import { LargeMap } from "./large-map.ts";
 import { LeaseKeys } from "./lease-keys.ts";
@@ -258,9 +258,14 @@ function isDueBefore(a: Lease, b: Lease): boolean {
   return a.expiresAtMs !== b.expiresAtMs ? a.expiresAtMs < b.expiresAtMs : a.id < b.id;
 }
 
+/** The first rules of execution by which long keys leave room on a lease for short ones. */
+export const LEASE_RESERVE_RULES = 20;
+
 /** Whether this key may be attached. */
-export function hasRoomFor({ keys, keysSizeBytes }: Lease, key: string): boolean {
-  return keys.has(key) || (keys.size < LEASE_KEYS_MAX && keysSizeBytes < LEASE_KEYS_SIZE_MAX_BYTES);
+export function hasRoomFor({ keys, keysSizeBytes }: Lease, key: string, executionRules: number): boolean {
+  const isLong = key.length > LEASE_SHORT_KEY_SIZE_MAX_BYTES && executionRules >= LEASE_RESERVE_RULES;
+  const roomBytes = isLong ? LEASE_KEYS_SIZE_MAX_BYTES / 2 : LEASE_KEYS_SIZE_MAX_BYTES;
+  return keys.has(key) || (keys.size < LEASE_KEYS_MAX && keysSizeBytes < roomBytes);
 }
 
 /** The lease as it stands in its row. */

@@ -48,12 +48,13 @@ test("a long key that gets a lease is in memory once, as the quota counts it", (
     return process.memoryUsage().heapUsed;
   };
   const store = filledStore();
-  run(store, op.grant(1n, 60));
-  const attachAll = () => longKeys().map((key) => run(store, op.put(key, "", { lease: 1n })));
+  const leases = [1n, 2n];
+  for (const lease of leases) run(store, op.grant(lease, 60));
+  const attachAll = () => longKeys().map((key, i) => run(store, op.put(key, "", { lease: leases[i % 2]! })));
   const beforeBytes = heapBytes();
   attachAll();
   const moreBytes = heapBytes() - beforeBytes;
-  assert.equal(leaseOf(store, 1n)?.keys.length, COUNT);
+  for (const lease of leases) assert.equal(leaseOf(store, lease)?.keys.length, COUNT / 2);
   assert.ok(moreBytes < (COUNT * KEY_SIZE_BYTES) / 2, `${moreBytes} bytes more`);
 });
 

@@ -68,9 +68,11 @@ export class RevisionSize {
 /** All keys of a lease go in one revision when it ends; `sizeBytes` is what their deletions write. Throws UnfitStateError. */
 export function checkLeaseKeys(lease: bigint, count: number, sizeBytes: number): void {
   if (count <= OPERATION_RECORDS_MAX && sizeBytes <= OPERATION_WRITTEN_MAX_BYTES) return;
+  const id = lease.toString(16);
   throw new UnfitStateError(
-    `lease ${lease.toString(16)} has ${count} keys, which would all go at once when it ends, and a lease may have ` +
-      `${OPERATION_RECORDS_MAX}: put some of them with another lease, and take another snapshot`,
+    `lease ${id} has ${count} keys of ${Math.ceil(sizeBytes / 1024)} KiB, which would all go at once when it ends, and a lease may have ` +
+      `${OPERATION_RECORDS_MAX} of ${OPERATION_WRITTEN_MAX_BYTES / 1024} KiB: put some of them with another lease, or delete them all ` +
+      `(etcdctl lease revoke ${id}) and compact behind that. Then take another snapshot`,
   );
 }
 

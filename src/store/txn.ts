@@ -270,7 +270,8 @@ export function checkPutState(
     const keeps = put.ignoreValue || put.ignoreLease;
     if (keeps && deletedFrom !== undefined && deletedFrom <= put.key) return StoreErrorCode.keyNotFound;
   }
-  return lease === undefined || hasRoomFor(lease, put.key) ? undefined : StoreErrorCode.leaseFull;
+  const fits = lease === undefined || hasRoomFor(lease, put.key, permits.executionRules);
+  return fits ? undefined : StoreErrorCode.leaseFull;
 }
 
 /** Puts a key inside a group of changes; `checkPutState` found nothing against it. */

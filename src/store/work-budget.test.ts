@@ -9,6 +9,8 @@ import {
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Keyspace } from "./keyspace.ts";
+import { LEASE_RESERVE_RULES } from "./lease-book.ts";
+import { checkLeaseKeys } from "./restored-state.ts";
 import { Store } from "./store.ts";
 import { compareOf, op, rangeOf } from "./test-kit.ts";
 import type { Operation, RequestOp } from "./types.ts";
@@ -267,3 +269,23 @@ for (const [what, revision] of [
     assert.equal(mock.callCount(), revision === 0 ? answered : answered + 1);
   });
 }
+
+test("long keys leave room on a lease for short ones: kube-apiserver has the events of all tenants on one", () => {
+  const attach = (executionRules: number) => {
+    const store = newStore();
+    store.permits.executionRules = executionRules;
+    run(store, 1, op.grant(1n, 60));
+    const putOf = (sizeBytes: number) => (key: string) => op.put(key.padEnd(sizeBytes), "", { lease: 1n });
+    // The last long one comes just below the bound.
+    const long = [...numbered("a", 3, putOf(520_000)), ...numbered("b", 9, putOf(530_000))];
+    const ofLong = long.flatMap((put) => run(store, 1, put));
+    const ofShort = run(store, 1, ...numbered("c", 1000, putOf(512)));
+    return [ofLong, ofShort].map((results) => results.filter((result) => result === "put").length);
+  };
+  assert.deepEqual(attach(LEASE_RESERVE_RULES), [4, 1000]);
+  assert.deepEqual(attach(LEASE_RESERVE_RULES - 1), [6, 0]);
+});
+
+test("a restored lease whose keys are too long together is refused for that, with a way out", () => {
+  assert.throws(() => checkLeaseKeys(0xabn, 40, 16 << 20), /40 keys of 16384 KiB.*6144 KiB.*lease revoke ab/);
+});
