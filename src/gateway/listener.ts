@@ -139,7 +139,8 @@ export class Listener {
     this.#noisy.stop();
   }
 
-  #track(socket: net.Socket): void {
+  /** False for one that is reset already, which is ended: the system no longer tells its address, so it would be a client of its own. */
+  #track(socket: net.Socket): boolean {
     this.connectionsTotal++;
     this.#sockets.add(socket);
     readOwnPieces(socket);
@@ -148,12 +149,19 @@ export class Listener {
     // After an error of TLS Node leaves the connection open, and keeps all that still comes.
     socket.on("error", () => socket.destroy());
     socket.on("close", () => this.#sockets.delete(socket));
+    // Node closes it behind the last write, and after a reset one over TLS may never end.
+    socket.once("end", () => {
+      const timer = setTimeout(() => socket.destroy(), this.#options.limits.progressTimeoutMs).unref();
+      socket.once("close", () => clearTimeout(timer));
+    });
+    if (socket.remoteAddress === undefined) socket.destroy();
+    return !socket.destroyed;
   }
 
   #createPlain(): net.Server {
     return net.createServer((socket) => {
-      this.#track(socket);
-      if (this.#findPlace(socket, this.#options.limits.connectionsMax)) this.#detect(socket);
+      if (this.#track(socket) && this.#findPlace(socket, this.#options.limits.connectionsMax))
+        this.#detect(socket);
     });
   }
 
@@ -193,7 +201,7 @@ export class Listener {
   }
 
   #admit(socket: tls.TLSSocket, placesMax: number): void {
-    this.#track(socket);
+    if (!this.#track(socket)) return;
     if (!this.#noisy.admit(socket) || !this.#findPlace(socket, placesMax)) socket.destroy();
     else if (socket.alpnProtocol === "h2") this.#serveHttp2(socket);
     else if (socket.alpnProtocol === "http/1.1") this.#serveHttp1(socket);

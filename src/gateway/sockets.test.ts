@@ -4,7 +4,8 @@ import { once } from "node:events";
 import net from "node:net";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { TLSSocket } from "node:tls";
+import { connect as connectTls, type TLSSocket } from "node:tls";
+import { ClientMemory } from "../grpc/memory.ts";
 import { dialByHand } from "../transport/key-updates.fixture.ts";
 import { HandshakeTime } from "./handshake-time.ts";
 import { FrameReader } from "./json/websocket-frames.ts";
@@ -88,4 +89,31 @@ test("a WebSocket that the master has closed is not read on and on", async (cont
   const outcome = [mock.callCount(), isTaken];
   socket.resetAndDestroy();
   assert.deepEqual(outcome, [0, false]);
+});
+
+for (const hasTls of [false, true]) {
+  test(`a connection ${hasTls ? "with" : "without"} TLS whose address is gone by a reset gets no share of its own`, async (context) => {
+    const { port } = await startGateway(context, hasTls ? { tls } : {});
+    context.mock.method(
+      net.Socket.prototype as unknown as { _getpeername(): object },
+      "_getpeername",
+      () => ({}),
+    );
+    const { mock } = context.mock.method(ClientMemory.prototype, "connect");
+    const socket = hasTls ? connectTls({ port, rejectUnauthorized: false }) : net.connect(port, "127.0.0.1");
+    socket.on("error", () => {}).write("GET /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
+    await new Promise((resolve) => socket.resume().on("close", resolve));
+    assert.equal(mock.callCount(), 0);
+  });
+}
+
+test("a connection that its client has ended is closed, also where the last write never ends", async (context) => {
+  const { port } = await startGateway(context, { limits: { progressTimeoutMs: 100 } });
+  const socket = net.connect(port, "127.0.0.1");
+  await once(socket, "connect");
+  const stuck = context.mock.method(net.Socket.prototype, "_final", () => {}).mock;
+  socket.destroy();
+  await until(() => stuck.callCount() === 1);
+  const accepted = stuck.calls[0]!.this as net.Socket;
+  await until(() => accepted.destroyed, 2_000);
 });
