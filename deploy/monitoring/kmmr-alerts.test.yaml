@@ -196,8 +196,55 @@ tests:
         eval_time: 20m
         exp_samples:
           - { labels: '{alertname="KmmrStateDamaged", instance="a"}', value: 1 }
-          - { labels: '{alertname="KmmrMasterMisbehaves", member="a"}', value: 1 }
+          - { labels: '{alertname="KmmrMasterMisbehaves", instance="b", member="a"}', value: 1 }
           - { labels: '{alertname="KmmrClockOff", instance="a"}', value: 1 }
           - { labels: '{alertname="KmmrAlmostFull", instance="a"}', value: 1 }
           - { labels: '{alertname="KmmrSlowDisk", instance="a"}', value: 1 }
           - { labels: '{alertname="KmmrLeadersChange"}', value: 1 }
+  - name: a liar has series that differ only in a label of the alert, or are no number, and hides nothing of a correct master
+    interval: 1m
+    input_series:
+      - { series: 'kmmr_misbehaviour_total{job="kmmr", instance="a", member="d"}', values: "0+5x70" }
+      - { series: 'kmmr_misbehaviour_total{job="kmmr", instance="d", member="d"}', values: "NaN+0x70" }
+      - { series: 'kmmr_state_damage_total{job="kmmr", instance="a"}', values: "0+1x70" }
+      - { series: 'kmmr_state_damage_total{job="kmmr", instance="d", severity="x"}', values: "0+1x70" }
+      - { series: 'kmmr_state_damage_total{job="kmmr", instance="d", severity="y"}', values: "0+1x70" }
+      - { series: 'kmmr_clock_behind_seconds{job="kmmr", instance="a"}', values: "5x70" }
+      - { series: 'kmmr_clock_behind_seconds{job="kmmr", instance="d", severity="x"}', values: "5x70" }
+      - { series: 'kmmr_clock_behind_seconds{job="kmmr", instance="d", severity="y"}', values: "5x70" }
+      - { series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="kmmr", instance="a"}', values: "90x70" }
+      - {
+          series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="kmmr", instance="d", severity="x"}',
+          values: "90x70",
+        }
+      - {
+          series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="kmmr", instance="d", severity="y"}',
+          values: "90x70",
+        }
+      - { series: 'etcd_server_quota_backend_bytes{job="kmmr", instance="a"}', values: "100x70" }
+      - {
+          series: 'etcd_server_quota_backend_bytes{job="kmmr", instance="d", severity="x"}',
+          values: "100x70",
+        }
+      - {
+          series: 'etcd_server_quota_backend_bytes{job="kmmr", instance="d", severity="y"}',
+          values: "100x70",
+        }
+      - { series: 'kmmr_certificate_end_timestamp_seconds{job="kmmr", instance="a"}', values: "9x70" }
+      - {
+          series: 'kmmr_certificate_end_timestamp_seconds{job="kmmr", instance="d", severity="x"}',
+          values: "9x70",
+        }
+      - {
+          series: 'kmmr_certificate_end_timestamp_seconds{job="kmmr", instance="d", severity="y"}',
+          values: "9x70",
+        }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing", instance="a"})
+        eval_time: 70m
+        exp_samples:
+          - { labels: '{alertname="KmmrMasterMisbehaves"}', value: 1 }
+          - { labels: '{alertname="KmmrStateDamaged"}', value: 1 }
+          - { labels: '{alertname="KmmrClockOff"}', value: 1 }
+          - { labels: '{alertname="KmmrAlmostFull"}', value: 1 }
+          - { labels: '{alertname="KmmrCertificatesEnd"}', value: 1 }

@@ -1,10 +1,14 @@
 # Alerts for Prometheus, right for any number of masters. What to do is in docs/operations.md.
+# A liar can write what it likes into its metrics, with any labels. So each master's series are first made one: else a rule would fail.
 groups:
   - name: kmmr
     rules:
       - alert: KmmrMasterCaught
-        # More than a third of those that are scraped say so, each counted once: a liar can write what it likes into its metrics.
-        expr: avg by (job, member) (max by (job, instance, member) (kmmr_convicted == bool 1)) > 0.34
+        # More than a third of those that are scraped say so, each counted once. Not an average: a liar alone would speak of a name that it makes up.
+        expr: |
+          sum by (job, member) (max by (job, instance, member) (kmmr_convicted == bool 1))
+            / on (job) group_left
+          count by (job) (max by (job, instance) (kmmr_convicted)) > 0.34
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.member }} signed what no correct master signs, and is shut out"
@@ -12,13 +16,19 @@ groups:
 
       - alert: KmmrNoWrites
         # A master without a quorum still serves what it has, but knows no leader. And where all are down, none says anything.
+        # So it is silent only while more than a third say that they serve: liars are fewer.
         expr: |
           count by (job) (up and on (job, instance) last_over_time(kmmr_serving[1d]))
             unless
           count by (job) (
-            (kmmr_serving == 1) and on (job, instance) (etcd_server_has_leader == 1)
+            max by (job, instance) (kmmr_serving == 1) and on (job, instance) (etcd_server_has_leader == 1)
               unless on (job, instance) (etcd_server_is_learner == 1)
           )
+            > on (job)
+          count by (job) (
+            max by (job, instance) (up) and on (job, instance) last_over_time(kmmr_serving[1d])
+              unless on (job, instance) (last_over_time(etcd_server_is_learner[1d]) == 1)
+          ) / 3
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -30,12 +40,12 @@ groups:
       - alert: KmmrNoFaultTolerated
         expr: |
           quantile by (job) (0.5,
-            (kmmr_faults_tolerated unless on (job, instance) (etcd_server_is_learner == 1))
+            (max by (job, instance) (kmmr_faults_tolerated) unless on (job, instance) (etcd_server_is_learner == 1))
               - on (job, instance)
             (
               count by (job, instance) ((kmmr_link_up == 0) and on (job, instance, member) (kmmr_convicted == 0))
                 or on (job, instance)
-              kmmr_faults_tolerated * 0
+              max by (job, instance) (kmmr_faults_tolerated) * 0
             )
           ) <= 0
         for: 2m
@@ -45,8 +55,11 @@ groups:
           description: "Bring back the masters that are away, or replace them."
 
       - alert: KmmrMasterAway
-        # Most of those that are scraped say so, each counted once: one that is cut off misses all others, and f may be.
-        expr: avg by (job, member) (max by (job, instance, member) (kmmr_link_up == bool 0)) > 0.5
+        # Most masters that are scraped say so, each counted once: one that is cut off misses all others, and f may be.
+        expr: |
+          sum by (job, member) (max by (job, instance, member) (kmmr_link_up == bool 0) unless on (job, instance) (etcd_server_is_learner == 1))
+            / on (job) group_left
+          count by (job) (max by (job, instance) (kmmr_link_up) unless on (job, instance) (etcd_server_is_learner == 1)) > 0.5
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -54,7 +67,7 @@ groups:
           description: "Its process, host or network is down. The others go on; start it, and it catches up by itself."
 
       - alert: KmmrStateDamaged
-        expr: increase(kmmr_state_damage_total[15m]) > 0
+        expr: max by (job, instance) (increase(kmmr_state_damage_total[15m])) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} held data that was damaged or changed, and took what is right from the others"
@@ -63,7 +76,9 @@ groups:
       - alert: KmmrMasterDissented
         # Counted as for KmmrMasterCaught. For a day only: the record stays for ever, also of a master that has mended itself.
         expr: |
-          avg by (job, member) (max by (job, instance, member) (kmmr_dissented == bool 1)) > 0.34
+          sum by (job, member) (max by (job, instance, member) (kmmr_dissented == bool 1))
+            / on (job) group_left
+          count by (job) (max by (job, instance) (kmmr_dissented)) > 0.34
             unless
           avg by (job, member) (max by (job, instance, member) (max_over_time(kmmr_dissented[1d] offset 1d) == bool 1)) > 0.34
         labels: { severity: warning }
@@ -72,15 +87,16 @@ groups:
           description: "kmmr evidence list says when. If its log names no damage at that time, it lies: replace it."
 
       - alert: KmmrMasterMisbehaves
-        expr: sum by (job, member) (increase(kmmr_misbehaviour_total[10m])) > 10
+        # By who says so: a liar may trouble one master only, or make up a count.
+        expr: sum by (job, instance, member) (increase(kmmr_misbehaviour_total[10m])) > 10
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.member }} sends what no correct master does"
-          description: "Its log, and those of the others, say what. It is faulty, or somebody has taken it over."
+          summary: "{{ $labels.member }} sends what no correct master does, says {{ $labels.instance }}"
+          description: "Its log, and those of the others, say what. It is faulty, or somebody has taken it over. Where only one master says so, that one may be the liar."
 
       - alert: KmmrClockOff
-        expr: abs(kmmr_clock_behind_seconds) > 1
+        expr: max by (job, instance) (abs(kmmr_clock_behind_seconds)) > 1
         for: 2m
         labels: { severity: warning }
         annotations:
@@ -88,7 +104,7 @@ groups:
           description: "Set it (NTP). Beyond two seconds the master counts as failed."
 
       - alert: KmmrAlmostFull
-        expr: etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8
+        expr: max by (job, instance) (etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes) > 0.8
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -112,7 +128,7 @@ groups:
           description: "The logs say why masters ask for another one: too little processor, a slow network, or a master that drags."
 
       - alert: KmmrCertificatesEnd
-        expr: kmmr_certificate_end_timestamp_seconds - time() < 30 * 86400
+        expr: min by (job, instance) (kmmr_certificate_end_timestamp_seconds) - time() < 30 * 86400
         for: 1h
         labels: { severity: warning }
         annotations:

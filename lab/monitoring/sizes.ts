@@ -10,8 +10,11 @@ const SIZES = [4, 7, 10];
 /** Longer than the `for` of these alerts. */
 const MINUTES = 6;
 
-/** `cut` reaches nobody and is scraped; `slanders` says in its metrics that the last master is caught, on record and away. */
-type State = "well" | "dead" | "cut" | "caught" | "slanders";
+/**
+ * `cut` reaches nobody and is scraped; `slanders` says in its metrics that the last master is caught, on record and away. `forges` says
+ * that it has a leader, has each series twice, and slanders a name that looks like another master's.
+ */
+type State = "well" | "dead" | "cut" | "caught" | "slanders" | "forges";
 
 interface Case {
   /** Of the first masters; the others are well. */
@@ -21,7 +24,7 @@ interface Case {
 }
 
 const times = (count: number, state: State): State[] => Array.from({ length: count }, () => state);
-const isLinked = (state: State): boolean => state === "well" || state === "slanders";
+const isLinked = (state: State): boolean => ["well", "slanders", "forges"].includes(state);
 
 function casesOf(f: number): Case[] {
   const losses = (["dead", "cut", "caught"] as const).flatMap((state) =>
@@ -35,6 +38,9 @@ function casesOf(f: number): Case[] {
     { states: ["caught", ...times(f - 1, "dead")], spare: 0 },
     { states: ["caught", ...times(f, "dead")], spare: -1 },
     { states: times(f, "slanders"), spare: f },
+    { states: times(f, "forges"), spare: f },
+    { states: [...times(f, "forges"), ...times(f, "dead")], spare: 0 },
+    { states: [...times(f, "forges"), ...times(f + 1, "dead")], spare: -1 },
   ];
 }
 
@@ -45,7 +51,7 @@ function seriesOf(all: readonly State[], hasQuorum: boolean) {
       series: `${name}{job="${JOB}", instance="m${self + 1}"${more}}`,
       values: `${Number(value)}x${MINUTES}`,
     });
-    if (own === "dead") return [series("up", 0)];
+    if (own === "dead") return [series("up", 0), { ...series("kmmr_serving", 1), values: "1 stale" }];
     const ofEach = all.flatMap((other, index) => {
       const member = `, member="m${index + 1}"`;
       const isSlandered = own === "slanders" && index === all.length - 1;
@@ -56,13 +62,21 @@ function seriesOf(all: readonly State[], hasQuorum: boolean) {
         ...(index === self ? [] : [link]),
       ];
     });
-    return [
-      series("up", 1),
-      series("kmmr_serving", 1),
-      series("etcd_server_has_leader", hasQuorum && isLinked(own)),
-      series("kmmr_faults_tolerated", tolerated),
-      ...ofEach,
+    const ofItself = (more: string) => [
+      series("up", 1, more),
+      series("kmmr_serving", 1, more),
+      series("etcd_server_has_leader", (hasQuorum && isLinked(own)) || own === "forges", more),
+      series("kmmr_faults_tolerated", tolerated, more),
     ];
+    const alike = `, member="m${all.length} "`;
+    const slander = [
+      series("kmmr_convicted", 1, alike),
+      series("kmmr_dissented", 1, alike),
+      series("kmmr_link_up", 0, alike),
+    ];
+    // With more than f faults liars can be over a third of those that are scraped. They still must hide nothing.
+    const forged = [...ofItself(', once="more"'), ...(all.includes("dead") ? [] : slander)];
+    return [...ofItself(""), ...ofEach, ...(own === "forges" ? forged : [])];
   });
 }
 
@@ -95,7 +109,10 @@ export function writeSizeTests(folder: string): string {
           'count by (alertname, member) (ALERTS{alertstate="firing"})',
           firing.map((labels) => ({ labels: `{${labels}}`, value: 1 })),
         ),
-        shows("Masters that serve", spare < 0 ? 0 : all.filter(isLinked).length),
+        shows(
+          "Masters that serve",
+          all.filter((state) => (spare < 0 ? state === "forges" : isLinked(state))).length,
+        ),
         shows("Further faults tolerated", Math.max(spare, 0)),
       ],
     };
