@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { Metadata } from "@grpc/grpc-js";
+import type { Errand } from "../../grpc/turns.ts";
 import { EngineCorruptError } from "../../store/engine.ts";
-import { KV, startGateway, WATCH } from "../testing/fixture.ts";
+import { KV, startGateway, until, WATCH } from "../testing/fixture.ts";
 import { brief, create, put } from "../testing/watching.ts";
+import { WatchHub } from "./watch-hub.ts";
 import { Watcher } from "./watcher.ts";
 
 test("a client that does not read is fed no more, and later gets everything once and in order", async (context) => {
@@ -218,4 +220,27 @@ test("no watcher begins while the process may not answer: its users may be those
   backend.reason = "stopped";
   watch.send({ create_request: { key: "b" } });
   await assert.rejects(watch.next(), { code: 14, details: "etcdserver: server stopped" });
+});
+
+test("thousands of watchers of one stream hear of progress in parts, each once in a round", async (context) => {
+  const { client } = await startGateway(context, { limits: { progressNotifyIntervalMs: 100 } });
+  const total = 2_000;
+  const rounds: Errand[] = [];
+  context.mock.method(WatchHub.prototype, "inTurn", (errand: Errand) => rounds.push(errand));
+  const watch = client.duplex(WATCH);
+  for (let i = 0; i < total; i++) watch.send({ create_request: { key: "a", progress_notify: true } });
+  for (let i = 0; i < total; i++) await watch.next();
+  await until(() => rounds.length === 1);
+  assert.ok(rounds[0]!.step(), "all in one part");
+  watch.send({ cancel_request: { watch_id: total - 1 } });
+  const told: number[] = [];
+  for (let next = await watch.next(); !next.canceled; next = await watch.next())
+    told.push(Number(next.watch_id));
+  while (rounds[0]!.step());
+  while (told.length < total - 1) told.push(Number((await watch.next()).watch_id));
+  assert.deepEqual(
+    told,
+    Array.from({ length: total - 1 }, (_, i) => i),
+  );
+  assert.ok(await watch.silent(50));
 });

@@ -30,6 +30,8 @@ const SHORT_SIZE_BYTES = 4096;
 const ROOM_LOOKS_MAX = 20;
 /** So that the progress notifications of all streams do not come at once. */
 const PROGRESS_JITTER = 0.1;
+/** So many watchers are notified in one part of a turn. */
+const NOTIFIED_AT_ONCE = 256;
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 
 export class WatchStream implements StreamHandler {
@@ -46,8 +48,10 @@ export class WatchStream implements StreamHandler {
   /** Bytes of those events. */
   #pendingBytes = 0;
   #nextId = 0;
-  /** Watchers that asked for progress notifications. */
-  #progressNotified = 0;
+  /** Watchers that asked for progress notifications, the next one first: an iterator that waits would keep those that are canceled. */
+  readonly #notified = new Set<Watcher>();
+  /** How many of them this round has not come to. Never too many: a second look could tell one a revision below its last event. */
+  #untoldCount = 0;
   #paused = false;
   /** It stays set until its errand is done. */
   #progressTimer: NodeJS.Timeout | undefined;
@@ -105,7 +109,7 @@ export class WatchStream implements StreamHandler {
     this.#call.count(watcher.sizeBytes);
     this.#control({ watchId: id, created: true });
     if (watcher.progressNotify) {
-      this.#progressNotified++;
+      this.#notified.add(watcher);
       this.#startProgress();
     }
     this.#hub.add(watcher);
@@ -151,7 +155,9 @@ export class WatchStream implements StreamHandler {
     this.#early.delete(watcher);
     this.#call.count(-watcher.sizeBytes);
     this.#hub.remove(watcher);
-    if (watcher.progressNotify && --this.#progressNotified === 0) this.#stopProgress();
+    if (!this.#notified.delete(watcher)) return;
+    this.#untoldCount = Math.max(this.#untoldCount - 1, 0);
+    if (this.#notified.size === 0) this.#stopProgress();
   }
 
   /** Gives an event to a watcher, for the next flush; gives the bytes that wait for it. */
@@ -293,8 +299,9 @@ export class WatchStream implements StreamHandler {
     this.#progressTimer = setTimeout(
       () => {
         this.#progressErrand = new Errand(() => {
-          this.#stopProgress();
           this.#call.attempt(() => this.#notifyProgress());
+          if (this.#untoldCount > 0 && !this.#call.finished) return true;
+          this.#stopProgress();
           if (!this.#call.finished) this.#startProgress();
           return false;
         });
@@ -311,11 +318,19 @@ export class WatchStream implements StreamHandler {
     this.#progressTimer = undefined;
   }
 
+  /** A part of a round. None begins within a delivery, so that whoever has events of a later one is not quiet. */
   #notifyProgress(): void {
-    this.#hub.pump();
-    if (this.#hub.isDelivering) return;
-    for (const watcher of this.#watchers.values()) {
-      if (!watcher.progressNotify) continue;
+    if (this.#untoldCount === 0) {
+      this.#hub.pump();
+      if (this.#hub.isDelivering) return;
+      this.#untoldCount = this.#notified.size;
+    }
+    let left = NOTIFIED_AT_ONCE;
+    for (const watcher of this.#notified) {
+      if (left-- === 0 || this.#untoldCount === 0) return;
+      this.#untoldCount--;
+      this.#notified.delete(watcher);
+      this.#notified.add(watcher);
       const quiet = !watcher.active;
       watcher.active = false;
       if (!quiet || this.blocked || !this.#isBookmarkable(watcher)) continue;
