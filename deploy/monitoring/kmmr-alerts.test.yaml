@@ -174,7 +174,7 @@ tests:
       - { series: 'etcd_server_leader_changes_seen_total{job="kmmr", instance="a"}', values: "0+1x20" }
       - { series: 'etcd_server_leader_changes_seen_total{job="kmmr", instance="b"}', values: "0+1x20" }
       - { series: 'kmmr_misbehaviour_total{job="kmmr", instance="b", member="a"}', values: "0+5x20" }
-      - { series: 'kmmr_misbehaviour_total{job="kmmr", instance="a", member="b"}', values: "0+0.9x20" }
+      - { series: 'kmmr_misbehaviour_total{job="kmmr", instance="a", member="b"}', values: "0+0.28x20" }
       - {
           series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="kmmr", instance="a", le="0.2"}',
           values: "0+60x20",

@@ -88,7 +88,7 @@ groups:
 
       - alert: KmmrMasterMisbehaves
         # By who says so: a liar may trouble one master only, or make up a count.
-        expr: sum by (job, instance, member) (increase(kmmr_misbehaviour_total[10m])) > 10
+        expr: sum by (job, instance, member) (increase(kmmr_misbehaviour_total[10m])) > 3
         for: 10m
         labels: { severity: warning }
         annotations:

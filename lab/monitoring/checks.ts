@@ -68,7 +68,8 @@ function whyNeverFired({ expression }: Query): string | undefined {
 
 function isAbout({ name, clientUrl }: ClusterMember, { labels }: Found): boolean {
   const { host } = new URL(clientUrl);
-  return (labels.member ?? name) === name && (labels.instance ?? host) === host;
+  // Beside a member, the instance is who says so.
+  return labels.member === undefined ? (labels.instance ?? host) === host : labels.member === name;
 }
 
 /** The highest value. */
