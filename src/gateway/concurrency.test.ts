@@ -129,7 +129,8 @@ test("who goes away while it is looked who is first keeps nobody waiting", async
   let late: (() => void) | undefined;
   const fence = backend.fence.bind(backend);
   backend.fence = (done) => {
-    late = () => fence(done);
+    if (keys().includes("it/2")) late = () => fence(done);
+    else fence(done);
   };
   await assert.rejects(lock("2", 300));
   await until(() => late !== undefined && keys().includes("it/2"));
@@ -169,7 +170,9 @@ test("who asks again and fails keeps the lock that it has, and leaves the queue 
   lock("2").catch(() => {});
   await until(() => keys().includes("it/2"));
   await new Promise((resolve) => setTimeout(resolve, 50));
-  backend.fence = (done) => done("timeout");
+  // Each call has its place taken over, and fails at the look behind that.
+  let fences = 0;
+  backend.fence = (done) => done(++fences % 2 === 0 ? "timeout" : undefined);
   await assert.rejects(lock("1"));
   assert.deepEqual(keys(), ["it/1", "it/2"]);
   await assert.rejects(lock("2"));

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import http2 from "node:http2";
 import test from "node:test";
-import { InnerCalls } from "../../grpc/server/inner-call.ts";
+import { InnerCalls, InnerUnaryCall } from "../../grpc/server/inner-call.ts";
 import type { Step } from "../../grpc/turns.ts";
 import { rangeOf } from "../../store/test-kit.ts";
-import { LEASE, startGateway, until } from "../testing/fixture.ts";
+import { KV, LEASE, startGateway, until } from "../testing/fixture.ts";
 
 const WAITERS = 30;
 /** A LockRequest behind its prefix: the name "it", the lease 2. */
@@ -92,4 +92,28 @@ test("who has gone leaves the queue before anything else is done for its client,
   context.mock.method(InnerCalls.prototype, "inTurns", () => {});
   session.destroy();
   await until(() => backend.store.range(rangeOf("\0", "\0")).kvs.length === 1);
+});
+
+test("a lock that was given up while its master stood still writes nothing: its client may have asked another one", async (context) => {
+  const { client, backend, port } = await startGateway(context);
+  await client.unary(`${LEASE}/LeaseGrant`, { TTL: "100", ID: "2" });
+  const [fences, writes] = [
+    context.mock.method(backend, "fence").mock,
+    context.mock.method(backend, "submit").mock,
+  ];
+  const ends = context.mock.method(InnerUnaryCall.prototype, "giveUp").mock;
+  backend.held = true;
+  const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
+  const head = { ":method": "POST", ":path": "/v3lockpb.Lock/Lock", "content-type": "application/grpc" };
+  session
+    .request(head)
+    .on("error", () => {})
+    .end(SECOND_LOCK);
+  await until(() => fences.callCount() + writes.callCount() > 0);
+  session.destroy();
+  assert.equal(writes.callCount(), 0);
+  await until(() => ends.callCount() > 0);
+  backend.release();
+  await client.unary(`${KV}/Range`, { key: "it" });
+  assert.equal(writes.callCount(), 0);
 });

@@ -53,3 +53,27 @@ test("a renewal that is answered late promises no more time than the lease has",
   // After an outage it may get its whole time again.
   await assert.rejects(renew(5, 0, 6_000), { code: 14 });
 });
+
+test("a renewal whose answer waits behind that of another lease promises only the time that is left", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const now = performance.now.bind(performance);
+  context.mock.method(performance, "now", () => now() + backend.clockAheadMs);
+  backend.execute(op.grant(1n, 60), op.grant(2n, 10));
+  let answerFirst: (() => void) | undefined;
+  const submit: typeof backend.submit = (operation, done) => {
+    assert.ok(operation.type === "leaseKeepAlive");
+    const answer = () => done(backend.execute(operation)[0]!);
+    if (answerFirst === undefined) answerFirst = answer;
+    else {
+      answer();
+      backend.clockAheadMs += 6_000;
+      queueMicrotask(answerFirst);
+    }
+  };
+  context.mock.method(backend, "submit", submit);
+  const stream = client.stream(`${LEASE}/LeaseKeepAlive`);
+  const answers = new Conversation(stream);
+  for (const ID of [1, 2]) stream.write({ ID });
+  assert.deepEqual([(await answers.next()).TTL, (await answers.next()).TTL], ["60", "4"]);
+  stream.end();
+});

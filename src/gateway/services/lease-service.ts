@@ -151,12 +151,20 @@ export class LeaseService {
   }
 }
 
+type Renewal = Extract<OperationResult, { type: "leaseKeepAlive" }>;
+
+interface AwaitedRenewal {
+  readonly askedAtMs: number;
+  /** Undefined while it is still to come. */
+  result: Renewal | undefined;
+}
+
 /** One LeaseKeepAlive call: renewals are ordered, and answered in the order in which they came. */
 class KeepAliveStream implements StreamHandler {
   readonly #context: ServiceContext;
   readonly #call: StreamCall;
-  /** Answers in the order of the requests; undefined where one is still to come. */
-  readonly #answers: { frame: Buffer | undefined }[] = [];
+  /** In the order of the requests. */
+  readonly #answers: AwaitedRenewal[] = [];
   #halfClosed = false;
   #paused = false;
 
@@ -176,35 +184,34 @@ class KeepAliveStream implements StreamHandler {
     const operation = { type: "leaseKeepAlive", id } as const;
     const asked = access.asked(this.#call, operation);
     this.#context.counted(this.#call, (answered) => {
-      const answer: { frame: Buffer | undefined } = { frame: undefined };
+      const answer: AwaitedRenewal = { askedAtMs: performance.now(), result: undefined };
       this.#answers.push(answer);
-      const askedAtMs = performance.now();
       const done = (result: OperationResult | BackendErrorCode): void => {
         answered();
-        this.#call.attempt(() =>
-          this.#answered(answer, this.#asOfNow(result, performance.now() - askedAtMs)),
-        );
+        this.#call.attempt(() => this.#answered(answer, result));
       };
       this.#context.order(this.#call, operation, asked, undefined, done);
     });
     this.#balance();
   }
 
-  /** This master may have executed the renewal seconds after the others. */
-  #asOfNow(result: OperationResult | BackendErrorCode, tookMs: number): OperationResult | BackendErrorCode {
-    if (tookMs <= RENEWAL_LATE_MS || typeof result === "string") return result;
-    if (result.type !== "leaseKeepAlive" || result.ttlSeconds === 0) return result;
+  /**
+   * The seconds that can be promised now; undefined where that is none. This master may have executed the renewal seconds after the
+   * others, and its answer may have waited behind that of another lease.
+   */
+  #ttlSecondsNow(result: Renewal, tookMs: number): number | undefined {
+    if (tookMs <= RENEWAL_LATE_MS || result.ttlSeconds === 0) return result.ttlSeconds;
     const { backend } = this.#context;
     const lease = backend.store.leaseTimeToLive(result.id);
-    if (lease === undefined) return { ...result, ttlSeconds: 0 };
+    if (lease === undefined) return 0;
     // A clock that is ahead takes no more than the wait. To round is right, for a lease ends half a second after its time.
     const leftMs = Math.max(lease.expiresAtMs - backend.nowMs(), result.ttlSeconds * 1000 - tookMs);
     const ttlSeconds = Math.min(result.ttlSeconds, Math.round(leftMs / 1000));
     // 0 would say that it is gone, and after an outage it gets its time again.
-    return ttlSeconds > 0 ? { ...result, ttlSeconds } : "timeout";
+    return ttlSeconds > 0 ? ttlSeconds : undefined;
   }
 
-  #answered(answer: { frame: Buffer | undefined }, result: OperationResult | BackendErrorCode): void {
+  #answered(answer: AwaitedRenewal, result: OperationResult | BackendErrorCode): void {
     if (this.#call.finished) return;
     if (typeof result === "string") {
       this.#call.finish(BACKEND_STATUS[result]);
@@ -217,18 +224,20 @@ class KeepAliveStream implements StreamHandler {
     if (result.type !== "leaseKeepAlive") {
       throw new TypeError(`the backend answered a keep-alive with a result of kind ${result.type}`);
     }
-    const header = this.#context.responseHeader(result.revision);
-    answer.frame = encodeFrame(rpcs.leaseKeepAlive.response, {
-      header,
-      ID: result.id,
-      TTL: result.ttlSeconds,
-    });
+    answer.result = result;
     this.#flush();
   }
 
   #flush(): void {
-    while (this.#answers.length > 0 && this.#answers[0]!.frame !== undefined) {
-      this.#call.write(this.#answers.shift()!.frame!);
+    for (let next = this.#answers[0]; next?.result !== undefined; next = this.#answers[0]) {
+      this.#answers.shift();
+      const TTL = this.#ttlSecondsNow(next.result, performance.now() - next.askedAtMs);
+      if (TTL === undefined) {
+        this.#call.finish(BACKEND_STATUS.timeout);
+        return;
+      }
+      const header = this.#context.responseHeader(next.result.revision);
+      this.#call.write(encodeFrame(rpcs.leaseKeepAlive.response, { header, ID: next.result.id, TTL }));
     }
     if (this.#halfClosed && this.#answers.length === 0) this.#call.finish();
     else this.#balance();

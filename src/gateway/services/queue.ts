@@ -53,6 +53,8 @@ export async function takePlace(
 ): Promise<Place> {
   const own = await leaseOrNew(client, lease);
   const key = `${prefixOf(name)}${own.toString(16)}`;
+  // A master that has stood still learns meanwhile that the caller has gone. It would else take over what that has asked of another one since.
+  await client.ask(rpcs.range, { key, count_only: true });
   // No transaction with a put in each branch: the value would count twice against the size of a request.
   const { header, prev_kv: there } = await client.ask(rpcs.put, { key, value, lease: own, prev_kv: true });
   const revision = there?.create_revision ?? header?.revision ?? 0;
