@@ -248,3 +248,28 @@ tests:
           - { labels: '{alertname="KmmrClockOff"}', value: 1 }
           - { labels: '{alertname="KmmrAlmostFull"}', value: 1 }
           - { labels: '{alertname="KmmrCertificatesEnd"}', value: 1 }
+  - name: a master that is scraped is cut off from two of the three others
+    interval: 1m
+    input_series:
+      - { series: 'kmmr_link_up{job="kmmr", instance="a", member="d"}', values: "0x6" }
+      - { series: 'kmmr_link_up{job="kmmr", instance="b", member="d"}', values: "0x6" }
+      - { series: 'kmmr_link_up{job="kmmr", instance="c", member="d"}', values: "1x6" }
+      - { series: 'kmmr_link_up{job="kmmr", instance="d", member="c"}', values: "1x6" }
+    promql_expr_test:
+      - expr: count by (member) (ALERTS{alertname="KmmrMasterAway", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{ labels: '{member="d"}', value: 1 }]
+  - name: a liar says a day ahead that a master is on record, which then joins and comes on record
+    interval: 5m
+    input_series:
+      - { series: 'kmmr_dissented{job="kmmr", instance="d", member="e"}', values: "1x320" }
+      - { series: 'kmmr_dissented{job="kmmr", instance="a", member="d"}', values: "0x320" }
+      - { series: 'kmmr_dissented{job="kmmr", instance="a", member="e"}', values: "_x300 1x20" }
+      - { series: 'kmmr_dissented{job="kmmr", instance="b", member="d"}', values: "0x320" }
+      - { series: 'kmmr_dissented{job="kmmr", instance="b", member="e"}', values: "_x300 1x20" }
+      - { series: 'kmmr_dissented{job="kmmr", instance="c", member="d"}', values: "0x320" }
+      - { series: 'kmmr_dissented{job="kmmr", instance="c", member="e"}', values: "_x300 1x20" }
+    promql_expr_test:
+      - expr: count by (member) (ALERTS{alertname="KmmrMasterDissented", alertstate="firing"})
+        eval_time: 26h
+        exp_samples: [{ labels: '{member="e"}', value: 1 }]

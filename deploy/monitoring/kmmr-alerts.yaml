@@ -55,11 +55,14 @@ groups:
           description: "Bring back the masters that are away, or replace them."
 
       - alert: KmmrMasterAway
-        # Most masters that are scraped say so, each counted once: one that is cut off misses all others, and f may be.
+        # Most of those that speak of it say so, each counted once: one that is cut off misses all others, and f may be.
+        # And more than a third speak of it, so that its name is not made up.
         expr: |
-          sum by (job, member) (max by (job, instance, member) (kmmr_link_up == bool 0) unless on (job, instance) (etcd_server_is_learner == 1))
+          avg by (job, member) (max by (job, instance, member) (kmmr_link_up == bool 0)) > 0.5
+            and on (job, member)
+          count by (job, member) (max by (job, instance, member) (kmmr_link_up))
             / on (job) group_left
-          count by (job) (max by (job, instance) (kmmr_link_up) unless on (job, instance) (etcd_server_is_learner == 1)) > 0.5
+          count by (job) (max by (job, instance) (kmmr_link_up)) > 0.34
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -80,7 +83,9 @@ groups:
             / on (job) group_left
           count by (job) (max by (job, instance) (kmmr_dissented)) > 0.34
             unless
-          avg by (job, member) (max by (job, instance, member) (max_over_time(kmmr_dissented[1d] offset 1d) == bool 1)) > 0.34
+          sum by (job, member) (max by (job, instance, member) (max_over_time(kmmr_dissented[1d] offset 1d) == bool 1))
+            / on (job) group_left
+          count by (job) (max by (job, instance) (max_over_time(kmmr_dissented[1d] offset 1d))) > 0.34
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.member }} signed another state or execution than a quorum, and is not shut out"

@@ -60,7 +60,8 @@ export const ALERTS: readonly Explanation[] = [
     name: "KmmrMasterMisbehaves",
     means:
       "a master sends what no correct one does: another version, a broken machine, or somebody has taken it over",
-    action: "look at its log for misbehaviour. Where you cannot explain it, stop it and replace it",
+    action:
+      "look at its log for misbehaviour. Where you cannot explain it, stop it and replace it. Where only one master says so, that one may be the liar",
   },
   {
     name: "KmmrCertificatesEnd",
