@@ -32,6 +32,8 @@ const ROOM_LOOKS_MAX = 20;
 const PROGRESS_JITTER = 0.1;
 /** So many watchers are notified in one part of a turn. */
 const NOTIFIED_AT_ONCE = 256;
+/** And so many of a client in a millisecond, which is a twentieth of the thread: with more the interval grows. */
+const NOTIFIED_PER_MS = 50;
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 
 export class WatchStream implements StreamHandler {
@@ -296,6 +298,7 @@ export class WatchStream implements StreamHandler {
 
   #startProgress(): void {
     if (this.#progressTimer !== undefined) return;
+    const intervalMs = Math.max(this.#hub.progressIntervalMs, this.#hub.watcherCount / NOTIFIED_PER_MS);
     this.#progressTimer = setTimeout(
       () => {
         this.#progressErrand = new Errand(() => {
@@ -307,7 +310,7 @@ export class WatchStream implements StreamHandler {
         });
         this.#hub.inTurn(this.#progressErrand);
       },
-      this.#hub.progressIntervalMs * (1 + PROGRESS_JITTER * Math.random()),
+      intervalMs * (1 + PROGRESS_JITTER * Math.random()),
     );
     this.#progressTimer.unref();
   }
