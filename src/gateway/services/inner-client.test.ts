@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import http2 from "node:http2";
+import net from "node:net";
 import test from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { InnerCalls, InnerUnaryCall } from "../../grpc/server/inner-call.ts";
 import type { Step } from "../../grpc/turns.ts";
 import { rangeOf } from "../../store/test-kit.ts";
@@ -116,4 +118,21 @@ test("a lock that was given up while its master stood still writes nothing: its 
   backend.release();
   await client.unary(`${KV}/Range`, { key: "it" });
   assert.equal(writes.callCount(), 0);
+});
+
+test("nor is a place taken over by a call whose end is read just behind the look at it", async (context) => {
+  const { client, backend, port } = await startGateway(context);
+  await client.unary(`${LEASE}/LeaseGrant`, { TTL: "100", ID: "2" });
+  await client.unary("/v3lockpb.Lock/Lock", { name: Buffer.from("it"), lease: "2" });
+  const { revision } = backend.store;
+  const socket = net.connect(port, "127.0.0.1").on("error", () => {});
+  const fences = context.mock.method(backend, "fence", (done: (error: undefined) => void) => {
+    socket.destroy();
+    done(undefined);
+  });
+  const body = '{"name":"aXQ=","lease":2}';
+  socket.write(`POST /v3/lock/lock HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+  await until(() => fences.mock.callCount() > 0);
+  await sleep(200);
+  assert.equal(backend.store.revision, revision);
 });

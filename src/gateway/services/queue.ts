@@ -3,6 +3,7 @@
  * has the oldest one has the lock. The same keys as etcd's own clients make (client/v3/concurrency), so that both can wait
  * for each other.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { MessageOf } from "../../grpc/protobuf/message-type.ts";
 import { type keyValue, type responseHeader, rpcs } from "../messages/etcd-api.ts";
 import { complaint, type InnerClient } from "./inner-client.ts";
@@ -22,6 +23,12 @@ export const EVENT_DELETE = 1;
 
 export type KeyValue = MessageOf<typeof keyValue.specs>;
 export type Header = MessageOf<typeof responseHeader.specs>;
+
+/**
+ * A call waits so long before it takes a place over. A master that has stood still learns meanwhile that the caller has gone: the place
+ * is then that of its retry at another master.
+ */
+const TAKE_OVER_PAUSE_MS = 50;
 
 /** What stands in the queue for one who waits. */
 export interface Place {
@@ -53,8 +60,8 @@ export async function takePlace(
 ): Promise<Place> {
   const own = await leaseOrNew(client, lease);
   const key = `${prefixOf(name)}${own.toString(16)}`;
-  // A master that has stood still learns meanwhile that the caller has gone. It would else take over what that has asked of another one since.
-  await client.ask(rpcs.range, { key, count_only: true });
+  const { count = 0 } = await client.ask(rpcs.range, { key, count_only: true });
+  if (count > 0) await sleep(TAKE_OVER_PAUSE_MS);
   // No transaction with a put in each branch: the value would count twice against the size of a request.
   const { header, prev_kv: there } = await client.ask(rpcs.put, { key, value, lease: own, prev_kv: true });
   const revision = there?.create_revision ?? header?.revision ?? 0;
