@@ -77,3 +77,23 @@ test("a renewal whose answer waits behind that of another lease promises only th
   assert.deepEqual([(await answers.next()).TTL, (await answers.next()).TTL], ["60", "4"]);
   stream.end();
 });
+
+test("renewals whose answers wait behind another one count as their client's requests, until the stream ends", async (context) => {
+  const { client, backend } = await startGateway(context, { limits: { pendingRequestsPerClientMax: 4 } });
+  backend.execute(op.grant(1n, 60));
+  let count = 0;
+  const submit: typeof backend.submit = (operation, done) => {
+    assert.ok(operation.type === "leaseKeepAlive");
+    // The first one is never answered.
+    if (count++ > 0) done(backend.execute(operation)[0]!);
+  };
+  context.mock.method(backend, "submit", submit);
+  const renew = (times: number) => {
+    const stream = client.stream(`${LEASE}/LeaseKeepAlive`);
+    for (let i = 0; i < times; i++) stream.write({ ID: 1 });
+    stream.end();
+    return new Conversation(stream).next();
+  };
+  await assert.rejects(renew(5), { details: "etcdserver: too many requests" });
+  assert.equal((await renew(1)).TTL, "60");
+});

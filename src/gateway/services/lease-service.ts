@@ -157,6 +157,8 @@ interface AwaitedRenewal {
   readonly askedAtMs: number;
   /** Undefined while it is still to come. */
   result: Renewal | undefined;
+  /** It counts as a request of its client until it is sent: all that wait behind another one are encoded in one step. */
+  readonly answered: () => void;
 }
 
 /** One LeaseKeepAlive call: renewals are ordered, and answered in the order in which they came. */
@@ -184,11 +186,11 @@ class KeepAliveStream implements StreamHandler {
     const operation = { type: "leaseKeepAlive", id } as const;
     const asked = access.asked(this.#call, operation);
     this.#context.counted(this.#call, (answered) => {
-      const answer: AwaitedRenewal = { askedAtMs: performance.now(), result: undefined };
+      const answer: AwaitedRenewal = { askedAtMs: performance.now(), result: undefined, answered };
       this.#answers.push(answer);
       const done = (result: OperationResult | BackendErrorCode): void => {
-        answered();
         this.#call.attempt(() => this.#answered(answer, result));
+        if (this.#call.finished) answered();
       };
       this.#context.order(this.#call, operation, asked, undefined, done);
     });
@@ -231,6 +233,7 @@ class KeepAliveStream implements StreamHandler {
   #flush(): void {
     for (let next = this.#answers[0]; next?.result !== undefined; next = this.#answers[0]) {
       this.#answers.shift();
+      next.answered();
       const TTL = this.#ttlSecondsNow(next.result, performance.now() - next.askedAtMs);
       if (TTL === undefined) {
         this.#call.finish(BACKEND_STATUS.timeout);
@@ -264,6 +267,7 @@ class KeepAliveStream implements StreamHandler {
   }
 
   close(): void {
-    this.#answers.length = 0;
+    // The others count until the backend is done with them.
+    for (const { result, answered } of this.#answers.splice(0)) if (result !== undefined) answered();
   }
 }

@@ -245,11 +245,16 @@ test("thousands of watchers of one stream hear of progress in parts, each once i
   assert.ok(await watch.silent(50));
 });
 
-test("a client with very many watchers hears of progress less often", async (context) => {
-  const { client } = await startGateway(context, { limits: { progressNotifyIntervalMs: 100 } });
-  context.mock.getter(WatchHub.prototype, "watcherCount", () => 50_000);
-  const watch = create(client, { key: "a", progress_notify: true });
-  await watch.next();
-  assert.ok(await watch.silent(500));
-  assert.deepEqual((await watch.next()).events, []);
-});
+for (const [many, count] of [
+  ["watcherCount", 50_000],
+  ["streamCount", 6_000],
+] as const) {
+  test(`a client with a ${many} of ${count} hears of progress less often`, async (context) => {
+    const { client } = await startGateway(context, { limits: { progressNotifyIntervalMs: 100 } });
+    context.mock.getter(WatchHub.prototype, many, () => count);
+    const watch = create(client, { key: "a", progress_notify: true });
+    await watch.next();
+    assert.ok(await watch.silent(500));
+    assert.deepEqual((await watch.next()).events, []);
+  });
+}

@@ -34,6 +34,8 @@ const PROGRESS_JITTER = 0.1;
 const NOTIFIED_AT_ONCE = 256;
 /** And so many of a client in a millisecond, which is a twentieth of the thread: with more the interval grows. */
 const NOTIFIED_PER_MS = 50;
+/** A stream's timer and its write count as so many more. */
+const STREAM_WORTH_WATCHERS = 8;
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 
 export class WatchStream implements StreamHandler {
@@ -298,7 +300,8 @@ export class WatchStream implements StreamHandler {
 
   #startProgress(): void {
     if (this.#progressTimer !== undefined) return;
-    const intervalMs = Math.max(this.#hub.progressIntervalMs, this.#hub.watcherCount / NOTIFIED_PER_MS);
+    const { progressIntervalMs, watcherCount, streamCount } = this.#hub;
+    const leastMs = (watcherCount + STREAM_WORTH_WATCHERS * streamCount) / NOTIFIED_PER_MS;
     this.#progressTimer = setTimeout(
       () => {
         this.#progressErrand = new Errand(() => {
@@ -310,7 +313,7 @@ export class WatchStream implements StreamHandler {
         });
         this.#hub.inTurn(this.#progressErrand);
       },
-      intervalMs * (1 + PROGRESS_JITTER * Math.random()),
+      Math.max(progressIntervalMs, leastMs) * (1 + PROGRESS_JITTER * Math.random()),
     );
     this.#progressTimer.unref();
   }
