@@ -5,7 +5,7 @@ import { op } from "../../store/test-kit.ts";
 import { open } from "../../store/testing/four-parties.ts";
 import type { Backend, Signatures } from "../backend.ts";
 import { LocalBackend } from "../testing/local-backend.ts";
-import { SimpleTokens } from "./tokens.ts";
+import { nameOf, SimpleTokens } from "./tokens.ts";
 
 test("a token ends with the master that has signed it, however often it is used", () => {
   const { clusterId, memberId, signatures, store } = new LocalBackend();
@@ -75,4 +75,10 @@ test("the master that checks a token says how long it lives, and not the one tha
     assert.deepEqual(takenAfter(3_599_999), [false, true]);
     assert.deepEqual(takenAfter(3_600_000), [false, false]);
   }
+});
+
+test("a long name, which any stranger can send, is not converted character by character", (context) => {
+  const { mock } = context.mock.method(String, "fromCharCode");
+  assert.equal(nameOf("ä".repeat(5_000)), "\xc3\xa4".repeat(5_000));
+  assert.equal(mock.callCount(), 0);
 });

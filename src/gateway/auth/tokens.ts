@@ -7,7 +7,6 @@
  * and wins nothing by it: it can sign new ones while it is trusted, and all of them end when it is not.
  */
 
-import { toByteString } from "../../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../../base/codec.ts";
 import { SIGNATURE_SIZE_BYTES } from "../../base/crypto.ts";
 import type { AuthBook, Caller } from "../../store/auth-book.ts";
@@ -126,7 +125,7 @@ export class SimpleTokens implements TokenKind {
 
 /** A text as the byte string of its UTF-8, as the store has names. */
 export function nameOf(text: string): string {
-  return toByteString(Buffer.from(text));
+  return Buffer.from(text).toString("latin1");
 }
 
 /** The text of a name that the store has. */
