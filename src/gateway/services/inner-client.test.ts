@@ -12,6 +12,14 @@ const WAITERS = 30;
 /** A LockRequest behind its prefix: the name "it", the lease 2. */
 const SECOND_LOCK = Buffer.from("00000000060a0269741002", "hex");
 
+/** A call whose answer nobody reads. */
+function send(session: http2.ClientHttp2Session, path: string, frame: Buffer): void {
+  session
+    .request({ ":method": "POST", ":path": path, "content-type": "application/grpc" })
+    .on("error", () => {})
+    .end(frame);
+}
+
 test("what a lock does is done in its client's turns: also the watch, and leaving the queue", async (context) => {
   const { client, port } = await startGateway(context);
   for (const ID of ["1", "2"]) await client.unary(`${LEASE}/LeaseGrant`, { TTL: "100", ID });
@@ -45,11 +53,7 @@ test("what a lock does is done in its client's turns: also the watch, and leavin
   const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
   context.after(() => session.destroy());
   for (let i = 0; i < WAITERS; i++) {
-    const head = { ":method": "POST", ":path": "/v3lockpb.Lock/Lock", "content-type": "application/grpc" };
-    session
-      .request(head)
-      .on("error", () => {})
-      .end(SECOND_LOCK);
+    send(session, "/v3lockpb.Lock/Lock", SECOND_LOCK);
   }
   await until(() => watches === WAITERS, 30_000);
   session.destroy();
@@ -65,11 +69,7 @@ test("a write that is given up before its turn is dropped: who resets its calls 
   const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
   const paths = ["/v3lockpb.Lock/Lock", "/v3lockpb.Lock/Unlock", "/v3electionpb.Election/Campaign"];
   for (const path of paths) {
-    const head = { ":method": "POST", ":path": path, "content-type": "application/grpc" };
-    session
-      .request(head)
-      .on("error", () => {})
-      .end(Buffer.from("00000000040a026974", "hex"));
+    send(session, path, Buffer.from("00000000040a026974", "hex"));
   }
   await until(() => steps.length === paths.length);
   session.destroy();
@@ -84,11 +84,7 @@ test("who has gone leaves the queue before anything else is done for its client,
   await client.unary("/v3lockpb.Lock/Lock", { name: Buffer.from("it"), lease: "1" });
   const watches = context.mock.method(InnerCalls.prototype, "stream").mock;
   const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
-  const head = { ":method": "POST", ":path": "/v3lockpb.Lock/Lock", "content-type": "application/grpc" };
-  session
-    .request(head)
-    .on("error", () => {})
-    .end(SECOND_LOCK);
+  send(session, "/v3lockpb.Lock/Lock", SECOND_LOCK);
   await until(() => watches.callCount() === 1);
   // The usual turns never come.
   context.mock.method(InnerCalls.prototype, "inTurns", () => {});
@@ -106,11 +102,7 @@ test("a lock that was given up while its master stood still writes nothing: its 
   const ends = context.mock.method(InnerUnaryCall.prototype, "giveUp").mock;
   backend.held = true;
   const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
-  const head = { ":method": "POST", ":path": "/v3lockpb.Lock/Lock", "content-type": "application/grpc" };
-  session
-    .request(head)
-    .on("error", () => {})
-    .end(SECOND_LOCK);
+  send(session, "/v3lockpb.Lock/Lock", SECOND_LOCK);
   await until(() => fences.callCount() + writes.callCount() > 0);
   session.destroy();
   assert.equal(writes.callCount(), 0);
