@@ -29,6 +29,7 @@ import { isJsonPath } from "./json/json-gateway.ts";
 import { NoisyClients } from "./noisy-clients.ts";
 import { askPage } from "./page-call.ts";
 import { Places } from "./places.ts";
+import { ReadTurns } from "./read-turns.ts";
 
 export type { GatewayTls };
 
@@ -66,6 +67,7 @@ export class Listener {
   #handshakes: Handshakes | undefined;
   readonly #noisy: NoisyClients;
   readonly #waste: Waste;
+  readonly #readTurns = new ReadTurns();
   readonly #sockets = new Set<net.Socket>();
   /** The newest yields: who cannot be told from a flood keeps what it had before. */
   readonly #places = new Places("newest");
@@ -144,6 +146,7 @@ export class Listener {
     this.connectionsTotal++;
     this.#sockets.add(socket);
     readOwnPieces(socket);
+    this.#readTurns.watch(socket, clientOf(socket));
     socket.setNoDelay(true);
     socket.setKeepAlive(true, 30_000);
     // After an error of TLS Node leaves the connection open, and keeps all that still comes.

@@ -9,6 +9,7 @@ import { readSync } from "node:fs";
 import type { TLSSocket } from "node:tls";
 import { GREETING_SIZE_BYTES_MAX } from "../base/limits.ts";
 import type { Quota } from "./quota.ts";
+import type { Wire } from "./wire.ts";
 
 /** Node tells nobody that a connection can be read. One that is silent is tried less and less often. */
 const POLL_MS_MAX = { few: 50, many: 250 };
@@ -22,7 +23,7 @@ const buffer = Buffer.allocUnsafeSlow(GREETING_SIZE_BYTES_MAX);
 /** Node's side of a TLS socket, and the connection below it. */
 interface Handle {
   receive(bytes: Buffer): void;
-  readonly _parent: { readonly fd: number; reading: boolean; readStart(): void; readStop(): void };
+  readonly _parent: Wire;
 }
 
 /** Stands before one connection until it is opened, or the connection ends. */

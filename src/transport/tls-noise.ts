@@ -3,6 +3,7 @@
  * of them may come. So it is with empty records, and with what follows the other end's goodbye. The bytes on the wire tell of all.
  */
 import type { TLSSocket } from "node:tls";
+import { type Wire, wireOf } from "./wire.ts";
 
 /** What a record of data has beside it in TLS 1.3: header, type and tag. */
 const RECORD_SIZE_BYTES = 22;
@@ -28,7 +29,7 @@ export function onKeyUpdate(socket: TLSSocket, told: () => void): void {
 /** The noise of one connection whose handshake is done. */
 export class TlsNoise {
   readonly #socket: TLSSocket;
-  readonly #wire: { readonly bytesRead: number } | undefined;
+  readonly #wire: Wire | undefined;
   readonly #recordSizeBytes: number;
   /** What the records that were read have needed beside their data. */
   #neededSizeBytes = 0;
@@ -63,13 +64,4 @@ export function recordSizeBytesOf(socket: TLSSocket): number {
   const { standardName } = socket.getCipher();
   if (standardName.includes("_CHACHA20_")) return 21;
   return standardName.includes("_CBC_") ? 85 : 29;
-}
-
-/**
- * The connection below TLS. Node has no other name for it where it makes that one itself, as for links that are dialed; to make
- * it for Node would cost each read there another 2 us (see dialer.ts).
- */
-function wireOf(socket: TLSSocket): { readonly bytesRead: number } | undefined {
-  const { _handle: handle } = socket as unknown as { _handle?: { _parent?: { bytesRead: number } } | null };
-  return handle?._parent;
 }

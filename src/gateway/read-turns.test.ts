@@ -1,0 +1,133 @@
+/** What is read from clients in one turn of the event loop is bounded, and everybody is read in the end. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import type net from "node:net";
+import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { createServer, type TLSSocket } from "node:tls";
+import { dialByHand, type HandMadeTls } from "../transport/key-updates.fixture.ts";
+import { wireOf } from "../transport/wire.ts";
+import { NoisyClients } from "./noisy-clients.ts";
+import { CLIENT_PIECES_MAX, PIECES_MAX, ReadTurns } from "./read-turns.ts";
+import { createCertificates } from "./testing/certificates.ts";
+import { startGateway, until } from "./testing/fixture.ts";
+
+const { serverCert: cert, serverKey: key } = await createCertificates();
+const dial = (port: number) => dialByHand(port, { ciphers: "TLS_AES_128_GCM_SHA256" });
+/** Of one connection at a time: one read brings them all. */
+const RECORDS = 300;
+
+/** So many records of one byte, in one write. */
+function drip(client: HandMadeTls, records: number): void {
+  client.socket.write(Buffer.concat(Array.from({ length: records }, () => client.seal(Uint8Array.of(0)))));
+}
+
+/** Counts the pieces that these sockets bring: of each, and the most in one turn. */
+function countPieces(sockets: readonly net.Socket[]): { readonly ofEach: number[]; most: number } {
+  const counted = { ofEach: sockets.map(() => 0), most: 0 };
+  let inTurn = 0;
+  sockets.forEach((socket, at) => {
+    socket.on("data", () => {
+      if (inTurn++ === 0) setImmediate(() => (inTurn = 0));
+      counted.most = Math.max(counted.most, inTurn);
+      counted.ofEach[at]!++;
+    });
+  });
+  return counted;
+}
+
+/** A connection for each name, with both of its ends; the server's are read in turns. */
+async function connect(
+  context: TestContext,
+  names: readonly string[],
+): Promise<{ clients: HandMadeTls[]; sockets: TLSSocket[] }> {
+  const byPort = new Map<number, TLSSocket>();
+  const server = createServer({ cert, key }, (socket) => byPort.set(socket.remotePort!, socket));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const clients = await Promise.all(names.map(() => dial((server.address() as net.AddressInfo).port)));
+  await until(() => byPort.size === names.length);
+  const sockets = clients.map(({ socket }) => byPort.get(socket.localPort!)!);
+  const turns = new ReadTurns();
+  sockets.forEach(
+    (socket, at) =>
+      void turns.watch(
+        socket.on("error", () => {}),
+        names[at]!,
+      ),
+  );
+  context.after(() => {
+    for (const socket of sockets) socket.destroy();
+    server.close();
+  });
+  return { clients, sockets };
+}
+
+test("tiny records on many connections to the door are read in several turns", async (context) => {
+  const { mock } = context.mock.method(NoisyClients.prototype, "admit");
+  const { port } = await startGateway(context, { tls: { cert, key, requireClientCert: false } });
+  const clients = await Promise.all(Array.from({ length: 30 }, () => dial(port)));
+  await until(() => mock.callCount() === clients.length);
+  const counted = countPieces(mock.calls.map((call) => call.arguments[0] as TLSSocket));
+  // Settings, and the head of a long frame that says nothing.
+  const frames = Buffer.from("000000040000000000004000ee0000000000", "hex");
+  for (const client of clients) {
+    client.sendData(Buffer.concat([Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), frames]));
+    drip(client, RECORDS);
+  }
+  await until(() => counted.ofEach.every((pieces) => pieces === RECORDS + 1));
+  for (const { socket } of clients) socket.destroy();
+  assert.ok(counted.most <= CLIENT_PIECES_MAX + RECORDS + 1, `${counted.most} in one turn`);
+});
+
+test("so are those of many clients, and one that brings little does not wait for them all", async (context) => {
+  const floods = Array.from({ length: 60 }, (_, at) => `flood ${at}`);
+  const { clients, sockets } = await connect(context, [...floods, "light"]);
+  const counted = countPieces(sockets);
+  const isFlooding = () => counted.ofEach.at(-1) === 0;
+  // Who was read has more at once.
+  floods.forEach((_, at) => {
+    sockets[at]!.on("data", () => {
+      if (counted.ofEach[at]! % RECORDS === 0 && isFlooding()) drip(clients[at]!, RECORDS);
+    });
+    drip(clients[at]!, RECORDS);
+  });
+  drip(clients.at(-1)!, 1);
+  await once(sockets.at(-1)!, "data");
+  const before = counted.ofEach.reduce((sum, pieces) => sum + pieces);
+  assert.ok(counted.most <= PIECES_MAX + RECORDS, `${counted.most} in one turn`);
+  assert.ok(before <= 2 * floods.length * RECORDS, `${before} came first`);
+});
+
+test("a client's connections that always have more do not keep its others unread", async (context) => {
+  const { clients, sockets } = await connect(context, new Array(12).fill("one"));
+  const counted = countPieces(sockets);
+  let isFlooding = true;
+  sockets.forEach((socket, at) => {
+    socket.on("data", () => {
+      // Not within the read, which would go on with it.
+      if (counted.ofEach[at]! % RECORDS === 0) setImmediate(() => isFlooding && drip(clients[at]!, RECORDS));
+    });
+    drip(clients[at]!, RECORDS);
+  });
+  await until(() => Math.max(...counted.ofEach) >= 8 * RECORDS);
+  isFlooding = false;
+  assert.ok(Math.min(...counted.ofEach) >= 4 * RECORDS, String(counted.ofEach));
+});
+
+test("the end of a pause does not start a connection that is full", async (context) => {
+  const { clients, sockets } = await connect(context, ["one", "one"]);
+  const full = sockets[0]!.pause();
+  for (let i = 0; i < 64; i++) clients[0]!.sendData(Buffer.alloc(16_000));
+  await until(() => full.readableLength >= full.readableHighWaterMark);
+  await sleep(50);
+  const wire = wireOf(full)!;
+  const sizeBytes = wire.bytesRead;
+  const counted = countPieces([sockets[1]!]);
+  for (let round = 1; round <= 3; round++) {
+    drip(clients[1]!, 2 * CLIENT_PIECES_MAX);
+    await until(() => counted.ofEach[0] === round * 2 * CLIENT_PIECES_MAX);
+  }
+  assert.equal(wire.bytesRead, sizeBytes);
+  full.resume();
+  await until(() => full.bytesRead === 64 * 16_000);
+});
