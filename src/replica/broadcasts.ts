@@ -28,7 +28,7 @@ import { type Bundling, NOBODY } from "./bundling.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { NamedClient } from "./contract.ts";
 import { DoneRequests, REQUEST_TIME_MS } from "./done-requests.ts";
-import { HandedIn } from "./handed-in.ts";
+import { type Client, HandedIn } from "./handed-in.ts";
 import { HeldCopies } from "./held-copies.ts";
 import { type KeptAnswer, weighed } from "./kept-answer.ts";
 
@@ -75,9 +75,6 @@ export interface BroadcastsHost {
   answer(id: number, result: OperationResult): void;
   failed(id: number, reason: BackendErrorCode): void;
 }
-
-/** A client by its name, where it has one: the door makes another object for one that was gone for a moment. */
-type Client = string | object;
 
 interface Asker {
   readonly id: number;
@@ -163,7 +160,7 @@ export class Broadcasts {
       const copy: Copy = [id, request, client ?? this];
       if (waiting !== undefined || !this.#held.hold(identity, bytes.length, copy)) bundling.submit(...copy);
     } else if (waiting === undefined) {
-      const refusal = this.#handedIn.add(identity, bytes);
+      const refusal = this.#handedIn.add(identity, bytes, request.name.sentAtMs, asker.client);
       if (refusal !== undefined && this.#stopsWaiting(identity, id)) failed(id, refusal);
     }
   }

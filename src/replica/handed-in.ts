@@ -13,23 +13,36 @@ import { REQUEST_TIME_MS } from "./done-requests.ts";
 
 /** Others are asked after this long: a leader that died is replaced within a second. */
 const AGAIN_MS = 400;
+/** A long request has that time once more for each so many bytes. */
+const SIZE_BYTES_PER_WAIT = 512 * 1024;
+/** Others are asked a last time so many waits after that, for a link may have lost a copy. Each copy is ordered, and lies in all logs. */
+const LAST_WAITS = 5;
 /** A master that was slow is tried again once it was forgotten often enough: each time half of what it took. */
 const FORGET_INTERVAL_MS = 10_000;
+
+/** A client by its name, where it has one: the door makes another object for one that was gone for a moment. */
+export type Client = string | object;
 
 interface Request {
   readonly bytes: Uint8Array;
   /** After that no copy would be taken. */
   readonly untilMs: number;
+  readonly client: Client;
   readonly askedAtMs: number;
+  /** Times that it was not done within AGAIN_MS, and when the last of them ended. */
+  readonly waits: number;
+  readonly waitsSinceMs: number;
   /** Masters that were asked last, by their places. */
   readonly asked: readonly number[];
 }
 
 export class HandedIn {
   readonly #core: Core;
-  /** By identity, the one that was sent longest ago in front. */
+  /** By identity, the one whose wait ends first in front. */
   readonly #requests = new Map<string, Request>();
   #sizeBytes = 0;
+  /** The same by client; none is 0. */
+  readonly #sizesBytes = new Map<Client, number>();
   /**
    * How long what each master was asked for took to be done. The quickest one is asked first: one that lies could else
    * keep each request for nearly as long as nobody else is asked.
@@ -42,13 +55,35 @@ export class HandedIn {
     this.#tookMs = new Array(core.membership.n).fill(0);
   }
 
-  /** Gives why it is not taken; undefined when it is on its way. */
-  add(identity: string, bytes: Uint8Array): BackendErrorCode | undefined {
+  /** Gives why it is not taken; undefined when it is on its way. `sentAtMs`: the time in its name. */
+  add(identity: string, bytes: Uint8Array, sentAtMs: number, client: Client): BackendErrorCode | undefined {
+    const { monotonicMs: now, timeMs } = this.#core;
     if (bytes.length > MAX_OPERATION_SIZE_BYTES) return "requestTooLarge";
-    if (this.#sizeBytes + bytes.length > HANDED_IN_SIZE_BYTES_MAX) return "tooManyRequests";
-    this.#sizeBytes += bytes.length;
-    this.#send(identity, bytes, this.#core.monotonicMs + REQUEST_TIME_MS, 1);
+    // Masters would order each copy, and refuse it.
+    if (Math.abs(sentAtMs - timeMs) >= REQUEST_TIME_MS) return "otherTime";
+    // A client has less than there is room left, so that there always is some for others.
+    const roomBytes = HANDED_IN_SIZE_BYTES_MAX - this.#sizeBytes - bytes.length;
+    if ((this.#sizesBytes.get(client) ?? 0) > roomBytes) return "tooManyRequests";
+    this.#count(client, bytes.length);
+    const untilMs = now + REQUEST_TIME_MS + Math.min(sentAtMs - timeMs, 0);
+    const asked = this.#send(bytes, 1, []);
+    this.#requests.set(identity, {
+      bytes,
+      client,
+      untilMs,
+      askedAtMs: now,
+      asked,
+      waits: 0,
+      waitsSinceMs: now,
+    });
     return undefined;
+  }
+
+  #count(client: Client, moreBytes: number): void {
+    const sizeBytes = (this.#sizesBytes.get(client) ?? 0) + moreBytes;
+    if (sizeBytes === 0) this.#sizesBytes.delete(client);
+    else this.#sizesBytes.set(client, sizeBytes);
+    this.#sizeBytes += moreBytes;
   }
 
   /**
@@ -58,9 +93,10 @@ export class HandedIn {
   takeOver(before: HandedIn): Uint8Array[] {
     if (!this.#core.isLearner) return Array.from(before.#requests.values(), ({ bytes }) => bytes);
     // Masters may have other places now.
-    for (const [identity, request] of before.#requests)
+    for (const [identity, request] of before.#requests) {
       this.#requests.set(identity, { ...request, asked: [] });
-    this.#sizeBytes += before.#sizeBytes;
+      this.#count(request.client, request.bytes.length);
+    }
     return [];
   }
 
@@ -74,8 +110,8 @@ export class HandedIn {
   end(identity: string): void {
     const request = this.#requests.get(identity);
     if (request === undefined) return;
-    const { asked, askedAtMs, bytes } = request;
-    this.#sizeBytes -= bytes.length;
+    const { asked, askedAtMs, bytes, client } = request;
+    this.#count(client, -bytes.length);
     this.#requests.delete(identity);
     // Of several nobody knows who it was.
     if (asked.length === 1) this.#tookMs[asked[0]!] = this.#core.monotonicMs - askedAtMs;
@@ -88,24 +124,32 @@ export class HandedIn {
       this.#forgottenAtMs = now;
       for (let master = 0; master < membership.n; master++) this.#tookMs[master]! /= 2;
     }
-    for (const [identity, { bytes, untilMs, askedAtMs, asked }] of this.#requests) {
-      if (now - askedAtMs < AGAIN_MS) break;
+    for (const [identity, request] of this.#requests) {
+      if (now - request.waitsSinceMs < AGAIN_MS) break;
+      const { bytes, client, untilMs, askedAtMs, asked } = request;
       this.#requests.delete(identity);
       for (const master of asked) this.#tookMs[master] = now - askedAtMs;
-      if (now >= untilMs) this.#sizeBytes -= bytes.length;
-      else this.#send(identity, bytes, untilMs, membership.f + 1);
+      if (now >= untilMs) {
+        this.#count(client, -bytes.length);
+        continue;
+      }
+      const late = request.waits - Math.floor(bytes.length / SIZE_BYTES_PER_WAIT);
+      const isDue = late === 0 || late === LAST_WAITS || asked.length === 0;
+      const again = isDue ? { askedAtMs: now, asked: this.#send(bytes, membership.f + 1, asked) } : {};
+      this.#requests.set(identity, { ...request, ...again, waits: request.waits + 1, waitsSinceMs: now });
     }
   }
 
-  /** Asks the quickest ones, so many of them. */
-  #send(identity: string, bytes: Uint8Array, untilMs: number, count: number): void {
-    const { monotonicMs: askedAtMs, peers } = this.#core;
+  /** Asks the quickest ones, so many of them, and rather not those that were asked `before`. Gives their places. */
+  #send(bytes: Uint8Array, count: number, before: readonly number[]): number[] {
+    const { peers } = this.#core;
     const message = encodeMessage({ type: "request", request: bytes });
+    const wasAsked = (master: number): number => Number(before.includes(master));
     const asked = [...peers.keys()]
       .filter((master) => peers[master]!.linked && !peers[master]!.isShutOut)
-      .sort((a, b) => this.#tookMs[a]! - this.#tookMs[b]!)
+      .sort((a, b) => wasAsked(a) - wasAsked(b) || this.#tookMs[a]! - this.#tookMs[b]!)
       .slice(0, count);
     for (const master of asked) this.#core.sendBytes(master, message, laneFor(message));
-    this.#requests.set(identity, { bytes, untilMs, askedAtMs, asked });
+    return asked;
   }
 }

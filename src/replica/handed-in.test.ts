@@ -1,0 +1,63 @@
+/** What a learner's clients ask for is ordered a few times at most, and none of them takes all of its room. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { HANDED_IN_SIZE_BYTES_MAX } from "../base/limits.ts";
+import type { Core } from "../consensus/core.ts";
+import { REQUEST_TIME_MS } from "./done-requests.ts";
+import { HandedIn } from "./handed-in.ts";
+
+const NOW_MS = 1_700_000_000_000;
+
+/** A learner of four masters that do nothing. `run` gives when each copy was sent, and to whom. */
+function learner(): { handedIn: HandedIn; run(forMs: number): string[] } {
+  const sent: string[] = [];
+  const core = {
+    membership: { n: 4, f: 1 },
+    peers: Array.from({ length: 4 }, () => ({ linked: true, isShutOut: false })),
+    monotonicMs: 0,
+    timeMs: NOW_MS,
+    sendBytes: (to: number) => sent.push(`${to} at ${core.monotonicMs}`),
+  };
+  const handedIn = new HandedIn(core as unknown as Core);
+  const run = (forMs: number): string[] => {
+    while (core.monotonicMs < forMs) {
+      core.monotonicMs += 100;
+      handedIn.tick();
+    }
+    return sent;
+  };
+  return { handedIn, run };
+}
+
+test("a request that does not come is handed in five times at most, and a long one later", () => {
+  const copiesOf = (sizeBytes: number, ageMs = 0): string[] => {
+    const { handedIn, run } = learner();
+    assert.equal(handedIn.add("a", new Uint8Array(sizeBytes), NOW_MS - ageMs, "client"), undefined);
+    return run(3 * REQUEST_TIME_MS);
+  };
+  assert.deepEqual(copiesOf(100), ["0 at 0", "1 at 400", "2 at 400", "3 at 2400", "0 at 2400"]);
+  assert.deepEqual(copiesOf(1_500_000), ["0 at 0", "1 at 1200", "2 at 1200", "3 at 3200", "0 at 3200"]);
+  assert.deepEqual(copiesOf(100, REQUEST_TIME_MS - 300), ["0 at 0"]);
+});
+
+test("one whose time no master would take is not handed in at all", () => {
+  const { handedIn, run } = learner();
+  for (const offMs of [-REQUEST_TIME_MS, REQUEST_TIME_MS])
+    assert.equal(handedIn.add("a", new Uint8Array(1), NOW_MS + offMs, "client"), "otherTime");
+  assert.deepEqual(run(1_000), []);
+});
+
+test("one client of a learner leaves room for others, and gets its own back", () => {
+  const { handedIn, run } = learner();
+  const bytes = new Uint8Array(1 << 20);
+  const fill = (client: string): number => {
+    let count = 0;
+    while (handedIn.add(`${client} ${count}`, bytes, NOW_MS, client) === undefined) count++;
+    return count;
+  };
+  const half = HANDED_IN_SIZE_BYTES_MAX / bytes.length / 2;
+  assert.deepEqual([fill("greedy"), fill("other")], [half, half / 2]);
+  for (let count = 0; count < half / 2; count++) handedIn.end(`other ${count}`);
+  run(2 * REQUEST_TIME_MS);
+  assert.equal(fill("greedy"), half);
+});
