@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { KV, startGateway } from "./testing/fixture.ts";
+import { SERVING_WAIT_MAX_MS } from "./services/serving-waits.ts";
+import { KV, startGateway, until } from "./testing/fixture.ts";
 
 async function statusOf(port: number, path: string): Promise<number> {
   const response = await fetch(`http://127.0.0.1:${port}${path}`, { headers: { connection: "close" } });
@@ -23,6 +24,27 @@ test("a process that cannot serve now is alive, and reads what it has for whoeve
   assert.equal(await statusOf(port, "/health"), 503);
   assert.equal((await read(true)).kvs[0].value, "1");
   await assert.rejects(read(false), { details: "etcdserver: server stopped" });
+});
+
+test("calls that come while a master catches up wait for that, but not for long", async (context) => {
+  const { backend, client } = await startGateway(context);
+  const { mock } = context.mock.method(backend, "isCatchingUp");
+  const ask = async () => {
+    [backend.reason, backend.catchesUp] = ["stopped", true];
+    mock.resetCalls();
+    const calls = [client.unary(`${KV}/Put`, { key: "a" }), client.unary(`${KV}/Range`, { key: "a" })];
+    const settled = Promise.allSettled(calls);
+    await until(() => mock.callCount() > 5);
+    return { outcomes: settled.then((all) => all.map(({ status }) => status)) };
+  };
+  const served = await ask();
+  backend.reason = undefined;
+  assert.deepEqual(await served.outcomes, ["fulfilled", "fulfilled"]);
+  const refused = await ask();
+  const now = performance.now.bind(performance);
+  context.mock.method(performance, "now", () => now() + SERVING_WAIT_MAX_MS);
+  assert.deepEqual(await refused.outcomes, ["rejected", "rejected"]);
+  assert.equal(backend.store.revision, 2);
 });
 
 test("a master that found its state wrong is alive, but not ready", async (context) => {

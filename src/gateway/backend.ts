@@ -153,6 +153,8 @@ export interface Backend {
    * it may be of an old state, as long as that is a whole one.
    */
   unavailable(serializable?: boolean): BackendErrorCode | undefined;
+  /** Whether it is `unavailable` with a whole state and a leader, which is mostly over within seconds. */
+  isCatchingUp(): boolean;
   /** For checks of health: as `unavailable`, or why clients had better go elsewhere while this process still answers. */
   unready(): BackendErrorCode | undefined;
   /**

@@ -173,6 +173,18 @@ test("a master whose disk hangs is not ready, and refuses requests once they wou
   assert.deepEqual(says(), ["diskHangs", "diskHangs", undefined]);
 });
 
+test("only a master with a whole state and a leader is taken to be catching up", () => {
+  const { backend, state } = backendWith();
+  const behind = { serving: false, isWhole: true, leader: 0, shutOutFor: undefined };
+  const isSoWith = (other: Partial<typeof state>): boolean => {
+    Object.assign(state, behind, other);
+    return backend.isCatchingUp();
+  };
+  assert.ok(isSoWith({}));
+  for (const other of [{ serving: true }, { isWhole: false }, { leader: undefined }, { shutOutFor: "lied" }])
+    assert.ok(!isSoWith(other), JSON.stringify(other));
+});
+
 test("a master that is shut out says why, and keeps nobody waiting", async () => {
   const { backend, state } = backendWith();
   const { answers, note } = recorder();

@@ -198,6 +198,12 @@ export class ReplicaBackend implements Backend {
     return view.serving() ? undefined : "stopped";
   }
 
+  isCatchingUp(): boolean {
+    const { view } = this.#options;
+    if (view.serving() || this.#stopped || view.isRemoved()) return false;
+    return view.isWhole() && this.hasLeader() && this.unavailable() === "stopped";
+  }
+
   unready(): BackendErrorCode | undefined {
     return this.unavailable() ?? (this.#options.hanging() === undefined ? undefined : "diskHangs");
   }

@@ -11,7 +11,7 @@ test("clients are kept waiting while a master gets on with catching up, and not 
     seconds = 0;
     await holdUntilServing({ hold: () => {} }, () => {
       seconds += 5;
-      return { serving: seconds >= servesAt, leader: "m1", executed: Math.min(seconds, executesUntil) };
+      return { serving: seconds >= servesAt, leader: "m1", headway: Math.min(seconds, executesUntil) };
     });
     return seconds;
   };

@@ -46,7 +46,7 @@ export async function openDoor(
 
 /** Less than `kmmr status` waits: a master without the others has to say so. */
 const HOLD_ALONE_MS = 2_500;
-/** One that has executed nothing for so long may never catch up, and has to say why. */
+/** One that has made no headway for so long may never catch up, and has to say why. */
 const HOLD_STUCK_MS = 10_000;
 const HOLD_MAX_MS = 60_000;
 
@@ -56,17 +56,17 @@ const HOLD_MAX_MS = 60_000;
  */
 export async function holdUntilServing(
   door: { hold(isHeld: boolean): void },
-  report: () => { readonly serving: boolean; readonly leader: string | null; readonly executed: number },
+  report: () => { readonly serving: boolean; readonly leader: string | null; readonly headway: number },
 ): Promise<void> {
   door.hold(true);
   const beganMs = performance.now();
-  let progress = { executed: report().executed, atMs: beganMs };
+  let progress = { headway: report().headway, atMs: beganMs };
   for (let limitMs = HOLD_ALONE_MS; ; ) {
-    const { serving, leader, executed } = report();
+    const { serving, leader, headway } = report();
     const nowMs = performance.now();
     // It is not alone, also where leaders change after this.
     if (leader !== null) limitMs = HOLD_STUCK_MS;
-    if (executed > progress.executed) progress = { executed, atMs: nowMs };
+    if (headway !== progress.headway) progress = { headway, atMs: nowMs };
     if (serving || nowMs - progress.atMs >= limitMs || nowMs - beganMs >= HOLD_MAX_MS) break;
     await sleep(RETRY_MS, undefined, { ref: false });
   }

@@ -344,7 +344,7 @@ export class Member {
     }
     const page = this.#config.console.listen;
     if (page !== undefined) await listening("console.listen", page, this.#page!.listen(parseEndpoint(page)!));
-    void holdUntilServing(this.#gateway, () => ({ ...this.report(), executed: this.#replica.lastExecuted }));
+    void holdUntilServing(this.#gateway, () => ({ ...this.report(), headway: this.#replica.headway }));
     const door = { listen: () => this.#gateway.listen(early) };
     const opened = openDoor(door, restoredRootOf(this.#replica.store) !== undefined, this.#logger);
     await listening("client.listen", this.#config.client.listen, opened);

@@ -373,6 +373,11 @@ export class Replica {
     return this.#stateSync.isInstalling;
   }
 
+  /** A number that changes while this member gets on with decisions, or with a state of others. */
+  get headway(): number {
+    return this.lastExecuted + this.#stateSync.steps;
+  }
+
   /** Ends what waits here: nobody will execute it. */
   giveUp(out: ReplicaOutput[]): void {
     this.#outputs.begin(out);

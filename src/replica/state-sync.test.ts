@@ -175,6 +175,22 @@ test("a liar that hands its state out in a trickle holds nobody up for long", (c
   assert.ok(ofLiar.length >= 3 && ofLiar.length < mock.callCount(), `${ofLiar.length} parts of the liar's`);
 });
 
+test("a member that takes a state makes headway, though it executes nothing", () => {
+  const cluster = new TestCluster(4, { checkpointInstances: EVERY });
+  cluster.run(50);
+  cluster.kill(VICTIM);
+  overwriteKeys(cluster, 10 * EVERY);
+  cluster.start(VICTIM);
+  const { replica } = cluster.nodes[VICTIM]!;
+  const { lastExecuted, headway } = replica;
+  const seen = new Set([headway]);
+  cluster.observe = () => {
+    if (replica.lastExecuted === lastExecuted) seen.add(replica.headway);
+  };
+  cluster.run(5_000);
+  assert.ok(replica.serving && seen.size > 2, String([...seen]));
+});
+
 test("messages that came for what lies behind one state are forgotten when another one is fetched", () => {
   const cluster = new TestCluster(4, { checkpointInstances: EVERY });
   cluster.run(50);

@@ -43,6 +43,8 @@ export class StateSync {
   #round = 0;
   #certificateAskedAtMs = Number.NEGATIVE_INFINITY;
   readonly #offers: CheckpointOffers;
+  /** Answers that have come for a state, and steps of putting one in place. */
+  steps = 0;
 
   constructor(host: StateSyncHost) {
     this.#host = host;
@@ -96,6 +98,7 @@ export class StateSync {
     const { fetched, steps } = this.#installing;
     const { core, backlog } = this.#host;
     backlog.run(core.monotonicMs, isCatchingUp(core), () => {
+      this.steps += 1;
       const { done, value } = steps.next();
       if (done === true) this.#finish(fetched, value);
       // Where the engine has to write first, the next step comes with a tick.
@@ -145,6 +148,7 @@ export class StateSync {
   }
 
   onReply(from: number, message: Extract<Message, { type: "stateReply" }>): void {
+    if (this.#transfer !== undefined) this.steps += 1;
     this.#transfer?.onReply(from, message);
   }
 

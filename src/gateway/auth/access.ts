@@ -1,5 +1,6 @@
 /** Who makes a call, and what they may do. Nothing is asked, and nothing costs, while the cluster has no users. */
 import type { Call } from "../../grpc/server/method.ts";
+import { GrpcCode } from "../../grpc/status.ts";
 import { type Caller, NOBODY, ROOT } from "../../store/auth-book.ts";
 import { ROLES_SIZE_MAX_BYTES } from "../../store/auth-checks.ts";
 import { type Operation, StoreError, StoreErrorCode } from "../../store/types.ts";
@@ -15,6 +16,11 @@ const OPERATOR: Caller = { name: ROOT, authRevision: Number.MAX_SAFE_INTEGER };
 const REFUSED_MS = 1_000;
 /** Errors are made once: one frame can ask for thousands of watches, and a stack trace takes longer than all else of a refusal. */
 const BAD_TOKEN = new StatusError(INVALID_TOKEN);
+/** It ends a stream, which etcd's client opens again. */
+const BEHIND = new StatusError({
+  code: GrpcCode.unavailable,
+  message: "kmmr: this master has yet to learn of a change of users: try again",
+});
 const REFUSALS = new Map(Object.values(StoreErrorCode).map((code) => [code, new StoreError(code)]));
 
 export class Access {
@@ -65,6 +71,20 @@ export class Access {
   toRead(call: Call, { key, rangeEnd }: { readonly key: string; readonly rangeEnd: string }): void {
     const { auth } = this.#backend.store;
     if (auth.isEnabled) this.#read(this.callerOf(call), key, rangeEnd);
+  }
+
+  /** The same for a watch, which no fence comes before and which lasts. Throws BEHIND where this master cannot tell yet. */
+  toWatch(call: Call, range: { readonly key: string; readonly rangeEnd: string }): void {
+    try {
+      this.toRead(call, range);
+    } catch (error) {
+      throw this.#isBehind(call) ? BEHIND : error;
+    }
+    if (this.#isBehind(call)) throw BEHIND;
+  }
+
+  #isBehind({ token }: Call): boolean {
+    return token !== undefined && this.tokens.isAhead?.(token, this.#backend.store.auth) === true;
   }
 
   /** Who has too many permissions for a transaction has too many for a read: they are worked out in one step. */

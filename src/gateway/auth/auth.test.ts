@@ -1,7 +1,7 @@
 /** etcd's Auth service as clients see it: users, tokens and certificates, and what each may do. */
 import assert from "node:assert/strict";
-import test, { type TestContext } from "node:test";
-import { credentials, Metadata } from "@grpc/grpc-js";
+import test from "node:test";
+import { credentials, type Metadata } from "@grpc/grpc-js";
 import { AUTH_NAME_SIZE_MAX_BYTES } from "../../base/limits.ts";
 import { decodeMessage } from "../../grpc/protobuf/message-type.ts";
 import { createAuthority, issueClientCertificate, issueServerCertificate } from "../../node/pki.ts";
@@ -9,41 +9,13 @@ import type { AuthChange } from "../../store/auth-change.ts";
 import { StoreError, StoreErrorCode } from "../../store/types.ts";
 import { OPERATORS } from "../client-name.ts";
 import { authRpcs } from "../messages/auth-api.ts";
-import { formatRequestName, REQUEST_NAME_HEADER } from "../request-name.ts";
 import { createCertificates } from "../testing/certificates.ts";
 import { Conversation, EtcdClient, type Message } from "../testing/client.ts";
-import { type Fixture, KV, LEASE, startGateway, WATCH } from "../testing/fixture.ts";
+import { KV, LEASE, startGateway, WATCH } from "../testing/fixture.ts";
+import { AUTH, BAD_TOKEN, DENIED, NOBODY, withToken, withUsers } from "../testing/users.ts";
 import { put } from "../testing/watching.ts";
 
-const AUTH = "/etcdserverpb.Auth";
 const MAINTENANCE = "/etcdserverpb.Maintenance";
-const DENIED = { code: 7, details: "etcdserver: permission denied" };
-const NOBODY = { code: 3, details: "etcdserver: user name is empty" };
-const BAD_TOKEN = { code: 16, details: "etcdserver: invalid auth token" };
-
-function withToken(token: string, name = "token"): { metadata: Metadata } {
-  const metadata = new Metadata();
-  metadata.set(name, token);
-  return { metadata };
-}
-
-/** A door with root and alice, who reads and writes what begins with "k", by their passwords. */
-async function withUsers(
-  context: TestContext,
-): Promise<Fixture & { login: (name: string) => Promise<string> }> {
-  const fixture = await startGateway(context);
-  const call = (method: string, request: Message = {}) => fixture.client.unary(`${AUTH}/${method}`, request);
-  for (const name of ["root", "alice"]) await call("UserAdd", { name, password: `${name}'s` });
-  await call("UserGrantRole", { user: "root", role: "root" });
-  await call("RoleAdd", { name: "k" });
-  await call("RoleGrantPermission", { name: "k", perm: { permType: 2, key: "k", range_end: "l" } });
-  await call("UserGrantRole", { user: "alice", role: "k" });
-  await call("AuthEnable");
-  const login = async (name: string): Promise<string> => {
-    return (await call("Authenticate", { name, password: `${name}'s` })).token;
-  };
-  return { ...fixture, login };
-}
 
 test("whoever has given their password does what their roles allow, and nothing else", async (context) => {
   const { client, login } = await withUsers(context);
@@ -139,9 +111,9 @@ test("passwords that bcrypt would cut are refused, and so is who guesses on and 
   const root = withToken(await login("root"));
   const long = await client.failure(`${AUTH}/UserAdd`, { name: "b", password: "p".repeat(73) }, root);
   assert.deepEqual(long, { code: 2, details: "bcrypt: password length exceeds 72 bytes" });
-  const guess = () => client.failure(`${AUTH}/Authenticate`, { name: "root", password: "guess" });
+  const guess = (i: number) => client.failure(`${AUTH}/Authenticate`, { name: "root", password: `${i}` });
   const codes = new Set<number>();
-  for (let i = 0; i < 20 && !codes.has(8); i++) codes.add((await guess()).code);
+  for (let i = 0; i < 20 && !codes.has(8); i++) codes.add((await guess(i)).code);
   assert.deepEqual([...codes], [3, 8]);
   await client.unary(`${AUTH}/Authenticate`, { name: "alice", password: "alice's" });
 });
@@ -228,66 +200,6 @@ test("a client is the user that its certificate names, if all have to show one",
     const password = await client.failure(`${AUTH}/Authenticate`, { name: "client", password: "x" });
     assert.match(password.details, /password was given for no password user/);
   }
-});
-
-test("a request on its way while users are changed is done all the same", async (context) => {
-  const { client, login } = await withUsers(context);
-  const alice = withToken(await login("alice"));
-  const root = withToken(await login("root"));
-  const changes = Array.from({ length: 20 }, (_, i) => [
-    client.unary(`${AUTH}/RoleAdd`, { name: `r${i}` }, root),
-    client.unary(`${KV}/Put`, { key: `k${i}` }, alice),
-  ]);
-  await Promise.all(changes.flat());
-  assert.equal((await client.unary(`${KV}/Range`, { key: "k", range_end: "l" }, alice)).count, "20");
-});
-
-test("and so is a request to all masters while users are switched on, which other masters may do", async (context) => {
-  const files = await createCertificates();
-  const tls = { ca: files.ca, cert: files.serverCert, key: files.serverKey, requireClientCert: true };
-  const { backend, port } = await startGateway(context, { tls });
-  const changes: readonly AuthChange[] = [
-    ...["root", "client"].flatMap((name): AuthChange[] => [
-      { type: "addUser", name, hasPassword: false, passwordHash: new Uint8Array(0) },
-      { type: "grantRole", name, role: "root" },
-    ]),
-    { type: "enable" },
-  ];
-  const { mock } = context.mock.method(backend, "submit", (...asked: Parameters<typeof backend.submit>) => {
-    mock.restore();
-    backend.execute(...changes.map((change) => ({ type: "auth", change }) as const));
-    backend.submit(...asked);
-  });
-  const [ca, key, cert] = [files.ca, files.clientKey, files.clientCert].map((file) => Buffer.from(file));
-  const client = new EtcdClient(port, { channel: credentials.createSsl(ca!, key!, cert!) });
-  context.after(() => client.close());
-  const name = { client: new Uint8Array(16), number: 1, sentAtMs: Date.now() };
-  await client.unary(`${KV}/Put`, { key: "k" }, withToken(formatRequestName(name), REQUEST_NAME_HEADER));
-  assert.deepEqual(
-    backend.broadcasts.map(({ operation }) => operation.type),
-    ["put", "asUser"],
-  );
-});
-
-test("and so is a keep-alive, whose stream goes on", async (context) => {
-  const { client, backend, login } = await withUsers(context);
-  const alice = withToken(await login("alice"));
-  const { ID } = await client.unary(`${LEASE}/LeaseGrant`, { TTL: 60 }, alice);
-  await client.unary(`${KV}/Put`, { key: "k", lease: ID }, alice);
-  const { mock } = context.mock.method(backend, "submit", (...asked: Parameters<typeof backend.submit>) => {
-    mock.restore();
-    const caller = { name: "root", authRevision: backend.store.auth.revision };
-    backend.execute({
-      type: "asUser",
-      caller,
-      operation: { type: "auth", change: { type: "addRole", name: "new" } },
-    });
-    backend.submit(...asked);
-  });
-  const renewal = client.stream(`${LEASE}/LeaseKeepAlive`, alice.metadata);
-  renewal.write({ ID });
-  assert.equal((await new Conversation(renewal).next()).TTL, "60");
-  renewal.end();
 });
 
 test("users and roles whose names are no text, as only a lying master makes them, are listed and deleted", async (context) => {

@@ -3,6 +3,7 @@
  * done in the thread pool, one at a time, and each client has its turn.
  */
 
+import { createHmac, randomBytes } from "node:crypto";
 import { closeSync, openSync } from "node:fs";
 import { createRequire } from "node:module";
 import { devNull } from "node:os";
@@ -28,6 +29,8 @@ const WRONG_BURST = 10;
 const WRONG_INTERVAL_MS = 5_000;
 /** Clients and users whose wrong tries are remembered. */
 const SUSPECTS_MAX = 4096;
+/** Wrong passwords of each that are told again without a try: programs go on with the old one after it was changed. */
+const KNOWN_WRONG_MAX = 4;
 
 /** Go's words. */
 const TOO_LONG: GrpcStatus = {
@@ -40,7 +43,32 @@ const TOO_DEAR: GrpcStatus = {
   message: `kmmr: the hash of this password has a cost over ${COST_MAX}: give the user a new password`,
 };
 
+/** Not etcd's "too many requests": its client would end a watch for that, and tries again after this. */
+const TOO_MANY_WAIT: GrpcStatus = {
+  code: GrpcCode.unavailable,
+  message: "kmmr: too many passwords wait to be checked: try again",
+};
+
+/** Whose password it is. Nothing is computed for calls that are over. */
+export interface Asker {
+  readonly client: ClientShare;
+  readonly finished: boolean;
+}
+
 type Job = () => Promise<void>;
+
+/** A client, with one user. */
+interface Suspect {
+  /** When all its wrong tries are forgiven. */
+  readonly forgivenAtMs: number;
+  /** Digests of its last wrong passwords. */
+  readonly wrong: readonly string[];
+}
+
+interface Check {
+  readonly askers: Asker[];
+  readonly isRight: Promise<boolean>;
+}
 
 export class Passwords {
   readonly #cost: number;
@@ -48,59 +76,88 @@ export class Passwords {
   readonly #waiting = new Map<ClientShare, Job[]>();
   #waitingCount = 0;
   #isBusy = false;
-  /** By client and user: when all their wrong tries are forgiven. */
-  readonly #forgivenAtMs = new Map<string, number>();
+  /** The one that was wrong last is forgotten last. */
+  readonly #suspects = new Map<string, Suspect>();
+  /** Those that wait, by their digests. etcd's client logs in once for each stream, and for each call that meets the end of its token. */
+  readonly #checks = new Map<string, Check>();
+  readonly #digestKey = randomBytes(32);
 
   /** @param cost of new hashes */
   constructor(cost: number = COST) {
     this.#cost = cost;
   }
 
-  /** Rejects with a StatusError. */
-  async hash(client: ClientShare, password: string): Promise<string> {
+  /** Rejects with a StatusError. Empty where the call has ended before its turn. */
+  async hash(asker: Asker, password: string): Promise<string> {
     if (Buffer.byteLength(password) > PASSWORD_SIZE_MAX_BYTES) throw new StatusError(TOO_LONG);
-    return this.#inTurn(client, async () => library().hash(password, this.#cost));
+    return this.#inTurn(asker.client, async () =>
+      asker.finished ? "" : library().hash(password, this.#cost),
+    );
   }
 
   /** Whether it is the password of this hash. Rejects with a StatusError, also where it was wrong too often. */
-  async matches(client: ClientShare, user: string, password: string, hash: string): Promise<boolean> {
+  async matches(asker: Asker, user: string, password: string, hash: string): Promise<boolean> {
     // The library also computes what only looks like a hash, at any cost.
     const cost = HASH.exec(hash)?.[1];
     if (cost === undefined) return false;
     if (Number(cost) > COST_MAX) throw new StatusError(TOO_DEAR);
-    const suspect = `${client.name} ${user}`;
+    const suspect = `${asker.client.name} ${user}`;
+    const digest = this.#digestOf(suspect, password, hash);
+    if (this.#suspects.get(suspect)?.wrong.includes(digest)) return false;
     this.#mayTry(suspect);
-    return this.#inTurn(client, async () => {
-      // Those that waited before it may have been wrong.
-      this.#mayTry(suspect);
-      // PHP's and htpasswd's name for the same, which etcd takes and the library does not.
-      const isRight = await library().compare(password, hash.replace(/^\$2y/, "$2b"));
-      if (!isRight) this.#wrong(suspect);
-      return isRight;
+    const same = this.#checks.get(digest);
+    if (same !== undefined) {
+      same.askers.push(asker);
+      return same.isRight;
+    }
+    const askers = [asker];
+    const isRight = this.#inTurn(asker.client, async () => {
+      try {
+        if (askers.every(({ finished }) => finished)) return false;
+        // Those that waited before it may have been wrong.
+        this.#mayTry(suspect);
+        // PHP's and htpasswd's name for the same, which etcd takes and the library does not.
+        if (await library().compare(password, hash.replace(/^\$2y/, "$2b"))) return true;
+        this.#wrong(suspect, digest);
+        return false;
+      } finally {
+        this.#checks.delete(digest);
+      }
     });
+    this.#checks.set(digest, { askers, isRight });
+    return isRight;
+  }
+
+  /** Of all that bcrypt looks at. With a secret, so that it is no cheaper way to a password. */
+  #digestOf(suspect: string, password: string, hash: string): string {
+    const parts = JSON.stringify([suspect, password.slice(0, PASSWORD_SIZE_MAX_BYTES + 1), hash]);
+    return createHmac("sha256", this.#digestKey).update(parts).digest("base64");
   }
 
   #mayTry(suspect: string): void {
-    if ((this.#forgivenAtMs.get(suspect) ?? 0) > performance.now() + WRONG_BURST * WRONG_INTERVAL_MS) {
+    const forgivenAtMs = this.#suspects.get(suspect)?.forgivenAtMs ?? 0;
+    if (forgivenAtMs > performance.now() + WRONG_BURST * WRONG_INTERVAL_MS) {
       throw new StatusError(BACKEND_STATUS.tooManyRequests);
     }
   }
 
-  #wrong(suspect: string): void {
-    const forgivenAtMs =
-      Math.max(this.#forgivenAtMs.get(suspect) ?? 0, performance.now()) + WRONG_INTERVAL_MS;
-    // The one that was wrong last is forgotten last.
-    this.#forgivenAtMs.delete(suspect);
-    this.#forgivenAtMs.set(suspect, forgivenAtMs);
-    if (this.#forgivenAtMs.size <= SUSPECTS_MAX) return;
-    const [oldest] = this.#forgivenAtMs.keys();
-    this.#forgivenAtMs.delete(oldest!);
+  #wrong(suspect: string, digest: string): void {
+    const { forgivenAtMs = 0, wrong = [] } = this.#suspects.get(suspect) ?? {};
+    this.#suspects.delete(suspect);
+    this.#suspects.set(suspect, {
+      forgivenAtMs: Math.max(forgivenAtMs, performance.now()) + WRONG_INTERVAL_MS,
+      wrong: [...wrong, digest].slice(-KNOWN_WRONG_MAX),
+    });
+    if (this.#suspects.size <= SUSPECTS_MAX) return;
+    const [oldest] = this.#suspects.keys();
+    this.#suspects.delete(oldest!);
   }
 
+  /** Throws StatusError where too many wait. */
   #inTurn<T>(client: ClientShare, work: () => Promise<T>): Promise<T> {
     const jobs = this.#waiting.get(client) ?? [];
     if (jobs.length >= WAITING_PER_CLIENT_MAX || this.#waitingCount >= WAITING_MAX) {
-      return Promise.reject(new StatusError(BACKEND_STATUS.tooManyRequests));
+      throw new StatusError(TOO_MANY_WAIT);
     }
     return new Promise((resolve, reject) => {
       jobs.push(() => work().then(resolve, reject));
@@ -112,6 +169,8 @@ export class Passwords {
 
   async #work(): Promise<void> {
     this.#isBusy = true;
+    // Who has asked gets its promise before the job can be over.
+    await Promise.resolve();
     for (;;) {
       const next = this.#waiting.entries().next().value;
       if (next === undefined) break;

@@ -26,6 +26,8 @@ export interface TokenKind {
   issue(user: Caller): string;
   /** Who shows it; undefined when it is none, or not good any more. */
   callerOf(token: string, auth: AuthBook): Caller | undefined;
+  /** Whether one that was just shown is known to be of this cluster, and of users that this master has yet to come to. */
+  isAhead?(token: string, auth: AuthBook): boolean;
 }
 
 interface KnownToken extends Caller {
@@ -63,12 +65,17 @@ export class SimpleTokens implements TokenKind {
     if (known === undefined) return undefined;
     // Whoever used one often enough would else stay root after the master that lied for them is gone.
     const isAlive = now - known.usedAtMs < this.#lifeMs && this.#backend.signatures.isTrusted(known.issuer);
-    if (!isAlive || this.#isForeign(known.issuer) || !auth.isCurrent(known.name, known.authRevision)) {
-      this.#known.delete(token);
+    const isTaken = isAlive && !this.#isForeign(known.issuer);
+    if (!isTaken || !auth.isCurrent(known.name, known.authRevision)) {
+      if (!isTaken || known.authRevision <= auth.revision) this.#known.delete(token);
       return undefined;
     }
     known.usedAtMs = now;
     return { name: known.name, authRevision: auth.revision };
+  }
+
+  isAhead(token: string, auth: AuthBook): boolean {
+    return (this.#known.get(token)?.authRevision ?? 0) > auth.revision;
   }
 
   /** Whether rules are in force and that master is another party's: whom it calls root would write, and vote, as this one. */

@@ -152,7 +152,11 @@ export class AuthService {
     changeOf: (message: MessageOf<Specs>, call: UnaryCall) => AuthChange,
   ): Method {
     return unary(path, (message, call) => {
-      this.#submit(call, message.length, changeOf(readRequest(request, message), call), response);
+      const decoded = readRequest(request, message);
+      const submit = () => this.#submit(call, message.length, changeOf(decoded, call), response);
+      // Execution asks for root's name alone: a master that is behind would take a token that has ended.
+      if (call.token === undefined) submit();
+      else this.#context.fenced(call, submit);
     });
   }
 
@@ -218,8 +222,7 @@ export class AuthService {
     this.#context.fenced(call, () => {
       this.#context.access.toAdminister(call);
       if (password === undefined) goOn();
-      else
-        this.#await(call, this.#passwords.hash(call.client, password), (hash) => goOn(fromByteString(hash)));
+      else this.#await(call, this.#passwords.hash(call, password), (hash) => goOn(fromByteString(hash)));
     });
   }
 
@@ -231,7 +234,7 @@ export class AuthService {
     if (!user.hasPassword) throw new StatusError(HAS_NO_PASSWORD);
     const hash = Buffer.from(user.passwordHash).toString("latin1");
     const { revision: authRevision } = auth;
-    this.#await(call, this.#passwords.matches(call.client, name, password, hash), (isRight) => {
+    this.#await(call, this.#passwords.matches(call, name, password, hash), (isRight) => {
       if (!isRight) throw new StatusError(WRONG_PASSWORD);
       const { response } = authRpcs.authenticate;
       const token = this.#context.access.tokens.issue({ name, authRevision });
@@ -242,13 +245,14 @@ export class AuthService {
   }
 
   #await<T>(call: UnaryCall, result: Promise<T>, goOn: (result: T) => void): void {
-    // A password waits for its turn even when the call is over.
+    // A password keeps its place even when the call is over.
     const isRetained = call.retain();
     result
       .then(
-        (value) => call.attempt(() => call.finished || goOn(value)),
+        // Thousands may wait for one check.
+        (value) => call.inTurn(() => goOn(value)),
         (error: unknown) =>
-          call.attempt(() => {
+          call.inTurn(() => {
             throw error;
           }),
       )

@@ -5,6 +5,7 @@ import { varintSize } from "../../grpc/protobuf/proto-writer.ts";
 import type { Call, Method, StreamMethod, UnaryCall, UnaryMethod } from "../../grpc/server/method.ts";
 import { MethodStats } from "../../grpc/server/method-stats.ts";
 import type { RequestName } from "../../replica/broadcast-request.ts";
+import { NOBODY } from "../../store/auth-book.ts";
 import {
   type BackendErrorCode,
   type Operation,
@@ -19,6 +20,7 @@ import type { GatewayLimits } from "../limits.ts";
 import type { responseHeader } from "../messages/etcd-api.ts";
 import { HeaderEncoder } from "../messages/header.ts";
 import { nameOf } from "../request-name.ts";
+import { ServingWaits } from "./serving-waits.ts";
 
 /** The versions that the door reports: etcd's whose API it speaks. */
 export const SERVER_VERSION = "3.7.4";
@@ -28,12 +30,10 @@ export const STORAGE_VERSION = "3.7.0";
 /** What etcd adds to a request when it marshals it for agreement: a header with an id, tag and length. */
 const PROPOSAL_OVERHEAD_BYTES = 15;
 
-/** @param isToAll then other masters may do it: they name its user, where users were switched on before it came to them */
-function isOutdated(result: OperationResult | BackendErrorCode, isToAll: boolean): boolean {
+/** Whether users were changed, or switched on, while it was on its way. */
+function isOutdated(result: OperationResult | BackendErrorCode): boolean {
   if (typeof result === "string" || result.type !== "error") return false;
-  return (
-    result.error === StoreErrorCode.authOldRevision || (isToAll && result.error === StoreErrorCode.userEmpty)
-  );
+  return result.error === StoreErrorCode.authOldRevision || result.error === StoreErrorCode.userEmpty;
 }
 
 /** Of users and roles, when it was found out who asks. */
@@ -41,16 +41,21 @@ function authRevisionOf(asked: Operation): number {
   return asked.type === "asUser" ? asked.caller.authRevision : 0;
 }
 
+type Reply = (result: OperationResult) => void;
+type Ended = (result: OperationResult | BackendErrorCode) => void;
+
 export class ServiceContext {
   readonly backend: Backend;
   readonly limits: GatewayLimits;
   readonly header: HeaderEncoder;
   /** Who calls, and what they may do. */
   readonly access: Access;
+  readonly #servingWaits: ServingWaits;
 
   constructor(backend: Backend, limits: GatewayLimits, tokens?: TokenKind) {
     this.backend = backend;
     this.limits = limits;
+    this.#servingWaits = new ServingWaits(backend);
     this.header = new HeaderEncoder(backend.clusterId, backend.memberId);
     this.access = new Access(backend, tokens ?? new SimpleTokens(backend, limits.tokenLifeMs));
   }
@@ -107,12 +112,24 @@ export class ServiceContext {
   }
 
   /** Orders a write of so many bytes on the wire; `reply` gets a result that is no error. Throws StatusError. */
-  submit(
-    call: UnaryCall,
-    sizeBytes: number,
-    operation: Operation,
-    reply: (result: OperationResult) => void,
-  ): void {
+  submit(call: UnaryCall, sizeBytes: number, operation: Operation, reply: Reply): void {
+    if (this.backend.isCatchingUp()) this.#wait(call, () => this.#submit(call, sizeBytes, operation, reply));
+    else this.#submit(call, sizeBytes, operation, reply);
+  }
+
+  #wait(call: Call, goOn: () => void): void {
+    this.counted(call, (answered) =>
+      this.#servingWaits.add(() => {
+        answered();
+        call.inTurns(() => {
+          goOn();
+          return false;
+        });
+      }),
+    );
+  }
+
+  #submit(call: UnaryCall, sizeBytes: number, operation: Operation, reply: Reply): void {
     const asked = this.access.asked(call, operation);
     // A lying master has no door, and can make longer keys: nothing else can name one of those, or tell several apart.
     const deletesOneKey = operation.type === "deleteRange" && operation.deleteRange.rangeEnd === "";
@@ -145,12 +162,32 @@ export class ServiceContext {
     operation: Operation,
     asked: Operation,
     name: RequestName | undefined,
-    ended: (result: OperationResult | BackendErrorCode) => void,
+    ended: Ended,
+  ): void {
+    if (asked.type !== "asUser" || asked.caller !== NOBODY) {
+      this.#order(call, operation, asked, name, ended);
+      return;
+    }
+    // A stranger could else fill all logs with what is refused. Behind a fence, for users may have been switched off.
+    this.backend.fence((error) => {
+      const refusal = error === undefined && !call.finished ? this.backend.store.refusalOf(asked) : undefined;
+      if (error !== undefined || call.finished) ended(error ?? "timeout");
+      else if (refusal !== undefined) ended({ type: "error", error: refusal });
+      else this.#order(call, operation, asked, name, ended);
+    });
+  }
+
+  #order(
+    call: Call,
+    operation: Operation,
+    asked: Operation,
+    name: RequestName | undefined,
+    ended: Ended,
   ): void {
     const { client } = call;
     const done = (result: OperationResult | BackendErrorCode): void => {
       let isAgain = false;
-      if (isOutdated(result, name !== undefined) && !call.finished) {
+      if (isOutdated(result) && !call.finished) {
         // Users were changed meanwhile, perhaps through another master: who this is has to be looked up anew.
         call.attempt(() => {
           const again = this.access.asked(call, operation);
@@ -192,6 +229,11 @@ export class ServiceContext {
 
   /** Calls back when a read may begin; what it throws fails the call. */
   whenReadable(call: Call, serializable: boolean, ready: () => void): void {
+    if (serializable || !this.backend.isCatchingUp()) this.#whenReadable(call, serializable, ready);
+    else this.#wait(call, () => this.#whenReadable(call, false, ready));
+  }
+
+  #whenReadable(call: Call, serializable: boolean, ready: () => void): void {
     if (this.refused(call, serializable)) return;
     if (serializable) {
       ready();

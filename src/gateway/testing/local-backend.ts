@@ -61,6 +61,8 @@ export class LocalBackend implements Backend {
   reason: BackendErrorCode | undefined;
   /** Whether serializable reads are answered whatever `reason` says. */
   isWhole = false;
+  /** Whether `reason` is only that. */
+  catchesUp = false;
   /** Answers every operation and fence with this instead of executing. */
   failWith: BackendErrorCode | undefined;
   /** Takes operations and fences but does not answer them. */
@@ -169,6 +171,10 @@ export class LocalBackend implements Backend {
 
   unavailable(serializable = false): BackendErrorCode | undefined {
     return serializable && this.isWhole ? undefined : this.reason;
+  }
+
+  isCatchingUp(): boolean {
+    return this.reason !== undefined && this.catchesUp;
   }
 
   unready(): BackendErrorCode | undefined {

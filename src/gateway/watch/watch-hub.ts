@@ -5,7 +5,7 @@
 
 import type { ClientShare } from "../../grpc/memory.ts";
 import type { StreamCall } from "../../grpc/server/method.ts";
-import { GRPC_CODE_NAMES } from "../../grpc/status.ts";
+import { GRPC_CODE_NAMES, GrpcCode } from "../../grpc/status.ts";
 import { type Errand, Lane, type Turns, UrgentLane } from "../../grpc/turns.ts";
 import type { Store } from "../../store/store.ts";
 import type { BackendErrorCode } from "../../store/types.ts";
@@ -150,14 +150,14 @@ export class WatchHub {
     this.#turns.run(this.#timerLane, step);
   }
 
-  /** Why the caller may not see these keys, as etcd says it here. */
+  /** Why the caller may not see these keys, as etcd says it here. Throws where that cannot be told yet. */
   deniedRead(call: StreamCall, range: Pick<Watcher, "key" | "rangeEnd">): string | undefined {
     try {
-      this.#context.access.toRead(call, range);
+      this.#context.access.toWatch(call, range);
       return undefined;
     } catch (error) {
       const status = statusOfThrown(error, "stream");
-      if (status === undefined) throw error;
+      if (status === undefined || status.code === GrpcCode.unavailable) throw error;
       return `rpc error: code = ${GRPC_CODE_NAMES[status.code]} desc = ${status.message}`;
     }
   }

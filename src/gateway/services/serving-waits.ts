@@ -1,0 +1,38 @@
+/**
+ * Calls that came while this master catches up. etcd lets those wait, and its client repeats neither a write nor a list that was
+ * refused: a master that has stood still for a second would cost each of them an error.
+ */
+import type { Backend } from "../backend.ts";
+
+/** Well below what etcdctl waits: after it the call is refused, and so known not to be done. */
+export const SERVING_WAIT_MAX_MS = 3_000;
+const LOOK_MS = 20;
+
+export class ServingWaits {
+  readonly #backend: Pick<Backend, "isCatchingUp">;
+  /** The oldest first. Their callers count them. */
+  readonly #waits: { readonly untilMs: number; readonly goOn: () => void }[] = [];
+
+  constructor(backend: Pick<Backend, "isCatchingUp">) {
+    this.#backend = backend;
+  }
+
+  /** Calls back when catching up is over, however, or has taken too long. */
+  add(goOn: () => void): void {
+    if (this.#waits.push({ untilMs: performance.now() + SERVING_WAIT_MAX_MS, goOn }) === 1) this.#lookLater();
+  }
+
+  #lookLater(): void {
+    setTimeout(() => this.#look(), LOOK_MS).unref();
+  }
+
+  #look(): void {
+    const nowMs = performance.now();
+    const staying = this.#backend.isCatchingUp()
+      ? this.#waits.findIndex(({ untilMs }) => untilMs > nowMs)
+      : -1;
+    const over = this.#waits.splice(0, staying < 0 ? this.#waits.length : staying);
+    if (this.#waits.length > 0) this.#lookLater();
+    for (const { goOn } of over) goOn();
+  }
+}
