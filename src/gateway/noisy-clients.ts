@@ -10,6 +10,7 @@ import { Quota } from "../transport/quota.ts";
 import {
   KEY_UPDATE_SIZE_BYTES,
   onKeyUpdate,
+  onSecondHandshake,
   recordSizeBytesOf,
   TLS_RECORD_SIZE_BYTES,
   TlsNoise,
@@ -46,7 +47,7 @@ export class NoisyClients {
   readonly #connections = new Map<Socket, NoisyConnection>();
   /** Of clients that were noisy lately. */
   readonly #quotas = new Map<string, Quota>();
-  /** Connections that were ended in a key update, for as long as their client has this quota. */
+  /** Connections that were ended in a read, for as long as their client has this quota. */
   readonly #caught = new WeakMap<Quota, number>();
   readonly stop: () => void;
 
@@ -63,6 +64,7 @@ export class NoisyClients {
     const connection = { client, noise, chargedSizeBytes: 0 };
     this.#connections.set(socket, connection);
     onKeyUpdate(socket, () => this.#chargeKeyUpdate(socket, client));
+    onSecondHandshake(socket, () => this.#catch(socket, client, 2 * this.#limits.burstSizeBytes));
     socket.once("close", () => {
       this.#connections.delete(socket);
       // Who breaks off before the next look has to pay, too.
@@ -103,7 +105,13 @@ export class NoisyClients {
   #chargeKeyUpdate(socket: Socket, client: string): void {
     const quota = this.#quotaOf(client);
     quota.take(KEY_UPDATE_SIZE_BYTES);
-    if (socket.destroyed || !quota.isSpent(performance.now())) return;
+    if (!socket.destroyed && quota.isSpent(performance.now())) this.#catch(socket, client, 0);
+  }
+
+  /** Ends a connection in the middle of a read, and charges so much more for that. */
+  #catch(socket: Socket, client: string, sizeBytes: number): void {
+    const quota = this.#quotaOf(client);
+    quota.take(sizeBytes);
     socket.destroy();
     const caught = (this.#caught.get(quota) ?? 0) + 1;
     this.#caught.set(quota, caught);

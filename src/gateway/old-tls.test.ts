@@ -1,8 +1,9 @@
 /** What a client can do with records of TLS 1.2 that no library of TLS would send. */
 import assert from "node:assert/strict";
+import type { Socket } from "node:net";
 import test, { type TestContext } from "node:test";
 import { dialOldByHand, type HandMadeOldTls, RecordType } from "../transport/old-tls.fixture.ts";
-import type { NoiseLimits } from "./noisy-clients.ts";
+import { type NoiseLimits, NoisyClients } from "./noisy-clients.ts";
 import { createCertificates } from "./testing/certificates.ts";
 import { startGateway, until } from "./testing/fixture.ts";
 
@@ -34,6 +35,25 @@ test("who asks for a second handshake again and again loses its connection", asy
   const clientHello = Uint8Array.of(1, 0, 0, 0);
   for (let i = 0; i < 10; i++) client.socket.write(client.seal(RecordType.handshake, clientHello));
   await until(() => client.socket.closed);
+});
+
+test("so does who begins one, and after a few its client loses all others before they are read", async (context) => {
+  const { mock } = context.mock.method(NoisyClients.prototype, "admit");
+  const { port } = await startGateway(context, { tls: { cert, key, requireClientCert: false } });
+  const clients = await Promise.all(Array.from({ length: 30 }, () => dialOldByHand(port, "h2")));
+  await until(() => mock.callCount() === clients.length);
+  let inTurn = 0;
+  const turns: number[] = [];
+  for (const call of mock.calls) {
+    (call.arguments[0] as Socket).once("error", () => {
+      if (inTurn++ === 0) setImmediate(() => turns.push(inTurn) && (inTurn = 0));
+    });
+  }
+  // The head of a long hello, of which nothing else would be heard.
+  const head = Uint8Array.of(1, 1, 255, 255);
+  for (const client of clients) client.socket.write(client.seal(RecordType.handshake, head));
+  await until(() => clients.every(({ socket }) => socket.closed));
+  assert.ok(turns.length > 0 && turns.length <= 8 && turns.every((count) => count === 1), String(turns));
 });
 
 test("empty records are noise", async (context) => {

@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import type net from "node:net";
 import { type TestContext, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { createServer, type TLSSocket } from "node:tls";
 import { dialByHand, type HandMadeTls } from "../transport/key-updates.fixture.ts";
 import { wireOf } from "../transport/wire.ts";
 import { NoisyClients } from "./noisy-clients.ts";
-import { CLIENT_PIECES_MAX, PIECES_MAX, ReadTurns } from "./read-turns.ts";
+import { CLIENT_TURN_MS, PIECE_MS, ReadTurns, TURN_MS } from "./read-turns.ts";
 import { createCertificates } from "./testing/certificates.ts";
 import { startGateway, until } from "./testing/fixture.ts";
 
@@ -16,10 +16,15 @@ const { serverCert: cert, serverKey: key } = await createCertificates();
 const dial = (port: number) => dialByHand(port, { ciphers: "TLS_AES_128_GCM_SHA256" });
 /** Of one connection at a time: one read brings them all. */
 const RECORDS = 300;
+/** However quick the machine, with what the connections of these tests add. */
+const CLIENT_PIECES_MAX = (CLIENT_TURN_MS + 1) / PIECE_MS.min;
+const PIECES_MAX = (TURN_MS + 1) / PIECE_MS.min;
 
-/** So many records of one byte, in one write. */
-function drip(client: HandMadeTls, records: number): void {
-  client.socket.write(Buffer.concat(Array.from({ length: records }, () => client.seal(Uint8Array.of(0)))));
+/** So many short records, in one write. */
+function drip(client: HandMadeTls, records: number, sizeBytes = 40): void {
+  client.socket.write(
+    Buffer.concat(Array.from({ length: records }, () => client.seal(new Uint8Array(sizeBytes)))),
+  );
 }
 
 /** Counts the pieces that these sockets bring: of each, and the most in one turn. */
@@ -72,7 +77,7 @@ test("tiny records on many connections to the door are read in several turns", a
   const frames = Buffer.from("000000040000000000004000ee0000000000", "hex");
   for (const client of clients) {
     client.sendData(Buffer.concat([Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), frames]));
-    drip(client, RECORDS);
+    drip(client, RECORDS, 1);
   }
   await until(() => counted.ofEach.every((pieces) => pieces === RECORDS + 1));
   for (const { socket } of clients) socket.destroy();
@@ -84,10 +89,11 @@ test("so are those of many clients, and one that brings little does not wait for
   const { clients, sockets } = await connect(context, [...floods, "light"]);
   const counted = countPieces(sockets);
   const isFlooding = () => counted.ofEach.at(-1) === 0;
-  // Who was read has more at once.
+  // Who was read has more in the next turn.
   floods.forEach((_, at) => {
     sockets[at]!.on("data", () => {
-      if (counted.ofEach[at]! % RECORDS === 0 && isFlooding()) drip(clients[at]!, RECORDS);
+      if (counted.ofEach[at]! % RECORDS === 0)
+        setImmediate(() => isFlooding() && drip(clients[at]!, RECORDS));
     });
     drip(clients[at]!, RECORDS);
   });
@@ -130,4 +136,22 @@ test("the end of a pause does not start a connection that is full", async (conte
   assert.equal(wire.bytesRead, sizeBytes);
   full.resume();
   await until(() => full.bytesRead === 64 * 16_000);
+});
+
+test("who sends single bytes in a row pauses for longer than they took, and who sends requests does not", async (context) => {
+  const pausesMs = async (sizeBytes: number): Promise<number[]> => {
+    const { clients, sockets } = await connect(context, ["one"]);
+    const counted = countPieces(sockets);
+    const { mock } = context.mock.method(globalThis, "setTimeout");
+    let nowMs = performance.now();
+    const clock = context.mock.method(performance, "now", () => (nowMs += 0.02));
+    drip(clients[0]!, 1_000, sizeBytes);
+    while (counted.ofEach[0]! < 1_000) await nextTurn();
+    await nextTurn();
+    clock.mock.restore();
+    mock.restore();
+    return mock.calls.map((call) => call.arguments[1] as number);
+  };
+  assert.ok(Math.max(...(await pausesMs(1))) >= 100);
+  assert.ok(Math.max(...(await pausesMs(40))) <= 10);
 });

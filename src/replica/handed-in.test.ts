@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { HANDED_IN_SIZE_BYTES_MAX } from "../base/limits.ts";
 import type { Core } from "../consensus/core.ts";
 import { REQUEST_TIME_MS } from "./done-requests.ts";
-import { HandedIn } from "./handed-in.ts";
+import { HandedIn, HEAVY_SIZE_BYTES_MAX } from "./handed-in.ts";
 
 const NOW_MS = 1_700_000_000_000;
 
@@ -49,7 +49,7 @@ test("one whose time no master would take is not handed in at all", () => {
 
 test("one client of a learner leaves room for others, and gets its own back", () => {
   const { handedIn, run } = learner();
-  const bytes = new Uint8Array(1 << 20);
+  const bytes = new Uint8Array(1 << 14);
   const fill = (client: string): number => {
     let count = 0;
     while (handedIn.add(`${client} ${count}`, bytes, NOW_MS, client) === undefined) count++;
@@ -60,4 +60,12 @@ test("one client of a learner leaves room for others, and gets its own back", ()
   for (let count = 0; count < half / 2; count++) handedIn.end(`other ${count}`);
   run(2 * REQUEST_TIME_MS);
   assert.equal(fill("greedy"), half);
+});
+
+test("it has few large requests on their way, and its small ones pass them", () => {
+  const { handedIn } = learner();
+  const add = (name: string, sizeBytes: number) =>
+    handedIn.add(name, new Uint8Array(sizeBytes), NOW_MS, "client");
+  for (let i = 0; i < 6; i++) assert.equal(add(`${i}`, HEAVY_SIZE_BYTES_MAX / 6), undefined);
+  assert.deepEqual([add("large", 100_000), add("small", 1_000)], ["tooManyRequests", undefined]);
 });

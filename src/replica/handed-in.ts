@@ -10,6 +10,7 @@ import { encodeMessage } from "../consensus/messages.ts";
 import { laneFor } from "../consensus/outbox.ts";
 import type { BackendErrorCode } from "../store/types.ts";
 import { REQUEST_TIME_MS } from "./done-requests.ts";
+import { HEAVY_LOAD_BYTES } from "./heavy-operations.ts";
 
 /** Others are asked after this long: a leader that died is replaced within a second. */
 const AGAIN_MS = 400;
@@ -17,6 +18,11 @@ const AGAIN_MS = 400;
 const SIZE_BYTES_PER_WAIT = 512 * 1024;
 /** Others are asked a last time so many waits after that, for a link may have lost a copy. Each copy is ordered, and lies in all logs. */
 const LAST_WAITS = 5;
+/**
+ * What a client may have on its way before its heavy requests are refused. They come to several masters, which no pace holds back
+ * (consensus/pace.ts): only this keeps them from being decided faster than the learner can follow.
+ */
+export const HEAVY_SIZE_BYTES_MAX: number = 6 << 20;
 /** A master that was slow is tried again once it was forgotten often enough: each time half of what it took. */
 const FORGET_INTERVAL_MS = 10_000;
 
@@ -63,7 +69,9 @@ export class HandedIn {
     if (Math.abs(sentAtMs - timeMs) >= REQUEST_TIME_MS) return "otherTime";
     // A client has less than there is room left, so that there always is some for others.
     const roomBytes = HANDED_IN_SIZE_BYTES_MAX - this.#sizeBytes - bytes.length;
-    if ((this.#sizesBytes.get(client) ?? 0) > roomBytes) return "tooManyRequests";
+    const hasBytes = this.#sizesBytes.get(client) ?? 0;
+    const isTooHeavy = bytes.length >= HEAVY_LOAD_BYTES && hasBytes >= HEAVY_SIZE_BYTES_MAX;
+    if (hasBytes > roomBytes || isTooHeavy) return "tooManyRequests";
     this.#count(client, bytes.length);
     const untilMs = now + REQUEST_TIME_MS + Math.min(sentAtMs - timeMs, 0);
     const asked = this.#send(bytes, 1, []);

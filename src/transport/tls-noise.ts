@@ -26,6 +26,17 @@ export function onKeyUpdate(socket: TLSSocket, told: () => void): void {
   });
 }
 
+/**
+ * Tells, once, that the client of a connection whose handshake is done begins another one, as TLS 1.2 can. OpenSSL refuses each only when it has
+ * all of its hello, which can come byte by byte: the caller has to end the connection. The read goes on all the same.
+ */
+export function onSecondHandshake(socket: TLSSocket, told: () => void): void {
+  socket.disableRenegotiation();
+  socket.once("error", (error: NodeJS.ErrnoException) => {
+    if (error.code === "ERR_TLS_RENEGOTIATION_DISABLED") told();
+  });
+}
+
 /** The noise of one connection whose handshake is done. */
 export class TlsNoise {
   readonly #socket: TLSSocket;

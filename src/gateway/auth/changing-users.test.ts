@@ -101,6 +101,10 @@ test("a stranger's writes and keep-alives are refused without being ordered", as
   const { mock } = context.mock.method(backend, "submit");
   assert.deepEqual(await client.failure(`${KV}/Put`, { key: "k" }), NOBODY);
   assert.deepEqual(await client.failure(`${KV}/Txn`, { success: [{ request_put: { key: "k" } }] }), NOBODY);
+  assert.deepEqual(
+    await client.failure(`${KV}/Txn`, { success: [{ request_txn: { failure: [{ request_txn: {} }] } }] }),
+    NOBODY,
+  );
   assert.deepEqual(await client.failure(`${LEASE}/LeaseGrant`, { TTL: 5 }), NOBODY);
   assert.deepEqual(await client.failure(`${AUTH}/AuthDisable`, {}), NOBODY);
   const renewal = client.stream(`${LEASE}/LeaseKeepAlive`);
@@ -112,14 +116,21 @@ test("a stranger's writes and keep-alives are refused without being ordered", as
 test("but done where users were switched off through another master", async (context) => {
   const { client, backend } = await withUsers(context);
   changeLate(context, backend, { type: "disable" });
-  await client.unary(`${KV}/Put`, { key: "k" });
+  await client.unary(`${LEASE}/LeaseGrant`, { TTL: 5 });
 });
 
-test("a token that has ended changes no users at a master that is behind", async (context) => {
-  const { client, backend, login } = await withUsers(context);
-  const root = withToken(await login("root"));
-  changeLate(context, backend, { type: "changePassword", name: "root", passwordHash: Uint8Array.of(1) });
-  assert.deepEqual(await client.failure(`${AUTH}/RoleAdd`, { name: "late" }, root), BAD_TOKEN);
+test("a token that has ended changes no users at a master that is behind, nor compacts or revokes", async (context) => {
+  const asked = [
+    [`${AUTH}/RoleAdd`, { name: "late" }],
+    [`${KV}/Compact`, { revision: 1 }],
+    [`${LEASE}/LeaseRevoke`, { ID: 1 }],
+  ] as const;
+  for (const [method, request] of asked) {
+    const { client, backend, login } = await withUsers(context);
+    const root = withToken(await login("root"));
+    changeLate(context, backend, { type: "changePassword", name: "root", passwordHash: Uint8Array.of(1) });
+    assert.deepEqual(await client.failure(method, request, root), BAD_TOKEN);
+  }
 });
 
 test("a watch is not judged by users that are older than its token", async (context) => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import bcrypt from "bcrypt";
 import { StatusError } from "../errors.ts";
-import { type Asker, Passwords } from "./passwords.ts";
+import { type Asker, Passwords, SHARING_MAX } from "./passwords.ts";
 
 const call = { client: { name: "a client" }, finished: false } as Asker;
 
@@ -86,6 +86,27 @@ test("nothing is computed for calls that are over, unless another one waits for 
   assert.equal(await passwords.matches(call, "alice", "secret", hash), true);
   await Promise.all(checks);
   assert.equal(mock.callCount(), 1);
+});
+
+test("only so many calls wait for the check of another one", async () => {
+  const passwords = new Passwords(4);
+  const hash = await passwords.hash(call, "secret");
+  const gone = { ...call, finished: true };
+  for (let round = 0; round < 2; round++) {
+    const checks = Array.from({ length: SHARING_MAX + 100 }, () => passwords.matches(gone, "a", "b", hash));
+    const taken = (await Promise.allSettled(checks)).filter(({ status }) => status === "fulfilled");
+    assert.equal(taken.length, SHARING_MAX + 64);
+  }
+});
+
+test("who may not try any more is not told which passwords were wrong", async () => {
+  const passwords = new Passwords(4);
+  const hash = await passwords.hash(call, "secret");
+  let last = 0;
+  await assert.rejects(async () => {
+    for (; last < 20; last++) await passwords.matches(call, "alice", `${last}`, hash);
+  });
+  await assert.rejects(passwords.matches(call, "alice", `${last - 1}`, hash), StatusError);
 });
 
 test("who finds too many passwords waiting is told to try again", async () => {

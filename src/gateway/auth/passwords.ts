@@ -24,6 +24,8 @@ const PASSWORD_SIZE_MAX_BYTES = 72;
 /** Passwords of one client that wait. */
 const WAITING_PER_CLIENT_MAX = 64;
 const WAITING_MAX = 1024;
+/** Calls that wait for the check of another one, also those that are over: 1.5 KB each. Further ones need a place of their own. */
+export const SHARING_MAX = 8192;
 /** A client that gives wrong passwords for a user has so many tries at once, and after that one in this time. */
 const WRONG_BURST = 10;
 const WRONG_INTERVAL_MS = 5_000;
@@ -80,6 +82,7 @@ export class Passwords {
   readonly #suspects = new Map<string, Suspect>();
   /** Those that wait, by their digests. etcd's client logs in once for each stream, and for each call that meets the end of its token. */
   readonly #checks = new Map<string, Check>();
+  #sharingCount = 0;
   readonly #digestKey = randomBytes(32);
 
   /** @param cost of new hashes */
@@ -103,10 +106,12 @@ export class Passwords {
     if (Number(cost) > COST_MAX) throw new StatusError(TOO_DEAR);
     const suspect = `${asker.client.name} ${user}`;
     const digest = this.#digestOf(suspect, password, hash);
-    if (this.#suspects.get(suspect)?.wrong.includes(digest)) return false;
+    // First, or the wrong ones could be guessed without end.
     this.#mayTry(suspect);
+    if (this.#suspects.get(suspect)?.wrong.includes(digest)) return false;
     const same = this.#checks.get(digest);
-    if (same !== undefined) {
+    if (same !== undefined && this.#sharingCount < SHARING_MAX) {
+      this.#sharingCount++;
       same.askers.push(asker);
       return same.isRight;
     }
@@ -122,6 +127,7 @@ export class Passwords {
         return false;
       } finally {
         this.#checks.delete(digest);
+        this.#sharingCount -= askers.length - 1;
       }
     });
     this.#checks.set(digest, { askers, isRight });

@@ -152,11 +152,7 @@ export class AuthService {
     changeOf: (message: MessageOf<Specs>, call: UnaryCall) => AuthChange,
   ): Method {
     return unary(path, (message, call) => {
-      const decoded = readRequest(request, message);
-      const submit = () => this.#submit(call, message.length, changeOf(decoded, call), response);
-      // Execution asks for root's name alone: a master that is behind would take a token that has ended.
-      if (call.token === undefined) submit();
-      else this.#context.fenced(call, submit);
+      this.#submit(call, message.length, changeOf(readRequest(request, message), call), response);
     });
   }
 

@@ -30,6 +30,9 @@ export const STORAGE_VERSION = "3.7.0";
 /** What etcd adds to a request when it marshals it for agreement: a header with an id, tag and length. */
 const PROPOSAL_OVERHEAD_BYTES = 15;
 
+/** Execution asks who wants these, and not since when: a master that is behind would take a token that has ended. */
+const BY_NAME_ALONE: ReadonlySet<Operation["type"]> = new Set(["auth", "compact", "leaseRevoke"]);
+
 /** Whether users were changed, or switched on, while it was on its way. */
 function isOutdated(result: OperationResult | BackendErrorCode): boolean {
   if (typeof result === "string" || result.type !== "error") return false;
@@ -113,8 +116,10 @@ export class ServiceContext {
 
   /** Orders a write of so many bytes on the wire; `reply` gets a result that is no error. Throws StatusError. */
   submit(call: UnaryCall, sizeBytes: number, operation: Operation, reply: Reply): void {
-    if (this.backend.isCatchingUp()) this.#wait(call, () => this.#submit(call, sizeBytes, operation, reply));
-    else this.#submit(call, sizeBytes, operation, reply);
+    const submit = (): void => this.#submit(call, sizeBytes, operation, reply);
+    if (call.token !== undefined && BY_NAME_ALONE.has(operation.type)) this.fenced(call, submit);
+    else if (this.backend.isCatchingUp()) this.#wait(call, submit);
+    else submit();
   }
 
   #wait(call: Call, goOn: () => void): void {
@@ -170,9 +175,8 @@ export class ServiceContext {
     }
     // A stranger could else fill all logs with what is refused. Behind a fence, for users may have been switched off.
     this.backend.fence((error) => {
-      const refusal = error === undefined && !call.finished ? this.backend.store.refusalOf(asked) : undefined;
       if (error !== undefined || call.finished) ended(error ?? "timeout");
-      else if (refusal !== undefined) ended({ type: "error", error: refusal });
+      else if (this.backend.store.auth.isEnabled) ended({ type: "error", error: StoreErrorCode.userEmpty });
       else this.#order(call, operation, asked, name, ended);
     });
   }
