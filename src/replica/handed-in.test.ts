@@ -69,3 +69,12 @@ test("it has few large requests on their way, and its small ones pass them", () 
   for (let i = 0; i < 6; i++) assert.equal(add(`${i}`, HEAVY_SIZE_BYTES_MAX / 6), undefined);
   assert.deepEqual([add("large", 100_000), add("small", 1_000)], ["tooManyRequests", undefined]);
 });
+
+test("large requests leave at the pace of a master that floods, and small ones at once", () => {
+  const { handedIn, run } = learner();
+  for (let i = 0; i < 6; i++) handedIn.add(`${i}`, new Uint8Array(1 << 20), NOW_MS, "client");
+  handedIn.add("small", new Uint8Array(1), NOW_MS, "client");
+  for (const done of ["0", "1", "2", "3", "5", "small"]) handedIn.end(done);
+  const timesMs = run(1_000).map((sent) => Number(sent.split(" ")[2]));
+  assert.deepEqual(timesMs, [0, 0, 0, 0, 0, 400]);
+});

@@ -18,10 +18,9 @@ const AGAIN_MS = 400;
 const SIZE_BYTES_PER_WAIT = 512 * 1024;
 /** Others are asked a last time so many waits after that, for a link may have lost a copy. Each copy is ordered, and lies in all logs. */
 const LAST_WAITS = 5;
-/**
- * What a client may have on its way before its heavy requests are refused. They come to several masters, which no pace holds back
- * (consensus/pace.ts): only this keeps them from being decided faster than the learner can follow.
- */
+/** Heavy requests come to several masters, which no pace holds back (consensus/pace.ts). So they leave as slowly as a master's do that floods. */
+const HEAVY = { bytesPerMs: (3 << 20) / 1000, savedMs: 1_000 } as const;
+/** What a client may have on its way before its heavy requests are refused: they would wait until their time is over. */
 export const HEAVY_SIZE_BYTES_MAX: number = 6 << 20;
 /** A master that was slow is tried again once it was forgotten often enough: each time half of what it took. */
 const FORGET_INTERVAL_MS = 10_000;
@@ -29,11 +28,14 @@ const FORGET_INTERVAL_MS = 10_000;
 /** A client by its name, where it has one: the door makes another object for one that was gone for a moment. */
 export type Client = string | object;
 
-interface Request {
+interface Unsent {
   readonly bytes: Uint8Array;
   /** After that no copy would be taken. */
   readonly untilMs: number;
   readonly client: Client;
+}
+
+interface Request extends Unsent {
   readonly askedAtMs: number;
   /** Times that it was not done within AGAIN_MS, and when the last of them ended. */
   readonly waits: number;
@@ -46,6 +48,9 @@ export class HandedIn {
   readonly #core: Core;
   /** By identity, the one whose wait ends first in front. */
   readonly #requests = new Map<string, Request>();
+  /** Heavy ones that have yet to leave, the oldest first, and when the next one may. */
+  readonly #unsent = new Map<string, Unsent>();
+  #heavyAtMs = Number.NEGATIVE_INFINITY;
   #sizeBytes = 0;
   /** The same by client; none is 0. */
   readonly #sizesBytes = new Map<Client, number>();
@@ -70,21 +75,35 @@ export class HandedIn {
     // A client has less than there is room left, so that there always is some for others.
     const roomBytes = HANDED_IN_SIZE_BYTES_MAX - this.#sizeBytes - bytes.length;
     const hasBytes = this.#sizesBytes.get(client) ?? 0;
-    const isTooHeavy = bytes.length >= HEAVY_LOAD_BYTES && hasBytes >= HEAVY_SIZE_BYTES_MAX;
-    if (hasBytes > roomBytes || isTooHeavy) return "tooManyRequests";
+    const isHeavy = bytes.length >= HEAVY_LOAD_BYTES;
+    if (hasBytes > roomBytes || (isHeavy && hasBytes >= HEAVY_SIZE_BYTES_MAX)) return "tooManyRequests";
     this.#count(client, bytes.length);
     const untilMs = now + REQUEST_TIME_MS + Math.min(sentAtMs - timeMs, 0);
-    const asked = this.#send(bytes, 1, []);
-    this.#requests.set(identity, {
-      bytes,
-      client,
-      untilMs,
-      askedAtMs: now,
-      asked,
-      waits: 0,
-      waitsSinceMs: now,
-    });
+    if (isHeavy) {
+      this.#unsent.set(identity, { bytes, client, untilMs });
+      this.#sendHeavy();
+    } else this.#begin(identity, { bytes, client, untilMs });
     return undefined;
+  }
+
+  #begin(identity: string, request: Unsent): void {
+    const { monotonicMs: now } = this.#core;
+    const asked = this.#send(request.bytes, 1, []);
+    this.#requests.set(identity, { ...request, askedAtMs: now, asked, waits: 0, waitsSinceMs: now });
+  }
+
+  #sendHeavy(): void {
+    const { monotonicMs: now } = this.#core;
+    for (const [identity, request] of this.#unsent) {
+      if (now < this.#heavyAtMs) return;
+      const { bytes, client, untilMs } = request;
+      this.#unsent.delete(identity);
+      if (now >= untilMs) this.#count(client, -bytes.length);
+      else {
+        this.#heavyAtMs = Math.max(this.#heavyAtMs, now - HEAVY.savedMs) + bytes.length / HEAVY.bytesPerMs;
+        this.#begin(identity, request);
+      }
+    }
   }
 
   #count(client: Client, moreBytes: number): void {
@@ -99,10 +118,15 @@ export class HandedIn {
    * a view that has ended.
    */
   takeOver(before: HandedIn): Uint8Array[] {
-    if (!this.#core.isLearner) return Array.from(before.#requests.values(), ({ bytes }) => bytes);
+    if (!this.#core.isLearner)
+      return [...before.#requests.values(), ...before.#unsent.values()].map(({ bytes }) => bytes);
     // Masters may have other places now.
     for (const [identity, request] of before.#requests) {
       this.#requests.set(identity, { ...request, asked: [] });
+      this.#count(request.client, request.bytes.length);
+    }
+    for (const [identity, request] of before.#unsent) {
+      this.#unsent.set(identity, request);
       this.#count(request.client, request.bytes.length);
     }
     return [];
@@ -116,6 +140,8 @@ export class HandedIn {
 
   /** Nobody waits for it any more. */
   end(identity: string): void {
+    const unsent = this.#unsent.get(identity);
+    if (this.#unsent.delete(identity)) this.#count(unsent!.client, -unsent!.bytes.length);
     const request = this.#requests.get(identity);
     if (request === undefined) return;
     const { asked, askedAtMs, bytes, client } = request;
@@ -128,6 +154,7 @@ export class HandedIn {
   /** Asks others for what was not done: among so many there is a correct one. */
   tick(): void {
     const { monotonicMs: now, membership } = this.#core;
+    this.#sendHeavy();
     if (now - this.#forgottenAtMs >= FORGET_INTERVAL_MS) {
       this.#forgottenAtMs = now;
       for (let master = 0; master < membership.n; master++) this.#tookMs[master]! /= 2;
