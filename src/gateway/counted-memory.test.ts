@@ -16,6 +16,7 @@ import { WebSocketExchange } from "./json/websocket-exchange.ts";
 import { SNAPSHOT_HELD_BYTES } from "./services/snapshot-stream.ts";
 import { startGateway, until } from "./testing/fixture.ts";
 import { ANY_PACKING, FrameCaller, field, headOf, plain, zipped } from "./testing/frame-caller.ts";
+import { startScene, usedBytes } from "./testing/memory-scene.ts";
 
 const CONNECTION_SIZE_BYTES = 64 * 1024;
 
@@ -248,4 +249,22 @@ test("a body in tiny chunks counts while its stream is paused, and so does what 
   mock.restore();
   exchange.resume();
   await counts(beforeBytes, beforeBytes);
+});
+
+test("a call that still waits keeps nothing of what its ended connection had begun to send", async (context) => {
+  const scene = await startScene(context);
+  scene.backend.held = true;
+  const [count, part] = [200, Buffer.alloc(16_000)];
+  for (let i = 0; i < count; i++) {
+    const caller = scene.caller();
+    caller.call("/etcdserverpb.KV/Put", plain(field(1, "k")));
+    const next = frameBytes(FrameType.continuation, 0, 101, part);
+    caller.raw.send(frameBytes(FrameType.headers, 0, 101, part), next, next, next, next.subarray(0, 15_000));
+  }
+  await until(() => scene.backend.waiting === count);
+  await scene.settles();
+  scene.leave();
+  await scene.settles();
+  const keptBytes = usedBytes() - scene.beforeBytes;
+  assert.ok(keptBytes < count * 50_000, `${keptBytes} bytes`);
 });

@@ -95,6 +95,8 @@ export class Handshakes {
   readonly #sockets = new Set<net.Socket>();
   readonly #time = new HandshakeTime(MS_AT_ONCE);
   #scheduled = false;
+  /** When a gate was first tried in this turn of the event loop. */
+  #turnBeganMs: number | undefined;
 
   constructor(secureContext: SecureContext, options: HandshakeOptions) {
     this.secureContext = secureContext;
@@ -161,6 +163,13 @@ export class Handshakes {
     return false;
   }
 
+  /** By the clock: on a busy machine handshakes earn their time faster than this process gets it, and all would end in one turn. */
+  #isTurnOver(nowMs: number): boolean {
+    if (this.#turnBeganMs === undefined) setImmediate(() => (this.#turnBeganMs = undefined));
+    this.#turnBeganMs ??= nowMs;
+    return nowMs - this.#turnBeganMs > MS_AT_ONCE;
+  }
+
   #begin(plain: net.Socket, source: string): void {
     const { tls, timeoutMs, onSecure, onFailed, onRefused } = this.#options;
     // Node would hand these to TLS past the gate, and a client of TLS 1.2 can send its certificates unasked.
@@ -172,7 +181,8 @@ export class Handshakes {
     }
     const socket = new TLSSocket(plain, { ...tls, isServer: true, secureContext: this.secureContext });
     const timeMs = this.#time.open(source);
-    const gate = new Gate(socket, timeMs, () => {}, "many");
+    const isSpent = (nowMs: number): boolean => this.#isTurnOver(nowMs) || timeMs.isSpent(nowMs);
+    const gate = new Gate(socket, { take: timeMs.take, isSpent }, () => {}, "many");
     // Node names the errors of TLS so, where no server of its own has made the socket.
     const end = (): void => void socket.destroy();
     socket.on("error", end).on("_tlsError", end);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import type net from "node:net";
+import { PassThrough } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { createServer, type TLSSocket } from "node:tls";
@@ -41,10 +42,10 @@ function countPieces(sockets: readonly net.Socket[]): { readonly ofEach: number[
   return counted;
 }
 
-/** A connection for each name, with both of its ends; the server's are read in turns. */
+/** A connection for each name, with both of its ends; the server's are read in turns, unless they have none. */
 async function connect(
   context: TestContext,
-  names: readonly string[],
+  names: readonly (string | undefined)[],
 ): Promise<{ clients: HandMadeTls[]; sockets: TLSSocket[] }> {
   const byPort = new Map<number, TLSSocket>();
   const server = createServer({ cert, key }, (socket) => byPort.set(socket.remotePort!, socket));
@@ -53,13 +54,10 @@ async function connect(
   await until(() => byPort.size === names.length);
   const sockets = clients.map(({ socket }) => byPort.get(socket.localPort!)!);
   const turns = new ReadTurns();
-  sockets.forEach(
-    (socket, at) =>
-      void turns.watch(
-        socket.on("error", () => {}),
-        names[at]!,
-      ),
-  );
+  names.forEach((name, at) => {
+    sockets[at]!.on("error", () => {});
+    if (name !== undefined) turns.watch(sockets[at]!, name);
+  });
   context.after(() => {
     for (const socket of sockets) socket.destroy();
     server.close();
@@ -154,4 +152,19 @@ test("who sends single bytes in a row pauses for longer than they took, and who 
   };
   assert.ok(Math.max(...(await pausesMs(1))) >= 100);
   assert.ok(Math.max(...(await pausesMs(40))) <= 10);
+});
+
+test("a connection that comes while its client is stopped is not read before the others", async (context) => {
+  const { clients, sockets } = await connect(context, new Array(20).fill(undefined));
+  const counted = countPieces(sockets);
+  const turns = new ReadTurns();
+  // As handshakes end: just before the sockets are looked at.
+  await sleep(1);
+  for (const client of clients) drip(client, RECORDS);
+  const first = new PassThrough().resume() as unknown as net.Socket;
+  turns.watch(first, "one");
+  for (let i = 0; i < CLIENT_PIECES_MAX; i++) first.push(Buffer.alloc(40));
+  for (const socket of sockets) turns.watch(socket, "one");
+  await until(() => counted.ofEach.every((pieces) => pieces === RECORDS));
+  assert.ok(counted.most <= CLIENT_PIECES_MAX + RECORDS, `${counted.most} in one turn`);
 });

@@ -64,6 +64,9 @@ export class ReadTurns {
     this.#clients.set(name, client);
     client.sockets.add(socket);
     this.#socketCount++;
+    // Hundreds of handshakes can end together, each with much behind it.
+    if (this.#areAllStopped) this.#stop(client);
+    if (this.#stopped.has(client) || client.pause !== undefined) wireOf(socket)?.readStop();
     socket.once("close", () => {
       this.#socketCount--;
       client.sockets.delete(socket);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import net from "node:net";
+import { Duplex } from "node:stream";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls, type TLSSocket } from "node:tls";
@@ -69,6 +70,37 @@ test("what comes in one read with the end of a handshake takes the time of hands
   const client = await dialByHand(port, {});
   context.after(() => client.socket.destroy());
   assert.equal(await isOpenToOthers.promise, false);
+});
+
+test("handshakes that take long by the clock alone do not all end in one turn", async (context) => {
+  const ends: (() => void)[] = [];
+  let [inTurn, most] = [0, 0];
+  context.mock.method(NoisyClients.prototype, "admit", () => {
+    if (inTurn++ === 0) setImmediate(() => (inTurn = 0));
+    most = Math.max(most, inTurn);
+    // As if the machine had no processor for this process.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30);
+    ends.pop();
+    return true;
+  });
+  const { port } = await startGateway(context, { tls });
+  for (let i = 0; i < 12; i++) {
+    const socket = net.connect(port, "127.0.0.1").on("error", () => {});
+    context.after(() => socket.destroy());
+    // Keeps back the end of the handshake.
+    const write = (bytes: Buffer, _: unknown, done: () => void): void => {
+      if (socket.bytesRead === 0) socket.write(bytes, done);
+      else ends.push(() => socket.write(bytes, done));
+    };
+    const tap = new Duplex({ read: () => {}, write });
+    socket.on("data", (bytes) => tap.push(bytes));
+    connectTls({ socket: tap, rejectUnauthorized: false }).on("error", () => {});
+  }
+  await until(() => ends.length === 12);
+  for (const end of ends) end();
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+  await until(() => ends.length === 0);
+  assert.ok(most <= 2, `${most} in one turn`);
 });
 
 test("a WebSocket that the master has closed is not read on and on", async (context) => {

@@ -229,6 +229,8 @@ export class Broadcasts {
       if (untilMs > core.monotonicMs) break;
       for (const { id } of this.#takeWaiting(identity)) failed(id, "timeout");
     }
+    for (const identity of this.#handedIn.tooLate())
+      for (const { id } of this.#takeWaiting(identity)) failed(id, "tooManyRequests");
     this.#handedIn.tick();
     const due = this.#held.takeDue();
     for (const copy of due) bundling.submit(...copy);

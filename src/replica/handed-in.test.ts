@@ -78,3 +78,16 @@ test("large requests leave at the pace of a master that floods, and small ones a
   const timesMs = run(1_000).map((sent) => Number(sent.split(" ")[2]));
   assert.deepEqual(timesMs, [0, 0, 0, 0, 0, 400]);
 });
+
+test("a client with one large request passes those with many, of which the last are given up", () => {
+  const { handedIn, run } = learner();
+  const names = ["a", "b", "c", "d"].flatMap((client) => [0, 1, 2, 3, 4, 5].map((i) => client + i));
+  for (const name of names) handedIn.add(name, new Uint8Array(1 << 20), NOW_MS, name[0]!);
+  const bytes = new Uint8Array(50_000);
+  handedIn.add("light", bytes, NOW_MS, "light");
+  run(400);
+  assert.ok(handedIn.isOwn("light", bytes));
+  assert.deepEqual(handedIn.tooLate(), []);
+  run(REQUEST_TIME_MS - 300);
+  assert.deepEqual(handedIn.tooLate(), names.slice(-6));
+});

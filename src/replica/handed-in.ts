@@ -92,18 +92,25 @@ export class HandedIn {
     this.#requests.set(identity, { ...request, askedAtMs: now, asked, waits: 0, waitsSinceMs: now });
   }
 
+  /** First that of the client which has least on its way: who asks for much waits for itself. */
   #sendHeavy(): void {
     const { monotonicMs: now } = this.#core;
-    for (const [identity, request] of this.#unsent) {
-      if (now < this.#heavyAtMs) return;
-      const { bytes, client, untilMs } = request;
+    const sizeBytesOf = ([, { client }]: [string, Unsent]): number => this.#sizesBytes.get(client)!;
+    while (this.#unsent.size > 0 && now >= this.#heavyAtMs) {
+      const [identity, request] = [...this.#unsent].reduce((a, b) =>
+        sizeBytesOf(b) < sizeBytesOf(a) ? b : a,
+      );
       this.#unsent.delete(identity);
-      if (now >= untilMs) this.#count(client, -bytes.length);
-      else {
-        this.#heavyAtMs = Math.max(this.#heavyAtMs, now - HEAVY.savedMs) + bytes.length / HEAVY.bytesPerMs;
-        this.#begin(identity, request);
-      }
+      this.#heavyAtMs =
+        Math.max(this.#heavyAtMs, now - HEAVY.savedMs) + request.bytes.length / HEAVY.bytesPerMs;
+      this.#begin(identity, request);
     }
+  }
+
+  /** Those that have waited for their turn until it is too late. No master has got them. The caller has to `end` them. */
+  tooLate(): string[] {
+    const lastMs = this.#core.monotonicMs + AGAIN_MS;
+    return [...this.#unsent].filter(([, { untilMs }]) => untilMs < lastMs).map(([identity]) => identity);
   }
 
   #count(client: Client, moreBytes: number): void {

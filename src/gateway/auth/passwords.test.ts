@@ -95,7 +95,7 @@ test("only so many calls wait for the check of another one", async () => {
   for (let round = 0; round < 2; round++) {
     const checks = Array.from({ length: SHARING_MAX + 100 }, () => passwords.matches(gone, "a", "b", hash));
     const taken = (await Promise.allSettled(checks)).filter(({ status }) => status === "fulfilled");
-    assert.equal(taken.length, SHARING_MAX + 64);
+    assert.equal(taken.length, SHARING_MAX / 2 + 64);
   }
 });
 

@@ -24,7 +24,7 @@ const PASSWORD_SIZE_MAX_BYTES = 72;
 /** Passwords of one client that wait. */
 const WAITING_PER_CLIENT_MAX = 64;
 const WAITING_MAX = 1024;
-/** Calls that wait for the check of another one, also those that are over: 1.5 KB each. Further ones need a place of their own. */
+/** Calls that wait for the check of another one, also those that are over. One client has half of what is left: further ones need a place of their own. */
 export const SHARING_MAX = 8192;
 /** A client that gives wrong passwords for a user has so many tries at once, and after that one in this time. */
 const WRONG_BURST = 10;
@@ -82,6 +82,8 @@ export class Passwords {
   readonly #suspects = new Map<string, Suspect>();
   /** Those that wait, by their digests. etcd's client logs in once for each stream, and for each call that meets the end of its token. */
   readonly #checks = new Map<string, Check>();
+  /** By the name of their client; none is 0. */
+  readonly #sharing = new Map<string, number>();
   #sharingCount = 0;
   readonly #digestKey = randomBytes(32);
 
@@ -110,8 +112,9 @@ export class Passwords {
     this.#mayTry(suspect);
     if (this.#suspects.get(suspect)?.wrong.includes(digest)) return false;
     const same = this.#checks.get(digest);
-    if (same !== undefined && this.#sharingCount < SHARING_MAX) {
-      this.#sharingCount++;
+    const { name } = asker.client;
+    if (same !== undefined && (this.#sharing.get(name) ?? 0) < SHARING_MAX - this.#sharingCount) {
+      this.#share(name, 1);
       same.askers.push(asker);
       return same.isRight;
     }
@@ -127,11 +130,18 @@ export class Passwords {
         return false;
       } finally {
         this.#checks.delete(digest);
-        this.#sharingCount -= askers.length - 1;
+        this.#share(name, 1 - askers.length);
       }
     });
     this.#checks.set(digest, { askers, isRight });
     return isRight;
+  }
+
+  #share(client: string, more: number): void {
+    const count = (this.#sharing.get(client) ?? 0) + more;
+    if (count === 0) this.#sharing.delete(client);
+    else this.#sharing.set(client, count);
+    this.#sharingCount += more;
   }
 
   /** Of all that bcrypt looks at. With a secret, so that it is no cheaper way to a password. */

@@ -410,6 +410,9 @@ export class Http2Connection {
   readonly #clear = (): false => {
     if (this.#isCleared) return false;
     this.#isCleared = true;
+    // A call that still waits for something keeps this object.
+    this.#headers.clear();
+    this.#reader.clear();
     this.#eachStream((stream) => this.forget(stream));
     try {
       this.memory.close();

@@ -22,6 +22,11 @@ export class FrameReader {
     return this.#rest === EMPTY ? 0 : this.#rest.buffer.byteLength;
   }
 
+  /** Lets go of what is not read. */
+  clear(): void {
+    this.#rest = EMPTY;
+  }
+
   /** Takes the next bytes off the wire. */
   add(chunk: Buffer): void {
     this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);

@@ -29,6 +29,11 @@ export class HeaderBlocks {
     return this.#frames > 0;
   }
 
+  /** Lets go of a block that will never be complete. */
+  clear(): void {
+    this.#held.clear();
+  }
+
   /** Takes a HEADERS frame. Returns the block if it is complete. Throws ConnectionError. */
   begin(flags: number, streamId: number, payload: Buffer): HeaderBlock | undefined {
     if (streamId % 2 === 0) throw new ConnectionError(ErrorCode.protocolError, "clients use odd streams");
