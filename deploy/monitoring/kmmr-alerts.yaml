@@ -17,6 +17,7 @@ groups:
       - alert: KmmrNoWrites
         # A master without a quorum still serves what it has, but knows no leader. And where all are down, none says anything.
         # So it is silent only while more than a third say that they serve: liars are fewer.
+        # Nor where more than a third say that they do not: masters whose disks hang still send heartbeats, and the others keep their leader.
         expr: |
           count by (job) (up and on (job, instance) last_over_time(kmmr_serving[1d]))
             unless
@@ -24,6 +25,13 @@ groups:
             max by (job, instance) (kmmr_serving == 1) and on (job, instance) (etcd_server_has_leader == 1)
               unless on (job, instance) (etcd_server_is_learner == 1)
           )
+            > on (job)
+          count by (job) (
+            max by (job, instance) (up) and on (job, instance) last_over_time(kmmr_serving[1d])
+              unless on (job, instance) (last_over_time(etcd_server_is_learner[1d]) == 1)
+          ) / 3
+            or
+          count by (job) (max by (job, instance) (kmmr_serving == 0) unless on (job, instance) (etcd_server_is_learner == 1))
             > on (job)
           count by (job) (
             max by (job, instance) (up) and on (job, instance) last_over_time(kmmr_serving[1d])
@@ -37,15 +45,16 @@ groups:
 
       # What each master sees: it counts for itself those that it cannot reach and that were not caught. Learners are in no quorum,
       # and have no series of kmmr_convicted. The median of these views counts: one that is cut off, or lies, reaches nobody.
+      # Of an infinite one the median would be no number.
       - alert: KmmrNoFaultTolerated
         expr: |
           quantile by (job) (0.5,
-            (max by (job, instance) (kmmr_faults_tolerated) unless on (job, instance) (etcd_server_is_learner == 1))
+            (clamp(max by (job, instance) (kmmr_faults_tolerated), -100, 100) unless on (job, instance) (etcd_server_is_learner == 1))
               - on (job, instance)
             (
               count by (job, instance) ((kmmr_link_up == 0) and on (job, instance, member) (kmmr_convicted == 0))
                 or on (job, instance)
-              max by (job, instance) (kmmr_faults_tolerated) * 0
+              clamp(max by (job, instance) (kmmr_faults_tolerated), 0, 0)
             )
           ) <= 0
         for: 2m
@@ -68,6 +77,14 @@ groups:
         annotations:
           summary: "{{ $labels.member }} is away"
           description: "Its process, host or network is down. The others go on; start it, and it catches up by itself."
+
+      - alert: KmmrMasterNotServing
+        expr: min by (job, instance) (kmmr_serving) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} runs, and does not serve"
+          description: "kmmr status says why: its disk hangs, it is far behind, or it takes a state. Until then it counts as a master that has failed."
 
       - alert: KmmrStateDamaged
         expr: max by (job, instance) (increase(kmmr_state_damage_total[15m])) > 0

@@ -104,6 +104,15 @@ export async function mastersDie(scene: Scene): Promise<void> {
     const alerts = ["etcdInsufficientMembers"];
     await checks.fault(`${dying.length} of ${n} died`, { alerts }, () => kill(dying.length));
   }
+  const restarted = cluster.members.at(-1)!;
+  await checks.fault(
+    "a master starts without a quorum",
+    { alerts: ["KmmrMasterNotServing"], about: restarted },
+    () => {
+      cluster.kill(restarted.name);
+      return cluster.restart(restarted.name);
+    },
+  );
   await checks.fault("they are back", standing(n, f), () =>
     Promise.all(dying.map((name) => cluster.restart(name))),
   );

@@ -12,9 +12,9 @@ const MINUTES = 6;
 
 /**
  * `cut` reaches nobody and is scraped; `slanders` says in its metrics that the last master is caught, on record and away. `forges` says
- * that it has a leader, has each series twice, and slanders a name that looks like another master's.
+ * that it has a leader, has each series twice, tolerates infinitely many, and slanders a name that looks like another master's. The disk of one that `hangs` does so.
  */
-type State = "well" | "dead" | "cut" | "caught" | "slanders" | "forges";
+type State = "well" | "dead" | "cut" | "caught" | "slanders" | "forges" | "hangs";
 
 interface Case {
   /** Of the first masters; the others are well. */
@@ -24,7 +24,7 @@ interface Case {
 }
 
 const times = (count: number, state: State): State[] => Array.from({ length: count }, () => state);
-const isLinked = (state: State): boolean => ["well", "slanders", "forges"].includes(state);
+const isLinked = (state: State): boolean => ["well", "slanders", "forges", "hangs"].includes(state);
 
 function casesOf(f: number): Case[] {
   const losses = (["dead", "cut", "caught"] as const).flatMap((state) =>
@@ -37,6 +37,9 @@ function casesOf(f: number): Case[] {
     { states: times(f + 1, "dead"), spare: -1 },
     { states: ["caught", ...times(f - 1, "dead")], spare: 0 },
     { states: ["caught", ...times(f, "dead")], spare: -1 },
+    // Their links are up, so that nobody counts them as away.
+    { states: times(f, "hangs"), spare: f },
+    { states: times(f + 1, "hangs"), spare: f },
     { states: times(f, "slanders"), spare: f },
     { states: times(f, "forges"), spare: f },
     { states: [...times(f, "forges"), ...times(f, "dead")], spare: 0 },
@@ -64,9 +67,11 @@ function seriesOf(all: readonly State[], hasQuorum: boolean) {
     });
     const ofItself = (more: string) => [
       series("up", 1, more),
-      series("kmmr_serving", 1, more),
+      series("kmmr_serving", own !== "hangs", more),
       series("etcd_server_has_leader", (hasQuorum && isLinked(own)) || own === "forges", more),
-      series("kmmr_faults_tolerated", tolerated, more),
+      more === "" || !hasQuorum
+        ? series("kmmr_faults_tolerated", tolerated, more)
+        : { ...series("kmmr_faults_tolerated", 0, more), values: "Inf ".repeat(MINUTES + 1).trim() },
     ];
     const alike = `, member="m${all.length} "`;
     const slander = [
@@ -92,9 +97,10 @@ export function writeSizeTests(folder: string): string {
     gives(ownPanel(panels, title).expression, [{ labels: "{}", value }]);
   const testOf = (n: number, { states, spare }: Case) => {
     const all = [...states, ...times(n - states.length, "well")];
+    const hangCount = all.filter((state) => state === "hangs").length;
     const firing = [
       ...(spare <= 0 ? ['alertname="KmmrNoFaultTolerated"'] : []),
-      ...(spare < 0 ? ['alertname="KmmrNoWrites"'] : []),
+      ...(spare < 0 || hangCount > faultsTolerated(n) ? ['alertname="KmmrNoWrites"'] : []),
       ...all.flatMap((state, index) => [
         ...(isLinked(state) ? [] : [`alertname="KmmrMasterAway", member="m${index + 1}"`]),
         ...(state === "caught" ? [`alertname="KmmrMasterCaught", member="m${index + 1}"`] : []),
@@ -105,13 +111,13 @@ export function writeSizeTests(folder: string): string {
       interval: "1m",
       input_series: seriesOf(all, spare >= 0),
       promql_expr_test: [
-        gives(
-          'count by (alertname, member) (ALERTS{alertstate="firing"})',
-          firing.map((labels) => ({ labels: `{${labels}}`, value: 1 })),
-        ),
+        gives('count by (alertname, member) (ALERTS{alertstate="firing"})', [
+          ...firing.map((labels) => ({ labels: `{${labels}}`, value: 1 })),
+          ...(hangCount > 0 ? [{ labels: '{alertname="KmmrMasterNotServing"}', value: hangCount }] : []),
+        ]),
         shows(
           "Masters that serve",
-          all.filter((state) => (spare < 0 ? state === "forges" : isLinked(state))).length,
+          all.filter((state) => (spare < 0 ? state === "forges" : isLinked(state))).length - hangCount,
         ),
         shows("Further faults tolerated", Math.max(spare, 0)),
       ],

@@ -45,6 +45,12 @@ export const ALERTS: readonly Explanation[] = [
     action: "start it in the morning; it catches up by itself",
   },
   {
+    name: "KmmrMasterNotServing",
+    means:
+      "a master runs, and does not serve: its disk hangs, it is far behind, or it takes a state. It counts as one that has failed",
+    action: "kmmr status says why. A large state takes minutes; a disk that hangs needs you now",
+  },
+  {
     name: "KmmrStateDamaged",
     means: "what a master held was damaged or changed. It took what is right from the others",
     action: "in the morning: kmmr check says what it was. If it comes again, change its disk or memory",

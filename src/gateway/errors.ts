@@ -87,6 +87,12 @@ export const BACKEND_STATUS: Readonly<Record<BackendErrorCode, GrpcStatus>> = {
   ),
 };
 
+/** For what reads all history, and has been begun anew too often. */
+export const OVERTAKEN: GrpcStatus = {
+  code: GrpcCode.unavailable,
+  message:
+    "kmmr: one compaction after the other came between: try again when they are rarer, or use kmmr backup",
+};
 export const INVALID_TOKEN: GrpcStatus = status(GrpcCode.unauthenticated, "invalid auth token");
 
 /** Ends a call with this status. */

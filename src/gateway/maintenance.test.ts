@@ -134,3 +134,22 @@ test("the hash of the keys is that of etcd, and follows from the state alone", a
     [9, 3181124366, 4, 9],
   ]);
 });
+
+test("a hash and a snapshot that compactions overtake again and again say so", async (context) => {
+  const { backend, client } = await startGateway(context);
+  put(backend, "a", "1");
+  const { store } = backend;
+  const overtaken = <Begun>(begun: Begun): Begun => {
+    put(backend, "a", "2");
+    backend.execute({ type: "compact", revision: store.revision });
+    return begun;
+  };
+  const [hashed, fixed] = [store.hashedHistory.bind(store), store.fixHistory.bind(store)];
+  context.mock.method(store, "hashedHistory", (...asked: Parameters<typeof hashed>) =>
+    overtaken(hashed(...asked)),
+  );
+  context.mock.method(store, "fixHistory", () => overtaken(fixed()));
+  const said = { code: 14, details: /one compaction after the other/ };
+  await assert.rejects(client.unary(`${MAINTENANCE}/HashKV`), said);
+  await assert.rejects(client.serverStream(`${MAINTENANCE}/Snapshot`, {}).next(), said);
+});

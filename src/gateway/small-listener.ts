@@ -2,6 +2,9 @@
 import type { RequestListener, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { Lane, Turns } from "../grpc/turns.ts";
+import { Quota } from "../transport/quota.ts";
+import { placeOf } from "./client-name.ts";
+import { BACKLOG } from "./early-port.ts";
 import { HEADERS_MAX, Http1Socket } from "./http1-socket.ts";
 import { createHttpServer } from "./node-http.ts";
 
@@ -10,12 +13,20 @@ const REQUEST_TIMEOUT_MS = 10_000;
 const CHECK_INTERVAL_MS = 1_000;
 /** Requests of one connection that are not answered. Whoever sends more behind each other is no probe and no browser. */
 const UNANSWERED_MAX = 16;
+/**
+ * New connections from one other machine. Node accepts one in each turn of its loop: whoever is served on thousands makes those
+ * turns long, and the system then drops the connections of probes. This machine has no bound, for its probes cannot be told from others.
+ */
+export const ARRIVALS = { perSecond: 50, atOnce: 200 } as const;
+const PLACES_MAX = 4096;
 
 /** Serves until closed. */
 export class SmallListener {
   readonly #server: Server;
   /** In the order in which they came. */
   readonly #sockets = new Set<Duplex>();
+  readonly #places = new WeakMap<Duplex, string>();
+  readonly #arrivals = new Map<string, Quota>();
 
   /** Beyond the bound the oldest connection makes room, one that waits for no answer first: who says nothing has had its time. */
   constructor(connectionsMax: number, answer: RequestListener, onFault?: (error: unknown) => void) {
@@ -44,7 +55,13 @@ export class SmallListener {
     this.#server.removeAllListeners("connection").on("connection", (connection) => {
       // It closes then.
       connection.on("error", () => {});
+      const place = placeOf(connection.remoteAddress ?? "");
+      if (!this.#admits(place)) {
+        connection.destroy();
+        return;
+      }
       const socket = new Http1Socket(connection, turns, new Lane(), onFault);
+      this.#places.set(socket, place);
       parse!.call(this.#server, socket);
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
@@ -57,6 +74,20 @@ export class SmallListener {
     });
   }
 
+  /** Who comes too often also loses the connections that it has, and gets none until it has slowed down. */
+  #admits(place: string): boolean {
+    if (place === "localhost") return true;
+    const nowMs = performance.now();
+    if (this.#arrivals.size >= PLACES_MAX) this.#arrivals.clear();
+    const quota = this.#arrivals.get(place) ?? new Quota(ARRIVALS.perSecond, ARRIVALS.atOnce, nowMs);
+    this.#arrivals.set(place, quota);
+    const isSpent = quota.isSpent(nowMs);
+    if (!quota.isSpent(nowMs, -ARRIVALS.atOnce)) quota.take(1);
+    if (!isSpent) return true;
+    for (const socket of this.#sockets) if (this.#places.get(socket) === place) socket.destroy();
+    return false;
+  }
+
   /** This connection stays, however old it gets; the caller has a bound of its own for those. */
   keep(socket: Duplex): void {
     this.#sockets.delete(socket);
@@ -66,7 +97,7 @@ export class SmallListener {
   listen(address: { readonly host: string; readonly port: number }): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#server.once("error", reject);
-      this.#server.listen(address.port, address.host, () => {
+      this.#server.listen({ port: address.port, host: address.host, backlog: BACKLOG }, () => {
         this.#server.off("error", reject);
         // Out of descriptors: that connection is lost, and nothing else.
         this.#server.on("error", () => {});

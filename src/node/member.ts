@@ -230,7 +230,7 @@ export class Member {
     return new Metrics({
       members: () => this.#roster.voters,
       nameOf: (member) => this.#nameOf(member),
-      serving: () => this.#backend.unavailable() === undefined,
+      serving: () => this.#backend.unready() === undefined,
       regency: () => this.#replica.regency,
       clockBehindMs: () => this.#replica.clockBehindMs,
       certificatesEndAtMs: () => this.#tlsWatch.endsAtMs,

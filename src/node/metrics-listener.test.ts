@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { type IncomingMessage, ServerResponse } from "node:http";
-import { connect, type Socket } from "node:net";
+import { connect, Socket } from "node:net";
 import { finished } from "node:stream/promises";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { HttpEndpoints } from "../gateway/http-endpoints.ts";
+import { ARRIVALS } from "../gateway/small-listener.ts";
 import { LocalBackend } from "../gateway/testing/local-backend.ts";
 import { metricsListener } from "./metrics-listener.ts";
 
@@ -25,7 +26,33 @@ test("silent connections do not keep probes out", async (context) => {
   }
 });
 
-test("nor do they end one that waits for its answer", async (context) => {
+test("another machine that connects again and again loses all its connections, and others none", async (context) => {
+  const listener = metricsListener(new LocalBackend(), new Registry());
+  const port = await listener.listen({ host: "127.0.0.1", port: 0 });
+  context.after(() => listener.close());
+  let address = "192.0.2.1";
+  context.mock.method(Socket.prototype as unknown as { _getpeername(): object }, "_getpeername", () => ({
+    address,
+  }));
+  const nowMs = performance.now();
+  context.mock.method(performance, "now", () => nowMs);
+  const ask = (socket = connect(port, "127.0.0.1").on("error", () => {})) =>
+    new Promise<Socket | undefined>((resolve) => {
+      socket.once("data", () => resolve(socket)).once("close", () => resolve(undefined));
+      socket.write("GET /livez HTTP/1.1\r\n\r\n");
+    });
+  const probe = await ask();
+  address = "192.0.2.2";
+  const first = await ask();
+  for (let i = 1; i < ARRIVALS.atOnce; i++) (await ask())!.destroy();
+  const closed = once(first!, "close");
+  assert.equal(await ask(), undefined);
+  await closed;
+  address = "192.0.2.1";
+  assert.ok((await ask(probe)) && (await ask()));
+});
+
+test("silent connections end none that waits for its answer", async (context) => {
   const backend = new LocalBackend();
   backend.held = true;
   const { mock: fences } = context.mock.method(backend, "fence");

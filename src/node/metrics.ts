@@ -231,7 +231,9 @@ export class Metrics {
       "Masters that may still fail or lie: one less for each that is shut out, until it is replaced.",
       () => faultsTolerated(source.members().length) - source.convictions().shutOut.size,
     );
-    this.#gauge("kmmr_serving", "1 when this master answers clients.", () => Number(source.serving()));
+    this.#gauge("kmmr_serving", "1 when this master answers clients, and its disk does not hang.", () =>
+      Number(source.serving()),
+    );
   }
 
   #beginSeries(): void {

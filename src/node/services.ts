@@ -142,7 +142,7 @@ function staticPod(master: PlannedMaster, services: Services): string {
             requests: { cpu: "200m", memory: "512Mi" },
             limits: { memory: `${memoryMaxMib(services)}Mi` },
           },
-          // Alive is who answers. Ready is who also has a leader, and a quorum for what it is asked.
+          // Alive is who answers. Ready is who also has a quorum for a read.
           startupProbe: probe("/livez", 24),
           livenessProbe: probe("/livez", 8),
           readinessProbe: probe("/readyz", 3),

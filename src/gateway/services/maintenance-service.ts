@@ -4,7 +4,7 @@ import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { Method, UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode } from "../../grpc/status.ts";
 import { StoreError, StoreErrorCode } from "../../store/types.ts";
-import { status as refusal } from "../errors.ts";
+import { OVERTAKEN, status as refusal, StatusError } from "../errors.ts";
 import { rpcs } from "../messages/etcd-api.ts";
 import { type HistoryHash, historyHash } from "../snapshot/history-hash.ts";
 import { SERVER_VERSION, type ServiceContext, STORAGE_VERSION, streaming, unary } from "./context.ts";
@@ -152,7 +152,8 @@ export class MaintenanceService {
       } catch (error) {
         const overtaken = error instanceof StoreError && error.code === StoreErrorCode.compacted;
         const isThere = revision <= 0 || revision >= store.compactRevision;
-        if (!overtaken || !isThere || restarts === RESTARTS_MAX) throw error;
+        if (!overtaken || !isThere) throw error;
+        if (restarts === RESTARTS_MAX) throw new StatusError(OVERTAKEN);
       }
     }
   }

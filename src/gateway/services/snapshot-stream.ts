@@ -4,6 +4,7 @@ import { readRequest } from "../../grpc/protobuf/message-type.ts";
 import { bytesFieldSize, numberFieldSize, writer } from "../../grpc/protobuf/proto-writer.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import { StoreError, StoreErrorCode } from "../../store/types.ts";
+import { OVERTAKEN, StatusError } from "../errors.ts";
 import { rpcs } from "../messages/etcd-api.ts";
 import { FILE_VERSION, SnapshotFile } from "../snapshot/snapshot-file.ts";
 import { type Frames, PacedAnswer } from "./answer-stream.ts";
@@ -88,7 +89,8 @@ export class SnapshotStream extends PacedAnswer<void> {
         file.release();
         this.#file = undefined;
         const overtaken = error instanceof StoreError && error.code === StoreErrorCode.compacted;
-        if (!overtaken || restarts === RESTARTS_MAX) throw error;
+        if (!overtaken) throw error;
+        if (restarts === RESTARTS_MAX) throw new StatusError(OVERTAKEN);
       }
     }
   }
