@@ -91,6 +91,16 @@ async function compare(checkout: string, options: BenchOptions): Promise<number>
   const clusters: Cluster[] = [];
   const sessions: Session[] = [];
   try {
+    // Masters that are the first to run from a checkout strip its types, which takes them 28 MiB for good.
+    for (const [name, from] of Object.entries({ now: {}, before: { checkout } })) {
+      const first = await startCluster("kmmr", {
+        members,
+        clientTls,
+        folder: join(folder, `${name}-first`),
+        ...from,
+      });
+      await first.stop();
+    }
     clusters.push(await startCluster("kmmr", { members, clientTls, folder: join(folder, "now") }));
     clusters.push(
       await startCluster("kmmr", { members, clientTls, folder: join(folder, "before"), checkout }),
