@@ -96,7 +96,7 @@ tests:
           - exp_labels: { severity: critical, job: kmmr }
             exp_annotations:
               summary: No master serves
-              description: "More masters are away than may be. Bring masters back: one is often enough."
+              description: "More masters are away than may be, or their disks hang. Bring masters back: one is often enough."
   - name: one cluster loses its quorum, all masters of another are down, and something else is down
     interval: 15s
     input_series:

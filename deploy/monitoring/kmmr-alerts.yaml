@@ -17,7 +17,7 @@ groups:
       - alert: KmmrNoWrites
         # A master without a quorum still serves what it has, but knows no leader. And where all are down, none says anything.
         # So it is silent only while more than a third say that they serve: liars are fewer.
-        # Nor where more than a third say that they do not: masters whose disks hang still send heartbeats, and the others keep their leader.
+        # Nor where some say that they do not, and are more than a third with those that are down: masters whose disks hang still send heartbeats, and the others keep their leader.
         expr: |
           count by (job) (up and on (job, instance) last_over_time(kmmr_serving[1d]))
             unless
@@ -31,7 +31,11 @@ groups:
               unless on (job, instance) (last_over_time(etcd_server_is_learner[1d]) == 1)
           ) / 3
             or
-          count by (job) (max by (job, instance) (kmmr_serving == 0) unless on (job, instance) (etcd_server_is_learner == 1))
+          count by (job) (
+            max by (job, instance) (kmmr_serving == 0 or up == 0) and on (job, instance) last_over_time(kmmr_serving[1d])
+              and on (job) (kmmr_serving == 0)
+              unless on (job, instance) (last_over_time(etcd_server_is_learner[1d]) == 1)
+          )
             > on (job)
           count by (job) (
             max by (job, instance) (up) and on (job, instance) last_over_time(kmmr_serving[1d])
@@ -41,7 +45,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "No master serves"
-          description: "More masters are away than may be. Bring masters back: one is often enough."
+          description: "More masters are away than may be, or their disks hang. Bring masters back: one is often enough."
 
       # What each master sees: it counts for itself those that it cannot reach and that were not caught. Learners are in no quorum,
       # and have no series of kmmr_convicted. The median of these views counts: one that is cut off, or lies, reaches nobody.

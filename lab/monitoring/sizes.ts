@@ -40,6 +40,7 @@ function casesOf(f: number): Case[] {
     // Their links are up, so that nobody counts them as away.
     { states: times(f, "hangs"), spare: f },
     { states: times(f + 1, "hangs"), spare: f },
+    { states: ["dead", ...times(f, "hangs")], spare: f - 1 },
     { states: times(f, "slanders"), spare: f },
     { states: times(f, "forges"), spare: f },
     { states: [...times(f, "forges"), ...times(f, "dead")], spare: 0 },
@@ -100,7 +101,7 @@ export function writeSizeTests(folder: string): string {
     const hangCount = all.filter((state) => state === "hangs").length;
     const firing = [
       ...(spare <= 0 ? ['alertname="KmmrNoFaultTolerated"'] : []),
-      ...(spare < 0 || hangCount > faultsTolerated(n) ? ['alertname="KmmrNoWrites"'] : []),
+      ...(spare < 0 || hangCount > Math.max(spare, 0) ? ['alertname="KmmrNoWrites"'] : []),
       ...all.flatMap((state, index) => [
         ...(isLinked(state) ? [] : [`alertname="KmmrMasterAway", member="m${index + 1}"`]),
         ...(state === "caught" ? [`alertname="KmmrMasterCaught", member="m${index + 1}"`] : []),

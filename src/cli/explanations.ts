@@ -31,7 +31,8 @@ export const ALERTS: readonly Explanation[] = [
   },
   {
     name: "KmmrNoWrites",
-    means: "no master serves: more are away than may be. Nothing is lost, and nothing is written",
+    means:
+      "no master serves: more are away than may be, or their disks hang. Nothing is lost, and nothing is written",
     action: "get up. kmmr doctor; start the masters that are down, one is often enough",
   },
   {

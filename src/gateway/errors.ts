@@ -89,7 +89,8 @@ export const BACKEND_STATUS: Readonly<Record<BackendErrorCode, GrpcStatus>> = {
 
 /** For what reads all history, and has been begun anew too often. */
 export const OVERTAKEN: GrpcStatus = {
-  code: GrpcCode.unavailable,
+  // etcdctl would try again without a word after `unavailable`.
+  code: GrpcCode.aborted,
   message:
     "kmmr: one compaction after the other came between: try again when they are rarer, or use kmmr backup",
 };

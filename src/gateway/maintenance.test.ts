@@ -149,7 +149,7 @@ test("a hash and a snapshot that compactions overtake again and again say so", a
     overtaken(hashed(...asked)),
   );
   context.mock.method(store, "fixHistory", () => overtaken(fixed()));
-  const said = { code: 14, details: /one compaction after the other/ };
+  const said = { code: 10, details: /one compaction after the other/ };
   await assert.rejects(client.unary(`${MAINTENANCE}/HashKV`), said);
   await assert.rejects(client.serverStream(`${MAINTENANCE}/Snapshot`, {}).next(), said);
 });

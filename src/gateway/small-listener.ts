@@ -1,10 +1,10 @@
 /** A small web server beside the client port, for short requests of few: probes, metrics, the page of a master. */
 import type { RequestListener, Server } from "node:http";
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { Lane, Turns } from "../grpc/turns.ts";
 import { Quota } from "../transport/quota.ts";
 import { placeOf } from "./client-name.ts";
-import { BACKLOG } from "./early-port.ts";
 import { HEADERS_MAX, Http1Socket } from "./http1-socket.ts";
 import { createHttpServer } from "./node-http.ts";
 
@@ -18,14 +18,16 @@ const UNANSWERED_MAX = 16;
  * turns long, and the system then drops the connections of probes. This machine has no bound, for its probes cannot be told from others.
  */
 export const ARRIVALS = { perSecond: 50, atOnce: 200 } as const;
-const PLACES_MAX = 4096;
+const ADDRESSES_MAX = 4096;
+/** A probe sends less. */
+const PROBE_SIZE_BYTES_MAX = 1024;
 
 /** Serves until closed. */
 export class SmallListener {
   readonly #server: Server;
   /** In the order in which they came. */
   readonly #sockets = new Set<Duplex>();
-  readonly #places = new WeakMap<Duplex, string>();
+  readonly #connections = new WeakMap<Duplex, Socket>();
   readonly #arrivals = new Map<string, Quota>();
 
   /** Beyond the bound the oldest connection makes room, one that waits for no answer first: who says nothing has had its time. */
@@ -55,13 +57,13 @@ export class SmallListener {
     this.#server.removeAllListeners("connection").on("connection", (connection) => {
       // It closes then.
       connection.on("error", () => {});
-      const place = placeOf(connection.remoteAddress ?? "");
-      if (!this.#admits(place)) {
+      if (!this.#admits(connection)) {
+        this.#endBusy(connection.remoteAddress);
         connection.destroy();
         return;
       }
       const socket = new Http1Socket(connection, turns, new Lane(), onFault);
-      this.#places.set(socket, place);
+      this.#connections.set(socket, connection);
       parse!.call(this.#server, socket);
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
@@ -74,18 +76,24 @@ export class SmallListener {
     });
   }
 
-  /** Who comes too often also loses the connections that it has, and gets none until it has slowed down. */
-  #admits(place: string): boolean {
-    if (place === "localhost") return true;
+  /** By the whole address: pods share a network of IPv6 with their kubelet. One that is reset already has none. */
+  #admits({ remoteAddress: address = "" }: Socket): boolean {
+    if (placeOf(address) === "localhost") return true;
     const nowMs = performance.now();
-    if (this.#arrivals.size >= PLACES_MAX) this.#arrivals.clear();
-    const quota = this.#arrivals.get(place) ?? new Quota(ARRIVALS.perSecond, ARRIVALS.atOnce, nowMs);
-    this.#arrivals.set(place, quota);
+    if (this.#arrivals.size >= ADDRESSES_MAX) this.#arrivals.clear();
+    const quota = this.#arrivals.get(address) ?? new Quota(ARRIVALS.perSecond, ARRIVALS.atOnce, nowMs);
+    this.#arrivals.set(address, quota);
     const isSpent = quota.isSpent(nowMs);
     if (!quota.isSpent(nowMs, -ARRIVALS.atOnce)) quota.take(1);
-    if (!isSpent) return true;
-    for (const socket of this.#sockets) if (this.#places.get(socket) === place) socket.destroy();
-    return false;
+    return !isSpent;
+  }
+
+  /** Ends the connections of an address that floods, and all others that may keep the turns long for it. */
+  #endBusy(address: string | undefined): void {
+    for (const socket of this.#sockets) {
+      const { remoteAddress, bytesRead } = this.#connections.get(socket)!;
+      if (remoteAddress === address || bytesRead > PROBE_SIZE_BYTES_MAX) socket.destroy();
+    }
   }
 
   /** This connection stays, however old it gets; the caller has a bound of its own for those. */
@@ -97,7 +105,7 @@ export class SmallListener {
   listen(address: { readonly host: string; readonly port: number }): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#server.once("error", reject);
-      this.#server.listen({ port: address.port, host: address.host, backlog: BACKLOG }, () => {
+      this.#server.listen(address.port, address.host, () => {
         this.#server.off("error", reject);
         // Out of descriptors: that connection is lost, and nothing else.
         this.#server.on("error", () => {});

@@ -202,12 +202,15 @@ test("a master that is shut out says why, and keeps nobody waiting", async () =>
   );
 });
 
-test("ordered reads of one turn share one empty operation", async () => {
+test("ordered reads of one turn share one empty operation, which is given up with their time", async (context) => {
+  context.mock.method(performance, "now", () => 5_000);
   const { backend, inputs } = backendWith({ readMode: "ordered" });
   const { answers, note } = recorder();
   for (let read = 1; read <= 5; read++) backend.fence(note(`${read}`));
   await turn();
-  assert.deepEqual(inputs, [{ type: "submit", id: 1, operation: { type: "noop" }, client: undefined }]);
+  assert.deepEqual(inputs, [
+    { type: "submit", id: 1, operation: { type: "noop" }, client: undefined, untilMs: 5_100 },
+  ]);
   backend.fence(note("next"));
   await turn();
   assert.equal(inputs.length, 2, "a read that came later is not covered by the first");

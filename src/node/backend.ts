@@ -234,7 +234,8 @@ export class ReplicaBackend implements Backend {
   #order(asked: Operation | BroadcastRequest, done: Done, client: NamedClient | undefined): void {
     const operation = asked.type === "broadcast" ? asked : this.#named(asked);
     const id = this.#add(done as (answer: Answer) => void);
-    if (id !== undefined) this.#options.input({ type: "submit", id, operation, client });
+    const untilMs = performance.now() + this.#options.requestTimeoutMs;
+    if (id !== undefined) this.#options.input({ type: "submit", id, operation, client, untilMs });
   }
 
   changeSettings(change: SignedChange, done: (result: ClusterResult | BackendErrorCode) => void): void {

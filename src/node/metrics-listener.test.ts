@@ -26,30 +26,37 @@ test("silent connections do not keep probes out", async (context) => {
   }
 });
 
-test("another machine that connects again and again loses all its connections, and others none", async (context) => {
+test("another machine that connects again and again loses all its connections, and others only busy ones", async (context) => {
   const listener = metricsListener(new LocalBackend(), new Registry());
   const port = await listener.listen({ host: "127.0.0.1", port: 0 });
   context.after(() => listener.close());
-  let address = "192.0.2.1";
-  context.mock.method(Socket.prototype as unknown as { _getpeername(): object }, "_getpeername", () => ({
-    address,
-  }));
+  let address = "2001:db8::1";
+  type Named = { _peername?: object; _getpeername(): object };
+  context.mock.method(Socket.prototype as unknown as Named, "_getpeername", function (this: Named) {
+    this._peername ??= { address };
+    return this._peername;
+  });
   const nowMs = performance.now();
   context.mock.method(performance, "now", () => nowMs);
-  const ask = (socket = connect(port, "127.0.0.1").on("error", () => {})) =>
+  const ask = (
+    socket = connect(port, "127.0.0.1")
+      .on("error", () => {})
+      .setMaxListeners(0),
+  ) =>
     new Promise<Socket | undefined>((resolve) => {
       socket.once("data", () => resolve(socket)).once("close", () => resolve(undefined));
       socket.write("GET /livez HTTP/1.1\r\n\r\n");
     });
-  const probe = await ask();
-  address = "192.0.2.2";
+  const [probe, busy] = [await ask(), await ask()];
+  for (let i = 0; i < 50; i++) await ask(busy);
+  address = "2001:db8::2";
   const first = await ask();
   for (let i = 1; i < ARRIVALS.atOnce; i++) (await ask())!.destroy();
-  const closed = once(first!, "close");
+  const closed = Promise.all([once(first!, "close"), once(busy!, "close")]);
   assert.equal(await ask(), undefined);
   await closed;
-  address = "192.0.2.1";
-  assert.ok((await ask(probe)) && (await ask()));
+  address = "2001:db8::1";
+  assert.ok(!probe!.closed && (await ask(probe)) && (await ask()));
 });
 
 test("silent connections end none that waits for its answer", async (context) => {

@@ -57,6 +57,8 @@ export interface BundlingHost {
   failed(id: number, reason: BackendErrorCode): void;
   /** The clock of timers. */
   nowMs(): number;
+  /** Whether this member hears too few others to get anything decided. */
+  isCutOff(): boolean;
   /** Until when, by that clock, nothing of this member is proposed (consensus/pace.ts). */
   pausesUntilMs(): number;
   /** Records that this member will read to answer the operation; `max` and more are the same. */
@@ -86,14 +88,18 @@ export class Bundling {
   /** Own bundles that are not executed, by seq. */
   readonly #sent = new TransientMap<number, SentBundle>();
   #sentLoad = 0;
-  #waitsForVote = false;
+  /** Whether what waits is kept for a vote, or for other members to be heard. */
+  #isHeld = false;
+  /** Until when some client waits for what it has asked. */
+  #lastUntilMs = 0;
 
   constructor(host: BundlingHost) {
     this.#host = host;
   }
 
-  /** Takes an operation of this client, unless too much is on its way already. */
-  submit(id: number, operation: AnyOperation, client: object = this): void {
+  /** Takes an operation of this client, unless too much is on its way already. It is put into no bundle after `untilMs`. */
+  submit(id: number, operation: AnyOperation, client: object = this, untilMs?: number): void {
+    this.#lastUntilMs = untilMs ?? this.#lastUntilMs;
     const [isLightFree, isHeavyFree] = [
       this.#waiting.hasRoomFor(client),
       this.#heavy.waiting.hasRoomFor(client),
@@ -106,7 +112,7 @@ export class Bundling {
     if (isRefusable && this.#host.historySizeBytes() > HISTORY_SIZE_BYTES_MAX)
       this.#host.failed(id, "logFull");
     else if (isFull) this.#host.failed(id, "tooManyRequests");
-    else this.#enqueue(id, operation, client, true);
+    else this.#enqueue(id, operation, client, true, untilMs);
   }
 
   #recordsToRead(operation: AnyOperation): number {
@@ -120,7 +126,7 @@ export class Bundling {
     this.#enqueue(id, operation, this, false);
   }
 
-  #enqueue(id: number, operation: AnyOperation, client: object, isOfClient: boolean): void {
+  #enqueue(id: number, operation: AnyOperation, client: object, isOfClient: boolean, untilMs?: number): void {
     const recordsToRead = isOfClient ? this.#recordsToRead(operation) : 0;
     const bytes = encodeAnyOperation(operation);
     const partsBytes = partsLoadBytes(bytes);
@@ -137,7 +143,7 @@ export class Bundling {
     const waiting = isLight ? this.#waiting : this.#heavy.waiting;
     // In its own queue: a kube-apiserver with many large objects on their way still has to renew its leases.
     if (isOfClient && !waiting.hasRoomFor(client)) this.#host.failed(id, "tooManyRequests");
-    else waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load });
+    else waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load, untilMs });
   }
 
   /**
@@ -154,12 +160,17 @@ export class Bundling {
     }
     while (waiting.count > 0 && this.#sentLoad < IN_FLIGHT_LOAD_BYTES) {
       const full = waiting.count >= MAX_OPERATIONS_PER_BUNDLE || waiting.load >= BUNDLE_SIZE_BYTES;
-      this.#waitsForVote = isVoteNear && !full && this.#sent.size > 0;
-      if (this.#waitsForVote) return;
+      this.#isHeld = isVoteNear && !full && this.#sent.size > 0;
+      // What is signed is done whenever this member is heard again: long after its client has tried elsewhere, and then deleted it.
+      this.#isHeld ||= this.#host.nowMs() < this.#lastUntilMs && this.#host.isCutOff();
+      if (this.#isHeld) return;
       // Few bundles in flight: what comes meanwhile shares the next one and its signature.
       if (this.#sent.size >= (full ? BUNDLES_IN_FLIGHT_MAX : BUNDLES_IN_FLIGHT)) return;
       // A second operation of the cluster in a bundle would be refused (execution.ts).
-      const taken = waiting.take(MAX_OPERATIONS_PER_BUNDLE, BUNDLE_SIZE_BYTES, isClusterOperation);
+      const taken = this.#inTime(
+        waiting.take(MAX_OPERATIONS_PER_BUNDLE, BUNDLE_SIZE_BYTES, isClusterOperation),
+      );
+      if (taken.length === 0) continue;
       const seq = this.#host.send(taken.map(({ bytes }) => bytes));
       const load = taken.reduce((sum, operation) => sum + operation.load, 0);
       this.#sent.set(seq, { operations: taken, load, atMs: this.#host.nowMs() });
@@ -167,9 +178,20 @@ export class Bundling {
     }
   }
 
+  /** Gives the others up. */
+  #inTime(operations: WaitingOperation[]): WaitingOperation[] {
+    const nowMs = this.#host.nowMs();
+    const isLate = ({ untilMs }: WaitingOperation): boolean => untilMs !== undefined && untilMs <= nowMs;
+    if (!operations.some(isLate)) return operations;
+    const late = operations.filter(isLate);
+    this.#heavy.done(late, nowMs);
+    for (const { id } of late) this.#host.failed(id, "timeout");
+    return operations.filter((operation) => !isLate(operation));
+  }
+
   /** Sends what has waited for its time, or for a vote: that leaves now, or takes too long. */
   release(): void {
-    if (this.#waitsForVote || this.#heavy.isActive) this.close();
+    if (this.#isHeld || this.#heavy.isActive) this.close();
   }
 
   /** An own bundle is being executed; undefined where nobody waits for it any more. */
@@ -191,6 +213,7 @@ export class Bundling {
       ...before.#takeAll(),
     ];
     before.#sent.clear();
+    this.#lastUntilMs = before.#lastUntilMs;
     // A word on the rules also says that its member has come to that view: in the next one it is given anew (ClusterState.isNews).
     for (const operation of left) if (!isRulesWord(operation.bytes)) this.#waiting.add(before, operation);
   }

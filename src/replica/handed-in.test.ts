@@ -85,9 +85,23 @@ test("a client with one large request passes those with many, of which the last 
   for (const name of names) handedIn.add(name, new Uint8Array(1 << 20), NOW_MS, name[0]!);
   const bytes = new Uint8Array(50_000);
   handedIn.add("light", bytes, NOW_MS, "light");
-  run(400);
+  run(700);
   assert.ok(handedIn.isOwn("light", bytes));
   assert.deepEqual(handedIn.tooLate(), []);
   run(REQUEST_TIME_MS - 300);
   assert.deepEqual(handedIn.tooLate(), names.slice(-6));
+});
+
+test("nor does a client with a few small ones keep a larger one waiting", () => {
+  const { handedIn, run } = learner();
+  const [small, large] = [new Uint8Array(200_000), new Uint8Array(1_500_000)];
+  const waiting = new Set<string>();
+  for (let ms = 100, count = 0; ms <= 4_000; ms += 100) {
+    for (const name of waiting) if (handedIn.isOwn(name, small) && waiting.delete(name)) handedIn.end(name);
+    for (; waiting.size < 7; count++)
+      waiting.add(`${count}`) && handedIn.add(`${count}`, small, NOW_MS, "busy");
+    if (ms === 3_000) handedIn.add("large", large, NOW_MS, "other");
+    run(ms);
+  }
+  assert.ok(handedIn.isOwn("large", large));
 });

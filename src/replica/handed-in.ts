@@ -51,6 +51,8 @@ export class HandedIn {
   /** Heavy ones that have yet to leave, the oldest first, and when the next one may. */
   readonly #unsent = new Map<string, Unsent>();
   #heavyAtMs = Number.NEGATIVE_INFINITY;
+  /** How much more has left for being the oldest than for its client. */
+  #oldestAheadBytes = 0;
   #sizeBytes = 0;
   /** The same by client; none is 0. */
   readonly #sizesBytes = new Map<Client, number>();
@@ -92,14 +94,16 @@ export class HandedIn {
     this.#requests.set(identity, { ...request, askedAtMs: now, asked, waits: 0, waitsSinceMs: now });
   }
 
-  /** First that of the client which has least on its way: who asks for much waits for itself. */
+  /** Half of the bytes are for the client which has least on its way, and half for the oldest: neither many nor small ones keep others waiting. */
   #sendHeavy(): void {
     const { monotonicMs: now } = this.#core;
     const sizeBytesOf = ([, { client }]: [string, Unsent]): number => this.#sizesBytes.get(client)!;
     while (this.#unsent.size > 0 && now >= this.#heavyAtMs) {
+      const isOldest = this.#oldestAheadBytes <= 0;
       const [identity, request] = [...this.#unsent].reduce((a, b) =>
-        sizeBytesOf(b) < sizeBytesOf(a) ? b : a,
+        !isOldest && sizeBytesOf(b) < sizeBytesOf(a) ? b : a,
       );
+      this.#oldestAheadBytes += isOldest ? request.bytes.length : -request.bytes.length;
       this.#unsent.delete(identity);
       this.#heavyAtMs =
         Math.max(this.#heavyAtMs, now - HEAVY.savedMs) + request.bytes.length / HEAVY.bytesPerMs;

@@ -20,6 +20,7 @@ import { DEFAULT_OPTIONS } from "../consensus/options.ts";
 import {
   heardLeader,
   isAtRest,
+  isCutOff,
   machineBehindMs,
   onLearnerHeartbeat,
   regencyOfOthers,
@@ -173,6 +174,7 @@ export class Replica {
       send: (operations) => this.#consensus.submit(operations),
       failed: (id, reason) => this.#reads.failed(id, reason),
       nowMs: () => core.monotonicMs,
+      isCutOff: () => isCutOff(core),
       pausesUntilMs: () => core.pace.pausesUntilMs(core.self),
       recordsToRead: (operation, max) => store.recordsToRead(operation, max),
       historySizeBytes: () => core.history.sizeBytes,
@@ -583,10 +585,10 @@ export class Replica {
     }
   }
 
-  #submit({ id, operation, client }: Extract<ReplicaInput, { type: "submit" }>): void {
+  #submit({ id, operation, client, untilMs }: Extract<ReplicaInput, { type: "submit" }>): void {
     if (operation.type === "broadcast") this.#broadcasts.submit(id, operation, client);
     else if (this.isLearner) this.#reads.failed(id, "learner");
-    else this.#bundling.submit(id, operation, client);
+    else this.#bundling.submit(id, operation, client, untilMs);
   }
 
   #start(): void {

@@ -9,6 +9,8 @@ export interface WaitingOperation {
   readonly bytes: Uint8Array;
   /** Its size, and what executing it takes this member beside that, in bytes. */
   readonly load: number;
+  /** It is given up after that, by the clock of timers. */
+  readonly untilMs?: number | undefined;
 }
 
 interface Queue {

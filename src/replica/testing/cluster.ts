@@ -262,9 +262,10 @@ export class TestCluster {
     this.#queue.push({ from, to, bytes });
   }
 
-  submit(member: number, operation: AnyOperation): number {
+  submit(member: number, operation: AnyOperation, timeoutMs?: number): number {
     const id = this.#nextId++;
-    this.#step(member, { type: "submit", id, operation });
+    const until = timeoutMs === undefined ? {} : { untilMs: this.now + timeoutMs };
+    this.#step(member, { type: "submit", id, operation, ...until });
     return id;
   }
 
