@@ -221,16 +221,6 @@ export function heardLeader(core: Core): number | undefined {
   return heard.length >= core.membership.quorum ? leader : undefined;
 }
 
-/** Whether those that are linked to this member, and were heard lately, are no quorum with it. */
-export function isCutOff({ peers, self, monotonicMs, options, membership }: Core): boolean {
-  let count = 1;
-  for (let member = 0; member < membership.n; member++) {
-    const { linked, heardAtMs } = peers[member]!;
-    if (member !== self && linked && monotonicMs - heardAtMs <= options.leaderTimeoutMs) count++;
-  }
-  return count < membership.quorum;
-}
-
 /** A link came up: the peer may have missed everything that was on its way. */
 export function linkUp(core: Core, peer: number): void {
   if (core.peers[peer]!.isShutOut) return;

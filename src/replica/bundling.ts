@@ -22,6 +22,7 @@ import {
   isClusterOperation,
   isRulesWord,
 } from "./cluster-operation.ts";
+import { DEADLINE_SIZE_BYTES } from "./deadline.ts";
 import { PART_LOAD_BYTES, partsLoadBytes } from "./effort.ts";
 import { HEAVY_LOAD_BYTES, HeavyOperations } from "./heavy-operations.ts";
 import { type WaitingOperation, WaitingOperations } from "./waiting-operations.ts";
@@ -52,13 +53,11 @@ export function partsInFlightMax(maxTxnOps: number): number {
 }
 
 export interface BundlingHost {
-  /** Signs and sends a bundle; gives its seq. */
-  send(operations: readonly Uint8Array[]): number;
+  /** Signs and sends a bundle; gives its seq. `untilMs`: when the last of its clients gives up; a deadline fits behind them then. */
+  send(operations: readonly Uint8Array[], untilMs: number | undefined): number;
   failed(id: number, reason: BackendErrorCode): void;
   /** The clock of timers. */
   nowMs(): number;
-  /** Whether this member hears too few others to get anything decided. */
-  isCutOff(): boolean;
   /** Until when, by that clock, nothing of this member is proposed (consensus/pace.ts). */
   pausesUntilMs(): number;
   /** Records that this member will read to answer the operation; `max` and more are the same. */
@@ -88,18 +87,17 @@ export class Bundling {
   /** Own bundles that are not executed, by seq. */
   readonly #sent = new TransientMap<number, SentBundle>();
   #sentLoad = 0;
-  /** Whether what waits is kept for a vote, or for other members to be heard. */
-  #isHeld = false;
-  /** Until when some client waits for what it has asked. */
-  #lastUntilMs = 0;
+  #waitsForVote = false;
+  /** Whether bundles may need a place for a deadline. */
+  #hasTimedClients = false;
 
   constructor(host: BundlingHost) {
     this.#host = host;
   }
 
-  /** Takes an operation of this client, unless too much is on its way already. It is put into no bundle after `untilMs`. */
+  /** Takes an operation of this client, unless too much is on its way already. It is not done long after `untilMs` (deadline.ts). */
   submit(id: number, operation: AnyOperation, client: object = this, untilMs?: number): void {
-    this.#lastUntilMs = untilMs ?? this.#lastUntilMs;
+    this.#hasTimedClients ||= untilMs !== undefined;
     const [isLightFree, isHeavyFree] = [
       this.#waiting.hasRoomFor(client),
       this.#heavy.waiting.hasRoomFor(client),
@@ -160,18 +158,18 @@ export class Bundling {
     }
     while (waiting.count > 0 && this.#sentLoad < IN_FLIGHT_LOAD_BYTES) {
       const full = waiting.count >= MAX_OPERATIONS_PER_BUNDLE || waiting.load >= BUNDLE_SIZE_BYTES;
-      this.#isHeld = isVoteNear && !full && this.#sent.size > 0;
-      // What is signed is done whenever this member is heard again: long after its client has tried elsewhere, and then deleted it.
-      this.#isHeld ||= this.#host.nowMs() < this.#lastUntilMs && this.#host.isCutOff();
-      if (this.#isHeld) return;
+      this.#waitsForVote = isVoteNear && !full && this.#sent.size > 0;
+      if (this.#waitsForVote) return;
       // Few bundles in flight: what comes meanwhile shares the next one and its signature.
       if (this.#sent.size >= (full ? BUNDLES_IN_FLIGHT_MAX : BUNDLES_IN_FLIGHT)) return;
+      const countMax = MAX_OPERATIONS_PER_BUNDLE - Number(this.#hasTimedClients);
       // A second operation of the cluster in a bundle would be refused (execution.ts).
-      const taken = this.#inTime(
-        waiting.take(MAX_OPERATIONS_PER_BUNDLE, BUNDLE_SIZE_BYTES, isClusterOperation),
-      );
+      const taken = this.#inTime(waiting.take(countMax, BUNDLE_SIZE_BYTES, isClusterOperation));
       if (taken.length === 0) continue;
-      const seq = this.#host.send(taken.map(({ bytes }) => bytes));
+      const seq = this.#host.send(
+        taken.map(({ bytes }) => bytes),
+        lastUntilMs(taken),
+      );
       const load = taken.reduce((sum, operation) => sum + operation.load, 0);
       this.#sent.set(seq, { operations: taken, load, atMs: this.#host.nowMs() });
       this.#sentLoad += load;
@@ -191,7 +189,7 @@ export class Bundling {
 
   /** Sends what has waited for its time, or for a vote: that leaves now, or takes too long. */
   release(): void {
-    if (this.#isHeld || this.#heavy.isActive) this.close();
+    if (this.#waitsForVote || this.#heavy.isActive) this.close();
   }
 
   /** An own bundle is being executed; undefined where nobody waits for it any more. */
@@ -213,7 +211,7 @@ export class Bundling {
       ...before.#takeAll(),
     ];
     before.#sent.clear();
-    this.#lastUntilMs = before.#lastUntilMs;
+    this.#hasTimedClients ||= before.#hasTimedClients;
     // A word on the rules also says that its member has come to that view: in the next one it is given anew (ClusterState.isNews).
     for (const operation of left) if (!isRulesWord(operation.bytes)) this.#waiting.add(before, operation);
   }
@@ -239,6 +237,13 @@ export class Bundling {
       for (const id of this.arrived(seq)?.ids ?? []) this.#host.failed(id, "timeout");
     }
   }
+}
+
+/** Undefined where no client has a time, or the largest of operations leaves no room. */
+function lastUntilMs(operations: readonly WaitingOperation[]): number | undefined {
+  const lastMs = operations.reduce((ms, { untilMs = 0 }) => Math.max(ms, untilMs), 0);
+  const hasRoom = operations[0]!.bytes.length + DEADLINE_SIZE_BYTES <= MAX_OPERATION_SIZE_BYTES;
+  return lastMs > 0 && hasRoom ? lastMs : undefined;
 }
 
 function isDearToWeigh(operation: AnyOperation): boolean {

@@ -82,7 +82,7 @@ export type ReplicaInput =
       readonly operation: AnyOperation;
       /** Whose it is: the same object for all that share one part of the way. Left out for the host's own. */
       readonly client?: NamedClient | undefined;
-      /** When its client is told that it took too long, by the clock of timers. It is put into no bundle after that. */
+      /** When its client is told that it took too long, by the clock of timers. It is not done long after that. */
       readonly untilMs?: number;
     }
   /** Answered by `fenced` once all that was acknowledged before is executed here, or by `failed`. */

@@ -29,6 +29,7 @@ import {
   isClusterOperation,
 } from "./cluster-operation.ts";
 import type { ClusterState } from "./cluster-state.ts";
+import { heedDeadline } from "./deadline.ts";
 import { bundlesOf, type Executable, executablesAfter, newExecutable } from "./executables.ts";
 import type { ExecutionChoice } from "./execution-choice.ts";
 import { namesOf } from "./operation-names.ts";
@@ -233,8 +234,9 @@ export class Execution {
     store.setAuthor(core.membership.members[origin]!.id);
     let changes = 0;
     let i = 0;
+    const { count, isLate } = heedDeadline(operations, this.#host.cluster.rules, store.timeMs);
     try {
-      for (; i < operations.length; i++) {
+      for (; i < count; i++) {
         const bytes = operations[i]!;
         const id = awaited?.ids[i];
         const { revision } = store;
@@ -242,8 +244,8 @@ export class Execution {
           changes += 1;
           const refusal = changes > 1 ? "tooMany" : this.#executeCluster(bytes, origin, cid);
           if (id !== undefined) this.#host.answerCluster(id, { refusal });
-        } else if (!this.#parts.take(store, origin, bytes)) {
-          // Only behind bundles of before its restart, or that it has given up.
+        } else if (isLate || !this.#parts.take(store, origin, bytes)) {
+          // Too many parts come only behind bundles of before its restart, or that it has given up.
           if (id !== undefined) this.#host.giveUp(id);
         } else if (isBroadcast(bytes)) {
           this.#host.broadcasts.execute(bytes, origin, id);

@@ -20,7 +20,6 @@ import { DEFAULT_OPTIONS } from "../consensus/options.ts";
 import {
   heardLeader,
   isAtRest,
-  isCutOff,
   machineBehindMs,
   onLearnerHeartbeat,
   regencyOfOthers,
@@ -38,6 +37,7 @@ import { Checkpoints } from "./checkpoints.ts";
 import { isMembersChange } from "./cluster-operation.ts";
 import { ClusterState, EXECUTION_RULES } from "./cluster-state.ts";
 import type { LogRecovery, Now, ReplicaConfig, ReplicaInput, ReplicaOutput } from "./contract.ts";
+import { DEADLINE_RULES, encodeDeadline } from "./deadline.ts";
 import { type Agreement, Divergence, type StateTrouble } from "./divergence.ts";
 import { effortBytesOf } from "./effort.ts";
 import { Execution } from "./execution.ts";
@@ -171,10 +171,9 @@ export class Replica {
     store.clockBoundMs = core.options.clockBoundMs;
     this.#core = core;
     this.#bundling = new Bundling({
-      send: (operations) => this.#consensus.submit(operations),
+      send: (operations, untilMs) => this.#consensus.submit(this.#withDeadline(operations, untilMs)),
       failed: (id, reason) => this.#reads.failed(id, reason),
       nowMs: () => core.monotonicMs,
-      isCutOff: () => isCutOff(core),
       pausesUntilMs: () => core.pace.pausesUntilMs(core.self),
       recordsToRead: (operation, max) => store.recordsToRead(operation, max),
       historySizeBytes: () => core.history.sizeBytes,
@@ -583,6 +582,14 @@ export class Replica {
         this.#work();
         break;
     }
+  }
+
+  #withDeadline(operations: readonly Uint8Array[], untilMs: number | undefined): readonly Uint8Array[] {
+    if (untilMs === undefined || this.cluster.rules < DEADLINE_RULES) return operations;
+    const { timeMs, monotonicMs, options } = this.#core;
+    // Agreed time may be ahead of this member's clock: by its bound, and by more after all clocks were wrong.
+    const nowMs = Math.max(timeMs, this.store.timeMs) + options.clockBoundMs;
+    return [...operations, encodeDeadline(Math.ceil(nowMs + untilMs - monotonicMs))];
   }
 
   #submit({ id, operation, client, untilMs }: Extract<ReplicaInput, { type: "submit" }>): void {
