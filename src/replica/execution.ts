@@ -320,9 +320,8 @@ export class Execution {
         const record = cluster.convict(operation.evidence, origin);
         if (typeof record === "string") return record;
         if (cluster.rules !== rules) this.#traceSettings();
-        const { member, what, by } = record;
-        const kind = isDissent(record.evidence) ? "dissented" : "convicted";
-        this.#host.outputs.trace({ kind, member, what, by });
+        const { member, what, by, evidence } = record;
+        this.#host.outputs.trace({ kind: isDissent(evidence) ? "dissented" : "convicted", member, what, by });
         this.#shutOut();
         return undefined;
       }

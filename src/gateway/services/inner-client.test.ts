@@ -92,6 +92,22 @@ test("who has gone leaves the queue before anything else is done for its client,
   await until(() => backend.store.range(rangeOf("\0", "\0")).kvs.length === 1);
 });
 
+test("who gives up while its master gets nothing done leaves the queue once that is over", async (context) => {
+  const { client, backend, port } = await startGateway(context);
+  for (const ID of ["1", "2"]) await client.unary(`${LEASE}/LeaseGrant`, { TTL: "100", ID });
+  await client.unary("/v3lockpb.Lock/Lock", { name: Buffer.from("it"), lease: "1" });
+  const watches = context.mock.method(InnerCalls.prototype, "stream").mock;
+  const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
+  send(session, "/v3lockpb.Lock/Lock", SECOND_LOCK);
+  await until(() => watches.callCount() === 1);
+  backend.failWith = "timeout";
+  const writes = context.mock.method(backend, "submit").mock;
+  session.destroy();
+  await until(() => writes.callCount() === 2 && backend.waiting === 0);
+  backend.failWith = undefined;
+  await until(() => backend.store.range(rangeOf("\0", "\0")).kvs.length === 1);
+});
+
 test("a lock that was given up while its master stood still writes nothing: its client may have asked another one", async (context) => {
   const { client, backend, port } = await startGateway(context);
   await client.unary(`${LEASE}/LeaseGrant`, { TTL: "100", ID: "2" });

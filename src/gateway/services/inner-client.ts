@@ -18,6 +18,8 @@ type WatchResponse = MessageOf<typeof rpcs.watch.response.specs>;
 const KEPT_COPIES = 2;
 /** The promises and closures of a call that waits for its turn. */
 const QUEUED_SIZE_BYTES = 4096;
+/** For an hour at least. */
+const UNDO = { tries: 3_600, pauseMs: 1_000 } as const;
 
 export class InnerClient {
   readonly #calls: InnerCalls;
@@ -51,20 +53,35 @@ export class InnerClient {
     return this.#inTurn(() => this.#ask(rpc, message), givenUp);
   }
 
-  /** Takes back what a write of this call has done, also when the call is over. That write has had a turn, so these cannot pile up. */
-  undo(txn: MessageOf<typeof rpcs.txn.request.specs>): Promise<unknown> {
+  /**
+   * Takes back what a write of this call has done, also when the call is over. That write has had a turn, so these cannot pile up.
+   * Gives what comes of the first try. Where this master gets nothing done just then it goes on trying: `txn` must be good to do twice.
+   */
+  undo(
+    txn: MessageOf<typeof rpcs.txn.request.specs>,
+    pauseMs = 0,
+    triesLeft: number = UNDO.tries,
+  ): Promise<unknown> {
     const { memory } = this.#call.seat;
     // What outlasts its call is not counted by that any more.
     const sizeBytes = QUEUED_SIZE_BYTES + this.#call.headSizeBytes + KEPT_COPIES * this.#requestSizeBytes;
     memory.addRequest(sizeBytes);
-    return new Promise((resolve) => {
+    const tried = new Promise((resolve) => {
       // No end of a connection frees it, so its client must not be able to put it off.
-      this.#calls.beforeAllElse(this.#call, () => {
-        memory.addRequest(-sizeBytes);
-        resolve(this.#ask(rpcs.txn, txn));
-        return false;
-      });
+      const begin = (): void =>
+        this.#calls.beforeAllElse(this.#call, () => {
+          memory.addRequest(-sizeBytes);
+          resolve(this.#ask(rpcs.txn, txn));
+          return false;
+        });
+      if (pauseMs === 0) begin();
+      else setTimeout(begin, pauseMs).unref();
     });
+    tried.catch((error: unknown) => {
+      const isUnavailable = error instanceof StatusError && error.status.code === GrpcCode.unavailable;
+      if (isUnavailable && triesLeft > 1) void this.undo(txn, UNDO.pauseMs, triesLeft - 1);
+    });
+    return tried;
   }
 
   /**
