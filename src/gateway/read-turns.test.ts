@@ -11,7 +11,7 @@ import { wireOf } from "../transport/wire.ts";
 import { NoisyClients } from "./noisy-clients.ts";
 import { CLIENT_TURN_MS, PIECE_MS, ReadTurns, TURN_MS } from "./read-turns.ts";
 import { createCertificates } from "./testing/certificates.ts";
-import { startGateway, until } from "./testing/fixture.ts";
+import { startGateway, until as untilWithin } from "./testing/fixture.ts";
 
 const { serverCert: cert, serverKey: key } = await createCertificates();
 const dial = (port: number) => dialByHand(port, { ciphers: "TLS_AES_128_GCM_SHA256" });
@@ -20,6 +20,9 @@ const RECORDS = 300;
 /** However quick the machine, with what the connections of these tests add. */
 const CLIENT_PIECES_MAX = (CLIENT_TURN_MS + 1) / PIECE_MS.min;
 const PIECES_MAX = (TURN_MS + 1) / PIECE_MS.min;
+
+/** Pauses grow with the time that reading takes, and so on a busy machine. */
+const until = (condition: () => boolean) => untilWithin(condition, 60_000);
 
 /** So many short records, in one write. */
 function drip(client: HandMadeTls, records: number, sizeBytes = 40): void {
