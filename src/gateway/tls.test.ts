@@ -118,7 +118,10 @@ async function startForHttp1(context: TestContext, limits: GatewayOptions["limit
     await once(socket, "secureConnect");
     let text = "";
     socket.on("data", (chunk) => (text += chunk)).on("error", () => {});
-    const send = (data: string) => new Promise((sent) => socket.setNoDelay(true).write(data, sent));
+    // After a reset a write over TLS may never end.
+    const closed = new Promise((resolve) => socket.once("close", resolve));
+    const send = (data: string) =>
+      Promise.race([closed, new Promise((sent) => socket.setNoDelay(true).write(data, sent))]);
     return { socket, send, answers: () => text.split("HTTP/1.1 200").length - 1 };
   };
 }
@@ -226,6 +229,8 @@ test("strangers that say nothing do not keep others out", async (context) => {
     const socket = tls.connect({ port, host: "127.0.0.1", ca });
     context.after(() => socket.destroy());
     await new Promise((resolve, reject) => socket.once("secureConnect", resolve).once("error", reject));
+    // Its ticket says that the door's side of the handshake is done, too: until then it is a stranger there.
+    await once(socket.resume(), "session");
     return socket;
   });
   const sockets = await Promise.all(clients);
