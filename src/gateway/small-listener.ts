@@ -26,8 +26,7 @@ const PROBE_SIZE_BYTES_MAX = 1024;
 export class SmallListener {
   readonly #server: Server;
   /** In the order in which they came. */
-  readonly #sockets = new Set<Duplex>();
-  readonly #connections = new WeakMap<Duplex, Socket>();
+  readonly #sockets = new Set<Http1Socket>();
   readonly #arrivals = new Map<string, Quota>();
 
   /** Beyond the bound the oldest connection makes room, one that waits for no answer first: who says nothing has had its time. */
@@ -63,7 +62,6 @@ export class SmallListener {
         return;
       }
       const socket = new Http1Socket(connection, turns, new Lane(), onFault);
-      this.#connections.set(socket, connection);
       parse!.call(this.#server, socket);
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
@@ -91,14 +89,14 @@ export class SmallListener {
   /** Ends the connections of an address that floods, and all others that may keep the turns long for it. */
   #endBusy(address: string | undefined): void {
     for (const socket of this.#sockets) {
-      const { remoteAddress, bytesRead } = this.#connections.get(socket)!;
+      const { remoteAddress, bytesRead } = socket.connection;
       if (remoteAddress === address || bytesRead > PROBE_SIZE_BYTES_MAX) socket.destroy();
     }
   }
 
   /** This connection stays, however old it gets; the caller has a bound of its own for those. */
   keep(socket: Duplex): void {
-    this.#sockets.delete(socket);
+    this.#sockets.delete(socket as Http1Socket);
   }
 
   /** Rejects when the address cannot be listened on. Port 0 takes a free one, which is given back. */

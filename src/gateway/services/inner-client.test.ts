@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import http2 from "node:http2";
 import net from "node:net";
-import test from "node:test";
+import test, { type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { InnerCalls, InnerUnaryCall } from "../../grpc/server/inner-call.ts";
 import type { Step } from "../../grpc/turns.ts";
@@ -18,6 +18,18 @@ function send(session: http2.ClientHttp2Session, path: string, frame: Buffer): v
     .request({ ":method": "POST", ":path": path, "content-type": "application/grpc" })
     .on("error", () => {})
     .end(frame);
+}
+
+/** A door at which one client has the lock, and another one waits for it on `session`. */
+async function waitBehindHolder(context: TestContext) {
+  const { client, backend, port } = await startGateway(context);
+  for (const ID of ["1", "2"]) await client.unary(`${LEASE}/LeaseGrant`, { TTL: "100", ID });
+  await client.unary("/v3lockpb.Lock/Lock", { name: Buffer.from("it"), lease: "1" });
+  const watches = context.mock.method(InnerCalls.prototype, "stream").mock;
+  const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
+  send(session, "/v3lockpb.Lock/Lock", SECOND_LOCK);
+  await until(() => watches.callCount() === 1);
+  return { backend, session };
 }
 
 test("what a lock does is done in its client's turns: also the watch, and leaving the queue", async (context) => {
@@ -79,13 +91,7 @@ test("a write that is given up before its turn is dropped: who resets its calls 
 });
 
 test("who has gone leaves the queue before anything else is done for its client, which could put that off", async (context) => {
-  const { client, backend, port } = await startGateway(context);
-  for (const ID of ["1", "2"]) await client.unary(`${LEASE}/LeaseGrant`, { TTL: "100", ID });
-  await client.unary("/v3lockpb.Lock/Lock", { name: Buffer.from("it"), lease: "1" });
-  const watches = context.mock.method(InnerCalls.prototype, "stream").mock;
-  const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
-  send(session, "/v3lockpb.Lock/Lock", SECOND_LOCK);
-  await until(() => watches.callCount() === 1);
+  const { backend, session } = await waitBehindHolder(context);
   // The usual turns never come.
   context.mock.method(InnerCalls.prototype, "inTurns", () => {});
   session.destroy();
@@ -93,13 +99,7 @@ test("who has gone leaves the queue before anything else is done for its client,
 });
 
 test("who gives up while its master gets nothing done leaves the queue once that is over", async (context) => {
-  const { client, backend, port } = await startGateway(context);
-  for (const ID of ["1", "2"]) await client.unary(`${LEASE}/LeaseGrant`, { TTL: "100", ID });
-  await client.unary("/v3lockpb.Lock/Lock", { name: Buffer.from("it"), lease: "1" });
-  const watches = context.mock.method(InnerCalls.prototype, "stream").mock;
-  const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
-  send(session, "/v3lockpb.Lock/Lock", SECOND_LOCK);
-  await until(() => watches.callCount() === 1);
+  const { backend, session } = await waitBehindHolder(context);
   backend.failWith = "timeout";
   const writes = context.mock.method(backend, "submit").mock;
   session.destroy();
