@@ -47,6 +47,17 @@ test("calls that come while a master catches up wait for that, but not for long"
   assert.equal(backend.store.revision, 2);
 });
 
+test("a write is not done whose time to wait is over while its master wakes", async (context) => {
+  const { backend, client } = await startGateway(context);
+  const { mock } = context.mock.method(backend, "isWaking", () => true);
+  const put = client.unary(`${KV}/Put`, { key: "a" });
+  await until(() => mock.callCount() > 2);
+  const now = performance.now.bind(performance);
+  context.mock.method(performance, "now", () => now() + SERVING_WAIT_MAX_MS);
+  await assert.rejects(put, { details: "etcdserver: request timed out" });
+  assert.equal(backend.store.revision, 1);
+});
+
 test("a master that found its state wrong is alive, but not ready", async (context) => {
   const { port, backend } = await startGateway(context);
   const status = backend.status();

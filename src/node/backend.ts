@@ -28,6 +28,7 @@ import type { BackendErrorCode, Operation, OperationResult } from "../store/type
 import { Pending } from "./pending.ts";
 import type { ReplicaView } from "./replica-view.ts";
 import { LOST_DATA, type StateFindings, troubleOf } from "./state-findings.ts";
+import { Waking } from "./waking.ts";
 
 export interface ReplicaBackendOptions {
   readonly clusterId: bigint;
@@ -74,6 +75,7 @@ export class ReplicaBackend implements Backend {
   readonly signatures: Signatures;
   readonly #options: ReplicaBackendOptions;
   readonly #pending: Pending<Answer>;
+  readonly #waking = new Waking();
   readonly #listeners: ((revision: number) => void)[] = [];
   readonly #divergedListeners: (() => void)[] = [];
   /** Fences of ordered reads that share the next empty operation. */
@@ -202,6 +204,10 @@ export class ReplicaBackend implements Backend {
     const { view } = this.#options;
     if (view.serving() || this.#stopped || view.isRemoved()) return false;
     return view.isWhole() && this.hasLeader() && this.unavailable() === "stopped";
+  }
+
+  isWaking(): boolean {
+    return !this.#stopped && this.#waking.lasts(performance.now());
   }
 
   unready(): BackendErrorCode | undefined {
@@ -378,6 +384,7 @@ export class ReplicaBackend implements Backend {
 
   /** Ends what has waited too long, or for what can not come. */
   tick(monotonicMs: number): void {
+    this.#waking.tick(monotonicMs);
     if (this.#options.view.shutOutFor() !== undefined) this.#pending.end("shutOut", monotonicMs);
     const expired = this.#pending.expire(monotonicMs, "timeout");
     if (expired > 0) this.#options.requestFailed(expired);

@@ -118,7 +118,7 @@ export class ServiceContext {
   submit(call: UnaryCall, sizeBytes: number, operation: Operation, reply: Reply): void {
     const submit = (): void => this.#submit(call, sizeBytes, operation, reply);
     if (call.token !== undefined && BY_NAME_ALONE.has(operation.type)) this.fenced(call, submit);
-    else if (this.backend.isCatchingUp()) this.#wait(call, submit);
+    else if (this.#servingWaits.isNeeded) this.#wait(call, submit);
     else submit();
   }
 
@@ -145,6 +145,11 @@ export class ServiceContext {
     }
     const name = nameOf(call, operation) ?? this.backend.nameRequest();
     if (this.refused(call)) return;
+    if (this.backend.isWaking()) {
+      // It has stood still while the call waited.
+      call.fail(BACKEND_STATUS.timeout);
+      return;
+    }
     this.counted(call, (answered) =>
       this.order(call, operation, asked, name, (result) => {
         answered();
@@ -233,7 +238,7 @@ export class ServiceContext {
 
   /** Calls back when a read may begin; what it throws fails the call. */
   whenReadable(call: Call, serializable: boolean, ready: () => void): void {
-    if (serializable || !this.backend.isCatchingUp()) this.#whenReadable(call, serializable, ready);
+    if (serializable || !this.#servingWaits.isNeeded) this.#whenReadable(call, serializable, ready);
     else this.#wait(call, () => this.#whenReadable(call, false, ready));
   }
 

@@ -1,6 +1,6 @@
 /**
  * Calls that came while this master catches up. etcd lets those wait, and its client repeats neither a write nor a list that was
- * refused: a master that has stood still for a second would cost each of them an error.
+ * refused: a master that has stood still for a second would cost each of them an error. They also wait while it wakes, to see who is still there.
  */
 import type { Backend } from "../backend.ts";
 
@@ -8,16 +8,22 @@ import type { Backend } from "../backend.ts";
 export const SERVING_WAIT_MAX_MS = 3_000;
 const LOOK_MS = 20;
 
+type Watched = Pick<Backend, "isCatchingUp" | "isWaking">;
+
 export class ServingWaits {
-  readonly #backend: Pick<Backend, "isCatchingUp">;
+  readonly #backend: Watched;
   /** The oldest first. Their callers count them. */
   readonly #waits: { readonly untilMs: number; readonly goOn: () => void }[] = [];
 
-  constructor(backend: Pick<Backend, "isCatchingUp">) {
+  constructor(backend: Watched) {
     this.#backend = backend;
   }
 
-  /** Calls back when catching up is over, however, or has taken too long. */
+  get isNeeded(): boolean {
+    return this.#backend.isCatchingUp() || this.#backend.isWaking();
+  }
+
+  /** Calls back when the need is over, however, or has taken too long. */
   add(goOn: () => void): void {
     if (this.#waits.push({ untilMs: performance.now() + SERVING_WAIT_MAX_MS, goOn }) === 1) this.#lookLater();
   }
@@ -28,9 +34,7 @@ export class ServingWaits {
 
   #look(): void {
     const nowMs = performance.now();
-    const staying = this.#backend.isCatchingUp()
-      ? this.#waits.findIndex(({ untilMs }) => untilMs > nowMs)
-      : -1;
+    const staying = this.isNeeded ? this.#waits.findIndex(({ untilMs }) => untilMs > nowMs) : -1;
     const over = this.#waits.splice(0, staying < 0 ? this.#waits.length : staying);
     if (this.#waits.length > 0) this.#lookLater();
     for (const { goOn } of over) goOn();

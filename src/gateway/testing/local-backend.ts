@@ -177,6 +177,10 @@ export class LocalBackend implements Backend {
     return this.reason !== undefined && this.catchesUp;
   }
 
+  isWaking(): boolean {
+    return false;
+  }
+
   unready(): BackendErrorCode | undefined {
     return this.unavailable();
   }
