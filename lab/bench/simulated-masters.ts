@@ -94,7 +94,8 @@ export class SimulatedMasters {
 
   /** Has an operation ordered by way of this master; `done` is called when its client has the answer. */
   submit(self: number, operation: Operation, done: (result?: OperationResult) => void): void {
-    this.#step(self, { type: "submit", id: this.#expect(done), operation });
+    // With a deadline, as all of a client's: that takes bytes, and a place in its bundle.
+    this.#step(self, { type: "submit", id: this.#expect(done), operation, untilMs: this.#nowMs + 60_000 });
     this.#workSoon(self);
   }
 

@@ -48,6 +48,8 @@ export interface Focus {
   readonly broadcasts?: boolean;
   /** Members that are paused, links that are slow, and more reads. */
   readonly slow?: boolean;
+  /** Members that are cut off for longer than their clients' writes have time. */
+  readonly cuts?: boolean;
 }
 
 const NONE: readonly BehaviourName[] = [];
@@ -984,6 +986,20 @@ return readRange(this.#space, request);`,
       },
     ],
     focus: { behaviours: ["forgeBundles"], ambushes: [], broadcasts: true },
+  },
+  {
+    name: "deadlineIgnored",
+    rule: "a bundle that is decided after its deadline is passed over",
+    patches: [
+      { file: "src/replica/deadline.ts", find: "isLate: timeMs > deadlineMs", replace: "isLate: false" },
+    ],
+    focus: { behaviours: NONE, ambushes: [], cuts: true },
+  },
+  {
+    name: "deadlineLeftOut",
+    rule: "a bundle of clients' writes has a deadline",
+    patches: [{ file: "src/replica/bundling.ts", find: "lastMs > 0 && hasRoom", replace: "false" }],
+    focus: { behaviours: NONE, ambushes: [], cuts: true },
   },
 ];
 

@@ -3,11 +3,12 @@
  * after another and writes down what it was told, and when.
  */
 import type { Prng } from "../../src/base/prng.ts";
+import { DEADLINE_RULES } from "../../src/replica/deadline.ts";
 import { EngineCorruptError } from "../../src/store/engine.ts";
 import { StoreError } from "../../src/store/types.ts";
 import type { ClientRecord, ClientRequest } from "./history.ts";
 import type { Answer, Host } from "./host.ts";
-import type { WorkloadOptions } from "./options.ts";
+import { DEFAULT_TIMEOUT_MS, type WorkloadOptions } from "./options.ts";
 import type { Doubts } from "./rot.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { StoreView } from "./store-view.ts";
@@ -145,8 +146,11 @@ export class Client {
     };
     // Whoever waits long enough gives up and goes on; the answer may still come.
     scheduler.after(options.patienceMs, goOn);
-    if (request.type === "write") this.host.submit(request.operation, done);
-    else if (request.fenced) this.host.fence(done);
+    if (request.type === "write") {
+      const timeoutMs = probe ? DEFAULT_TIMEOUT_MS : options.timeoutMs;
+      if (this.host.rules >= DEADLINE_RULES) record.untilMs = record.invokedMs + timeoutMs;
+      this.host.submit(request.operation, done, timeoutMs);
+    } else if (request.fenced) this.host.fence(done);
     else if (this.host.serving) done({ fenced: true });
     else done({ failed: "stopped" });
   }

@@ -23,7 +23,7 @@ import { SimulatedClock } from "./clock.ts";
 import { makeSigners, SimulatedHasher, type SimulatedSigner, SimulatedVerifier } from "./crypto.ts";
 import { type DiskOptions, lagging, SimulatedLog } from "./disk.ts";
 import type { ClientRecord } from "./history.ts";
-import { Host, type HostObserver, type SimulatedReplica } from "./host.ts";
+import { Host, type HostObserver } from "./host.ts";
 import { CALM_NETWORK, Network } from "./network.ts";
 import { firstOperators, identityOf, OPERATOR_KEYS, Operator } from "./operator.ts";
 import type { FaultyMember, SimulationOptions } from "./options.ts";
@@ -32,6 +32,7 @@ import { Doubts } from "./rot.ts";
 import { Scheduler } from "./scheduler.ts";
 import { SCHEMES, type SchemeName } from "./schemes/catalogue.ts";
 import { SimulatedRing } from "./schemes/ring.ts";
+import type { SimulatedReplica } from "./simulated-replica.ts";
 import { TwinStage } from "./twin-stage.ts";
 
 /** By then links are up. */
@@ -250,11 +251,7 @@ export class Cluster {
       makeReplica: (_, engine, recovery, incarnation) =>
         this.#makeReplica(member, engine, recovery, incarnation),
       prng,
-      options: {
-        tickMs: options.tickMs,
-        workDelayMeanMs: options.workDelayMeanMs,
-        flushMeanMs: options.disk.flushMeanMs,
-      },
+      options: { ...options, flushMeanMs: options.disk.flushMeanMs },
       observer,
     });
   }
@@ -344,6 +341,9 @@ export class Cluster {
       step: liar ? this.#lyingStep(succession, liar) : (input, now, out) => succession.step(input, now, out),
       store: succession.store,
       inspection: { ask: () => succession.replica.inspection.ask() },
+      get cluster() {
+        return succession.replica.cluster;
+      },
       get lastExecuted() {
         return succession.replica.lastExecuted;
       },

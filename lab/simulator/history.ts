@@ -30,6 +30,8 @@ export interface ClientRecord {
   readonly request: ClientRequest;
   readonly invokedMs: number;
   returnedMs: number;
+  /** When a write times out, if its member's rules knew deadlines when it was asked for. */
+  untilMs?: number;
   outcome: Outcome | undefined;
   /** Its member's process ended before it could answer. */
   orphaned?: true;

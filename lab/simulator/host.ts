@@ -9,13 +9,11 @@ import type { BroadcastRequest } from "../../src/replica/broadcast-request.ts";
 import type {
   LogRecovery,
   MemberIndex,
-  Now,
   ReplicaInput,
   ReplicaOutput,
   TraceEvent,
 } from "../../src/replica/contract.ts";
 import type { Holdings } from "../../src/replica/holdings.ts";
-import type { Inspection } from "../../src/replica/inspection.ts";
 import { MemoryEngine } from "../../src/storage/memory-engine.ts";
 import type { BackendErrorCode, Operation, OperationResult } from "../../src/store/types.ts";
 import type { SimulatedClock } from "./clock.ts";
@@ -24,30 +22,11 @@ import { describeInput, describeSent } from "./describe.ts";
 import { type DiskDamage, LogDamagedError, type SimulatedLog } from "./disk.ts";
 import { kindOf } from "./message-kinds.ts";
 import type { Network } from "./network.ts";
+import { DEFAULT_TIMEOUT_MS } from "./options.ts";
 import { renew } from "./renewal.ts";
 import type { Scheduler } from "./scheduler.ts";
+import type { ReplicaFactory, SimulatedReplica } from "./simulated-replica.ts";
 import type { StoreView } from "./store-view.ts";
-
-/** What the host runs: the real replica, or one that a Byzantine member has bent. */
-export interface SimulatedReplica {
-  step(input: ReplicaInput, now: Now, out: ReplicaOutput[]): void;
-  readonly store: StoreView;
-  /** Last instance whose effects are in the store. */
-  readonly lastExecuted: number;
-  /** Whether it may answer its clients. */
-  readonly serving: boolean;
-  /** Of a Byzantine member nobody asks. */
-  readonly holdings?: () => Holdings;
-  readonly ballotView?: () => BallotView;
-  readonly inspection?: Pick<Inspection, "ask">;
-}
-
-export type ReplicaFactory = (
-  member: MemberIndex,
-  engine: MemoryEngine,
-  recovery: LogRecovery,
-  incarnation: number,
-) => SimulatedReplica;
 
 export interface HostOptions {
   readonly tickMs: number;
@@ -137,6 +116,11 @@ export class Host {
 
   get serving(): boolean {
     return this.#replica?.serving ?? false;
+  }
+
+  /** The number of the rules of execution; 0 where it is not known. */
+  get rules(): number {
+    return this.#replica?.cluster?.rules ?? 0;
   }
 
   /** What a running member holds for others. */
@@ -248,10 +232,15 @@ export class Host {
   }
 
   /** Submits an operation; `done` is called once, later. False when the process is not there to take it. */
-  submit(operation: Operation | BroadcastRequest, done: (answer: Answer) => void): boolean {
-    const order = () => this.#ask(done, (id) => ({ type: "submit", id, operation }));
-    if (operation.type !== "leaseKeepAlive" || !this.running) return order();
+  submit(
+    operation: Operation | BroadcastRequest,
+    done: (answer: Answer) => void,
+    timeoutMs: number = DEFAULT_TIMEOUT_MS,
+  ): boolean {
     const { clock, scheduler } = this.#parts;
+    const untilMs = () => clock.read(scheduler.nowMs).monotonicMs + timeoutMs;
+    const order = () => this.#ask(done, (id) => ({ type: "submit", id, operation, untilMs: untilMs() }));
+    if (operation.type !== "leaseKeepAlive" || !this.running) return order();
     renew({ host: this, order, clock: () => clock.read(scheduler.nowMs) }, operation.id, done);
     return true;
   }

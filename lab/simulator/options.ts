@@ -36,6 +36,9 @@ export const REQUEST_KINDS = [
 ] as const;
 export type RequestKind = (typeof REQUEST_KINDS)[number];
 
+/** As on a real master. */
+export const DEFAULT_TIMEOUT_MS = 7_000;
+
 export interface WorkloadOptions {
   readonly clientsPerMember: number;
   /** Clients that send each request to all members (broadcaster.ts). */
@@ -47,6 +50,8 @@ export interface WorkloadOptions {
   readonly valueSizeBytesMax: number;
   /** After this long a client gives up on an answer and goes on. */
   readonly patienceMs: number;
+  /** A member's time for a write while there are faults (`requestTimeoutMs` of a master's configuration). */
+  readonly timeoutMs: number;
   readonly weights: Readonly<Record<RequestKind, number>>;
   readonly leaseTtlSecondsMax: number;
   /** Whether clients try ways round rules: puts in nested transactions, objects of other names, leases of others. */
@@ -339,6 +344,8 @@ function drawWorkload(
     patienceMs: Math.round(logarithmic(prng, 500, 8_000)),
     weights,
     leaseTtlSecondsMax: prng.between(1, 3),
+    // Runs are short: most have a time that runs out within one.
+    timeoutMs: Math.round(logarithmic(prng, 100, focus?.cuts ? 300 : DEFAULT_TIMEOUT_MS)),
   };
 }
 
@@ -372,8 +379,8 @@ function focusedFaults(prng: Prng, focus: Focus): Omit<FaultOptions, "absenceMs"
     crashMeanMs: focus.crashes ? 300 : meanOrOff(prng, 0.5, 500, 4_000),
     downMeanMs: logarithmic(prng, 20, 400),
     crashAllMeanMs: focus.crashes ? 800 : 0,
-    partitionMeanMs: 0,
-    partitionLengthMeanMs: 0,
+    partitionMeanMs: focus.cuts ? 3_000 : 0,
+    partitionLengthMeanMs: focus.cuts ? 5_000 : 0,
     oneWayCutMeanMs: meanOrOff(prng, 0.7, 500, 4_000),
     pauseMeanMs: focus.slow ? 400 : 0,
     pauseLengthMeanMs: 200,

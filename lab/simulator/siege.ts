@@ -166,6 +166,7 @@ export function quietOptions(n: number, seed: number): SimulationOptions {
       keys: 40,
       valueSizeBytesMax: 200,
       patienceMs: 60_000,
+      timeoutMs: 60_000,
       weights: { ...weights, put: 1 },
       leaseTtlSecondsMax: 2,
     },

@@ -14,10 +14,11 @@ import { Court } from "./checkers/court.ts";
 import { checkDurability } from "./checkers/durability.ts";
 import { checkExactlyOnce, LEASED_PREFIX } from "./checkers/exactly-once.ts";
 import { ExecutionChecker } from "./checkers/execution.ts";
+import { checkLateWrites } from "./checkers/late-writes.ts";
 import { LeaseNotes } from "./checkers/lease-notes.ts";
 import { checkLeases } from "./checkers/leases.ts";
 import { checkLinearizability } from "./checkers/linearizability.ts";
-import { awaitExpiry, checkLiveness, keepsLeaders, Leaders } from "./checkers/liveness.ts";
+import { awaitExpiry, checkLiveness, keepsLeaders, Leaders, READ_BOUND_MS } from "./checkers/liveness.ts";
 import { StoreModel } from "./checkers/model.ts";
 import { checkActed, checkPace, measurePace, type Pace } from "./checkers/pace.ts";
 import { checkRefusals } from "./checkers/refusals.ts";
@@ -44,8 +45,6 @@ export interface SimulationHooks {
 const VIOLATIONS_MAX = 3;
 /** Time for all correct members to reach the last instance after clients have stopped. */
 const CONVERGENCE_MS = 30_000;
-/** A fenced read at a member that works has its answer within this, whatever the others name. */
-const READ_BOUND_MS = 20_000;
 
 export class Simulation implements HostObserver {
   readonly #options: SimulationOptions;
@@ -220,6 +219,7 @@ export class Simulation implements HostObserver {
     const asked = changes.filter(({ events }) => !isMarked(events[0]!.kv.key, OWN_PREFIX));
     checkValidity(asked, records, byzantine, this.#report, this.#wire.log.operationsOf(byzantine));
     checkExactlyOnce(asked, records, this.#report, this.#wire.log.broadcasts(byzantine));
+    checkLateWrites(asked, records, this.#options, this.#report);
     const run = {
       lastCid: this.#execution.highest,
       changes: this.#changes,

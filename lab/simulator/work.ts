@@ -34,9 +34,9 @@ export function optionsOf({
   if (limits.twins !== undefined) return twinOptions(seed, limits.twins);
   const drawn = optionsOfSeed(seed, limits);
   // As new clusters begin. The others begin with rules 1 and are upgraded, unless a liar holds that back.
-  const options =
-    limits.schemes && seed % 4 !== 3 ? { ...drawn, firstExecutionRules: EXECUTION_RULES } : drawn;
   const focus = focusOf(limits.mutant);
+  const isNew = focus?.cuts || (limits.schemes && seed % 4 !== 3);
+  const options = isNew ? { ...drawn, firstExecutionRules: EXECUTION_RULES } : drawn;
   if (limits.rules || focus?.rules) return withRules(options);
   if (limits.views || focus?.views) return withViews(options);
   // A planted bug is looked for where its focus says.

@@ -29,6 +29,8 @@ import { type WaitingOperation, WaitingOperations } from "./waiting-operations.t
 
 /** The id under which nobody waits for an answer here. */
 export const NOBODY: number = Number.MIN_SAFE_INTEGER;
+/** Of one bundle: its last place is for the deadline. */
+const OPERATIONS_MAX = MAX_OPERATIONS_PER_BUNDLE - 1;
 /** Own bundles on their way before further operations wait to share one. */
 const BUNDLES_IN_FLIGHT = BUNDLES_IN_FLIGHT_MAX / 2;
 /**
@@ -88,8 +90,6 @@ export class Bundling {
   readonly #sent = new TransientMap<number, SentBundle>();
   #sentLoad = 0;
   #waitsForVote = false;
-  /** Whether bundles may need a place for a deadline. */
-  #hasTimedClients = false;
 
   constructor(host: BundlingHost) {
     this.#host = host;
@@ -97,7 +97,6 @@ export class Bundling {
 
   /** Takes an operation of this client, unless too much is on its way already. It is not done long after `untilMs` (deadline.ts). */
   submit(id: number, operation: AnyOperation, client: object = this, untilMs?: number): void {
-    this.#hasTimedClients ||= untilMs !== undefined;
     const [isLightFree, isHeavyFree] = [
       this.#waiting.hasRoomFor(client),
       this.#heavy.waiting.hasRoomFor(client),
@@ -157,14 +156,13 @@ export class Bundling {
       for (const operation of heavy) waiting.add(this.#heavy, operation);
     }
     while (waiting.count > 0 && this.#sentLoad < IN_FLIGHT_LOAD_BYTES) {
-      const full = waiting.count >= MAX_OPERATIONS_PER_BUNDLE || waiting.load >= BUNDLE_SIZE_BYTES;
+      const full = waiting.count >= OPERATIONS_MAX || waiting.load >= BUNDLE_SIZE_BYTES;
       this.#waitsForVote = isVoteNear && !full && this.#sent.size > 0;
       if (this.#waitsForVote) return;
       // Few bundles in flight: what comes meanwhile shares the next one and its signature.
       if (this.#sent.size >= (full ? BUNDLES_IN_FLIGHT_MAX : BUNDLES_IN_FLIGHT)) return;
-      const countMax = MAX_OPERATIONS_PER_BUNDLE - Number(this.#hasTimedClients);
       // A second operation of the cluster in a bundle would be refused (execution.ts).
-      const taken = this.#inTime(waiting.take(countMax, BUNDLE_SIZE_BYTES, isClusterOperation));
+      const taken = this.#inTime(waiting.take(OPERATIONS_MAX, BUNDLE_SIZE_BYTES, isClusterOperation));
       if (taken.length === 0) continue;
       const seq = this.#host.send(
         taken.map(({ bytes }) => bytes),
@@ -211,7 +209,6 @@ export class Bundling {
       ...before.#takeAll(),
     ];
     before.#sent.clear();
-    this.#hasTimedClients ||= before.#hasTimedClients;
     // A word on the rules also says that its member has come to that view: in the next one it is given anew (ClusterState.isNews).
     for (const operation of left) if (!isRulesWord(operation.bytes)) this.#waiting.add(before, operation);
   }

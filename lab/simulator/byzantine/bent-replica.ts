@@ -1,7 +1,7 @@
 /** A liar in the place of the replica of one view. */
 import type { Now, ReplicaConfig, ReplicaInput, ReplicaOutput } from "../../../src/replica/contract.ts";
 import { Replica } from "../../../src/replica/replica.ts";
-import type { SimulatedReplica } from "../host.ts";
+import type { SimulatedReplica } from "../simulated-replica.ts";
 
 /** One class for all of them: with a class for each, V8 gives up its quick ways into every replica of the thread. */
 export class BentReplica extends Replica {

@@ -5,7 +5,7 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import { decodeMessage, type Message } from "../../../src/consensus/messages.ts";
 import type { Now, ReplicaInput, ReplicaOutput } from "../../../src/replica/contract.ts";
-import type { SimulatedReplica } from "../host.ts";
+import type { SimulatedReplica } from "../simulated-replica.ts";
 import type { StoreView } from "../store-view.ts";
 import type { TwinStage } from "../twin-stage.ts";
 import { type Behaviour, type ByzantineMind, type Sending, toOutput } from "./behaviour.ts";

@@ -2,8 +2,8 @@
 import { laneFor } from "../../../src/consensus/outbox.ts";
 import type { MemberIndex, ReplicaOutput } from "../../../src/replica/contract.ts";
 import { wrapAnnouncement } from "../../../src/replica/envelope.ts";
-import type { SimulatedReplica } from "../host.ts";
 import { NOBODY } from "../operator.ts";
+import type { SimulatedReplica } from "../simulated-replica.ts";
 import { isOfViews, VIEW_MAKERS, type ViewMind } from "./view-lies.ts";
 
 /** Between two lies of one kind, at full zeal: a healed cluster runs for long, and more would only slow the simulation down. */

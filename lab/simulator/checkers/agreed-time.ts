@@ -13,7 +13,7 @@ import type { SimulationOptions } from "../options.ts";
 type World = Pick<SimulationOptions, "faulty" | "clock" | "consensus">;
 
 /** A step of a wall clock that is too small to be told from a late reading counts twice; and steady clocks drift. */
-const SLACK_MS = JUMP_MIN_MS + 20;
+export const SLACK_MS: number = JUMP_MIN_MS + 20;
 
 /** `nowMs` is true time since the start of the run. */
 export class AgreedTimeChecker {

@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromByteString } from "../../../src/base/bytes.ts";
 import type { KeyValue, OperationResult, WatchEvent } from "../../../src/store/types.ts";
+import { EPOCH_MS } from "../clock.ts";
 import type { ClientRecord, ClientRequest, Outcome, Violation } from "../history.ts";
+import { optionsOfSeed } from "../options.ts";
 import { plainRange } from "../store-view.ts";
 import { AgreementChecker } from "./agreement.ts";
 import { BlameChecker } from "./blame.ts";
@@ -11,6 +13,7 @@ import { ChangeHistory } from "./changes.ts";
 import { checkDurability } from "./durability.ts";
 import { checkExactlyOnce } from "./exactly-once.ts";
 import { ExecutionChecker } from "./execution.ts";
+import { checkLateWrites } from "./late-writes.ts";
 import { checkLeases } from "./leases.ts";
 import { checkLinearizability } from "./linearizability.ts";
 import { checkLiveness } from "./liveness.ts";
@@ -317,4 +320,21 @@ test("blame: a correct member looks guilty or diverges", () => {
   expect("blame", 1);
   checker.wrong(2, { kind: "diverged", cid: 4, operations: [], sinceBeginning: false });
   expect("blame", 1);
+});
+
+test("late: a put has the time of the last write that may share its bundle, and no more", () => {
+  const world = optionsOfSeed(1, { byzantine: "off", mutant: "" });
+  const { changes, report, expect } = history([{ ...put(FIRST), timeMs: EPOCH_MS + 20_000 } as WatchEvent]);
+  const timed = (kv: KeyValue, invokedMs: number, untilMs: number) => ({
+    ...putRecord(kv, [invokedMs, 0]),
+    untilMs,
+  });
+  const check = (...records: ClientRecord[]) =>
+    checkLateWrites(changes.all(), records, { ...world, faulty: [] }, report);
+  check(timed(FIRST, 13_000, 20_000));
+  check(timed(FIRST, 7_000, 14_000), timed(SECOND, 13_000, 20_000));
+  check(putRecord(FIRST, [0, 0]));
+  expect("late", 0);
+  check(timed(FIRST, 0, 7_000), timed(SECOND, 13_000, 20_000));
+  expect("late", 1);
 });

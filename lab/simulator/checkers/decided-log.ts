@@ -10,6 +10,7 @@ import { decodeMessage } from "../../../src/consensus/messages.ts";
 import { decodeValue, type Value, valueDigest } from "../../../src/consensus/value.ts";
 import { decodeBroadcast, identityOf, isBroadcast } from "../../../src/replica/broadcast-request.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
+import { readDeadline } from "../../../src/replica/deadline.ts";
 import { decodeOperation } from "../../../src/store/operation.ts";
 import type { Operation } from "../../../src/store/types.ts";
 import { SimulatedHasher } from "../crypto.ts";
@@ -20,7 +21,7 @@ export interface DecidedBatch {
   readonly cid: number;
   /** Agreed time, milliseconds since 1970. */
   readonly timestampMs: number;
-  /** In the order of execution, without those that are none and those of members that were shut out. */
+  /** In the order of execution, without those that are none, those that come too late, and those of members that were shut out. */
   readonly operations: readonly Operation[];
 }
 
@@ -110,7 +111,8 @@ export class DecidedLog {
     for (const { digest } of value.bundles) {
       const bundle = this.#bundles.get(toByteString(digest));
       if (bundle === undefined) return undefined;
-      if (shutOut.has(bundle.origin)) continue;
+      const deadlineMs = readDeadline(bundle.operations.at(-1)) ?? Number.POSITIVE_INFINITY;
+      if (shutOut.has(bundle.origin) || value.timestampMs > deadlineMs) continue;
       for (const bytes of bundle.operations) {
         const operation = decoded(bytes);
         if (operation === undefined) continue;

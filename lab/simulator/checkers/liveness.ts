@@ -10,6 +10,9 @@ import type { Host } from "../host.ts";
 import type { SimulationOptions } from "../options.ts";
 import type { Scheduler } from "../scheduler.ts";
 
+/** A fenced read at a member that works has its answer within this, whatever the others name. */
+export const READ_BOUND_MS = 20_000;
+
 export interface LivenessFindings {
   readonly boundMs: number;
   /** Clients that were not served in time. */
