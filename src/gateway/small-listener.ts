@@ -19,14 +19,14 @@ const UNANSWERED_MAX = 16;
  */
 export const ARRIVALS = { perSecond: 50, atOnce: 200 } as const;
 const ADDRESSES_MAX = 4096;
-/** A probe sends less. */
-const PROBE_SIZE_BYTES_MAX = 1024;
+/** Bytes of a connection. Probes and scrapers send less, also with a token. A request counts for so many more. */
+const CALM = { perSecond: 4096, atOnce: 8192, perRequest: 1024 } as const;
 
 /** Serves until closed. */
 export class SmallListener {
   readonly #server: Server;
   /** In the order in which they came. */
-  readonly #sockets = new Set<Http1Socket>();
+  readonly #sockets = new Map<Http1Socket, { readonly calm: Quota; countedBytes: number }>();
   readonly #arrivals = new Map<string, Quota>();
 
   /** Beyond the bound the oldest connection makes room, one that waits for no answer first: who says nothing has had its time. */
@@ -45,6 +45,7 @@ export class SmallListener {
       if (count > UNANSWERED_MAX) socket.destroy();
       if (socket.destroyed) return;
       unanswered.set(socket, count);
+      this.#charge(socket as Duplex as Http1Socket, CALM.perRequest);
       response.once("close", () => unanswered.set(socket, unanswered.get(socket)! - 1));
       answer(request, response);
     };
@@ -63,11 +64,14 @@ export class SmallListener {
       }
       const socket = new Http1Socket(connection, turns, new Lane(), onFault);
       parse!.call(this.#server, socket);
-      this.#sockets.add(socket);
+      this.#sockets.set(socket, {
+        calm: new Quota(CALM.perSecond, CALM.atOnce, performance.now()),
+        countedBytes: 0,
+      });
       socket.once("close", () => this.#sockets.delete(socket));
       if (this.#sockets.size <= connectionsMax) return;
       // Of the older half only, or who keeps all others waiting would have each probe ended before it has asked.
-      const older = [...this.#sockets].slice(0, Math.ceil(connectionsMax / 2));
+      const older = [...this.#sockets.keys()].slice(0, Math.ceil(connectionsMax / 2));
       const oldest = older.find((each) => !unanswered.get(each)) ?? older[0];
       this.#sockets.delete(oldest!);
       oldest!.destroy();
@@ -88,10 +92,21 @@ export class SmallListener {
 
   /** Ends the connections of an address that floods, and all others that may keep the turns long for it. */
   #endBusy(address: string | undefined): void {
-    for (const socket of this.#sockets) {
-      const { remoteAddress, bytesRead } = socket.connection;
-      if (remoteAddress === address || bytesRead > PROBE_SIZE_BYTES_MAX) socket.destroy();
+    for (const socket of this.#sockets.keys()) {
+      if (socket.connection.remoteAddress === address || !this.#charge(socket, 0)) socket.destroy();
     }
+  }
+
+  /** Counts what it has sent since it was counted last, and so much more. False where that is not calm. */
+  #charge(socket: Http1Socket, moreBytes: number): boolean {
+    const use = this.#sockets.get(socket);
+    if (use === undefined) return true;
+    const [nowMs, { bytesRead }] = [performance.now(), socket.connection];
+    // What it has earned comes first, or a long rest would pay for any burst.
+    use.calm.isSpent(nowMs);
+    use.calm.take(bytesRead - use.countedBytes + moreBytes);
+    use.countedBytes = bytesRead;
+    return !use.calm.isSpent(nowMs);
   }
 
   /** This connection stays, however old it gets; the caller has a bound of its own for those. */

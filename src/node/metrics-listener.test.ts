@@ -36,8 +36,9 @@ test("another machine that connects again and again loses all its connections, a
     this._peername ??= { address };
     return this._peername;
   });
-  const nowMs = performance.now();
+  let nowMs = performance.now();
   context.mock.method(performance, "now", () => nowMs);
+  let token = "";
   const ask = (
     socket = connect(port, "127.0.0.1")
       .on("error", () => {})
@@ -45,9 +46,14 @@ test("another machine that connects again and again loses all its connections, a
   ) =>
     new Promise<Socket | undefined>((resolve) => {
       socket.once("data", () => resolve(socket)).once("close", () => resolve(undefined));
-      socket.write("GET /livez HTTP/1.1\r\n\r\n");
+      socket.write(`GET /livez HTTP/1.1\r\nauthorization: ${token}\r\n\r\n`);
     });
   const [probe, busy] = [await ask(), await ask()];
+  // As Prometheus asks, on one connection for ever.
+  token = "t".repeat(2_000);
+  for (let i = 0; i < 20; i++, nowMs += 15_000) await ask(probe);
+  await ask(probe);
+  token = "";
   for (let i = 0; i < 50; i++) await ask(busy);
   address = "2001:db8::2";
   const first = await ask();

@@ -89,7 +89,7 @@ test("a client with one large request passes those with many, of which the last 
   assert.ok(handedIn.isOwn("light", bytes));
   assert.deepEqual(handedIn.tooLate(), []);
   run(REQUEST_TIME_MS - 300);
-  assert.deepEqual(handedIn.tooLate(), names.slice(-6));
+  assert.deepEqual(handedIn.tooLate(), ["b4", "b5", "c4", "c5", "d4", "d5"]);
 });
 
 test("nor does a client with a few small ones keep a larger one waiting", () => {
@@ -104,4 +104,20 @@ test("nor does a client with a few small ones keep a larger one waiting", () => 
     run(ms);
   }
   assert.ok(handedIn.isOwn("large", large));
+});
+
+test("nor do both together", () => {
+  const { handedIn, run } = learner();
+  const [small, large, honest] = [new Uint8Array(33_000), new Uint8Array(1_500_000), new Uint8Array(200_000)];
+  const waiting = new Set<string>();
+  for (let ms = 100, count = 0; ms <= 4_000; ms += 100) {
+    for (const name of waiting) if (handedIn.isOwn(name, small) && waiting.delete(name)) handedIn.end(name);
+    for (; waiting.size < 5; count++)
+      waiting.add(`${count}`) && handedIn.add(`${count}`, small, NOW_MS, "few");
+    for (let i = 0; i < count; i++) if (handedIn.isOwn(`large ${i}`, large)) handedIn.end(`large ${i}`);
+    while (handedIn.add(`large ${count}`, large, NOW_MS, "many") === undefined) count++;
+    if (ms === 3_300) handedIn.add("honest", honest, NOW_MS, "other");
+    run(ms);
+  }
+  assert.ok(handedIn.isOwn("honest", honest));
 });

@@ -49,10 +49,10 @@ export class HandedIn {
   /** By identity, the one whose wait ends first in front. */
   readonly #requests = new Map<string, Request>();
   /** Heavy ones that have yet to leave, the oldest first, and when the next one may. */
-  readonly #unsent = new Map<string, Unsent>();
+  readonly #unsent = new Map<string, Unsent & { readonly turn: number }>();
   #heavyAtMs = Number.NEGATIVE_INFINITY;
-  /** How much more has left for being the oldest than for its client. */
-  #oldestAheadBytes = 0;
+  /** That of the one which has left last. */
+  #turn = 0;
   #sizeBytes = 0;
   /** The same by client; none is 0. */
   readonly #sizesBytes = new Map<Client, number>();
@@ -82,7 +82,7 @@ export class HandedIn {
     this.#count(client, bytes.length);
     const untilMs = now + REQUEST_TIME_MS + Math.min(sentAtMs - timeMs, 0);
     if (isHeavy) {
-      this.#unsent.set(identity, { bytes, client, untilMs });
+      this.#queue(identity, { bytes, client, untilMs });
       this.#sendHeavy();
     } else this.#begin(identity, { bytes, client, untilMs });
     return undefined;
@@ -94,16 +94,18 @@ export class HandedIn {
     this.#requests.set(identity, { ...request, askedAtMs: now, asked, waits: 0, waitsSinceMs: now });
   }
 
-  /** Half of the bytes are for the client which has least on its way, and half for the oldest: neither many nor small ones keep others waiting. */
+  /** Clients that wait get equal parts of the bytes: a request's turn is its size behind its client's last (self-clocked fair queueing). */
+  #queue(identity: string, request: Unsent): void {
+    let turn = this.#turn;
+    for (const other of this.#unsent.values()) if (other.client === request.client) turn = other.turn;
+    this.#unsent.set(identity, { ...request, turn: turn + request.bytes.length });
+  }
+
   #sendHeavy(): void {
     const { monotonicMs: now } = this.#core;
-    const sizeBytesOf = ([, { client }]: [string, Unsent]): number => this.#sizesBytes.get(client)!;
     while (this.#unsent.size > 0 && now >= this.#heavyAtMs) {
-      const isOldest = this.#oldestAheadBytes <= 0;
-      const [identity, request] = [...this.#unsent].reduce((a, b) =>
-        !isOldest && sizeBytesOf(b) < sizeBytesOf(a) ? b : a,
-      );
-      this.#oldestAheadBytes += isOldest ? request.bytes.length : -request.bytes.length;
+      const [identity, request] = [...this.#unsent].reduce((a, b) => (b[1].turn < a[1].turn ? b : a));
+      this.#turn = request.turn;
       this.#unsent.delete(identity);
       this.#heavyAtMs =
         Math.max(this.#heavyAtMs, now - HEAVY.savedMs) + request.bytes.length / HEAVY.bytesPerMs;
@@ -137,7 +139,7 @@ export class HandedIn {
       this.#count(request.client, request.bytes.length);
     }
     for (const [identity, request] of before.#unsent) {
-      this.#unsent.set(identity, request);
+      this.#queue(identity, request);
       this.#count(request.client, request.bytes.length);
     }
     return [];

@@ -103,6 +103,8 @@ test("who gives up while its master gets nothing done leaves the queue once that
   backend.failWith = "timeout";
   const writes = context.mock.method(backend, "submit").mock;
   session.destroy();
+  await until(() => writes.callCount() === 1 && backend.waiting === 0);
+  backend.failWith = "tooManyRequests";
   await until(() => writes.callCount() === 2 && backend.waiting === 0);
   backend.failWith = undefined;
   await until(() => backend.store.range(rangeOf("\0", "\0")).kvs.length === 1);

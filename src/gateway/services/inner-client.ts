@@ -9,7 +9,7 @@ import type { InnerCalls, InnerStreamCall } from "../../grpc/server/inner-call.t
 import type { Call, UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import { Errand } from "../../grpc/turns.ts";
-import { STORE_STATUS, StatusError } from "../errors.ts";
+import { BACKEND_STATUS, STORE_STATUS, StatusError } from "../errors.ts";
 import { type Rpc, rpcs, type watchCreateRequest } from "../messages/etcd-api.ts";
 
 type WatchResponse = MessageOf<typeof rpcs.watch.response.specs>;
@@ -18,7 +18,7 @@ type WatchResponse = MessageOf<typeof rpcs.watch.response.specs>;
 const KEPT_COPIES = 2;
 /** The promises and closures of a call that waits for its turn. */
 const QUEUED_SIZE_BYTES = 4096;
-/** For an hour at least. */
+/** For an hour or more, unless the caller's token ends before. */
 const UNDO = { tries: 3_600, pauseMs: 1_000 } as const;
 
 export class InnerClient {
@@ -78,8 +78,8 @@ export class InnerClient {
       else setTimeout(begin, pauseMs).unref();
     });
     tried.catch((error: unknown) => {
-      const isUnavailable = error instanceof StatusError && error.status.code === GrpcCode.unavailable;
-      if (isUnavailable && triesLeft > 1) void this.undo(txn, UNDO.pauseMs, triesLeft - 1);
+      if (error instanceof StatusError && passes(error.status) && triesLeft > 1)
+        void this.undo(txn, UNDO.pauseMs, triesLeft - 1);
     });
     return tried;
   }
@@ -191,6 +191,11 @@ export class InnerClient {
 
 const GIVEN_UP: GrpcStatus = { code: GrpcCode.canceled, message: "context canceled" };
 const CLOSED: GrpcStatus = { code: GrpcCode.unknown, message: "lost watcher waiting for delete" };
+
+/** Tries that have timed out can fill the room for requests. */
+function passes({ code, message }: GrpcStatus): boolean {
+  return code === GrpcCode.unavailable || message === BACKEND_STATUS.tooManyRequests.message;
+}
 
 function canceled({ cancel_reason, compact_revision }: WatchResponse): GrpcStatus {
   if (compact_revision !== undefined) return STORE_STATUS.compacted;
