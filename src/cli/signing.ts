@@ -29,11 +29,12 @@ import { encodeViewChange, type MemberCard, membershipOf } from "../replica/view
 import type { WitnessedChange } from "../replica/witnesses.ts";
 import { askEach, callAny } from "./call-any.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
+import { hashAhead } from "./hash-ahead.ts";
 import { type OperatorKey, readOperatorKey } from "./operator-key.ts";
 import type { OutputFormat } from "./output-option.ts";
 import { readAs } from "./read-as.ts";
 import { type Basis, type ReadChange, readChange } from "./read-change.ts";
-import type { TargetOptions } from "./target.ts";
+import { type TargetOptions, targetOf } from "./target.ts";
 
 /** Enough for thousands of views; a liar would never end. */
 const VIEW_ANSWERS_MAX = 64;
@@ -188,9 +189,10 @@ export async function submitChange(options: TargetOptions, { change, signature }
   }
   const request = { change: toByteString(change), signature: toByteString(signature) };
   // Who is asked whose execution is right serves nobody. To say it twice does no harm.
-  const answer = await callAny(options, kind === "execution" ? "read" : "write", (client) =>
-    client.call(RPCS[kind], request),
-  );
+  const answer = await callAny(options, kind === "execution" ? "read" : "write", async (client) => {
+    if (kind === "members") await hashAhead(client.endpoint, targetOf(options));
+    return client.call(RPCS[kind], request);
+  });
   if (kind === "members") await checkIsDone(options, (client) => hasView(client, version, request.change));
   if (kind === "settings") await checkIsDone(options, (client) => hasSettings(client, change));
   return answer;

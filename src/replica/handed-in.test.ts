@@ -108,7 +108,11 @@ test("nor does a client with a few small ones keep a larger one waiting", () => 
 
 test("nor do both together", () => {
   const { handedIn, run } = learner();
-  const [small, large, honest] = [new Uint8Array(33_000), new Uint8Array(1_500_000), new Uint8Array(200_000)];
+  const [small, large, honest] = [
+    new Uint8Array(100_000),
+    new Uint8Array(1_500_000),
+    new Uint8Array(600_000),
+  ];
   const waiting = new Set<string>();
   for (let ms = 100, count = 0; ms <= 4_000; ms += 100) {
     for (const name of waiting) if (handedIn.isOwn(name, small) && waiting.delete(name)) handedIn.end(name);
@@ -116,7 +120,7 @@ test("nor do both together", () => {
       waiting.add(`${count}`) && handedIn.add(`${count}`, small, NOW_MS, "few");
     for (let i = 0; i < count; i++) if (handedIn.isOwn(`large ${i}`, large)) handedIn.end(`large ${i}`);
     while (handedIn.add(`large ${count}`, large, NOW_MS, "many") === undefined) count++;
-    if (ms === 3_300) handedIn.add("honest", honest, NOW_MS, "other");
+    if (ms === 2_800) handedIn.add("honest", honest, NOW_MS, "other");
     run(ms);
   }
   assert.ok(handedIn.isOwn("honest", honest));

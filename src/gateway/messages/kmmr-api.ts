@@ -158,7 +158,10 @@ export const kmmrRpcs = {
   signState: {
     path: "/kmmr.Cluster/SignState",
     /** Has the masters sign a state that has all that was acknowledged before. */
-    request: messageType("SignStateRequest", {}),
+    request: messageType("SignStateRequest", {
+      /** Only where much of the state may have to be hashed anew; else the instance is 0. */
+      onlyIfStale: [1, "bool"],
+    }),
     response: messageType("SignStateResponse", {
       header: [1, () => responseHeader],
       /** Of this instance or a later one. The answer may take ten seconds. */

@@ -9,6 +9,7 @@ import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import { bytesFieldSize, numberFieldSize, writer } from "../../grpc/protobuf/proto-writer.ts";
 import type { Method, UnaryCall } from "../../grpc/server/method.ts";
 import { decodeRequest } from "../../replica/state-requests.ts";
+import { decodeManifest, decodeMisc } from "../../store/state-tree.ts";
 import type { Store } from "../../store/store.ts";
 import type { BackendErrorCode, OperationResult } from "../../store/types.ts";
 import { BACKEND_STATUS } from "../errors.ts";
@@ -23,9 +24,16 @@ export function signedStateMethods(context: ServiceContext): readonly Method[] {
   const { signState, signedState } = kmmrRpcs;
   return [
     unary(signState.path, (message, call) => {
-      readRequest(signState.request, message);
-      context.access.toAdminister(call);
-      context.fenced(call, () => sign(context, call));
+      const { onlyIfStale = false } = readRequest(signState.request, message);
+      if (!onlyIfStale) context.access.toAdminister(call);
+      context.fenced(call, () => {
+        if (onlyIfStale && !isStale(context.backend.store)) {
+          call.reply(encodeFrame(signState.response, {}));
+          return;
+        }
+        context.access.toAdminister(call);
+        sign(context, call);
+      });
     }),
     unary(signedState.path, (message, call) => {
       const { instance = 0, parts = [] } = readRequest(signedState.request, message);
@@ -56,6 +64,15 @@ export function signedStateMethods(context: ServiceContext): readonly Method[] {
       });
     }),
   ];
+}
+
+/** Writes bring a checkpoint about before they have changed much. A compaction changes chunks all over the state at once. */
+function isStale(store: Store): boolean {
+  const kept = store.checkpoint();
+  if (kept !== undefined)
+    return decodeMisc(decodeManifest(kept.manifest).misc).compactRevision < store.compactRevision;
+  // As after a restore.
+  return store.compactRevision > 0 || store.quotaUsedBytes > 2 * DEFAULT_OPTIONS.checkpointSizeBytes;
 }
 
 /**
