@@ -135,13 +135,25 @@ test("the hash of the keys is that of etcd, and follows from the state alone", a
   ]);
 });
 
-test("a hash and a snapshot that compactions overtake again and again say so", async (context) => {
+test("compactions do not overtake a hash or a snapshot, and where checkpoints do that too, it is said", async (context) => {
   const { backend, client } = await startGateway(context);
-  put(backend, "a", "1");
   const { store } = backend;
+  for (const key of "abcabd") put(backend, key, "1");
+  remove(backend, "c");
+  backend.execute({ type: "compact", revision: 5 });
+  const hash = async () => {
+    const { header: _, ...said } = await client.unary(`${MAINTENANCE}/HashKV`);
+    return said;
+  };
+  const snapshot = () => client.serverStream(`${MAINTENANCE}/Snapshot`, {}).next();
+  let [isCalm, checkpoint] = [true, 0];
   const overtaken = <Begun>(begun: Begun): Begun => {
+    if (isCalm) return begun;
     put(backend, "a", "2");
+    remove(backend, "b");
     backend.execute({ type: "compact", revision: store.revision });
+    if (checkpoint > 0) store.captureCheckpoint(checkpoint++, new Uint8Array(0));
+    while (store.work(10_000));
     return begun;
   };
   const [hashed, fixed] = [store.hashedHistory.bind(store), store.fixHistory.bind(store)];
@@ -149,7 +161,14 @@ test("a hash and a snapshot that compactions overtake again and again say so", a
     overtaken(hashed(...asked)),
   );
   context.mock.method(store, "fixHistory", () => overtaken(fixed()));
+  for (const ask of [hash, async () => (await snapshot()).blob]) {
+    isCalm = true;
+    const expected = await ask();
+    isCalm = false;
+    assert.deepEqual(await ask(), expected);
+  }
+  checkpoint = 1;
   const said = { code: 10, details: /one compaction after the other/ };
-  await assert.rejects(client.unary(`${MAINTENANCE}/HashKV`), said);
-  await assert.rejects(client.serverStream(`${MAINTENANCE}/Snapshot`, {}).next(), said);
+  await assert.rejects(hash(), said);
+  await assert.rejects(snapshot(), said);
 });

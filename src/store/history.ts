@@ -2,7 +2,7 @@
  * The whole history that a compaction has left, in its order: what etcd's hash of the keys covers, and its snapshots hold.
  * Read in parts, with other work between them.
  */
-import { storedRecords } from "./chunk-reader.ts";
+import { type ChunkReader, storedRecords } from "./chunk-reader.ts";
 import type { Engine } from "./engine.ts";
 import type { Hold } from "./garbage-removal.ts";
 import { type KeyIndex, lastVersionAt } from "./key-index.ts";
@@ -10,6 +10,7 @@ import type { Keyspace } from "./keyspace.ts";
 import { decodeRecord, recordKey, type StoredRecord } from "./record.ts";
 import { StoreError, StoreErrorCode } from "./types.ts";
 
+type Collected = Pick<ChunkReader, "collectedRevision">;
 type Parts = Generator<readonly StoredRecord[], void, void>;
 
 /** Little is read at once: many hashes and snapshots may be under way. */
@@ -25,10 +26,14 @@ function isNewestAt(index: KeyIndex, { key, modRevision, sub }: StoredRecord, re
   return newest >= 0 && history[newest] === modRevision && Math.floor(history[newest + 1]! / 2) === sub;
 }
 
-/** The records up to a revision of which `counts` is true. Throws StoreError `compacted` when another compaction than this has come. */
+/**
+ * The records up to a revision of which `counts` is true. Throws StoreError `compacted` once the garbage of a later compaction than this
+ * is collected. That is at a checkpoint: until then index and engine have all that it removes.
+ */
 function* select(
   space: Keyspace,
   engine: Engine,
+  collected: Collected,
   revision: number,
   compactRevision: number,
   counts: (record: StoredRecord) => boolean,
@@ -36,7 +41,7 @@ function* select(
   const { loadCount } = space;
   const end = recordKey(revision + 1, 0);
   for (const entries of storedRecords(engine, recordKey(0, 0), end, undefined, SELECTED_SIZE_BYTES)) {
-    if (space.compactRevision !== compactRevision || space.loadCount !== loadCount) {
+    if (collected.collectedRevision > compactRevision || space.loadCount !== loadCount) {
       throw new StoreError(StoreErrorCode.compacted);
     }
     yield entries.map(({ value }) => decodeRecord(value, space)).filter(counts);
@@ -47,10 +52,16 @@ function* select(
  * What etcd's HashKV covers at a revision: all that was changed since the compaction, and of older versions those that are
  * still the newest of their keys. Where no key exists then, etcd takes all that the compaction has left.
  */
-export function hashedHistory(space: Keyspace, engine: Engine, revision: number, isEmpty: boolean): Parts {
+export function hashedHistory(
+  space: Keyspace,
+  engine: Engine,
+  collected: Collected,
+  revision: number,
+  isEmpty: boolean,
+): Parts {
   const { index, compactRevision } = space;
   const upTo = isEmpty ? compactRevision : revision;
-  return select(space, engine, revision, compactRevision, (record) => {
+  return select(space, engine, collected, revision, compactRevision, (record) => {
     if (record.modRevision > compactRevision) return true;
     return record.type === "put" && isNewestAt(index, record, upTo);
   });
@@ -62,13 +73,15 @@ export class FixedHistory {
   readonly compactRevision: number;
   readonly #space: Keyspace;
   readonly #engine: Engine;
+  readonly #collected: Collected;
   readonly #loadCount: number;
   readonly #hold: Hold;
   /** For each record at or below the compaction that the engine has, in order, whether it is garbage: eight a byte. */
   readonly #garbage: number[] = [];
 
   /** `hold` is released when nothing is read any more: until then no record leaves the engine. */
-  constructor(space: Keyspace, engine: Engine, hold: Hold) {
+  constructor(space: Keyspace, engine: Engine, collected: Collected, hold: Hold) {
+    this.#collected = collected;
     this.#space = space;
     this.#engine = engine;
     this.#hold = hold;
@@ -82,21 +95,28 @@ export class FixedHistory {
     return this.#space.loadCount !== this.#loadCount || this.#hold.isBroken();
   }
 
-  /** The first time; throws StoreError `compacted` when a compaction comes between: then another one has to be begun. */
+  /** The first time; throws StoreError `compacted` when a compaction and a checkpoint come between: then another one has to be begun. */
   first(): Parts {
     const { index } = this.#space;
     let seen = 0;
-    return select(this.#space, this.#engine, this.revision, this.compactRevision, (record) => {
-      if (record.modRevision > this.compactRevision) return true;
-      const isLeft =
-        isNewestAt(index, record, this.compactRevision) &&
-        // A deletion at the very revision stays for watchers that start there.
-        (record.type === "put" || record.modRevision === this.compactRevision);
-      if (seen % 8 === 0) this.#garbage.push(0);
-      if (!isLeft) this.#garbage[this.#garbage.length - 1]! |= 1 << (seen % 8);
-      seen++;
-      return isLeft;
-    });
+    return select(
+      this.#space,
+      this.#engine,
+      this.#collected,
+      this.revision,
+      this.compactRevision,
+      (record) => {
+        if (record.modRevision > this.compactRevision) return true;
+        const isLeft =
+          isNewestAt(index, record, this.compactRevision) &&
+          // A deletion at the very revision stays for watchers that start there.
+          (record.type === "put" || record.modRevision === this.compactRevision);
+        if (seen % 8 === 0) this.#garbage.push(0);
+        if (!isLeft) this.#garbage[this.#garbage.length - 1]! |= 1 << (seen % 8);
+        seen++;
+        return isLeft;
+      },
+    );
   }
 
   /** The same records again. The caller looks at `isGone` before each step. */

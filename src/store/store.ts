@@ -599,12 +599,12 @@ export class Store {
   hashedHistory(revision: number, isEmpty: boolean): Generator<readonly StoredRecord[], void, void> {
     if (revision < this.compactRevision) throw new StoreError(StoreErrorCode.compacted);
     if (revision > this.revision) throw new StoreError(StoreErrorCode.futureRevision);
-    return hashedHistory(this.#space, this.#engine, revision, isEmpty);
+    return hashedHistory(this.#space, this.#engine, this.#digest.reader, revision, isEmpty);
   }
 
   /** The whole history as it is now, for a snapshot. Until it is released garbage stays on the disk. */
   fixHistory(): FixedHistory {
-    return new FixedHistory(this.#space, this.#engine, this.#digest.removal.hold());
+    return new FixedHistory(this.#space, this.#engine, this.#digest.reader, this.#digest.removal.hold());
   }
 
   /**

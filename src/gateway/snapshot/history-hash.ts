@@ -1,7 +1,6 @@
 /** etcd's hash of the history (HashKV), so that what is here can be compared with an etcd that has the same. */
 import { rangeOf } from "../../store/range-request.ts";
 import type { Store } from "../../store/store.ts";
-import { StoreError, StoreErrorCode } from "../../store/types.ts";
 import { crc32c } from "./crc32c.ts";
 import { encodeRow } from "./revision-rows.ts";
 
@@ -14,13 +13,12 @@ export interface HistoryHash {
   readonly hashRevision: number;
 }
 
-/** The hash at a revision, in slices. Throws StoreError, also when a compaction comes between. */
+/** The hash at a revision, in slices. Throws StoreError, also when a compaction and a checkpoint come between. */
 export function* historyHash(store: Store, revision: number): Generator<void, HistoryHash, void> {
-  const { compactRevision } = store;
   const counting = store.rangeInParts(rangeOf("\0", "\0", { countOnly: true, revision }));
   let counted = counting.next();
   for (; !counted.done; counted = counting.next()) yield;
-  if (store.compactRevision !== compactRevision) throw new StoreError(StoreErrorCode.compacted);
+  const { compactRevision } = store;
   let hash = crc32c(Buffer.from("key"));
   let sizeBytes = 0;
   for (const records of store.hashedHistory(revision, counted.value.count === 0)) {
