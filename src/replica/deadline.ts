@@ -36,3 +36,8 @@ export function heedDeadline(
   if (deadlineMs === undefined) return { count: operations.length, isLate: false };
   return { count: operations.length - 1, isLate: timeMs > deadlineMs };
 }
+
+/** How many of a bundle's operations stand before its deadline, for reports: by whatever rules. */
+export function countOperations(operations: readonly Uint8Array[]): number {
+  return operations.length - Number(readDeadline(operations.at(-1)) !== undefined);
+}

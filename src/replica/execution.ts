@@ -29,7 +29,7 @@ import {
   isClusterOperation,
 } from "./cluster-operation.ts";
 import type { ClusterState } from "./cluster-state.ts";
-import { heedDeadline } from "./deadline.ts";
+import { countOperations, heedDeadline } from "./deadline.ts";
 import { bundlesOf, type Executable, executablesAfter, newExecutable } from "./executables.ts";
 import type { ExecutionChoice } from "./execution-choice.ts";
 import { namesOf } from "./operation-names.ts";
@@ -201,7 +201,7 @@ export class Execution {
     for (const bundle of bundles) {
       sizeBytes += bundle.encoded.length;
       if (!shutOut.has(bundle.origin)) this.#executeBundle(cid, count, bundle);
-      count += bundle.operations.length;
+      count += countOperations(bundle.operations);
     }
     this.#last = cid;
     const { nextView } = cluster;

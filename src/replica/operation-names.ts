@@ -5,7 +5,7 @@ import { decodeOperation } from "../store/operation.ts";
 import type { Operation, RequestOp } from "../store/types.ts";
 import { decodeBroadcast, isBroadcast } from "./broadcast-request.ts";
 import { isClusterOperation } from "./cluster-operation.ts";
-import { readDeadline } from "./deadline.ts";
+import { countOperations } from "./deadline.ts";
 
 /** So many stand in one report. */
 export const NAMED_MAX = 8;
@@ -13,15 +13,15 @@ const KEY_LENGTH_MAX = 200;
 
 /** The operations of an instance in their order; of many the first ones and how many there are beside. */
 export function namesOf(bundles: readonly Bundle[]): string[] {
-  const all = bundles.flatMap(({ operations }) => operations).filter(isOperation);
+  const all = operationsOf(bundles);
   const names = all.slice(0, NAMED_MAX).map(nameOf);
   if (all.length > NAMED_MAX) names.push(`${all.length - NAMED_MAX} more`);
   return names;
 }
 
-/** Whether it is more than the deadline of those before it. */
-function isOperation(bytes: Uint8Array): boolean {
-  return readDeadline(bytes) === undefined;
+/** In their order, without the deadlines. */
+export function operationsOf(bundles: readonly Bundle[]): Uint8Array[] {
+  return bundles.flatMap(({ operations }) => operations.slice(0, countOperations(operations)));
 }
 
 /** One operation, as it stands in a bundle. */

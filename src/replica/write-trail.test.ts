@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { fromByteString } from "../base/bytes.ts";
 import { decodeMessage } from "../consensus/messages.ts";
 import type { Operation } from "../store/types.ts";
+import { DEADLINE_RULES } from "./deadline.ts";
 import { put, readKey, TestCluster, testHasher } from "./testing/cluster.ts";
 import { TRAIL_OPERATIONS } from "./write-trail.ts";
 
@@ -93,14 +94,16 @@ test("it is named when the root of a later checkpoint is the first thing that di
   assert.deepEqual(found(), [{ kind: "diverged", cid: 12, operations: [], sinceBeginning: false }]);
 });
 
-test("operations are counted through all bundles of the instance", () => {
+test("operations are counted through all bundles of the instance, without their deadlines", () => {
   const cluster = calm(8);
+  cluster.upgrade(DEADLINE_RULES);
+  cluster.run(500);
   plant(cluster, put("k20", "wrong"), 1);
   // While this one is agreed on, the others gather.
   cluster.submit(0, NOTHING);
   cluster.run(1);
   const cid = cluster.nodes[0]!.replica.lastExecuted + 2;
-  for (let i = 1; i <= 30; i++) cluster.submit(i <= 15 ? 3 : 2, put(`k${i}`, "right"));
+  for (let i = 1; i <= 30; i++) cluster.submit(i <= 15 ? 3 : 2, put(`k${i}`, "right"), 7_000);
   assert.deepEqual(reports(cluster), [
     { member: BUGGY, operations: twentieth(cid), differences: WRONG_VALUE },
   ]);

@@ -13,7 +13,7 @@ import { EngineCorruptError } from "../store/engine.ts";
 import { NO_BOUNDS } from "../store/event-reader.ts";
 import type { StoredRecord } from "../store/record.ts";
 import type { Store } from "../store/store.ts";
-import { mayWrite, NAMED_MAX, nameOf } from "./operation-names.ts";
+import { mayWrite, NAMED_MAX, nameOf, operationsOf } from "./operation-names.ts";
 
 /** Where members have not agreed for longer than so many operations, none is named. */
 export const TRAIL_OPERATIONS = 16_384;
@@ -145,9 +145,11 @@ export class WriteTrail {
       if (decoded.cid !== step.cid) {
         const bundles = decidedBundles(this.#core, step.cid);
         if (bundles === undefined) return undefined;
-        decoded = { cid: step.cid, operations: bundles.flatMap(({ operations }) => operations) };
+        decoded = { cid: step.cid, operations: operationsOf(bundles) };
       }
-      steps.push({ ...step, bytes: decoded.operations[step.index]!, count: decoded.operations.length });
+      // By earlier rules a liar's deadline is a step, too.
+      const bytes = decoded.operations[step.index] ?? new Uint8Array(0);
+      steps.push({ ...step, bytes, count: decoded.operations.length });
     }
     const written = records.map((record) => this.#written(record));
     const sizeBytes = records.reduce((sum, { bytes }) => sum + bytes.length, 0);
