@@ -100,6 +100,10 @@ export interface ExecutionStatus {
   readonly other: readonly string[];
 }
 
+export interface Caller {
+  readonly isGivenUp: boolean;
+}
+
 export interface Backend {
   readonly clusterId: bigint;
   readonly memberId: bigint;
@@ -167,11 +171,14 @@ export interface Backend {
   /**
    * Orders the operation of a client (the same object for all its connections); `done` is called exactly once, never
    * before `submit` returns.
+   *
+   * @param caller where it has given up before the operation leaves for other masters, that is not done, and ends with `timeout`
    */
   submit(
     operation: Operation | BroadcastRequest,
     done: (result: OperationResult | BackendErrorCode) => void,
     client: NamedClient,
+    caller?: Caller,
   ): void;
   /** Has this master look at all that it holds, at once. */
   checkState(): void;

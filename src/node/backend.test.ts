@@ -208,9 +208,12 @@ test("ordered reads of one turn share one empty operation, which is given up wit
   const { answers, note } = recorder();
   for (let read = 1; read <= 5; read++) backend.fence(note(`${read}`));
   await turn();
-  assert.deepEqual(inputs, [
-    { type: "submit", id: 1, operation: { type: "noop" }, client: undefined, untilMs: 5_100 },
-  ]);
+  const [{ isAwaited, ...input }] = inputs as [Extract<ReplicaInput, { type: "submit" }>];
+  assert.deepEqual([inputs.length, isAwaited!(1), isAwaited!(2)], [1, true, false]);
+  assert.deepEqual(
+    [input],
+    [{ type: "submit", id: 1, operation: { type: "noop" }, client: undefined, untilMs: 5_100 }],
+  );
   backend.fence(note("next"));
   await turn();
   assert.equal(inputs.length, 2, "a read that came later is not covered by the first");

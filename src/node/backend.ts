@@ -5,6 +5,7 @@ import { randomBytes } from "node:crypto";
 import type {
   Backend,
   BackendStatus,
+  Caller,
   ExecutionStatus,
   MemberInfo,
   Signatures,
@@ -26,8 +27,9 @@ import { readTerm } from "../replica/term.ts";
 import type { Store } from "../store/store.ts";
 import type { BackendErrorCode, Operation, OperationResult } from "../store/types.ts";
 import { Pending } from "./pending.ts";
+import { problemsOf } from "./problems.ts";
 import type { ReplicaView } from "./replica-view.ts";
-import { LOST_DATA, type StateFindings, troubleOf } from "./state-findings.ts";
+import type { StateFindings } from "./state-findings.ts";
 import { Waking } from "./waking.ts";
 
 export interface ReplicaBackendOptions {
@@ -55,8 +57,6 @@ export interface ReplicaBackendOptions {
   readonly requestFailed: (count: number) => void;
 }
 
-/** A clock that is kept by NTP is never off by so much. */
-const CLOCK_OFF_MS = 1_000;
 /**
  * Clients may ask for a checkpoint so often. A bundle has room for one change of the cluster, and this master's own and its
  * operators' need it, too.
@@ -147,35 +147,8 @@ export class ReplicaBackend implements Backend {
       dbSizeInUseBytes: size.inUse,
       quotaBytes: view.store.quotaBytes,
       isLearner: view.isLearner(),
-      errors: this.#problems(leader),
+      errors: problemsOf(view, this.#options.hanging()),
     };
-  }
-
-  #problems(leader: number | undefined): string[] {
-    const problems: string[] = [];
-    if (this.#options.view.isRemoved()) return ["this master is no member any more: stop it"];
-    const lie = this.#options.view.shutOutFor();
-    if (lie !== undefined) {
-      return [
-        `shut out: it ${lie}; clean this machine, and put a new master in its place (kmmr member replace)`,
-      ];
-    }
-    if (this.#options.view.isLearner() && !this.#options.view.isWhole()) {
-      problems.push("it takes its state from the others");
-    } else if (leader === undefined) problems.push("etcdserver: no leader");
-    if (this.#options.view.hasLostPromises()) problems.push(LOST_DATA);
-    const hanging = this.#options.hanging();
-    if (hanging !== undefined) problems.push(`its disk hangs under the ${hanging}`);
-    const behindMs = this.#options.view.clockBehindMs();
-    if (Math.abs(behindMs) > CLOCK_OFF_MS) {
-      const seconds = (Math.abs(behindMs) / 1000).toFixed(1);
-      problems.push(
-        `this clock is ${seconds} s ${behindMs > 0 ? "behind" : "ahead of"} the other masters': set it`,
-      );
-    }
-    const trouble = troubleOf(this.#options.view.divergence());
-    if (trouble !== undefined) problems.push(trouble);
-    return problems;
   }
 
   nowMs(): number {
@@ -229,19 +202,20 @@ export class ReplicaBackend implements Backend {
     return name === undefined ? operation : { type: "broadcast", name, operation };
   }
 
-  submit(operation: Operation | BroadcastRequest, done: Done, client?: NamedClient): void {
-    const order = () => this.#order(operation, done, client);
+  submit(operation: Operation | BroadcastRequest, done: Done, client?: NamedClient, caller?: Caller): void {
+    const order = () => this.#order(operation, done, client, caller);
     const fence = (then: () => void) => this.fence((error) => (error === undefined ? then() : done(error)));
     const renewal = (id: bigint) => this.store.renewal(id, performance.now());
     if (operation.type !== "leaseKeepAlive") order();
     else keepAlive({ renewal, order, fence, answer: done }, operation.id);
   }
 
-  #order(asked: Operation | BroadcastRequest, done: Done, client: NamedClient | undefined): void {
+  #order(asked: Operation | BroadcastRequest, done: Done, client?: NamedClient, caller?: Caller): void {
     const operation = asked.type === "broadcast" ? asked : this.#named(asked);
-    const id = this.#add(done as (answer: Answer) => void);
+    const id = this.#add(done as (answer: Answer) => void, caller);
+    const { isAwaited } = this.#pending;
     const untilMs = performance.now() + this.#options.requestTimeoutMs;
-    if (id !== undefined) this.#options.input({ type: "submit", id, operation, client, untilMs });
+    if (id !== undefined) this.#options.input({ type: "submit", id, operation, client, untilMs, isAwaited });
   }
 
   changeSettings(change: SignedChange, done: (result: ClusterResult | BackendErrorCode) => void): void {
@@ -321,14 +295,14 @@ export class ReplicaBackend implements Backend {
   }
 
   /** Takes the request in, or refuses it in a turn of its own; undefined when it was refused. */
-  #add(done: (answer: Answer) => void): number | undefined {
+  #add(done: (answer: Answer) => void, caller?: Caller): number | undefined {
     const full = this.#pending.full || this.#options.overloaded();
     const refusal = this.#stopped ? "stopped" : full ? "tooManyRequests" : undefined;
     if (refusal !== undefined) {
       queueMicrotask(() => done(refusal));
       return undefined;
     }
-    return this.#pending.add(done, performance.now());
+    return this.#pending.add(done, performance.now(), caller);
   }
 
   /** One empty operation for all reads of a turn: what it is ordered behind was acknowledged before. */

@@ -5,10 +5,12 @@
 
 import { assert } from "../base/assert.ts";
 import { TransientMap } from "../base/transient-map.ts";
+import type { Caller } from "../gateway/backend.ts";
 
 interface Waiting<Answer> {
   readonly done: (answer: Answer) => void;
   readonly deadlineMs: number;
+  readonly caller: Caller | undefined;
 }
 
 /** All requests of one kind have the same time-out, so they end in the order in which they were added. */
@@ -33,12 +35,18 @@ export class Pending<Answer> {
   }
 
   /** The id under which `done` is answered. The caller has checked `full`. */
-  add(done: (answer: Answer) => void, nowMs: number): number {
+  add(done: (answer: Answer) => void, nowMs: number, caller?: Caller): number {
     assert(!this.full, "more requests are pending than the limit allows");
     const id = this.#nextId++;
-    this.#waiting.set(id, { done, deadlineMs: nowMs + this.#timeoutMs });
+    this.#waiting.set(id, { done, deadlineMs: nowMs + this.#timeoutMs, caller });
     return id;
   }
+
+  /** Whether it has no answer yet, and its caller still wants one. */
+  readonly isAwaited = (id: number): boolean => {
+    const waiting = this.#waiting.get(id);
+    return waiting !== undefined && waiting.caller?.isGivenUp !== true;
+  };
 
   /** Answers one request; false when it was answered before (it timed out, and its result came after all). */
   answer(id: number, answer: Answer, nowMs: number): boolean {

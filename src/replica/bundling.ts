@@ -25,7 +25,7 @@ import {
 import { DEADLINE_SIZE_BYTES } from "./deadline.ts";
 import { PART_LOAD_BYTES, partsLoadBytes } from "./effort.ts";
 import { HEAVY_LOAD_BYTES, HeavyOperations } from "./heavy-operations.ts";
-import { type WaitingOperation, WaitingOperations } from "./waiting-operations.ts";
+import { type Term, type WaitingOperation, WaitingOperations } from "./waiting-operations.ts";
 
 /** The id under which nobody waits for an answer here. */
 export const NOBODY: number = Number.MIN_SAFE_INTEGER;
@@ -95,8 +95,8 @@ export class Bundling {
     this.#host = host;
   }
 
-  /** Takes an operation of this client, unless too much is on its way already. It is not done long after `untilMs` (deadline.ts). */
-  submit(id: number, operation: AnyOperation, client: object = this, untilMs?: number): void {
+  /** Takes an operation of this client, unless too much is on its way already. It is not done long after its term (deadline.ts). */
+  submit(id: number, operation: AnyOperation, client: object = this, term: Term = {}): void {
     const [isLightFree, isHeavyFree] = [
       this.#waiting.hasRoomFor(client),
       this.#heavy.waiting.hasRoomFor(client),
@@ -109,7 +109,7 @@ export class Bundling {
     if (isRefusable && this.#host.historySizeBytes() > HISTORY_SIZE_BYTES_MAX)
       this.#host.failed(id, "logFull");
     else if (isFull) this.#host.failed(id, "tooManyRequests");
-    else this.#enqueue(id, operation, client, true, untilMs);
+    else this.#enqueue(id, operation, client, true, term);
   }
 
   #recordsToRead(operation: AnyOperation): number {
@@ -123,7 +123,13 @@ export class Bundling {
     this.#enqueue(id, operation, this, false);
   }
 
-  #enqueue(id: number, operation: AnyOperation, client: object, isOfClient: boolean, untilMs?: number): void {
+  #enqueue(
+    id: number,
+    operation: AnyOperation,
+    client: object,
+    isOfClient: boolean,
+    { untilMs, isAwaited }: Term = {},
+  ): void {
     const recordsToRead = isOfClient ? this.#recordsToRead(operation) : 0;
     const bytes = encodeAnyOperation(operation);
     const partsBytes = partsLoadBytes(bytes);
@@ -140,7 +146,7 @@ export class Bundling {
     const waiting = isLight ? this.#waiting : this.#heavy.waiting;
     // In its own queue: a kube-apiserver with many large objects on their way still has to renew its leases.
     if (isOfClient && !waiting.hasRoomFor(client)) this.#host.failed(id, "tooManyRequests");
-    else waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load, untilMs });
+    else waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load, untilMs, isAwaited });
   }
 
   /**
@@ -177,7 +183,8 @@ export class Bundling {
   /** Gives the others up. */
   #inTime(operations: WaitingOperation[]): WaitingOperation[] {
     const nowMs = this.#host.nowMs();
-    const isLate = ({ untilMs }: WaitingOperation): boolean => untilMs !== undefined && untilMs <= nowMs;
+    const isLate = ({ id, untilMs, isAwaited }: WaitingOperation): boolean =>
+      (untilMs !== undefined && untilMs <= nowMs) || isAwaited?.(id) === false;
     if (!operations.some(isLate)) return operations;
     const late = operations.filter(isLate);
     this.#heavy.done(late, nowMs);

@@ -84,6 +84,8 @@ export type ReplicaInput =
       readonly client?: NamedClient | undefined;
       /** When its client is told that it took too long, by the clock of timers. It is not done long after that. */
       readonly untilMs?: number;
+      /** Asked with its id before it is put into a bundle: what nobody waits for any more is put into none. */
+      readonly isAwaited?: (id: number) => boolean;
     }
   /** Answered by `fenced` once all that was acknowledged before is executed here, or by `failed`. */
   | { readonly type: "fence"; readonly id: number }

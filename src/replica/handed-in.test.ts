@@ -125,3 +125,13 @@ test("nor do both together", () => {
   }
   assert.ok(handedIn.isOwn("honest", honest));
 });
+
+test("a small one does not wait for a turn of all that have large ones", () => {
+  const { handedIn, run } = learner();
+  const [large, small] = [new Uint8Array(1_500_000), new Uint8Array(50_000)];
+  for (const i of "12") for (const client of "abcdefgh") handedIn.add(client + i, large, NOW_MS, client);
+  run(600);
+  handedIn.add("small", small, NOW_MS, "other");
+  run(1_200);
+  assert.ok(handedIn.isOwn("small", small));
+});

@@ -51,7 +51,7 @@ export class HandedIn {
   /** Heavy ones that have yet to leave, the oldest first, and when the next one may. */
   readonly #unsent = new Map<string, Unsent & { readonly turn: number }>();
   #heavyAtMs = Number.NEGATIVE_INFINITY;
-  /** That of the one which has left last. */
+  /** Bytes that have left for each client that waited, had all got the same. */
   #turn = 0;
   #sizeBytes = 0;
   /** The same by client; none is 0. */
@@ -94,7 +94,7 @@ export class HandedIn {
     this.#requests.set(identity, { ...request, askedAtMs: now, asked, waits: 0, waitsSinceMs: now });
   }
 
-  /** Clients that wait get equal parts of the bytes: a request's turn is its size behind its client's last (self-clocked fair queueing). */
+  /** Clients that wait get equal parts of the bytes: a request's turn is its size behind its client's last (fair queueing). */
   #queue(identity: string, request: Unsent): void {
     let turn = this.#turn;
     for (const other of this.#unsent.values()) if (other.client === request.client) turn = other.turn;
@@ -105,7 +105,8 @@ export class HandedIn {
     const { monotonicMs: now } = this.#core;
     while (this.#unsent.size > 0 && now >= this.#heavyAtMs) {
       const [identity, request] = [...this.#unsent].reduce((a, b) => (b[1].turn < a[1].turn ? b : a));
-      this.#turn = request.turn;
+      const clients = new Set([...this.#unsent.values()].map(({ client }) => client));
+      this.#turn += request.bytes.length / clients.size;
       this.#unsent.delete(identity);
       this.#heavyAtMs =
         Math.max(this.#heavyAtMs, now - HEAVY.savedMs) + request.bytes.length / HEAVY.bytesPerMs;

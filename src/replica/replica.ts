@@ -592,10 +592,11 @@ export class Replica {
     return [...operations, encodeDeadline(Math.ceil(nowMs + untilMs - monotonicMs))];
   }
 
-  #submit({ id, operation, client, untilMs }: Extract<ReplicaInput, { type: "submit" }>): void {
+  #submit(input: Extract<ReplicaInput, { type: "submit" }>): void {
+    const { id, operation, client } = input;
     if (operation.type === "broadcast") this.#broadcasts.submit(id, operation, client);
     else if (this.isLearner) this.#reads.failed(id, "learner");
-    else this.#bundling.submit(id, operation, client, untilMs);
+    else this.#bundling.submit(id, operation, client, input);
   }
 
   #start(): void {

@@ -4,13 +4,18 @@
  */
 import { TransientMap } from "../base/transient-map.ts";
 
-export interface WaitingOperation {
+/** For how long an operation is wanted (see the input `submit`). */
+export interface Term {
+  /** By the clock of timers. */
+  readonly untilMs?: number | undefined;
+  readonly isAwaited?: ((id: number) => boolean) | undefined;
+}
+
+export interface WaitingOperation extends Term {
   readonly id: number;
   readonly bytes: Uint8Array;
   /** Its size, and what executing it takes this member beside that, in bytes. */
   readonly load: number;
-  /** It is given up after that, by the clock of timers. */
-  readonly untilMs?: number | undefined;
 }
 
 interface Queue {

@@ -103,7 +103,7 @@ test("operations are counted through all bundles of the instance, without their 
   cluster.submit(0, NOTHING);
   cluster.run(1);
   const cid = cluster.nodes[0]!.replica.lastExecuted + 2;
-  for (let i = 1; i <= 30; i++) cluster.submit(i <= 15 ? 3 : 2, put(`k${i}`, "right"), 7_000);
+  for (let i = 1; i <= 30; i++) cluster.submit(i <= 15 ? 2 : 3, put(`k${i}`, "right"), 7_000);
   assert.deepEqual(reports(cluster), [
     { member: BUGGY, operations: twentieth(cid), differences: WRONG_VALUE },
   ]);

@@ -145,8 +145,8 @@ export class ServiceContext {
     }
     const name = nameOf(call, operation) ?? this.backend.nameRequest();
     if (this.refused(call)) return;
-    if (this.backend.isWaking()) {
-      // It has stood still while the call waited.
+    if (this.backend.isWaking() || call.isGivenUp) {
+      // While it waited, this process has stood still or its client has gone.
       call.fail(BACKEND_STATUS.timeout);
       return;
     }
@@ -211,6 +211,7 @@ export class ServiceContext {
       name === undefined ? asked : { type: "broadcast", name, operation: asked },
       done,
       client,
+      call,
     );
   }
 

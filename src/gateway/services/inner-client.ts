@@ -5,7 +5,7 @@ import {
   type MessageOf,
   type MessageType,
 } from "../../grpc/protobuf/message-type.ts";
-import type { InnerCalls, InnerStreamCall } from "../../grpc/server/inner-call.ts";
+import type { InnerAnswer, InnerCalls, InnerStreamCall } from "../../grpc/server/inner-call.ts";
 import type { Call, UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import { Errand } from "../../grpc/turns.ts";
@@ -44,13 +44,13 @@ export class InnerClient {
     return this.#call.finished;
   }
 
-  /** One call. Rejects with StatusError. It ends with the caller's call, but for a write that has begun. */
+  /** One call. Rejects with StatusError. It ends with the caller's call, but for a write that has left for the other masters. */
   ask<Request, Response>(
     rpc: Rpc<MessageType<Request>, MessageType<Response>>,
     message: MessageOf<Request>,
   ): Promise<MessageOf<Response>> {
     const givenUp = () => Promise.reject(new StatusError(GIVEN_UP));
-    return this.#inTurn(() => this.#ask(rpc, message), givenUp);
+    return this.#inTurn(() => this.#ask(rpc, message, this.#call), givenUp);
   }
 
   /**
@@ -107,6 +107,7 @@ export class InnerClient {
   #ask<Request, Response>(
     { path, request, response }: Rpc<MessageType<Request>, MessageType<Response>>,
     message: MessageOf<Request>,
+    outer?: Call,
   ): Promise<MessageOf<Response>> {
     const isRead = path === rpcs.range.path;
     // Whoever waits for a write keeps the caller's request, also when that call is over and counts no more.
@@ -115,13 +116,14 @@ export class InnerClient {
     return new Promise((resolve, reject) => {
       const encoded = encodeMessage(request, message);
       if (keptBytes > 0) memory.addRequest(keptBytes);
-      const inner = this.#calls.unary(this.#call, path, encoded, (answer) => {
+      const done = (answer: InnerAnswer): void => {
         if (keptBytes > 0) memory.addRequest(-keptBytes);
         // Or the caller's call would keep this promise, and the answer in it.
         if (isRead) this.#call.whenOver = undefined;
         if ("code" in answer) reject(new StatusError(answer));
         else resolve(decodeMessage(response, Buffer.concat(answer)));
-      });
+      };
+      const inner = this.#calls.unary(this.#call, path, encoded, done, outer);
       if (!isRead || inner.finished) return;
       this.#call.whenOver = () => {
         inner.giveUp();

@@ -44,6 +44,7 @@ function callOf(client: string, write: (frame: Buffer) => void): StreamCall {
     resume: nothing,
     attempt,
     finished: false,
+    isGivenUp: false,
     whenOver: undefined,
   };
 }

@@ -71,6 +71,10 @@ export abstract class CallWork<M extends Method> implements Call {
     method.stats.started++;
   }
 
+  get isGivenUp(): boolean {
+    return this.finished;
+  }
+
   get client(): ClientShare {
     return this.seat.memory.client;
   }

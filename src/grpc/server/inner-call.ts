@@ -6,6 +6,7 @@ import { GrpcCode, type GrpcStatus } from "../status.ts";
 import { type CallContext, CallWork } from "./call-work.ts";
 import { MessageAssembler, PREFIX_SIZE_BYTES } from "./message-assembler.ts";
 import type {
+  Call,
   Method,
   Origin,
   StreamCall,
@@ -43,10 +44,20 @@ export class InnerCalls {
     this.#context = context;
   }
 
-  /** `done` is called once, at once or later, unless the call is given up before. */
-  unary(origin: Origin, path: string, message: Buffer, done: (answer: InnerAnswer) => void): InnerUnaryCall {
+  /**
+   * `done` is called once, at once or later, unless `giveUp` is before.
+   *
+   * @param outer the call without which this one is not wanted any more
+   */
+  unary(
+    origin: Origin,
+    path: string,
+    message: Buffer,
+    done: (answer: InnerAnswer) => void,
+    outer?: Call,
+  ): InnerUnaryCall {
     const method = this.#methods.get(path) as UnaryMethod;
-    return new InnerUnaryCall(method, this.#context, origin, message, done);
+    return new InnerUnaryCall(method, this.#context, origin, message, done, outer);
   }
 
   stream(origin: Origin, path: string, reader: InnerReader): InnerStreamCall {
@@ -91,6 +102,7 @@ const ANY_SIZE = Number.POSITIVE_INFINITY;
 export class InnerUnaryCall extends CallWork<UnaryMethod> implements UnaryCall {
   readonly requestName = undefined;
   readonly #done: (answer: InnerAnswer) => void;
+  readonly #outer: Call | undefined;
 
   constructor(
     method: UnaryMethod,
@@ -98,11 +110,17 @@ export class InnerUnaryCall extends CallWork<UnaryMethod> implements UnaryCall {
     origin: Origin,
     message: Buffer,
     done: (answer: InnerAnswer) => void,
+    outer: Call | undefined,
   ) {
     super(method, context, origin);
     this.#done = done;
+    this.#outer = outer;
     const request = this.admit(message);
     if (request !== undefined) this.attempt(() => method.handle(request, this));
+  }
+
+  override get isGivenUp(): boolean {
+    return this.finished || this.#outer?.finished === true;
   }
 
   /** Nobody waits for the answer any more. */

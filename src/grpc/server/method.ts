@@ -38,7 +38,9 @@ export interface Call extends Origin {
   attempt(work: () => void): void;
   /** The call is over, whoever ended it: whatever comes is dropped. */
   readonly finished: boolean;
-  /** Called once when it is, for what runs long. Must not throw. */
+  /** It is over, or that one is for which it was made: a write that has not left yet is dropped. */
+  readonly isGivenUp: boolean;
+  /** Called once when it is over, for what runs long. Must not throw. */
   whenOver: (() => void) | undefined;
 }
 
