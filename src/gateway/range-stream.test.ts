@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
+import http2 from "node:http2";
 import test from "node:test";
 import { status } from "@grpc/grpc-js";
+import { ClientMemory } from "../grpc/memory.ts";
 import { CallWork } from "../grpc/server/call-work.ts";
 import { Errand } from "../grpc/turns.ts";
 import { StateInstaller } from "../store/state-transfer.ts";
 import { fetchAll, finishAll } from "../store/test-kit.ts";
 import type { Conversation, Message } from "./testing/client.ts";
-import { KV, startGateway } from "./testing/fixture.ts";
+import { KV, startGateway, until } from "./testing/fixture.ts";
 import { LocalBackend } from "./testing/local-backend.ts";
 import { put, putAll } from "./testing/watching.ts";
 
@@ -188,3 +190,41 @@ test("a stream keeps nothing of each time that it has waited for its reader", as
   assert.ok(begun.callCount() > 20, `${begun.callCount()} waits`);
   assert.ok(kept.callCount() <= 2, `${kept.callCount()} kept`);
 });
+
+for (const [sizeBytes, what] of [
+  [1_100_000, "begun"],
+  [400_000, "made to their end"],
+] as const) {
+  test(`lists that are ${what} and not read do not keep a client's events waiting`, async (context) => {
+    const totalBytes = 64 << 20;
+    const connected = context.mock.method(ClientMemory.prototype, "connect").mock;
+    const { client, backend, port } = await startGateway(context, {
+      limits: { clientMemorySizeBytesMax: totalBytes },
+    });
+    putAll(backend, keysOf(sizeBytes > 1e6 ? 3 : 1), Buffer.alloc(sizeBytes));
+    const watch = client.duplex("/etcdserverpb.Watch/Watch");
+    watch.send({ create_request: { key: "rights" } });
+    await watch.next();
+    const sessions = Array.from({ length: 8 }, () =>
+      http2.connect(`http://127.0.0.1:${port}`).on("error", () => {}),
+    );
+    context.after(() => sessions.map((session) => session.destroy()));
+    const resets: number[] = [];
+    const heldBytes = () => (connected.calls[0]!.this as ClientMemory).sizeBytes;
+    // Up to where events wait, and short of where a connection is ended.
+    for (let i = 0; resets.length === 0 && heldBytes() < 0.67 * totalBytes; i++) {
+      const list = sessions[i % 8]!.request({
+        ":method": "POST",
+        ":path": PATH,
+        "content-type": "application/grpc",
+      });
+      list.on("error", () => resets.push(list.rstCode)).end(Buffer.from("00000000060a016b12016c", "hex"));
+      await new Promise((begun) => list.once("response", begun).once("close", begun));
+    }
+    put(backend, "rights", "r".repeat(5_000));
+    assert.equal((await watch.next()).events.length, 1);
+    await until(() => resets.length > 0);
+    assert.deepEqual(new Set(resets), new Set([http2.constants.NGHTTP2_ENHANCE_YOUR_CALM]));
+    assert.ok(sessions.every(({ destroyed }) => !destroyed));
+  });
+}

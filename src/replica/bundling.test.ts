@@ -204,3 +204,27 @@ test("a client whose large writes fill their queue still has its small ones take
     assert.equal(failed.at(-1), -1);
   }
 });
+
+test("a client's write of 40 kB does not wait behind its megabytes", () => {
+  let bundles = 0;
+  const bundling = new Bundling({
+    send: () => ++bundles,
+    failed: () => assert.fail(),
+    nowMs: () => 0,
+    pausesUntilMs: () => 0,
+    recordsToRead: () => 0,
+    historySizeBytes: () => 0,
+    workAhead: () => {},
+  });
+  const [apiserver, large] = [{}, put("large", "x".repeat(1 << 20))];
+  for (let id = 1; id <= 30; id++) bundling.submit(id, large, apiserver);
+  bundling.close();
+  bundling.submit(0, put("other", "x".repeat(40_000)), apiserver);
+  const order: number[] = [];
+  for (let seq = 1; seq <= bundles; seq++) {
+    order.push(...bundling.arrived(seq)!.ids);
+    bundling.close();
+  }
+  assert.equal(order.length, 31);
+  assert.ok(order.indexOf(0) <= 5, `${order}`);
+});

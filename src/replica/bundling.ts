@@ -97,10 +97,7 @@ export class Bundling {
 
   /** Takes an operation of this client, unless too much is on its way already. It is not done long after its term (deadline.ts). */
   submit(id: number, operation: AnyOperation, client: object = this, term: Term = {}): void {
-    const [isLightFree, isHeavyFree] = [
-      this.#waiting.hasRoomFor(client),
-      this.#heavy.waiting.hasRoomFor(client),
-    ];
+    const [isLightFree, isHeavyFree] = [this.#waiting.hasRoomFor(client), this.#heavy.hasRoomFor(client)];
     // What is dear to weigh needs room in both queues: nobody pays for a refusal.
     const hasRoom = isLightFree === isHeavyFree ? isLightFree : !isDearToWeigh(operation);
     const isFull = this.#sent.size >= OUTBOX_MAX || !hasRoom;
@@ -143,7 +140,7 @@ export class Bundling {
     const isLight = load < HEAVY_LOAD_BYTES;
     // What may wait for long must not keep the memory of what passes it, or is refused meanwhile.
     const isNext = isLight && this.#waiting.count < MAX_OPERATIONS_PER_BUNDLE;
-    const waiting = isLight ? this.#waiting : this.#heavy.waiting;
+    const waiting = isLight ? this.#waiting : this.#heavy;
     // In its own queue: a kube-apiserver with many large objects on their way still has to renew its leases.
     if (isOfClient && !waiting.hasRoomFor(client)) this.#host.failed(id, "tooManyRequests");
     else waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load, untilMs, isAwaited });

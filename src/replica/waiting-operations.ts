@@ -54,10 +54,27 @@ export class WaitingOperations {
   /** Whether a client may add more: as long as it has less here than there is room left, so that there always is some. */
   hasRoomFor(client: object): boolean {
     const queue = this.#queues.get(client);
-    const count = queue === undefined ? 0 : queue.operations.length - queue.next;
+    return this.#hasRoomBeside(countOf(queue), queue?.sizeBytes ?? 0);
+  }
+
+  /** The same for one that has a queue under each of these names. */
+  hasRoomForAll(names: readonly object[]): boolean {
+    let [count, sizeBytes] = [0, 0];
+    for (const name of names) {
+      const queue = this.#queues.get(name);
+      count += countOf(queue);
+      sizeBytes += queue?.sizeBytes ?? 0;
+    }
+    return this.#hasRoomBeside(count, sizeBytes);
+  }
+
+  hasAny(names: readonly object[]): boolean {
+    return names.some((name) => this.#queues.has(name));
+  }
+
+  #hasRoomBeside(count: number, sizeBytes: number): boolean {
     return (
-      count < this.#bounds.operations - this.#count &&
-      (queue?.sizeBytes ?? 0) < this.#bounds.sizeBytes - this.#sizeBytes
+      count < this.#bounds.operations - this.#count && sizeBytes < this.#bounds.sizeBytes - this.#sizeBytes
     );
   }
 
@@ -102,6 +119,10 @@ export class WaitingOperations {
     this.#load -= load;
     return taken;
   }
+}
+
+function countOf(queue: Queue | undefined): number {
+  return queue === undefined ? 0 : queue.operations.length - queue.next;
 }
 
 /** Lets go of the places of what was taken, now and then: a queue may never be empty. */

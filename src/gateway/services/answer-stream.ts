@@ -74,22 +74,26 @@ export abstract class PacedAnswer<Request> extends AnswerStream<Request> {
     const { call, context } = this;
     if (context.refused(call, this.#isSerializable)) return false;
     const next = this.#frames!.next();
-    if (next.done) {
-      call.finish();
-      return false;
-    }
     if (next.value !== undefined) call.write(next.value);
+    if (call.finished) return false;
     const { bufferedBytes } = call;
+    // Its end waits, too: what is unread of a call that is over could not be dropped.
     this.#isFull =
-      bufferedBytes >= context.limits.streamBufferSizeBytesMax || (bufferedBytes > 0 && call.crowded);
-    return !this.#isFull;
+      bufferedBytes >= context.limits.streamBufferSizeBytesMax ||
+      (bufferedBytes > 0 && (next.done === true || call.crowded));
+    if (this.#isFull) context.unread.add(call);
+    else if (next.done) call.finish();
+    return !this.#isFull && !next.done;
   };
 
   drain(): void {
     if (!this.#isFull) return;
     this.#isFull = false;
+    this.context.unread.forget(this.call);
     this.call.inTurns(this.#step);
   }
 
-  close(): void {}
+  close(): void {
+    this.context.unread.forget(this.call);
+  }
 }

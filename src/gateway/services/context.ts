@@ -21,6 +21,7 @@ import type { responseHeader } from "../messages/etcd-api.ts";
 import { HeaderEncoder } from "../messages/header.ts";
 import { nameOf } from "../request-name.ts";
 import { ServingWaits } from "./serving-waits.ts";
+import { UnreadAnswers } from "./unread-answers.ts";
 
 /** The versions that the door reports: etcd's whose API it speaks. */
 export const SERVER_VERSION = "3.7.4";
@@ -53,6 +54,7 @@ export class ServiceContext {
   readonly header: HeaderEncoder;
   /** Who calls, and what they may do. */
   readonly access: Access;
+  readonly unread = new UnreadAnswers();
   readonly #servingWaits: ServingWaits;
 
   constructor(backend: Backend, limits: GatewayLimits, tokens?: TokenKind) {

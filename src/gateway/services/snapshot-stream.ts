@@ -96,6 +96,7 @@ export class SnapshotStream extends PacedAnswer<void> {
   }
 
   override close(): void {
+    super.close();
     clearTimeout(this.#timer);
     this.#file?.release();
     this.#file = undefined;

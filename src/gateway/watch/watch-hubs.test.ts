@@ -38,6 +38,7 @@ function callOf(client: string, write: (frame: Buffer) => void): StreamCall {
     crowded: false,
     count: nothing,
     finish: nothing,
+    abort: nothing,
     fail: nothing,
     inTurns: nothing,
     pause: nothing,

@@ -4,10 +4,10 @@ import type { Http2Connection } from "../http2/connection.ts";
 import { ErrorCode } from "../http2/constants.ts";
 import { encodeHeaders } from "../http2/hpack.ts";
 import type { Http2Stream, StreamEvents } from "../http2/stream.ts";
-import { DEADLINE_EXCEEDED, encodeGrpcMessage, GrpcCode, type GrpcStatus, TOOK_TRAILER } from "../status.ts";
+import { DEADLINE_EXCEEDED, GrpcCode, type GrpcStatus, TOOK_TRAILER } from "../status.ts";
 import { type CallContext, CallWork, TOO_SLOW } from "./call-work.ts";
 import type { Expiring } from "./deadline.ts";
-import { ACCEPTED_ENCODINGS, MessageAssembler, PREFIX_SIZE_BYTES } from "./message-assembler.ts";
+import { MessageAssembler, PREFIX_SIZE_BYTES } from "./message-assembler.ts";
 import type {
   Method,
   Origin,
@@ -18,6 +18,7 @@ import type {
   UnaryMethod,
 } from "./method.ts";
 import { Patience } from "./patience.ts";
+import { HEADERS, statusFields } from "./status-headers.ts";
 
 /** Where a call runs. */
 export interface CallPlace extends Origin {
@@ -29,10 +30,6 @@ export interface CallPlace extends Origin {
   readonly requestName: string | undefined;
 }
 
-const HEADERS: readonly (readonly [string, string])[] = [
-  [":status", "200"],
-  ["content-type", "application/grpc"],
-];
 const RESPONSE_HEADERS = encodeHeaders(HEADERS);
 const OK_TRAILERS = encodeHeaders([["grpc-status", "0"]]);
 /** What a client has to read of an answer in the time that it has to go on, if there is so much left. */
@@ -41,35 +38,12 @@ const READ_BYTES_MIN = 64 * 1024;
 const JOINED_RESPONSE_BYTES = 16_384;
 /** gRPC's clients take no more. */
 const RESPONSE_BYTES_MAX = 0x7fffffff;
-/** Longer error texts are cut, so that trailers stay what they are. */
-const MESSAGE_LENGTH_MAX = 4096;
 
 /** grpc-go's words for requests that end too soon. */
 const CUT_SHORT = "unexpected EOF";
 const EMPTY_REQUEST: GrpcStatus = { code: GrpcCode.unknown, message: "EOF" };
 const HALF_REQUEST: GrpcStatus = { code: GrpcCode.unknown, message: CUT_SHORT };
 const HALF_MESSAGE: GrpcStatus = { code: GrpcCode.internal, message: CUT_SHORT };
-
-function statusFields(status: GrpcStatus): (readonly [string, string])[] {
-  return [
-    ["grpc-status", String(status.code)],
-    ["grpc-message", encodeGrpcMessage(status.message.slice(0, MESSAGE_LENGTH_MAX))],
-  ];
-}
-
-/** Answers a stream that no call is made of; with an HTTP status of its own where grpc-go has one. */
-export function refuse(stream: Http2Stream, status: GrpcStatus, httpStatus = 200): void {
-  const [, contentType] = HEADERS;
-  const fields = [[":status", String(httpStatus)] as const, contentType!, ...statusFields(status)];
-  stream.end(encodeHeaders(fields));
-}
-
-/** Answers a stream whose messages are compressed in a way that is not known. */
-export function refuseEncoding(stream: Http2Stream, encoding: string): void {
-  const message = `grpc: Decompressor is not installed for grpc-encoding ${JSON.stringify(encoding)}`;
-  const fields = statusFields({ code: GrpcCode.unimplemented, message });
-  stream.end(encodeHeaders([...HEADERS, ["grpc-accept-encoding", ACCEPTED_ENCODINGS], ...fields]));
-}
 
 abstract class Http2Call<M extends Method> extends CallWork<M> implements Expiring, StreamEvents {
   deadlineSlot = -1;
@@ -368,6 +342,11 @@ export class StreamHttp2Call extends Http2Call<StreamMethod> implements StreamCa
     this.settle(GrpcCode.ok);
     if (!this.stream.headersSent) this.stream.sendHeaders(RESPONSE_HEADERS);
     this.stream.end(OK_TRAILERS);
+  }
+
+  abort(): void {
+    // gRPC's clients take this code for `ResourceExhausted`.
+    this.stream.reset(ErrorCode.enhanceYourCalm);
   }
 
   pause(): void {

@@ -4,13 +4,14 @@ import type { Http2Connection } from "../http2/connection.ts";
 import type { RequestHead } from "../http2/hpack.ts";
 import type { Http2Stream } from "../http2/stream.ts";
 import { DEADLINE_EXCEEDED, GrpcCode, type GrpcStatus } from "../status.ts";
-import { refuse, refuseEncoding, StreamHttp2Call, UnaryHttp2Call } from "./call.ts";
+import { StreamHttp2Call, UnaryHttp2Call } from "./call.ts";
 import type { CallContext } from "./call-work.ts";
 import { ClientVersions } from "./client-versions.ts";
 import { parseTimeoutMs, TIMEOUT_MIN_MS, timeoutComplaint } from "./deadline.ts";
 import { LeaderStreams } from "./leader-streams.ts";
 import { isKnownEncoding } from "./message-assembler.ts";
 import type { Method } from "./method.ts";
+import { refuse, refuseEncoding } from "./status-headers.ts";
 
 export interface DispatcherOptions {
   readonly context: CallContext;

@@ -229,6 +229,10 @@ export class InnerStreamCall extends CallWork<StreamMethod> implements StreamCal
     this.#reader.over(status);
   }
 
+  abort(): void {
+    this.fail(this.context.noRoom);
+  }
+
   pause(): void {
     this.#reader.pause();
   }

@@ -72,6 +72,8 @@ export interface StreamCall extends Call {
   count(sizeBytes: number): void;
   /** Ends the call, with OK when there is no status. */
   finish(status?: GrpcStatus): void;
+  /** Ends it for want of memory, and drops what is not sent where the protocol can. */
+  abort(): void;
   /** It has one request, and fails unless `noteRequest` says in time that all of that has come. */
   expectRequest(): void;
   noteRequest(): void;
