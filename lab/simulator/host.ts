@@ -22,7 +22,6 @@ import { describeInput, describeSent } from "./describe.ts";
 import { type DiskDamage, LogDamagedError, type SimulatedLog } from "./disk.ts";
 import { kindOf } from "./message-kinds.ts";
 import type { Network } from "./network.ts";
-import { DEFAULT_TIMEOUT_MS } from "./options.ts";
 import { renew } from "./renewal.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { ReplicaFactory, SimulatedReplica } from "./simulated-replica.ts";
@@ -235,11 +234,12 @@ export class Host {
   submit(
     operation: Operation | BroadcastRequest,
     done: (answer: Answer) => void,
-    timeoutMs: number = DEFAULT_TIMEOUT_MS,
+    timeoutMs?: number,
   ): boolean {
     const { clock, scheduler } = this.#parts;
-    const untilMs = () => clock.read(scheduler.nowMs).monotonicMs + timeoutMs;
-    const order = () => this.#ask(done, (id) => ({ type: "submit", id, operation, untilMs: untilMs() }));
+    const term = () =>
+      timeoutMs === undefined ? {} : { untilMs: clock.read(scheduler.nowMs).monotonicMs + timeoutMs };
+    const order = () => this.#ask(done, (id) => ({ type: "submit", id, operation, ...term() }));
     if (operation.type !== "leaseKeepAlive" || !this.running) return order();
     renew({ host: this, order, clock: () => clock.read(scheduler.nowMs) }, operation.id, done);
     return true;
