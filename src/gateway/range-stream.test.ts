@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import http2 from "node:http2";
-import test from "node:test";
+import test, { type TestContext } from "node:test";
 import { status } from "@grpc/grpc-js";
-import { ClientMemory } from "../grpc/memory.ts";
 import { CallWork } from "../grpc/server/call-work.ts";
 import { Errand } from "../grpc/turns.ts";
 import { StateInstaller } from "../store/state-transfer.ts";
@@ -191,36 +191,37 @@ test("a stream keeps nothing of each time that it has waited for its reader", as
   assert.ok(kept.callCount() <= 2, `${kept.callCount()} kept`);
 });
 
-for (const [sizeBytes, what] of [
-  [1_100_000, "begun"],
-  [400_000, "made to their end"],
+/** One client with 64 MiB for all, a watch, and lists of so many values of this size. */
+async function beginLists(context: TestContext, count: number, sizeBytes: number) {
+  const limits = { clientMemorySizeBytesMax: 64 << 20 };
+  const { client, backend, port } = await startGateway(context, { limits });
+  putAll(backend, keysOf(count), Buffer.alloc(sizeBytes));
+  const watch = client.duplex("/etcdserverpb.Watch/Watch");
+  watch.send({ create_request: { key: "rights" } });
+  await watch.next();
+  const sessions = [0, 1].map(() => http2.connect(`http://127.0.0.1:${port}`).on("error", () => {}));
+  context.after(() => sessions.map((session) => session.destroy()));
+  const resets: number[] = [];
+  const list = (i: number) => {
+    const headers = { ":method": "POST", ":path": PATH, "content-type": "application/grpc" };
+    const stream = sessions[i % 2]!.request(headers);
+    stream.on("error", () => resets.push(stream.rstCode)).end(Buffer.from("00000000060a016b12016c", "hex"));
+    return stream;
+  };
+  return { backend, watch, sessions, resets, list };
+}
+
+for (const [count, sizeBytes, lists, what] of [
+  [3, 1_100_000, 80, "begun"],
+  [1, 400_000, 200, "made to their end"],
+  [1, 70_000, 800, "sent but for their last bytes"],
 ] as const) {
-  test(`lists that are ${what} and not read do not keep a client's events waiting`, async (context) => {
-    const totalBytes = 64 << 20;
-    const connected = context.mock.method(ClientMemory.prototype, "connect").mock;
-    const { client, backend, port } = await startGateway(context, {
-      limits: { clientMemorySizeBytesMax: totalBytes },
-    });
-    putAll(backend, keysOf(sizeBytes > 1e6 ? 3 : 1), Buffer.alloc(sizeBytes));
-    const watch = client.duplex("/etcdserverpb.Watch/Watch");
-    watch.send({ create_request: { key: "rights" } });
-    await watch.next();
-    const sessions = Array.from({ length: 8 }, () =>
-      http2.connect(`http://127.0.0.1:${port}`).on("error", () => {}),
-    );
-    context.after(() => sessions.map((session) => session.destroy()));
-    const resets: number[] = [];
-    const heldBytes = () => (connected.calls[0]!.this as ClientMemory).sizeBytes;
-    // Up to where events wait, and short of where a connection is ended.
-    for (let i = 0; resets.length === 0 && heldBytes() < 0.67 * totalBytes; i++) {
-      const list = sessions[i % 8]!.request({
-        ":method": "POST",
-        ":path": PATH,
-        "content-type": "application/grpc",
-      });
-      list.on("error", () => resets.push(list.rstCode)).end(Buffer.from("00000000060a016b12016c", "hex"));
-      await new Promise((begun) => list.once("response", begun).once("close", begun));
-    }
+  test(`lists that are ${what} and not read do not keep a client's events waiting, nor cost it a connection`, async (context) => {
+    const { backend, watch, sessions, resets, list } = await beginLists(context, count, sizeBytes);
+    for (const session of sessions) session.once("connect", () => session.setLocalWindowSize(2 ** 30));
+    let begun = 0;
+    for (let i = 0; i < lists; i++) list(i).once("response", () => begun++);
+    await until(() => begun * sizeBytes > 16 << 20);
     put(backend, "rights", "r".repeat(5_000));
     assert.equal((await watch.next()).events.length, 1);
     await until(() => resets.length > 0);
@@ -228,3 +229,11 @@ for (const [sizeBytes, what] of [
     assert.ok(sessions.every(({ destroyed }) => !destroyed));
   });
 }
+
+test("a client that reads a hundred lists at once gets them all, though they are more than its memory", async (context) => {
+  const { list } = await beginLists(context, 2, 600_000);
+  const trailers = await Promise.all(
+    Array.from({ length: 100 }, (_, i) => once(list(i).resume(), "trailers")),
+  );
+  assert.deepEqual(new Set(trailers.map(([fields]) => fields["grpc-status"])), new Set(["0"]));
+});

@@ -55,6 +55,8 @@ export abstract class PacedAnswer<Request> extends AnswerStream<Request> {
   #frames: Frames | undefined;
   #isSerializable = false;
   #isFull = false;
+  /** Written since all was sent last. */
+  #heldBytes = 0;
 
   constructor(call: StreamCall, context: ServiceContext) {
     super(call);
@@ -73,18 +75,29 @@ export abstract class PacedAnswer<Request> extends AnswerStream<Request> {
   readonly #step = (): boolean => {
     const { call, context } = this;
     if (context.refused(call, this.#isSerializable)) return false;
+    if (call.bufferedBytes === 0) this.#heldBytes = 0;
+    if (!context.unread.hasRoom(call)) return this.#wait();
     const next = this.#frames!.next();
-    if (next.value !== undefined) call.write(next.value);
+    if (next.value !== undefined) {
+      this.#heldBytes += next.value.length;
+      call.write(next.value);
+    }
     if (call.finished) return false;
-    const { bufferedBytes } = call;
     // Its end waits, too: what is unread of a call that is over could not be dropped.
-    this.#isFull =
-      bufferedBytes >= context.limits.streamBufferSizeBytesMax ||
-      (bufferedBytes > 0 && (next.done === true || call.crowded));
-    if (this.#isFull) context.unread.add(call);
-    else if (next.done) call.finish();
-    return !this.#isFull && !next.done;
+    const isFull = next.done || call.crowded || this.#heldBytes >= context.limits.streamBufferSizeBytesMax;
+    if (isFull && call.bufferedBytes > 0) return this.#wait();
+    if (next.done) call.finish();
+    return !next.done;
   };
+
+  /** For its reader, or else for room. */
+  #wait(): false {
+    const { call, context } = this;
+    this.#isFull = call.bufferedBytes > 0;
+    if (this.#isFull) context.unread.add(call, this.#heldBytes);
+    else context.unread.waitForRoom(call, () => call.inTurns(this.#step));
+    return false;
+  }
 
   drain(): void {
     if (!this.#isFull) return;

@@ -1,73 +1,122 @@
 /**
  * Streamed answers that wait for their client to read on. A kube-apiserver reads a list for a watch only as fast as the tenant does who has
  * asked: such lists must not use up its memory here, or the events for its caches wait for that tenant, also those that revoke its rights.
+ *
+ * Where they hold too much, those are ended of which nothing is read any more. Where the client's memory gets short as well, all others wait
+ * before they make their next message.
  */
 import { TransientMap } from "../../base/transient-map.ts";
 import type { ConnectionMemory } from "../../grpc/memory.ts";
 import type { ClientShare } from "../../grpc/memory-accounts.ts";
 import type { StreamCall } from "../../grpc/server/method.ts";
 
-/** How long a message may wait where a client has too many: less where events would wait for it. */
-export const UNREAD_MS = { usual: 5_000, pressed: 500 } as const;
-const LOOK_MS = 100;
-/** Of one client in one look. */
-const ENDED_MAX = 256;
+/** For how long nothing of an answer may be read where they hold too much: less where others wait for that. */
+const UNREAD_MS = { usual: 5_000, pressed: 1_000 } as const;
+const LOOK_MS = 50;
+/** Answers of one client that one look ends, and that it wakes. */
+const LOOKED_MAX = 256;
+/** A connection with less than this part of what all may hold does not wait for others: each resource of Kubernetes has its own. */
+const MODEST_PART = 1 / 32;
 
-type Unread = Pick<StreamCall, "client" | "seat" | "bufferedBytes" | "abort">;
+interface Unread {
+  /** What it holds: messages count whole until their last byte has left. */
+  readonly sizeBytes: number;
+  /** What was left to send at that time. */
+  readonly leftBytes: number;
+  readonly sinceMs: number;
+}
 
-interface OfClient {
-  /** The one that has waited longest first. */
-  readonly calls: TransientMap<Unread, { readonly sinceMs: number; readonly sizeBytes: number }>;
-  sizeBytes: number;
+class OfClient {
+  readonly sizeBytesMax: number;
+  /** The one that was looked at longest ago first. */
+  readonly unread = new TransientMap<StreamCall, Unread>();
+  /** Those that hold nothing, and may not go on, with what wakes them. The oldest first. */
+  readonly waiting = new TransientMap<StreamCall, () => void>();
+  sizeBytes = 0;
+  isWatched = false;
+
+  constructor(memory: ConnectionMemory) {
+    this.sizeBytesMax = memory.bounds.growSizeBytes;
+  }
+
+  get holdsTooMuch(): boolean {
+    return this.sizeBytes > this.sizeBytesMax;
+  }
 }
 
 export class UnreadAnswers {
-  readonly #clients = new TransientMap<ClientShare, OfClient>();
-  /** Clients for which a look is planned. */
-  readonly #watched = new WeakSet<ClientShare>();
+  readonly #clients = new WeakMap<ClientShare, OfClient>();
 
-  /** It waits from now on, until `forget`. */
-  add(call: Unread): void {
-    const { client, bufferedBytes } = call;
-    const unread: OfClient = this.#clients.get(client) ?? { calls: new TransientMap(), sizeBytes: 0 };
-    this.#clients.set(client, unread);
-    unread.calls.set(call, { sinceMs: performance.now(), sizeBytes: bufferedBytes });
-    unread.sizeBytes += bufferedBytes;
-    this.#lookLater(client, call.seat.memory.bounds.growSizeBytes);
+  #of({ client, seat }: StreamCall): OfClient {
+    const known = this.#clients.get(client) ?? new OfClient(seat.memory);
+    this.#clients.set(client, known);
+    return known;
   }
 
-  forget(call: Unread): void {
-    const unread = this.#clients.get(call.client);
-    const sizeBytes = unread?.calls.get(call)?.sizeBytes;
-    if (unread === undefined || sizeBytes === undefined) return;
-    unread.calls.delete(call);
-    unread.sizeBytes -= sizeBytes;
-    if (unread.calls.size === 0) this.#clients.delete(call.client);
+  /** Whether it may make its next message now. */
+  hasRoom(call: StreamCall): boolean {
+    const { memory } = call.seat;
+    const { holdsTooMuch, sizeBytesMax } = this.#of(call);
+    return !holdsTooMuch || !isShort(memory) || memory.sizeBytes < sizeBytesMax * MODEST_PART;
   }
 
-  #lookLater(client: ClientShare, sizeBytesMax: number): void {
-    if ((this.#clients.get(client)?.sizeBytes ?? 0) <= sizeBytesMax || this.#watched.has(client)) return;
-    this.#watched.add(client);
-    setTimeout(() => this.#look(client, sizeBytesMax), LOOK_MS).unref();
+  /** It has none, and holds nothing. `wake` is called once, when there may be some, unless `forget` is before. */
+  waitForRoom(call: StreamCall, wake: () => void): void {
+    const client = this.#of(call);
+    client.waiting.set(call, wake);
+    this.#lookLater(client);
   }
 
-  #look(client: ClientShare, sizeBytesMax: number): void {
-    const unread = this.#clients.get(client);
-    for (
-      let ended = 0;
-      unread !== undefined && unread.sizeBytes > sizeBytesMax && ended < ENDED_MAX;
-      ended++
-    ) {
-      const [call, { sinceMs }] = unread.calls[Symbol.iterator]().next().value!;
-      if (performance.now() - sinceMs < patienceMs(call.seat.memory)) break;
+  /** It waits for its reader from now on, until `forget`. */
+  add(call: StreamCall, sizeBytes: number): void {
+    const client = this.#of(call);
+    client.unread.set(call, { sizeBytes, leftBytes: call.bufferedBytes, sinceMs: performance.now() });
+    client.sizeBytes += sizeBytes;
+    this.#lookLater(client);
+  }
+
+  forget(call: StreamCall): void {
+    const client = this.#of(call);
+    client.sizeBytes -= client.unread.get(call)?.sizeBytes ?? 0;
+    client.unread.delete(call);
+    client.waiting.delete(call);
+  }
+
+  #lookLater(client: OfClient): void {
+    if (client.isWatched || (!client.holdsTooMuch && client.waiting.size === 0)) return;
+    client.isWatched = true;
+    setTimeout(() => {
+      this.#endUnread(client);
+      this.#wake(client);
+      client.isWatched = false;
+      this.#lookLater(client);
+    }, LOOK_MS).unref();
+  }
+
+  #endUnread(client: OfClient): void {
+    const nowMs = performance.now();
+    const patienceMs = client.waiting.size > 0 ? UNREAD_MS.pressed : UNREAD_MS.usual;
+    for (let looked = 0; client.holdsTooMuch && looked < LOOKED_MAX; looked++) {
+      const [call, { sizeBytes, leftBytes, sinceMs }] = client.unread[Symbol.iterator]().next().value!;
+      if (nowMs - sinceMs < patienceMs) return;
       this.forget(call);
-      call.abort();
+      if (call.bufferedBytes < leftBytes) this.add(call, sizeBytes);
+      else call.abort();
     }
-    this.#watched.delete(client);
-    this.#lookLater(client, sizeBytesMax);
+  }
+
+  #wake(client: OfClient): void {
+    let looked = 0;
+    for (const [call, wake] of client.waiting) {
+      if (looked++ === LOOKED_MAX) return;
+      if (!this.hasRoom(call)) continue;
+      client.waiting.delete(call);
+      wake();
+    }
   }
 }
 
-function patienceMs(memory: ConnectionMemory): number {
-  return memory.hasRoomForShort && memory.parent!.hasRoomForShort ? UNREAD_MS.usual : UNREAD_MS.pressed;
+/** Events wait from seven eighths on. */
+function isShort(memory: ConnectionMemory): boolean {
+  return !memory.hasRoomForShort || !memory.parent!.hasRoomForShort;
 }
