@@ -30,6 +30,8 @@ export interface ClientShare {
 /** What is held under one pair of bounds, which are this part of those of all clients. */
 export class Account implements ClientShare {
   sizeBytes = 0;
+  /** Of a client: what those of its connections hold that are large. */
+  largeSizeBytes = 0;
   requestsSizeBytes = 0;
   pendingRequests = 0;
   name = "";

@@ -247,3 +247,25 @@ test("a list that the next in line has overtaken waits for that one, and ends no
   assert.equal(slowMib + make(slow, slow, 420 - slowMib), 420);
   slow.forget(slow);
 });
+
+test("events on a connection that holds little do not wait for the large ones of its client, but for many small ones", () => {
+  const { ended, connect } = connections(1000);
+  const [events, newEvents, rights] = [
+    connect("a", "events"),
+    connect("a", "new events"),
+    connect("a", "rights"),
+  ];
+  events.add(400 * MIB);
+  newEvents.add(349 * MIB);
+  const mayTake = () => [
+    rights.canTakeEvents(2 * MIB),
+    rights.canTakeEvents(5 * MIB),
+    events.canTakeEvents(1),
+  ];
+  assert.deepEqual(mayTake(), [true, false, false]);
+  rights.add(2 * MIB);
+  assert.deepEqual(ended, ["events"]);
+  newEvents.add(-349 * MIB);
+  for (let i = 0; i < 7; i++) connect("a", `${i}`).add(100 * MIB);
+  assert.equal(rights.canTakeEvents(MIB), false);
+});

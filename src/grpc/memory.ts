@@ -49,6 +49,9 @@ export class ConnectionMemory extends Account {
   /** Counts memory that is taken, or (negative) given back. May end this connection or another one. */
   add(sizeBytes: number): void {
     if (this.#closed) return;
+    if (this.isLarge) this.parent!.largeSizeBytes -= this.sizeBytes;
+    if (this.sizeBytes + sizeBytes >= this.bounds.growSizeBytes)
+      this.parent!.largeSizeBytes += this.sizeBytes + sizeBytes;
     for (let each: Account | undefined = this; each !== undefined; each = each.parent) {
       each.sizeBytes += sizeBytes;
       if (sizeBytes > 0 && each.sizeBytes > each.bounds.endSizeBytes) this.#memory.relieve(each);
@@ -73,6 +76,18 @@ export class ConnectionMemory extends Account {
   /** Whether so much more leaves this connection and its client a margin. What other clients hold does not matter here. */
   canTake(sizeBytes: number): boolean {
     return this.leavesMargin(sizeBytes) && this.parent!.leavesMargin(sizeBytes);
+  }
+
+  /**
+   * The same for events. On a connection that holds little they do not wait for the large ones of its client, which may never give
+   * anything back: a kube-apiserver has one for each resource, and a tenant can fill those for events. At the bound a large one is ended.
+   */
+  canTakeEvents(sizeBytes: number): boolean {
+    const client = this.parent!;
+    const isModest = !this.isLarge && this.sizeBytes + sizeBytes <= SHORT_ANSWER_BYTES;
+    return (
+      this.leavesMargin(sizeBytes) && client.leavesMargin(sizeBytes - (isModest ? client.largeSizeBytes : 0))
+    );
   }
 
   /**

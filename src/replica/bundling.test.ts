@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeOperation } from "../store/operation.ts";
-import { op } from "../store/test-kit.ts";
+import { compareOf, op } from "../store/test-kit.ts";
 import { Bundling } from "./bundling.ts";
 import { put } from "./testing/cluster.ts";
 
@@ -205,26 +205,60 @@ test("a client whose large writes fill their queue still has its small ones take
   }
 });
 
-test("a client's write of 40 kB does not wait behind its megabytes", () => {
-  let bundles = 0;
+for (const [sizeBytes, count, largeBytes, what] of [
+  [40_000, 30, 1 << 20, "megabytes"],
+  [500, 900, 31_000, "hundreds of larger ones"],
+] as const) {
+  test(`a client's write of ${sizeBytes} bytes does not wait behind its ${what}`, () => {
+    let bundles = 0;
+    const bundling = new Bundling({
+      send: () => ++bundles,
+      failed: () => assert.fail(),
+      nowMs: () => 0,
+      pausesUntilMs: () => 0,
+      recordsToRead: (operation) => Number(operation.type === "txn"),
+      historySizeBytes: () => 0,
+      workAhead: () => {},
+    });
+    const [apiserver, large] = [{}, put("large", "x".repeat(largeBytes))];
+    for (let id = 1; id <= count; id++) bundling.submit(id, large, apiserver);
+    bundling.close();
+    const success = [op.put("other", "x".repeat(sizeBytes))];
+    bundling.submit(
+      0,
+      op.txn({ compare: [compareOf("other")], success, failure: [op.range("other")] }),
+      apiserver,
+    );
+    const order: number[] = [];
+    for (let seq = 1; seq <= bundles; seq++) {
+      order.push(...bundling.arrived(seq)!.ids);
+      bundling.close();
+    }
+    assert.equal(order.length, count + 1);
+    assert.ok(order.indexOf(0) < count / 4, `${order.indexOf(0)} come before it`);
+  });
+}
+
+test("after a pause little is on its way before a small write, and later as much as before", () => {
+  let [bundles, nowMs] = [0, 1_000];
   const bundling = new Bundling({
     send: () => ++bundles,
     failed: () => assert.fail(),
-    nowMs: () => 0,
-    pausesUntilMs: () => 0,
+    nowMs: () => nowMs,
+    pausesUntilMs: () => 1_200,
     recordsToRead: () => 0,
     historySizeBytes: () => 0,
     workAhead: () => {},
   });
-  const [apiserver, large] = [{}, put("large", "x".repeat(1 << 20))];
-  for (let id = 1; id <= 30; id++) bundling.submit(id, large, apiserver);
-  bundling.close();
-  bundling.submit(0, put("other", "x".repeat(40_000)), apiserver);
-  const order: number[] = [];
-  for (let seq = 1; seq <= bundles; seq++) {
-    order.push(...bundling.arrived(seq)!.ids);
+  for (let id = 1; id <= 900; id++) bundling.submit(id, put("key", "x".repeat(31_000)));
+  let seq = 0;
+  const onTheirWay = (): number => {
     bundling.close();
-  }
-  assert.equal(order.length, 31);
-  assert.ok(order.indexOf(0) <= 5, `${order}`);
+    let count = 0;
+    while (seq < bundles) count += bundling.arrived(++seq)!.ids.length;
+    return count;
+  };
+  assert.equal(onTheirWay(), 24);
+  nowMs = 3_200;
+  assert.ok(onTheirWay() > 130);
 });

@@ -38,6 +38,11 @@ const BUNDLES_IN_FLIGHT = BUNDLES_IN_FLIGHT_MAX / 2;
  * next, and a batch is executed in one go.
  */
 const IN_FLIGHT_LOAD_BYTES = 4 << 20;
+/**
+ * For so long after a pause of this member (consensus/pace.ts) no more light operations are on their way than this, in two bundles.
+ * The next pause is as long as they are large, and the renewal of a lease waits behind all of them.
+ */
+const PAUSED = { forMs: 2_000, lightLoadBytes: 512 << 10 } as const;
 /** So the longest transaction that a client may have is on its way alone: the first one finds all masters cold. */
 const MANY_PARTS_WEIGHT = 4;
 /** A record that is read for an answer, in 3 us, is as much load as so many bytes. */
@@ -73,6 +78,7 @@ export interface BundlingHost {
 interface SentBundle {
   readonly operations: readonly WaitingOperation[];
   readonly load: number;
+  readonly lightLoad: number;
   readonly atMs: number;
 }
 
@@ -89,6 +95,9 @@ export class Bundling {
   /** Own bundles that are not executed, by seq. */
   readonly #sent = new TransientMap<number, SentBundle>();
   #sentLoad = 0;
+  #sentLightLoad = 0;
+  /** The end of the last pause that was seen. */
+  #pausedUntilMs = 0;
   #waitsForVote = false;
 
   constructor(host: BundlingHost) {
@@ -97,7 +106,10 @@ export class Bundling {
 
   /** Takes an operation of this client, unless too much is on its way already. It is not done long after its term (deadline.ts). */
   submit(id: number, operation: AnyOperation, client: object = this, term: Term = {}): void {
-    const [isLightFree, isHeavyFree] = [this.#waiting.hasRoomFor(client), this.#heavy.hasRoomFor(client)];
+    const [isLightFree, isHeavyFree] = [
+      this.#waiting.hasRoomFor(client),
+      this.#heavy.waiting.hasRoomFor(client),
+    ];
     // What is dear to weigh needs room in both queues: nobody pays for a refusal.
     const hasRoom = isLightFree === isHeavyFree ? isLightFree : !isDearToWeigh(operation);
     const isFull = this.#sent.size >= OUTBOX_MAX || !hasRoom;
@@ -140,7 +152,7 @@ export class Bundling {
     const isLight = load < HEAVY_LOAD_BYTES;
     // What may wait for long must not keep the memory of what passes it, or is refused meanwhile.
     const isNext = isLight && this.#waiting.count < MAX_OPERATIONS_PER_BUNDLE;
-    const waiting = isLight ? this.#waiting : this.#heavy;
+    const waiting = isLight ? this.#waiting : this.#heavy.waiting;
     // In its own queue: a kube-apiserver with many large objects on their way still has to renew its leases.
     if (isOfClient && !waiting.hasRoomFor(client)) this.#host.failed(id, "tooManyRequests");
     else waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load, untilMs, isAwaited });
@@ -154,26 +166,33 @@ export class Bundling {
    */
   close(isVoteNear = false): void {
     const waiting = this.#waiting;
+    const [nowMs, pausesUntilMs] = [this.#host.nowMs(), this.#host.pausesUntilMs()];
+    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, pausesUntilMs);
+    const hasPaused = this.#pausedUntilMs > 0 && nowMs < this.#pausedUntilMs + PAUSED.forMs;
+    const loadMax = hasPaused ? PAUSED.lightLoadBytes / 2 : BUNDLE_SIZE_BYTES;
     if (this.#heavy.isActive) {
-      const heavy = this.#heavy.take(this.#host.nowMs(), this.#host.pausesUntilMs());
+      const heavy = this.#heavy.take(nowMs, pausesUntilMs);
       for (const operation of heavy) waiting.add(this.#heavy, operation);
     }
     while (waiting.count > 0 && this.#sentLoad < IN_FLIGHT_LOAD_BYTES) {
-      const full = waiting.count >= OPERATIONS_MAX || waiting.load >= BUNDLE_SIZE_BYTES;
+      if (hasPaused && this.#sentLightLoad >= PAUSED.lightLoadBytes) return;
+      const full = waiting.count >= OPERATIONS_MAX || waiting.load >= loadMax;
       this.#waitsForVote = isVoteNear && !full && this.#sent.size > 0;
       if (this.#waitsForVote) return;
       // Few bundles in flight: what comes meanwhile shares the next one and its signature.
       if (this.#sent.size >= (full ? BUNDLES_IN_FLIGHT_MAX : BUNDLES_IN_FLIGHT)) return;
       // A second operation of the cluster in a bundle would be refused (execution.ts).
-      const taken = this.#inTime(waiting.take(OPERATIONS_MAX, BUNDLE_SIZE_BYTES, isClusterOperation));
+      const taken = this.#inTime(waiting.take(OPERATIONS_MAX, loadMax, isClusterOperation));
       if (taken.length === 0) continue;
       const seq = this.#host.send(
         taken.map(({ bytes }) => bytes),
         lastUntilMs(taken),
       );
       const load = taken.reduce((sum, operation) => sum + operation.load, 0);
-      this.#sent.set(seq, { operations: taken, load, atMs: this.#host.nowMs() });
+      const lightLoad = taken.reduce((sum, { load }) => sum + (load < HEAVY_LOAD_BYTES ? load : 0), 0);
+      this.#sent.set(seq, { operations: taken, load, lightLoad, atMs: nowMs });
       this.#sentLoad += load;
+      this.#sentLightLoad += lightLoad;
     }
   }
 
@@ -200,6 +219,7 @@ export class Bundling {
     if (sent === undefined) return undefined;
     this.#sent.delete(seq);
     this.#sentLoad -= sent.load;
+    this.#sentLightLoad -= sent.lightLoad;
     this.#heavy.done(sent.operations, this.#host.nowMs());
     // There is room again. Where this was the last one on its way, no decision comes that would bring a turn.
     if (this.#sent.size === 0 && this.#waiting.count > 0) this.#host.workAhead();

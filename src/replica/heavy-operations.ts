@@ -9,8 +9,6 @@ import { type WaitingBounds, type WaitingOperation, WaitingOperations } from "./
 
 /** From this load on an operation is heavy. */
 export const HEAVY_LOAD_BYTES: number = 32 << 10;
-/** Loads from which an operation has another queue. All tenants of a kube-apiserver are one client: 40 kB must not wait behind their megabytes. */
-const CLASSES_BYTES = [HEAVY_LOAD_BYTES, 4 * HEAVY_LOAD_BYTES, 16 * HEAVY_LOAD_BYTES] as const;
 /** A pause is their doing where so much of them was executed lately. */
 const CAUSING_LOAD_BYTES = 1 << 20;
 const DONE_HALVES_MS = 100;
@@ -19,13 +17,10 @@ const SPARING_MS = 10_000;
 /** After each the next ones rest for so many times what it took, but a leader change in between is not its doing. */
 const REST_TIMES = 3;
 const REST_MAX_MS = 1_000;
-const NO_QUEUES: readonly object[] = [];
 
 export class HeavyOperations {
   readonly waiting: WaitingOperations;
   readonly #outLoadMax: number;
-  /** By client, the names of its queues in `waiting`. `take` forgets those with none. */
-  readonly #queues = new Map<object, readonly object[]>();
   /** Let go, and not executed. */
   readonly #out = new Set<WaitingOperation>();
   #outLoad = 0;
@@ -39,16 +34,6 @@ export class HeavyOperations {
   constructor(bounds: WaitingBounds, outLoadMax: number) {
     this.waiting = new WaitingOperations(bounds);
     this.#outLoadMax = outLoadMax;
-  }
-
-  hasRoomFor(client: object): boolean {
-    return this.waiting.hasRoomForAll(this.#queues.get(client) ?? NO_QUEUES);
-  }
-
-  add(client: object, operation: WaitingOperation): void {
-    const queues = this.#queues.get(client) ?? CLASSES_BYTES.map(() => ({}));
-    this.#queues.set(client, queues);
-    this.waiting.add(queues[CLASSES_BYTES.findLastIndex((bytes) => operation.load >= bytes)]!, operation);
   }
 
   /** Whether `take` has anything to do. */
@@ -74,8 +59,6 @@ export class HeavyOperations {
     if (isHeld || this.waiting.count === 0 || this.#outLoad >= this.#outLoadMax) return [];
     const loadMax = isSparing ? BUNDLE_SIZE_BYTES : this.#outLoadMax - this.#outLoad;
     const taken = this.waiting.take(MAX_OPERATIONS_PER_BUNDLE, loadMax);
-    for (const [client, queues] of this.#queues)
-      if (!this.waiting.hasAny(queues)) this.#queues.delete(client);
     for (const operation of taken) {
       this.#out.add(operation);
       this.#outLoad += operation.load;

@@ -1,6 +1,7 @@
 /**
- * Operations that wait for a bundle, a queue for each client. They are taken one of each client after the other, so that
- * who asks for much at a time waits for itself, and nobody else does.
+ * Operations that wait for a bundle, queues for each client. They are taken one of each client after the other, so that
+ * who asks for much at a time waits for itself, and nobody else does. A client's sizes take turns, too: all tenants of a kube-apiserver
+ * are one client, and the renewal of a lease must not wait behind a thousand large objects.
  */
 import { TransientMap } from "../base/transient-map.ts";
 
@@ -18,11 +19,22 @@ export interface WaitingOperation extends Term {
   readonly load: number;
 }
 
+/** Loads from which an operation has the next queue. The smallest update of Kubernetes counts for 4.5 KiB. */
+const SIZES_BYTES = [0, 6 << 10, 32 << 10, 128 << 10, 512 << 10] as const;
+
 interface Queue {
   /** Undefined where one was taken: no bound counts its bytes any more. */
   readonly operations: (WaitingOperation | undefined)[];
   /** Index of the one that comes next. */
   next: number;
+}
+
+interface OfClient {
+  /** By size; undefined where none waits. */
+  readonly queues: (Queue | undefined)[];
+  /** The size whose turn it is, or the next one that has any. */
+  turn: number;
+  count: number;
   sizeBytes: number;
 }
 
@@ -33,8 +45,8 @@ export interface WaitingBounds {
 
 export class WaitingOperations {
   readonly #bounds: WaitingBounds;
-  /** By client, whose turn it is next first. None is empty. */
-  readonly #queues = new TransientMap<object, Queue>();
+  /** Whose turn it is next first. None is empty. */
+  readonly #clients = new TransientMap<object, OfClient>();
   #count = 0;
   #sizeBytes = 0;
   #load = 0;
@@ -53,39 +65,25 @@ export class WaitingOperations {
 
   /** Whether a client may add more: as long as it has less here than there is room left, so that there always is some. */
   hasRoomFor(client: object): boolean {
-    const queue = this.#queues.get(client);
-    return this.#hasRoomBeside(countOf(queue), queue?.sizeBytes ?? 0);
-  }
-
-  /** The same for one that has a queue under each of these names. */
-  hasRoomForAll(names: readonly object[]): boolean {
-    let [count, sizeBytes] = [0, 0];
-    for (const name of names) {
-      const queue = this.#queues.get(name);
-      count += countOf(queue);
-      sizeBytes += queue?.sizeBytes ?? 0;
-    }
-    return this.#hasRoomBeside(count, sizeBytes);
-  }
-
-  hasAny(names: readonly object[]): boolean {
-    return names.some((name) => this.#queues.has(name));
-  }
-
-  #hasRoomBeside(count: number, sizeBytes: number): boolean {
+    const own = this.#clients.get(client);
     return (
-      count < this.#bounds.operations - this.#count && sizeBytes < this.#bounds.sizeBytes - this.#sizeBytes
+      (own?.count ?? 0) < this.#bounds.operations - this.#count &&
+      (own?.sizeBytes ?? 0) < this.#bounds.sizeBytes - this.#sizeBytes
     );
   }
 
   add(client: object, operation: WaitingOperation): void {
-    let queue = this.#queues.get(client);
-    if (queue === undefined) {
-      queue = { operations: [], next: 0, sizeBytes: 0 };
-      this.#queues.set(client, queue);
+    let size = SIZES_BYTES.length - 1;
+    while (operation.load < SIZES_BYTES[size]!) size--;
+    let own = this.#clients.get(client);
+    if (own === undefined) {
+      own = { queues: [], turn: size, count: 0, sizeBytes: 0 };
+      this.#clients.set(client, own);
     }
+    const queue = (own.queues[size] ??= { operations: [], next: 0 });
     queue.operations.push(operation);
-    queue.sizeBytes += operation.bytes.length;
+    own.count += 1;
+    own.sizeBytes += operation.bytes.length;
     this.#count += 1;
     this.#sizeBytes += operation.bytes.length;
     this.#load += operation.load;
@@ -98,21 +96,24 @@ export class WaitingOperations {
   take(countMax: number, loadMax: number, isLast?: (bytes: Uint8Array) => boolean): WaitingOperation[] {
     const taken: WaitingOperation[] = [];
     let load = 0;
-    while (this.#queues.size > 0) {
-      const [client, queue] = this.#queues[Symbol.iterator]().next().value!;
+    while (this.#clients.size > 0) {
+      const [client, own] = this.#clients[Symbol.iterator]().next().value!;
+      const { queues } = own;
+      while (queues[own.turn] === undefined) own.turn = (own.turn + 1) % queues.length;
+      const queue = queues[own.turn]!;
       const operation = queue.operations[queue.next]!;
       const isFull = taken.length >= countMax || load + operation.load > loadMax;
       if (taken.length > 0 && isFull) break;
       taken.push(operation);
       load += operation.load;
-      queue.operations[queue.next] = undefined;
-      queue.next += 1;
-      queue.sizeBytes -= operation.bytes.length;
+      queues[own.turn] = withoutNext(queue);
+      own.turn = (own.turn + 1) % queues.length;
+      own.count -= 1;
+      own.sizeBytes -= operation.bytes.length;
       this.#sizeBytes -= operation.bytes.length;
-      const hasMore = queue.next < queue.operations.length;
       // One that is deleted and set again comes last.
-      if (!hasMore || this.#queues.size > 1) this.#queues.delete(client);
-      if (hasMore) this.#queues.set(client, compacted(queue));
+      if (own.count === 0 || this.#clients.size > 1) this.#clients.delete(client);
+      if (own.count > 0) this.#clients.set(client, own);
       if (isLast?.(operation.bytes)) break;
     }
     this.#count -= taken.length;
@@ -121,12 +122,10 @@ export class WaitingOperations {
   }
 }
 
-function countOf(queue: Queue | undefined): number {
-  return queue === undefined ? 0 : queue.operations.length - queue.next;
-}
-
-/** Lets go of the places of what was taken, now and then: a queue may never be empty. */
-function compacted(queue: Queue): Queue {
+/** Undefined where that was the last. It lets go of the places of what was taken, now and then: a queue may never be empty. */
+function withoutNext(queue: Queue): Queue | undefined {
+  queue.operations[queue.next++] = undefined;
+  if (queue.next === queue.operations.length) return undefined;
   if (queue.next >= 1024 && 2 * queue.next >= queue.operations.length) {
     queue.operations.splice(0, queue.next);
     queue.next = 0;

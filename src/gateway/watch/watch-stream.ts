@@ -26,6 +26,8 @@ const EMPTY_RANGE = "mvcc: watcher range is empty";
 const JOINED_SIZE_BYTES_MAX = 4 * 1024 * 1024;
 /** So little is sent whatever the connection holds: a stream that has any bytes waiting then gets no more. */
 const SHORT_SIZE_BYTES = 4096;
+/** Watchers of longer keys get a quarter of a connection's memory: any tenant of Kubernetes can ask for a name of a megabyte. */
+const LONG_RANGE_BYTES = 1024;
 /** After so many looks a stream that waits for room tries anyway: it may have been compacted. */
 const ROOM_LOOKS_MAX = 20;
 /** So that the progress notifications of all streams do not come at once. */
@@ -127,8 +129,9 @@ export class WatchStream implements StreamHandler {
     if (denied !== undefined) return denied;
     if (rangeEnd !== "" && rangeEnd !== "\0" && key >= rangeEnd) return EMPTY_RANGE;
     if (watchId !== 0 && this.#watchers.has(nameOf(watchId))) return DUPLICATE_ID;
-    if (this.#watchers.size >= this.#hub.watchersPerStreamMax) return BACKEND_STATUS.tooManyRequests.message;
-    return undefined;
+    const isTooLong = key.length + rangeEnd.length > LONG_RANGE_BYTES && this.#call.crowded;
+    const isFull = isTooLong || this.#watchers.size >= this.#hub.watchersPerStreamMax;
+    return isFull ? BACKEND_STATUS.tooManyRequests.message : undefined;
   }
 
   #freeId(): number {
@@ -185,7 +188,7 @@ export class WatchStream implements StreamHandler {
   /** Whether events of this size, of which so much is held already, cost no connection, with those that wait for the flush. */
   hasRoomFor(sizeBytes: number, heldBytes = 0): boolean {
     const allBytes = sizeBytes + this.#pendingBytes;
-    return allBytes <= SHORT_SIZE_BYTES || this.#call.seat.memory.canTake(allBytes - heldBytes);
+    return allBytes <= SHORT_SIZE_BYTES || this.#call.seat.memory.canTakeEvents(allBytes - heldBytes);
   }
 
   /** Blocks the stream until the client has read enough of its other answers. */

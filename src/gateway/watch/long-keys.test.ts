@@ -1,0 +1,19 @@
+import assert from "node:assert/strict";
+import test from "node:test";
+import { startGateway } from "../testing/fixture.ts";
+import { put } from "../testing/watching.ts";
+
+test("watchers of long keys are refused before others' events would wait for them", async (context) => {
+  const { client, backend } = await startGateway(context, { limits: { clientMemorySizeBytesMax: 64 << 20 } });
+  const stream = client.duplex("/etcdserverpb.Watch/Watch");
+  const refusalOf = async (key: string): Promise<string> => {
+    stream.send({ create_request: { key } });
+    return (await stream.next()).cancel_reason;
+  };
+  const refusals = [];
+  for (let i = 0; i < 40; i++) refusals.push(await refusalOf(`${i}`.padEnd(250_000)));
+  assert.deepEqual([refusals[9], refusals[39]], ["", "etcdserver: too many requests"]);
+  assert.equal(await refusalOf("rights"), "");
+  put(backend, "rights", "r".repeat(5_000));
+  assert.equal((await stream.next()).events.length, 1);
+});
