@@ -110,13 +110,13 @@ const WAYS: Readonly<Record<string, Way>> = {
     await behind(LOCK, plain(field(1, "e"), WITH_LEASE), "e/6", 1)(scene);
     // Reads are answered, and the writes by which they leave are not.
     const { submit } = backend;
-    backend.submit = (...given) => {
-      backend.held = true;
-      submit.apply(backend, given);
-      backend.held = false;
-    };
+    const writes: Parameters<typeof submit>[] = [];
+    backend.submit = (...given) => void writes.push(given);
     backend.execute({ type: "deleteRange", deleteRange: { key: "e/6", rangeEnd: "e/8", prevKv: false } });
-    await until(() => backend.waiting === COUNT, TIMEOUT_MS);
+    await until(() => writes.length === COUNT, TIMEOUT_MS);
+    backend.held = true;
+    backend.submit = submit;
+    for (const given of writes) backend.submit(...given);
   },
   "the key of an observed leader that is gone": async (scene) => {
     await behind(`${ELECTION}/Observe`, plain(field(1, "e")), `e/${LONG}`, 1)(scene);
