@@ -303,14 +303,17 @@ function* encodeInParts(
   let untilMs = performance.now() + STREAM_MS;
   let sizeBytes = 0;
   let heldBytes = 0;
+  /** Events of the revisions that are complete. */
+  let wholeCount = 0;
   try {
     for (const [i, event] of events.entries()) {
-      if (sizeBytes >= TURN_SIZE_BYTES && event.revision !== events[i - 1]!.revision) return { count: i };
+      if (event.revision !== events[wholeCount]!.revision) wholeCount = i;
+      if (sizeBytes >= TURN_SIZE_BYTES && wholeCount === i) return { count: i };
       sizeBytes += watcher.bytesOf(event).length;
       if (sizeBytes > sizeBytesMax) return { count: i, isTooLarge: true };
       if (!stream.hasRoomFor(sizeBytes, heldBytes)) {
-        stream.waitForRoom(sizeBytes);
-        return { count: 0 };
+        if (wholeCount === 0) stream.waitForRoom(sizeBytes);
+        return { count: wholeCount };
       }
       if (performance.now() < untilMs) continue;
       stream.hold(sizeBytes - heldBytes);

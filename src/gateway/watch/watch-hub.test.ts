@@ -9,6 +9,7 @@ import { AwaitedProgress } from "./awaited-progress.ts";
 import { EventSlices } from "./event-slices.ts";
 import { SharedEvent } from "./shared-event.ts";
 import { WatchHub } from "./watch-hub.ts";
+import { WatchIndex } from "./watch-index.ts";
 
 test("events that nobody watches are passed without a pause, however many there are", async (context) => {
   const { client, backend } = await startGateway(context);
@@ -129,4 +130,26 @@ test("a watcher of what comes hears of no progress below the revision at which i
   asked.mock.restore();
   put(fixture.backend, "r");
   assert.equal((await quiet.next()).header.revision, "4");
+});
+
+test("watchers of a revision that has not come cost no event anything, and begin just there", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const indexed = context.mock.method(WatchIndex.prototype, "add").mock;
+  const begin = async (start_revision: number) => {
+    const watch = create(client, { key: "k", start_revision });
+    await watch.next();
+    return watch;
+  };
+  const [now, soon, later] = [await begin(2), await begin(3), await begin(5_000)];
+  const [canceled] = [await begin(4), await begin(999_999_999_999)];
+  canceled.send({ cancel_request: { watch_id: 0 } });
+  await canceled.next();
+  assert.equal(indexed.callCount(), 1);
+  while (backend.store.revision < 5_001) put(backend, "k");
+  const firsts = await Promise.all([now, soon, later].map((watch) => watch.next()));
+  assert.deepEqual(
+    firsts.map(({ events }) => events[0].kv.mod_revision),
+    ["2", "3", "5000"],
+  );
+  assert.equal(new Set(indexed.calls.map(({ arguments: [watcher] }) => watcher)).size, 3);
 });

@@ -17,7 +17,7 @@ import { EventSlices, type Slice } from "./event-slices.ts";
 import { pumpIntervalMs } from "./pump-interval.ts";
 import { RoomWaits } from "./room-waits.ts";
 import { SharedEvent } from "./shared-event.ts";
-import { WatchIndex } from "./watch-index.ts";
+import { SyncedWatchers } from "./synced-watchers.ts";
 import { WatchStream } from "./watch-stream.ts";
 import type { Watcher } from "./watcher.ts";
 
@@ -49,7 +49,7 @@ export class WatchHub {
   readonly #context: ServiceContext;
   readonly #turns: Turns;
   readonly #slices: EventSlices;
-  readonly #synced = new WatchIndex<Watcher>();
+  readonly #synced = new SyncedWatchers<Watcher>();
   readonly #behind: CatchUp;
   readonly #streams = new Set<WatchStream>();
   #touchedStreams = new Set<WatchStream>();
@@ -212,7 +212,7 @@ export class WatchHub {
 
   #follow(watcher: Watcher): void {
     watcher.state = "synced";
-    this.#synced.add(watcher);
+    this.#synced.add(watcher, this.#toldRevision);
   }
 
   remove(watcher: Watcher): void {
@@ -326,6 +326,7 @@ export class WatchHub {
       if (slice === undefined) yield* this.#overtaken(revision);
       else {
         this.#deliveredSoon = slice.to;
+        yield* this.#synced.begin(this.#delivered + 1, slice.to);
         yield* this.#feedAll(slice);
         yield* this.#flush();
       }
@@ -343,14 +344,9 @@ export class WatchHub {
       if ((i + 1) % EVENTS_UNTIMED === 0) yield;
       const { key, modRevision: revision } = events[i]!;
       let event: SharedEvent | undefined;
-      // A list of its own: the index changes while it is worked through.
-      const watchers: Watcher[] = [];
-      this.#synced.match(key, (group) => {
-        for (const watcher of group) watchers.push(watcher);
-      });
       const isTooLong = heldBytes >= REVISION_HELD_SIZE_BYTES;
       let sizeBytes = 0;
-      for (const watcher of watchers) {
+      for (const watcher of this.#synced.of(key)) {
         if (++held % WATCHERS_UNTIMED === 0) yield;
         if (watcher.state !== "synced" || watcher.stream.isOver || revision < watcher.nextRevision) continue;
         event ??= new SharedEvent(events[i]!);

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
+import { ConnectionMemory } from "../../grpc/memory.ts";
 import { startGateway } from "../testing/fixture.ts";
-import { put } from "../testing/watching.ts";
+import { create, put } from "../testing/watching.ts";
 
 test("watchers of long keys are refused before others' events would wait for them", async (context) => {
   const { client, backend } = await startGateway(context, { limits: { clientMemorySizeBytesMax: 64 << 20 } });
@@ -16,4 +17,22 @@ test("watchers of long keys are refused before others' events would wait for the
   assert.equal(await refusalOf("rights"), "");
   put(backend, "rights", "r".repeat(5_000));
   assert.equal((await stream.next()).events.length, 1);
+});
+
+test("a watcher that is behind gets the revisions for which there is room, and does not wait for room for all", async (context) => {
+  const { client, backend } = await startGateway(context);
+  context.mock.method(
+    ConnectionMemory.prototype,
+    "canTakeEvents",
+    (sizeBytes: number) => sizeBytes < 1 << 20,
+  );
+  for (let i = 0; i < 20; i++) put(backend, "rights", "r".repeat(250_000));
+  const watch = create(client, { key: "rights", start_revision: 2 });
+  const revisions: number[] = [];
+  while (revisions.length < 20)
+    for (const { kv } of (await watch.next()).events) revisions.push(Number(kv.mod_revision));
+  assert.deepEqual(
+    revisions,
+    Array.from({ length: 20 }, (_, i) => i + 2),
+  );
 });

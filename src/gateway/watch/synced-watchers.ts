@@ -1,0 +1,67 @@
+/**
+ * The watchers that get events as they happen. Those of a revision that has not come are kept out of the index until it does: they get
+ * no bytes, so nothing would ever set them aside, and tens of thousands would make each event late for all others of their client.
+ */
+import { type Watched, WatchIndex } from "./watch-index.ts";
+
+/** So many are taken in between two looks at the clock. */
+const BEGUN_AT_ONCE = 64;
+
+/** As a text: the hash of a number is the same in all processes, and clients choose these. */
+const nameOf = (revision: number): string => `r${revision}`;
+
+export class SyncedWatchers<W extends Watched & { readonly nextRevision: number }> {
+  readonly #index = new WatchIndex<W>();
+  /** By their first revision, which does not change while they are here. None is empty. */
+  readonly #early = new Map<string, Set<W>>();
+  #earlyCount = 0;
+
+  get size(): number {
+    return this.#index.size + this.#earlyCount;
+  }
+
+  /** @param toldRevision up to which events are being delivered, or were */
+  add(watcher: W, toldRevision: number): void {
+    if (watcher.nextRevision <= toldRevision + 1) {
+      this.#index.add(watcher);
+      return;
+    }
+    const name = nameOf(watcher.nextRevision);
+    this.#early.set(name, (this.#early.get(name) ?? new Set<W>()).add(watcher));
+    this.#earlyCount++;
+  }
+
+  remove(watcher: W): void {
+    if (!this.#removeEarly(watcher)) this.#index.remove(watcher);
+  }
+
+  #removeEarly(watcher: W): boolean {
+    const name = nameOf(watcher.nextRevision);
+    const group = this.#early.get(name);
+    if (group?.delete(watcher) !== true) return false;
+    if (group.size === 0) this.#early.delete(name);
+    this.#earlyCount--;
+    return true;
+  }
+
+  /** Before these revisions are delivered, both included: takes those in that begin there. In parts. */
+  *begin(from: number, to: number): Generator<void, void, void> {
+    let begun = 0;
+    for (let revision = from; revision <= to && this.#earlyCount > 0; revision++) {
+      for (const watcher of this.#early.get(nameOf(revision)) ?? []) {
+        this.#removeEarly(watcher);
+        this.#index.add(watcher);
+        if (++begun % BEGUN_AT_ONCE === 0) yield;
+      }
+    }
+  }
+
+  /** Those that watch the key, in a list of its own: the index changes while it is worked through. */
+  of(key: string): W[] {
+    const watchers: W[] = [];
+    this.#index.match(key, (group) => {
+      for (const watcher of group) watchers.push(watcher);
+    });
+    return watchers;
+  }
+}
