@@ -239,26 +239,33 @@ for (const [sizeBytes, count, largeBytes, what] of [
   });
 }
 
-test("after a pause little is on its way before a small write, and later as much as before", () => {
-  let [bundles, nowMs] = [0, 1_000];
-  const bundling = new Bundling({
-    send: () => ++bundles,
-    failed: () => assert.fail(),
-    nowMs: () => nowMs,
-    pausesUntilMs: () => 1_200,
-    recordsToRead: () => 0,
-    historySizeBytes: () => 0,
-    workAhead: () => {},
+for (const [tookMs, count] of [
+  [2, 24],
+  [100, 165],
+] as const) {
+  test(`after a pause little is on its way before a small write, unless bundles take long: ${tookMs} ms`, () => {
+    let [bundles, nowMs] = [0, 1_000];
+    const bundling = new Bundling({
+      send: () => ++bundles,
+      failed: () => assert.fail(),
+      nowMs: () => nowMs,
+      pausesUntilMs: () => 1_200,
+      recordsToRead: () => 0,
+      historySizeBytes: () => 0,
+      workAhead: () => {},
+    });
+    for (let id = 1; id <= 900; id++) bundling.submit(id, put("key", "x".repeat(31_000)));
+    let seq = 0;
+    const onTheirWay = (): number => {
+      bundling.close();
+      nowMs += tookMs;
+      let count = 0;
+      while (seq < bundles) count += bundling.arrived(++seq)!.ids.length;
+      return count;
+    };
+    onTheirWay();
+    assert.equal(onTheirWay(), count);
+    nowMs = 3_200;
+    assert.equal(onTheirWay(), 165);
   });
-  for (let id = 1; id <= 900; id++) bundling.submit(id, put("key", "x".repeat(31_000)));
-  let seq = 0;
-  const onTheirWay = (): number => {
-    bundling.close();
-    let count = 0;
-    while (seq < bundles) count += bundling.arrived(++seq)!.ids.length;
-    return count;
-  };
-  assert.equal(onTheirWay(), 24);
-  nowMs = 3_200;
-  assert.ok(onTheirWay() > 130);
-});
+}

@@ -40,9 +40,10 @@ const BUNDLES_IN_FLIGHT = BUNDLES_IN_FLIGHT_MAX / 2;
 const IN_FLIGHT_LOAD_BYTES = 4 << 20;
 /**
  * For so long after a pause of this member (consensus/pace.ts) no more light operations are on their way than this, in two bundles.
- * The next pause is as long as they are large, and the renewal of a lease waits behind all of them.
+ * The next pause is as long as they are large, and the renewal of a lease waits behind all of them. Where masters are far apart it is
+ * more, by the time that the quickest bundle has taken: or this, and not the pace, would be the limit.
  */
-const PAUSED = { forMs: 2_000, lightLoadBytes: 512 << 10 } as const;
+const PAUSED = { forMs: 2_000, lightLoadBytes: 512 << 10, bytesPerMs: 48 << 10 } as const;
 /** So the longest transaction that a client may have is on its way alone: the first one finds all masters cold. */
 const MANY_PARTS_WEIGHT = 4;
 /** A record that is read for an answer, in 3 us, is as much load as so many bytes. */
@@ -98,6 +99,7 @@ export class Bundling {
   #sentLightLoad = 0;
   /** The end of the last pause that was seen. */
   #pausedUntilMs = 0;
+  #quickestMs = Number.POSITIVE_INFINITY;
   #waitsForVote = false;
 
   constructor(host: BundlingHost) {
@@ -169,13 +171,16 @@ export class Bundling {
     const [nowMs, pausesUntilMs] = [this.#host.nowMs(), this.#host.pausesUntilMs()];
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, pausesUntilMs);
     const hasPaused = this.#pausedUntilMs > 0 && nowMs < this.#pausedUntilMs + PAUSED.forMs;
-    const loadMax = hasPaused ? PAUSED.lightLoadBytes / 2 : BUNDLE_SIZE_BYTES;
+    const lightLoadMax = hasPaused
+      ? Math.max(PAUSED.lightLoadBytes, PAUSED.bytesPerMs * this.#quickestMs)
+      : Number.POSITIVE_INFINITY;
+    const loadMax = Math.min(lightLoadMax / 2, BUNDLE_SIZE_BYTES);
     if (this.#heavy.isActive) {
       const heavy = this.#heavy.take(nowMs, pausesUntilMs);
       for (const operation of heavy) waiting.add(this.#heavy, operation);
     }
     while (waiting.count > 0 && this.#sentLoad < IN_FLIGHT_LOAD_BYTES) {
-      if (hasPaused && this.#sentLightLoad >= PAUSED.lightLoadBytes) return;
+      if (this.#sentLightLoad >= lightLoadMax) return;
       const full = waiting.count >= OPERATIONS_MAX || waiting.load >= loadMax;
       this.#waitsForVote = isVoteNear && !full && this.#sent.size > 0;
       if (this.#waitsForVote) return;
@@ -220,6 +225,7 @@ export class Bundling {
     this.#sent.delete(seq);
     this.#sentLoad -= sent.load;
     this.#sentLightLoad -= sent.lightLoad;
+    this.#quickestMs = Math.min(this.#quickestMs, this.#host.nowMs() - sent.atMs);
     this.#heavy.done(sent.operations, this.#host.nowMs());
     // There is room again. Where this was the last one on its way, no decision comes that would bring a turn.
     if (this.#sent.size === 0 && this.#waiting.count > 0) this.#host.workAhead();

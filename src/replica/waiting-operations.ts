@@ -47,6 +47,8 @@ export class WaitingOperations {
   readonly #bounds: WaitingBounds;
   /** Whose turn it is next first. None is empty. */
   readonly #clients = new TransientMap<object, OfClient>();
+  /** Its next operation did not fit last time, and others have passed it: it comes first now. */
+  #passed: object | undefined;
   #count = 0;
   #sizeBytes = 0;
   #load = 0;
@@ -96,14 +98,23 @@ export class WaitingOperations {
   take(countMax: number, loadMax: number, isLast?: (bytes: Uint8Array) => boolean): WaitingOperation[] {
     const taken: WaitingOperation[] = [];
     let load = 0;
-    while (this.#clients.size > 0) {
-      const [client, own] = this.#clients[Symbol.iterator]().next().value!;
+    let first = this.#passed;
+    this.#passed = undefined;
+    while (taken.length < countMax || taken.length === 0) {
+      const client = first ?? this.#nextClient();
+      if (client === undefined) break;
+      first = undefined;
+      const own = this.#clients.get(client)!;
       const { queues } = own;
       while (queues[own.turn] === undefined) own.turn = (own.turn + 1) % queues.length;
       const queue = queues[own.turn]!;
       const operation = queue.operations[queue.next]!;
-      const isFull = taken.length >= countMax || load + operation.load > loadMax;
-      if (taken.length > 0 && isFull) break;
+      if (taken.length > 0 && load + operation.load > loadMax) {
+        // Else one client's large operations would leave others one small operation in each bundle.
+        if (this.#passed !== undefined) break;
+        this.#passed = client;
+        continue;
+      }
       taken.push(operation);
       load += operation.load;
       queues[own.turn] = withoutNext(queue);
@@ -119,6 +130,11 @@ export class WaitingOperations {
     this.#count -= taken.length;
     this.#load -= load;
     return taken;
+  }
+
+  #nextClient(): object | undefined {
+    for (const client of this.#clients.keys()) if (client !== this.#passed) return client;
+    return undefined;
   }
 }
 
