@@ -8,6 +8,7 @@ import { runKmmr } from "../clusters/command.ts";
 import { handOn, leaderOf } from "../clusters/leader.ts";
 import { LASTING_LIE, Nemesis } from "../robustness/nemesis.ts";
 import { type Api, ApiError } from "./api.ts";
+import { eventually } from "./eventually.ts";
 import { until } from "./flow.ts";
 import { configMap } from "./objects.ts";
 import type { Session } from "./session.ts";
@@ -20,6 +21,8 @@ const STATUS_MS = 60_000;
 const OUTAGE_MS = 20_000;
 /** Longer than an apiserver takes to ping a silent store (30 s) and give it up (10 s): else the flows' speed says whether it does. */
 const PAUSE_MS = 45_000;
+/** The turn of a leader that was paused is passed over for a minute, and twice as long each time (src/consensus/turns.ts). */
+const BARRED_SECONDS = 540;
 const MOVE_INTERVAL_MS = 3_000;
 const calmInstead = async () => console.log("etcd cannot be told to lie: that was calm");
 
@@ -93,12 +96,12 @@ export const TROUBLES: Readonly<Record<string, Trouble>> = {
   },
 };
 
-function untilLastLeads(store: Cluster): Promise<void> {
+async function untilLastLeads(store: Cluster): Promise<void> {
   const { name } = store.members.at(-1)!;
-  return until(`${name} leads`, async () => {
+  await eventually(`${name} leads`, BARRED_SECONDS, async () => {
     if ((await leaderOf(store))?.name === name) return true;
     await handOn(store);
-    return false;
+    return undefined;
   });
 }
 
