@@ -2,21 +2,29 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeOperation } from "../store/operation.ts";
 import { compareOf, op } from "../store/test-kit.ts";
-import { Bundling } from "./bundling.ts";
+import { Bundling, type BundlingHost } from "./bundling.ts";
 import { put } from "./testing/cluster.ts";
+
+/** On a host whose clock stands, and which has no pause, no history and nothing to read, unless it is given that. */
+function bundlingWith(host: Pick<BundlingHost, "send" | "failed"> & Partial<BundlingHost>): Bundling {
+  return new Bundling({
+    nowMs: () => 0,
+    pausesUntilMs: () => 0,
+    recordsToRead: () => 0,
+    historySizeBytes: () => 0,
+    workAhead: () => {},
+    ...host,
+  });
+}
 
 test("while decisions pile up without a checkpoint nothing is taken, and then it goes on", () => {
   const failed: string[] = [];
   let historySizeBytes = 600 << 20;
   let sent = 0;
-  const bundling = new Bundling({
+  const bundling = bundlingWith({
     send: () => ++sent,
     failed: (id, reason) => failed.push(`${id} ${reason}`),
-    nowMs: () => 0,
-    pausesUntilMs: () => 0,
-    recordsToRead: () => 0,
     historySizeBytes: () => historySizeBytes,
-    workAhead: () => {},
   });
   bundling.submit(1, put("key", "x"));
   bundling.close();
@@ -30,14 +38,9 @@ test("while decisions pile up without a checkpoint nothing is taken, and then it
 test("who asks for much waits for itself: others' operations go with the next bundle, and find room", () => {
   const failed: number[] = [];
   let bundles = 0;
-  const bundling = new Bundling({
+  const bundling = bundlingWith({
     send: () => ++bundles,
     failed: (id) => failed.push(id),
-    nowMs: () => 0,
-    pausesUntilMs: () => 0,
-    recordsToRead: () => 0,
-    historySizeBytes: () => 0,
-    workAhead: () => {},
   });
   const greedy = {};
   const modest = {};
@@ -67,17 +70,13 @@ test("who asks for much waits for itself: others' operations go with the next bu
 
 test("transactions whose answers are much to read are executed a few at a time", () => {
   let sent = 0;
-  const bundling = new Bundling({
+  const bundling = bundlingWith({
     send: (operations) => {
       sent += operations.length;
       return sent;
     },
     failed: () => assert.fail("all are taken"),
-    nowMs: () => 0,
-    pausesUntilMs: () => 0,
     recordsToRead: () => 1_000,
-    historySizeBytes: () => 0,
-    workAhead: () => {},
   });
   const txn = { compare: [], success: [], failure: [] };
   for (let id = 1; id <= 1_000; id++) bundling.submit(id, { type: "txn", txn });
@@ -87,14 +86,9 @@ test("transactions whose answers are much to read are executed a few at a time",
 
 test("under load operations leave with the next vote; the first one, and full bundles, wait for none", () => {
   const sent: number[] = [];
-  const bundling = new Bundling({
+  const bundling = bundlingWith({
     send: (operations) => sent.push(operations.length),
     failed: () => assert.fail(),
-    nowMs: () => 0,
-    pausesUntilMs: () => 0,
-    recordsToRead: () => 0,
-    historySizeBytes: () => 0,
-    workAhead: () => {},
   });
   for (let id = 1; id <= 4; id++) {
     bundling.submit(id, put("key", "x"));
@@ -111,14 +105,11 @@ test("under load operations leave with the next vote; the first one, and full bu
 test("after a pause of their making heavy operations go one at a time and rest in between, and light ones of the same client pass them", () => {
   let nowMs = 0;
   let seq = 0;
-  const bundling = new Bundling({
+  const bundling = bundlingWith({
     send: () => ++seq,
     failed: () => assert.fail(),
     nowMs: () => nowMs,
     pausesUntilMs: () => 10,
-    recordsToRead: () => 0,
-    historySizeBytes: () => 0,
-    workAhead: () => {},
   });
   const sentAt = (atMs: number) => {
     const before = seq;
@@ -136,14 +127,9 @@ test("after a pause of their making heavy operations go one at a time and rest i
 
 test("operations that wait behind a full bundle keep no memory of what was encoded between them", () => {
   const sent: Uint8Array[] = [];
-  const bundling = new Bundling({
+  const bundling = bundlingWith({
     send: (operations) => sent.push(...operations),
     failed: () => assert.fail("there is room"),
-    nowMs: () => 0,
-    pausesUntilMs: () => 0,
-    recordsToRead: () => 0,
-    historySizeBytes: () => 0,
-    workAhead: () => {},
   });
   const refused = put("refused", "x".repeat(8000));
   for (let id = 1; id <= 1000; id++) {
@@ -161,17 +147,11 @@ test("operations that wait behind a full bundle keep no memory of what was encod
 
 test("what was on its way in a view goes on in the next, but for the member's word on its rules", () => {
   const sent: number[] = [];
-  const [before, next] = [0, 1].map(
-    () =>
-      new Bundling({
-        send: (operations) => sent.push(operations.length),
-        failed() {},
-        nowMs: () => 0,
-        pausesUntilMs: () => 0,
-        recordsToRead: () => 0,
-        historySizeBytes: () => 0,
-        workAhead: () => {},
-      }),
+  const [before, next] = [0, 1].map(() =>
+    bundlingWith({
+      send: (operations) => sent.push(operations.length),
+      failed() {},
+    }),
   );
   before!.submit(1, put("key", "x"));
   before!.add(2, { type: "knowRules", rules: 10 });
@@ -188,14 +168,10 @@ test("a client whose large writes fill their queue still has its small ones take
     [small, large],
   ] as const) {
     const failed: number[] = [];
-    const bundling = new Bundling({
+    const bundling = bundlingWith({
       send: () => assert.fail("nothing is closed"),
       failed: (id) => failed.push(id),
-      nowMs: () => 0,
-      pausesUntilMs: () => 0,
       recordsToRead: () => assert.fail("keys are counted for what may be refused"),
-      historySizeBytes: () => 0,
-      workAhead: () => {},
     });
     for (let id = 1; id < 5_000 && failed.length === 0; id++) bundling.submit(id, many);
     bundling.submit(0, one);
@@ -211,14 +187,10 @@ for (const [sizeBytes, count, largeBytes, what] of [
 ] as const) {
   test(`a client's write of ${sizeBytes} bytes does not wait behind its ${what}`, () => {
     let bundles = 0;
-    const bundling = new Bundling({
+    const bundling = bundlingWith({
       send: () => ++bundles,
       failed: () => assert.fail(),
-      nowMs: () => 0,
-      pausesUntilMs: () => 0,
       recordsToRead: (operation) => Number(operation.type === "txn"),
-      historySizeBytes: () => 0,
-      workAhead: () => {},
     });
     const [apiserver, large] = [{}, put("large", "x".repeat(largeBytes))];
     for (let id = 1; id <= count; id++) bundling.submit(id, large, apiserver);
@@ -245,14 +217,11 @@ for (const [tookMs, count] of [
 ] as const) {
   test(`after a pause little is on its way before a small write, unless bundles take long: ${tookMs} ms`, () => {
     let [bundles, nowMs] = [0, 1_000];
-    const bundling = new Bundling({
+    const bundling = bundlingWith({
       send: () => ++bundles,
       failed: () => assert.fail(),
       nowMs: () => nowMs,
       pausesUntilMs: () => 1_200,
-      recordsToRead: () => 0,
-      historySizeBytes: () => 0,
-      workAhead: () => {},
     });
     for (let id = 1; id <= 900; id++) bundling.submit(id, put("key", "x".repeat(31_000)));
     let seq = 0;
