@@ -159,6 +159,8 @@ export interface Backend {
   unavailable(serializable?: boolean): BackendErrorCode | undefined;
   /** Whether it is `unavailable` with a whole state and a leader, which is mostly over within seconds. */
   isCatchingUp(): boolean;
+  /** Whether it is `unavailable` for good. */
+  isRemoved(): boolean;
   /** Whether this process has just stood still, and may not have read yet which of its callers have given up meanwhile. */
   isWaking(): boolean;
   /** For checks of health: as `unavailable`, or why clients had better go elsewhere while this process still answers. */

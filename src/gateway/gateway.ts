@@ -230,10 +230,9 @@ export class Gateway {
     }
     const reason = backend.unavailable();
     this.#unavailableSinceMs = reason === undefined ? undefined : (this.#unavailableSinceMs ?? now);
-    if (reason !== undefined && now - this.#unavailableSinceMs! >= timeoutMs) this.#hubs.abortInTurns(reason);
-    if (reason === undefined) {
-      this.#hubs.goOn();
-    }
+    if (reason === undefined) this.#hubs.goOn();
+    else if (backend.isRemoved() || now - this.#unavailableSinceMs! >= timeoutMs)
+      this.#hubs.abortInTurns(reason);
     this.#health.tick();
   }
 

@@ -223,6 +223,12 @@ function registerConnections(registry: Registry, sources: GatewayMetricsSources)
     "Total number of unsynced slow watchers.",
     () => hubs.behindCount,
   );
+  gauge(
+    registry,
+    "kmmr_watch_lag_seconds",
+    "How long events wait to be sent to watchers that keep up, at the client where that is longest.",
+    () => hubs.lagMs / 1000,
+  );
   counter(
     registry,
     "etcd_debugging_mvcc_events_total",

@@ -179,6 +179,10 @@ export class ReplicaBackend implements Backend {
     return view.isWhole() && this.hasLeader() && this.unavailable() === "stopped";
   }
 
+  isRemoved(): boolean {
+    return this.#options.view.isRemoved();
+  }
+
   isWaking(): boolean {
     return !this.#stopped && this.#waking.lasts(performance.now());
   }

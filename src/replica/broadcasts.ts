@@ -31,6 +31,7 @@ import { DoneRequests, REQUEST_TIME_MS } from "./done-requests.ts";
 import { type Client, HandedIn } from "./handed-in.ts";
 import { HeldCopies } from "./held-copies.ts";
 import { type KeptAnswer, weighed } from "./kept-answer.ts";
+import type { Term } from "./waiting-operations.ts";
 
 /** Whoever asks has given up by then. */
 const WAITING_MAX_MS = 15_000;
@@ -76,7 +77,7 @@ export interface BroadcastsHost {
   failed(id: number, reason: BackendErrorCode): void;
 }
 
-interface Asker {
+interface Asker extends Pick<Term, "isAwaited"> {
   readonly id: number;
   readonly client: Client;
 }
@@ -111,7 +112,9 @@ export class Broadcasts {
   constructor(host: BroadcastsHost) {
     this.#host = host;
     this.#done = new DoneRequests(host.store, host.core.membership.n);
-    this.#handedIn = new HandedIn(host.core);
+    this.#handedIn = new HandedIn(host.core, (identity) =>
+      (this.#waiting.get(identity)?.askers ?? []).some(({ id, isAwaited }) => isAwaited?.(id) !== false),
+    );
     this.#held = new HeldCopies(host.core);
   }
 
@@ -130,7 +133,7 @@ export class Broadcasts {
 
   // ---- copies that clients send here
 
-  submit(id: number, request: BroadcastRequest, client?: NamedClient): void {
+  submit(id: number, request: BroadcastRequest, client?: NamedClient, { isAwaited }: Term = {}): void {
     const { core, store, cluster, bundling, failed } = this.#host;
     if (cluster.rules < BROADCAST_RULES) {
       failed(id, "notYet");
@@ -142,7 +145,7 @@ export class Broadcasts {
     }
     const bytes = encodeBroadcast(request);
     const identity = this.#identityOf(bytes);
-    const asker = { id, client: client?.name ?? this };
+    const asker = { id, client: client?.name ?? this, isAwaited };
     const withoutUser = this.#done.has(identity) ? undefined : this.#withoutUser(request, bytes);
     const done = this.#done.find(identity, withoutUser);
     if (done !== undefined) {

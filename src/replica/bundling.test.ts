@@ -219,12 +219,16 @@ for (const [tookMs, count] of [
     let [bundles, nowMs] = [0, 1_000];
     const bundling = bundlingWith({
       send: () => ++bundles,
-      failed: () => assert.fail(),
+      failed: (id) => assert.equal(id, 0),
       nowMs: () => nowMs,
       pausesUntilMs: () => 1_200,
     });
+    // One that is given up says nothing of how long bundles take.
+    bundling.submit(0, put("key", "x"));
+    bundling.close();
+    bundling.giveUp(() => true);
     for (let id = 1; id <= 900; id++) bundling.submit(id, put("key", "x".repeat(31_000)));
-    let seq = 0;
+    let seq = bundles;
     const onTheirWay = (): number => {
       bundling.close();
       nowMs += tookMs;

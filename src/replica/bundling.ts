@@ -221,11 +221,16 @@ export class Bundling {
   /** An own bundle is being executed; undefined where nobody waits for it any more. */
   arrived(seq: number): Awaited | undefined {
     const sent = this.#sent.get(seq);
+    if (sent !== undefined) this.#quickestMs = Math.min(this.#quickestMs, this.#host.nowMs() - sent.atMs);
+    return this.#end(seq);
+  }
+
+  #end(seq: number): Awaited | undefined {
+    const sent = this.#sent.get(seq);
     if (sent === undefined) return undefined;
     this.#sent.delete(seq);
     this.#sentLoad -= sent.load;
     this.#sentLightLoad -= sent.lightLoad;
-    this.#quickestMs = Math.min(this.#quickestMs, this.#host.nowMs() - sent.atMs);
     this.#heavy.done(sent.operations, this.#host.nowMs());
     // There is room again. Where this was the last one on its way, no decision comes that would bring a turn.
     if (this.#sent.size === 0 && this.#waiting.count > 0) this.#host.workAhead();
@@ -261,7 +266,7 @@ export class Bundling {
   giveUp(isLost: (seq: number) => boolean): void {
     for (const seq of this.#sent.keys()) {
       if (!isLost(seq)) continue;
-      for (const id of this.arrived(seq)?.ids ?? []) this.#host.failed(id, "timeout");
+      for (const id of this.#end(seq)?.ids ?? []) this.#host.failed(id, "timeout");
     }
   }
 }

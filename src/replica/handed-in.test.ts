@@ -9,7 +9,7 @@ import { HandedIn, HEAVY_SIZE_BYTES_MAX } from "./handed-in.ts";
 const NOW_MS = 1_700_000_000_000;
 
 /** A learner of four masters that do nothing. `run` gives when each copy was sent, and to whom. */
-function learner(): { handedIn: HandedIn; run(forMs: number): string[] } {
+function learner(givenUp = new Set<string>()): { handedIn: HandedIn; run(forMs: number): string[] } {
   const sent: string[] = [];
   const core = {
     membership: { n: 4, f: 1 },
@@ -18,7 +18,7 @@ function learner(): { handedIn: HandedIn; run(forMs: number): string[] } {
     timeMs: NOW_MS,
     sendBytes: (to: number) => sent.push(`${to} at ${core.monotonicMs}`),
   };
-  const handedIn = new HandedIn(core as unknown as Core);
+  const handedIn = new HandedIn(core as unknown as Core, (identity) => !givenUp.has(identity));
   const run = (forMs: number): string[] => {
     while (core.monotonicMs < forMs) {
       core.monotonicMs += 100;
@@ -134,4 +134,14 @@ test("a small one does not wait for a turn of all that have large ones", () => {
   handedIn.add("small", small, NOW_MS, "other");
   run(1_200);
   assert.ok(handedIn.isOwn("small", small));
+});
+
+test("no copy leaves of a request whose client has given up", () => {
+  const givenUp = new Set<string>();
+  const { handedIn, run } = learner(givenUp);
+  for (let i = 0; i < 6; i++) handedIn.add(`${i}`, new Uint8Array(1 << 20), NOW_MS, "client");
+  const sent = [...run(0)];
+  for (let i = 0; i < 6; i++) givenUp.add(`${i}`);
+  assert.deepEqual(run(5_000), sent);
+  assert.deepEqual(handedIn.tooLate(), ["4", "5"]);
 });

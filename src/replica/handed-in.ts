@@ -46,6 +46,7 @@ interface Request extends Unsent {
 
 export class HandedIn {
   readonly #core: Core;
+  readonly #isAwaited: (identity: string) => boolean;
   /** By identity, the one whose wait ends first in front. */
   readonly #requests = new Map<string, Request>();
   /** Heavy ones that have yet to leave, the oldest first, and when the next one may. */
@@ -63,8 +64,10 @@ export class HandedIn {
   readonly #tookMs: number[];
   #forgottenAtMs = 0;
 
-  constructor(core: Core) {
+  /** No copy leaves of what is not `isAwaited` any more: its client may have written something newer since. */
+  constructor(core: Core, isAwaited: (identity: string) => boolean) {
     this.#core = core;
+    this.#isAwaited = isAwaited;
     this.#tookMs = new Array(core.membership.n).fill(0);
   }
 
@@ -104,8 +107,10 @@ export class HandedIn {
   #sendHeavy(): void {
     const { monotonicMs: now } = this.#core;
     while (this.#unsent.size > 0 && now >= this.#heavyAtMs) {
-      const [identity, request] = [...this.#unsent].reduce((a, b) => (b[1].turn < a[1].turn ? b : a));
-      const clients = new Set([...this.#unsent.values()].map(({ client }) => client));
+      const awaited = [...this.#unsent].filter(([identity]) => this.#isAwaited(identity));
+      if (awaited.length === 0) return;
+      const [identity, request] = awaited.reduce((a, b) => (b[1].turn < a[1].turn ? b : a));
+      const clients = new Set(awaited.map(([, { client }]) => client));
       this.#turn += request.bytes.length / clients.size;
       this.#unsent.delete(identity);
       this.#heavyAtMs =
@@ -114,10 +119,13 @@ export class HandedIn {
     }
   }
 
-  /** Those that have waited for their turn until it is too late. No master has got them. The caller has to `end` them. */
+  /** Those that have waited for their turn until it is too late, or nobody waits. No master has got them. The caller has to `end` them. */
   tooLate(): string[] {
     const lastMs = this.#core.monotonicMs + AGAIN_MS;
-    return [...this.#unsent].filter(([, { untilMs }]) => untilMs < lastMs).map(([identity]) => identity);
+    const late: string[] = [];
+    for (const [identity, { untilMs }] of this.#unsent)
+      if (untilMs < lastMs || !this.#isAwaited(identity)) late.push(identity);
+    return late;
   }
 
   #count(client: Client, moreBytes: number): void {
@@ -133,7 +141,9 @@ export class HandedIn {
    */
   takeOver(before: HandedIn): Uint8Array[] {
     if (!this.#core.isLearner)
-      return [...before.#requests.values(), ...before.#unsent.values()].map(({ bytes }) => bytes);
+      return [...before.#requests, ...before.#unsent]
+        .filter(([identity]) => this.#isAwaited(identity))
+        .map(([, { bytes }]) => bytes);
     // Masters may have other places now.
     for (const [identity, request] of before.#requests) {
       this.#requests.set(identity, { ...request, asked: [] });
@@ -183,7 +193,7 @@ export class HandedIn {
         continue;
       }
       const late = request.waits - Math.floor(bytes.length / SIZE_BYTES_PER_WAIT);
-      const isDue = late === 0 || late === LAST_WAITS || asked.length === 0;
+      const isDue = (late === 0 || late === LAST_WAITS || asked.length === 0) && this.#isAwaited(identity);
       const again = isDue ? { askedAtMs: now, asked: this.#send(bytes, membership.f + 1, asked) } : {};
       this.#requests.set(identity, { ...request, ...again, waits: request.waits + 1, waitsSinceMs: now });
     }

@@ -119,6 +119,20 @@ test("a write through a learner is done once, whichever masters keep it to thems
   }
 });
 
+test("a write that has not left a learner when its client gives up overwrites no newer value", () => {
+  const { cluster, signed } = begin();
+  cluster.join(signed);
+  write(cluster, [0, 1, 2, 3]);
+  cluster.run(1_000);
+  cluster.drop = (from, _to, bytes) => from === 4 && typeOf(bytes) === "request";
+  cluster.givenUp.add(cluster.submit(4, named(cluster, 1, "older")));
+  cluster.submit(0, put("asked", "newer"));
+  cluster.run(100);
+  cluster.drop = () => false;
+  cluster.run(5_000);
+  assert.deepEqual(readKey(cluster, 0, "asked"), [["newer", 1]]);
+});
+
 test("a master that keeps what a learner hands in for a while is asked seldom", () => {
   const { cluster, signed } = begin();
   cluster.join(signed);

@@ -594,7 +594,7 @@ export class Replica {
 
   #submit(input: Extract<ReplicaInput, { type: "submit" }>): void {
     const { id, operation, client } = input;
-    if (operation.type === "broadcast") this.#broadcasts.submit(id, operation, client);
+    if (operation.type === "broadcast") this.#broadcasts.submit(id, operation, client, input);
     else if (this.isLearner) this.#reads.failed(id, "learner");
     else this.#bundling.submit(id, operation, client, input);
   }

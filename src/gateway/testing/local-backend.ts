@@ -177,6 +177,10 @@ export class LocalBackend implements Backend {
     return this.reason !== undefined && this.catchesUp;
   }
 
+  isRemoved(): boolean {
+    return false;
+  }
+
   isWaking(): boolean {
     return false;
   }

@@ -13,6 +13,7 @@ import { statusOfThrown } from "../errors.ts";
 import type { ServiceContext } from "../services/context.ts";
 import { AwaitedProgress } from "./awaited-progress.ts";
 import { CatchUp } from "./catch-up.ts";
+import { DeliveryLag } from "./delivery-lag.ts";
 import { EventSlices, type Slice } from "./event-slices.ts";
 import { pumpIntervalMs } from "./pump-interval.ts";
 import { RoomWaits } from "./room-waits.ts";
@@ -45,6 +46,7 @@ export class WatchHub {
   readonly responseSizeBytesMax: number;
   readonly progressIntervalMs: number;
   readonly awaitedProgress = new AwaitedProgress();
+  readonly lag = new DeliveryLag();
   readonly roomWaits: RoomWaits;
   readonly #context: ServiceContext;
   readonly #turns: Turns;
@@ -103,6 +105,7 @@ export class WatchHub {
   /** The store has come to this revision. */
   changed(revision: number): void {
     if (revision < this.#toldRevision) this.#beginAnew(revision);
+    if (revision > this.#delivered) this.lag.came(revision, performance.now());
     this.#schedulePump();
   }
 
@@ -332,6 +335,7 @@ export class WatchHub {
       }
     }
     this.#delivered = this.#deliveredSoon;
+    this.lag.delivered(this.#delivered, this.#context.revision, performance.now());
     yield* this.awaitedProgress.answer(this.#delivered);
     return this.#delivered < revision;
   }

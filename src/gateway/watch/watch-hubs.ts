@@ -46,6 +46,12 @@ export class WatchHubs {
     return this.#eventsBefore + this.#sum((hub) => hub.eventsTotal);
   }
 
+  /** How late the watchers that keep up get their events, of the client at which that is worst. */
+  get lagMs(): number {
+    const nowMs = performance.now();
+    return [...this.#hubs.values()].reduce((ms, hub) => Math.max(ms, hub.lag.ms(nowMs)), 0);
+  }
+
   #sum(count: (hub: WatchHub) => number): number {
     let total = 0;
     for (const hub of this.#hubs.values()) total += count(hub);

@@ -89,6 +89,15 @@ test("a hasleader stream ends with Unavailable after a while without a leader, o
   await assert.rejects(refused.next(), { code: 14, details: "etcdserver: no leader" });
 });
 
+test("watches at a removed master end without a wait", async (context) => {
+  const { client, backend } = await startGateway(context, { limits: { noLeaderStreamTimeoutMs: 3_600_000 } });
+  const watch = create(client, { key: "a" });
+  await watch.next();
+  context.mock.method(backend, "isRemoved", () => true);
+  backend.reason = "stopped";
+  await assert.rejects(watch.next(), { code: 14 });
+});
+
 test("while the process may not answer, watchers get nothing, then their call ends", async (context) => {
   const { client, backend } = await startGateway(context, { limits: { noLeaderStreamTimeoutMs: 400 } });
   const watch = create(client, { key: "a" });

@@ -125,6 +125,8 @@ export class TestCluster {
   readonly nodes: Node[] = [];
   readonly traces: { readonly member: number; readonly event: TraceEvent }[] = [];
   readonly results = new Map<number, OperationResult | string>();
+  /** Requests whose clients wait no more. */
+  readonly givenUp = new Set<number>();
   readonly clusterResults = new Map<number, ClusterResult>();
   /** Messages for which this returns true are lost. */
   drop: (from: number, to: number, bytes: Uint8Array) => boolean = () => false;
@@ -265,7 +267,7 @@ export class TestCluster {
   submit(member: number, operation: AnyOperation, timeoutMs?: number): number {
     const id = this.#nextId++;
     const until = timeoutMs === undefined ? {} : { untilMs: this.now + timeoutMs };
-    this.#step(member, { type: "submit", id, operation, ...until });
+    this.#step(member, { type: "submit", id, operation, ...until, isAwaited: () => !this.givenUp.has(id) });
     return id;
   }
 
