@@ -242,3 +242,25 @@ for (const [tookMs, count] of [
     assert.equal(onTheirWay(), 165);
   });
 }
+
+test("a client that has no room left has its largest writes refused, and not the others", () => {
+  let bundles = 0;
+  const refused: number[] = [];
+  const bundling = bundlingWith({ send: () => ++bundles, failed: (id) => refused.push(id) });
+  const [apiserver, large, small] = [{}, put("large", "x".repeat(900_000)), put("other", "x".repeat(40_000))];
+  let count = 0;
+  while (refused.length === 0) bundling.submit(++count, large, apiserver);
+  for (const id of [-1, -2]) {
+    bundling.submit(id, small, apiserver);
+    for (let i = 0; i < 3; i++) bundling.submit(++count, large, apiserver);
+  }
+  const done: number[] = [];
+  bundling.close();
+  for (let seq = 1; seq <= bundles; seq++) {
+    done.push(...bundling.arrived(seq)!.ids);
+    bundling.close();
+  }
+  assert.ok(done.includes(-1) && done.includes(-2));
+  assert.equal(new Set([...done, ...refused]).size, count + 2);
+  assert.equal(done.length + refused.length, count + 2);
+});

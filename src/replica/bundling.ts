@@ -156,8 +156,13 @@ export class Bundling {
     const isNext = isLight && this.#waiting.count < MAX_OPERATIONS_PER_BUNDLE;
     const waiting = isLight ? this.#waiting : this.#heavy.waiting;
     // In its own queue: a kube-apiserver with many large objects on their way still has to renew its leases.
-    if (isOfClient && !waiting.hasRoomFor(client)) this.#host.failed(id, "tooManyRequests");
-    else waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load, untilMs, isAwaited });
+    if (isOfClient && !waiting.hasRoomFor(client)) {
+      // This member's own are never refused.
+      const displaced = client === this ? undefined : waiting.displace(client, bytes.length, load);
+      this.#host.failed(displaced?.id ?? id, "tooManyRequests");
+      if (displaced === undefined) return;
+    }
+    waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load, untilMs, isAwaited });
   }
 
   /**

@@ -27,6 +27,7 @@ interface Queue {
   readonly operations: (WaitingOperation | undefined)[];
   /** Index of the one that comes next. */
   next: number;
+  sizeBytes: number;
 }
 
 interface OfClient {
@@ -75,20 +76,41 @@ export class WaitingOperations {
   }
 
   add(client: object, operation: WaitingOperation): void {
-    let size = SIZES_BYTES.length - 1;
-    while (operation.load < SIZES_BYTES[size]!) size--;
+    const size = sizeOf(operation.load);
     let own = this.#clients.get(client);
     if (own === undefined) {
       own = { queues: [], turn: size, count: 0, sizeBytes: 0 };
       this.#clients.set(client, own);
     }
-    const queue = (own.queues[size] ??= { operations: [], next: 0 });
+    const queue = (own.queues[size] ??= { operations: [], next: 0, sizeBytes: 0 });
     queue.operations.push(operation);
+    queue.sizeBytes += operation.bytes.length;
     own.count += 1;
     own.sizeBytes += operation.bytes.length;
     this.#count += 1;
     this.#sizeBytes += operation.bytes.length;
     this.#load += operation.load;
+  }
+
+  /**
+   * Makes room for an operation of a client that has none: gives the newest of its fullest queue, if that is of a larger size and
+   * not the only one there. So a tenant's flood of large objects is refused, and not what others write at its kube-apiserver.
+   */
+  displace(client: object, sizeBytes: number, load: number): WaitingOperation | undefined {
+    const own = this.#clients.get(client);
+    if (own === undefined) return undefined;
+    const fullest = own.queues.reduce((a, b) => ((b?.sizeBytes ?? -1) > (a?.sizeBytes ?? -1) ? b : a))!;
+    const newest = fullest.operations.at(-1)!;
+    const isLarger = sizeOf(newest.load) > sizeOf(load) && newest.bytes.length >= sizeBytes;
+    if (!isLarger || fullest.operations.length - fullest.next < 2) return undefined;
+    fullest.operations.pop();
+    fullest.sizeBytes -= newest.bytes.length;
+    own.count -= 1;
+    own.sizeBytes -= newest.bytes.length;
+    this.#count -= 1;
+    this.#sizeBytes -= newest.bytes.length;
+    this.#load -= newest.load;
+    return newest;
   }
 
   /**
@@ -138,8 +160,14 @@ export class WaitingOperations {
   }
 }
 
+/** Which of a client's queues an operation waits in. */
+function sizeOf(load: number): number {
+  return SIZES_BYTES.findLastIndex((fromBytes) => load >= fromBytes);
+}
+
 /** Undefined where that was the last. It lets go of the places of what was taken, now and then: a queue may never be empty. */
 function withoutNext(queue: Queue): Queue | undefined {
+  queue.sizeBytes -= queue.operations[queue.next]!.bytes.length;
   queue.operations[queue.next++] = undefined;
   if (queue.next === queue.operations.length) return undefined;
   if (queue.next >= 1024 && 2 * queue.next >= queue.operations.length) {
