@@ -40,3 +40,19 @@ test("small operations fill a bundle that a large one does not fit, and that com
     ],
   );
 });
+
+for (const whose of ["the same", "another"]) {
+  test(`small operations get as much of the load as larger ones of ${whose} client`, () => {
+    const waiting = new WaitingOperations({ operations: 10_000, sizeBytes: 1 << 20 });
+    const [flooder, bytes] = [{}, new Uint8Array(1)];
+    const other = whose === "another" ? {} : flooder;
+    for (let id = 0; id < 1_000; id++) {
+      waiting.add(flooder, { id, bytes, load: 31_000 });
+      waiting.add(other, { id, bytes, load: 4_500 });
+    }
+    const taken = Array.from({ length: 20 }, () => waiting.take(255, 256 << 10)).flat();
+    const small = taken.filter(({ load }) => load === 4_500).length;
+    const share = (small * 4_500) / taken.reduce((sum, { load }) => sum + load, 0);
+    assert.ok(share > 0.45 && share < 0.6, `${share}`);
+  });
+}

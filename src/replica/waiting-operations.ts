@@ -3,6 +3,7 @@
  * who asks for much at a time waits for itself, and nobody else does. A client's sizes take turns, too: all tenants of a kube-apiserver
  * are one client, and the renewal of a lease must not wait behind a thousand large objects.
  */
+import { BUNDLE_SIZE_BYTES, MAX_OPERATIONS_PER_BUNDLE } from "../base/limits.ts";
 import { TransientMap } from "../base/transient-map.ts";
 
 /** For how long an operation is wanted (see the input `submit`). */
@@ -22,7 +23,15 @@ export interface WaitingOperation extends Term {
 /** Loads from which an operation has the next queue. The smallest update of Kubernetes counts for 4.5 KiB. */
 const SIZES_BYTES = [0, 6 << 10, 32 << 10, 128 << 10, 512 << 10] as const;
 
+/**
+ * An operation uses up a turn for each place in a bundle that its load is worth. Else small ones would go no quicker than large
+ * ones do, which at a master that is paced is a hundred and fifty a second.
+ */
+const TURN_LOAD_BYTES = BUNDLE_SIZE_BYTES / MAX_OPERATIONS_PER_BUNDLE;
+
 interface Queue {
+  /** Turns that it leaves out, for its last operation has used them up. */
+  turnsOwed: number;
   /** Undefined where one was taken: no bound counts its bytes any more. */
   readonly operations: (WaitingOperation | undefined)[];
   /** Index of the one that comes next. */
@@ -35,6 +44,8 @@ interface OfClient {
   readonly queues: (Queue | undefined)[];
   /** The size whose turn it is, or the next one that has any. */
   turn: number;
+  /** As of a queue, among clients. */
+  turnsOwed: number;
   count: number;
   sizeBytes: number;
 }
@@ -79,10 +90,10 @@ export class WaitingOperations {
     const size = sizeOf(operation.load);
     let own = this.#clients.get(client);
     if (own === undefined) {
-      own = { queues: [], turn: size, count: 0, sizeBytes: 0 };
+      own = { queues: [], turn: size, turnsOwed: 0, count: 0, sizeBytes: 0 };
       this.#clients.set(client, own);
     }
-    const queue = (own.queues[size] ??= { operations: [], next: 0, sizeBytes: 0 });
+    const queue = (own.queues[size] ??= { operations: [], next: 0, sizeBytes: 0, turnsOwed: 0 });
     queue.operations.push(operation);
     queue.sizeBytes += operation.bytes.length;
     own.count += 1;
@@ -128,8 +139,7 @@ export class WaitingOperations {
       first = undefined;
       const own = this.#clients.get(client)!;
       const { queues } = own;
-      while (queues[own.turn] === undefined) own.turn = (own.turn + 1) % queues.length;
-      const queue = queues[own.turn]!;
+      const queue = nextQueue(own);
       const operation = queue.operations[queue.next]!;
       if (taken.length > 0 && load + operation.load > loadMax) {
         // Else one client's large operations would leave others one small operation in each bundle.
@@ -139,6 +149,8 @@ export class WaitingOperations {
       }
       taken.push(operation);
       load += operation.load;
+      const turns = Math.min(Math.floor(operation.load / TURN_LOAD_BYTES), MAX_OPERATIONS_PER_BUNDLE);
+      queue.turnsOwed = own.turnsOwed = Math.max(turns - 1, 0);
       queues[own.turn] = withoutNext(queue);
       own.turn = (own.turn + 1) % queues.length;
       own.count -= 1;
@@ -155,8 +167,25 @@ export class WaitingOperations {
   }
 
   #nextClient(): object | undefined {
-    for (const client of this.#clients.keys()) if (client !== this.#passed) return client;
-    return undefined;
+    const isAlone = this.#clients.size <= (this.#passed === undefined ? 1 : 2);
+    for (;;) {
+      const [first, second] = this.#clients.keys();
+      const client = first === this.#passed ? second : first;
+      const own = client && this.#clients.get(client);
+      if (own === undefined || own.turnsOwed === 0 || isAlone) return client;
+      own.turnsOwed -= 1;
+      this.#clients.delete(client!);
+      this.#clients.set(client!, own);
+    }
+  }
+}
+
+/** Moves a client's turn on to the queue that comes next. */
+function nextQueue(own: OfClient): Queue {
+  for (; ; own.turn = (own.turn + 1) % own.queues.length) {
+    const queue = own.queues[own.turn];
+    if (queue?.turnsOwed === 0) return queue;
+    if (queue !== undefined) queue.turnsOwed -= 1;
   }
 }
 

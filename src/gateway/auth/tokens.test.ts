@@ -11,7 +11,13 @@ test("a token ends with the master that has signed it, however often it is used"
   const { clusterId, memberId, signatures, store } = new LocalBackend();
   let isMaster = true;
   const watched: Signatures = { ...signatures, isTrusted: () => isMaster };
-  const tokens = new SimpleTokens({ clusterId, memberId, signatures: watched, store } as Backend);
+  const tokens = new SimpleTokens({
+    clusterId,
+    memberId,
+    signatures: watched,
+    store,
+    nowMs: Date.now,
+  } as Backend);
   const auth = { revision: 7, isCurrent: () => true } as unknown as AuthBook;
   const token = tokens.issue({ name: "root", authRevision: 7 });
   assert.equal(tokens.callerOf(token, auth)?.name, "root");
@@ -32,7 +38,7 @@ test("under rules a token of another party's master is no good: its client would
   const { clusterId, signatures: own } = new LocalBackend();
   const signatures: Signatures = { ...own, isTrusted: () => true, isSigned: () => true };
   const doorOf = (memberId: bigint) =>
-    new SimpleTokens({ clusterId, memberId, signatures, store } as Backend);
+    new SimpleTokens({ clusterId, memberId, signatures, store, nowMs: Date.now } as Backend);
   const auth = { revision: 7, isCurrent: () => true } as unknown as AuthBook;
   const masters = new Map(store.permits.parties.masters).set(5n, { name: "m5", party: "m1" });
   store.permits.parties = { ...store.permits.parties, masters };
@@ -58,6 +64,19 @@ test("a token ends after five minutes without use, and each use gives it five mo
   assert.equal(nameAfter(299_998, used!), "used");
   assert.equal(nameAfter(300_000, used!), undefined);
   assert.equal(nameAfter(0, used!), undefined, "nor is it learned anew");
+});
+
+test("tokens go by the time of the masters, also on a machine whose clock is hours off", (context) => {
+  context.mock.timers.enable({ apis: ["Date"], now: 1e12 });
+  const backend = new LocalBackend();
+  const auth = { revision: 7, isCurrent: () => true } as unknown as AuthBook;
+  const doorWithClock = (aheadMs: number) => {
+    context.mock.timers.setTime(1e12 + aheadMs);
+    backend.clockAheadMs = -aheadMs;
+    return new SimpleTokens(backend);
+  };
+  const token = doorWithClock(-3_600_000).issue({ name: "root", authRevision: 7 });
+  assert.equal(doorWithClock(3_600_000).callerOf(token, auth)?.name, "root");
 });
 
 test("the master that checks a token says how long it lives, and not the one that made it", (context) => {

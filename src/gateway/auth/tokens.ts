@@ -49,7 +49,8 @@ export class SimpleTokens implements TokenKind {
 
   issue({ name, authRevision }: Caller): string {
     const { memberId, signatures } = this.#backend;
-    const writer = new Writer(128).i64(memberId).u53(Date.now()).u53(authRevision).byteString(name);
+    const nowMs = Math.floor(this.#backend.nowMs());
+    const writer = new Writer(128).i64(memberId).u53(nowMs).u53(authRevision).byteString(name);
     const content = writer.finish();
     const signature = signatures.sign(this.#statement(content));
     return Buffer.concat([signature, content]).toString("base64url");
@@ -60,7 +61,7 @@ export class SimpleTokens implements TokenKind {
   }
 
   callerOf(token: string, auth: AuthBook): Caller | undefined {
-    const now = Date.now();
+    const now = this.#backend.nowMs();
     const known = this.#known.get(token) ?? this.#learn(token, now);
     if (known === undefined) return undefined;
     // Whoever used one often enough would else stay root after the master that lied for them is gone.

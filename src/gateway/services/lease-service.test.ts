@@ -97,3 +97,20 @@ test("renewals whose answers wait behind another one count as their client's req
   await assert.rejects(renew(5), { details: "etcdserver: too many requests" });
   assert.equal((await renew(1)).TTL, "60");
 });
+
+test("a lease whose grant is answered late has its whole time from the answer on", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const now = performance.now.bind(performance);
+  context.mock.method(performance, "now", () => now() + backend.clockAheadMs);
+  const submit: typeof backend.submit = (operation, done) => {
+    assert.ok(operation.type !== "broadcast");
+    const [result] = backend.execute(operation);
+    if (operation.type === "leaseGrant") backend.clockAheadMs += 5_000;
+    backend.execute(op.revoke(8n));
+    queueMicrotask(() => done(result!));
+  };
+  context.mock.method(backend, "submit", submit);
+  assert.equal((await client.unary(`${LEASE}/LeaseGrant`, { ID: 7, TTL: 8 })).TTL, "8");
+  assert.ok(backend.store.leaseTimeToLive(7n)!.expiresAtMs - backend.nowMs() > 7_000);
+  await assert.rejects(client.unary(`${LEASE}/LeaseGrant`, { ID: 8, TTL: 3 }), { code: 14 });
+});

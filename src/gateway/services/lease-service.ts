@@ -2,6 +2,7 @@
 import { encodeFrame, encodeMessage, frameOfPieces, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { Method, StreamCall, StreamHandler, UnaryCall } from "../../grpc/server/method.ts";
 import type { BackendErrorCode, OperationResult } from "../../store/types.ts";
+import type { Backend } from "../backend.ts";
 import { BACKEND_STATUS, STORE_STATUS } from "../errors.ts";
 import { rpcs } from "../messages/etcd-api.ts";
 import { type ServiceContext, streaming, unary } from "./context.ts";
@@ -34,10 +35,26 @@ export class LeaseService {
     const { ID: id = 0n, TTL = 0 } = readRequest(rpcs.leaseGrant.request, message);
     const { MAX_SAFE_INTEGER } = Number;
     const ttlSeconds = Math.min(Math.max(TTL, -MAX_SAFE_INTEGER), MAX_SAFE_INTEGER);
+    const askedAtMs = performance.now();
     this.#context.submit(call, message.length, { type: "leaseGrant", id, ttlSeconds }, (result) => {
       if (result.type !== "leaseGrant") return unexpected(call, result.type);
       const header = this.#context.responseHeader(result.revision);
-      call.reply(encodeFrame(rpcs.leaseGrant.response, { header, ID: result.id, TTL: result.ttlSeconds }));
+      const reply = (TTL: number) =>
+        call.reply(encodeFrame(rpcs.leaseGrant.response, { header, ID: result.id, TTL }));
+      const leftSeconds = ttlSecondsNow(this.#context.backend, result, performance.now() - askedAtMs);
+      if (leftSeconds === result.ttlSeconds) reply(leftSeconds);
+      else this.#renew(call, result.id, reply);
+    });
+  }
+
+  /** Gives a lease its whole time again, of which a part has gone by before its client knows of it. Few read what time they are told. */
+  #renew(call: UnaryCall, id: bigint, reply: (ttlSeconds: number) => void): void {
+    const askedAtMs = performance.now();
+    this.#context.submit(call, 0, { type: "leaseKeepAlive", id }, (result) => {
+      if (result.type !== "leaseKeepAlive") return unexpected(call, result.type);
+      const leftSeconds = ttlSecondsNow(this.#context.backend, result, performance.now() - askedAtMs) ?? 0;
+      if (leftSeconds > 0) reply(leftSeconds);
+      else call.fail(BACKEND_STATUS.timeout);
     });
   }
 
@@ -153,6 +170,25 @@ export class LeaseService {
 
 type Renewal = Extract<OperationResult, { type: "leaseKeepAlive" }>;
 
+/**
+ * The seconds that can be promised now; undefined where that is none. This master may have executed the grant or renewal seconds after the
+ * others, and its answer may have waited behind that of another lease.
+ */
+function ttlSecondsNow(
+  backend: Backend,
+  result: Pick<Renewal, "id" | "ttlSeconds">,
+  tookMs: number,
+): number | undefined {
+  if (tookMs <= RENEWAL_LATE_MS || result.ttlSeconds === 0) return result.ttlSeconds;
+  const lease = backend.store.leaseTimeToLive(result.id);
+  if (lease === undefined) return 0;
+  // A clock that is ahead takes no more than the wait. To round is right, for a lease ends half a second after its time.
+  const leftMs = Math.max(lease.expiresAtMs - backend.nowMs(), result.ttlSeconds * 1000 - tookMs);
+  const ttlSeconds = Math.min(result.ttlSeconds, Math.round(leftMs / 1000));
+  // 0 would say that it is gone, and after an outage it gets its time again.
+  return ttlSeconds > 0 ? ttlSeconds : undefined;
+}
+
 interface AwaitedRenewal {
   readonly askedAtMs: number;
   /** Undefined while it is still to come. */
@@ -197,22 +233,6 @@ class KeepAliveStream implements StreamHandler {
     this.#balance();
   }
 
-  /**
-   * The seconds that can be promised now; undefined where that is none. This master may have executed the renewal seconds after the
-   * others, and its answer may have waited behind that of another lease.
-   */
-  #ttlSecondsNow(result: Renewal, tookMs: number): number | undefined {
-    if (tookMs <= RENEWAL_LATE_MS || result.ttlSeconds === 0) return result.ttlSeconds;
-    const { backend } = this.#context;
-    const lease = backend.store.leaseTimeToLive(result.id);
-    if (lease === undefined) return 0;
-    // A clock that is ahead takes no more than the wait. To round is right, for a lease ends half a second after its time.
-    const leftMs = Math.max(lease.expiresAtMs - backend.nowMs(), result.ttlSeconds * 1000 - tookMs);
-    const ttlSeconds = Math.min(result.ttlSeconds, Math.round(leftMs / 1000));
-    // 0 would say that it is gone, and after an outage it gets its time again.
-    return ttlSeconds > 0 ? ttlSeconds : undefined;
-  }
-
   #answered(answer: AwaitedRenewal, result: OperationResult | BackendErrorCode): void {
     if (this.#call.finished) return;
     if (typeof result === "string") {
@@ -234,7 +254,7 @@ class KeepAliveStream implements StreamHandler {
     for (let next = this.#answers[0]; next?.result !== undefined; next = this.#answers[0]) {
       this.#answers.shift();
       next.answered();
-      const TTL = this.#ttlSecondsNow(next.result, performance.now() - next.askedAtMs);
+      const TTL = ttlSecondsNow(this.#context.backend, next.result, performance.now() - next.askedAtMs);
       if (TTL === undefined) {
         this.#call.finish(BACKEND_STATUS.timeout);
         return;
