@@ -77,7 +77,9 @@ export class RecentRecords {
     this.#buffers = this.#buffers.slice(end);
     this.#offsets = this.#offsets.slice(end);
     this.#lengths = this.#lengths.slice(end);
-    this.#starts = this.#starts.slice(this.#head).map((start) => start - end);
+    // Not by `map`: on a long array V8 throws the compiled code of `append` away for it, every time.
+    const starts = (this.#starts = this.#starts.slice(this.#head));
+    for (let i = 0; i < starts.length; i++) starts[i]! -= end;
     this.#head = 0;
   }
 
