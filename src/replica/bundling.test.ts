@@ -264,3 +264,15 @@ test("a client that has no room left has its largest writes refused, and not the
   assert.equal(new Set([...done, ...refused]).size, count + 2);
   assert.equal(done.length + refused.length, count + 2);
 });
+
+test("a small write passes where its client has filled both queues", () => {
+  const refused: number[] = [];
+  const bundling = bundlingWith({ send: () => assert.fail(), failed: (id) => refused.push(id) });
+  const apiserver = {};
+  for (const sizeBytes of [900_000, 31_000]) {
+    const large = put("large", "x".repeat(sizeBytes));
+    for (refused.length = 0; refused.length === 0; ) bundling.submit(1, large, apiserver);
+  }
+  bundling.submit(2, put("lease", "x"), apiserver);
+  assert.deepEqual(refused, [1, 1]);
+});

@@ -108,12 +108,9 @@ export class Bundling {
 
   /** Takes an operation of this client, unless too much is on its way already. It is not done long after its term (deadline.ts). */
   submit(id: number, operation: AnyOperation, client: object = this, term: Term = {}): void {
-    const [isLightFree, isHeavyFree] = [
-      this.#waiting.hasRoomFor(client),
-      this.#heavy.waiting.hasRoomFor(client),
-    ];
+    const isFree = this.#waiting.hasRoomFor(client) && this.#heavy.waiting.hasRoomFor(client);
     // What is dear to weigh needs room in both queues: nobody pays for a refusal.
-    const hasRoom = isLightFree === isHeavyFree ? isLightFree : !isDearToWeigh(operation);
+    const hasRoom = isFree || !isDearToWeigh(operation);
     const isFull = this.#sent.size >= OUTBOX_MAX || !hasRoom;
     // What operators have signed may be the way out.
     const isRefusable = !("signature" in operation);

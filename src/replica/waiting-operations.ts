@@ -28,6 +28,8 @@ const SIZES_BYTES = [0, 6 << 10, 32 << 10, 128 << 10, 512 << 10] as const;
  * ones do, which at a master that is paced is a hundred and fifty a second.
  */
 const TURN_LOAD_BYTES = BUNDLE_SIZE_BYTES / MAX_OPERATIONS_PER_BUNDLE;
+/** As for the largest of light operations: heavy ones of all clients come as those of one, and have had their wait (bundling.ts). */
+const CLIENT_TURNS_OWED_MAX = 7;
 
 interface Queue {
   /** Turns that it leaves out, for its last operation has used them up. */
@@ -149,8 +151,8 @@ export class WaitingOperations {
       }
       taken.push(operation);
       load += operation.load;
-      const turns = Math.min(Math.floor(operation.load / TURN_LOAD_BYTES), MAX_OPERATIONS_PER_BUNDLE);
-      queue.turnsOwed = own.turnsOwed = Math.max(turns - 1, 0);
+      queue.turnsOwed = turnsOwedFor(operation);
+      own.turnsOwed = Math.min(queue.turnsOwed, CLIENT_TURNS_OWED_MAX);
       queues[own.turn] = withoutNext(queue);
       own.turn = (own.turn + 1) % queues.length;
       own.count -= 1;
@@ -178,6 +180,12 @@ export class WaitingOperations {
       this.#clients.set(client!, own);
     }
   }
+}
+
+function turnsOwedFor({ id, load, isAwaited }: WaitingOperation): number {
+  const turns = Math.min(Math.floor(load / TURN_LOAD_BYTES), MAX_OPERATIONS_PER_BUNDLE);
+  // What is given up is not sent. Were it counted, those behind it would time out, too.
+  return turns <= 1 || isAwaited?.(id) === false ? 0 : turns - 1;
 }
 
 /** Moves a client's turn on to the queue that comes next. */

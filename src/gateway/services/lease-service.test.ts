@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
+import { Metadata } from "@grpc/grpc-js";
 import { LeaseKeys } from "../../store/lease-keys.ts";
 import { op } from "../../store/test-kit.ts";
 import { Access } from "../auth/access.ts";
@@ -103,9 +104,11 @@ test("a lease whose grant is answered late has its whole time from the answer on
   const now = performance.now.bind(performance);
   context.mock.method(performance, "now", () => now() + backend.clockAheadMs);
   const submit: typeof backend.submit = (operation, done) => {
-    assert.ok(operation.type !== "broadcast");
-    const [result] = backend.execute(operation);
-    if (operation.type === "leaseGrant") backend.clockAheadMs += 5_000;
+    const asked = operation.type === "broadcast" ? operation.operation : operation;
+    if (asked.type === "leaseKeepAlive" && (asked !== operation || asked.id === 10n))
+      return done("otherTime");
+    const [result] = backend.execute(asked);
+    if (asked.type === "leaseGrant") backend.clockAheadMs += 5_000;
     backend.execute(op.revoke(8n));
     queueMicrotask(() => done(result!));
   };
@@ -113,4 +116,8 @@ test("a lease whose grant is answered late has its whole time from the answer on
   assert.equal((await client.unary(`${LEASE}/LeaseGrant`, { ID: 7, TTL: 8 })).TTL, "8");
   assert.ok(backend.store.leaseTimeToLive(7n)!.expiresAtMs - backend.nowMs() > 7_000);
   await assert.rejects(client.unary(`${LEASE}/LeaseGrant`, { ID: 8, TTL: 3 }), { code: 14 });
+  const named = new Metadata();
+  named.set("kmmr-request", `${"0".repeat(32)}.1.${Date.now()}`);
+  assert.equal((await client.unary(`${LEASE}/LeaseGrant`, { ID: 9, TTL: 8 }, { metadata: named })).TTL, "8");
+  await assert.rejects(client.unary(`${LEASE}/LeaseGrant`, { ID: 10, TTL: 8 }), { details: /timed out/ });
 });

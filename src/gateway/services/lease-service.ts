@@ -49,13 +49,25 @@ export class LeaseService {
 
   /** Gives a lease its whole time again, of which a part has gone by before its client knows of it. Few read what time they are told. */
   #renew(call: UnaryCall, id: bigint, reply: (ttlSeconds: number) => void): void {
-    const askedAtMs = performance.now();
-    this.#context.submit(call, 0, { type: "leaseKeepAlive", id }, (result) => {
-      if (result.type !== "leaseKeepAlive") return unexpected(call, result.type);
-      const leftSeconds = ttlSecondsNow(this.#context.backend, result, performance.now() - askedAtMs) ?? 0;
-      if (leftSeconds > 0) reply(leftSeconds);
-      else call.fail(BACKEND_STATUS.timeout);
-    });
+    const context = this.#context;
+    const [operation, askedAtMs] = [{ type: "leaseKeepAlive", id } as const, performance.now()];
+    const asked = context.access.asked(call, operation);
+    // Not under the name of a request to all masters, which is too old by now.
+    context.counted(call, (answered) =>
+      context.order(call, operation, asked, undefined, (result) => {
+        answered();
+        if (call.finished) return;
+        call.attempt(() => {
+          const isRenewed = typeof result !== "string" && result.type === "leaseKeepAlive";
+          const leftSeconds = isRenewed
+            ? ttlSecondsNow(context.backend, result, performance.now() - askedAtMs)
+            : 0;
+          if (leftSeconds !== undefined && leftSeconds > 0) reply(leftSeconds);
+          // A refusal would say that the grant was not done.
+          else call.fail(BACKEND_STATUS.timeout);
+        });
+      }),
+    );
   }
 
   #revoke(message: Buffer, call: UnaryCall): void {
