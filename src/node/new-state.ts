@@ -207,9 +207,12 @@ function copyDurably(from: string, to: string): void {
 /** Throws UnfitStateError where a cluster with this quota would begin full. */
 export function checkQuota({ quotaUsedBytes }: Store, quotaBytes: number): void {
   if (quotaUsedBytes < quotaBytes) return;
-  const neededMib = Math.ceil((quotaUsedBytes * 1.5) / 2 ** 20);
+  const [leastMib, roomyMib] = [
+    Math.floor(quotaUsedBytes / 2 ** 20) + 1,
+    Math.ceil((quotaUsedBytes * 1.5) / 2 ** 20),
+  ];
   throw new UnfitStateError(
     `it needs ${Math.ceil(quotaUsedBytes / 2 ** 20)} MiB, and the quota of this cluster is ${quotaBytes / 2 ** 20} MiB: ` +
-      `compact and delete in etcd, or make the cluster with kmmr init --quota-mib ${neededMib}`,
+      `make the cluster with kmmr init --quota-mib ${roomyMib} (${leastMib} is the least), or first compact and delete where the data comes from`,
   );
 }

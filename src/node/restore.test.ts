@@ -165,7 +165,7 @@ test("what does not fit the cluster is refused, with what to do", async (context
   const small = await prepare(context, { quotaBytes: 2 ** 20 });
   await assert.rejects(
     restore({ file: small.file, configFiles: small.configFiles }),
-    failsWith(/quota-mib 3/),
+    failsWith(/quota-mib 3 \(2 is the least\)/),
   );
   const shared = await prepare(context, { dataDir: join(small.folder, "shared") });
   await assert.rejects(

@@ -145,7 +145,11 @@ export class StateWriter {
   #goOnTo(revision: number): void {
     if (revision === this.#last) return;
     const isGap = revision - this.#compactRevision - this.#filledCount > EMPTY_REVISIONS_MAX;
-    if (revision < 2 || revision < this.#last || revision > REVISION_MAX || isGap) {
+    if (revision > REVISION_MAX)
+      throw new UnfitStateError(
+        `its revision ${revision} is above ${REVISION_MAX}, the highest that a cluster can begin with: copy the keys instead`,
+      );
+    if (revision < 2 || revision < this.#last || isGap) {
       throw new UnfitStateError(
         `revision ${revision} behind ${Math.max(this.#last, 0)} is damaged: take another snapshot`,
       );

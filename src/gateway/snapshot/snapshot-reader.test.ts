@@ -191,6 +191,7 @@ test("what no master can hold is refused, with what to do", () => {
       Array.from({ length: 13 }, (_, sub) => ({ ...small, revision: 2, sub, key: `${sub}` })),
       /etcdctl compact 3; put any key first.*--bump-revision 1 --mark-compacted/,
     ],
+    [[{ ...small, revision: 2 ** 46, sub: 0, key: "a" }], /copy the keys instead/],
     [[{ ...small, revision: 2 ** 40, sub: 0, key: "a" }], /damaged/],
     [[{ ...small, revision: 2, sub: 0, key: "" }], /damaged/],
     [
