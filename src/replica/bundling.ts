@@ -24,8 +24,13 @@ import {
 } from "./cluster-operation.ts";
 import { DEADLINE_SIZE_BYTES } from "./deadline.ts";
 import { PART_LOAD_BYTES, partsLoadBytes } from "./effort.ts";
-import { HEAVY_LOAD_BYTES, HeavyOperations } from "./heavy-operations.ts";
-import { type Term, type WaitingOperation, WaitingOperations } from "./waiting-operations.ts";
+import { HeavyOperations } from "./heavy-operations.ts";
+import {
+  HEAVY_LOAD_BYTES,
+  type Term,
+  type WaitingOperation,
+  WaitingOperations,
+} from "./waiting-operations.ts";
 
 /** The id under which nobody waits for an answer here. */
 export const NOBODY: number = Number.MIN_SAFE_INTEGER;

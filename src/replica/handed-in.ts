@@ -10,7 +10,7 @@ import { encodeMessage } from "../consensus/messages.ts";
 import { laneFor } from "../consensus/outbox.ts";
 import type { BackendErrorCode } from "../store/types.ts";
 import { REQUEST_TIME_MS } from "./done-requests.ts";
-import { HEAVY_LOAD_BYTES } from "./heavy-operations.ts";
+import { HEAVY_LOAD_BYTES } from "./waiting-operations.ts";
 
 /** Others are asked after this long: a leader that died is replaced within a second. */
 const AGAIN_MS = 400;

@@ -7,8 +7,6 @@ import { BUNDLE_SIZE_BYTES, MAX_OPERATIONS_PER_BUNDLE } from "../base/limits.ts"
 import { Fading } from "../consensus/patience.ts";
 import { type WaitingBounds, type WaitingOperation, WaitingOperations } from "./waiting-operations.ts";
 
-/** From this load on an operation is heavy. */
-export const HEAVY_LOAD_BYTES: number = 32 << 10;
 /** A pause is their doing where so much of them was executed lately. */
 const CAUSING_LOAD_BYTES = 1 << 20;
 const DONE_HALVES_MS = 100;

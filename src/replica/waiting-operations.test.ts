@@ -60,11 +60,11 @@ for (const whose of ["the same", "another"]) {
 test("large operations do not wait for as many bytes of each other client", () => {
   const waiting = new WaitingOperations({ operations: 100_000, sizeBytes: 1 << 20 });
   const [heavy, bytes] = [{}, new Uint8Array(1)];
-  for (const id of [-1, -2]) waiting.add(heavy, { id, bytes, load: 900_000 });
+  for (const id of [-1, -2]) waiting.add(heavy, { id, bytes, load: 40_000 });
   for (const client of Array.from({ length: 16 }, () => ({})))
     for (let id = 0; id < 1_000; id++) waiting.add(client, { id, bytes, load: 4_500 });
   const ids = waiting.take(waiting.count, Number.POSITIVE_INFINITY).map(({ id }) => id);
-  assert.ok(ids.indexOf(-2) < 256, `${ids.indexOf(-2)} come before it`);
+  assert.equal(ids.indexOf(-2), 17);
 });
 
 test("a large operation does not wait for those before it that were given up", () => {

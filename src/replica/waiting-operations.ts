@@ -20,16 +20,16 @@ export interface WaitingOperation extends Term {
   readonly load: number;
 }
 
+/** From this load on an operation is heavy (heavy-operations.ts). */
+export const HEAVY_LOAD_BYTES: number = 32 << 10;
 /** Loads from which an operation has the next queue. The smallest update of Kubernetes counts for 4.5 KiB. */
-const SIZES_BYTES = [0, 6 << 10, 32 << 10, 128 << 10, 512 << 10] as const;
+const SIZES_BYTES = [0, 6 << 10, HEAVY_LOAD_BYTES, 128 << 10, 512 << 10] as const;
 
 /**
  * An operation uses up a turn for each place in a bundle that its load is worth. Else small ones would go no quicker than large
  * ones do, which at a master that is paced is a hundred and fifty a second.
  */
 const TURN_LOAD_BYTES = BUNDLE_SIZE_BYTES / MAX_OPERATIONS_PER_BUNDLE;
-/** As for the largest of light operations: heavy ones of all clients come as those of one, and have had their wait (bundling.ts). */
-const CLIENT_TURNS_OWED_MAX = 7;
 
 interface Queue {
   /** Turns that it leaves out, for its last operation has used them up. */
@@ -152,7 +152,8 @@ export class WaitingOperations {
       taken.push(operation);
       load += operation.load;
       queue.turnsOwed = turnsOwedFor(operation);
-      own.turnsOwed = Math.min(queue.turnsOwed, CLIENT_TURNS_OWED_MAX);
+      // The heavy ones of all clients come as those of one, and have had their wait.
+      own.turnsOwed = operation.load < HEAVY_LOAD_BYTES ? queue.turnsOwed : 0;
       queues[own.turn] = withoutNext(queue);
       own.turn = (own.turn + 1) % queues.length;
       own.count -= 1;
