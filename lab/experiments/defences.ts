@@ -104,7 +104,7 @@ export const DEFENCES: readonly Defence[] = [
     flood: "many-puts",
     scenario: 2,
     patches: [
-      { file: "src/replica/heavy-operations.ts", find: "number = 32 << 10;", replace: "number = 1e15;" },
+      { file: "src/replica/waiting-operations.ts", find: "number = 32 << 10;", replace: "number = 1e15;" },
       { file: "src/consensus/pace.ts", find: "if (periods < 1) continue;", replace: "continue;" },
     ],
   },

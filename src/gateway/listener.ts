@@ -80,6 +80,8 @@ export class Listener {
   handshakesFailed = 0;
   /** Connections that were ended because the port was full. */
   displacedTotal = 0;
+  /** Times that a connection took its last stream. Clients then keep further calls back, and say nothing. */
+  filledTotal = 0;
 
   constructor(options: ListenerOptions) {
     this.#options = options;
@@ -306,6 +308,7 @@ export class Listener {
       },
       {
         request: (stream, head) => {
+          if (connection.streamCount === limits.streamsPerConnectionMax) this.filledTotal++;
           const type = head.contentType;
           // Token and path are kept as long as the stream is.
           stream.count(Math.min(head.sizeBytes, HEADER_LIST_SIZE_BYTES_MAX));

@@ -265,6 +265,12 @@ function registerConnections(registry: Registry, sources: GatewayMetricsSources)
     "Client connections ended since start because the port was full and their client had most.",
     () => listener.displacedTotal,
   );
+  counter(
+    registry,
+    "kmmr_gateway_connections_filled_total",
+    "Times that a client connection had as many open calls as it may: further ones wait at the client.",
+    () => listener.filledTotal,
+  );
   gauge(registry, "kmmr_gateway_connections", "Open client connections.", () => listener.connections);
   counter(
     registry,

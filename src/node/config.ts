@@ -85,6 +85,8 @@ const limitsSchema = z.strictObject({
   progressNotifyIntervalMs: z.int().min(100).max(86_400_000).default(5_000),
   /** etcd's --max-request-bytes. It can only be lowered: what all masters bear in one step is reckoned from it. */
   maxRequestBytes: z.int().min(1).max(REQUEST_SIZE_BYTES_MAX).default(REQUEST_SIZE_BYTES_MAX),
+  /** etcd's --max-concurrent-streams. The calls of a connection end in one step, so many hold the thread up. */
+  maxConcurrentStreams: z.int().min(1).max(65_536).default(4_096),
   /** etcd's --grpc-keepalive-interval and --grpc-keepalive-timeout (grpc/http2/keep-alive.ts). */
   keepAliveIntervalMs: z.int().min(1_000).max(86_400_000).default(7_200_000),
   keepAliveTimeoutMs: z.int().min(100).max(86_400_000).default(20_000),

@@ -14,6 +14,7 @@ export function gatewayLimitsOf({ limits, tokenLifeSeconds }: Config): Partial<G
     progressNotifyIntervalMs: limits.progressNotifyIntervalMs,
     requestSizeBytesMax: limits.maxRequestBytes,
     messageSizeBytesMax: limits.maxRequestBytes + MESSAGE_MARGIN_BYTES,
+    streamsPerConnectionMax: limits.maxConcurrentStreams,
     keepAlive: { intervalMs: limits.keepAliveIntervalMs, timeoutMs: limits.keepAliveTimeoutMs },
     pingMinTimeMs: limits.keepAliveMinTimeMs,
     ...(tokenLifeSeconds === undefined ? {} : { tokenLifeMs: tokenLifeSeconds * 1000 }),
