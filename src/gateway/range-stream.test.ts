@@ -224,7 +224,7 @@ for (const [count, sizeBytes, lists, what] of [
     await until(() => begun * sizeBytes > 16 << 20);
     put(backend, "rights", "r".repeat(5_000));
     assert.equal((await watch.next()).events.length, 1);
-    await until(() => resets.length > 0);
+    await until(() => resets.length > 0, 20_000);
     assert.deepEqual(new Set(resets), new Set([http2.constants.NGHTTP2_ENHANCE_YOUR_CALM]));
     assert.ok(sessions.every(({ destroyed }) => !destroyed));
   });

@@ -15,7 +15,7 @@ export type { ClientShare };
 /** Answers up to this size do not wait for long ones: clients that list in pages do not wait for those that do not. */
 const SHORT_ANSWER_BYTES = 4 * 1024 * 1024;
 /** Up to this size they are made in any case. */
-const TINY_ANSWER_BYTES = 128 * 1024;
+export const TINY_ANSWER_BYTES: number = 128 * 1024;
 /** What requests may take, of one client and of all; from a part of that on they are copied out of what they came in. */
 const CLIENT_REQUESTS_PART = 0.25;
 const ALL_REQUESTS_PART = 0.5;

@@ -32,7 +32,7 @@ import {
   encodeTxnResponse,
 } from "../messages/kv-responses.ts";
 import { type ServiceContext, streaming, unary } from "./context.ts";
-import { readInTxn, readRanges } from "./range-reads.ts";
+import { readInTxn, readRanges, sizeBytesOf } from "./range-reads.ts";
 import { RangeStream } from "./range-stream.ts";
 
 /** What a condition or an operation takes once it is read; on the wire it may be five bytes. */
@@ -64,9 +64,18 @@ export class KvService {
   }
 
   #replyKey(call: UnaryCall, request: RangeRequest): void {
+    if (this.#triesKey(call, request)) return;
+    call.inTurns(() => !this.#context.refused(call, request.serializable) && !this.#triesKey(call, request));
+  }
+
+  /** False where the answer has to wait for room. */
+  #triesKey(call: UnaryCall, request: RangeRequest): boolean {
     const { access, backend, header, term } = this.#context;
     access.toRead(call, request);
-    call.reply(encodeRangeResponse(header, term, backend.store.range(request)));
+    const result = backend.store.range(request);
+    if (!call.mayBegin(sizeBytesOf(result.kvs))) return false;
+    call.reply(encodeRangeResponse(header, term, result));
+    return true;
   }
 
   *#replyRange(call: UnaryCall, request: RangeRequest): Generator<void, void, void> {

@@ -2,10 +2,12 @@
  * Ranges read and encoded in parts, with other work between them: no list, however long, holds up votes or other
  * clients. All of one call show one revision.
  */
+import { TINY_ANSWER_BYTES } from "../../grpc/memory.ts";
 import type { UnaryCall } from "../../grpc/server/method.ts";
 import { GrpcCode } from "../../grpc/status.ts";
 import type { Store } from "../../store/store.ts";
 import {
+  type KeyValue,
   type RangeRequest,
   type RangeResult,
   StoreError,
@@ -23,6 +25,14 @@ const TOO_LONG = status(
 );
 
 type Parts<T> = Generator<void, T, void>;
+
+/** Ends a read whose first keys have no room. It begins anew once they have. */
+const NO_ROOM = new Error("no room for the answer yet");
+
+/** Of their keys and values. */
+export function sizeBytesOf(kvs: readonly KeyValue[]): number {
+  return kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+}
 
 /**
  * Answers these ranges in order, as of now. Throws StoreError, and StatusError for an answer that would cost the connection.
@@ -73,16 +83,21 @@ function* untilRead<T>(
   checkRights: () => void,
   read: (at: number) => Parts<T>,
 ): Parts<T> {
-  for (let restarts = 0; ; restarts++) {
+  for (let restarts = 0; ; ) {
     checkRights();
     const { revision: at, loadCount } = store;
     try {
       return yield* ofOneState(store, read(at));
     } catch (error) {
+      if (error === NO_ROOM) {
+        call.hold(0);
+        yield;
+        continue;
+      }
       const isCompacted = error instanceof StoreError && error.code === StoreErrorCode.compacted;
       // Else it is a revision that the client has named which is gone.
       const isOvertaken = at < store.compactRevision || store.loadCount !== loadCount;
-      if (!isCompacted || !isOvertaken || restarts === RESTARTS_MAX) throw error;
+      if (!isCompacted || !isOvertaken || restarts++ === RESTARTS_MAX) throw error;
       call.hold(0);
     }
   }
@@ -104,6 +119,10 @@ function* readAt(
     call.hold(sizeBytes);
     return true;
   };
+  // Later parts wait by what is held then.
+  const begin = (kvs: readonly KeyValue[]): void => {
+    if (countedBytes < TINY_ANSWER_BYTES && !call.mayBegin(sizeBytesOf(kvs))) throw NO_ROOM;
+  };
   for (const range of ranges) {
     if (bodies.length > 0) yield;
     const parts = store.rangeInParts(range, at);
@@ -112,6 +131,7 @@ function* readAt(
     let next = parts.next();
     for (; !next.done; next = parts.next()) {
       const { kvs, heldSizeBytes } = next.value;
+      begin(kvs);
       // Taken out: as objects short keys take ten times their bytes.
       const piece = kvs.length > 0 ? encodeKeyValues(kvs.splice(0)) : undefined;
       const sizeBytes = answeredBytes + encodedBytes + (piece?.length ?? 0) + heldSizeBytes;
@@ -128,6 +148,7 @@ function* readAt(
       yield;
     }
     let end = next.done ? next.value : yield* endOfShortPage(store, range, at);
+    begin(end.kvs);
     if (ranges.length > 1 && end.kvs.length > 0) {
       // Of very many ranges the last parts are together as much as a long list.
       const piece = encodeKeyValues(end.kvs);

@@ -2,7 +2,7 @@
 
 import { fitted } from "../held-bytes.ts";
 import type { Waste } from "../http2/waste.ts";
-import type { ClientShare } from "../memory.ts";
+import { type ClientShare, TINY_ANSWER_BYTES } from "../memory.ts";
 import { GrpcCode, type GrpcStatus } from "../status.ts";
 import { Errand, type Step, type Turns } from "../turns.ts";
 import type { DeadlineQueue } from "./deadline.ts";
@@ -49,6 +49,8 @@ export abstract class CallWork<M extends Method> implements Call {
   protected readonly context: CallContext;
   /** What the answer takes so far. */
   protected heldBytes = 0;
+  /** What it would take at first (`mayBegin`); 0 where that is tiny. */
+  protected wantedBytes = 0;
   readonly #startedMs: number;
   #requestSizeBytes: number;
   /** The request counts while there are any. */
@@ -159,10 +161,16 @@ export abstract class CallWork<M extends Method> implements Call {
     if (!this.finished) this.#errands = this.#errands?.filter(({ step }) => step !== done);
   }
 
+  mayBegin(sizeBytes: number): boolean {
+    if (sizeBytes < TINY_ANSWER_BYTES) return true;
+    this.wantedBytes = sizeBytes;
+    return this.seat.memory.mayGrow(this, sizeBytes, () => {});
+  }
+
   inTurns(step: () => boolean): void {
     const { seat, context } = this;
     const part = this.#untilOver(() => {
-      if (!seat.memory.mayGrow(this, this.heldBytes, goOn)) return false;
+      if (!seat.memory.mayGrow(this, this.heldBytes || this.wantedBytes, goOn)) return false;
       let more = false;
       this.attempt(() => {
         more = step();

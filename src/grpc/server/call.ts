@@ -90,7 +90,7 @@ abstract class Http2Call<M extends Method> extends CallWork<M> implements Expiri
 
   closed(): void {
     this.#patience?.stop();
-    if (this.#isLong) this.connection.memory.forget(this);
+    if (this.#isLong || this.wantedBytes > 0) this.connection.memory.forget(this);
     if (!this.finished) this.settle(GrpcCode.canceled);
   }
 

@@ -52,6 +52,11 @@ export interface UnaryCall extends Call {
   reply(frame: Buffer): void;
   /** The same for a message whose bytes lie in many buffers. */
   replyInPieces(pieces: readonly Buffer[]): void;
+  /**
+   * Whether an answer may begin with so much now. If not, the next step of `inTurns` waits for room. Nothing is to be kept until then:
+   * one object of each of some hundred calls costs a connection.
+   */
+  mayBegin(sizeBytes: number): boolean;
   /** Says how much memory the answer takes so far. */
   hold(sizeBytes: number): void;
   /** It may wait without end, and holds so much meanwhile: that counts for its connection instead of as a request. */

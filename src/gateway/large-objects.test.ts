@@ -1,0 +1,29 @@
+/** Many reads at once of an object that is large: all tenants of a kube-apiserver share its connection. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { KV, startGateway } from "./testing/fixture.ts";
+import { putAll } from "./testing/watching.ts";
+
+for (const [what, method, request] of [
+  ["gets", "Range", { key: "k" }],
+  ["lists", "Range", { key: "k", range_end: "l" }],
+  ["transactions that read", "Txn", { success: [{ request_range: { key: "k" } }] }],
+] as const) {
+  test(`a burst of ${what} of one large object costs no connection`, async (context) => {
+    const limits = { clientMemorySizeBytesMax: 64 << 20 };
+    const { client, backend, gateway } = await startGateway(context, { limits });
+    putAll(backend, ["k"], Buffer.alloc(1_000_000));
+    const fences: (() => void)[] = [];
+    // All at once, as behind one round of the masters.
+    context.mock.method(backend, "fence", (done: (error: undefined) => void) => {
+      if (fences.push(() => done(undefined)) === 100) for (const fence of fences) fence();
+    });
+    const answers = await Promise.all(
+      Array.from({ length: 100 }, () => client.unary(`${KV}/${method}`, request)),
+    );
+    for (const answer of answers)
+      assert.equal((answer.responses?.[0].response_range ?? answer).kvs[0].value.length, 1_000_000);
+    const ended = await gateway.registry.getSingleMetricAsString("kmmr_gateway_connections_ended_total");
+    assert.match(ended, / 0$/);
+  });
+}
