@@ -1,12 +1,15 @@
 /** Many reads at once of an object that is large: all tenants of a kube-apiserver share its connection. */
 import assert from "node:assert/strict";
+import http2 from "node:http2";
 import test from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { KV, startGateway } from "./testing/fixture.ts";
 import { putAll } from "./testing/watching.ts";
 
 for (const [what, method, request] of [
   ["gets", "Range", { key: "k" }],
   ["lists", "Range", { key: "k", range_end: "l" }],
+  ["sorted lists", "Range", { key: "k", range_end: "l", sort_order: "DESCEND" }],
   ["transactions that read", "Txn", { success: [{ request_range: { key: "k" } }] }],
 ] as const) {
   test(`a burst of ${what} of one large object costs no connection`, async (context) => {
@@ -46,4 +49,24 @@ test("nor does a burst of deletions that meet a conflict, and bring it back", as
     Array.from({ length: 100 }, () => client.unary(`${KV}/Txn`, txn)),
   ))
     assert.equal(responses[0].response_range.kvs[0].value.length, 1_000_000);
+});
+
+test("a large object does not wait behind the lists of its client that are not read", async (context) => {
+  const limits = { clientMemorySizeBytesMax: 64 << 20 };
+  const { client, backend, port, gateway } = await startGateway(context, { limits });
+  putAll(backend, ["k1", "k2", "k3"], Buffer.alloc(1_000_000));
+  const headers = { ":method": "POST", ":path": `${KV}/Range`, "content-type": "application/grpc" };
+  const sessions = [0, 1].map(() => http2.connect(`http://127.0.0.1:${port}`).on("error", () => {}));
+  context.after(() => sessions.map((session) => session.destroy()));
+  for (let i = 0; i < 100; i++)
+    sessions[i % 2]!.request(headers)
+      .on("error", () => {})
+      .end(Buffer.from("00000000060a016b12016c", "hex"));
+  const heldBytes = async () =>
+    Number(
+      (await gateway.registry.getSingleMetricAsString("kmmr_gateway_client_memory_bytes")).split(" ").at(-1),
+    );
+  while ((await heldBytes()) < 24 << 20) await delay(10);
+  await delay(100);
+  assert.equal((await client.unary(`${KV}/Range`, { key: "k1" }, { timeoutMs: 10_000 })).kvs.length, 1);
 });

@@ -45,6 +45,8 @@ export class Account implements ClientShare {
   readonly answers = new Set<object>();
   /** Of a client: those that were still short when it held too much for all of them, the oldest first. */
   readonly shortAnswers = new Set<object>();
+  /** The same of those that are made in one go. They do not wait behind lists, which may become long. */
+  readonly wholeAnswers = new Set<object>();
 
   constructor(totalSizeBytes: number, part: number, parent?: Account) {
     this.bounds = { growSizeBytes: totalSizeBytes * part * GROW_PART, endSizeBytes: totalSizeBytes * part };

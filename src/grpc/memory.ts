@@ -110,21 +110,24 @@ export class ConnectionMemory extends Account {
   /**
    * Whether an answer that holds so much may go on growing now; if not, `wake` is called once it may. Long answers
    * are told apart by their objects; `forget` has to be called when they are read or given up.
+   *
+   * @param isWhole whether it will be no larger than that
    */
-  mayGrow(answer: object, sizeBytes: number, wake: () => void): boolean {
+  mayGrow(answer: object, sizeBytes: number, wake: () => void, isWhole = false): boolean {
     if (sizeBytes < TINY_ANSWER_BYTES) return true;
     // One that has shrunk stays long: the oldest short one may have become long, and wait for it.
     const isShort = sizeBytes < SHORT_ANSWER_BYTES && !this.answers.has(answer);
-    const hasRoom = () => (isShort ? this.#admitsShort(answer) : this.#admitsLong(answer, sizeBytes));
+    const hasRoom = () =>
+      isShort ? this.#admitsShort(answer, isWhole) : this.#admitsLong(answer, sizeBytes);
     if (hasRoom()) return true;
     this.#memory.wait(answer, hasRoom, wake);
     return false;
   }
 
-  #admitsShort(answer: object): boolean {
+  #admitsShort(answer: object, isWhole: boolean): boolean {
     const client = this.parent!;
     if (this.hasRoomForShort && client.hasRoomForShort) return true;
-    const [oldest] = client.shortAnswers.add(answer);
+    const [oldest] = (isWhole ? client.wholeAnswers : client.shortAnswers).add(answer);
     return oldest === answer;
   }
 
@@ -144,13 +147,13 @@ export class ConnectionMemory extends Account {
   }
 
   forget(answer: object): void {
-    const { shortAnswers } = this.parent!;
-    const wasShort = shortAnswers.delete(answer);
     if (this.answers.delete(answer)) this.#memory.all.leaveLine(this.parent!, answer);
     this.#memory.stopWaiting(answer);
-    // By the timer alone they would be twenty a second.
-    const [next] = wasShort ? shortAnswers : [];
-    if (next !== undefined) this.#memory.wakeIfRoom(next);
+    for (const line of [this.parent!.shortAnswers, this.parent!.wholeAnswers]) {
+      // By the timer alone they would be twenty a second.
+      const [next] = line.delete(answer) ? line : [];
+      if (next !== undefined) this.#memory.wakeIfRoom(next);
+    }
   }
 
   override end(): void {

@@ -90,7 +90,6 @@ function* untilRead<T>(
       return yield* ofOneState(store, read(at));
     } catch (error) {
       if (error === NO_ROOM) {
-        call.hold(0);
         yield;
         continue;
       }
@@ -120,8 +119,11 @@ function* readAt(
     return true;
   };
   // Later parts wait by what is held then.
-  const begin = (kvs: readonly KeyValue[]): void => {
-    if (countedBytes < TINY_ANSWER_BYTES && !call.mayBegin(sizeBytesOf(kvs))) throw NO_ROOM;
+  const begin = (sizeBytes: number, isWhole: boolean): void => {
+    if (countedBytes >= TINY_ANSWER_BYTES || sizeBytes < TINY_ANSWER_BYTES) return;
+    // First, or its own bytes could be why there is no room, and it would begin anew without a pause.
+    call.hold((countedBytes = 0));
+    if (!call.mayBegin(sizeBytes, isWhole)) throw NO_ROOM;
   };
   for (const range of ranges) {
     if (bodies.length > 0) yield;
@@ -131,7 +133,7 @@ function* readAt(
     let next = parts.next();
     for (; !next.done; next = parts.next()) {
       const { kvs, heldSizeBytes } = next.value;
-      begin(kvs);
+      begin(sizeBytesOf(kvs) + heldSizeBytes, false);
       // Taken out: as objects short keys take ten times their bytes.
       const piece = kvs.length > 0 ? encodeKeyValues(kvs.splice(0)) : undefined;
       const sizeBytes = answeredBytes + encodedBytes + (piece?.length ?? 0) + heldSizeBytes;
@@ -148,7 +150,7 @@ function* readAt(
       yield;
     }
     let end = next.done ? next.value : yield* endOfShortPage(store, range, at);
-    begin(end.kvs);
+    begin(sizeBytesOf(end.kvs), ranges.length === 1);
     if (ranges.length > 1 && end.kvs.length > 0) {
       // Of very many ranges the last parts are together as much as a long list.
       const piece = encodeKeyValues(end.kvs);

@@ -51,6 +51,7 @@ export abstract class CallWork<M extends Method> implements Call {
   protected heldBytes = 0;
   /** What it would take at first (`mayBegin`); 0 where that is tiny. */
   protected wantedBytes = 0;
+  #isWhole = false;
   readonly #startedMs: number;
   #requestSizeBytes: number;
   /** The request counts while there are any. */
@@ -161,16 +162,17 @@ export abstract class CallWork<M extends Method> implements Call {
     if (!this.finished) this.#errands = this.#errands?.filter(({ step }) => step !== done);
   }
 
-  mayBegin(sizeBytes: number): boolean {
+  mayBegin(sizeBytes: number, isWhole = true): boolean {
     if (sizeBytes < TINY_ANSWER_BYTES) return true;
     this.wantedBytes = sizeBytes;
-    return this.seat.memory.mayGrow(this, sizeBytes, () => {});
+    this.#isWhole = isWhole;
+    return this.seat.memory.mayGrow(this, sizeBytes, () => {}, isWhole);
   }
 
   inTurns(step: () => boolean): void {
     const { seat, context } = this;
     const part = this.#untilOver(() => {
-      if (!seat.memory.mayGrow(this, this.heldBytes || this.wantedBytes, goOn)) return false;
+      if (!seat.memory.mayGrow(this, this.heldBytes || this.wantedBytes, goOn, this.#isWhole)) return false;
       let more = false;
       this.attempt(() => {
         more = step();

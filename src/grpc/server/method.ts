@@ -55,8 +55,10 @@ export interface UnaryCall extends Call {
   /**
    * Whether an answer may begin with so much now. If not, the next step of `inTurns` waits for room. Nothing is to be kept until then:
    * one object of each of some hundred calls costs a connection.
+   *
+   * @param isWhole false where it may become larger
    */
-  mayBegin(sizeBytes: number): boolean;
+  mayBegin(sizeBytes: number, isWhole?: boolean): boolean;
   /** Says how much memory the answer takes so far. */
   hold(sizeBytes: number): void;
   /** It may wait without end, and holds so much meanwhile: that counts for its connection instead of as a request. */
