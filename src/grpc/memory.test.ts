@@ -269,3 +269,9 @@ test("events on a connection that holds little do not wait for the large ones of
   for (let i = 0; i < 7; i++) connect("a", `${i}`).add(100 * MIB);
   assert.equal(rights.canTakeEvents(MIB), false);
 });
+
+test("a client's large requests leave room for its others", () => {
+  const connection = new ClientMemory(1 << 30).connect("apiserver", () => assert.fail());
+  while (connection.hasRoomForRequest(1_500_000)) connection.addRequest(1_500_000);
+  assert.ok(connection.hasRoomForRequest(100_000));
+});
