@@ -31,26 +31,6 @@ for (const [what, method, request] of [
   });
 }
 
-test("nor does a burst of deletions that meet a conflict, and bring it back", async (context) => {
-  const { client, backend } = await startGateway(context, { limits: { clientMemorySizeBytesMax: 64 << 20 } });
-  putAll(backend, ["k"], Buffer.alloc(1_000_000));
-  const submit = backend.submit.bind(backend);
-  const first: Parameters<typeof submit>[] = [];
-  context.mock.method(backend, "submit", (...asked: Parameters<typeof submit>) => {
-    if (first.length === 100) submit(...asked);
-    else if (first.push(asked) === 100) for (const each of first) submit(...each);
-  });
-  const txn = {
-    compare: [{ key: "k", target: "MOD", mod_revision: 1 }],
-    success: [{ request_delete_range: { key: "k" } }],
-    failure: [{ request_range: { key: "k" } }],
-  };
-  for (const { responses } of await Promise.all(
-    Array.from({ length: 100 }, () => client.unary(`${KV}/Txn`, txn)),
-  ))
-    assert.equal(responses[0].response_range.kvs[0].value.length, 1_000_000);
-});
-
 test("a large object does not wait behind the lists of its client that are not read", async (context) => {
   const limits = { clientMemorySizeBytesMax: 64 << 20 };
   const { client, backend, port, gateway } = await startGateway(context, { limits });

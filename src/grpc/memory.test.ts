@@ -270,8 +270,14 @@ test("events on a connection that holds little do not wait for the large ones of
   assert.equal(rights.canTakeEvents(MIB), false);
 });
 
-test("a client's large requests leave room for its others", () => {
-  const connection = new ClientMemory(1 << 30).connect("apiserver", () => assert.fail());
-  while (connection.hasRoomForRequest(1_500_000)) connection.addRequest(1_500_000);
-  assert.ok(connection.hasRoomForRequest(100_000));
+test("two answers that change their lines do not wait for each other", () => {
+  const connection = new ClientMemory(64 * MIB).connect("apiserver", () => assert.fail());
+  connection.add(20 * MIB);
+  const [a, b] = [{}, {}];
+  const mayGrow = (answer: object, isWhole: boolean) => connection.mayGrow(answer, MIB, () => {}, isWhole);
+  assert.deepEqual([mayGrow(a, true), mayGrow(b, false)], [true, true]);
+  assert.deepEqual([mayGrow(a, false), mayGrow(b, true)], [false, true]);
+  connection.forget(b);
+  assert.ok(mayGrow(a, false));
+  connection.forget(a);
 });

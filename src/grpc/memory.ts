@@ -25,8 +25,6 @@ const MODEST_REQUESTS_PART = 1 / 64;
 const ALL_REQUESTS_PART_MAX = 0.75;
 /** Requests that count up to so much are taken in any case: each has a stream, which counts for its connection. */
 const SHORT_REQUEST_BYTES = 4096;
-/** These are refused from this part of a client's room on: a tenant's reads of long keys must not have the writes of others refused. */
-const LARGE_REQUESTS = { fromBytes: 256 * 1024, part: 7 / 8 } as const;
 /** With no more than this it is not the clients that fill a heap. A kube-apiserver at rest has less. */
 const HARMLESS_PART = 1 / 32;
 const WAKE_INTERVAL_MS = 50;
@@ -67,8 +65,7 @@ export class ConnectionMemory extends Account {
 
   /** Whether a request that takes so much is let in. */
   hasRoomForRequest(sizeBytes: number): boolean {
-    const ownPart = sizeBytes > LARGE_REQUESTS.fromBytes ? LARGE_REQUESTS.part : 1;
-    return sizeBytes <= SHORT_REQUEST_BYTES || !this.#memory.requestsTake(this.parent!, 1, ownPart);
+    return sizeBytes <= SHORT_REQUEST_BYTES || !this.#memory.requestsTake(this.parent!, 1);
   }
 
   /** Requests take so much that it is worth a copy to keep no more of the next one than its bytes. */
@@ -130,6 +127,8 @@ export class ConnectionMemory extends Account {
   #admitsShort(answer: object, isWhole: boolean): boolean {
     const client = this.parent!;
     if (this.hasRoomForShort && client.hasRoomForShort) return true;
+    // A read that begins anew may be of the other kind now. Two that stood in both lines would wait for each other.
+    (isWhole ? client.shortAnswers : client.wholeAnswers).delete(answer);
     const [oldest] = (isWhole ? client.wholeAnswers : client.shortAnswers).add(answer);
     return oldest === answer;
   }
@@ -225,13 +224,13 @@ export class ClientMemory {
     else this.#forgetIfIdle(client);
   }
 
-  /** Whether the requests of this client, or those of all, take this part of what they may; its own `ownPart` of that. */
-  requestsTake(client: Account, part: number, ownPart = 1): boolean {
+  /** Whether the requests of this client, or those of all, take this part of what they may. */
+  requestsTake(client: Account, part: number): boolean {
     const sizeBytes = this.#totalSizeBytes * part;
     const isModest = client.requestsSizeBytes < sizeBytes * MODEST_REQUESTS_PART;
     return (
       (this.#isHeapFull && !isModest) ||
-      client.requestsSizeBytes >= sizeBytes * CLIENT_REQUESTS_PART * ownPart ||
+      client.requestsSizeBytes >= sizeBytes * CLIENT_REQUESTS_PART ||
       this.all.requestsSizeBytes >= sizeBytes * (isModest ? ALL_REQUESTS_PART_MAX : ALL_REQUESTS_PART)
     );
   }

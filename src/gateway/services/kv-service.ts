@@ -10,13 +10,7 @@ import {
   partsOf,
 } from "../../store/request-checks.ts";
 import { isReadOnlyTxn } from "../../store/txn.ts";
-import {
-  type RangeRequest,
-  type RequestOp,
-  StoreErrorCode,
-  type TxnRequest,
-  type TxnResult,
-} from "../../store/types.ts";
+import { type RangeRequest, type RequestOp, StoreErrorCode, type TxnRequest } from "../../store/types.ts";
 import { STORE_STATUS } from "../errors.ts";
 import {
   EMPTY_OP_PLACEHOLDERS,
@@ -130,25 +124,9 @@ export class KvService {
       this.#context.readInParts(call, isSerializableTxn(txn), () => this.#replyReadTxn(call, txn));
       return;
     }
-    this.#submitTxn(call, message.length, txn);
-  }
-
-  /** One that has only read, as after a conflict, is asked for again where its answer has to wait for room. */
-  #submitTxn(call: UnaryCall, sizeBytes: number, txn: TxnRequest): void {
-    this.#context.submit(call, sizeBytes, { type: "txn", txn }, (result) => {
+    this.#context.submit(call, message.length, { type: "txn", txn }, (result) => {
       if (result.type !== "txn") return unexpected(call, result.type);
-      // What is sent to all has one answer.
-      if (call.requestName !== undefined || call.mayBegin(onlyReadBytes(result.txn)))
-        call.reply(encodeTxnResponse(this.#context.header, this.#context.term, result.txn));
-      else this.#submitAgain(call, sizeBytes, txn);
-    });
-  }
-
-  /** Apart from the first answer, which a function that is made there would keep. */
-  #submitAgain(call: UnaryCall, sizeBytes: number, txn: TxnRequest): void {
-    call.inTurns(() => {
-      this.#submitTxn(call, sizeBytes, txn);
-      return false;
+      call.reply(encodeTxnResponse(this.#context.header, this.#context.term, result.txn));
     });
   }
 
@@ -174,16 +152,6 @@ function readTxn(message: Buffer, partsMax: number): TxnRequest | StoreErrorCode
   // that one is the first.
   const [first, second] = EMPTY_OP_PLACEHOLDERS.map((placeholder) => checkTxn(read(placeholder)));
   return first === second && first !== undefined ? first : StoreErrorCode.keyNotFound;
-}
-
-/** The bytes that a transaction has read; 0 where it may have changed something. */
-function onlyReadBytes({ responses }: TxnResult): number {
-  let sizeBytes = 0;
-  for (const response of responses) {
-    if (response.type !== "range") return 0;
-    sizeBytes += sizeBytesOf(response.range.kvs);
-  }
-  return sizeBytes;
 }
 
 /** Whether no range of a read-only Txn asks for the newest state. One without operations does. */
