@@ -199,7 +199,9 @@ async function beginLists(context: TestContext, count: number, sizeBytes: number
   const watch = client.duplex("/etcdserverpb.Watch/Watch");
   watch.send({ create_request: { key: "rights" } });
   await watch.next();
-  const sessions = [0, 1].map(() => http2.connect(`http://127.0.0.1:${port}`).on("error", () => {}));
+  // Beyond its 10 MB of unread answers Node reads nothing more of a connection, and so no reset.
+  const connect = () => http2.connect(`http://127.0.0.1:${port}`, { maxSessionMemory: 1_000 });
+  const sessions = [0, 1].map(() => connect().on("error", () => {}));
   context.after(() => sessions.map((session) => session.destroy()));
   const resets: number[] = [];
   const list = (i: number) => {
