@@ -50,6 +50,7 @@ groups:
       # What each master sees: it counts for itself those that it cannot reach and that were not caught. Learners are in no quorum,
       # and have no series of kmmr_convicted. The median of these views counts: one that is cut off, or lies, reaches nobody.
       # Of an infinite one the median would be no number.
+      # Those that have a leader and do not serve are taken off, too, for their links are up. A liar can so count twice, but hide nothing.
       - alert: KmmrNoFaultTolerated
         expr: |
           quantile by (job) (0.5,
@@ -60,6 +61,15 @@ groups:
                 or on (job, instance)
               clamp(max by (job, instance) (kmmr_faults_tolerated), 0, 0)
             )
+          )
+            - on (job)
+          (
+            count by (job) (
+              max by (job, instance) (kmmr_serving == 0) and on (job, instance) (etcd_server_has_leader == 1)
+                unless on (job, instance) (etcd_server_is_learner == 1)
+            )
+              or on (job)
+            0 * count by (job) (kmmr_faults_tolerated)
           ) <= 0
         for: 2m
         labels: { severity: critical }

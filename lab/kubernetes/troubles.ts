@@ -135,6 +135,8 @@ export async function withoutQuorum({ store }: Session, apis: readonly Api[]): P
     sleep(OUTAGE_MS),
     ...apis.map(untilUnready),
     assert.rejects(api.once("POST", `${maps}?timeout=3s`, configMap("refused", "1")), isRefusal),
+    // This one waits until the store gives up, as the apiservers' own writes do if they happen to come just now.
+    assert.rejects(api.once("POST", `${maps}?timeout=15s`, configMap("waiting", "1")), isRefusal),
     assert.rejects(api.once("GET", `${maps}/kept?timeout=3s`), isRefusal),
     // Every kind of request meets the outage, on both stores: else chance says which have errors.
     assert.rejects(api.once("PUT", `${maps}/doubtful?timeout=3s`, configMap("doubtful", "2")), isRefusal),

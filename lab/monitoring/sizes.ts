@@ -38,9 +38,10 @@ function casesOf(f: number): Case[] {
     { states: ["caught", ...times(f - 1, "dead")], spare: 0 },
     { states: ["caught", ...times(f, "dead")], spare: -1 },
     // Their links are up, so that nobody counts them as away.
-    { states: times(f, "hangs"), spare: f },
-    { states: times(f + 1, "hangs"), spare: f },
-    { states: ["dead", ...times(f, "hangs")], spare: f - 1 },
+    { states: ["hangs"], spare: f - 1 },
+    { states: times(f + 1, "hangs"), spare: -1 },
+    { states: ["hangs", ...times(f - 1, "cut")], spare: 0 },
+    { states: ["dead", ...times(f, "hangs")], spare: -1 },
     { states: times(f, "slanders"), spare: f },
     { states: times(f, "forges"), spare: f },
     { states: [...times(f, "forges"), ...times(f, "dead")], spare: 0 },
@@ -99,9 +100,10 @@ export function writeSizeTests(folder: string): string {
   const testOf = (n: number, { states, spare }: Case) => {
     const all = [...states, ...times(n - states.length, "well")];
     const hangCount = all.filter((state) => state === "hangs").length;
+    const hasLeader = spare + hangCount >= 0;
     const firing = [
       ...(spare <= 0 ? ['alertname="KmmrNoFaultTolerated"'] : []),
-      ...(spare < 0 || hangCount > Math.max(spare, 0) ? ['alertname="KmmrNoWrites"'] : []),
+      ...(spare < 0 ? ['alertname="KmmrNoWrites"'] : []),
       ...all.flatMap((state, index) => [
         ...(isLinked(state) ? [] : [`alertname="KmmrMasterAway", member="m${index + 1}"`]),
         ...(state === "caught" ? [`alertname="KmmrMasterCaught", member="m${index + 1}"`] : []),
@@ -110,7 +112,7 @@ export function writeSizeTests(folder: string): string {
     return {
       name: `${n} masters: ${states.join(", ") || "well"}`,
       interval: "1m",
-      input_series: seriesOf(all, spare >= 0),
+      input_series: seriesOf(all, hasLeader),
       promql_expr_test: [
         gives('count by (alertname, member) (ALERTS{alertstate="firing"})', [
           ...firing.map((labels) => ({ labels: `{${labels}}`, value: 1 })),
@@ -118,7 +120,7 @@ export function writeSizeTests(folder: string): string {
         ]),
         shows(
           "Masters that serve",
-          all.filter((state) => (spare < 0 ? state === "forges" : isLinked(state))).length - hangCount,
+          all.filter((state) => (hasLeader ? isLinked(state) : state === "forges")).length - hangCount,
         ),
         shows("Further faults tolerated", Math.max(spare, 0)),
       ],
