@@ -116,6 +116,25 @@ test("a stream that is overtaken by a compaction ends with etcd's error, after w
   await assert.rejects(messagesOf(stream), { code: 11, details });
 });
 
+test("a list of the newest revision that compactions overtake each time fails so that clients ask again", async (context) => {
+  const { client, backend } = await startGateway(context);
+  const keys = keysOf(1_000);
+  for (let i = 0; i < keys.length; i += 100) putAll(backend, keys.slice(i, i + 100), Buffer.from("old"));
+  const { store } = backend;
+  const inParts = store.rangeInParts.bind(store);
+  context.mock.method(store, "rangeInParts", function* (...asked: Parameters<typeof inParts>) {
+    const parts = inParts(...asked);
+    const first = parts.next().value;
+    put(backend, keys.at(-1)!, "new");
+    backend.execute({ type: "compact", revision: store.revision });
+    yield first;
+    return yield* parts;
+  });
+  await assert.rejects(client.unary(`${KV}/Range`, EVERYTHING), { code: status.UNAVAILABLE });
+  const named = { ...EVERYTHING, revision: store.revision };
+  await assert.rejects(client.unary(`${KV}/Range`, named), { code: status.OUT_OF_RANGE });
+});
+
 test("a repair between two parts of a list mixes no states: a stream ends, a single answer is begun anew", async (context) => {
   const { client, backend } = await startGateway(context);
   const peer = new LocalBackend();

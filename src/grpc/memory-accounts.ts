@@ -15,6 +15,32 @@ const SHORT_ANSWERS_PART = 0.5;
 const LONG_ANSWERS_PART = 7 / 8;
 const LONGEST_ANSWER_PART = CONNECTION_PART * LONG_ANSWERS_PART;
 
+/** Answers that have not begun hold next to nothing, and all that wait are looked at again and again: more are refused. */
+export const LINE_LENGTH_MAX = 4096;
+
+/** Answers in the order in which they came. */
+export class Line {
+  readonly #answers = new Set<object>();
+  /** Kept, for to take the first of a Set walks over all that were taken out before. */
+  first: object | undefined;
+
+  get isTooLong(): boolean {
+    return this.#answers.size > LINE_LENGTH_MAX;
+  }
+
+  add(answer: object): void {
+    this.#answers.add(answer);
+    this.first ??= answer;
+  }
+
+  /** Gives the one that has become the first by that. */
+  delete(answer: object): object | undefined {
+    if (!this.#answers.delete(answer) || answer !== this.first) return undefined;
+    [this.first] = this.#answers;
+    return this.first;
+  }
+}
+
 /** What services count for a client over all its connections. */
 export interface ClientShare {
   /** The same for all connections of a client. */
@@ -43,10 +69,10 @@ export class Account implements ClientShare {
   readonly parts = new Set<Account>();
   /** Of a connection or a client: long answers that are being made or read, the oldest first. */
   readonly answers = new Set<object>();
-  /** Of a client: those that were still short when it held too much for all of them, the oldest first. */
-  readonly shortAnswers = new Set<object>();
+  /** Of a client: those that were still short when it held too much for all of them. */
+  readonly shortAnswers = new Line();
   /** The same of those that are made in one go. They do not wait behind lists, which may become long. */
-  readonly wholeAnswers = new Set<object>();
+  readonly wholeAnswers = new Line();
 
   constructor(totalSizeBytes: number, part: number, parent?: Account) {
     this.bounds = { growSizeBytes: totalSizeBytes * part * GROW_PART, endSizeBytes: totalSizeBytes * part };

@@ -8,7 +8,14 @@
  * to end a connection would not free those that wait for agreement, and an honest client may have many.
  * Only for a client that has more than half with them do they decide who is ended (memory-accounts.ts).
  */
-import { Account, AllClients, CLIENT_PART, type ClientShare, CONNECTION_PART } from "./memory-accounts.ts";
+import {
+  Account,
+  AllClients,
+  CLIENT_PART,
+  type ClientShare,
+  CONNECTION_PART,
+  type Line,
+} from "./memory-accounts.ts";
 
 export type { ClientShare };
 
@@ -128,9 +135,19 @@ export class ConnectionMemory extends Account {
     const client = this.parent!;
     if (this.hasRoomForShort && client.hasRoomForShort) return true;
     // A read that begins anew may be of the other kind now. Two that stood in both lines would wait for each other.
-    (isWhole ? client.shortAnswers : client.wholeAnswers).delete(answer);
-    const [oldest] = (isWhole ? client.wholeAnswers : client.shortAnswers).add(answer);
-    return oldest === answer;
+    this.#lineOf(!isWhole).delete(answer);
+    const line = this.#lineOf(isWhole);
+    line.add(answer);
+    return line.first === answer;
+  }
+
+  #lineOf(isWhole: boolean): Line {
+    return isWhole ? this.parent!.wholeAnswers : this.parent!.shortAnswers;
+  }
+
+  /** Whether more short answers of this kind wait than a client may have. */
+  hasTooLongLine(isWhole: boolean): boolean {
+    return this.#lineOf(isWhole).isTooLong;
   }
 
   #admitsLong(answer: object, sizeBytes: number): boolean {
@@ -153,7 +170,7 @@ export class ConnectionMemory extends Account {
     this.#memory.stopWaiting(answer);
     for (const line of [this.parent!.shortAnswers, this.parent!.wholeAnswers]) {
       // By the timer alone they would be twenty a second.
-      const [next] = line.delete(answer) ? line : [];
+      const next = line.delete(answer);
       if (next !== undefined) this.#memory.wakeIfRoom(next);
     }
   }

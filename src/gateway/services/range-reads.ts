@@ -19,6 +19,11 @@ import { encodeKeyValues, type RangeBody } from "../messages/kv-responses.ts";
 
 /** A read that is overtaken by compactions, or by another state, is begun anew so many times. */
 const RESTARTS_MAX = 3;
+/** Not etcd's `compacted`, which tells a client that what it has named is gone for good. */
+const OVERTAKEN = status(
+  GrpcCode.unavailable,
+  "compactions come faster than this list is read: try again, or list in pages",
+);
 const TOO_LONG = status(
   GrpcCode.resourceExhausted,
   "the answer is too large for limits.clientMemoryMib: list in pages, in the order of the keys",
@@ -96,7 +101,8 @@ function* untilRead<T>(
       const isCompacted = error instanceof StoreError && error.code === StoreErrorCode.compacted;
       // Else it is a revision that the client has named which is gone.
       const isOvertaken = at < store.compactRevision || store.loadCount !== loadCount;
-      if (!isCompacted || !isOvertaken || restarts++ === RESTARTS_MAX) throw error;
+      if (!isCompacted || !isOvertaken) throw error;
+      if (restarts++ === RESTARTS_MAX) throw new StatusError(OVERTAKEN);
       call.hold(0);
     }
   }

@@ -166,7 +166,10 @@ export abstract class CallWork<M extends Method> implements Call {
     if (sizeBytes < TINY_ANSWER_BYTES) return true;
     this.wantedBytes = sizeBytes;
     this.#isWhole = isWhole;
-    return this.seat.memory.mayGrow(this, sizeBytes, () => {}, isWhole);
+    const { memory } = this.seat;
+    if (memory.mayGrow(this, sizeBytes, () => {}, isWhole)) return true;
+    if (memory.hasTooLongLine(isWhole)) this.fail(this.context.noRoom);
+    return false;
   }
 
   inTurns(step: () => boolean): void {

@@ -54,7 +54,7 @@ export interface UnaryCall extends Call {
   replyInPieces(pieces: readonly Buffer[]): void;
   /**
    * Whether an answer may begin with so much now. If not, the next step of `inTurns` waits for room. Nothing is to be kept until then:
-   * one object of each of some hundred calls costs a connection.
+   * one object of each of some hundred calls costs a connection. Where its client has too many that wait, the call fails.
    *
    * @param isWhole false where it may become larger
    */
