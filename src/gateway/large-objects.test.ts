@@ -52,25 +52,32 @@ test("a large object does not wait behind the lists of its client that are not r
   assert.equal((await client.unary(`${KV}/Range`, { key: "k1" }, { timeoutMs: 10_000 })).kvs.length, 1);
 });
 
-test("a client has only some thousand reads waiting for room, and further ones are refused", async (context) => {
-  const limits = { clientMemorySizeBytesMax: 256 << 20 };
-  const { client, backend, port, gateway } = await startGateway(context, { limits });
-  putAll(backend, ["k"], Buffer.alloc(1_000_000));
-  const headers = { ":method": "POST", ":path": `${KV}/Range`, "content-type": "application/grpc" };
-  const options = { settings: { initialWindowSize: 0 } };
-  const sessions = [0, 1].map(() => http2.connect(`http://127.0.0.1:${port}`, options).on("error", () => {}));
-  context.after(() => sessions.map((session) => session.destroy()));
-  const { promise: refusal, resolve } = Promise.withResolvers<unknown>();
-  for (let i = 0; i < LINE_LENGTH_MAX + 200; i++)
-    sessions[i % 2]!.request(headers)
-      .on("error", () => {})
-      .on("response", (head) => head["grpc-message"] && resolve(head["grpc-message"]))
-      .end(Buffer.from("00000000030a016b", "hex"));
-  const patience = delay(20_000, "all wait", { ref: false });
-  assert.equal(await Promise.race([refusal, patience]), "etcdserver: too many requests");
-  const ended = await gateway.registry.getSingleMetricAsString("kmmr_gateway_connections_ended_total");
-  assert.match(ended, / 0$/);
-  for (const session of sessions) session.destroy();
-  while ((await heldBytes(gateway)) >= 1 << 20) await delay(10);
-  assert.equal((await client.unary(`${KV}/Range`, { key: "k" })).kvs.length, 1);
-});
+for (const [what, request] of [
+  ["gets", "00000000030a016b"],
+  ["the last two of a range, which count as a long answer", "000000000c0a016b12016c180228023003"],
+] as const) {
+  test(`a client has only some thousand reads waiting for room, and further ones are refused: ${what}`, async (context) => {
+    const limits = { clientMemorySizeBytesMax: 256 << 20 };
+    const { client, backend, port, gateway } = await startGateway(context, { limits });
+    for (const key of ["k", "k1", "k2"]) putAll(backend, [key], Buffer.alloc(1_420_000));
+    const headers = { ":method": "POST", ":path": `${KV}/Range`, "content-type": "application/grpc" };
+    const options = { settings: { initialWindowSize: 0 } };
+    const sessions = [0, 1].map(() =>
+      http2.connect(`http://127.0.0.1:${port}`, options).on("error", () => {}),
+    );
+    context.after(() => sessions.map((session) => session.destroy()));
+    const { promise: refusal, resolve } = Promise.withResolvers<unknown>();
+    for (let i = 0; i < LINE_LENGTH_MAX + 200; i++)
+      sessions[i % 2]!.request(headers)
+        .on("error", () => {})
+        .on("response", (head) => head["grpc-message"] && resolve(head["grpc-message"]))
+        .end(Buffer.from(request, "hex"));
+    const patience = delay(20_000, "all wait", { ref: false });
+    assert.equal(await Promise.race([refusal, patience]), "etcdserver: too many requests");
+    const ended = await gateway.registry.getSingleMetricAsString("kmmr_gateway_connections_ended_total");
+    assert.match(ended, / 0$/);
+    for (const session of sessions) session.destroy();
+    while ((await heldBytes(gateway)) >= 1 << 20) await delay(10);
+    assert.equal((await client.unary(`${KV}/Range`, { key: "k" })).kvs.length, 1);
+  });
+}

@@ -7,6 +7,7 @@ import { CallWork } from "../grpc/server/call-work.ts";
 import { Errand } from "../grpc/turns.ts";
 import { StateInstaller } from "../store/state-transfer.ts";
 import { fetchAll, finishAll } from "../store/test-kit.ts";
+import { UNREAD_COUNT_MAX } from "./services/unread-answers.ts";
 import type { Conversation, Message } from "./testing/client.ts";
 import { KV, startGateway, until } from "./testing/fixture.ts";
 import { LocalBackend } from "./testing/local-backend.ts";
@@ -211,8 +212,8 @@ test("a stream keeps nothing of each time that it has waited for its reader", as
 });
 
 /** One client with 64 MiB for all, a watch, and lists of so many values of this size. */
-async function beginLists(context: TestContext, count: number, sizeBytes: number) {
-  const limits = { clientMemorySizeBytesMax: 64 << 20 };
+async function beginLists(context: TestContext, count: number, sizeBytes: number, memoryMib = 64) {
+  const limits = { clientMemorySizeBytesMax: memoryMib << 20 };
   const { client, backend, port } = await startGateway(context, { limits });
   putAll(backend, keysOf(count), Buffer.alloc(sizeBytes));
   const watch = client.duplex("/etcdserverpb.Watch/Watch");
@@ -250,6 +251,20 @@ for (const [count, sizeBytes, lists, what] of [
     assert.ok(sessions.every(({ destroyed }) => !destroyed));
   });
 }
+
+test("lists that are not read count with the long keys at which they go on", async (context) => {
+  const { backend, resets, list } = await beginLists(context, 0, 0);
+  for (const digit of "123") put(backend, `k${digit.repeat(1_100_000)}`);
+  // Their messages alone are less than the 8 MiB that unread lists may hold.
+  for (let i = 0; i < 6; i++) list(i);
+  await until(() => resets.length > 0, 20_000);
+});
+
+test("short lists that are not read do not take all calls of a connection", async (context) => {
+  const { resets, list } = await beginLists(context, 1, 70_000, 1_024);
+  for (let i = 0; i < UNREAD_COUNT_MAX + 10; i++) list(i);
+  await until(() => resets.length === 10, 20_000);
+});
 
 test("a client that reads a hundred lists at once gets them all, though they are more than its memory", async (context) => {
   const { list } = await beginLists(context, 2, 600_000);

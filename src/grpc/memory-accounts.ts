@@ -28,6 +28,10 @@ export class Line {
     return this.#answers.size > LINE_LENGTH_MAX;
   }
 
+  has(answer: object): boolean {
+    return this.#answers.has(answer);
+  }
+
   add(answer: object): void {
     this.#answers.add(answer);
     this.first ??= answer;
@@ -68,7 +72,7 @@ export class Account implements ClientShare {
   /** What is counted in this one, too. */
   readonly parts = new Set<Account>();
   /** Of a connection or a client: long answers that are being made or read, the oldest first. */
-  readonly answers = new Set<object>();
+  readonly answers = new Line();
   /** Of a client: those that were still short when it held too much for all of them. */
   readonly shortAnswers = new Line();
   /** The same of those that are made in one go. They do not wait behind lists, which may become long. */
@@ -97,8 +101,7 @@ export class Account implements ClientShare {
   }
 
   isOldest(answer: object): boolean {
-    const [oldest] = this.answers;
-    return oldest === answer;
+    return this.answers.first === answer;
   }
 
   /** The one that is ended first; there has to be a part. */
@@ -132,7 +135,7 @@ export class AllClients extends Account {
   leaveLine(client: Account, answer: object): void {
     if (client.isOldest(answer)) this.#line.delete(client);
     client.answers.delete(answer);
-    if (client.answers.size > 0) this.#line.add(client);
+    if (client.answers.first !== undefined) this.#line.add(client);
   }
 
   /** Whether this answer may grow, as far as other clients are concerned. */

@@ -145,9 +145,10 @@ export class ConnectionMemory extends Account {
     return isWhole ? this.parent!.wholeAnswers : this.parent!.shortAnswers;
   }
 
-  /** Whether more short answers of this kind wait than a client may have. */
-  hasTooLongLine(isWhole: boolean): boolean {
-    return this.#lineOf(isWhole).isTooLong;
+  /** Whether it stands in a line with more answers than a client may have waiting. */
+  isInTooLongLine(answer: object): boolean {
+    const { answers, shortAnswers, wholeAnswers } = this.parent!;
+    return [answers, shortAnswers, wholeAnswers].some((line) => line.isTooLong && line.has(answer));
   }
 
   #admitsLong(answer: object, sizeBytes: number): boolean {
@@ -166,7 +167,8 @@ export class ConnectionMemory extends Account {
   }
 
   forget(answer: object): void {
-    if (this.answers.delete(answer)) this.#memory.all.leaveLine(this.parent!, answer);
+    if (this.answers.has(answer)) this.#memory.all.leaveLine(this.parent!, answer);
+    this.answers.delete(answer);
     this.#memory.stopWaiting(answer);
     for (const line of [this.parent!.shortAnswers, this.parent!.wholeAnswers]) {
       // By the timer alone they would be twenty a second.

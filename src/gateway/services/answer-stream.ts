@@ -13,6 +13,8 @@ function violation(what: string): GrpcStatus {
 
 export abstract class AnswerStream<Request> implements StreamHandler {
   protected readonly call: StreamCall;
+  /** Its request, and what `count` was given since. */
+  protected countedBytes = 0;
   #request: { readonly content: Request } | undefined;
 
   constructor(call: StreamCall) {
@@ -33,7 +35,13 @@ export abstract class AnswerStream<Request> implements StreamHandler {
     this.#request = { content: this.read(message) };
     // For the connection while the call is open, and as a request while a read waits, which may be longer.
     this.call.keep(message.length);
-    this.call.count(message.length);
+    this.count(message.length);
+  }
+
+  /** Counts memory whose size a client can choose, or (negative) gives it back. */
+  protected count(sizeBytes: number): void {
+    this.countedBytes += sizeBytes;
+    this.call.count(sizeBytes);
   }
 
   halfClose(): void {
@@ -94,7 +102,7 @@ export abstract class PacedAnswer<Request> extends AnswerStream<Request> {
   #wait(): false {
     const { call, context } = this;
     this.#isFull = call.bufferedBytes > 0;
-    if (this.#isFull) context.unread.add(call, this.#heldBytes);
+    if (this.#isFull) context.unread.add(call, this.#heldBytes + this.countedBytes);
     else context.unread.waitForRoom(call, () => call.inTurns(this.#step));
     return false;
   }

@@ -43,12 +43,12 @@ export class RangeStream extends PacedAnswer<RangeRequest> {
     const { access, backend, header, term } = this.context;
     access.toRead(this.call, request);
     const parts = backend.store.rangeInParts({ ...request, sortTarget: SortTarget.key });
-    let countedBytes = 0;
+    let keyBytes = 0;
     let next = parts.next();
     for (; !next.done; next = parts.next()) {
       const { kvs, heldSizeBytes } = next.value;
-      this.call.count(heldSizeBytes - countedBytes);
-      countedBytes = heldSizeBytes;
+      this.count(heldSizeBytes - keyBytes);
+      keyBytes = heldSizeBytes;
       // Taken out, for they count only until the client has read them.
       yield kvs.length > 0 ? encodeRangeChunk(kvs.splice(0)) : undefined;
     }

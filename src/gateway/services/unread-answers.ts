@@ -12,6 +12,8 @@ import type { StreamCall } from "../../grpc/server/method.ts";
 
 /** For how long nothing of an answer may be read where they hold too much: less where others wait for that. */
 const UNREAD_MS = { usual: 5_000, pressed: 1_000 } as const;
+/** More are too many, however little they hold: each takes one of the 4,096 calls of its connection. */
+export const UNREAD_COUNT_MAX = 1024;
 const LOOK_MS = 50;
 /** Answers of one client that one look ends, and that it wakes. */
 const LOOKED_MAX = 256;
@@ -19,7 +21,7 @@ const LOOKED_MAX = 256;
 const MODEST_PART = 1 / 32;
 
 interface Unread {
-  /** What it holds: messages count whole until their last byte has left. */
+  /** What it holds, with its request: messages count whole until their last byte has left. */
   readonly sizeBytes: number;
   /** What was left to send at that time. */
   readonly leftBytes: number;
@@ -30,7 +32,7 @@ class OfClient {
   readonly sizeBytesMax: number;
   /** The one that was looked at longest ago first. */
   readonly unread = new TransientMap<StreamCall, Unread>();
-  /** Those that hold nothing, and may not go on, with what wakes them. The oldest first. */
+  /** Those that have nothing to send, and may not go on, with what wakes them. The oldest first. */
   readonly waiting = new TransientMap<StreamCall, () => void>();
   sizeBytes = 0;
   isWatched = false;
@@ -40,7 +42,7 @@ class OfClient {
   }
 
   get holdsTooMuch(): boolean {
-    return this.sizeBytes > this.sizeBytesMax;
+    return this.sizeBytes > this.sizeBytesMax || this.unread.size > UNREAD_COUNT_MAX;
   }
 }
 
@@ -60,7 +62,7 @@ export class UnreadAnswers {
     return !holdsTooMuch || !isShort(memory) || memory.sizeBytes < sizeBytesMax * MODEST_PART;
   }
 
-  /** It has none, and holds nothing. `wake` is called once, when there may be some, unless `forget` is before. */
+  /** It has none, and nothing to send. `wake` is called once, when there may be some, unless `forget` is before. */
   waitForRoom(call: StreamCall, wake: () => void): void {
     const client = this.#of(call);
     client.waiting.set(call, wake);
@@ -96,9 +98,11 @@ export class UnreadAnswers {
   #endUnread(client: OfClient): void {
     const nowMs = performance.now();
     const patienceMs = client.waiting.size > 0 ? UNREAD_MS.pressed : UNREAD_MS.usual;
-    for (let looked = 0; client.holdsTooMuch && looked < LOOKED_MAX; looked++) {
-      const [call, { sizeBytes, leftBytes, sinceMs }] = client.unread[Symbol.iterator]().next().value!;
-      if (nowMs - sinceMs < patienceMs) return;
+    let looked = 0;
+    for (const [call, { sizeBytes, leftBytes, sinceMs }] of client.unread) {
+      if (!client.holdsTooMuch || looked++ === LOOKED_MAX || nowMs - sinceMs < patienceMs) return;
+      // The end of one may have ended its connection.
+      if (call.finished) continue;
       this.forget(call);
       if (call.bufferedBytes < leftBytes) this.add(call, sizeBytes);
       else call.abort();

@@ -171,7 +171,7 @@ export class WatchHub {
     return stream;
   }
 
-  /** Removes its watchers, in parts: a connection may have had hundreds of thousands. */
+  /** Removes its watchers later, in parts: a connection closes all its streams in one step, with hundreds of thousands. */
   closed(stream: WatchStream): void {
     this.#streams.delete(stream);
     this.#touchedStreams.delete(stream);
@@ -184,7 +184,7 @@ export class WatchHub {
       return;
     }
     const watchers = stream.watchers[Symbol.iterator]();
-    this.#turns.run(new Lane(this.#lane.client), () => {
+    this.#turns.add(new Lane(this.#lane.client), () => {
       if (this.#closed) return false;
       const untilMs = performance.now() + REMOVE_MS;
       for (let count = 1; ; count++) {

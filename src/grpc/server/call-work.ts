@@ -168,7 +168,7 @@ export abstract class CallWork<M extends Method> implements Call {
     this.#isWhole = isWhole;
     const { memory } = this.seat;
     if (memory.mayGrow(this, sizeBytes, () => {}, isWhole)) return true;
-    if (memory.hasTooLongLine(isWhole)) this.fail(this.context.noRoom);
+    if (memory.isInTooLongLine(this)) this.fail(this.context.noRoom);
     return false;
   }
 
