@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import test from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import type { Store } from "../store/store.ts";
 import { BoltReader } from "./snapshot/bolt-reader.ts";
 import { encodeRow } from "./snapshot/revision-rows.ts";
@@ -88,4 +89,25 @@ test("a snapshot holds the history of its moment, whatever is written and compac
   const notes = new Map([...reader.rows("meta")].map(({ key, value }) => [key.toString(), value]));
   assert.equal(notes.get("finishedCompactRev")?.readBigUInt64BE(), 30n);
   assert.equal(notes.get("storageVersion")?.toString(), "3.6.0", "etcd 3.6 starts on no later one");
+});
+
+test("a snapshot at a master that has just started holds all that was acknowledged", async (context) => {
+  const { client, backend } = await startGateway(context);
+  Object.assign(backend, { reason: "stopped", isWhole: true, held: true });
+  const taken = take(client);
+  await delay(100);
+  backend.reason = undefined;
+  await delay(100);
+  put(backend, "before its fence");
+  backend.release();
+  assert.ok((await taken).includes("before its fence"));
+});
+
+test("a master without a quorum gives a snapshot of what it has", async (context) => {
+  const { client, backend } = await startGateway(context);
+  put(backend, "all that is left");
+  for (const trouble of [{ failWith: "timeout" }, { reason: "stopped", isWhole: true, held: true }]) {
+    Object.assign(backend, trouble);
+    assert.ok((await take(client)).includes("all that is left"));
+  }
 });

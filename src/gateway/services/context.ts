@@ -56,11 +56,14 @@ export class ServiceContext {
   readonly access: Access;
   readonly unread = new UnreadAnswers();
   readonly #servingWaits: ServingWaits;
+  /** Also while no leader is known, as in the first moments after a start. */
+  readonly #quorumWaits: ServingWaits;
 
   constructor(backend: Backend, limits: GatewayLimits, tokens?: TokenKind) {
     this.backend = backend;
     this.limits = limits;
-    this.#servingWaits = new ServingWaits(backend);
+    this.#servingWaits = new ServingWaits(() => backend.isCatchingUp() || backend.isWaking());
+    this.#quorumWaits = new ServingWaits(() => backend.unavailable() !== undefined);
     this.header = new HeaderEncoder(backend.clusterId, backend.memberId);
     this.access = new Access(backend, tokens ?? new SimpleTokens(backend, limits.tokenLifeMs));
   }
@@ -120,13 +123,13 @@ export class ServiceContext {
   submit(call: UnaryCall, sizeBytes: number, operation: Operation, reply: Reply): void {
     const submit = (): void => this.#submit(call, sizeBytes, operation, reply);
     if (call.token !== undefined && BY_NAME_ALONE.has(operation.type)) this.fenced(call, submit);
-    else if (this.#servingWaits.isNeeded) this.#wait(call, submit);
+    else if (this.#servingWaits.isNeeded()) this.#wait(call, submit);
     else submit();
   }
 
-  #wait(call: Call, goOn: () => void): void {
+  #wait(call: Call, goOn: () => void, waits = this.#servingWaits): void {
     this.counted(call, (answered) =>
-      this.#servingWaits.add(() => {
+      waits.add(() => {
         answered();
         call.inTurns(() => {
           goOn();
@@ -241,8 +244,19 @@ export class ServiceContext {
 
   /** Calls back when a read may begin; what it throws fails the call. */
   whenReadable(call: Call, serializable: boolean, ready: () => void): void {
-    if (serializable || !this.#servingWaits.isNeeded) this.#whenReadable(call, serializable, ready);
+    if (serializable || !this.#servingWaits.isNeeded()) this.#whenReadable(call, serializable, ready);
     else this.#wait(call, () => this.#whenReadable(call, false, ready));
+  }
+
+  /** Calls back when all that was acknowledged is here, or else after some seconds: a master without a quorum has to be saved, too. */
+  whenAsNewAsCanBe(call: Call, ready: () => void): void {
+    if (this.refused(call, true)) return;
+    const fence = (): void => {
+      if (this.#quorumWaits.isNeeded()) ready();
+      else this.#fence(call, () => call.attempt(ready));
+    };
+    if (this.#quorumWaits.isNeeded()) this.#wait(call, fence, this.#quorumWaits);
+    else fence();
   }
 
   #whenReadable(call: Call, serializable: boolean, ready: () => void): void {
@@ -251,12 +265,16 @@ export class ServiceContext {
       ready();
       return;
     }
+    this.#fence(call, (error) =>
+      error === undefined ? call.attempt(ready) : call.fail(BACKEND_STATUS[error]),
+    );
+  }
+
+  #fence(call: Call, done: (error: BackendErrorCode | undefined) => void): void {
     this.counted(call, (answered) =>
       this.backend.fence((error) => {
         answered();
-        if (call.finished) return;
-        if (error === undefined) call.attempt(ready);
-        else call.fail(BACKEND_STATUS[error]);
+        if (!call.finished) done(error);
       }),
     );
   }

@@ -47,7 +47,7 @@ export class SnapshotStream extends PacedAnswer<void> {
   protected begin(): void {
     this.context.access.toAdminister(this.call);
     this.#timer = setTimeout(() => this.call.fail(TOO_SLOW), DURATION_MAX_MS).unref();
-    this.answer(true, () => this.#messages());
+    this.context.whenAsNewAsCanBe(this.call, () => this.answer(true, () => this.#messages()));
   }
 
   *#messages(): Frames {
