@@ -42,7 +42,10 @@ function compare(a: Interval<unknown>, start: string, end: string | undefined): 
   return a.end < end ? -1 : 1;
 }
 
-/** Sets the furthest ends of these nodes anew; each stands before those below it. */
+/**
+ * Sets the furthest ends of these nodes anew; each stands before those below it. Only for those whose end may have changed:
+ * ends can be megabytes long, and differ in their last byte.
+ */
 function updateUpwards<T>(path: readonly Node<T>[]): void {
   for (let i = path.length - 1; i >= 0; i--) {
     const node = path[i]!;
@@ -98,16 +101,15 @@ export class IntervalTree<T> {
   add(start: string, end: string | undefined, value: T): void {
     const priority = this.#priority();
     const added: Node<T> = { start, end, value, priority, left: undefined, right: undefined, furthest: end };
-    const path: Node<T>[] = [];
     let place: Place<T> = { parent: undefined, side: "left" };
     let node = this.#root;
     while (node !== undefined && node.priority >= priority) {
-      path.push(node);
+      node.furthest = later(node.furthest, end);
       place = { parent: node, side: compare(node, start, end) < 0 ? "right" : "left" };
       node = node[place.side];
     }
     this.#hang(added, place);
-    path.push(added);
+    const path = [added];
     // What hung there is split: ranges before the new one go to its left, those after it to its right.
     let before: Place<T> = { parent: added, side: "left" };
     let after: Place<T> = { parent: added, side: "right" };
@@ -137,7 +139,7 @@ export class IntervalTree<T> {
     while (node !== undefined) {
       const order = compare(node, start, end);
       if (order === 0) break;
-      path.push(node);
+      if (node.furthest === end) path.push(node);
       place = { parent: node, side: order < 0 ? "right" : "left" };
       node = node[place.side];
     }

@@ -4,9 +4,6 @@
  */
 import { type Watched, WatchIndex } from "./watch-index.ts";
 
-/** So many are taken in between two looks at the clock. */
-const BEGUN_AT_ONCE = 64;
-
 /** As a text: the hash of a number is the same in all processes, and clients choose these. */
 const nameOf = (revision: number): string => `r${revision}`;
 
@@ -46,12 +43,11 @@ export class SyncedWatchers<W extends Watched & { readonly nextRevision: number 
 
   /** Before these revisions are delivered, both included: takes those in that begin there. In parts. */
   *begin(from: number, to: number): Generator<void, void, void> {
-    let begun = 0;
     for (let revision = from; revision <= to && this.#earlyCount > 0; revision++) {
       for (const watcher of this.#early.get(nameOf(revision)) ?? []) {
         this.#removeEarly(watcher);
         this.#index.add(watcher);
-        if (++begun % BEGUN_AT_ONCE === 0) yield;
+        yield;
       }
     }
   }

@@ -1,6 +1,5 @@
 /** What a hub does between its deliveries. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import http2 from "node:http2";
 import test, { type TestContext } from "node:test";
 import { setFlagsFromString } from "node:v8";
@@ -157,24 +156,31 @@ test("watchers of a revision that has not come cost no event anything, and begin
   assert.equal(new Set(indexed.calls.map(({ arguments: [watcher] }) => watcher)).size, 3);
 });
 
-test("the watchers of a connection that is closed are removed in turns, however many streams they are in", async (context) => {
-  const { client, port } = await startGateway(context);
-  // The hub lives as long as a stream of its client.
-  await create(client, { key: "b" }).next();
-  const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
-  const headers = { ":method": "POST", ":path": WATCH, "content-type": "application/grpc" };
-  const streams = Array.from({ length: 200 }, () => session.request(headers).on("error", () => {}));
-  for (const stream of streams) stream.write(Buffer.from("00000000050a030a016b", "hex"));
-  await Promise.all(streams.map((stream) => once(stream, "data")));
-  const { remove } = WatchHub.prototype;
-  let removed = 0;
-  let removedAtOnce = 0;
-  context.mock.method(WatchHub.prototype, "remove", function (this: WatchHub, watcher: Watcher) {
-    if (removed++ === 0) setImmediate(() => (removedAtOnce = removed));
-    for (const untilMs = performance.now() + 1; performance.now() < untilMs; );
-    remove.call(this, watcher);
+for (const [what, streamCount, watcherCount] of [
+  ["streams", 200, 1],
+  ["slow watchers of a stream", 1, 200],
+] as const) {
+  test(`the watchers of a connection that is closed are removed in turns: ${what}`, async (context) => {
+    const { client, port } = await startGateway(context);
+    // The hub lives as long as a stream of its client.
+    await create(client, { key: "b" }).next();
+    const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
+    const headers = { ":method": "POST", ":path": WATCH, "content-type": "application/grpc" };
+    const added = context.mock.method(WatchHub.prototype, "add").mock;
+    const streams = Array.from({ length: streamCount }, () => session.request(headers).on("error", () => {}));
+    for (const stream of streams)
+      stream.write(Buffer.from("00000000050a030a016b".repeat(watcherCount), "hex"));
+    await until(() => added.callCount() === 200);
+    const { remove } = WatchHub.prototype;
+    let removed = 0;
+    let removedAtOnce = 0;
+    context.mock.method(WatchHub.prototype, "remove", function (this: WatchHub, watcher: Watcher) {
+      if (removed++ === 0) setImmediate(() => (removedAtOnce = removed));
+      for (const untilMs = performance.now() + 1; performance.now() < untilMs; );
+      remove.call(this, watcher);
+    });
+    session.destroy();
+    await until(() => removed === 200 && removedAtOnce > 0);
+    assert.ok(removedAtOnce < 20, `${removedAtOnce} at once`);
   });
-  session.destroy();
-  await until(() => removed === streams.length && removedAtOnce > 0);
-  assert.ok(removedAtOnce < 20, `${removedAtOnce} at once`);
-});
+}

@@ -26,7 +26,7 @@ import type { Watcher } from "./watcher.ts";
 const PUMP_MS = 2;
 /** The same for watchers of streams that are closed. */
 const REMOVE_MS = 1;
-/** The clock is looked at behind so many watchers, or events, watched or not. */
+/** The clock is looked at behind so many watchers, or events, watched or not. And behind each change of the index: long ranges make that slow. */
 const WATCHERS_UNTIMED = 64;
 const EVENTS_UNTIMED = 256;
 /** And behind an event of this size, as it may be with its previous value alone. */
@@ -187,12 +187,11 @@ export class WatchHub {
     this.#turns.add(new Lane(this.#lane.client), () => {
       if (this.#closed) return false;
       const untilMs = performance.now() + REMOVE_MS;
-      for (let count = 1; ; count++) {
-        const { done, value } = watchers.next();
-        if (done === true) return false;
-        this.remove(value);
-        if (count % WATCHERS_UNTIMED === 0 && performance.now() >= untilMs) return true;
+      for (let next = watchers.next(); next.done !== true; next = watchers.next()) {
+        this.remove(next.value);
+        if (performance.now() >= untilMs) return true;
       }
+      return false;
     });
   }
 
@@ -356,6 +355,7 @@ export class WatchHub {
         event ??= new SharedEvent(events[i]!);
         if (isTooLong || watcher.stream.blocked || ++heldOfRevision > REVISION_EVENTS_HELD) {
           this.fallBehind(watcher, revision);
+          yield;
         } else sizeBytes = Math.max(sizeBytes, watcher.stream.feed(watcher, event));
       }
       heldBytes += sizeBytes;

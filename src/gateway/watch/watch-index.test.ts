@@ -71,3 +71,24 @@ test("a key is found among ten thousand disjoint prefixes", () => {
   }
   assert.equal(found, 10_000);
 });
+
+test("a short range comes and goes without the long ends above it being compared with each other", () => {
+  let priority = 0;
+  const tree = new IntervalTree<number>(() => priority--);
+  let looks = 0;
+  const watchedEnd = (text: string): string => {
+    const look = (): string => {
+      looks++;
+      return text;
+    };
+    return { toString: look } as string;
+  };
+  // Each hangs below those before it.
+  const depth = 100;
+  for (let i = 0; i < depth; i++) tree.add(`a${100 + i}`, watchedEnd(`z${100 + i}`), i);
+  looks = 0;
+  tree.add("b", "c", -1);
+  tree.remove("b", "c");
+  // One beside the short end for each, which costs no more than that is long.
+  assert.equal(looks, depth);
+});

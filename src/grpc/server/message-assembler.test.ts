@@ -58,3 +58,15 @@ test("unpacking is charged neither for a tick of the thread's clock, nor for tim
   };
   assert.deepEqual([chargeOf(4, 0.05), chargeOf(0, 100), chargeOf(40, 40, 2_000_000)], [0, 4, 40]);
 });
+
+test("messages that take long are left for another turn, however few they are", (context) => {
+  let nowMs = 0;
+  context.mock.method(performance, "now", () => nowMs);
+  const later = context.mock.fn();
+  const assembler = new MessageAssembler(10, () => {}, { bytes: () => true, time: () => true, later });
+  const take = context.mock.fn(() => (nowMs += 5));
+  assembler.push(Buffer.concat([0, 1].map((i) => framed(Buffer.of(i)))), undefined, take);
+  assert.deepEqual([take.mock.callCount(), later.mock.callCount()], [1, 1]);
+  assembler.push(Buffer.alloc(0), undefined, take);
+  assert.deepEqual([take.mock.callCount(), later.mock.callCount()], [2, 1]);
+});

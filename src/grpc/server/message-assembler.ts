@@ -31,6 +31,8 @@ const SHORT_PACKED_BYTES = 16 * 1024;
 
 /** A frame can have thousands, and so many watches take a slow master some 2 ms. */
 const MESSAGES_AT_ONCE_MAX = 64;
+/** Fewer where they take longer, as watches do among ranges of a megabyte. */
+const AT_ONCE_MS = 2;
 
 /** Each counts what unpacking has come to beyond the usual, and says whether its client may go on. */
 export interface Unpacking {
@@ -87,13 +89,15 @@ export class MessageAssembler {
     }
     let at = 0;
     let freeMs = FREE_UNPACKING_MS;
+    const untilMs = performance.now() + AT_ONCE_MS;
     for (let taken = 0; bytes.length - at >= PREFIX_SIZE_BYTES; taken++) {
       const size = bytes.readUInt32BE(at + 1);
       const flag = bytes[at]!;
       const failure = checkPrefix(flag, size, this.#sizeBytesMax, encoding);
       if (failure !== undefined) return failure;
       if (bytes.length - at - PREFIX_SIZE_BYTES < size) break;
-      if (taken === MESSAGES_AT_ONCE_MAX && this.#unpacking.later !== undefined) {
+      const isEnough = taken === MESSAGES_AT_ONCE_MAX || (taken > 0 && performance.now() >= untilMs);
+      if (isEnough && this.#unpacking.later !== undefined) {
         this.#unpacking.later();
         break;
       }
