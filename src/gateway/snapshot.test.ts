@@ -103,11 +103,17 @@ test("a snapshot at a master that has just started holds all that was acknowledg
   assert.ok((await taken).includes("before its fence"));
 });
 
-test("a master without a quorum gives a snapshot of what it has", async (context) => {
-  const { client, backend } = await startGateway(context);
-  put(backend, "all that is left");
-  for (const trouble of [{ failWith: "timeout" }, { reason: "stopped", isWhole: true, held: true }]) {
+test("a master without a quorum gives a snapshot of what it has, and does not wait for its fence to fail", async (context) => {
+  const troubles = [
+    { failWith: "timeout" },
+    { held: true },
+    { reason: "stopped", isWhole: true, held: true },
+  ];
+  const taken = troubles.map(async (trouble) => {
+    const { client, backend } = await startGateway(context);
+    put(backend, "all that is left");
     Object.assign(backend, trouble);
-    assert.ok((await take(client)).includes("all that is left"));
-  }
+    return Promise.race([take(client), delay(20_000, "it waits", { ref: false })]);
+  });
+  for (const file of await Promise.all(taken)) assert.ok(file.includes("all that is left"));
 });

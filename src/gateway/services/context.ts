@@ -248,12 +248,10 @@ export class ServiceContext {
     else this.#wait(call, () => this.#whenReadable(call, false, ready));
   }
 
-  /** Calls back when all that was acknowledged is here, or else after some seconds: a master without a quorum has to be saved, too. */
-  whenAsNewAsCanBe(call: Call, ready: () => void): void {
-    if (this.refused(call, true)) return;
+  /** Calls back when all that was acknowledged is here. Where that cannot be told it never does, and the call goes on. */
+  whenKnownCurrent(call: Call, ready: () => void): void {
     const fence = (): void => {
-      if (this.#quorumWaits.isNeeded()) ready();
-      else this.#fence(call, () => call.attempt(ready));
+      if (!this.#quorumWaits.isNeeded()) this.#fence(call, (error) => error === undefined && ready());
     };
     if (this.#quorumWaits.isNeeded()) this.#wait(call, fence, this.#quorumWaits);
     else fence();

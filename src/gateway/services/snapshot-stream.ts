@@ -8,6 +8,7 @@ import { OVERTAKEN, StatusError } from "../errors.ts";
 import { rpcs } from "../messages/etcd-api.ts";
 import { FILE_VERSION, SnapshotFile } from "../snapshot/snapshot-file.ts";
 import { type Frames, PacedAnswer } from "./answer-stream.ts";
+import { SERVING_WAIT_MAX_MS } from "./serving-waits.ts";
 
 /** A snapshot that is overtaken by compactions before it is laid out is begun anew so many times. */
 const RESTARTS_MAX = 10;
@@ -38,6 +39,7 @@ function encodeResponse(remainingBytes: number, blob: Buffer): Buffer {
 
 export class SnapshotStream extends PacedAnswer<void> {
   #file: SnapshotFile | undefined;
+  #isTaken = false;
   #timer: NodeJS.Timeout | undefined;
 
   protected read(message: Buffer): void {
@@ -46,9 +48,19 @@ export class SnapshotStream extends PacedAnswer<void> {
 
   protected begin(): void {
     this.context.access.toAdminister(this.call);
-    this.#timer = setTimeout(() => this.call.fail(TOO_SLOW), DURATION_MAX_MS).unref();
-    this.context.whenAsNewAsCanBe(this.call, () => this.answer(true, () => this.#messages()));
+    if (this.context.refused(this.call, true)) return;
+    // A master without a quorum has to be saved, too.
+    this.#timer = setTimeout(this.#take, SERVING_WAIT_MAX_MS).unref();
+    this.context.whenKnownCurrent(this.call, this.#take);
   }
+
+  readonly #take = (): void => {
+    if (this.#isTaken) return;
+    this.#isTaken = true;
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.call.fail(TOO_SLOW), DURATION_MAX_MS).unref();
+    this.call.attempt(() => this.answer(true, () => this.#messages()));
+  };
 
   *#messages(): Frames {
     this.call.count(SNAPSHOT_HELD_BYTES);

@@ -6,15 +6,19 @@
 import { randomFillSync } from "node:crypto";
 
 /** A range [start, end); `end` undefined is unbounded. */
-export interface Interval<T> {
+export interface Interval {
   readonly start: string;
   readonly end: string | undefined;
-  readonly value: T;
 }
+
+/** A part of a search compares so many bytes, which is about a millisecond. Each range counts for some, however short the key. */
+const PART_BYTES = 4 * 1024 * 1024;
+const RANGE_WORTH_BYTES = 512;
 
 type Child<T> = Node<T> | undefined;
 
-interface Node<T> extends Interval<T> {
+interface Node<T> extends Interval {
+  readonly value: T;
   readonly priority: number;
   left: Child<T>;
   right: Child<T>;
@@ -34,7 +38,7 @@ function later(a: string | undefined, b: string | undefined): string | undefined
 }
 
 /** Order by start, then by end, unbounded last. */
-function compare(a: Interval<unknown>, start: string, end: string | undefined): number {
+function compare(a: Interval, start: string, end: string | undefined): number {
   if (a.start !== start) return a.start < start ? -1 : 1;
   if (a.end === end) return 0;
   if (a.end === undefined) return 1;
@@ -163,21 +167,28 @@ export class IntervalTree<T> {
     this.#size--;
   }
 
-  /** Calls `visit` with the value of every range that holds the key, in the order of the ranges. */
-  stab(key: string, visit: (value: T) => void): void {
+  /**
+   * Calls `visit` with the value of every range that holds the key, in the order of the ranges. Where that takes long it ends early, and gives
+   * the `after` for the next part; the tree may change until then.
+   */
+  stab(key: string, visit: (value: T) => void, after?: Interval): Interval | undefined {
     /** Nodes whose left side is done or under way. */
     const open: Node<T>[] = [];
     let node = this.#root;
-    for (;;) {
+    for (let comparedBytes = 0; ; ) {
       // Below a node whose furthest end is not behind the key nothing holds it.
       while (node !== undefined && (node.furthest === undefined || node.furthest > key)) {
-        open.push(node);
-        node = node.left;
+        const isDone =
+          comparedBytes === 0 && after !== undefined && compare(node, after.start, after.end) <= 0;
+        if (!isDone) open.push(node);
+        node = isDone ? node.right : node.left;
       }
       const next = open.pop();
       // All that is still open starts later.
-      if (next === undefined || next.start > key) return;
+      if (next === undefined || next.start > key) return undefined;
       if (next.end === undefined || next.end > key) visit(next.value);
+      comparedBytes += RANGE_WORTH_BYTES + key.length;
+      if (comparedBytes >= PART_BYTES) return { start: next.start, end: next.end };
       node = next.right;
     }
   }

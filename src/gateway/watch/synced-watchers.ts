@@ -2,7 +2,10 @@
  * The watchers that get events as they happen. Those of a revision that has not come are kept out of the index until it does: they get
  * no bytes, so nothing would ever set them aside, and tens of thousands would make each event late for all others of their client.
  */
+import type { Interval } from "./interval-tree.ts";
 import { type Watched, WatchIndex } from "./watch-index.ts";
+
+const LONG_KEY_BYTES = 32 * 1024;
 
 /** As a text: the hash of a number is the same in all processes, and clients choose these. */
 const nameOf = (revision: number): string => `r${revision}`;
@@ -52,12 +55,17 @@ export class SyncedWatchers<W extends Watched & { readonly nextRevision: number 
     }
   }
 
-  /** Those that watch the key, in a list of its own: the index changes while it is worked through. */
-  of(key: string): W[] {
-    const watchers: W[] = [];
-    this.#index.match(key, (group) => {
-      for (const watcher of group) watchers.push(watcher);
-    });
-    return watchers;
+  /** Those that watch the key, each once, though the index changes meanwhile. Undefined stands behind a search that may have taken long. */
+  *of(key: string): Generator<W | undefined, void, void> {
+    let after: Interval | undefined;
+    do {
+      const watchers: W[] = [];
+      const collect = (group: ReadonlySet<W>): void => {
+        for (const watcher of group) watchers.push(watcher);
+      };
+      after = this.#index.match(key, collect, after);
+      if (after !== undefined || key.length >= LONG_KEY_BYTES) yield undefined;
+      for (const watcher of watchers) yield watcher;
+    } while (after !== undefined);
   }
 }

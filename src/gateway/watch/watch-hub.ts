@@ -350,8 +350,8 @@ export class WatchHub {
       const isTooLong = heldBytes >= REVISION_HELD_SIZE_BYTES;
       let sizeBytes = 0;
       for (const watcher of this.#synced.of(key)) {
-        if (++held % WATCHERS_UNTIMED === 0) yield;
-        if (watcher.state !== "synced" || watcher.stream.isOver || revision < watcher.nextRevision) continue;
+        if (watcher === undefined || ++held % WATCHERS_UNTIMED === 0) yield;
+        if (watcher?.state !== "synced" || watcher.stream.isOver || revision < watcher.nextRevision) continue;
         event ??= new SharedEvent(events[i]!);
         if (isTooLong || watcher.stream.blocked || ++heldOfRevision > REVISION_EVENTS_HELD) {
           this.fallBehind(watcher, revision);

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
-import { IntervalTree } from "./interval-tree.ts";
+import { type Interval, IntervalTree } from "./interval-tree.ts";
+import { SyncedWatchers } from "./synced-watchers.ts";
 import { type Watched, WatchIndex } from "./watch-index.ts";
 
 const key = fc.string({ minLength: 1, maxLength: 3, unit: fc.constantFrom("a", "b", "c", "\xff") });
@@ -48,7 +49,9 @@ test("a tree as deep as it has ranges is walked without recursion", () => {
   const start = (i: number): string => String(i).padStart(6, "0");
   for (let i = 0; i < total; i++) tree.add(start(i), undefined, i);
   let found = 0;
-  tree.stab("z", () => found++);
+  let after: Interval | undefined;
+  do after = tree.stab("z", () => found++, after);
+  while (after !== undefined);
   assert.equal(found, total);
   tree.remove(start(0), undefined);
   assert.equal(tree.get(start(0), undefined), undefined);
@@ -91,4 +94,33 @@ test("a short range comes and goes without the long ends above it being compared
   tree.remove("b", "c");
   // One beside the short end for each, which costs no more than that is long.
   assert.equal(looks, depth);
+});
+
+test("the watchers of a long key are found in parts, each once, while others come and go", () => {
+  const longKey = "b".repeat(2 ** 20);
+  const ranges = fc.array(
+    watched.map((range) => ({ ...range, nextRevision: 1 })),
+    { minLength: 30, maxLength: 80 },
+  );
+  fc.assert(
+    fc.property(ranges, ranges, ranges, (staying, going, coming) => {
+      const synced = new SyncedWatchers<(typeof staying)[number]>();
+      for (const watcher of [...staying, ...going]) synced.add(watcher, 0);
+      const found: Watched[] = [];
+      let part = new Set<string>();
+      for (const watcher of synced.of(longKey)) {
+        if (watcher === undefined) {
+          part = new Set();
+          for (const gone of going.splice(0, 10)) synced.remove(gone);
+          for (const added of coming.splice(0, 10)) synced.add(added, 0);
+          continue;
+        }
+        found.push(watcher);
+        assert.ok(part.add(`${watcher.key} ${watcher.rangeEnd}`).size <= 4);
+        assert.ok(holds(watcher, longKey));
+      }
+      assert.equal(new Set(found).size, found.length);
+      for (const watcher of staying) assert.equal(found.includes(watcher), holds(watcher, longKey));
+    }),
+  );
 });

@@ -1,6 +1,6 @@
 /** Which watchers want to know of a key: single keys by a map, ranges by a tree, equal ranges grouped. */
 import { HASHED_LENGTH_MAX } from "../../base/bytes.ts";
-import { IntervalTree } from "./interval-tree.ts";
+import { type Interval, IntervalTree } from "./interval-tree.ts";
 
 /** What is watched: a key alone (`rangeEnd` ""), from a key on ("\0"), or [key, rangeEnd). */
 export interface Watched {
@@ -44,11 +44,11 @@ export class WatchIndex<W extends Watched> {
     else this.#byRange.remove(key, endOf(watcher));
   }
 
-  /** Calls `visit` with every group of watchers that watch the key. */
-  match(key: string, visit: (watchers: ReadonlySet<W>) => void): void {
-    const single = key.length <= HASHED_LENGTH_MAX ? this.#byKey.get(key) : undefined;
+  /** Calls `visit` with every group of watchers that watch the key; in parts, as `IntervalTree.stab`. */
+  match(key: string, visit: (watchers: ReadonlySet<W>) => void, after?: Interval): Interval | undefined {
+    const single = after === undefined && key.length <= HASHED_LENGTH_MAX ? this.#byKey.get(key) : undefined;
     if (single !== undefined) visit(single);
-    this.#byRange.stab(key, visit);
+    return this.#byRange.stab(key, visit, after);
   }
 }
 
