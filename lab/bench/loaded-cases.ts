@@ -3,10 +3,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { GOAL_SIZES, LOAD_CASES } from "./cases.ts";
 import { measureDisk } from "./disk.ts";
 import { type Measurement, measure, memoryOf } from "./measurement.ts";
-import { figuresOf, meanMib, type Pair, type Run, sizeOf, totalCpuMs, withPair } from "./pair.ts";
+import { type LaterMemory, memoryUnder, worstMemory } from "./memory-later.ts";
+import { figuresOf, type Pair, type Run, sizeOf, totalCpuMs, withPair } from "./pair.ts";
 import { formatRate } from "./report.ts";
 import { median } from "./summary.ts";
-import { type Both, type Finding, mapBoth } from "./verdict.ts";
+import type { Both } from "./verdict.ts";
 import { parseWorkload, type Workload } from "./workload.ts";
 
 const TAILS = [
@@ -34,16 +35,16 @@ export async function measureLoaded(run: Run): Promise<void> {
     if (cases.has("memory")) findings.push({ name: "memory", rounds: [memory], ...size });
     if (cases.has("idle")) findings.push({ name: "idle", rounds: [await idlePercent(run, pair)], ...size });
     if (cases.has("disk")) findings.push(await measureDisk(run, pair));
-    const all: Both<Measurement>[] = [];
+    const memories: LaterMemory[] = [];
     for (const workload of [...names].map(parseWorkload)) {
       if (workload.largeValueBytes !== undefined) await dropHistory(run, pair, workload);
       const rounds = await pair.rounds(workload);
-      all.push(...rounds);
+      if (cases.has("memory-later")) memories.push(await memoryUnder(pair, workload, options.durationMs));
       const name = LOAD_CASES.find((candidate) => candidate === workload.name);
       if (name !== undefined) findings.push({ name, ...figuresOf(rounds, (one) => figureOf(workload, one)) });
       if (name === "put-64") await measureTails(run, pair, rounds);
     }
-    if (cases.has("memory-later")) findings.push(worstMemory(all, size));
+    if (cases.has("memory-later")) findings.push(worstMemory(memories, size));
   });
 }
 
@@ -87,18 +88,4 @@ async function measureTails(run: Run, pair: Pair, full: readonly Both<Measuremen
     const figures = figuresOf(await pair.rounds(parseWorkload(`put@${rate}`)), (one) => one.latency.p99Ms);
     run.findings.push({ name, ...figures, note: `${formatRate(rate)} puts a second` });
   }
-}
-
-/** The round at whose end KmMR had most, beside etcd. */
-function worstMemory(rounds: readonly Both<Measurement>[], size: Pick<Finding, "note" | "doubt">): Finding {
-  const memories = rounds.map((round) => mapBoth(round, ({ members }) => meanMib(members)));
-  const ratios = memories.map(({ kmmr, etcd }) => (kmmr ?? 0) / (etcd || 1));
-  const worst = ratios.indexOf(Math.max(...ratios));
-  const { workload } = (rounds[worst]!.kmmr ?? rounds[worst]!.etcd)!;
-  return {
-    name: "memory-later",
-    rounds: [memories[worst]!],
-    ...size,
-    note: `after ${workload}, ${size.note}`,
-  };
 }
