@@ -14,6 +14,8 @@ export interface Interval {
 /** A part of a search compares so many bytes, which is about a millisecond. Each range counts for some, however short the key. */
 const PART_BYTES = 4 * 1024 * 1024;
 const RANGE_WORTH_BYTES = 512;
+/** And for no more than this, however long: each part finds its place anew, which costs as much as some dozen ranges. */
+const RANGE_WORTH_BYTES_MAX = PART_BYTES / 64;
 
 type Child<T> = Node<T> | undefined;
 
@@ -187,7 +189,7 @@ export class IntervalTree<T> {
       // All that is still open starts later.
       if (next === undefined || next.start > key) return undefined;
       if (next.end === undefined || next.end > key) visit(next.value);
-      comparedBytes += RANGE_WORTH_BYTES + key.length;
+      comparedBytes += Math.min(RANGE_WORTH_BYTES + key.length, RANGE_WORTH_BYTES_MAX);
       if (comparedBytes >= PART_BYTES) return { start: next.start, end: next.end };
       node = next.right;
     }

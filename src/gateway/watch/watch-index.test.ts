@@ -98,29 +98,33 @@ test("a short range comes and goes without the long ends above it being compared
 
 test("the watchers of a long key are found in parts, each once, while others come and go", () => {
   const longKey = "b".repeat(2 ** 20);
-  const ranges = fc.array(
-    watched.map((range) => ({ ...range, nextRevision: 1 })),
-    { minLength: 30, maxLength: 80 },
-  );
+  const range = fc.record({
+    key: fc.nat(999).map((i) => `a${i}`),
+    rangeEnd: fc.constantFrom("b", "c", "d", "\0"),
+    nextRevision: fc.constant(1),
+  });
+  const ranges = fc.array(range, { minLength: 200, maxLength: 300 });
   fc.assert(
     fc.property(ranges, ranges, ranges, (staying, going, coming) => {
       const synced = new SyncedWatchers<(typeof staying)[number]>();
       for (const watcher of [...staying, ...going]) synced.add(watcher, 0);
-      const found: Watched[] = [];
-      let part = new Set<string>();
+      const found = new Set<Watched>();
+      const parts: Set<string>[] = [];
       for (const watcher of synced.of(longKey)) {
         if (watcher === undefined) {
-          part = new Set();
-          for (const gone of going.splice(0, 10)) synced.remove(gone);
-          for (const added of coming.splice(0, 10)) synced.add(added, 0);
+          parts.push(new Set());
+          for (const gone of going.splice(0, 50)) synced.remove(gone);
+          for (const added of coming.splice(0, 50)) synced.add(added, 0);
           continue;
         }
-        found.push(watcher);
-        assert.ok(part.add(`${watcher.key} ${watcher.rangeEnd}`).size <= 4);
-        assert.ok(holds(watcher, longKey));
+        assert.ok(holds(watcher, longKey) && !found.has(watcher));
+        found.add(watcher);
+        parts.at(-1)!.add(`${watcher.key} ${watcher.rangeEnd}`);
       }
-      assert.equal(new Set(found).size, found.length);
-      for (const watcher of staying) assert.equal(found.includes(watcher), holds(watcher, longKey));
+      assert.ok(parts.every(({ size }) => size <= 64));
+      // Each part finds its place anew, which costs as much as some dozen ranges.
+      assert.ok(parts.length < 20, `${parts.length} parts`);
+      for (const watcher of staying) assert.equal(found.has(watcher), holds(watcher, longKey));
     }),
   );
 });
