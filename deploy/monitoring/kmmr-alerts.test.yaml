@@ -35,7 +35,7 @@ tests:
           - exp_labels: { severity: critical, job: kmmr }
             exp_annotations:
               summary: One more master that fails stops all writes
-              description: Bring back the masters that are away, or replace them.
+              description: Bring back the masters that are away or do not serve, or replace them.
       - { eval_time: 9m, alertname: KmmrNoWrites, exp_alerts: [] }
   - name: one of seven masters is cut off and still scraped, and then another one is away
     interval: 15s
@@ -65,7 +65,7 @@ tests:
           - exp_labels: { severity: critical, job: kmmr }
             exp_annotations:
               summary: One more master that fails stops all writes
-              description: Bring back the masters that are away, or replace them.
+              description: Bring back the masters that are away or do not serve, or replace them.
   - name: a learner is off, and another one cut off from all
     interval: 15s
     input_series:

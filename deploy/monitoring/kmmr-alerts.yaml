@@ -75,7 +75,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "One more master that fails stops all writes"
-          description: "Bring back the masters that are away, or replace them."
+          description: "Bring back the masters that are away or do not serve, or replace them."
 
       - alert: KmmrMasterAway
         # Most of those that speak of it say so, each counted once: one that is cut off misses all others, and f may be.

@@ -39,10 +39,10 @@ export async function measureLoaded(run: Run): Promise<void> {
     for (const workload of [...names].map(parseWorkload)) {
       if (workload.largeValueBytes !== undefined) await dropHistory(run, pair, workload);
       const rounds = await pair.rounds(workload);
-      if (cases.has("memory-later")) memories.push(await memoryUnder(pair, workload, options.durationMs));
       const name = LOAD_CASES.find((candidate) => candidate === workload.name);
       if (name !== undefined) findings.push({ name, ...figuresOf(rounds, (one) => figureOf(workload, one)) });
       if (name === "put-64") await measureTails(run, pair, rounds);
+      if (cases.has("memory-later")) memories.push(await memoryUnder(pair, workload, options.durationMs));
     }
     if (cases.has("memory-later")) findings.push(worstMemory(memories, size));
   });

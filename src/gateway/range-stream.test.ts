@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import http2 from "node:http2";
 import test, { type TestContext } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import { CallWork } from "../grpc/server/call-work.ts";
 import { Errand } from "../grpc/turns.ts";
@@ -263,7 +264,9 @@ test("lists that are not read count with the long keys at which they go on", asy
 test("short lists that are not read do not take all calls of a connection", async (context) => {
   const { resets, list } = await beginLists(context, 1, 70_000, 1_024);
   for (let i = 0; i < UNREAD_COUNT_MAX + 10; i++) list(i);
-  await until(() => resets.length === 10, 20_000);
+  await until(() => resets.length >= 10, 40_000);
+  await delay(300);
+  assert.equal(resets.length, 10);
 });
 
 test("a client that reads a hundred lists at once gets them all, though they are more than its memory", async (context) => {

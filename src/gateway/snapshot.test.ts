@@ -3,10 +3,11 @@ import { createHash } from "node:crypto";
 import test from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Store } from "../store/store.ts";
+import { SnapshotStream } from "./services/snapshot-stream.ts";
 import { BoltReader } from "./snapshot/bolt-reader.ts";
 import { encodeRow } from "./snapshot/revision-rows.ts";
 import type { EtcdClient, Message } from "./testing/client.ts";
-import { startGateway } from "./testing/fixture.ts";
+import { startGateway, until } from "./testing/fixture.ts";
 import { put, putAll, remove } from "./testing/watching.ts";
 
 /** The file that a client puts together; `between` is done while it comes. */
@@ -94,10 +95,12 @@ test("a snapshot holds the history of its moment, whatever is written and compac
 test("a snapshot at a master that has just started holds all that was acknowledged", async (context) => {
   const { client, backend } = await startGateway(context);
   Object.assign(backend, { reason: "stopped", isWhole: true, held: true });
+  const asked = context.mock.method(SnapshotStream.prototype, "halfClose").mock;
+  const fenced = context.mock.method(backend, "fence").mock;
   const taken = take(client);
-  await delay(100);
+  await until(() => asked.callCount() > 0);
   backend.reason = undefined;
-  await delay(100);
+  await until(() => fenced.callCount() > 0);
   put(backend, "before its fence");
   backend.release();
   assert.ok((await taken).includes("before its fence"));

@@ -13,7 +13,7 @@ function violation(what: string): GrpcStatus {
 
 export abstract class AnswerStream<Request> implements StreamHandler {
   protected readonly call: StreamCall;
-  /** Its request, and what `count` was given since. */
+  /** Its request, and what `countAsUnread` was given since. */
   protected countedBytes = 0;
   #request: { readonly content: Request } | undefined;
 
@@ -35,11 +35,11 @@ export abstract class AnswerStream<Request> implements StreamHandler {
     this.#request = { content: this.read(message) };
     // For the connection while the call is open, and as a request while a read waits, which may be longer.
     this.call.keep(message.length);
-    this.count(message.length);
+    this.countAsUnread(message.length);
   }
 
-  /** Counts memory whose size a client can choose, or (negative) gives it back. */
-  protected count(sizeBytes: number): void {
+  /** Counts memory whose size a client can choose, also towards what unread answers may hold; or (negative) gives it back. */
+  protected countAsUnread(sizeBytes: number): void {
     this.countedBytes += sizeBytes;
     this.call.count(sizeBytes);
   }

@@ -248,7 +248,7 @@ export class ServiceContext {
     else this.#wait(call, () => this.#whenReadable(call, false, ready));
   }
 
-  /** Calls back when all that was acknowledged is here. Where that cannot be told it never does, and the call goes on. */
+  /** Calls back when all that was acknowledged is here. Where that cannot be told it never does. Fails the call only as `counted` does. */
   whenKnownCurrent(call: Call, ready: () => void): void {
     const fence = (): void => {
       if (!this.#quorumWaits.isNeeded()) this.#fence(call, (error) => error === undefined && ready());

@@ -20,9 +20,9 @@ import { encodeKeyValues, type RangeBody } from "../messages/kv-responses.ts";
 /** A read that is overtaken by compactions, or by another state, is begun anew so many times. */
 const RESTARTS_MAX = 3;
 /** Not etcd's `compacted`, which tells a client that what it has named is gone for good. */
-const OVERTAKEN = status(
+const LIST_OVERTAKEN = status(
   GrpcCode.unavailable,
-  "compactions come faster than this list is read: try again, or list in pages",
+  "compactions or repairs come faster than this list is read: try again, or list in pages",
 );
 const TOO_LONG = status(
   GrpcCode.resourceExhausted,
@@ -102,7 +102,7 @@ function* untilRead<T>(
       // Else it is a revision that the client has named which is gone.
       const isOvertaken = at < store.compactRevision || store.loadCount !== loadCount;
       if (!isCompacted || !isOvertaken) throw error;
-      if (restarts++ === RESTARTS_MAX) throw new StatusError(OVERTAKEN);
+      if (restarts++ === RESTARTS_MAX) throw new StatusError(LIST_OVERTAKEN);
       call.hold(0);
     }
   }

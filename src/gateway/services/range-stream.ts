@@ -47,7 +47,7 @@ export class RangeStream extends PacedAnswer<RangeRequest> {
     let next = parts.next();
     for (; !next.done; next = parts.next()) {
       const { kvs, heldSizeBytes } = next.value;
-      this.count(heldSizeBytes - keyBytes);
+      this.countAsUnread(heldSizeBytes - keyBytes);
       keyBytes = heldSizeBytes;
       // Taken out, for they count only until the client has read them.
       yield kvs.length > 0 ? encodeRangeChunk(kvs.splice(0)) : undefined;

@@ -1,6 +1,7 @@
 /**
  * Calls that came while this master catches up. etcd lets those wait, and its client repeats neither a write nor a list that was
  * refused: a master that has stood still for a second would cost each of them an error. They also wait while it wakes, to see who is still there.
+ * A snapshot waits in the same way for a quorum.
  */
 
 /** Well below what etcdctl waits: after it the call is refused, and so known not to be done. */

@@ -8,12 +8,13 @@ import { OVERTAKEN, StatusError } from "../errors.ts";
 import { rpcs } from "../messages/etcd-api.ts";
 import { FILE_VERSION, SnapshotFile } from "../snapshot/snapshot-file.ts";
 import { type Frames, PacedAnswer } from "./answer-stream.ts";
-import { SERVING_WAIT_MAX_MS } from "./serving-waits.ts";
 
 /** A snapshot that is overtaken by compactions before it is laid out is begun anew so many times. */
 const RESTARTS_MAX = 10;
 /** What it keeps between its parts: six times the largest record, as it is read, as a key, in two rows and in leaves. */
 export const SNAPSHOT_HELD_BYTES: number = 12 << 20;
+/** So long it waits to hold all that was acknowledged, and is then taken as it is: a master without a quorum has to be saved, too. */
+const CURRENT_WAIT_MS = 3_000;
 /** As long as somebody reads a snapshot, compactions free no space on this master's disk. */
 const DURATION_MAX_MS = 3_600_000;
 const TOO_SLOW: GrpcStatus = {
@@ -49,8 +50,7 @@ export class SnapshotStream extends PacedAnswer<void> {
   protected begin(): void {
     this.context.access.toAdminister(this.call);
     if (this.context.refused(this.call, true)) return;
-    // A master without a quorum has to be saved, too.
-    this.#timer = setTimeout(this.#take, SERVING_WAIT_MAX_MS).unref();
+    this.#timer = setTimeout(this.#take, CURRENT_WAIT_MS).unref();
     this.context.whenKnownCurrent(this.call, this.#take);
   }
 

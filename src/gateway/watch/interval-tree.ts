@@ -14,7 +14,7 @@ export interface Interval {
 /** A part of a search compares so many bytes, which is about a millisecond. Each range counts for some, however short the key. */
 const PART_BYTES = 4 * 1024 * 1024;
 const RANGE_WORTH_BYTES = 512;
-/** And for no more than this, however long: each part finds its place anew, which costs as much as some dozen ranges. */
+/** And for no more than this, however long, for each part finds its place anew. With the longest keys a part takes some 5 ms. */
 const RANGE_WORTH_BYTES_MAX = PART_BYTES / 64;
 
 type Child<T> = Node<T> | undefined;

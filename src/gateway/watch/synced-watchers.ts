@@ -5,6 +5,7 @@
 import type { Interval } from "./interval-tree.ts";
 import { type Watched, WatchIndex } from "./watch-index.ts";
 
+/** Even a search that finds nothing can take long for such a key. */
 const LONG_KEY_BYTES = 32 * 1024;
 
 /** As a text: the hash of a number is the same in all processes, and clients choose these. */
@@ -55,7 +56,7 @@ export class SyncedWatchers<W extends Watched & { readonly nextRevision: number 
     }
   }
 
-  /** Those that watch the key, each once, though the index changes meanwhile. Undefined stands behind a search that may have taken long. */
+  /** Those that watch the key, each once, though the index changes meanwhile. Yields undefined where the caller should look at the clock. */
   *of(key: string): Generator<W | undefined, void, void> {
     let after: Interval | undefined;
     do {

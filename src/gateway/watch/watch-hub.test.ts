@@ -165,6 +165,7 @@ for (const [what, streamCount, watcherCount] of [
     // The hub lives as long as a stream of its client.
     await create(client, { key: "b" }).next();
     const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
+    context.after(() => session.destroy());
     const headers = { ":method": "POST", ":path": WATCH, "content-type": "application/grpc" };
     const added = context.mock.method(WatchHub.prototype, "add").mock;
     const streams = Array.from({ length: streamCount }, () => session.request(headers).on("error", () => {}));

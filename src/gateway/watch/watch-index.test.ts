@@ -105,7 +105,8 @@ test("the watchers of a long key are found in parts, each once, while others com
   });
   const ranges = fc.array(range, { minLength: 200, maxLength: 300 });
   fc.assert(
-    fc.property(ranges, ranges, ranges, (staying, going, coming) => {
+    fc.property(ranges, ranges, ranges, (staying, toGo, toCome) => {
+      const [going, coming] = [[...toGo], [...toCome]];
       const synced = new SyncedWatchers<(typeof staying)[number]>();
       for (const watcher of [...staying, ...going]) synced.add(watcher, 0);
       const found = new Set<Watched>();
