@@ -93,8 +93,8 @@ function assertShort(readBytes: number): void {
 
 test("long keys that a transaction only counts, as of an old revision, are paid for", () => {
   const { store, count } = halfDeleted(keysOf(8, MIB / 8));
-  assert.equal(run(store, repeated(count, 60)), "txn");
-  assert.equal(run(store, repeated(count, 70)), "answerTooLarge");
+  assert.equal(run(store, repeated(count, 7)), "txn");
+  assert.equal(run(store, repeated(count, 9)), "answerTooLarge");
 });
 
 test("ordinary keys that it only counts cost no bytes", () => {

@@ -6,10 +6,11 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
+import { KeyIndex } from "./key-index.ts";
 import { LeaseKeys } from "./lease-keys.ts";
 import { Store } from "./store.ts";
 import { compareOf, leaseOf, op, rangeOf } from "./test-kit.ts";
-import { type Operation, type RangeRequest, SortOrder } from "./types.ts";
+import { type Operation, type RangeRequest, SortOrder, SortTarget } from "./types.ts";
 
 const KEY_SIZE_BYTES = 300_000;
 const COUNT = 10;
@@ -85,4 +86,12 @@ test("who goes through the keys of a lease holds no copy of the short ones, also
   assert.equal(walk.next().value, "a");
   keys.delete("b");
   assert.ok(walk.next().value === long);
+});
+
+test("the keys that a sorted range of a transaction has chosen are not looked up again, which nobody would pay for", (context) => {
+  const store = filledStore();
+  const sorted = { limit: 100, sortTarget: SortTarget.create, sortOrder: SortOrder.descend, keysOnly: true };
+  const { mock } = context.mock.method(KeyIndex.prototype, "live");
+  assert.equal(run(store, op.txn({ success: [op.put("a", ""), op.range("k", "l", sorted)] })), "txn");
+  assert.equal(mock.calls.filter(({ arguments: [key] }) => key.length === KEY_SIZE_BYTES).length, 0);
 });

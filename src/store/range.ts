@@ -20,6 +20,9 @@ import type { WorkBudget } from "./work-budget.ts";
 /** So many keys are counted in the time in which a record is read: whole blocks. */
 export const KEYS_COUNTED_PER_RECORD: number = 1 << 18;
 
+/** A key that is only passed is compared some times all the same, to bring deleted ones in order with the others. */
+const PASSED_KEY_WEIGHT = 8;
+
 /** End of a range for a scan: "\0" means all keys from the start on. */
 export function scanEnd(rangeEnd: string): string | undefined {
   return rangeEnd === "\0" ? undefined : rangeEnd;
@@ -100,20 +103,24 @@ function readCurrent(
   if (countOnly || count === 0) return { revision, kvs: [], more: false, count };
   const limit = fetchLimit(request);
   // As the first of a lock's queue is asked for: long keys and values behind it must not have that refused.
-  const isChosenFirst =
-    request.limit > 0 && limit === Number.POSITIVE_INFINITY && request.sortTarget !== SortTarget.value;
+  if (request.limit > 0 && limit === Number.POSITIVE_INFINITY && request.sortTarget !== SortTarget.value) {
+    // Kept, for to look a long key up again takes far longer than it counts.
+    const entries = new Map<KeyValue, KeyEntry>();
+    space.index.scan(key, end, (entry) => {
+      if (answer?.take(1, 0) === false) return false;
+      entries.set(keyOfEntry(entry), entry);
+      return true;
+    });
+    const chosen = finish({ ...request, keysOnly: false }, [...entries.keys()], count, revision, answer);
+    const kvs = chosen.kvs.flatMap((kv) => readPaid(space, entries.get(kv)!, withValue, answer, 0) ?? []);
+    return { ...chosen, kvs };
+  }
   const kvs: KeyValue[] = [];
   space.index.scan(key, end, (entry) => {
-    if (isChosenFirst) return answer?.take(1, 0) !== false && kvs.push(keyOfEntry(entry)) > 0;
     const kv = readPaid(space, entry, withValue, answer);
     return kv !== undefined && kvs.push(kv) < limit;
   });
-  const result = finish(request, kvs, count, revision, answer);
-  if (!isChosenFirst) return result;
-  return {
-    ...result,
-    kvs: result.kvs.flatMap((kv) => readPaid(space, space.live(kv.key)!, withValue, answer, 0) ?? []),
-  };
+  return finish(request, kvs, count, revision, answer);
 }
 
 /** Undefined where it is refused, and then not read: else each of a thousand refused requests would read a long value. */
@@ -151,8 +158,9 @@ function readHistoric(
     } else if (existedAt(entry, request.revision)) {
       count++;
     }
-    // A key that is only passed is compared all the same, to bring deleted ones in order with the others.
-    return answer?.take(1, kv === undefined ? beyondOrdinary(entry.key.length) : sizeBytesOf(kv)) !== false;
+    const sizeBytes =
+      kv === undefined ? PASSED_KEY_WEIGHT * beyondOrdinary(entry.key.length) : sizeBytesOf(kv);
+    return answer?.take(1, sizeBytes) !== false;
   };
   if (rangeEnd === "") {
     const entry = space.index.get(key);
