@@ -800,7 +800,7 @@ return readRange(this.#space, request);`,
     patches: [
       {
         file: "src/store/txn.ts",
-        find: "else error = checkChosen(space, chosen.nested[nestedIndex++]!, deleted);",
+        find: "else error = checkChosen(space, chosen.nested[nestedIndex++]!, deleted, reads);",
         replace: "",
       },
     ],

@@ -38,7 +38,7 @@ export const ALERTS: readonly Explanation[] = [
   {
     name: "KmmrNoFaultTolerated",
     means: "all works, and stops with the next master that fails",
-    action: "bring back the master that is away now, before you sleep on",
+    action: "bring back the master that is away or does not serve now, before you sleep on",
   },
   {
     name: "KmmrMasterAway",

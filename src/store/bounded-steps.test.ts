@@ -97,6 +97,14 @@ test("long keys that a transaction only counts, as of an old revision, are paid 
   assert.equal(run(store, repeated(count, 9)), "answerTooLarge");
 });
 
+test("long keys that it reads as of an old revision, and that were deleted since, weigh as much", () => {
+  const keys = keysOf(8, MIB / 8);
+  const { store, count } = halfDeleted(keys);
+  const read = { ...count, countOnly: false, keysOnly: true, revision: keys.length + 1 };
+  assert.equal(run(store, repeated(read, 14)), "txn");
+  assert.equal(run(store, repeated(read, 15)), "answerTooLarge");
+});
+
 test("ordinary keys that it only counts cost no bytes", () => {
   const { store, count } = halfDeleted(keysOf(1024, 200));
   assert.equal(run(store, repeated(count, 32)), "txn");

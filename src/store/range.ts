@@ -158,9 +158,10 @@ function readHistoric(
     } else if (existedAt(entry, request.revision)) {
       count++;
     }
-    const sizeBytes =
-      kv === undefined ? PASSED_KEY_WEIGHT * beyondOrdinary(entry.key.length) : sizeBytesOf(kv);
-    return answer?.take(1, sizeBytes) !== false;
+    // A deleted key is brought in order with the others, also one that is given.
+    const isCompared = kv === undefined || (entry.tombstone && rangeEnd !== "");
+    const comparedBytes = isCompared ? PASSED_KEY_WEIGHT * beyondOrdinary(entry.key.length) : 0;
+    return answer?.take(1, Math.max(comparedBytes, kv === undefined ? 0 : sizeBytesOf(kv))) !== false;
   };
   if (rangeEnd === "") {
     const entry = space.index.get(key);

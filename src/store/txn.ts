@@ -5,13 +5,12 @@
  */
 
 import { compareBytes } from "../base/bytes.ts";
-import { OPERATION_RECORDS_MAX, REQUEST_SIZE_BYTES_MAX } from "../base/limits.ts";
-import { recordsOfRange } from "./answer-load.ts";
 import { hasDuplicateKeys } from "./duplicate-keys.ts";
 import type { KeyEntry } from "./key-index.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { hasRoomFor } from "./lease-book.ts";
-import { isOfIndex, liveEntries, readRange, scanEnd } from "./range.ts";
+import { liveEntries, readRange, scanEnd } from "./range.ts";
+import { ReadByAll } from "./read-by-all.ts";
 import { recordSizeBytes } from "./record.ts";
 import {
   type Compare,
@@ -67,7 +66,9 @@ export function hasPut(txn: TxnRequest): boolean {
 /** Evaluates and checks a transaction without changing anything: the error, or what runs. */
 export function prepareTxn(space: Keyspace, txn: TxnRequest): ChosenTxn | StoreErrorCode {
   const chosen = choose(space, txn);
-  const error = space.work.refusal ?? checkChosen(space, chosen, { from: undefined });
+  const error =
+    space.work.refusal ??
+    checkChosen(space, chosen, { from: undefined }, space.isReadByAll ? new ReadByAll(space) : undefined);
   if (error !== undefined || space.permits.rules === undefined || !space.permits.isStricter)
     return error ?? chosen;
   // etcd lets a few put and delete one key. Its clients miss that deletion: a party could be the leader of all that observe, for ever.
@@ -165,7 +166,12 @@ interface DeletedToEnd {
 }
 
 /** Checks the chosen operations against the state before. */
-function checkChosen(space: Keyspace, chosen: ChosenTxn, deleted: DeletedToEnd): StoreErrorCode | undefined {
+function checkChosen(
+  space: Keyspace,
+  chosen: ChosenTxn,
+  deleted: DeletedToEnd,
+  reads: ReadByAll | undefined,
+): StoreErrorCode | undefined {
   for (const op of chosen.passedOver) {
     if (op.type === "put" && space.permits.isForgedPlace(op.put)) return StoreErrorCode.permissionDenied;
   }
@@ -173,13 +179,12 @@ function checkChosen(space: Keyspace, chosen: ChosenTxn, deleted: DeletedToEnd):
   for (const op of chosen.ops) {
     let error: StoreErrorCode | undefined;
     if (op.type === "range")
-      error =
-        checkRangeRevision(op.range, space.revision, space.compactRevision) ??
-        checkReadByAll(space, op.range);
+      error = checkRangeRevision(op.range, space.revision, space.compactRevision) ?? reads?.check(op.range);
     else if (op.type === "put") error = checkPutState(space, op.put, deleted.from);
     else if (op.type === "deleteRange") error = checkDeleteState(space, op.deleteRange, deleted);
-    else error = checkChosen(space, chosen.nested[nestedIndex++]!, deleted);
+    else error = checkChosen(space, chosen.nested[nestedIndex++]!, deleted, reads);
     if (error !== undefined) return error;
+    if (op.type === "put") reads?.notePut(op.put);
   }
   return undefined;
 }
@@ -222,29 +227,6 @@ export function checkRangeRevision(
   if (revision === 0) return undefined;
   if (revision > at) return StoreErrorCode.futureRevision;
   return revision < compactRevision ? StoreErrorCode.compacted : undefined;
-}
-
-/** Whether a range has all replicas read more than it may, where all of them do. */
-function checkReadByAll(space: Keyspace, range: RangeRequest): StoreErrorCode | undefined {
-  const { index, work, isReadByAll } = space;
-  if (!isReadByAll) return undefined;
-  const { key, rangeEnd, revision } = range;
-  if (revision > 0) {
-    // How much there was is not known alike everywhere: it counts as the most that there can have been.
-    if (rangeEnd === "") work.take(1, REQUEST_SIZE_BYTES_MAX);
-    else work.take(OPERATION_RECORDS_MAX, 0);
-    return work.refusal;
-  }
-  const records = Math.ceil(recordsOfRange(index, range));
-  if (!work.take(records, 0) || range.countOnly || isOfIndex(range)) return work.refusal;
-  let left = records;
-  let readBytes = 0;
-  index.scan(key, rangeEnd === "" ? `${key}\0` : scanEnd(rangeEnd), ({ sizeBytes }) => {
-    readBytes += sizeBytes;
-    return --left > 0;
-  });
-  work.take(0, readBytes);
-  return work.refusal;
 }
 
 /** Checks of a put that need the state: its lease must exist, and so must what it keeps. */
