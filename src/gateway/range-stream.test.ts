@@ -212,7 +212,7 @@ test("a stream keeps nothing of each time that it has waited for its reader", as
   assert.ok(kept.callCount() <= 2, `${kept.callCount()} kept`);
 });
 
-/** One client with 64 MiB for all, a watch, and lists of so many values of this size. */
+/** One client with `memoryMib` for all, a watch, and lists of so many values of this size. */
 async function beginLists(context: TestContext, count: number, sizeBytes: number, memoryMib = 64) {
   const limits = { clientMemorySizeBytesMax: memoryMib << 20 };
   const { client, backend, port } = await startGateway(context, { limits });

@@ -20,8 +20,8 @@ import type { WorkBudget } from "./work-budget.ts";
 /** So many keys are counted in the time in which a record is read: whole blocks. */
 export const KEYS_COUNTED_PER_RECORD: number = 1 << 18;
 
-/** A key that is only passed is compared some times all the same, to bring deleted ones in order with the others. */
-const PASSED_KEY_WEIGHT = 8;
+/** At an old revision a key is compared some times, to bring deleted ones in order with the others. */
+const MERGED_KEY_WEIGHT = 8;
 
 /** End of a range for a scan: "\0" means all keys from the start on. */
 export function scanEnd(rangeEnd: string): string | undefined {
@@ -160,7 +160,7 @@ function readHistoric(
     }
     // A deleted key is brought in order with the others, also one that is given.
     const isCompared = kv === undefined || (entry.tombstone && rangeEnd !== "");
-    const comparedBytes = isCompared ? PASSED_KEY_WEIGHT * beyondOrdinary(entry.key.length) : 0;
+    const comparedBytes = isCompared ? MERGED_KEY_WEIGHT * beyondOrdinary(entry.key.length) : 0;
     return answer?.take(1, Math.max(comparedBytes, kv === undefined ? 0 : sizeBytesOf(kv))) !== false;
   };
   if (rangeEnd === "") {
