@@ -175,3 +175,14 @@ test("urgent lanes get half of their client's parts, however many they are, and 
   await finished(log, 13);
   assert.equal(log.join(""), "!bab!bab!bab!");
 });
+
+test("what is begun within a step waits once that step has taken the turn's time", async () => {
+  const turns = new Turns();
+  const log: string[] = [];
+  turns.run(new Lane(), () => {
+    for (let i = 0; i < 40; i++) turns.run(new Lane(), parts("within", 1, 1, log));
+    return false;
+  });
+  assert.ok(log.length <= 4, `${log.length} at once`);
+  await finished(log, 40);
+});

@@ -121,8 +121,8 @@ export class Turns {
   readonly #busy = new LaneQueue();
   /** By client: what comes before all its other work. */
   readonly #first = new TransientMap<object, Lane>();
-  /** Set while a step runs: what is begun within it is part of it. */
-  #running = false;
+  /** Of the step that runs, if one does: what is begun within it is part of it. */
+  #startedMs: number | undefined;
   readonly #onFault: ((error: unknown) => void) | undefined;
 
   /** `onFault` gets what a step throws all the same. That step is over then, and all others go on. */
@@ -130,9 +130,10 @@ export class Turns {
     this.#onFault = onFault;
   }
 
-  /** Whether clients have had their time in this turn. */
+  /** Whether clients have had their time in this turn. A step that runs counts: it may begin thousands of others. */
   get exhausted(): boolean {
-    return this.#spentMs >= TURN_MS;
+    const runningMs = this.#startedMs === undefined ? 0 : performance.now() - this.#startedMs;
+    return this.#spentMs + runningMs >= TURN_MS;
   }
 
   /** Does the work now, if there is time, and else (or what is left of it) in turns to come. */
@@ -183,16 +184,16 @@ export class Turns {
 
   /** Does a step and counts its time. */
   #timed(step: Step): boolean {
-    if (this.#running) return step();
-    this.#running = true;
+    if (this.#startedMs !== undefined) return step();
     const startedMs = performance.now();
+    this.#startedMs = startedMs;
     try {
       return step();
     } catch (error) {
       this.#fault(error);
       return false;
     } finally {
-      this.#running = false;
+      this.#startedMs = undefined;
       this.#spentMs += performance.now() - startedMs;
       if (this.#spentMs >= UNNOTICED_MS) this.#scheduleTurn();
     }
