@@ -11,7 +11,7 @@ import { APISERVER_OPTIONS, type Flows, runFlow, type Shared } from "./flow.ts";
 import { startNodes } from "./kwok.ts";
 import { atLeast, failure, inSession, type Session, storeOption } from "./session.ts";
 import { startReady } from "./steps.ts";
-import { type ErrorCounts, kindsBetween, storageErrors } from "./storage-errors.ts";
+import { type ErrorCounts, kindsBetween, lastLineOf, logOf, storageErrors } from "./storage-errors.ts";
 import { afterwards, lastFlows, readsByStream, storageFlows } from "./storage-flows.ts";
 import { isOutage, LIES, TROUBLES, untilReady, withoutQuorum } from "./troubles.ts";
 import { workloadFlows } from "./workload-flows.ts";
@@ -49,20 +49,25 @@ async function runFlows(flows: Flows, shared: Shared): Promise<number> {
   return failed;
 }
 
-/** Gives the kinds of storage errors, each with the round in which it came. */
-async function runRounds(session: Session): Promise<Set<string>> {
+/** The kinds of storage errors, each with the round in which it came; and for each, where it was seen. */
+type Errors = Map<string, string>;
+
+async function runRounds(session: Session): Promise<Errors> {
   const { plane, store, kwok } = session;
   await startReady(plane, APISERVER_OPTIONS);
   const all = plane.apiServers.map((server) => new Api(server));
   const apis = all.slice(0, 3) as [Api, Api, Api];
-  const errors = new Set<string>();
+  const errors: Errors = new Map();
   const counts = new Map<Api, ErrorCounts>();
   const endRound = async (round: string, among: readonly Api[] = all): Promise<void> => {
     for (const api of among) {
       const now = await storageErrors(api, plane.directory);
       // Which requests an outage meets is chance, so all outages count as one round.
       const when = isOutage(round, api === all.at(-1)) ? "outage" : round;
-      for (const kind of kindsBetween(counts.get(api) ?? new Map(), now)) errors.add(`${when}: ${kind}`);
+      for (const kind of kindsBetween(counts.get(api) ?? new Map(), now)) {
+        const line = lastLineOf(kind, logOf(api, plane.directory)) ?? "in its metrics";
+        errors.set(`${when}: ${kind}`, `${api.server.name}, round "${round}": ${line}`);
+      }
       counts.set(api, now);
     }
   };
@@ -89,7 +94,7 @@ async function runRounds(session: Session): Promise<Set<string>> {
     if (trusted === all) failed += await runFlows(afterwards(all), { plane, store, apis, schedulers });
     await endRound(name, trusted);
   }
-  for (const kind of errors) console.log(`storage error, ${kind}`);
+  for (const kind of errors.keys()) console.log(`storage error, ${kind}`);
   // Beside KmMR etcd only shows which errors are usual. While leader after leader is paused its leases may never end.
   if (failed > 0 && store.name === "etcd" && options.store.includes("kmmr"))
     console.log(`${failed} flows failed on etcd, which is not held against KmMR`);
@@ -98,15 +103,16 @@ async function runRounds(session: Session): Promise<Set<string>> {
 }
 
 async function main(): Promise<number> {
-  const errors: { kmmr?: Set<string>; etcd?: Set<string> } = {};
+  const errors: { kmmr?: Errors; etcd?: Errors } = {};
   for (const name of options.store)
     errors[name] = await inSession(name, { ...options, apiservers: options.masters }, runRounds);
   console.log(
     `all flows passed on ${options.store.includes("kmmr") ? "KmMR" : "etcd"}${readsByStream() ? "" : "; RangeStream was not tried, which needs Kubernetes 1.37"}`,
   );
   if (errors.kmmr === undefined || errors.etcd === undefined) return 0;
-  const own = [...errors.kmmr].filter((kind) => !errors.etcd!.has(kind));
+  const own = [...errors.kmmr.keys()].filter((kind) => !errors.etcd!.has(kind));
   console.log(`storage errors on KmMR only: ${own.join("; ") || "none"}`);
+  for (const kind of own) console.log(`  ${errors.kmmr.get(kind)}`);
   return own.length === 0 ? 0 : 3;
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { countErrors, kindsBetween } from "./storage-errors.ts";
+import { countErrors, kindsBetween, lastLineOf } from "./storage-errors.ts";
 
 const TIMED_OUT = 'E1229 err="rpc error: code = Unavailable desc = etcdserver: request timed out"\n';
 const failures = (operation: string, count: number) =>
@@ -49,4 +49,10 @@ test("a write that the apiserver canceled excuses one failed update, in its own 
   assert.deepEqual(kindsBetween(new Map(), one!), []);
   assert.deepEqual(kindsBetween(new Map(), two!), ["etcd_request_errors_total update"]);
   assert.deepEqual(kindsBetween(countErrors(log, ""), one!), ["etcd_request_errors_total update"]);
+});
+
+test("a kind is shown by the newest line that has it", () => {
+  const log = `kmmr: master 3 is behind\nW1 kmmr: master 4 is behind\n${TIMED_OUT}`;
+  assert.equal(lastLineOf("kmmr: master N is behind", log), "W1 kmmr: master 4 is behind");
+  assert.equal(lastLineOf("etcd_request_errors_total get", log), undefined);
 });

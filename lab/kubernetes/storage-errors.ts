@@ -47,8 +47,18 @@ export function kindsBetween(before: ErrorCounts, after: ErrorCounts): string[] 
   return [...after.keys()].filter((kind) => kind !== CANCELED && countOf(kind) > excusedOf(kind));
 }
 
+/** The newest line of the log with an error of this kind, for whoever has to find its cause; none for those of the metrics. */
+export function lastLineOf(kind: string, log: string): string | undefined {
+  return log.split("\n").findLast((line) => countErrors(line, "").has(kind));
+}
+
+/** `directory` is its control plane's. */
+export function logOf(api: Api, directory: string): string {
+  return readFileSync(join(directory, `${api.server.name}-kube-apiserver.log`), "utf8");
+}
+
 /** Those since it was started; `directory` is its control plane's. */
 export async function storageErrors(api: Api, directory: string): Promise<ErrorCounts> {
   const metrics = await api.once("GET", "/metrics");
-  return countErrors(readFileSync(join(directory, `${api.server.name}-kube-apiserver.log`), "utf8"), metrics);
+  return countErrors(logOf(api, directory), metrics);
 }
