@@ -13,18 +13,21 @@ import {
 } from "../base/limits.ts";
 import { unshared } from "../base/slab.ts";
 import { TransientMap } from "../base/transient-map.ts";
-import { hasKeysToCount } from "../store/answer-load.ts";
+import { hasKeysToCount, mayReadMuch } from "../store/answer-load.ts";
 import { clientOpsTotalMax } from "../store/request-checks.ts";
 import type { BackendErrorCode, Operation } from "../store/types.ts";
+import { RECORDS_PER_MS } from "../store/work-budget.ts";
 import {
   type AnyOperation,
   encodeAnyOperation,
   isClusterOperation,
   isRulesWord,
 } from "./cluster-operation.ts";
+import type { NamedClient } from "./contract.ts";
 import { DEADLINE_SIZE_BYTES } from "./deadline.ts";
 import { PART_LOAD_BYTES, partsLoadBytes } from "./effort.ts";
 import { HeavyOperations } from "./heavy-operations.ts";
+import { ReadingOperations } from "./reading-operations.ts";
 import {
   HEAVY_LOAD_BYTES,
   type Term,
@@ -54,7 +57,7 @@ const MANY_PARTS_WEIGHT = 4;
 /** A record that is read for an answer, in 3 us, is as much load as so many bytes. */
 const RECORD_LOAD_BYTES = 512;
 const RECORDS_MAX = IN_FLIGHT_LOAD_BYTES / RECORD_LOAD_BYTES;
-/** Light operations that wait for a bundle, and heavy ones; beyond it the door is told to refuse. One client can take half of it. */
+/** Light operations that wait for a bundle, heavy ones, and those that read much; beyond it the door is told to refuse. One client can take half of it. */
 const WAITING_BOUNDS = { operations: 50_000, sizeBytes: 64 << 20 };
 
 /**
@@ -98,6 +101,10 @@ export class Bundling {
   readonly #host: BundlingHost;
   readonly #waiting = new WaitingOperations(WAITING_BOUNDS);
   readonly #heavy = new HeavyOperations(WAITING_BOUNDS, IN_FLIGHT_LOAD_BYTES);
+  readonly #reading = new ReadingOperations(WAITING_BOUNDS, IN_FLIGHT_LOAD_BYTES);
+  /** Of the own bundle that is being executed: the clients of those operations that may read much, by id. */
+  readonly #readers = new TransientMap<number, string>();
+  readonly #queues = [this.#waiting, this.#heavy.waiting, this.#reading.waiting];
   /** Own bundles that are not executed, by seq. */
   readonly #sent = new TransientMap<number, SentBundle>();
   #sentLoad = 0;
@@ -113,8 +120,8 @@ export class Bundling {
 
   /** Takes an operation of this client, unless too much is on its way already. It is not done long after its term (deadline.ts). */
   submit(id: number, operation: AnyOperation, client: object = this, term: Term = {}): void {
-    const isFree = this.#waiting.hasRoomFor(client) && this.#heavy.waiting.hasRoomFor(client);
-    // What is dear to weigh needs room in both queues: nobody pays for a refusal.
+    const isFree = this.#queues.every((queue) => queue.hasRoomFor(client));
+    // What is dear to weigh needs room in all queues: nobody pays for a refusal.
     const hasRoom = isFree || !isDearToWeigh(operation);
     const isFull = this.#sent.size >= OUTBOX_MAX || !hasRoom;
     // What operators have signed may be the way out.
@@ -143,7 +150,10 @@ export class Bundling {
     isOfClient: boolean,
     { untilMs, isAwaited }: Term = {},
   ): void {
-    const recordsToRead = isOfClient ? this.#recordsToRead(operation) : 0;
+    const reader = isOfClient ? readerOf(operation, client) : undefined;
+    const expectedMs = reader === undefined ? 0 : this.#reading.expectedMs(reader, this.#host.nowMs());
+    const expectedRecords = Math.min(Math.floor(expectedMs * RECORDS_PER_MS), RECORDS_MAX);
+    const recordsToRead = isOfClient ? Math.max(this.#recordsToRead(operation), expectedRecords) : 0;
     const bytes = encodeAnyOperation(operation);
     const partsBytes = partsLoadBytes(bytes);
     const weight = partsBytes < HEAVY_LOAD_BYTES ? 1 : MANY_PARTS_WEIGHT;
@@ -156,7 +166,8 @@ export class Bundling {
     const isLight = load < HEAVY_LOAD_BYTES;
     // What may wait for long must not keep the memory of what passes it, or is refused meanwhile.
     const isNext = isLight && this.#waiting.count < MAX_OPERATIONS_PER_BUNDLE;
-    const waiting = isLight ? this.#waiting : this.#heavy.waiting;
+    const readsMuch = reader !== undefined && RECORD_LOAD_BYTES * recordsToRead >= HEAVY_LOAD_BYTES;
+    const waiting = isLight ? this.#waiting : (readsMuch ? this.#reading : this.#heavy).waiting;
     // In its own queue: a kube-apiserver with many large objects on their way still has to renew its leases.
     if (isOfClient && !waiting.hasRoomFor(client)) {
       // This member's own are never refused.
@@ -164,7 +175,7 @@ export class Bundling {
       this.#host.failed(displaced?.id ?? id, "tooManyRequests");
       if (displaced === undefined) return;
     }
-    waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load, untilMs, isAwaited });
+    waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load, untilMs, isAwaited, reader });
   }
 
   /**
@@ -182,6 +193,9 @@ export class Bundling {
       ? Math.max(PAUSED.lightLoadBytes, PAUSED.bytesPerMs * this.#quickestMs)
       : Number.POSITIVE_INFINITY;
     const loadMax = Math.min(lightLoadMax / 2, BUNDLE_SIZE_BYTES);
+    if (this.#reading.isActive) {
+      for (const operation of this.#reading.take(nowMs)) this.#heavy.waiting.add(this.#reading, operation);
+    }
     if (this.#heavy.isActive) {
       const heavy = this.#heavy.take(nowMs, pausesUntilMs);
       for (const operation of heavy) waiting.add(this.#heavy, operation);
@@ -215,21 +229,35 @@ export class Bundling {
       (untilMs !== undefined && untilMs <= nowMs) || isAwaited?.(id) === false;
     if (!operations.some(isLate)) return operations;
     const late = operations.filter(isLate);
-    this.#heavy.done(late, nowMs);
+    this.#done(late);
     for (const { id } of late) this.#host.failed(id, "timeout");
     return operations.filter((operation) => !isLate(operation));
   }
 
   /** Sends what has waited for its time, or for a vote: that leaves now, or takes too long. */
   release(): void {
-    if (this.#waitsForVote || this.#heavy.isActive) this.close();
+    if (this.#waitsForVote || this.#heavy.isActive || this.#reading.isActive) this.close();
   }
 
   /** An own bundle is being executed; undefined where nobody waits for it any more. */
   arrived(seq: number): Awaited | undefined {
     const sent = this.#sent.get(seq);
     if (sent !== undefined) this.#quickestMs = Math.min(this.#quickestMs, this.#host.nowMs() - sent.atMs);
+    this.#readers.clear();
+    for (const { id, reader } of sent?.operations ?? [])
+      if (reader !== undefined) this.#readers.set(id, reader);
     return this.#end(seq);
+  }
+
+  /** An operation of the bundle that has arrived last was a transaction, whose answer took so long to read. */
+  answered(id: number, readMs: number): void {
+    const reader = this.#readers.get(id);
+    if (reader !== undefined) this.#reading.answered(reader, readMs, this.#host.nowMs());
+  }
+
+  #done(operations: readonly WaitingOperation[]): void {
+    this.#heavy.done(operations, this.#host.nowMs());
+    this.#reading.done(operations);
   }
 
   #end(seq: number): Awaited | undefined {
@@ -238,9 +266,10 @@ export class Bundling {
     this.#sent.delete(seq);
     this.#sentLoad -= sent.load;
     this.#sentLightLoad -= sent.lightLoad;
-    this.#heavy.done(sent.operations, this.#host.nowMs());
+    this.#done(sent.operations);
     // There is room again. Where this was the last one on its way, no decision comes that would bring a turn.
     if (this.#sent.size === 0 && this.#waiting.count > 0) this.#host.workAhead();
+    else if (this.#reading.isActive) this.#host.workAhead();
     return { ids: sent.operations.map(({ id }) => id), sentAtMs: sent.atMs };
   }
 
@@ -256,10 +285,8 @@ export class Bundling {
   }
 
   #takeAll(): WaitingOperation[] {
-    const all = [this.#waiting, this.#heavy.waiting].flatMap((each) =>
-      each.take(each.count, Number.POSITIVE_INFINITY),
-    );
-    this.#heavy.done(all, this.#host.nowMs());
+    const all = this.#queues.flatMap((each) => each.take(each.count, Number.POSITIVE_INFINITY));
+    this.#done(all);
     return all;
   }
 
@@ -283,6 +310,12 @@ function lastUntilMs(operations: readonly WaitingOperation[]): number | undefine
   const lastMs = operations.reduce((ms, { untilMs = 0 }) => Math.max(ms, untilMs), 0);
   const hasRoom = operations[0]!.bytes.length + DEADLINE_SIZE_BYTES <= MAX_OPERATION_SIZE_BYTES;
   return lastMs > 0 && hasRoom ? lastMs : undefined;
+}
+
+/** The name of its client, where its answer may read much. Requests to all masters are paid for by all (store/read-by-all.ts). */
+function readerOf(operation: AnyOperation, client: Partial<NamedClient>): string | undefined {
+  const isRead = operation.type === "txn" || operation.type === "asUser";
+  return isRead && mayReadMuch(operation) ? (client.name ?? "") : undefined;
 }
 
 function isDearToWeigh(operation: AnyOperation): boolean {

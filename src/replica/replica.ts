@@ -228,6 +228,9 @@ export class Replica {
       arrived: (seq) => this.#bundling.arrived(seq),
       giveUp: (id) => this.#reads.failed(id, "timeout"),
       answer: (id, result, cid) => {
+        const isRead =
+          result.type === "txn" || (result.type === "error" && result.error === "answerTooLarge");
+        if (isRead) this.#bundling.answered(id, store.answerMs);
         if (id >= 0) outputs.push({ type: "result", id, result });
         else this.#reads.ordered(id, cid);
       },

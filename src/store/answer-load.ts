@@ -49,3 +49,16 @@ export function hasKeysToCount(operation: Operation | RequestOp): boolean {
   if (operation.type !== "txn") return false;
   return operation.txn.success.some(hasKeysToCount) || operation.txn.failure.some(hasKeysToCount);
 }
+
+/** Whether its answer can have more than one record: none of Kubernetes' can. */
+export function mayReadMuch(operation: Operation): boolean {
+  return recordsAtMost(operation) > 1;
+}
+
+function recordsAtMost(operation: Operation | RequestOp): number {
+  if (operation.type === "asUser") return recordsAtMost(operation.operation);
+  if (operation.type === "range") return operation.range.rangeEnd === "" ? 1 : Number.POSITIVE_INFINITY;
+  if (operation.type !== "txn") return 0;
+  const sumOf = (ops: readonly RequestOp[]) => ops.reduce((sum, op) => sum + recordsAtMost(op), 0);
+  return Math.max(sumOf(operation.txn.success), sumOf(operation.txn.failure));
+}

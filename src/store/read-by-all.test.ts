@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
-import { READ_BY_ALL_RULES } from "./read-by-all.ts";
+import { BEHIND_DELETED_RULES, READ_BY_ALL_RULES } from "./read-by-all.ts";
 import { Store } from "./store.ts";
 import { op } from "./test-kit.ts";
 import { type Operation, type RequestOp, SortOrder, SortTarget } from "./types.ts";
@@ -48,3 +48,14 @@ for (const [what, [before, puts, range, taken, refused]] of Object.entries(cases
     assert.equal(isRefused(READ_BY_ALL_RULES - 1, before, withRanges(refused)), false);
   });
 }
+
+test("a range with a limit pays for the keys behind those that its transaction has deleted", () => {
+  const before = [...many(12, (i) => op.put(`a${i}`, "")), ...many(8, (i) => op.put(`k${i}`, LONG))];
+  const ranges = (count: number) => many(count, () => op.range("a", "l", { limit: 8 }));
+  for (const deletes of [[op.delete("a", "b")], many(12, (i) => op.delete(`a${i}`))]) {
+    assert.equal(isRefused(BEHIND_DELETED_RULES, before, [...deletes, ...ranges(7)]), false);
+    assert.equal(isRefused(BEHIND_DELETED_RULES, before, [...deletes, ...ranges(9)]), true);
+    assert.equal(isRefused(BEHIND_DELETED_RULES - 1, before, [...deletes, ...ranges(9)]), false);
+    assert.equal(isRefused(BEHIND_DELETED_RULES, before, [...ranges(9), ...deletes]), false);
+  }
+});

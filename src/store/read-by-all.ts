@@ -4,10 +4,18 @@ import { recordsOfRange } from "./answer-load.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { isOfIndex, scanEnd } from "./range.ts";
 import { recordSizeBytes } from "./record.ts";
-import { type PutRequest, type RangeRequest, SortTarget, type StoreErrorCode } from "./types.ts";
+import {
+  type DeleteRangeRequest,
+  type PutRequest,
+  type RangeRequest,
+  SortTarget,
+  type StoreErrorCode,
+} from "./types.ts";
 
 /** The first rules of execution by which they pay for the transaction's own puts, for keys without values, and for a sort by value. */
 export const READ_BY_ALL_RULES = 22;
+/** The first by which a range with a limit pays for the keys that come up where its transaction has deleted others. */
+export const BEHIND_DELETED_RULES = 23;
 
 /** Of one transaction, whose operations it is given in their order. */
 export class ReadByAll {
@@ -15,6 +23,8 @@ export class ReadByAll {
   readonly #paysForAll: boolean;
   /** The puts so far. Any range counts as finding them: to look would take as long as to read them. */
   readonly #puts = { count: 0, sizeBytes: 0, longestBytes: 0 };
+  /** Keys that were deleted so far, at most. Any range counts as having lost its first ones. */
+  #deletedCount = 0;
 
   constructor(space: Keyspace) {
     this.#space = space;
@@ -28,6 +38,12 @@ export class ReadByAll {
     this.#puts.longestBytes = Math.max(this.#puts.longestBytes, sizeBytes);
   }
 
+  noteDelete({ key, rangeEnd }: DeleteRangeRequest): void {
+    const { index, permits } = this.#space;
+    if (permits.executionRules < BEHIND_DELETED_RULES) return;
+    this.#deletedCount += rangeEnd === "" ? 1 : index.countLive(key, scanEnd(rangeEnd));
+  }
+
   /** Pays for the range; gives why it is refused, if it is. */
   check(range: RangeRequest): StoreErrorCode | undefined {
     const { work } = this.#space;
@@ -38,7 +54,8 @@ export class ReadByAll {
     return work.refusal;
   }
 
-  #payForNewest(range: RangeRequest): void {
+  #payForNewest(asked: RangeRequest): void {
+    const range = asked.limit > 0 ? { ...asked, limit: asked.limit + this.#deletedCount } : asked;
     const { index, work } = this.#space;
     const records = Math.ceil(recordsOfRange(index, range));
     if (!work.take(records, 0) || range.countOnly || (isOfIndex(range) && !this.#paysForAll)) return;

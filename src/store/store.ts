@@ -14,7 +14,7 @@ import { recordsToRead } from "./answer-load.ts";
 import { AuthBook } from "./auth-book.ts";
 import type { AuthChange } from "./auth-change.ts";
 import { AuthChecks, CHECK_RESERVE_RULES } from "./auth-checks.ts";
-import { Authors, DEBT_MAX_MS } from "./authors.ts";
+import { Authors } from "./authors.ts";
 import { ChangeDigest } from "./change-digest.ts";
 import { Differences } from "./differences.ts";
 import { type Engine, EngineCorruptError, Table } from "./engine.ts";
@@ -317,8 +317,7 @@ export class Store {
       this.overBudget[result.error === StoreErrorCode.requestTooLarge ? "operation" : "share"]++;
     // Not by the result: the master that answers may refuse an answer to what all have done.
     if (permits.hasVotes && this.revision !== revision) this.#putAgreed();
-    const debtMaxMs = permits.paysForObjects ? DEBT_MAX_MS : Number.POSITIVE_INFINITY;
-    this.#authors.spend(origin.author, work.takeUnpaidMs(), this.timeMs, debtMaxMs);
+    this.#authors.spend(origin.author, work.takeUnpaidMs(), this.timeMs, permits);
     return result;
   }
 
@@ -639,6 +638,11 @@ export class Store {
    */
   get changedSizeBytes(): number {
     return this.#changes.changedSizeBytes;
+  }
+
+  /** About how long it took to read the answer to the last transaction that has run, in milliseconds. */
+  get answerMs(): number {
+    return this.#space.answers.operationMs;
   }
 
   /** Bytes that the operations of this batch have read; not the same everywhere, for one replica alone answers. */

@@ -185,6 +185,7 @@ function checkChosen(
     else error = checkChosen(space, chosen.nested[nestedIndex++]!, deleted, reads);
     if (error !== undefined) return error;
     if (op.type === "put") reads?.notePut(op.put);
+    else if (op.type === "deleteRange") reads?.noteDelete(op.deleteRange);
   }
   return undefined;
 }

@@ -8,6 +8,7 @@ import {
 } from "../base/limits.ts";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
+import { TWO_SHARES_RULES } from "./authors.ts";
 import { Keyspace } from "./keyspace.ts";
 import { LEASE_RESERVE_RULES } from "./lease-book.ts";
 import { checkLeaseKeys } from "./restored-state.ts";
@@ -135,6 +136,35 @@ test("who has all masters work without end gets a fifth of their time, and the o
   const [flooding, modest] = [...doneBy.values()] as [number, number];
   assert.ok(flooding >= 60 && flooding <= 75, `${flooding}`);
   assert.equal(modest, 6);
+});
+
+test("the clients of all masters together get two fifths of their time, in equal parts", () => {
+  const large = op.txn({ success: [op.range("x", "y", { revision: 1 })] });
+  /** Of each of so many masters: the part of the second minute that its clients have had. */
+  const partsOf = (masters: number, rules: number): number[] => {
+    const store = newStore();
+    store.permits.executionRules = rules;
+    const done = Array.from({ length: masters }, () => 0);
+    for (let timeMs = 100; timeMs <= 180_000; timeMs += 100) {
+      store.beginBatch(timeMs);
+      for (const master of done.keys()) {
+        store.setAuthor(BigInt(master + 1));
+        if (store.executeForAll(large, false).type === "txn" && timeMs > 60_000) done[master]!++;
+      }
+      store.endBatch();
+    }
+    return done.map((count) => (count * 204) / 120_000);
+  };
+  for (const [masters, rules, part] of [
+    [1, TWO_SHARES_RULES, 1 / 5],
+    [2, TWO_SHARES_RULES, 1 / 5],
+    [4, TWO_SHARES_RULES, 1 / 10],
+    [10, TWO_SHARES_RULES, 1 / 25],
+    [4, TWO_SHARES_RULES - 1, 1 / 5],
+  ] as const) {
+    for (const had of partsOf(masters, rules))
+      assert.ok(Math.abs(had / part - 1) < 0.1, `${masters}: ${had}`);
+  }
 });
 
 test("what touches a key or two is done, whatever other clients of the same master have asked for", () => {

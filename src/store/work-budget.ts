@@ -23,7 +23,7 @@ const FEW_KEYS: Work = [2, 8 * 1024, 1024];
 const SHORT_ANSWER: Work = [1024, 64 * 1024, 0];
 
 /** What all masters do in a millisecond, about. */
-const RECORDS_PER_MS = 160;
+export const RECORDS_PER_MS = 160;
 const READ_BYTES_PER_MS = 1_500_000;
 const WRITTEN_BYTES_PER_MS = 250_000;
 
@@ -104,14 +104,15 @@ export class WorkBudget {
     const share = this.#share!;
     const { whole, left } = share;
     if (left === whole) return 0;
-    const spentMs = Math.floor(
-      (whole[0] - left[0]) / RECORDS_PER_MS +
-        (whole[1] - left[1]) / READ_BYTES_PER_MS +
-        (whole[2] - left[2]) / WRITTEN_BYTES_PER_MS,
-    );
+    const spentMs = Math.floor(msBetween(whole, left));
     const unpaidMs = spentMs - share.paidMs;
     share.paidMs = spentMs;
     return unpaidMs;
+  }
+
+  /** Milliseconds that the last operation has taken. To find what it was refused may have taken one more: keys can be long. */
+  get operationMs(): number {
+    return msBetween(LARGEST, this.#operation) + (this.#refusal === undefined ? 0 : 1);
   }
 
   /** The author's, beside the share. */
@@ -155,6 +156,14 @@ export function operationBudget(): WorkBudget {
  */
 export function answerBudget(): WorkBudget {
   return new WorkBudget(SHORT_ANSWER);
+}
+
+function msBetween(whole: Work, left: Work): number {
+  return (
+    (whole[0] - left[0]) / RECORDS_PER_MS +
+    (whole[1] - left[1]) / READ_BYTES_PER_MS +
+    (whole[2] - left[2]) / WRITTEN_BYTES_PER_MS
+  );
 }
 
 /** What is left, or undefined when there was not so much. */
