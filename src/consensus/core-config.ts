@@ -18,6 +18,8 @@ export interface Application {
   decided(entry: DecidedEntry, proposedAtMs: number): void;
   /** Chained hash of the execution up to `cid`, or undefined when it is not executed (any more known). */
   executionHash(cid: number): Uint8Array | undefined;
+  /** Whether the state may come of another beginning than the cluster's: nothing of it is signed until that is known. */
+  isStateUnproven(): boolean;
   /** How far this member has executed, with that hash; undefined while it has nothing. */
   newestExecution(): ExecutionReport | undefined;
   /** A member's ACCEPT says that its execution up to `cid` has this hash. */

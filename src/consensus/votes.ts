@@ -12,7 +12,8 @@ const NO_HASH = new Uint8Array(32);
 /** What a vote in instance `cid` says of this member's execution. */
 export function executionFor(core: Core, cid: number): ExecutionReport {
   const reported = cid - EXECUTION_REPORT_DISTANCE;
-  const executionHash = reported > 0 ? core.application.executionHash(reported) : undefined;
+  const isTold = reported > 0 && !core.application.isStateUnproven();
+  const executionHash = isTold ? core.application.executionHash(reported) : undefined;
   if (executionHash === undefined) return { executedCid: 0, executionHash: NO_HASH };
   return { executedCid: reported, executionHash };
 }

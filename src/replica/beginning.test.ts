@@ -1,6 +1,7 @@
 /** Clusters that begin with a state that was restored. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { rangeOf } from "../store/test-kit.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
@@ -43,6 +44,52 @@ test("members that begin with the same state go on from its revision, and any of
   cluster.run(10_000);
   assert.deepEqual(valueAt(cluster, 3), ["1"]);
   assert.ok(cluster.nodes[3]!.replica.serving);
+});
+
+/** Member 3 catches up from nothing while others write, and hears for a second nothing of their execution. Gives what it signs. */
+function signedAfterLoss(cluster: TestCluster): { readonly early: Message[]; readonly late: Message[] } {
+  const write = (count: number): void => {
+    for (let i = 0; i < count; i++) {
+      cluster.submit(0, put("new", `${i}`));
+      cluster.run(10);
+    }
+  };
+  cluster.run(1_000);
+  cluster.kill(3);
+  write(20);
+  const signed: Message[] = [];
+  let isDeaf = true;
+  cluster.drop = (from, to, bytes) => {
+    const message = decodeMessage(bytes);
+    const report = message.type === "write" ? message.logged : message;
+    const isReport = report !== undefined && "executedCid" in report && report.executedCid > 0;
+    if (from === 3 && (message.type === "checkpoint" || isReport)) signed.push(message);
+    return isDeaf && to === 3 && isReport;
+  };
+  cluster.alter = (_, to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (!isDeaf || to !== 3 || message.type !== "heartbeat") return undefined;
+    return [encodeMessage({ ...message, execution: undefined })];
+  };
+  cluster.start(3, "lost");
+  write(100);
+  const early = signed.splice(0);
+  isDeaf = false;
+  cluster.run(12_000);
+  return { early, late: signed };
+}
+
+test("one that loses its disk soon signs nothing of what it executes without the restored keys", () => {
+  const cluster = clusterOf("1", "1", "1", "1");
+  assert.deepEqual(signedAfterLoss(cluster).early, []);
+  assert.deepEqual(valueAt(cluster, 3), ["1"]);
+  assert.ok(!cluster.traces.some(({ event }) => event.kind === "dissented"));
+});
+
+test("where there were none, it signs its checkpoint as soon as others say that its state is right", () => {
+  const { early, late } = signedAfterLoss(new TestCluster(4, { checkpointInstances: 96 }));
+  assert.deepEqual(early, []);
+  assert.ok(late.some(({ type }) => type === "checkpoint"));
 });
 
 for (const other of ["2", undefined]) {

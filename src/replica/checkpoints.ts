@@ -2,23 +2,18 @@
  * Certified checkpoints: at agreed instances every voter signs the Merkle root of its state; a quorum of equal
  * roots makes the checkpoint stable and lets the log be cut.
  */
-import { equalBytes, toByteString } from "../base/bytes.ts";
+import { equalBytes } from "../base/bytes.ts";
 import { HISTORY_SIZE_BYTES_MAX } from "../base/limits.ts";
 import type { Core } from "../consensus/core.ts";
 import { compareRoot } from "../consensus/dissent.ts";
-import type {
-  CertifiedCheckpoint,
-  CheckpointCertificate,
-  MemberSignature,
-  Message,
-} from "../consensus/messages.ts";
+import type { CertifiedCheckpoint, CheckpointCertificate, Message } from "../consensus/messages.ts";
 import { checkpointStatement } from "../consensus/statements.ts";
 import { signDecided } from "../consensus/votes.ts";
 import type { Store } from "../store/store.ts";
 import { encodeCertified, showCheckpoint } from "./checkpoint-proof.ts";
 import type { SinceCheckpoint } from "./position-row.ts";
 import { RootLedger } from "./root-ledger.ts";
-import { isDisputed, type Signed, trimmed } from "./signed-roots.ts";
+import { firstEnough, isDisputed, type Signed, trimmed } from "./signed-roots.ts";
 import { rollCall } from "./state-requests.ts";
 
 /**
@@ -72,6 +67,8 @@ export class Checkpoints {
   #acceptsAskedAtMs = 0;
   /** The newest checkpoint whose root is known here. */
   #unconfirmed = 0;
+  /** Whether its signature waits for the state to be proven. */
+  #isHeldBack = false;
 
   constructor(host: CheckpointHost) {
     this.#host = host;
@@ -174,7 +171,8 @@ export class Checkpoints {
 
   #sign(cid: number, root: Uint8Array): void {
     const { core } = this.#host;
-    if (core.onProbation) return;
+    this.#isHeldBack = core.application.isStateUnproven();
+    if (core.onProbation || this.#isHeldBack) return;
     const signature = core.pen.checkpoint(cid, root);
     if (signature === undefined) return;
     core.broadcast({ type: "checkpoint", cid, root, signature });
@@ -250,24 +248,13 @@ export class Checkpoints {
       this.#host.isChosen() ||
       (isDue && !own.some((one) => isDisputed(this.#signed, one, core.membership.f)));
     const ownRoot = isUrgent ? own.find((signed) => signed.cid === cid)?.root : undefined;
-    const byRoot = new Map<string, MemberSignature[]>();
-    for (let member = 0; member < this.#signed.length; member++) {
-      const signed = this.#signed[member]!.find((candidate) => candidate.cid === cid);
-      if (signed === undefined) continue;
-      const key = toByteString(signed.root);
-      const same = byRoot.get(key);
-      const vote = { member, signature: signed.signature };
-      if (same === undefined) byRoot.set(key, [vote]);
-      else same.push(vote);
-      const signatures = byRoot.get(key)!;
-      const isOwn = ownRoot !== undefined && equalBytes(ownRoot, signed.root);
-      const needed = isOwn ? core.membership.f + 1 : core.membership.quorum;
-      if (signatures.length < needed || (isOwn && !signatures.some((one) => one.member === core.self)))
-        continue;
-      // Once: with more signatures at hand it would become the checkpoint before itself, and all below it be cut.
-      this.#stable({ cid, root: signed.root, signatures });
-      return;
-    }
+    const found = firstEnough(this.#signed, cid, (root, signatures) => {
+      if (ownRoot === undefined || !equalBytes(ownRoot, root))
+        return signatures.length >= core.membership.quorum;
+      return signatures.length > core.membership.f && signatures.some((one) => one.member === core.self);
+    });
+    // Once: with more signatures at hand it would become the checkpoint before itself, and all below it be cut.
+    if (found !== undefined) this.#stable(found);
   }
 
   #stable(certificate: CheckpointCertificate): void {
@@ -316,6 +303,7 @@ export class Checkpoints {
   restart(): void {
     const { core } = this.#host;
     this.#computing = [];
+    this.#isHeldBack = false;
     this.#uncertified = 0;
     this.#stableBefore = [];
     this.#keptFrom = core.offered?.certificate.cid ?? 0;
@@ -361,6 +349,8 @@ export class Checkpoints {
       this.#askForCertificate();
       return;
     }
+    const heldBack = this.#isHeldBack ? this.#host.store.computedCheckpoint(this.#unconfirmed) : undefined;
+    if (heldBack !== undefined) this.#sign(heldBack.cid, heldBack.root);
     // First the one whose ACCEPTs were asked for: where a newer one comes before each answer, none would ever be stable.
     const uncertified = this.#uncertified;
     if (uncertified > core.history.wanted) this.#considerStable(core.history.wanted);

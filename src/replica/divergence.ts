@@ -115,6 +115,14 @@ export class Divergence {
     return this.#isConfirmed && !this.isWrong;
   }
 
+  /**
+   * Whether the state goes back to this member's own beginning, and nobody has said yet that it is right. One that has lost its disk
+   * begins without the keys that the cluster was restored with: what it signed of that, f liars could make a certificate of.
+   */
+  get isUnproven(): boolean {
+    return this.#isNew && !this.#isConfirmed;
+  }
+
   /** The instance whose execution here turned out wrong, until that is put right; undefined when there is none. */
   get at(): number | undefined {
     return this.#wrongAt || this.#redoneTo || undefined;

@@ -149,6 +149,7 @@ export class Replica {
       application: {
         decided: (entry, proposedAtMs) => this.#execution.decided(entry, proposedAtMs),
         executionHash: (cid) => this.#divergence.hashOf(cid),
+        isStateUnproven: () => this.#divergence.isUnproven,
         newestExecution: () => this.#execution.report(),
         executionReported: (member, cid, hash) => {
           // In a later view instance 0 is what those report that have no state yet.

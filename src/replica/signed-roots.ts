@@ -1,5 +1,6 @@
 /** What members have signed of checkpoints that are not stable yet. */
 import { equalBytes, toByteString } from "../base/bytes.ts";
+import type { CheckpointCertificate, MemberSignature } from "../consensus/messages.ts";
 
 /** Instances for which one member's signatures are kept, beside those whose roots this member is computing. */
 const KEPT_PER_MEMBER = 8;
@@ -29,6 +30,24 @@ export function isDisputed(
     counts.set(key, (counts.get(key) ?? 0) + 1);
   }
   return [...counts.values()].some((count) => count > f);
+}
+
+/** The first root of that instance for which enough signatures come together, in the order of the members. */
+export function firstEnough(
+  byMember: readonly (readonly Signed[])[],
+  cid: number,
+  isEnough: (root: Uint8Array, signatures: readonly MemberSignature[]) => boolean,
+): CheckpointCertificate | undefined {
+  const byRoot = new Map<string, MemberSignature[]>();
+  for (const [member, all] of byMember.entries()) {
+    const signed = all.find((candidate) => candidate.cid === cid);
+    if (signed === undefined) continue;
+    const key = toByteString(signed.root);
+    const signatures = [...(byRoot.get(key) ?? []), { member, signature: signed.signature }];
+    if (isEnough(signed.root, signatures)) return { cid, root: signed.root, signatures };
+    byRoot.set(key, signatures);
+  }
+  return undefined;
 }
 
 /** The newest of one member's signatures, and all for `awaited` instances: else a liar would push its false root out with later ones. */
