@@ -170,9 +170,9 @@ test("who asks again and fails keeps the lock that it has, and leaves the queue 
   lock("2").catch(() => {});
   await until(() => keys().includes("it/2"));
   await new Promise((resolve) => setTimeout(resolve, 50));
-  // Each call has its place taken over, and fails at the look behind that.
+  // Each call has its place taken over, fails at the look behind that, and looks again to leave.
   let fences = 0;
-  backend.fence = (done) => done(++fences % 2 === 0 ? "timeout" : undefined);
+  backend.fence = (done) => done(++fences % 3 === 2 ? "timeout" : undefined);
   await assert.rejects(lock("1"));
   assert.deepEqual(keys(), ["it/1", "it/2"]);
   await assert.rejects(lock("2"));

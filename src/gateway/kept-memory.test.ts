@@ -10,6 +10,7 @@ import { frameBytes } from "../grpc/testing/raw-client.ts";
 import { type Step, Turns } from "../grpc/turns.ts";
 import { PacedText } from "./json/paced-text.ts";
 import { kmmrRpcs } from "./messages/kmmr-api.ts";
+import { InnerClient } from "./services/inner-client.ts";
 import { KV, LEASE, until, WATCH } from "./testing/fixture.ts";
 import { type FrameCaller, field, headOf, plain, varint, zipped } from "./testing/frame-caller.ts";
 import { type Scene, startScene, TIMEOUT_MS, usedBytes } from "./testing/memory-scene.ts";
@@ -108,15 +109,18 @@ const WAYS: Readonly<Record<string, Way>> = {
     const { backend } = scene;
     for (const first of "ab") scene.put(`e/${first}${LONG}`, 1);
     await behind(LOCK, plain(field(1, "e"), WITH_LEASE), "e/6", 1)(scene);
-    // Reads are answered, and the writes by which they leave are not.
-    const { submit } = backend;
-    const writes: Parameters<typeof submit>[] = [];
-    backend.submit = (...given) => void writes.push(given);
+    // Their looks are answered, and nothing by which they leave is.
+    const { undo } = InnerClient.prototype;
+    const { promise: allLeave, resolve } = Promise.withResolvers<void>();
+    let leaving = 0;
+    InnerClient.prototype.undo = function (this: InnerClient, work, ...rest) {
+      leaving++;
+      return undo.call(this, (ask) => allLeave.then(() => work(ask)), ...rest);
+    };
     backend.execute({ type: "deleteRange", deleteRange: { key: "e/6", rangeEnd: "e/8", prevKv: false } });
-    await until(() => writes.length === COUNT, TIMEOUT_MS);
+    await until(() => leaving === COUNT, TIMEOUT_MS).finally(() => (InnerClient.prototype.undo = undo));
     backend.held = true;
-    backend.submit = submit;
-    for (const given of writes) backend.submit(...given);
+    resolve();
   },
   "the key of an observed leader that is gone": async (scene) => {
     await behind(`${ELECTION}/Observe`, plain(field(1, "e")), `e/${LONG}`, 1)(scene);

@@ -5,7 +5,7 @@ import test, { type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { InnerCalls, InnerUnaryCall } from "../../grpc/server/inner-call.ts";
 import type { Step } from "../../grpc/turns.ts";
-import { rangeOf } from "../../store/test-kit.ts";
+import { op, rangeOf } from "../../store/test-kit.ts";
 import { KV, LEASE, startGateway, until } from "../testing/fixture.ts";
 
 const WAITERS = 30;
@@ -21,14 +21,14 @@ function send(session: http2.ClientHttp2Session, path: string, frame: Buffer): v
 }
 
 /** A door at which one client has the lock, and another one waits for it on `session`. */
-async function waitBehindHolder(context: TestContext) {
+async function waitBehindHolder(context: TestContext, calls = 1) {
   const { client, backend, port } = await startGateway(context);
   for (const ID of ["1", "2"]) await client.unary(`${LEASE}/LeaseGrant`, { TTL: "100", ID });
   await client.unary("/v3lockpb.Lock/Lock", { name: Buffer.from("it"), lease: "1" });
   const watches = context.mock.method(InnerCalls.prototype, "stream").mock;
   const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
-  send(session, "/v3lockpb.Lock/Lock", SECOND_LOCK);
-  await until(() => watches.callCount() === 1);
+  for (let i = 0; i < calls; i++) send(session, "/v3lockpb.Lock/Lock", SECOND_LOCK);
+  await until(() => watches.callCount() === calls);
   return { backend, session };
 }
 
@@ -108,6 +108,42 @@ test("who gives up while its master gets nothing done leaves the queue once that
   await until(() => writes.callCount() === 2 && backend.waiting === 0);
   backend.failWith = undefined;
   await until(() => backend.store.range(rangeOf("\0", "\0")).kvs.length === 1);
+});
+
+test("places that were taken over are left one by one, and by no write that all masters would pass the whole queue for", async (context) => {
+  const { backend, session } = await waitBehindHolder(context, WAITERS);
+  const writes = context.mock.method(backend, "submit").mock;
+  const fences = context.mock.method(backend, "fence").mock;
+  backend.held = true;
+  session.destroy();
+  await until(() => fences.callCount() + writes.callCount() > 1);
+  await sleep(50);
+  assert.equal(fences.callCount(), 1);
+  backend.held = false;
+  backend.release();
+  await until(() => backend.store.range(rangeOf("\0", "\0")).kvs.length === 1);
+  for (const [operation] of writes.calls.map((call) => call.arguments))
+    assert.ok(operation.type === "txn" && operation.txn.compare.every(({ rangeEnd }) => rangeEnd === ""));
+  assert.ok(writes.callCount() <= 2, `${writes.callCount()} writes`);
+});
+
+test("a place that was taken over stays where it has become the first meanwhile", async (context) => {
+  const { backend, session } = await waitBehindHolder(context, 2);
+  const { submit } = backend;
+  let isUnlocked = false;
+  context.mock.method(backend, "submit", (...[operation, ...rest]: Parameters<typeof submit>) => {
+    if (operation.type === "txn" && operation.txn.compare.length > 1) {
+      submit.call(backend, op.delete("it/1"), () => (isUnlocked = true));
+    }
+    submit.call(backend, operation, ...rest);
+  });
+  session.destroy();
+  await until(() => isUnlocked && backend.waiting === 0);
+  await sleep(50);
+  assert.deepEqual(
+    backend.store.range(rangeOf("\0", "\0")).kvs.map(({ key }) => key),
+    ["it/2"],
+  );
 });
 
 test("a lock that was given up while its master stood still writes nothing: its client may have asked another one", async (context) => {

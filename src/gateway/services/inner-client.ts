@@ -1,4 +1,5 @@
 /** A client of this door's own services, for services that are made of others: all that it does is its caller's. */
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   decodeMessage,
   encodeMessage,
@@ -13,6 +14,10 @@ import { BACKEND_STATUS, STORE_STATUS, StatusError } from "../errors.ts";
 import { type Rpc, rpcs, type watchCreateRequest } from "../messages/etcd-api.ts";
 
 type WatchResponse = MessageOf<typeof rpcs.watch.response.specs>;
+type AskTxn = (
+  txn: MessageOf<typeof rpcs.txn.request.specs>,
+) => Promise<MessageOf<typeof rpcs.txn.response.specs>>;
+export type Undoing = (ask: AskTxn) => Promise<unknown>;
 
 /** A name is in the key, too. */
 const KEPT_COPIES = 2;
@@ -20,6 +25,9 @@ const KEPT_COPIES = 2;
 const QUEUED_SIZE_BYTES = 4096;
 /** For an hour or more, unless the caller's token ends before. */
 const UNDO = { tries: 3_600, pauseMs: 1_000 } as const;
+/** By client: the end of the last of its long undoings. */
+const LAST_UNDONE = new WeakMap<object, Promise<void>>();
+const NOTHING = (): void => {};
 
 export class InnerClient {
   readonly #calls: InnerCalls;
@@ -55,34 +63,40 @@ export class InnerClient {
 
   /**
    * Takes back what a write of this call has done, also when the call is over. That write has had a turn, so these cannot pile up.
-   * Gives what comes of the first try. Where this master gets nothing done just then it goes on trying: `txn` must be good to do twice.
+   * Gives what comes of the first try. Where this master gets nothing done just then it goes on trying: `work` must be good to do
+   * twice. It must write nothing that touches many keys, or its tries would use up the share for that, and so have each other refused.
+   *
+   * @param isLong whether it may read much: a client's are done one at a time then, for no end of a connection stops them
    */
-  undo(
-    txn: MessageOf<typeof rpcs.txn.request.specs>,
-    pauseMs = 0,
-    triesLeft: number = UNDO.tries,
-  ): Promise<unknown> {
+  undo(work: Undoing, isLong: boolean, pauseMs = 0, triesLeft: number = UNDO.tries): Promise<unknown> {
     const { memory } = this.#call.seat;
     // What outlasts its call is not counted by that any more.
     const sizeBytes = QUEUED_SIZE_BYTES + this.#call.headSizeBytes + KEPT_COPIES * this.#requestSizeBytes;
     memory.addRequest(sizeBytes);
-    const tried = new Promise((resolve) => {
-      // No end of a connection frees it, so its client must not be able to put it off.
-      const begin = (): void =>
-        this.#calls.beforeAllElse(this.#call, () => {
-          memory.addRequest(-sizeBytes);
-          resolve(this.#ask(rpcs.txn, txn));
-          return false;
-        });
-      if (pauseMs === 0) begin();
-      else setTimeout(begin, pauseMs).unref();
-    });
-    tried.catch((error: unknown) => {
-      if (error instanceof StatusError && passes(error.status) && triesLeft > 1)
-        void this.undo(txn, UNDO.pauseMs, triesLeft - 1);
-    });
+    const begin = (): Promise<unknown> => {
+      if (!isLong) return work(this.#askFirst);
+      const ended = (LAST_UNDONE.get(memory.client) ?? Promise.resolve()).then(() => work(this.#askFirst));
+      LAST_UNDONE.set(memory.client, ended.then(NOTHING, NOTHING));
+      return ended;
+    };
+    const tried = pauseMs === 0 ? begin() : sleep(pauseMs, undefined, { ref: false }).then(begin);
+    void tried
+      .catch((error: unknown) => {
+        if (error instanceof StatusError && passes(error.status) && triesLeft > 1)
+          void this.undo(work, isLong, UNDO.pauseMs, triesLeft - 1);
+      })
+      .finally(() => memory.addRequest(-sizeBytes));
     return tried;
   }
+
+  /** No end of a connection frees it, so its client must not be able to put it off. */
+  readonly #askFirst: AskTxn = (txn) =>
+    new Promise((resolve) => {
+      this.#calls.beforeAllElse(this.#call, () => {
+        resolve(this.#ask(rpcs.txn, txn));
+        return false;
+      });
+    });
 
   /**
    * What follows an `await` is in nobody's turn, thousands of calls can go on at once, and each has its token checked.

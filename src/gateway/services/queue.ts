@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MessageOf } from "../../grpc/protobuf/message-type.ts";
 import { type keyValue, type responseHeader, rpcs } from "../messages/etcd-api.ts";
-import { complaint, type InnerClient } from "./inner-client.ts";
+import { complaint, type InnerClient, type Undoing } from "./inner-client.ts";
 
 /** Of the lease of somebody who brings none. */
 const LEASE_TTL_SECONDS = 60;
@@ -17,7 +17,6 @@ const ASCENDING = 1;
 const DESCENDING = 2;
 const COMPARE_CREATION = 1;
 const COMPARE_MODIFICATION = 2;
-const GREATER = 1;
 const NO_PUTS = 0;
 export const EVENT_DELETE = 1;
 
@@ -137,17 +136,19 @@ async function comeFirst(
 /** Gives the place up, unless a later call has it, or an earlier one may have been told that it is the first. */
 async function leave(client: InnerClient, prefix: string, place: Place): Promise<void> {
   const { key, header, revision, isTakenOver } = place;
-  const giveUp = {
-    compare: [{ key, target: COMPARE_MODIFICATION, mod_revision: header.revision ?? 0 }],
-    success: [{ request_delete_range: { key } }],
+  const isOwn = { key, target: COMPARE_MODIFICATION, mod_revision: header.revision ?? 0 };
+  const success = [{ request_delete_range: { key } }];
+  const unlessFirst: Undoing = async (ask) => {
+    const older = { ...within(prefix), limit: 1, keys_only: true, max_create_revision: revision - 1 };
+    for (let isLeft = false; !isLeft; ) {
+      const { responses } = await ask({ compare: [isOwn], success: [{ request_range: older }] });
+      const before = responses?.[0]?.response_range?.kvs?.[0];
+      if (before === undefined) return;
+      const isStillThere = isAsItWas({ key: before.key!, rev: before.create_revision! });
+      isLeft = (await ask({ compare: [isOwn, isStillThere], success })).succeeded === true;
+    }
   };
-  const isFirst = {
-    ...within(prefix),
-    target: COMPARE_CREATION,
-    result: GREATER,
-    create_revision: revision - 1,
-  };
-  await client.undo(isTakenOver ? { compare: [isFirst], failure: [{ request_txn: giveUp }] } : giveUp);
+  await client.undo(isTakenOver ? unlessFirst : (ask) => ask({ compare: [isOwn], success }), isTakenOver);
 }
 
 /** Who has the oldest place. */
