@@ -115,6 +115,18 @@ tests:
         exp_samples:
           - { labels: '{job="few"}', value: 1 }
           - { labels: '{job="none"}', value: 1 }
+  - name: a party fills its share of a store that is half empty
+    interval: 1m
+    input_series:
+      - { series: 'kmmr_party_share_used_ratio{job="kmmr", instance="a"}', values: "0.81x20" }
+      - { series: 'kmmr_party_share_used_ratio{job="kmmr", instance="b"}', values: "0.79x20" }
+      - { series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="kmmr", instance="a"}', values: "50x20" }
+      - { series: 'etcd_server_quota_backend_bytes{job="kmmr", instance="a"}', values: "100x20" }
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="KmmrAlmostFull", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{instance="a"}', value: 1 }
   - name: certificates end
     interval: 1m
     input_series:

@@ -140,11 +140,13 @@ groups:
           description: "Set it (NTP). Beyond two seconds the master counts as failed."
 
       - alert: KmmrAlmostFull
-        expr: max by (job, instance) (etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes) > 0.8
+        expr: >-
+          max by (job, instance) (etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes) > 0.8
+          or max by (job, instance) (kmmr_party_share_used_ratio) > 0.8
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The store is {{ $value | humanizePercentage }} full; at 100 % only deletes are taken"
+          summary: "The store, or under rules the share of this master's party, is {{ $value | humanizePercentage }} full; at 100 % only deletes are taken"
           description: "Delete and compact, or raise the quota: kmmr settings set quota=..."
 
       - alert: KmmrSlowDisk

@@ -141,6 +141,12 @@ kmmr_certificate_end_timestamp_seconds ${end}
   assert.match(complaints.map(({ what }) => what).join("\n"), /^81 % of the quota.*\n.*ends in 29.0 days$/);
 });
 
+test("a party whose share is nearly used up is told, however empty the store is", () => {
+  const ahead = (used: number) => troublesAhead("m1", `kmmr_party_share_used_ratio ${used}\n`, 0);
+  assert.deepEqual(ahead(0.79), []);
+  assert.match(ahead(1.02)[0]!.what, /used 102 % of its share/);
+});
+
 test("a liar that says under another's id that it was caught has nobody replaced", () => {
   const words = "caught: it signed two values; found by m1";
   const honest = [1, 2, 3].map((i) => answerOf(i));

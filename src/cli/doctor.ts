@@ -109,6 +109,13 @@ export function troublesAhead(master: string, page: string, nowMs: number): Comp
     const what = `${Math.floor(100 * used)} % of the quota are used; when all is, only deletes are taken`;
     troubles.push({ master, what, action: "Delete and compact, or kmmr settings set quota=..." });
   }
+  const usedOfShare = read("kmmr_party_share_used_ratio");
+  if (usedOfShare > ALMOST_FULL) {
+    const what = `its party has used ${Math.floor(100 * usedOfShare)} % of its share of the quota; when all is, its puts are refused`;
+    const action =
+      "See kmmr rules show. Delete, and compact four minutes later; or kmmr settings set quota=...";
+    troubles.push({ master, what, action });
+  }
   if (days < CERTIFICATES_SOON_DAYS) {
     const what = `a certificate of its client port ${days < 0 ? "has ended" : `ends in ${days.toFixed(1)} days`}`;
     troubles.push({ master, what, action: "kmmr certificates renew, and copy the new ones to the hosts." });

@@ -82,7 +82,8 @@ export const ALERTS: readonly Explanation[] = [
   },
   {
     name: "KmmrAlmostFull",
-    means: "four fifths of the quota are used; when all is, only deletes are taken",
+    means:
+      "four fifths of the quota are used, or under rules of a party's share; when all is, only deletes are taken",
     action: "find what fills it, delete and compact; or kmmr settings set quota=...",
   },
   {

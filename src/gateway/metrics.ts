@@ -131,6 +131,12 @@ function registerState(registry: Registry, context: ServiceContext): void {
     "Current backend storage quota size in bytes.",
     () => backend.status().quotaBytes,
   );
+  gauge(
+    registry,
+    "kmmr_party_share_used_ratio",
+    "Under rules: how much of its share of the quota this master's party has used. From 1 on its puts are refused.",
+    () => backend.store.permits.usedOfShare(backend.memberId, backend.store.quotaBytes),
+  );
   // Alerts hold these against the quota, and ask for a defragmentation where they differ: the file has to do with neither.
   for (const name of [
     "etcd_mvcc_db_total_size_in_bytes",

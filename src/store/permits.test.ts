@@ -239,6 +239,11 @@ test("each party has its share of the room, whatever the others fill", () => {
   const answers = Array.from({ length: 5 }, () => set.put("m4", "a", big));
   assert.deepEqual(answers, ["ok", "ok", "ok", "ok", "noSpace"], "versions count until they are compacted");
   assert.equal(set.run("m4", op.grant(1n, 60)), "noSpace");
+  const { permits, quotaBytes } = set.store;
+  const used = [...permits.parties.masters.keys()].map((id) =>
+    Math.floor(permits.usedOfShare(id, quotaBytes)),
+  );
+  assert.deepEqual(used, [0, 0, 0, 1]);
   assert.equal(set.put("m1", "b", big), "ok");
   assert.equal(set.put("m1", "a", "small"), "ok");
   set.wait(300);

@@ -290,6 +290,14 @@ export class Permits {
     return usedBytes >= quotaBytes * part;
   }
 
+  /** How much of its share the party of this master has used: from 1 on its puts are refused. 0 where no rules are in force. */
+  usedOfShare(memberId: bigint, quotaBytes: number): number {
+    const party = this.#rules === undefined ? undefined : this.parties.masters.get(memberId)?.party;
+    if (party === undefined) return 0;
+    const { usedBytes, part } = this.shareOf(party);
+    return part > 0 ? usedBytes / (quotaBytes * part) : 0;
+  }
+
   /** Whether its leases and votes fill its share. Also without rules: once there are some, nobody else can end them. */
   hasAllLeases(quotaBytes: number): boolean {
     const party = this.#party;
