@@ -109,6 +109,25 @@ test("a revision that is too large for a connection ends its watcher as a compac
   assert.equal(brief(await small!.next()).length, 1);
 });
 
+test("a revision is not too large for a watcher whose filter keeps it out", async (context) => {
+  const { client, backend } = await startGateway(context, {
+    limits: { clientMemorySizeBytesMax: 32 * 2 ** 20 },
+  });
+  for (let i = 0; i < 40; i++) put(backend, `k${i}`, "x".repeat(VALUE_SIZE_BYTES));
+  const start_revision = backend.store.revision + 1;
+  backend.execute({ type: "deleteRange", deleteRange: { key: "k", rangeEnd: "l", prevKv: false } });
+  put(backend, "k");
+  const watch = create(client, {
+    key: "k",
+    range_end: "l",
+    prev_kv: true,
+    start_revision,
+    filters: ["NODELETE"],
+  });
+  await watch.next();
+  assert.equal(brief(await watch.next()).length, 1);
+});
+
 test("watchers that a revision would together cost their connection get it one after the other", async (context) => {
   const { client, backend } = await startGateway(context, {
     limits: { clientMemorySizeBytesMax: 64 * 2 ** 20 },

@@ -265,7 +265,8 @@ export class CatchUp {
       const turnMs = performance.now();
       const events = slice.events
         .filter(({ modRevision, key }) => modRevision >= watcher.nextRevision && watcher.watches(key))
-        .map(copyOf);
+        .map(copyOf)
+        .filter((event) => watcher.wants(event));
       const { count, isTooLarge } = yield* encodeInParts(stream, watcher, events, revisionSizeBytesMax);
       if (stream.isOver) return;
       if (watcher.state !== "behind") continue;

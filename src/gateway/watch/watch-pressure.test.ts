@@ -231,6 +231,20 @@ test("no watcher begins while the process may not answer: its users may be those
   await assert.rejects(watch.next(), { code: 14, details: "etcdserver: server stopped" });
 });
 
+test("a round of progress that meets a delivery is not put off for a whole interval", async (context) => {
+  const intervalMs = 60_000;
+  const { client } = await startGateway(context, { limits: { progressNotifyIntervalMs: intervalMs } });
+  const timers = context.mock.method(globalThis, "setTimeout").mock;
+  const watch = create(client, { key: "a", progress_notify: true });
+  await watch.next();
+  const [round] = timers.calls.find(
+    ({ arguments: [, ms = 0] }) => ms >= intervalMs && ms <= 1.1 * intervalMs,
+  )!.arguments;
+  context.mock.getter(WatchHub.prototype, "isDelivering", () => true, { times: 2 });
+  round();
+  assert.equal(await watch.silent(10_000), false);
+});
+
 test("thousands of watchers of one stream hear of progress in parts, each once in a round", async (context) => {
   const { client } = await startGateway(context, { limits: { progressNotifyIntervalMs: 100 } });
   const total = 2_000;

@@ -32,6 +32,8 @@ const LONG_RANGE_BYTES = 1024;
 const ROOM_LOOKS_MAX = 20;
 /** So that the progress notifications of all streams do not come at once. */
 const PROGRESS_JITTER = 0.1;
+/** A round that could not begin is tried again after this part of the interval. */
+const RETRY_PART = 1 / 20;
 /** So many watchers are notified in one part of a turn. */
 const NOTIFIED_AT_ONCE = 256;
 /** And so many of a client in a millisecond, which is a twentieth of the thread: with more the interval grows. */
@@ -301,22 +303,23 @@ export class WatchStream implements StreamHandler {
     return state === "synced" && !hasPending && startRevision <= this.#hub.deliveredRevision;
   }
 
-  #startProgress(): void {
+  #startProgress(part = 1): void {
     if (this.#progressTimer !== undefined) return;
     const { progressIntervalMs, watcherCount, streamCount } = this.#hub;
     const leastMs = (watcherCount + STREAM_WORTH_WATCHERS * streamCount) / NOTIFIED_PER_MS;
     this.#progressTimer = setTimeout(
       () => {
         this.#progressErrand = new Errand(() => {
-          this.#call.attempt(() => this.#notifyProgress());
+          let hasBegun = true;
+          this.#call.attempt(() => (hasBegun = this.#notifyProgress()));
           if (this.#untoldCount > 0 && !this.#call.finished) return true;
           this.#stopProgress();
-          if (!this.#call.finished) this.#startProgress();
+          if (!this.#call.finished) this.#startProgress(hasBegun ? 1 : RETRY_PART);
           return false;
         });
         this.#hub.inTurn(this.#progressErrand);
       },
-      Math.max(progressIntervalMs, leastMs) * (1 + PROGRESS_JITTER * Math.random()),
+      part * Math.max(progressIntervalMs, leastMs) * (1 + PROGRESS_JITTER * Math.random()),
     );
     this.#progressTimer.unref();
   }
@@ -327,16 +330,16 @@ export class WatchStream implements StreamHandler {
     this.#progressTimer = undefined;
   }
 
-  /** A part of a round. None begins within a delivery, so that whoever has events of a later one is not quiet. */
-  #notifyProgress(): void {
+  /** A part of a round. None begins within a delivery, so that whoever has events of a later one is not quiet: false then. */
+  #notifyProgress(): boolean {
     if (this.#untoldCount === 0) {
       this.#hub.pump();
-      if (this.#hub.isDelivering) return;
+      if (this.#hub.isDelivering) return false;
       this.#untoldCount = this.#notified.size;
     }
     let left = NOTIFIED_AT_ONCE;
     for (const watcher of this.#notified) {
-      if (left-- === 0 || this.#untoldCount === 0) return;
+      if (left-- === 0 || this.#untoldCount === 0) break;
       this.#untoldCount--;
       this.#notified.delete(watcher);
       this.#notified.add(watcher);
@@ -345,6 +348,7 @@ export class WatchStream implements StreamHandler {
       if (!quiet || this.blocked || !this.#isBookmarkable(watcher)) continue;
       this.#control({ watchId: watcher.id }, this.#hub.deliveredRevision);
     }
+    return true;
   }
 
   #control(response: Omit<ControlResponse, "revision">, revision: number = this.#hub.store.revision): void {

@@ -90,9 +90,14 @@ export class Watcher {
     return event.bytes(event.revision >= this.#previousFrom);
   }
 
+  /** Whether its filters let the event through. */
+  wants(event: SharedEvent): boolean {
+    return !(event.isDelete ? this.#noDelete : this.#noPut);
+  }
+
   /** Takes an event for the next flush, unless a filter keeps it out. Returns the bytes taken. */
   take(event: SharedEvent): number {
-    if (event.isDelete ? this.#noDelete : this.#noPut) return 0;
+    if (!this.wants(event)) return 0;
     const bytes = this.bytesOf(event);
     this.#pending.push(bytes);
     this.#pendingRevisions.push(event.revision);
