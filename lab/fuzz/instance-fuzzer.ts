@@ -177,6 +177,7 @@ class Executor {
       answerCluster: (id, { refusal }) => {
         if (refusal === undefined) this.#done(decodeClusterOperation(this.#asked[id]!).type);
       },
+      executeOwn: (_, bytes) => store.executeBytes(bytes),
       giveUp() {},
       chosen() {},
       executed() {},

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { rangeOf } from "../store/test-kit.ts";
+import { ExecutionLog } from "./execution-log.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
 import { beginningWith } from "./testing/restored.ts";
 
@@ -47,7 +48,10 @@ test("members that begin with the same state go on from its revision, and any of
 });
 
 /** Member 3 catches up from nothing while others write, and hears for a second nothing of their execution. Gives what it signs. */
-function signedAfterLoss(cluster: TestCluster): { readonly early: Message[]; readonly late: Message[] } {
+function signedAfterLoss(
+  cluster: TestCluster,
+  restarts = false,
+): { readonly early: Message[]; readonly late: Message[] } {
   const write = (count: number): void => {
     for (let i = 0; i < count; i++) {
       cluster.submit(0, put("new", `${i}`));
@@ -72,7 +76,13 @@ function signedAfterLoss(cluster: TestCluster): { readonly early: Message[]; rea
     return [encodeMessage({ ...message, execution: undefined })];
   };
   cluster.start(3, "lost");
-  write(100);
+  write(20);
+  if (restarts) {
+    assert.ok(cluster.nodes[3]!.replica.lastExecuted > 0);
+    cluster.kill(3);
+    cluster.start(3);
+  }
+  write(80);
   const early = signed.splice(0);
   isDeaf = false;
   cluster.run(12_000);
@@ -84,6 +94,47 @@ test("one that loses its disk soon signs nothing of what it executes without the
   assert.deepEqual(signedAfterLoss(cluster).early, []);
   assert.deepEqual(valueAt(cluster, 3), ["1"]);
   assert.ok(!cluster.traces.some(({ event }) => event.kind === "dissented"));
+});
+
+test("nor after a restart that comes before it is told", () => {
+  assert.deepEqual(signedAfterLoss(clusterOf("1", "1", "1", "1"), true).early, []);
+});
+
+test("the word of others proves a beginning also where they never speak of the same instance", () => {
+  const log = new ExecutionLog(1);
+  for (const cid of [1, 2, 3]) log.executed(cid, Uint8Array.of(cid));
+  for (const [member, cid, hash] of [
+    [1, 1, 1],
+    [1, 2, 2],
+    [3, 3, 9],
+    [2, 4, 4],
+  ] as const)
+    log.reported(member, cid, Uint8Array.of(hash), 3);
+  assert.equal(log.hasSameBeginning, false);
+  log.executed(4, Uint8Array.of(4));
+  assert.equal(log.hasSameBeginning, true);
+  log.replaced(0);
+  assert.equal(log.hasSameBeginning, false);
+});
+
+test("a new cluster serves while one member never says what it has executed, and no two heartbeats name one instance", () => {
+  const cluster = new TestCluster(4);
+  // Before anything is executed nothing is said, and then each speaks of its own instances.
+  cluster.alter = (from, _, bytes) => {
+    const message = decodeMessage(bytes);
+    if (message.type !== "heartbeat" || message.execution === undefined) return undefined;
+    const { executedCid } = message.execution;
+    const isSaid = from < 3 && executedCid > 0 && executedCid % 3 === from;
+    return isSaid ? undefined : [encodeMessage({ ...message, execution: undefined })];
+  };
+  for (const member of [0, 1, 2, 3]) cluster.kill(member);
+  cluster.run(10);
+  for (const member of [0, 1, 2, 3]) cluster.start(member);
+  for (let i = 0; i < 700; i++) {
+    cluster.submit(3, put("new", `${i}`));
+    cluster.run(7);
+  }
+  assert.ok(cluster.nodes.slice(0, 3).every(({ replica }) => replica.serving));
 });
 
 test("where there were none, it signs its checkpoint as soon as others say that its state is right", () => {

@@ -276,3 +276,20 @@ test("a small write passes where its client has filled both queues", () => {
   bundling.submit(2, put("lease", "x"), apiserver);
   assert.deepEqual(refused, [1, 1]);
 });
+
+test("heavy operations that were given up do not hold up the next one for a tick each", () => {
+  let [sent, wantsWork] = [0, true];
+  const bundling = bundlingWith({
+    send: () => ++sent,
+    failed: () => {},
+    recordsToRead: (_, max) => max,
+    workAhead: () => (wantsWork = true),
+  });
+  const heavy = op.txn({ success: [op.range("a", "b")] });
+  for (let id = 0; id <= 100; id++) bundling.submit(id, heavy, bundling, { isAwaited: (one) => one === 100 });
+  while (wantsWork) {
+    wantsWork = false;
+    bundling.close();
+  }
+  assert.deepEqual(bundling.arrived(1)?.ids, [100]);
+});

@@ -16,7 +16,6 @@ import { TransientMap } from "../base/transient-map.ts";
 import { hasKeysToCount, mayReadMuch } from "../store/answer-load.ts";
 import { clientOpsTotalMax } from "../store/request-checks.ts";
 import type { BackendErrorCode, Operation } from "../store/types.ts";
-import { RECORDS_PER_MS } from "../store/work-budget.ts";
 import {
   type AnyOperation,
   encodeAnyOperation,
@@ -101,7 +100,7 @@ export class Bundling {
   readonly #host: BundlingHost;
   readonly #waiting = new WaitingOperations(WAITING_BOUNDS);
   readonly #heavy = new HeavyOperations(WAITING_BOUNDS, IN_FLIGHT_LOAD_BYTES);
-  readonly #reading = new ReadingOperations(WAITING_BOUNDS, IN_FLIGHT_LOAD_BYTES);
+  readonly #reading = new ReadingOperations(WAITING_BOUNDS);
   /** Of the own bundle that is being executed: the clients of those operations that may read much, by id. */
   readonly #readers = new TransientMap<number, string>();
   readonly #queues = [this.#waiting, this.#heavy.waiting, this.#reading.waiting];
@@ -151,9 +150,7 @@ export class Bundling {
     { untilMs, isAwaited }: Term = {},
   ): void {
     const reader = isOfClient ? readerOf(operation, client) : undefined;
-    const expectedMs = reader === undefined ? 0 : this.#reading.expectedMs(reader, this.#host.nowMs());
-    const expectedRecords = Math.min(Math.floor(expectedMs * RECORDS_PER_MS), RECORDS_MAX);
-    const recordsToRead = isOfClient ? Math.max(this.#recordsToRead(operation), expectedRecords) : 0;
+    const recordsToRead = isOfClient ? this.#recordsToRead(operation) : 0;
     const bytes = encodeAnyOperation(operation);
     const partsBytes = partsLoadBytes(bytes);
     const weight = partsBytes < HEAVY_LOAD_BYTES ? 1 : MANY_PARTS_WEIGHT;
@@ -163,11 +160,10 @@ export class Bundling {
       this.#host.failed(id, "requestTooLarge");
       return;
     }
-    const isLight = load < HEAVY_LOAD_BYTES;
+    const isDear = reader !== undefined && this.#reading.isDear(reader, this.#host.nowMs());
+    const waiting = isDear ? this.#reading.waiting : this.#queueOf(load);
     // What may wait for long must not keep the memory of what passes it, or is refused meanwhile.
-    const isNext = isLight && this.#waiting.count < MAX_OPERATIONS_PER_BUNDLE;
-    const readsMuch = reader !== undefined && RECORD_LOAD_BYTES * recordsToRead >= HEAVY_LOAD_BYTES;
-    const waiting = isLight ? this.#waiting : (readsMuch ? this.#reading : this.#heavy).waiting;
+    const isNext = waiting === this.#waiting && waiting.count < MAX_OPERATIONS_PER_BUNDLE;
     // In its own queue: a kube-apiserver with many large objects on their way still has to renew its leases.
     if (isOfClient && !waiting.hasRoomFor(client)) {
       // This member's own are never refused.
@@ -176,6 +172,10 @@ export class Bundling {
       if (displaced === undefined) return;
     }
     waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load, untilMs, isAwaited, reader });
+  }
+
+  #queueOf(load: number): WaitingOperations {
+    return load < HEAVY_LOAD_BYTES ? this.#waiting : this.#heavy.waiting;
   }
 
   /**
@@ -193,8 +193,9 @@ export class Bundling {
       ? Math.max(PAUSED.lightLoadBytes, PAUSED.bytesPerMs * this.#quickestMs)
       : Number.POSITIVE_INFINITY;
     const loadMax = Math.min(lightLoadMax / 2, BUNDLE_SIZE_BYTES);
-    if (this.#reading.isActive) {
-      for (const operation of this.#reading.take(nowMs)) this.#heavy.waiting.add(this.#reading, operation);
+    if (this.#reading.waiting.count > 0) {
+      for (const operation of this.#reading.take(nowMs))
+        this.#queueOf(operation.load).add(this.#reading, operation);
     }
     if (this.#heavy.isActive) {
       const heavy = this.#heavy.take(nowMs, pausesUntilMs);
@@ -230,13 +231,15 @@ export class Bundling {
     if (!operations.some(isLate)) return operations;
     const late = operations.filter(isLate);
     this.#done(late);
+    // Those behind them would else come on by a few with each tick.
+    this.#host.workAhead();
     for (const { id } of late) this.#host.failed(id, "timeout");
     return operations.filter((operation) => !isLate(operation));
   }
 
   /** Sends what has waited for its time, or for a vote: that leaves now, or takes too long. */
   release(): void {
-    if (this.#waitsForVote || this.#heavy.isActive || this.#reading.isActive) this.close();
+    if (this.#waitsForVote || this.#heavy.isActive || this.#reading.waiting.count > 0) this.close();
   }
 
   /** An own bundle is being executed; undefined where nobody waits for it any more. */
@@ -249,10 +252,14 @@ export class Bundling {
     return this.#end(seq);
   }
 
-  /** An operation of the bundle that has arrived last was a transaction, whose answer took so long to read. */
+  /** Whether the answer to this operation, of the bundle that has arrived last, may read much. */
+  mayReadMuch(id: number): boolean {
+    return this.#readers.has(id);
+  }
+
+  /** Such an answer took so long to read. */
   answered(id: number, readMs: number): void {
-    const reader = this.#readers.get(id);
-    if (reader !== undefined) this.#reading.answered(reader, readMs, this.#host.nowMs());
+    this.#reading.answered(this.#readers.get(id)!, readMs, this.#host.nowMs());
   }
 
   #done(operations: readonly WaitingOperation[]): void {
@@ -269,7 +276,7 @@ export class Bundling {
     this.#done(sent.operations);
     // There is room again. Where this was the last one on its way, no decision comes that would bring a turn.
     if (this.#sent.size === 0 && this.#waiting.count > 0) this.#host.workAhead();
-    else if (this.#reading.isActive) this.#host.workAhead();
+    else if (this.#reading.waiting.count > 0) this.#host.workAhead();
     return { ids: sent.operations.map(({ id }) => id), sentAtMs: sent.atMs };
   }
 

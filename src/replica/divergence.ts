@@ -120,7 +120,10 @@ export class Divergence {
    * begins without the keys that the cluster was restored with: what it signed of that, f liars could make a certificate of.
    */
   get isUnproven(): boolean {
-    return this.#isNew && !this.#isConfirmed;
+    if (this.#isConfirmed || this.#log.hasSameBeginning) return false;
+    const { viewStart, checkpoint } = this.#host.core;
+    // A restart proves nothing.
+    return this.#isNew || (viewStart === 0 && checkpoint === undefined);
   }
 
   /** The instance whose execution here turned out wrong, until that is put right; undefined when there is none. */

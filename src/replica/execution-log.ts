@@ -34,9 +34,16 @@ export class ExecutionLog {
    * known, and leave nothing here.
    */
   readonly #reports = new Map<number, Map<number, string>>();
+  /** Members that have said the same of any instance since the state was replaced. */
+  readonly #agreedOnce = new Set<number>();
 
   constructor(f: number) {
     this.#f = f;
+  }
+
+  /** Whether a correct member has begun with the same state: hashes are chained, so they need not speak of one instance. */
+  get hasSameBeginning(): boolean {
+    return this.#agreedOnce.size > this.#f;
   }
 
   get(cid: number): Uint8Array | undefined {
@@ -81,6 +88,7 @@ export class ExecutionLog {
     if (own !== undefined && equalBytes(own.hash, hash)) {
       if (agreed) return undefined;
       reports?.delete(member);
+      this.#agreedOnce.add(member);
       own.agreeing |= bit;
       own.agreeingCount += 1;
     } else {
@@ -103,7 +111,8 @@ export class ExecutionLog {
     if (reports !== undefined) {
       // Reports that came before the own hash was known may agree with it.
       const ownKey = toByteString(own.hash);
-      for (const hash of reports.values()) {
+      for (const [member, hash] of reports) {
+        if (hash === ownKey) this.#agreedOnce.add(member);
         if (hash === ownKey) same += 1;
         else other += 1;
       }
@@ -117,6 +126,7 @@ export class ExecutionLog {
    */
   replaced(cid: number): void {
     this.#own.length = 0;
+    this.#agreedOnce.clear();
     for (const reported of this.#reports.keys()) {
       if (reported <= cid - WINDOW || reported > cid + WINDOW) this.#reports.delete(reported);
     }

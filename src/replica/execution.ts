@@ -69,6 +69,7 @@ export interface ExecutionHost {
   arrived(seq: number): Awaited | undefined;
   /** Nobody will know here what comes of the operation with this id. */
   giveUp(id: number): void;
+  executeOwn(id: number, bytes: Uint8Array): OperationResult;
   answer(id: number, result: OperationResult, cid: number): void;
   answerCluster(id: number, result: ClusterResult): void;
   /** The operators say whose execution is right. */
@@ -249,14 +250,13 @@ export class Execution {
           if (id !== undefined) this.#host.giveUp(id);
         } else if (isBroadcast(bytes)) {
           this.#host.broadcasts.execute(bytes, origin, id);
+        } else if (awaited === undefined || id === undefined) {
+          store.executeBytes(bytes, false);
         } else {
-          const result = store.executeBytes(bytes, awaited !== undefined);
-          if (awaited !== undefined && id !== undefined) {
-            if (result.type === "leaseKeepAlive" || result.type === "leaseGrant") {
-              store.noteRenewal(result.id, awaited.sentAtMs);
-            }
-            this.#host.answer(id, result, cid);
-          }
+          const result = this.#host.executeOwn(id, bytes);
+          if (result.type === "leaseKeepAlive" || result.type === "leaseGrant")
+            store.noteRenewal(result.id, awaited.sentAtMs);
+          this.#host.answer(id, result, cid);
         }
         trail.note(cid, first + i, revision);
       }

@@ -10,13 +10,16 @@ const RANGE = op.txn({ success: [op.put("w", ""), op.range("k", "l")] });
 interface Asker {
   readonly operation: Operation;
   readonly inFlight: number;
-  /** What each answer takes by the store's measure, and by the clock if that is another. */
+  /** What each answer takes. */
   readonly readMs: number;
-  readonly tookMs?: number;
+  /** Of its client, where that has several. */
+  readonly name?: string;
+  /** Between an answer and the next request. */
+  readonly pauseMs?: number;
 }
 
-/** Clients ask without a pause for ten seconds, and a decision takes `tripMs`. Gives how many answers each has got. */
-function answersOf(askers: readonly Asker[], tripMs = 1): number[] {
+/** Clients ask for ten seconds, and a decision takes a millisecond. Gives how many answers each has got. */
+function answersOf(askers: readonly Asker[]): number[] {
   let [nowMs, sent, arrived] = [1, 0, 0];
   const bundling = new Bundling({
     send: () => ++sent,
@@ -28,19 +31,25 @@ function answersOf(askers: readonly Asker[], tripMs = 1): number[] {
     workAhead: () => {},
   });
   // Each time another object, as of a client that connects anew.
-  const ask = (id: number) => bundling.submit(id, askers[id]!.operation, { name: `client ${id}` });
+  const ask = (id: number) =>
+    bundling.submit(id, askers[id]!.operation, { name: askers[id]!.name ?? `client ${id}` });
   for (const [id, { inFlight }] of askers.entries()) for (let i = 0; i < inFlight; i++) ask(id);
   const counts = askers.map(() => 0);
+  const due: { id: number; atMs: number }[] = [];
   while (nowMs < 10_000) {
+    for (const one of due.splice(0)) {
+      if (one.atMs <= nowMs) ask(one.id);
+      else due.push(one);
+    }
     bundling.close();
-    nowMs += tripMs;
+    nowMs += 1;
     while (arrived < sent) {
       for (const id of bundling.arrived(++arrived)!.ids) {
-        const { readMs, tookMs = readMs } = askers[id]!;
-        bundling.answered(id, readMs);
-        nowMs += tookMs;
+        const { readMs } = askers[id]!;
+        if (bundling.mayReadMuch(id)) bundling.answered(id, readMs);
+        nowMs += readMs;
         counts[id]!++;
-        ask(id);
+        due.push({ id, atMs: nowMs + (askers[id]!.pauseMs ?? 0) });
       }
     }
   }
@@ -57,11 +66,14 @@ test("who has this member read much for few bytes gets a third of its time, and 
   assert.ok(writes > 5_500 && ranges > 5_500, `${writes} and ${ranges}`);
 });
 
-test("reading is paid for by the clock or by the store's measure, whichever is less", () => {
-  const [quick] = answersOf([{ operation: RANGE, inFlight: 8, readMs: 20, tookMs: 1 }]);
-  assert.ok(quick! > 2_000, `${quick}`);
-  const [far] = answersOf([{ operation: RANGE, inFlight: 1, readMs: 1 }], 50);
-  assert.ok(far! > 190, `${far}`);
+test("a client's short answers are as quick as ever beside a long one now and then", () => {
+  const short = { operation: RANGE, inFlight: 64, readMs: 0.001, name: "one" };
+  const [alone] = answersOf([short]);
+  const [beside] = answersOf([
+    short,
+    { operation: RANGE, inFlight: 1, readMs: 60, name: "one", pauseMs: 2_000 },
+  ]);
+  assert.ok(beside! > 0.9 * alone!, `${beside} of ${alone}`);
 });
 
 test("the transactions of Kubernetes never wait for that, however large their objects", () => {
@@ -70,20 +82,24 @@ test("the transactions of Kubernetes never wait for that, however large their ob
   assert.ok(count! > 9_000, `${count}`);
 });
 
-test("a member goes by what it has read for a client's answers, and does all of its transactions", () => {
-  const cluster = new TestCluster(4);
+test("a member goes by how long it has read for a client's answers, and does all of its transactions", () => {
+  const cluster = new TestCluster(4, { sliceMs: 10 });
   cluster.run(1_000);
   for (let i = 0; i < 4; i++) cluster.submit(1, put(`k${i}`, "x".repeat(1 << 20)));
   cluster.run(1_000);
-  /** How many of a hundred are done within a few instances. */
-  const doneSoon = (): number => {
-    const ids = Array.from({ length: 100 }, () => cluster.submit(1, RANGE));
+  /** How many of thirty are done within a few instances. */
+  const doneSoon = (operation: Operation): number => {
+    const ids = Array.from({ length: 30 }, () => cluster.submit(1, operation));
     cluster.run(20);
     const count = ids.filter((id) => cluster.results.has(id)).length;
-    cluster.run(1_000);
+    for (let ms = 0; ms < 2_000 && !ids.every((id) => cluster.results.has(id)); ms++) cluster.run(1);
     assert.ok(ids.every((id) => cluster.results.has(id)));
     return count;
   };
-  assert.equal(doneSoon(), 100);
-  assert.ok(doneSoon() < 100);
+  // As slow by the clock, but not for what it reads.
+  const ofNothing = op.txn({ success: [op.put("w", ""), op.range("x", "y")] });
+  assert.deepEqual(
+    [doneSoon(ofNothing), doneSoon(ofNothing), doneSoon(RANGE), doneSoon(RANGE)],
+    [30, 30, 30, 0],
+  );
 });

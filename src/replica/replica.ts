@@ -48,6 +48,7 @@ import { Outputs } from "./outputs.ts";
 import { type BudgetCounts, budgetCountsOf, type Overview, overviewOf } from "./overview.ts";
 import { OwnOperations } from "./own-operations.ts";
 import { Probe } from "./probe.ts";
+import { executeTimed } from "./reading-operations.ts";
 import { Reads } from "./reads.ts";
 import { SpareTime, type Timed } from "./spare-time.ts";
 import { StateServer } from "./state-server.ts";
@@ -228,10 +229,13 @@ export class Replica {
       broadcasts: this.#broadcasts,
       arrived: (seq) => this.#bundling.arrived(seq),
       giveUp: (id) => this.#reads.failed(id, "timeout"),
+      executeOwn: (id, bytes) => {
+        if (!this.#bundling.mayReadMuch(id)) return store.executeBytes(bytes);
+        const { result, readMs } = executeTimed(store, bytes, config.timed);
+        this.#bundling.answered(id, readMs);
+        return result;
+      },
       answer: (id, result, cid) => {
-        const isRead =
-          result.type === "txn" || (result.type === "error" && result.error === "answerTooLarge");
-        if (isRead) this.#bundling.answered(id, store.answerMs);
         if (id >= 0) outputs.push({ type: "result", id, result });
         else this.#reads.ordered(id, cid);
       },

@@ -13,18 +13,10 @@ import { type Rows, RowTable } from "./rows.ts";
 const SHARE = 1 / 5;
 const AHEAD_MS = 10_000;
 /** Who is overdrawn still gets a little in each batch: that must not add up to a debt that lasts for hours. */
-const DEBT_MAX_MS = 5_000;
+export const DEBT_MAX_MS: number = AHEAD_MS + 5_000;
 /** The first rules of execution by which so many masters have that share at once, and more of them no more together. */
 export const TWO_SHARES_RULES = 23;
 const SHARES = 2;
-/** Who has less of it ahead takes nothing from the others. */
-const BUSY_MS = 1_000;
-
-interface DebtRules {
-  readonly executionRules: number;
-  /** Only since then a debt has a bound. */
-  readonly paysForObjects: boolean;
-}
 
 interface Author {
   readonly memberId: bigint;
@@ -59,20 +51,26 @@ export class Authors {
   }
 
   /** Notes that the clients of this member had all masters work for so long, at this agreed time. */
-  spend(number: number, workMs: number, timeMs: number, rules: DebtRules): void {
+  spend(number: number, workMs: number, timeMs: number, debtMaxMs: number): void {
     const author = this.#authors[number];
     if (author === undefined || workMs <= 0) return;
-    const times = rules.executionRules < TWO_SHARES_RULES ? 1 : this.#timesDearer(author, timeMs);
-    const untilMs = Math.max(author.usedUntilMs, timeMs) + Math.ceil((times * workMs) / SHARE);
-    const debtMaxMs = rules.paysForObjects ? AHEAD_MS + times * DEBT_MAX_MS : Number.POSITIVE_INFINITY;
-    author.usedUntilMs = Math.min(untilMs, timeMs + Math.ceil(debtMaxMs));
+    const untilMs = Math.max(author.usedUntilMs, timeMs) + Math.ceil(workMs / SHARE);
+    author.usedUntilMs = Math.min(untilMs, timeMs + debtMaxMs);
     this.#put(author);
   }
 
-  /** Else a client that five masters take would have all of their time. */
-  #timesDearer(spender: Author, timeMs: number): number {
-    const isBusy = (author?: Author) => author === spender || (author?.usedUntilMs ?? 0) > timeMs + BUSY_MS;
-    return Math.max(this.#authors.filter(isBusy).length / SHARES, 1);
+  /** Agreed time has gone on. It pays off no more than `SHARES` debts at once: else a client that five masters take would have all of it. */
+  shareOut(fromMs: number, toMs: number): void {
+    const isInDebt = (author: Author | undefined): author is Author => (author?.usedUntilMs ?? 0) > fromMs;
+    const debtors = this.#authors.filter(isInDebt);
+    if (debtors.length <= SHARES) return;
+    // Of each time by itself: batches may be a millisecond apart, and what is rounded off must not be lost.
+    const paidUntil = (timeMs: number) => Math.floor((timeMs * SHARES) / debtors.length);
+    const paidMs = paidUntil(toMs) - paidUntil(fromMs);
+    for (const author of debtors) {
+      author.usedUntilMs += toMs - fromMs - paidMs;
+      this.#put(author);
+    }
   }
 
   isOverdrawn(number: number, timeMs: number): boolean {

@@ -14,7 +14,7 @@ import { recordsToRead } from "./answer-load.ts";
 import { AuthBook } from "./auth-book.ts";
 import type { AuthChange } from "./auth-change.ts";
 import { AuthChecks, CHECK_RESERVE_RULES } from "./auth-checks.ts";
-import { Authors } from "./authors.ts";
+import { Authors, DEBT_MAX_MS, TWO_SHARES_RULES } from "./authors.ts";
 import { ChangeDigest } from "./change-digest.ts";
 import { Differences } from "./differences.ts";
 import { type Engine, EngineCorruptError, Table } from "./engine.ts";
@@ -245,6 +245,8 @@ export class Store {
     this.#space.origin.author = 0;
     this.#space.work.beginBatch();
     this.#space.answers.beginBatch();
+    if (timeMs > beforeMs && this.permits.executionRules >= TWO_SHARES_RULES)
+      this.#authors.shareOut(beforeMs, timeMs);
     this.#terms.endDue(beforeMs);
   }
 
@@ -317,7 +319,8 @@ export class Store {
       this.overBudget[result.error === StoreErrorCode.requestTooLarge ? "operation" : "share"]++;
     // Not by the result: the master that answers may refuse an answer to what all have done.
     if (permits.hasVotes && this.revision !== revision) this.#putAgreed();
-    this.#authors.spend(origin.author, work.takeUnpaidMs(), this.timeMs, permits);
+    const debtMaxMs = permits.paysForObjects ? DEBT_MAX_MS : Number.POSITIVE_INFINITY;
+    this.#authors.spend(origin.author, work.takeUnpaidMs(), this.timeMs, debtMaxMs);
     return result;
   }
 

@@ -138,16 +138,17 @@ test("who has all masters work without end gets a fifth of their time, and the o
   assert.equal(modest, 6);
 });
 
-test("the clients of all masters together get two fifths of their time, in equal parts", () => {
+test("the clients of all masters together get two fifths of their time, in equal parts, however they time their requests", () => {
   const large = op.txn({ success: [op.range("x", "y", { revision: 1 })] });
-  /** Of each of so many masters: the part of the second minute that its clients have had. */
-  const partsOf = (masters: number, rules: number): number[] => {
+  /** Of each of so many masters, which asks once in `everyMs`: the part of two minutes that its clients have had, behind the first. */
+  const partsOf = (masters: number, rules: number, everyMs: number, batchMs: number): number[] => {
     const store = newStore();
     store.permits.executionRules = rules;
     const done = Array.from({ length: masters }, () => 0);
-    for (let timeMs = 100; timeMs <= 180_000; timeMs += 100) {
+    for (let timeMs = batchMs; timeMs <= 180_000; timeMs += batchMs) {
       store.beginBatch(timeMs);
       for (const master of done.keys()) {
+        if ((timeMs + 100 * master) % everyMs !== 0) continue;
         store.setAuthor(BigInt(master + 1));
         if (store.executeForAll(large, false).type === "txn" && timeMs > 60_000) done[master]!++;
       }
@@ -155,14 +156,15 @@ test("the clients of all masters together get two fifths of their time, in equal
     }
     return done.map((count) => (count * 204) / 120_000);
   };
-  for (const [masters, rules, part] of [
-    [1, TWO_SHARES_RULES, 1 / 5],
-    [2, TWO_SHARES_RULES, 1 / 5],
-    [4, TWO_SHARES_RULES, 1 / 10],
-    [10, TWO_SHARES_RULES, 1 / 25],
-    [4, TWO_SHARES_RULES - 1, 1 / 5],
+  for (const [masters, rules, everyMs, batchMs, part] of [
+    [1, TWO_SHARES_RULES, 100, 100, 1 / 5],
+    [2, TWO_SHARES_RULES, 100, 100, 1 / 5],
+    [4, TWO_SHARES_RULES, 1_050, 50, 1 / 10],
+    [7, TWO_SHARES_RULES, 100, 5, 2 / 35],
+    [10, TWO_SHARES_RULES, 100, 100, 1 / 25],
+    [4, TWO_SHARES_RULES - 1, 100, 100, 1 / 5],
   ] as const) {
-    for (const had of partsOf(masters, rules))
+    for (const had of partsOf(masters, rules, everyMs, batchMs))
       assert.ok(Math.abs(had / part - 1) < 0.1, `${masters}: ${had}`);
   }
 });

@@ -23,7 +23,7 @@ const FEW_KEYS: Work = [2, 8 * 1024, 1024];
 const SHORT_ANSWER: Work = [1024, 64 * 1024, 0];
 
 /** What all masters do in a millisecond, about. */
-export const RECORDS_PER_MS = 160;
+const RECORDS_PER_MS = 160;
 const READ_BYTES_PER_MS = 1_500_000;
 const WRITTEN_BYTES_PER_MS = 250_000;
 
