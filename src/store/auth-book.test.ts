@@ -292,3 +292,15 @@ test("for a read it is not worked out what its user may write", () => {
   Object.defineProperty(written, "key", { get: () => assert.fail("it was looked at") });
   assert.equal(auth.mayRead({ name: "alice", authRevision: auth.revision }, "a", ""), undefined);
 });
+
+test("a transaction that will be denied weighs the same whichever keys there are: the order of answers would tell their names", () => {
+  const cluster = withAlice(permissionOf(2, "a", "b"));
+  for (const key of ["a1", "secret"]) assert.equal(cluster.as("root", op.put(key, "")), "");
+  const weightOf = (key: string, rangeEnd: string): number => {
+    const caller = { name: "alice", authRevision: cluster.store.auth.revision };
+    const operation = op.txn({ success: [op.put("a", ""), op.range(key, rangeEnd)] });
+    return cluster.store.recordsToRead({ type: "asUser", caller, operation }, 100);
+  };
+  assert.equal(weightOf("s", "t"), weightOf("t", "u"));
+  assert.ok(weightOf("a1", "a2") > weightOf("a2", "a3"));
+});

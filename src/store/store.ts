@@ -10,7 +10,7 @@ import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
 import { GROUP_SIZE_MAX_BYTES, TXN_OPS_MAX } from "../base/limits.ts";
 import { atOnce, inSlices } from "../base/steps.ts";
-import { recordsToRead } from "./answer-load.ts";
+import { hasKeysToCount, recordsToRead } from "./answer-load.ts";
 import { AuthBook } from "./auth-book.ts";
 import type { AuthChange } from "./auth-change.ts";
 import { AuthChecks, CHECK_RESERVE_RULES } from "./auth-checks.ts";
@@ -418,8 +418,10 @@ export class Store {
     );
   }
 
-  /** What answering the operation will take this replica beside executing it, in records; `max` and more are the same. */
+  /** What answering the operation will take this replica beside executing it, in records; `max` and more are the same. Between batches. */
   recordsToRead(operation: Operation, max: number): number {
+    // Its place in the order of answers would tell whether there are keys in a range that its client may not read.
+    if (this.auth.isEnabled && hasKeysToCount(operation) && this.refusalOf(operation) !== undefined) return 0;
     return recordsToRead(this.#space.index, operation, max);
   }
 

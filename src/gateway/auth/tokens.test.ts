@@ -101,3 +101,20 @@ test("a long name, which any stranger can send, is not converted character by ch
   assert.equal(nameOf("ä".repeat(5_000)), "\xc3\xa4".repeat(5_000));
   assert.equal(mock.callCount(), 0);
 });
+
+test("a user with very many tokens loses its own, and not those that others have had for long", () => {
+  const { clusterId, memberId, store } = new LocalBackend();
+  const signatures: Signatures = {
+    sign: () => new Uint8Array(64),
+    isTrusted: () => true,
+    isSigned: () => true,
+  };
+  let nowMs = 1;
+  const tokens = new SimpleTokens({ clusterId, memberId, signatures, store, nowMs: () => nowMs } as Backend);
+  const auth = { revision: 7, isCurrent: () => true } as unknown as AuthBook;
+  const old = tokens.issue({ name: "alice", authRevision: 7 });
+  for (; nowMs < 400_000; nowMs += 100_000) assert.ok(tokens.callerOf(old, auth));
+  for (let i = 0; i < 70_000; i++, nowMs++)
+    tokens.callerOf(tokens.issue({ name: "bob", authRevision: 7 }), auth);
+  assert.equal(tokens.callerOf(old, auth)?.name, "alice");
+});

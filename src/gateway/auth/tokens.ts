@@ -17,7 +17,7 @@ import { DEFAULT_LIMITS } from "../limits.ts";
 export const TOKEN_DOMAIN = "kmmr/token/1";
 /** Longer than any: the name of a user has a bound. */
 const LENGTH_MAX = 2048;
-/** Tokens that are known to be good; beyond, those that were seen first are forgotten, and looked at again. */
+/** Tokens that are known to be good; beyond, the user with most loses the older half. One that is forgotten is good only while it is young. */
 const KNOWN_MAX = 65_536;
 
 /** How users show that they have given their password. */
@@ -123,9 +123,10 @@ export class SimpleTokens implements TokenKind {
     for (const [token, { usedAtMs }] of this.#known) {
       if (now - usedAtMs >= this.#lifeMs) this.#known.delete(token);
     }
-    for (const token of this.#known.keys()) {
-      if (this.#known.size < KNOWN_MAX) break;
-      this.#known.delete(token);
+    if (this.#known.size >= KNOWN_MAX) {
+      const byUser = Map.groupBy(this.#known.keys(), (token) => this.#known.get(token)!.name);
+      const most = [...byUser.values()].reduce((a, b) => (b.length > a.length ? b : a));
+      for (const token of most.slice(0, Math.ceil(most.length / 2))) this.#known.delete(token);
     }
     this.#sweepAtCount = Math.min(Math.max(1024, 2 * this.#known.size), KNOWN_MAX);
   }
