@@ -2,15 +2,21 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage, encodeMessage, type Message } from "../consensus/messages.ts";
+import { DEFAULT_OPTIONS } from "../consensus/options.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { rangeOf } from "../store/test-kit.ts";
+import { EXECUTION_RULES } from "./cluster-state.ts";
 import { ExecutionLog } from "./execution-log.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
+import { changeTo } from "./testing/operator.ts";
 import { beginningWith } from "./testing/restored.ts";
 
 /** Members that begin with these states; undefined: with none. */
 function clusterOf(...states: readonly (string | undefined)[]): TestCluster {
-  const cluster = new TestCluster(states.length);
+  return beginAnew(new TestCluster(states.length), states);
+}
+
+function beginAnew(cluster: TestCluster, states: readonly (string | undefined)[]): TestCluster {
   states.forEach((_, member) => {
     cluster.kill(member);
   });
@@ -98,6 +104,33 @@ test("one that loses its disk soon signs nothing of what it executes without the
 
 test("nor after a restart that comes before it is told", () => {
   assert.deepEqual(signedAfterLoss(clusterOf("1", "1", "1", "1"), true).early, []);
+});
+
+test("nor in the next view, where it comes there by a change of members", () => {
+  const cluster = new TestCluster(
+    4,
+    { keptCheckpoints: DEFAULT_OPTIONS.keptCheckpoints, certifyInstances: 1 },
+    [],
+    undefined,
+    EXECUTION_RULES,
+  );
+  beginAnew(cluster, ["1", "1", "1", "1"]);
+  cluster.run(1_500);
+  const change = changeTo(cluster.membership, [0, 1, 2, 3, 4]);
+  cluster.submit(0, { type: "changeMembers", ...change });
+  cluster.run(300);
+  cluster.join(change);
+  cluster.run(300);
+  cluster.kill(3);
+  cluster.run(50);
+  cluster.start(3, "lost");
+  for (let i = 0; i < 400; i++) {
+    cluster.submit(0, put("new", `${i}`));
+    cluster.run(30);
+  }
+  assert.equal(cluster.nodes[3]!.succession.membership.viewId, 2);
+  assert.deepEqual(valueAt(cluster, 3), ["1"]);
+  assert.ok(!cluster.traces.some(({ event }) => event.kind === "dissented"));
 });
 
 test("the word of others proves a beginning also where they never speak of the same instance", () => {

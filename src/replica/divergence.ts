@@ -21,6 +21,8 @@ import type { WriteTrail } from "./write-trail.ts";
 
 /** Stands in the store, with the instance, while the state in it is known to be wrong; empty when it is not. */
 const MARK_NAME = "replica/diverged";
+/** The same while the state comes of an empty disk, and is not proven. */
+const LOST_MARK_NAME = "replica/unproven";
 /** Members that execute something again at the same time have so long until their word counts against each other. */
 const REDONE_WAIT_MS = 5_000;
 /** A checkpoint is asked for so often at first, which brings it where it can be had, and then seldom. */
@@ -92,6 +94,8 @@ export class Divergence {
   #foundWrong: readonly Difference[] = [];
   /** Whether the state goes back to the beginning of the cluster, and nobody else has said yet that it is right. */
   #isNew = false;
+  /** Whether it began on a disk that was lost, and is not proven: only such a member, one of the f, may keep a new view waiting for that. */
+  #isOfLostDisk = false;
   /** Whether the operators have said that the state is right, until more than f others say so, too. */
   #isChosen = false;
 
@@ -123,7 +127,7 @@ export class Divergence {
     if (this.#isConfirmed || this.#log.hasSameBeginning) return false;
     const { viewStart, checkpoint } = this.#host.core;
     // A restart proves nothing.
-    return this.#isNew || (viewStart === 0 && checkpoint === undefined);
+    return this.#isNew || this.#isOfLostDisk || (viewStart === 0 && checkpoint === undefined);
   }
 
   /** The instance whose execution here turned out wrong, until that is put right; undefined when there is none. */
@@ -279,6 +283,7 @@ export class Divergence {
   /** Between batches. What came out wrong once more must not be served after a restart either, until it is found right after all. */
   markAgain(): void {
     const { stateSync, store } = this.#host;
+    if (this.#isOfLostDisk && this.#wrongAt === 0 && !stateSync.isTransferring) this.#markLost();
     const isWrongAgain = this.#redoneTo > 0 && (this.#stillDiffers || stateSync.active);
     if (isWrongAgain === this.#isMarkedAgain || this.#wrongAt > 0 || stateSync.isTransferring) return;
     this.#isMarkedAgain = isWrongAgain;
@@ -286,6 +291,14 @@ export class Divergence {
       MARK_NAME,
       isWrongAgain ? new Writer(8).u53(this.#redoneTo).finish() : new Uint8Array(0),
     );
+  }
+
+  #markLost(): void {
+    const { store } = this.#host;
+    this.#isOfLostDisk = this.isUnproven;
+    const length = this.#isOfLostDisk ? 1 : 0;
+    if ((store.getMeta(LOST_MARK_NAME)?.length ?? 0) !== length)
+      store.setMetaNow(LOST_MARK_NAME, new Uint8Array(length));
   }
 
   /** Where nobody writes none would come: each of these questions is an instance, too. */
@@ -299,15 +312,17 @@ export class Divergence {
     this.#host.askCheckpoint();
   }
 
-  /** At start: whether the state was found to be wrong before. */
-  load(): void {
+  /** At start, behind `begin`: whether the state was found to be wrong before, or is still to be proven. */
+  load(isLogLost: boolean): void {
     const mark = this.#host.store.getMeta(MARK_NAME);
     if (mark !== undefined && mark.length > 0) this.#wrongAt = new Reader(mark).u53();
+    this.#isOfLostDisk =
+      (isLogLost && this.#isNew) || (this.#host.store.getMeta(LOST_MARK_NAME)?.length ?? 0) > 0;
   }
 
   /** Into the open unit, which puts another state in place. */
   unmark(): void {
-    this.#host.store.setMeta(MARK_NAME, new Uint8Array(0));
+    for (const name of [MARK_NAME, LOST_MARK_NAME]) this.#host.store.setMeta(name, new Uint8Array(0));
   }
 
   /** The state is the one after instance `cid` now, as the store had it at start, or as it came from others. */
@@ -326,6 +341,8 @@ export class Divergence {
     if (this.#wrongAt > 0) this.#host.outputs.trace({ kind: "mended", cid, differences });
     this.#tellTrail(cid, "same");
     this.#isDamage = false;
+    // Not with its mark: until now the hashes of the old execution were at hand.
+    if (cid > 0) this.#isOfLostDisk = false;
     const doubtful = Math.max(this.#wrongAt, this.#redoneTo);
     // One from after what went wrong has a quorum's word.
     this.#redoneTo = cid >= doubtful ? 0 : doubtful;

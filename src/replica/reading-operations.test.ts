@@ -82,6 +82,14 @@ test("the transactions of Kubernetes never wait for that, however large their ob
   assert.ok(count! > 9_000, `${count}`);
 });
 
+test("nor is any other get spared, which may have a long value read for a short answer", () => {
+  for (const more of [{ keysOnly: true }, { revision: 1 }, { minModRevision: 9 }]) {
+    const operation = op.txn({ success: [op.put("w", ""), op.range("k", "", more)] });
+    const [count] = answersOf([{ operation, inFlight: 64, readMs: 1 }]);
+    assert.ok(count! < 4_000, `${count}`);
+  }
+});
+
 test("a member goes by how long it has read for a client's answers, and does all of its transactions", () => {
   const cluster = new TestCluster(4, { sliceMs: 10 });
   cluster.run(1_000);

@@ -321,7 +321,7 @@ export class Replica {
     const applied = this.#execution.load();
     this.#hasState = applied.cid > 0;
     this.#divergence.begin(applied.cid, applied.executionHash);
-    this.#divergence.load();
+    this.#divergence.load(recovery.state === "lost");
     const kept = keptCheckpoint(this.store, this.#core.viewStart);
     this.#own.proofs.restore(recover(this.#core, recovery, applied, kept));
     this.#checkpoints.adopted();

@@ -3,7 +3,7 @@
  * transaction are read when its batch is executed, in one go with all others of the batch.
  */
 import type { KeyIndex } from "./key-index.ts";
-import { fetchLimit, KEYS_COUNTED_PER_RECORD, scanEnd } from "./range.ts";
+import { fetchLimit, hasFilters, KEYS_COUNTED_PER_RECORD, scanEnd } from "./range.ts";
 import type { Operation, RangeRequest, RequestOp } from "./types.ts";
 
 /** So many older keys are looked at in the time in which a record is read. */
@@ -50,15 +50,19 @@ export function hasKeysToCount(operation: Operation | RequestOp): boolean {
   return operation.txn.success.some(hasKeysToCount) || operation.txn.failure.some(hasKeysToCount);
 }
 
-/** Whether its answer can have more than one record: none of Kubernetes' can. */
+/** Whether it can have more read than one record that its client then has to take: none of Kubernetes' can. */
 export function mayReadMuch(operation: Operation): boolean {
   return recordsAtMost(operation) > 1;
 }
 
 function recordsAtMost(operation: Operation | RequestOp): number {
   if (operation.type === "asUser") return recordsAtMost(operation.operation);
-  if (operation.type === "range") return operation.range.rangeEnd === "" ? 1 : Number.POSITIVE_INFINITY;
+  if (operation.type === "range") return isPlainGet(operation.range) ? 1 : Number.POSITIVE_INFINITY;
   if (operation.type !== "txn") return 0;
   const sumOf = (ops: readonly RequestOp[]) => ops.reduce((sum, op) => sum + recordsAtMost(op), 0);
   return Math.max(sumOf(operation.txn.success), sumOf(operation.txn.failure));
+}
+
+function isPlainGet(range: RangeRequest): boolean {
+  return range.rangeEnd === "" && range.revision <= 0 && !range.keysOnly && !hasFilters(range);
 }

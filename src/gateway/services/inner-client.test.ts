@@ -69,7 +69,8 @@ test("what a lock does is done in its client's turns: also the watch, and leavin
   }
   await until(() => watches === WAITERS, 30_000);
   session.destroy();
-  await until(() => leaves === WAITERS, 30_000);
+  // All but the first and the last find that a later call has their place, and look again.
+  await until(() => leaves === 2 * WAITERS - 2, 30_000);
   assert.ok(most <= 6, `${most} calls in one turn`);
 });
 
@@ -110,21 +111,20 @@ test("who gives up while its master gets nothing done leaves the queue once that
   await until(() => backend.store.range(rangeOf("\0", "\0")).kvs.length === 1);
 });
 
-test("places that were taken over are left one by one, and by no write that all masters would pass the whole queue for", async (context) => {
+test("places that were taken over are left at once, by no write that all masters would pass the whole queue for; further looks come one by one", async (context) => {
   const { backend, session } = await waitBehindHolder(context, WAITERS);
   const writes = context.mock.method(backend, "submit").mock;
-  const fences = context.mock.method(backend, "fence").mock;
-  backend.held = true;
+  const looks: Parameters<typeof backend.fence>[0][] = [];
+  const fences = context.mock.method(backend, "fence", (done: (typeof looks)[0]) => looks.push(done)).mock;
   session.destroy();
-  await until(() => fences.callCount() + writes.callCount() > 1);
-  await sleep(50);
-  assert.equal(fences.callCount(), 1);
-  backend.held = false;
-  backend.release();
+  await until(() => writes.callCount() === WAITERS && looks.length > 0);
   await until(() => backend.store.range(rangeOf("\0", "\0")).kvs.length === 1);
+  await sleep(50);
+  assert.equal(looks.length, 1);
   for (const [operation] of writes.calls.map((call) => call.arguments))
     assert.ok(operation.type === "txn" && operation.txn.compare.every(({ rangeEnd }) => rangeEnd === ""));
-  assert.ok(writes.callCount() <= 2, `${writes.callCount()} writes`);
+  fences.restore();
+  looks[0]!(undefined);
 });
 
 test("a place that was taken over stays where it has become the first meanwhile", async (context) => {

@@ -17,7 +17,7 @@ type WatchResponse = MessageOf<typeof rpcs.watch.response.specs>;
 type AskTxn = (
   txn: MessageOf<typeof rpcs.txn.request.specs>,
 ) => Promise<MessageOf<typeof rpcs.txn.response.specs>>;
-export type Undoing = (ask: AskTxn) => Promise<unknown>;
+type Undoing = (ask: AskTxn) => Promise<unknown>;
 
 /** A name is in the key, too. */
 const KEPT_COPIES = 2;
@@ -65,28 +65,29 @@ export class InnerClient {
    * Takes back what a write of this call has done, also when the call is over. That write has had a turn, so these cannot pile up.
    * Gives what comes of the first try. Where this master gets nothing done just then it goes on trying: `work` must be good to do
    * twice. It must write nothing that touches many keys, or its tries would use up the share for that, and so have each other refused.
-   *
-   * @param isLong whether it may read much: a client's are done one at a time then, for no end of a connection stops them
    */
-  undo(work: Undoing, isLong: boolean, pauseMs = 0, triesLeft: number = UNDO.tries): Promise<unknown> {
+  undo(work: Undoing, pauseMs = 0, triesLeft: number = UNDO.tries): Promise<unknown> {
     const { memory } = this.#call.seat;
     // What outlasts its call is not counted by that any more.
     const sizeBytes = QUEUED_SIZE_BYTES + this.#call.headSizeBytes + KEPT_COPIES * this.#requestSizeBytes;
     memory.addRequest(sizeBytes);
-    const begin = (): Promise<unknown> => {
-      if (!isLong) return work(this.#askFirst);
-      const ended = (LAST_UNDONE.get(memory.client) ?? Promise.resolve()).then(() => work(this.#askFirst));
-      LAST_UNDONE.set(memory.client, ended.then(NOTHING, NOTHING));
-      return ended;
-    };
+    const begin = () => work(this.#askFirst);
     const tried = pauseMs === 0 ? begin() : sleep(pauseMs, undefined, { ref: false }).then(begin);
     void tried
       .catch((error: unknown) => {
         if (error instanceof StatusError && passes(error.status) && triesLeft > 1)
-          void this.undo(work, isLong, UNDO.pauseMs, triesLeft - 1);
+          void this.undo(work, UNDO.pauseMs, triesLeft - 1);
       })
       .finally(() => memory.addRequest(-sizeBytes));
     return tried;
+  }
+
+  /** For a part of an undoing that may read much: a client's are done one at a time, for no end of a connection stops them. */
+  oneAtATime(work: () => Promise<void>): Promise<void> {
+    const { client } = this.#call.seat.memory;
+    const ended = (LAST_UNDONE.get(client) ?? Promise.resolve()).then(work);
+    LAST_UNDONE.set(client, ended.then(NOTHING, NOTHING));
+    return ended;
   }
 
   /** No end of a connection frees it, so its client must not be able to put it off. */

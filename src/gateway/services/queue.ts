@@ -6,12 +6,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MessageOf } from "../../grpc/protobuf/message-type.ts";
 import { type keyValue, type responseHeader, rpcs } from "../messages/etcd-api.ts";
-import { complaint, type InnerClient, type Undoing } from "./inner-client.ts";
+import { complaint, type InnerClient } from "./inner-client.ts";
 
 /** Of the lease of somebody who brings none. */
 const LEASE_TTL_SECONDS = 60;
 /** Promises and the watch of one who waits. */
 const WAITING_SIZE_BYTES = 4096;
+/** In hexadecimal, with a sign. */
+const LEASE_NAME_LENGTH = 17;
 const SORT_BY_CREATION = 2;
 const ASCENDING = 1;
 const DESCENDING = 2;
@@ -39,6 +41,11 @@ export interface Place {
   readonly header: Header;
   /** Whether an earlier call has made it. */
   readonly isTakenOver: boolean;
+}
+
+/** The key before a place at the last look, if it is no longer than that of a place: others are not counted. */
+interface Seen {
+  before?: KeyValue | undefined;
 }
 
 /** What a call takes that waits in a queue: its name is in the prefix and in the key, too. */
@@ -87,11 +94,12 @@ export async function waitForTurn(
   lost: string,
 ): Promise<Header> {
   let header: Header | undefined;
+  const seen: Seen = {};
   try {
-    header = await comeFirst(client, prefixOf(name), place.revision, lost);
+    header = await comeFirst(client, prefixOf(name), place.revision, lost, seen);
     return header;
   } finally {
-    if (header === undefined || client.isOver) await leave(client, prefixOf(name), place);
+    if (header === undefined || client.isOver) await leave(client, prefixOf(name), place, seen);
   }
 }
 
@@ -100,6 +108,7 @@ async function comeFirst(
   prefix: string,
   revision: number,
   lost: string,
+  seen: Seen,
 ): Promise<Header> {
   // A function that waits keeps all that it has had in hand: keys of others stay in these two, which end.
   const look = async () => {
@@ -114,6 +123,7 @@ async function comeFirst(
     const [own, before] = kvs;
     // The lease may have ended meanwhile, and another place of the same name been taken.
     if (own?.create_revision !== revision) throw complaint(lost);
+    seen.before = (before?.key?.length ?? 0) <= prefix.length + LEASE_NAME_LENGTH ? before : undefined;
     return { header: header!, keyBefore: before?.key };
   };
   const moveUp = async (): Promise<Header | undefined> => {
@@ -134,21 +144,27 @@ async function comeFirst(
 }
 
 /** Gives the place up, unless a later call has it, or an earlier one may have been told that it is the first. */
-async function leave(client: InnerClient, prefix: string, place: Place): Promise<void> {
+async function leave(client: InnerClient, prefix: string, place: Place, seen: Seen): Promise<void> {
   const { key, header, revision, isTakenOver } = place;
   const isOwn = { key, target: COMPARE_MODIFICATION, mod_revision: header.revision ?? 0 };
   const success = [{ request_delete_range: { key } }];
-  const unlessFirst: Undoing = async (ask) => {
-    const older = { ...within(prefix), limit: 1, keys_only: true, max_create_revision: revision - 1 };
-    for (let isLeft = false; !isLeft; ) {
-      const { responses } = await ask({ compare: [isOwn], success: [{ request_range: older }] });
-      const before = responses?.[0]?.response_range?.kvs?.[0];
-      if (before === undefined) return;
-      const isStillThere = isAsItWas({ key: before.key!, rev: before.create_revision! });
-      isLeft = (await ask({ compare: [isOwn, isStillThere], success })).succeeded === true;
-    }
-  };
-  await client.undo(isTakenOver ? unlessFirst : (ask) => ask({ compare: [isOwn], success }), isTakenOver);
+  const older = { ...within(prefix), limit: 1, keys_only: true, max_create_revision: revision - 1 };
+  await client.undo(async (ask) => {
+    if (!isTakenOver) return ask({ compare: [isOwn], success });
+    const leavesBehind = async (one: KeyValue) => {
+      const isStillThere = isAsItWas({ key: one.key!, rev: one.create_revision! });
+      return (await ask({ compare: [isOwn, isStillThere], success })).succeeded === true;
+    };
+    // At once where that can be: one that becomes the first meanwhile has to stay, and holds the lock until its lease ends.
+    if (seen.before !== undefined && (await leavesBehind(seen.before))) return;
+    return client.oneAtATime(async () => {
+      for (;;) {
+        const { responses } = await ask({ compare: [isOwn], success: [{ request_range: older }] });
+        const before = responses?.[0]?.response_range?.kvs?.[0];
+        if (before === undefined || (await leavesBehind(before))) return;
+      }
+    });
+  });
 }
 
 /** Who has the oldest place. */
