@@ -1,7 +1,8 @@
 /** Small events can have large previous values. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { startGateway } from "../testing/fixture.ts";
+import { type Lane, type Step, Turns, UrgentLane } from "../../grpc/turns.ts";
+import { startGateway, WATCH } from "../testing/fixture.ts";
 import { brief, create, put, putAll } from "../testing/watching.ts";
 import { CatchUp } from "./catch-up.ts";
 import { EventSlices } from "./event-slices.ts";
@@ -312,4 +313,26 @@ test("a watcher that begins below a compaction is ended, also where others have 
   put(backend, "a");
   const { canceled, compact_revision } = await watch.next();
   assert.deepEqual([canceled, compact_revision], [true, "4"]);
+});
+
+test("a watcher that lacks one revision does not wait for thousands of its stream that lack many", async (context) => {
+  const { client, backend } = await startGateway(context);
+  for (let i = 0; i < 4_000; i++) put(backend, `k${i}`);
+  const steps: (() => void)[] = [];
+  const { add } = Turns.prototype;
+  // Nobody reads up until all are there.
+  const held = context.mock.method(Turns.prototype, "add", function (this: Turns, lane: Lane, step: Step) {
+    if (lane instanceof UrgentLane) steps.push(() => add.call(this, lane, step));
+    else add.call(this, lane, step);
+  }).mock;
+  const count = 2_000;
+  const watch = client.duplex(WATCH);
+  for (let i = 0; i < count; i++) watch.send({ create_request: { key: "k0", start_revision: 1 } });
+  watch.send({ create_request: { key: "k3999", start_revision: backend.store.revision } });
+  for (let i = 0; i <= count; i++) assert.ok((await watch.next()).created);
+  held.restore();
+  for (const step of steps) step();
+  let before = 0;
+  while (Number((await watch.next()).watch_id) !== count) before++;
+  assert.ok(before < count / 2, `${before} come before it`);
 });

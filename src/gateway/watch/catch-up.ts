@@ -22,6 +22,8 @@ const SHARING_STREAMS_MAX = 1024;
 const COMPARED_MAX = 2 * SHARING_STREAMS_MAX;
 /** A slice that is read for many streams has the events of so many at most. */
 const SWEEP_SLICES_MAX = 16;
+/** A watcher that lacks fewer has soon caught up. */
+const NEAR_REVISIONS = 512;
 /** A watcher's turn ends behind the revision with which it gets so much: previous values do not count for the size of a slice. */
 const TURN_SIZE_BYTES = 4 * 1024 * 1024;
 
@@ -192,7 +194,24 @@ export class CatchUp {
     if (stream === undefined || !this.#streams.delete(stream) || stream.blocked) return undefined;
     const [first] = stream.behind;
     if (sharing === undefined) this.#turnsBeforeLast--;
-    return first === undefined ? undefined : { stream, parts: this.#feed(first, upTo) };
+    if (first === undefined) return undefined;
+    return {
+      stream,
+      parts: sharing === undefined ? this.#feedNearestToo(first, upTo) : this.#feed(first, upTo),
+    };
+  }
+
+  /** All tenants of a kube-apiserver share a stream: a watch that follows a list must not wait for thousands that begin long ago. */
+  *#feedNearestToo(first: Watcher, upTo: number): Generator<void, void, void> {
+    const { stream } = first;
+    let nearest = first;
+    for (const watcher of stream.behind) if (watcher.nextRevision > nearest.nextRevision) nearest = watcher;
+    const isNear = ({ nextRevision }: Watcher) => upTo - nextRevision < NEAR_REVISIONS;
+    if (isNear(nearest) && !isNear(first)) {
+      yield* this.#feed(nearest, upTo);
+      if (first.state !== "behind" || stream.blocked || stream.isOver) return;
+    }
+    yield* this.#feed(first, upTo);
   }
 
   #furthestBehind(): Watcher | undefined {
