@@ -106,32 +106,35 @@ test("nor after a restart that comes before it is told", () => {
   assert.deepEqual(signedAfterLoss(clusterOf("1", "1", "1", "1"), true).early, []);
 });
 
-test("nor in the next view, where it comes there by a change of members", () => {
-  const cluster = new TestCluster(
-    4,
-    { keptCheckpoints: DEFAULT_OPTIONS.keptCheckpoints, certifyInstances: 1 },
-    [],
-    undefined,
-    EXECUTION_RULES,
-  );
-  beginAnew(cluster, ["1", "1", "1", "1"]);
-  cluster.run(1_500);
-  const change = changeTo(cluster.membership, [0, 1, 2, 3, 4]);
-  cluster.submit(0, { type: "changeMembers", ...change });
-  cluster.run(300);
-  cluster.join(change);
-  cluster.run(300);
-  cluster.kill(3);
-  cluster.run(50);
-  cluster.start(3, "lost");
-  for (let i = 0; i < 400; i++) {
-    cluster.submit(0, put("new", `${i}`));
-    cluster.run(30);
-  }
-  assert.equal(cluster.nodes[3]!.succession.membership.viewId, 2);
-  assert.deepEqual(valueAt(cluster, 3), ["1"]);
-  assert.ok(!cluster.traces.some(({ event }) => event.kind === "dissented"));
-});
+for (const lost of ["disk", "state"]) {
+  test(`nor in the next view, where it comes there by a change of members: its ${lost} is lost`, () => {
+    const cluster = new TestCluster(
+      4,
+      { keptCheckpoints: DEFAULT_OPTIONS.keptCheckpoints, certifyInstances: 1 },
+      [],
+      undefined,
+      EXECUTION_RULES,
+    );
+    beginAnew(cluster, ["1", "1", "1", "1"]);
+    cluster.run(1_500);
+    const change = changeTo(cluster.membership, [0, 1, 2, 3, 4]);
+    cluster.submit(0, { type: "changeMembers", ...change });
+    cluster.run(300);
+    cluster.join(change);
+    cluster.run(300);
+    cluster.kill(3);
+    cluster.run(50);
+    cluster.nodes[3]!.engine = new MemoryEngine();
+    cluster.start(3, lost === "disk" ? "lost" : "clean");
+    for (let i = 0; i < 400; i++) {
+      cluster.submit(0, put("new", `${i}`));
+      cluster.run(30);
+    }
+    assert.equal(cluster.nodes[3]!.succession.membership.viewId, 2);
+    assert.deepEqual(valueAt(cluster, 3), ["1"]);
+    assert.ok(!cluster.traces.some(({ event }) => event.kind === "dissented"));
+  });
+}
 
 test("the word of others proves a beginning also where they never speak of the same instance", () => {
   const log = new ExecutionLog(1);

@@ -312,12 +312,17 @@ export class Divergence {
     this.#host.askCheckpoint();
   }
 
-  /** At start, behind `begin`: whether the state was found to be wrong before, or is still to be proven. */
-  load(isLogLost: boolean): void {
+  /** At start: whether the state was found to be wrong before, or is still to be proven. */
+  load(): void {
     const mark = this.#host.store.getMeta(MARK_NAME);
     if (mark !== undefined && mark.length > 0) this.#wrongAt = new Reader(mark).u53();
-    this.#isOfLostDisk =
-      (isLogLost && this.#isNew) || (this.#host.store.getMeta(LOST_MARK_NAME)?.length ?? 0) > 0;
+    this.#isOfLostDisk = (this.#host.store.getMeta(LOST_MARK_NAME)?.length ?? 0) > 0;
+  }
+
+  /** At start, once the log is read: an empty state beside a log that is lost, or is not empty, may have been lost, too. */
+  noteLoss(): void {
+    const { promises, lastDecided } = this.#host.core;
+    this.#isOfLostDisk ||= this.#isNew && (promises.probation !== undefined || lastDecided > 0);
   }
 
   /** Into the open unit, which puts another state in place. */

@@ -321,9 +321,10 @@ export class Replica {
     const applied = this.#execution.load();
     this.#hasState = applied.cid > 0;
     this.#divergence.begin(applied.cid, applied.executionHash);
-    this.#divergence.load(recovery.state === "lost");
+    this.#divergence.load();
     const kept = keptCheckpoint(this.store, this.#core.viewStart);
     this.#own.proofs.restore(recover(this.#core, recovery, applied, kept));
+    this.#divergence.noteLoss();
     this.#checkpoints.adopted();
     this.#execution.captureStart();
   }

@@ -9,23 +9,35 @@ import type { Operation, RangeRequest, RequestOp } from "./types.ts";
 /** So many older keys are looked at in the time in which a record is read. */
 const KEYS_SCANNED_PER_RECORD = 32;
 
-/** Records that answering takes, or the time of so many; where there are more than `max`, only that there are. */
-export function recordsToRead(index: KeyIndex, operation: Operation, max: number): number {
-  if (operation.type === "asUser") return recordsToRead(index, operation.operation, max);
-  return operation.type === "txn" ? recordsOfTxn(index, operation.txn, max) : 0;
+/**
+ * Records that answering takes, or the time of so many; where there are more than `max`, only that there are.
+ *
+ * @param mayCount whether the keys of a range are looked at; else it counts as one
+ */
+export function recordsToRead(
+  index: KeyIndex,
+  operation: Operation,
+  max: number,
+  mayCount: (range: RangeRequest) => boolean,
+): number {
+  if (operation.type === "asUser") return recordsToRead(index, operation.operation, max, mayCount);
+  const recordsOf: RecordsOf = (range) =>
+    range.rangeEnd !== "" && mayCount(range) ? recordsOfRange(index, range) : 1;
+  return operation.type === "txn" ? recordsOfTxn(recordsOf, operation.txn, max) : 0;
 }
 
 type Branches = { readonly success: readonly RequestOp[]; readonly failure: readonly RequestOp[] };
+type RecordsOf = (range: RangeRequest) => number;
 
-function recordsOfTxn(index: KeyIndex, { success, failure }: Branches, max: number): number {
-  return Math.max(recordsOfBranch(index, success, max), recordsOfBranch(index, failure, max));
+function recordsOfTxn(recordsOf: RecordsOf, { success, failure }: Branches, max: number): number {
+  return Math.max(recordsOfBranch(recordsOf, success, max), recordsOfBranch(recordsOf, failure, max));
 }
 
-function recordsOfBranch(index: KeyIndex, ops: readonly RequestOp[], max: number): number {
+function recordsOfBranch(recordsOf: RecordsOf, ops: readonly RequestOp[], max: number): number {
   let records = 0;
   for (const op of ops) {
-    if (op.type === "range") records += recordsOfRange(index, op.range);
-    else if (op.type === "txn") records += recordsOfTxn(index, op.txn, max - records);
+    if (op.type === "range") records += recordsOf(op.range);
+    else if (op.type === "txn") records += recordsOfTxn(recordsOf, op.txn, max - records);
     if (records > max) break;
   }
   return records;

@@ -304,3 +304,14 @@ test("a transaction that will be denied weighs the same whichever keys there are
   assert.equal(weightOf("s", "t"), weightOf("t", "u"));
   assert.ok(weightOf("a1", "a2") > weightOf("a2", "a3"));
 });
+
+test("to weigh a transaction looks at no key of the leases that it names: nobody would pay for that", (context) => {
+  const cluster = withAlice(permissionOf(2, "a", "b"));
+  for (const operation of [op.grant(1n, 60), op.put("a1", "", { lease: 1n })])
+    assert.equal(cluster.as("alice", operation), "");
+  const checks = context.mock.method(cluster.store.auth, "mayWrite").mock;
+  const caller = { name: "alice", authRevision: cluster.store.auth.revision };
+  const operation = op.txn({ success: [op.put("a", "", { lease: 1n }), op.range("a", "b")] });
+  assert.ok(cluster.store.recordsToRead({ type: "asUser", caller, operation }, 100) > 2);
+  assert.equal(checks.callCount(), 0);
+});

@@ -10,10 +10,10 @@ import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
 import { GROUP_SIZE_MAX_BYTES, TXN_OPS_MAX } from "../base/limits.ts";
 import { atOnce, inSlices } from "../base/steps.ts";
-import { hasKeysToCount, recordsToRead } from "./answer-load.ts";
-import { AuthBook } from "./auth-book.ts";
+import { recordsToRead } from "./answer-load.ts";
+import { AuthBook, NOBODY } from "./auth-book.ts";
 import type { AuthChange } from "./auth-change.ts";
-import { AuthChecks, CHECK_RESERVE_RULES } from "./auth-checks.ts";
+import { AuthChecks, CHECK_RESERVE_RULES, ROLES_SIZE_MAX_BYTES } from "./auth-checks.ts";
 import { Authors, DEBT_MAX_MS, TWO_SHARES_RULES } from "./authors.ts";
 import { ChangeDigest } from "./change-digest.ts";
 import { Differences } from "./differences.ts";
@@ -418,11 +418,18 @@ export class Store {
     );
   }
 
-  /** What answering the operation will take this replica beside executing it, in records; `max` and more are the same. Between batches. */
+  /** What answering the operation will take this replica beside executing it, in records; `max` and more are the same. */
   recordsToRead(operation: Operation, max: number): number {
-    // Its place in the order of answers would tell whether there are keys in a range that its client may not read.
-    if (this.auth.isEnabled && hasKeysToCount(operation) && this.refusalOf(operation) !== undefined) return 0;
-    return recordsToRead(this.#space.index, operation, max);
+    const { auth } = this;
+    const caller = operation.type === "asUser" ? operation.caller : NOBODY;
+    // Its place in the order of answers would tell whether there are keys in a range that its client may not read. Nothing else of
+    // its rights is looked at: nobody pays for that here.
+    let hasFewRoles: boolean | undefined;
+    const mayCount = ({ key, rangeEnd }: RangeRequest): boolean => {
+      hasFewRoles ??= !auth.isEnabled || auth.rolesSizeBytes(caller.name) <= ROLES_SIZE_MAX_BYTES;
+      return hasFewRoles && auth.mayRead(caller, key, rangeEnd) === undefined;
+    };
+    return recordsToRead(this.#space.index, operation, max, mayCount);
   }
 
   #put(request: PutRequest, wantResult: boolean): OperationResult {

@@ -118,3 +118,19 @@ test("a user with very many tokens loses its own, and not those that others have
     tokens.callerOf(tokens.issue({ name: "bob", authRevision: 7 }), auth);
   assert.equal(tokens.callerOf(old, auth)?.name, "alice");
 });
+
+test("nor do tokens that a liar signs for names that nobody has end those of others", () => {
+  const { clusterId, memberId, store } = new LocalBackend();
+  const signatures: Signatures = {
+    sign: () => new Uint8Array(64),
+    isTrusted: () => true,
+    isSigned: () => true,
+  };
+  let nowMs = 1;
+  const tokens = new SimpleTokens({ clusterId, memberId, signatures, store, nowMs: () => nowMs } as Backend);
+  const auth = { revision: 7, isCurrent: (name: string) => name === "alice" } as unknown as AuthBook;
+  const old = [6, 7].map((authRevision) => tokens.issue({ name: "alice", authRevision }));
+  for (; nowMs < 400_000; nowMs += 100_000) for (const token of old) assert.ok(tokens.callerOf(token, auth));
+  for (let i = 0; i < 70_000; i++) tokens.callerOf(tokens.issue({ name: `${i}`, authRevision: 8 }), auth);
+  for (const token of old) assert.ok(tokens.callerOf(token, auth));
+});

@@ -17,8 +17,9 @@ import { DEFAULT_LIMITS } from "../limits.ts";
 export const TOKEN_DOMAIN = "kmmr/token/1";
 /** Longer than any: the name of a user has a bound. */
 const LENGTH_MAX = 2048;
-/** Tokens that are known to be good; beyond, the user with most loses the older half. One that is forgotten is good only while it is young. */
+/** Tokens that are known to be good; beyond, the users with most lose their older half. One that is forgotten is good only while it is young. */
 const KNOWN_MAX = 65_536;
+const KEPT_PART = 3 / 4;
 
 /** How users show that they have given their password. */
 export interface TokenKind {
@@ -62,7 +63,7 @@ export class SimpleTokens implements TokenKind {
 
   callerOf(token: string, auth: AuthBook): Caller | undefined {
     const now = this.#backend.nowMs();
-    const known = this.#known.get(token) ?? this.#learn(token, now);
+    const known = this.#known.get(token) ?? this.#learn(token, now, auth);
     if (known === undefined) return undefined;
     // Whoever used one often enough would else stay root after the master that lied for them is gone.
     const isAlive = now - known.usedAtMs < this.#lifeMs && this.#backend.signatures.isTrusted(known.issuer);
@@ -88,14 +89,14 @@ export class SimpleTokens implements TokenKind {
     return party === undefined || party !== parties.masters.get(memberId)?.party;
   }
 
-  #learn(token: string, now: number): KnownToken | undefined {
+  #learn(token: string, now: number, auth: AuthBook): KnownToken | undefined {
     if (token.length > LENGTH_MAX) return undefined;
     const bytes = Buffer.from(token, "base64url");
     // Else one token has thousands of spellings, each of which is kept, and with it the header that it was cut from.
     const spelled = bytes.toString("base64url");
     const known = spelled === token ? this.#read(bytes, now) : undefined;
     if (known === undefined) return undefined;
-    if (this.#known.size >= this.#sweepAtCount) this.#sweep(now);
+    if (this.#known.size >= this.#sweepAtCount) this.#sweep(now, auth);
     this.#known.set(spelled, known);
     return known;
   }
@@ -119,16 +120,24 @@ export class SimpleTokens implements TokenKind {
     }
   }
 
-  #sweep(now: number): void {
+  #sweep(now: number, auth: AuthBook): void {
     for (const [token, { usedAtMs }] of this.#known) {
       if (now - usedAtMs >= this.#lifeMs) this.#known.delete(token);
     }
-    if (this.#known.size >= KNOWN_MAX) {
-      const byUser = Map.groupBy(this.#known.keys(), (token) => this.#known.get(token)!.name);
-      const most = [...byUser.values()].reduce((a, b) => (b.length > a.length ? b : a));
-      for (const token of most.slice(0, Math.ceil(most.length / 2))) this.#known.delete(token);
-    }
+    if (this.#known.size > KNOWN_MAX * KEPT_PART) this.#makeRoom(auth);
     this.#sweepAtCount = Math.min(Math.max(1024, 2 * this.#known.size), KNOWN_MAX);
+  }
+
+  /** A liar can sign for any name and revision: those go first. */
+  #makeRoom(auth: AuthBook): void {
+    const known = this.#known;
+    for (const [token, { name, authRevision }] of known)
+      if (!auth.isCurrent(name, authRevision)) known.delete(token);
+    const byUser = Map.groupBy(known.keys(), (token) => known.get(token)!.name);
+    for (const tokens of [...byUser.values()].sort((a, b) => b.length - a.length)) {
+      if (known.size <= KNOWN_MAX * KEPT_PART) return;
+      for (const token of tokens.slice(0, Math.ceil(tokens.length / 2))) known.delete(token);
+    }
   }
 }
 
