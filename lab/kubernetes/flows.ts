@@ -64,8 +64,9 @@ async function runRounds(session: Session): Promise<Errors> {
       const now = await storageErrors(api, plane.directory);
       // Which requests an outage meets is chance, so all outages count as one round.
       const when = isOutage(round, api === all.at(-1)) ? "outage" : round;
+      const log = logOf(api, plane.directory);
       for (const kind of kindsBetween(counts.get(api) ?? new Map(), now)) {
-        const line = lastLineOf(kind, logOf(api, plane.directory)) ?? "in its metrics";
+        const line = lastLineOf(kind, log) ?? "in its metrics";
         errors.set(`${when}: ${kind}`, `${api.server.name}, round "${round}": ${line}`);
       }
       counts.set(api, now);

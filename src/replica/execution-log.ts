@@ -112,9 +112,10 @@ export class ExecutionLog {
       // Reports that came before the own hash was known may agree with it.
       const ownKey = toByteString(own.hash);
       for (const [member, hash] of reports) {
-        if (hash === ownKey) this.#agreedOnce.add(member);
-        if (hash === ownKey) same += 1;
-        else other += 1;
+        if (hash === ownKey) {
+          this.#agreedOnce.add(member);
+          same += 1;
+        } else other += 1;
       }
     }
     return other > this.#f ? "other" : same > this.#f ? "same" : undefined;

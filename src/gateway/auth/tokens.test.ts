@@ -102,15 +102,20 @@ test("a long name, which any stranger can send, is not converted character by ch
   assert.equal(mock.callCount(), 0);
 });
 
-test("a user with very many tokens loses its own, and not those that others have had for long", () => {
+/** For tens of thousands, which would take long to sign. */
+function unsignedTokens(nowMs: () => number): SimpleTokens {
   const { clusterId, memberId, store } = new LocalBackend();
   const signatures: Signatures = {
     sign: () => new Uint8Array(64),
     isTrusted: () => true,
     isSigned: () => true,
   };
+  return new SimpleTokens({ clusterId, memberId, signatures, store, nowMs } as Backend);
+}
+
+test("a user with very many tokens loses its own, and not those that others have had for long", () => {
   let nowMs = 1;
-  const tokens = new SimpleTokens({ clusterId, memberId, signatures, store, nowMs: () => nowMs } as Backend);
+  const tokens = unsignedTokens(() => nowMs);
   const auth = { revision: 7, isCurrent: () => true } as unknown as AuthBook;
   const old = tokens.issue({ name: "alice", authRevision: 7 });
   for (; nowMs < 400_000; nowMs += 100_000) assert.ok(tokens.callerOf(old, auth));
@@ -120,14 +125,8 @@ test("a user with very many tokens loses its own, and not those that others have
 });
 
 test("nor do tokens that a liar signs for names that nobody has end those of others", () => {
-  const { clusterId, memberId, store } = new LocalBackend();
-  const signatures: Signatures = {
-    sign: () => new Uint8Array(64),
-    isTrusted: () => true,
-    isSigned: () => true,
-  };
   let nowMs = 1;
-  const tokens = new SimpleTokens({ clusterId, memberId, signatures, store, nowMs: () => nowMs } as Backend);
+  const tokens = unsignedTokens(() => nowMs);
   const auth = { revision: 7, isCurrent: (name: string) => name === "alice" } as unknown as AuthBook;
   const old = [6, 7].map((authRevision) => tokens.issue({ name: "alice", authRevision }));
   for (; nowMs < 400_000; nowMs += 100_000) for (const token of old) assert.ok(tokens.callerOf(token, auth));
