@@ -2,6 +2,7 @@
  * Random requests over a small set of keys, with every option, every limit and every mistake that a server must
  * tell.
  */
+import { prefixEnd } from "../../src/base/bytes.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import type { FillReference, LeaseReference, RevisionReference, SymbolicMessage } from "./operation.ts";
 
@@ -345,13 +346,4 @@ export class RequestGenerator {
         return { success: [...reads(random.below(4)), { request_txn: { success: reads(count - 2) } }] };
     }
   }
-}
-
-/** The end of the range of all keys with the prefix, "\0" (all that follow) when there is none. */
-function prefixEnd(prefix: string): string {
-  for (let i = prefix.length - 1; i >= 0; i--) {
-    const code = prefix.charCodeAt(i);
-    if (code < 255) return prefix.slice(0, i) + String.fromCharCode(code + 1);
-  }
-  return "\0";
 }

@@ -177,7 +177,7 @@ class Executor {
       answerCluster: (id, { refusal }) => {
         if (refusal === undefined) this.#done(decodeClusterOperation(this.#asked[id]!).type);
       },
-      executeOwn: (_, bytes) => store.executeBytes(bytes),
+      paying: (_, execute) => execute(),
       giveUp() {},
       chosen() {},
       executed() {},

@@ -33,12 +33,12 @@ test("what an apiserver finds when it holds its cache against the store counts, 
   const reads = (fallback: boolean, count: number) =>
     `apiserver_watch_cache_consistent_read_total{fallback="${fallback}",group="",success="true"} ${count}\n`;
   const counts = countErrors(
-    'E1230 "Cache consistency check failed" group=""',
+    'E1230 "Cache consistency check failed" group=""\nI0105 err="Timeout: Too large resource version: 9, current: 1"',
     reads(false, 9) + reads(true, 2),
   );
   assert.deepEqual(Object.fromEntries(counts), {
     "Cache consistency check failed": 1,
-    "a read fell back from the cache": 2,
+    "a cache did not catch up in time": 3,
   });
 });
 

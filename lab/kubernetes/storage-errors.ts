@@ -11,7 +11,8 @@ const IN_LOG =
   /rpc error: code = \w+ desc = [^"\\\n]+|(?:etcdserver|kmmr): [^"\\\n]+|PrevKv=nil|StorageError: corrupt object|Cache consistency check failed|Too large resource version/g;
 const IN_METRICS =
   /^(etcd_request_errors_total|apiserver_storage_decode_errors_total)\{(?:.*operation="(\w+)")?.*\} (\S+)$/gm;
-/** A cache that has not caught up with its store in time. */
+/** A cache that has not caught up with its store in 3 s. A client's read is counted in this metric, one of the apiserver's own is logged. */
+const LATE_CACHE = "a cache did not catch up in time";
 const FALLBACKS = /^apiserver_watch_cache_consistent_read_total\{.*fallback="true".*\} (\S+)$/gm;
 
 /** A flow kills the scheduler, which may be renewing its lease just then: the apiserver cancels that update, and counts it as an error. */
@@ -22,6 +23,7 @@ const FAILED_UPDATE = "etcd_request_errors_total update";
 function kindOf(text: string): string {
   // Whether the connection to a killed process ends or is reset depends on whether it had read all.
   if (text.includes("error reading from server")) return "the connection was lost";
+  if (text === "Too large resource version") return LATE_CACHE;
   return text.replace(/^rpc .*?desc = /, "").replaceAll(/\d+/g, "N");
 }
 
@@ -36,7 +38,7 @@ export function countErrors(log: string, metrics: string): ErrorCounts {
   for (const [, name, operation = "", count] of metrics.matchAll(IN_METRICS)) {
     add(`${name} ${operation}`.trim(), Number(count));
   }
-  for (const [, count] of metrics.matchAll(FALLBACKS)) add("a read fell back from the cache", Number(count));
+  for (const [, count] of metrics.matchAll(FALLBACKS)) add(LATE_CACHE, Number(count));
   return counts;
 }
 

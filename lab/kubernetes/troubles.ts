@@ -57,7 +57,7 @@ export const TROUBLES: Readonly<Record<string, Trouble>> = {
   async pause({ store }, apis) {
     await untilLastLeads(store);
     const pid = store.members.at(-1)!.pid!;
-    process.kill(pid, "SIGSTOP");
+    await amidCachedReads(apis[0]!, apis.at(-1)!, () => process.kill(pid, "SIGSTOP"));
     const lasting = sleep(PAUSE_MS);
     await untilUnready(apis.at(-1)!);
     // For these it connects anew, which else meets a paused master by chance, on one store and not on the other.
@@ -95,6 +95,23 @@ export const TROUBLES: Readonly<Record<string, Trouble>> = {
     return () => until(`${name} has lied and is shut out`, () => isLastShutOut(session));
   },
 };
+
+/**
+ * Acts while reads wait for the cache of `reader`, which asks its store for progress ten times a second. The apiserver's own reads else
+ * meet a pause there by chance, on one store and not on the other.
+ */
+async function amidCachedReads(writer: Api, reader: Api, act: () => void): Promise<void> {
+  const maps = "/api/v1/namespaces/default/configmaps";
+  const reads: Promise<unknown>[] = [];
+  for (let i = 0; i < 12; i++) {
+    await writer.apply(maps, configMap("moving", String(i)));
+    for (const resource of ["resourcequotas", "limitranges", "podtemplates"])
+      reads.push(reader.once("GET", `/api/v1/${resource}?timeout=5s`).catch(() => undefined));
+    await sleep(10);
+  }
+  act();
+  await Promise.all(reads);
+}
 
 async function untilLastLeads(store: Cluster): Promise<void> {
   const { name } = store.members.at(-1)!;

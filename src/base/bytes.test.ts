@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { compareBytes, equalBytes, readU53, sharedLength, writeU53 } from "./bytes.ts";
+import { compareBytes, equalBytes, prefixEnd, readU53, sharedLength, writeU53 } from "./bytes.ts";
 
 test("bytes: a safe integer is written as a DataView writes it, and read back", () => {
   const edges = fc.constantFrom(0, -1, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1, 2 ** 32, Number.MAX_SAFE_INTEGER);
@@ -29,4 +29,15 @@ test("bytes: long arrays compare as short ones do, wherever they differ or end",
     assert.equal(compareBytes(a.subarray(0, at), other.subarray(0, at)), 0);
     assert.ok(equalBytes(a.subarray(0, at), other.subarray(0, at)));
   }
+});
+
+test("bytes: the keys from a prefix up to its end are those that begin with it", () => {
+  const text = fc.string({ unit: fc.constantFrom("\0", "a", "b", "\xfe", "\xff"), maxLength: 3 });
+  fc.assert(
+    fc.property(text, text, (prefix, key) => {
+      const end = prefixEnd(prefix);
+      assert.equal(key >= prefix && (end === "\0" || key < end), key.startsWith(prefix));
+    }),
+    { numRuns: 2_000 },
+  );
 });

@@ -134,3 +134,15 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   }
   return joined;
 }
+
+/**
+ * The end of the range of all byte strings with this prefix; "\0", which stands for all that follow, where there is none. It is a copy:
+ * a part of a string would keep all of that.
+ */
+export function prefixEnd(prefix: string): string {
+  const bytes = fromByteString(prefix);
+  const last = bytes.findLastIndex((byte) => byte < 0xff);
+  if (last < 0) return "\0";
+  bytes[last]! += 1;
+  return toByteString(bytes, 0, last + 1);
+}

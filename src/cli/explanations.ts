@@ -281,7 +281,7 @@ export const LOG_LINES: readonly Explanation[] = [
   {
     name: "a client was refused for its certificate",
     means:
-      "the first in a minute. UNABLE_TO_GET_ISSUER_CERT_LOCALLY and the like: its authority is not in client.caFile. INVALID_PURPOSE: it lacks clientAuth, or its keyUsage lacks digitalSignature. CERT_HAS_EXPIRED: it or its authority has ended, or this clock is wrong. commonName is the certificate's own word",
+      "the first in a minute. UNABLE_TO_GET_ISSUER_CERT_LOCALLY and the like: its authority is not in client.caFile. INVALID_PURPOSE: it lacks clientAuth, or its keyUsage lacks digitalSignature. CERT_HAS_EXPIRED: it or its authority has ended, or this clock is wrong. A reason in words: the handshake was ended before it was checked, and may have been none of TLS. commonName is the certificate's own word",
     action: "if the client at that address is yours, give it a certificate that this master takes",
   },
   {

@@ -1,7 +1,9 @@
 /**
  * `kmmr put` and `kmmr get`: enough to try a cluster on a machine without etcdctl.
  */
+
 import { Command } from "commander";
+import { prefixEnd } from "../base/bytes.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { callAny } from "./call-any.ts";
 import { CommandError } from "./exit-code.ts";
@@ -37,13 +39,6 @@ async function get(key: string, options: KvOptions): Promise<void> {
 
 const toByteString = (text: string): string => Buffer.from(text).toString("latin1");
 const toText = (bytes = ""): string => Buffer.from(bytes, "latin1").toString();
-
-/** The end of the range of all keys with this prefix; "\0", which stands for all that follow, when there is no such key. */
-function prefixEnd(prefix: string): string {
-  const kept = prefix.replace(/\xff+$/, "");
-  if (kept === "") return "\0";
-  return kept.slice(0, -1) + String.fromCharCode(kept.charCodeAt(kept.length - 1) + 1);
-}
 
 /** The `put` command. */
 export function putCommand(): Command {

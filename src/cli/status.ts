@@ -328,7 +328,7 @@ async function showStatus(options: StatusOptions): Promise<void> {
     // Programs get whole lines.
     return wide || !process.stdout.isTTY
       ? text
-      : text.replace(/(.*)\n/g, (_, line: string) => wrapped(line, 2));
+      : text.replace(/([^\n]*)\n/g, (_, line: string) => wrapped(line, 2));
   });
 }
 

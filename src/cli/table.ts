@@ -4,7 +4,7 @@
 
 /** For what others have written: with control characters they could paint over all that a terminal shows. */
 export function printable(text: string): string {
-  return text.replace(/\p{Cc}/gu, "?");
+  return text.replace(/[\p{Cc}\p{Zl}\p{Zp}]/gu, "?");
 }
 
 /** A byte string in quotes, all but plain ASCII as \xNN: no byte moves the cursor, turns the line round, or looks like another. */

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createServer as createTlsServer } from "node:tls";
 import { createCertificates } from "../gateway/testing/certificates.ts";
 import { startGateway, until } from "../gateway/testing/fixture.ts";
-import { withCostlyChain } from "../transport/costly-chain.fixture.ts";
+import { withCostlyChain, withOwnCurve } from "../transport/costly-chain.fixture.ts";
 import { type HandMadeTls, listenByHand } from "../transport/key-updates.fixture.ts";
 import { type HandMadeOldTls, RecordType, serveOldByHand } from "../transport/old-tls.fixture.ts";
 import { EtcdClient } from "./etcd-client.ts";
@@ -47,7 +47,30 @@ test("a correct master is reached through the gate", async (context) => {
 
 test("a master's long chain of certificates is not checked", async (context) => {
   const client = await clientOf(context, "https", createTlsServer(withCostlyChain({ cert, key }, 20)));
-  await assert.rejects(client.connect(), /certificates are too long/);
+  await assert.rejects(client.connect(), /handshake is too long/);
+});
+
+test("a master's key that spells out its curve is not read", async (context) => {
+  for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
+    const liar = createTlsServer({ ...withOwnCurve({ cert, key }), maxVersion });
+    await assert.rejects((await clientOf(context, "https", liar)).connect(), /spells out its curve/);
+  }
+});
+
+test("a master cannot choose a modulus to compute with", async (context) => {
+  let hello = Buffer.alloc(0);
+  const plain = createServer((socket) =>
+    socket.once("data", (bytes: Buffer) => {
+      hello = Buffer.from(bytes);
+      socket.destroy();
+    }),
+  );
+  await assert.rejects((await clientOf(context, "https", plain)).connect());
+  // Behind the headers, the version, the random bytes and the session (RFC 8446, 4.1.2).
+  const at = 44 + hello[43]!;
+  const suites = hello.toString("hex", at + 2, at + 2 + hello.readUInt16BE(at)).match(/.{4}/g)!;
+  // ECDHE and DHE with RSA and AES-128-GCM.
+  assert.deepEqual([suites.includes("c02f"), suites.includes("009e")], [true, false]);
 });
 
 for (const [what, ask] of Object.entries({

@@ -3,7 +3,7 @@ import { constants } from "node:crypto";
 import { type ClientRequest, get } from "node:http";
 import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
 import { connect as connectSocket, isIP, type Socket } from "node:net";
-import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
+import { type ConnectionOptions, connect as connectTls, DEFAULT_CIPHERS, type TLSSocket } from "node:tls";
 import { Gate } from "../transport/gate.ts";
 import { readServerSafely } from "../transport/peer-certificate.ts";
 import { Quota } from "../transport/quota.ts";
@@ -75,6 +75,8 @@ function connectGated(url: URL, tls: ConnectionOptions, timeMs: Quota): TLSSocke
     ...(isIP(host) === 0 && { servername: host }),
     // As etcd's clients do, an intermediate authority is trusted without its root.
     ...(tls.ca !== undefined && { allowPartialTrustChain: true }),
+    // A liar's modulus of 10,000 bits takes a second. Go has none of these ciphers.
+    ciphers: `${DEFAULT_CIPHERS}:!kDHE`,
     ...tls,
     // With TLS 1.2 it could show them later, behind the gate.
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
@@ -84,7 +86,7 @@ function connectGated(url: URL, tls: ConnectionOptions, timeMs: Quota): TLSSocke
   socket.once("connect", () => {
     // A program that uses the library may run on a Node before 22.19, which cannot say what a thread has used.
     if (typeof process.threadCpuUsage !== "function") return;
-    gate = new Gate(socket, timeMs, () => socket.destroy(new Error("its certificates are too long")));
+    gate = new Gate(socket, "client", timeMs, (why) => socket.destroy(new Error(why)));
   });
   socket.once("secureConnect", () => {
     gate?.open();

@@ -7,6 +7,7 @@ import { timingSafeEqual } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { extname, join } from "node:path";
+import { splitTarget } from "../gateway/request-target.ts";
 import { SmallListener } from "../gateway/small-listener.ts";
 
 /** Browsers open six each. */
@@ -82,8 +83,7 @@ export class PageServer {
       sendJson(response, { error: "this page is for localhost only" }, 403);
       return;
     }
-    const url = URL.parse(request.url ?? "/", "http://localhost");
-    const path = url?.pathname ?? "";
+    const { path, query } = splitTarget(request.url ?? "/");
     const file = this.#files.get(path);
     if (file !== undefined && (request.method === "GET" || request.method === "HEAD")) {
       response.writeHead(200, { "content-type": file.type });
@@ -96,7 +96,7 @@ export class PageServer {
     }
     const name = `${request.method} ${path}`;
     const handler = Object.hasOwn(this.#handlers, name) ? this.#handlers[name] : undefined;
-    if (url === null || handler === undefined) {
+    if (handler === undefined) {
       sendJson(response, { error: "there is nothing here" }, 404);
       return;
     }
@@ -104,7 +104,7 @@ export class PageServer {
     if (body === undefined) {
       response.setHeader("connection", "close");
       sendJson(response, { error: "the request is too large" }, 413);
-    } else await handler({ query: url.searchParams, body }, response);
+    } else await handler({ query, body }, response);
   }
 
   #hasToken({ headers }: IncomingMessage): boolean {

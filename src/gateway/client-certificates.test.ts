@@ -1,4 +1,5 @@
 /** Whose certificates the client port takes, and what it says of the others. */
+
 import assert from "node:assert/strict";
 import { webcrypto } from "node:crypto";
 import test from "node:test";
@@ -6,6 +7,8 @@ import type { TLSSocket } from "node:tls";
 import { EtcdClient, type TlsMaterial } from "../client/etcd-client.ts";
 import type { Authority } from "../node/authority.ts";
 import { createAuthority, issueClientCertificate, issueServerCertificate } from "../node/pki.ts";
+import { withOwnCurve } from "../transport/costly-chain.fixture.ts";
+import { Objection } from "../transport/handshake-screen.ts";
 import { claimedNameOf } from "./client-name.ts";
 import { rpcs } from "./messages/etcd-api.ts";
 import { createCertificates } from "./testing/certificates.ts";
@@ -73,6 +76,7 @@ test("the log says why a client was refused, but not of each", async (context) =
     [await stranger(`a\u202e\u009b${"b".repeat(100)}`), unknown, `a??${"b".repeat(61)}`],
     [await stranger('\\"msg\\":b'), unknown, "?msg?:b"],
     [{ cert, key }, "INVALID_PURPOSE", new x509.X509Certificate(cert).subjectName.getField("CN")[0]],
+    [withOwnCurve({ cert, key }), Objection.curve, ""],
   ] as const) {
     const lines: object[] = [];
     const logger = { warn: (details: object) => lines.push(details), error: assert.fail as () => void };

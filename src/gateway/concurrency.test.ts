@@ -122,6 +122,26 @@ test("a place that was lost and taken anew does not give the lock to who had it 
   assert.equal(await second, "it/2");
 });
 
+for (const [gone, left] of [
+  ["1", "2"],
+  ["2", "1"],
+] as const) {
+  test(`of two places that one transaction has made, the one that is left gets the lock: ${left}`, async (context) => {
+    const { client, backend, lock } = await start(context);
+    const success = ["1", "2"].map((id) => ({ request_put: { key: `it/${id}`, lease: id } }));
+    await client.unary(`${KV}/Txn`, { success });
+    const { revision } = backend.store;
+    const lost = lock(gone).catch((error: { details: string }) => error.details);
+    const won = lock(left);
+    await until(() => backend.store.revision === revision + 2);
+    await until(() => false, 100).catch(() => {});
+    await client.unary(`${LEASE}/LeaseRevoke`, { ID: gone });
+    assert.equal(await won, `it/${left}`);
+    await client.unary(`${LOCK}/Unlock`, { key: `it/${left}` });
+    assert.equal(await lost, "mutex: session is expired");
+  });
+}
+
 test("who goes away while it is looked who is first keeps nobody waiting", async (context) => {
   const { client, lock, keys, backend, gateway } = await start(context);
   const held = await lock("1");

@@ -145,7 +145,7 @@ export class Gateway {
       statusOfThrown: (error, method) => this.#statusOfThrown(error, method),
     };
     const inner = new InnerCalls(etcdMethods, calls);
-    const methods = [...etcdMethods, ...lockMethods(inner), ...electionMethods(inner)];
+    const methods = [...etcdMethods, ...lockMethods(inner), ...electionMethods(inner, context.unread)];
     const dispatcher = new Dispatcher({
       methods,
       leaderMissing: () => (options.backend.hasLeader() ? undefined : BACKEND_STATUS.noLeader),

@@ -6,6 +6,7 @@ import test, { type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import tls from "node:tls";
 import { withCostlyChain } from "../transport/costly-chain.fixture.ts";
+import { Handshakes, secureContextOf } from "./handshakes.ts";
 import { createCertificates } from "./testing/certificates.ts";
 import { startGateway } from "./testing/fixture.ts";
 
@@ -54,6 +55,25 @@ for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
       assert.ok(await isAnswered(other));
       assert.ok(await isAnswered(other));
     }
+  });
+
+  test(`${maxVersion}: the reason is told for which a certificate with a wrong signature is refused`, async (context) => {
+    const reasons: string[] = [];
+    const settings = { cert: serverCert, key: serverKey, ca, requireClientCert: true };
+    const handshakes = new Handshakes(secureContextOf(settings), {
+      tls: { requestCert: true, rejectUnauthorized: true },
+      timeoutMs: 10_000,
+      strangersMax: () => 1,
+      onSecure: () => assert.fail(),
+      onFailed() {},
+      onRefused: (_, code) => reasons.push(code),
+    });
+    const server = net.createServer((socket) => handshakes.accept(socket));
+    context.after(() => server.close());
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const { port } = server.address() as net.AddressInfo;
+    await isAnswered(dial(context, port, { ...withCostlyChain(honest, 2), maxVersion }));
+    assert.equal(reasons.length, 1);
   });
 
   test(`${maxVersion}: much may follow the handshake, sessions resume, strangers are refused`, async (context) => {

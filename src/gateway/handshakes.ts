@@ -17,6 +17,7 @@ import { GREETING_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { BUFFER_SIZE_BYTES } from "../grpc/held-bytes.ts";
 import { limitWaiting } from "../grpc/unread-bytes.ts";
 import { Gate } from "../transport/gate.ts";
+import { Objection } from "../transport/handshake-screen.ts";
 import { claimedNameOf, placeOf, readCertificate } from "./client-name.ts";
 import { HandshakeTime } from "./handshake-time.ts";
 import { Places } from "./places.ts";
@@ -67,7 +68,7 @@ export function secureContextOf(settings: GatewayTls): SecureContext {
   });
 }
 
-/** With the address of the client, and OpenSSL's code for what is wrong. To read the certificate's name costs time. */
+/** With the address of the client, and OpenSSL's code for what is wrong, or the gate's words. To read the certificate's name costs time. */
 export type OnRefused = (address: string, code: string, readName: () => string) => void;
 
 /** How handshakes are made, and who is told. */
@@ -182,7 +183,10 @@ export class Handshakes {
     const socket = new TLSSocket(plain, { ...tls, isServer: true, secureContext: this.secureContext });
     const timeMs = this.#time.open(source);
     const isSpent = (nowMs: number): boolean => this.#isTurnOver(nowMs) || timeMs.isSpent(nowMs);
-    const gate = new Gate(socket, { take: timeMs.take, isSpent }, () => {}, "many");
+    const onObjection = (why: string): void => {
+      if (why !== Objection.unreadable) onRefused?.(socket.remoteAddress ?? "", why, () => "");
+    };
+    const gate = new Gate(socket, "server", { take: timeMs.take, isSpent }, onObjection, "many");
     // Node names the errors of TLS so, where no server of its own has made the socket.
     const end = (): void => void socket.destroy();
     socket.on("error", end).on("_tlsError", end);

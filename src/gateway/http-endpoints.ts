@@ -3,6 +3,7 @@ import type { Duplex } from "node:stream";
 import type { Registry } from "prom-client";
 import type { BackendErrorCode } from "../store/types.ts";
 import { BACKEND_STATUS } from "./errors.ts";
+import { splitTarget } from "./request-target.ts";
 import { CLUSTER_VERSION, SERVER_VERSION, type ServiceContext, STORAGE_VERSION } from "./services/context.ts";
 
 export interface HttpRequest {
@@ -81,9 +82,7 @@ export class HttpEndpoints {
   async handle(request: HttpRequest): Promise<HttpResponse> {
     // As etcd: it is what HAProxy checks with by default.
     if (request.method === "OPTIONS") return plain(200, "");
-    const url = URL.parse(request.target, "http://door");
-    if (url === null) return failure(400, "400 Bad Request");
-    const { pathname: path, searchParams: query } = url;
+    const { path, query } = splitTarget(request.target);
     if (query.size > PARAMETERS_MAX) return failure(414, "414 Request URI Too Long");
     const handler = this.#handler(path, query, request.asker);
     if (handler === undefined) return failure(404, "404 page not found");

@@ -24,7 +24,8 @@ const LONG_TOKEN = [["token", "a".repeat(60_000)]] as const;
 const FROM_START = Buffer.from([0x18, 2]);
 const WITH_LEASE = Buffer.from([0x10, 7]);
 const LOCK = "/v3lockpb.Lock/Lock";
-const ELECTION = "/v3electionpb.Election";
+const CAMPAIGN = "/v3electionpb.Election/Campaign";
+const OBSERVE = "/v3electionpb.Election/Observe";
 
 /** Has the next buffer from Node's pool lie in another one, as the work for other clients does. */
 function useUpPool(): void {
@@ -40,10 +41,10 @@ const open =
 
 /** Calls that wait for a key, which is there before them. */
 const behind =
-  (path: string, message: Buffer, key: string, sizeBytes: number): Way =>
+  (path: string, message: Buffer, key: string, sizeBytes: number, windowBytes?: number): Way =>
   async (scene) => {
     scene.put(key, sizeBytes);
-    await scene.repeat(COUNT, (caller) => caller.call(path, message));
+    await scene.repeat(COUNT, (caller) => caller.call(path, message), windowBytes);
     await scene.watchers(COUNT);
   };
 
@@ -90,13 +91,9 @@ const WAYS: Readonly<Record<string, Way>> = {
   "the request of a RangeStream": open(`${KV}/RangeStream`, zipped(field(1, LONG))),
   "the request of a watch of health": open("/grpc.health.v1.Health/Watch", zipped(field(1, LONG))),
   "the value that a lock waits behind": behind(LOCK, plain(field(1, "e"), WITH_LEASE), "e/1", MB),
-  "the value of an observed leader": behind(`${ELECTION}/Observe`, plain(field(1, "e")), "e/1", MB),
-  "the value of a candidate": behind(
-    `${ELECTION}/Campaign`,
-    zipped(field(1, "e"), WITH_LEASE, field(3, LONG)),
-    "e/1",
-    1,
-  ),
+  "the value of an observed leader": behind(OBSERVE, plain(field(1, "e")), "e/1", MB),
+  "the value of an observed leader that is not read": behind(OBSERVE, plain(field(1, "e")), "e/1", MB, 0),
+  "the value of a candidate": behind(CAMPAIGN, zipped(field(1, "e"), WITH_LEASE, field(3, LONG)), "e/1", 1),
   "a key that was made together with the place of a lock": async (scene) => {
     const put = (key: string) => field(2, field(2, field(1, key)));
     const writer = scene.caller();
@@ -123,7 +120,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     resolve();
   },
   "the key of an observed leader that is gone": async (scene) => {
-    await behind(`${ELECTION}/Observe`, plain(field(1, "e")), `e/${LONG}`, 1)(scene);
+    await behind(OBSERVE, plain(field(1, "e")), `e/${LONG}`, 1)(scene);
     scene.backend.held = true;
     scene.backend.execute({ type: "deleteRange", deleteRange: { key: "e/", rangeEnd: "e0", prevKv: false } });
     await scene.watchers(0);
@@ -206,10 +203,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     `${KV}/Put`,
     zipped(field(1, "k"), field(2, "v"), field(15, LONG)),
   ),
-  "a candidate without a lease that was given up": givenUp(
-    `${ELECTION}/Campaign`,
-    zipped(field(1, "e"), field(3, LONG)),
-  ),
+  "a candidate without a lease that was given up": givenUp(CAMPAIGN, zipped(field(1, "e"), field(3, LONG))),
   "the name of a lock without a lease that was given up": givenUp(LOCK, zipped(field(1, LONG))),
   "the key of a read that was given up": givenUp(`${KV}/Range`, zipped(field(1, LONG))),
   "the key of a RangeStream that was given up": givenUp(`${KV}/RangeStream`, zipped(field(1, LONG))),
@@ -327,7 +321,7 @@ function holdTurns(context: TestContext): Step[] {
 
 for (const [path, request] of [
   [`${KV}/Range`, zipped(field(1, LONG), field(2, "b"), Buffer.of(0x38, 1))],
-  [`${ELECTION}/Leader`, zipped(field(1, LONG))],
+  ["/v3electionpb.Election/Leader", zipped(field(1, LONG))],
 ] as const) {
   test(`nothing is kept of a read that is given up while it waits for its turn: ${path}`, async (context) => {
     const scene = await startScene(context);

@@ -21,6 +21,7 @@ test("a full store is freed in the order of the runbooks: compact, defragment, d
     await Promise.all([none, noSpace, corrupt].map((alarm) => alarms({ action: get, alarm }))),
     [1, 1, 0],
   );
+  assert.equal(await alarms({ action: deactivate, alarm: none }), 0);
   // Nothing is better yet.
   const early = await client.failure(`${MAINTENANCE}/Alarm`, { action: deactivate, alarm: noSpace });
   assert.equal(early.code, 9);

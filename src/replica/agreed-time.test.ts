@@ -6,6 +6,7 @@ import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import { decodeValue, valueDigest } from "../consensus/value.ts";
 import { encodeOperation } from "../store/operation.ts";
 import type { Operation } from "../store/types.ts";
+import { LEASE_GRACE_RULES } from "./cluster-state.ts";
 import { put, TestCluster, testHasher } from "./testing/cluster.ts";
 import { Forge, type ForgedValue } from "./testing/forge.ts";
 import { Solo } from "./testing/solo.ts";
@@ -78,6 +79,29 @@ test("an outage longer than its time ends no lease whose client is still there",
     assert.ok(typeof result === "object" && result.type === "leaseKeepAlive" && result.ttlSeconds === 5);
   }
   assert.equal(cluster.nodes[0]!.replica.store.leases().length, 0, "and nobody renewed it after that");
+});
+
+test("nor where nobody writes in it, and the leader stays: what that has proposed meanwhile is decided afterwards", () => {
+  const cluster = new TestCluster(4);
+  cluster.upgrade(LEASE_GRACE_RULES);
+  cluster.submit(0, { type: "leaseGrant", id: 7n, ttlSeconds: 3 });
+  cluster.run(1_000);
+  const { drop } = cluster;
+  cluster.drop = (from, to) => from >= 2 || to >= 2;
+  cluster.run(3_600);
+  cluster.drop = drop;
+  cluster.run(1_000);
+  assert.equal(cluster.nodes[0]!.replica.store.leases().length, 1);
+  assert.ok(untilExpired(cluster) < 3_600);
+});
+
+test("a leader that proposes nothing at a grace, as of an earlier version, is not blamed", (context) => {
+  const cluster = new TestCluster(4);
+  cluster.run(50);
+  for (const { replica } of cluster.nodes.slice(1))
+    context.mock.method(replica.store, "nextGraceMs", () => 1);
+  cluster.run(5_000);
+  assert.equal(cluster.nodes[1]!.replica.regency, 1);
 });
 
 /** Runs until no lease is left, writing nothing; gives how long that took. */

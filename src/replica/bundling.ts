@@ -13,7 +13,7 @@ import {
 } from "../base/limits.ts";
 import { unshared } from "../base/slab.ts";
 import { TransientMap } from "../base/transient-map.ts";
-import { hasKeysToCount, mayReadMuch } from "../store/answer-load.ts";
+import { hasKeysToCount, mayTakeLong } from "../store/answer-load.ts";
 import { clientOpsTotalMax } from "../store/request-checks.ts";
 import type { BackendErrorCode, Operation } from "../store/types.ts";
 import {
@@ -22,11 +22,10 @@ import {
   isClusterOperation,
   isRulesWord,
 } from "./cluster-operation.ts";
-import type { NamedClient } from "./contract.ts";
 import { DEADLINE_SIZE_BYTES } from "./deadline.ts";
+import { DearOperations } from "./dear-operations.ts";
 import { PART_LOAD_BYTES, partsLoadBytes } from "./effort.ts";
 import { HeavyOperations } from "./heavy-operations.ts";
-import { ReadingOperations } from "./reading-operations.ts";
 import {
   HEAVY_LOAD_BYTES,
   type Term,
@@ -56,7 +55,7 @@ const MANY_PARTS_WEIGHT = 4;
 /** A record that is read for an answer, in 3 us, is as much load as so many bytes. */
 const RECORD_LOAD_BYTES = 512;
 const RECORDS_MAX = IN_FLIGHT_LOAD_BYTES / RECORD_LOAD_BYTES;
-/** Light operations that wait for a bundle, heavy ones, and those that read much; beyond it the door is told to refuse. One client can take half of it. */
+/** Light operations that wait for a bundle, heavy ones, and dear ones; beyond it the door is told to refuse. One client can take half of it. */
 const WAITING_BOUNDS = { operations: 50_000, sizeBytes: 64 << 20 };
 
 /**
@@ -100,10 +99,10 @@ export class Bundling {
   readonly #host: BundlingHost;
   readonly #waiting = new WaitingOperations(WAITING_BOUNDS);
   readonly #heavy = new HeavyOperations(WAITING_BOUNDS, IN_FLIGHT_LOAD_BYTES);
-  readonly #reading = new ReadingOperations(WAITING_BOUNDS);
-  /** Of the own bundle that is being executed: the clients of those operations that may read much, by id. */
-  readonly #readers = new TransientMap<number, string>();
-  readonly #queues = [this.#waiting, this.#heavy.waiting, this.#reading.waiting];
+  readonly #dear = new DearOperations(WAITING_BOUNDS);
+  /** Of the own bundle that is being executed: the clients of those operations that may take long, by id. */
+  readonly #payers = new TransientMap<number, object>();
+  readonly #queues = [this.#waiting, this.#heavy.waiting, this.#dear.waiting];
   /** Own bundles that are not executed, by seq. */
   readonly #sent = new TransientMap<number, SentBundle>();
   #sentLoad = 0;
@@ -149,7 +148,8 @@ export class Bundling {
     isOfClient: boolean,
     { untilMs, isAwaited }: Term = {},
   ): void {
-    const reader = isOfClient ? readerOf(operation, client) : undefined;
+    // What a learner hands in is of all its clients, who would wait for each other.
+    const payer = isOfClient && id !== NOBODY && isPaidFor(operation) ? client : undefined;
     const recordsToRead = isOfClient ? this.#recordsToRead(operation) : 0;
     const bytes = encodeAnyOperation(operation);
     const partsBytes = partsLoadBytes(bytes);
@@ -160,8 +160,8 @@ export class Bundling {
       this.#host.failed(id, "requestTooLarge");
       return;
     }
-    const isDear = reader !== undefined && this.#reading.isDear(reader, this.#host.nowMs());
-    const waiting = isDear ? this.#reading.waiting : this.#queueOf(load);
+    const isDear = payer !== undefined && this.#dear.isDear(payer, this.#host.nowMs());
+    const waiting = isDear ? this.#dear.waiting : this.#queueOf(load);
     // What may wait for long must not keep the memory of what passes it, or is refused meanwhile.
     const isNext = waiting === this.#waiting && waiting.count < MAX_OPERATIONS_PER_BUNDLE;
     // In its own queue: a kube-apiserver with many large objects on their way still has to renew its leases.
@@ -171,7 +171,7 @@ export class Bundling {
       this.#host.failed(displaced?.id ?? id, "tooManyRequests");
       if (displaced === undefined) return;
     }
-    waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load, untilMs, isAwaited, reader });
+    waiting.add(client, { id, bytes: isNext ? bytes : unshared(bytes), load, untilMs, isAwaited, payer });
   }
 
   #queueOf(load: number): WaitingOperations {
@@ -193,9 +193,9 @@ export class Bundling {
       ? Math.max(PAUSED.lightLoadBytes, PAUSED.bytesPerMs * this.#quickestMs)
       : Number.POSITIVE_INFINITY;
     const loadMax = Math.min(lightLoadMax / 2, BUNDLE_SIZE_BYTES);
-    if (this.#reading.waiting.count > 0) {
-      for (const operation of this.#reading.take(nowMs))
-        this.#queueOf(operation.load).add(this.#reading, operation);
+    if (this.#dear.waiting.count > 0) {
+      for (const operation of this.#dear.take(nowMs))
+        this.#queueOf(operation.load).add(this.#dear, operation);
     }
     if (this.#heavy.isActive) {
       const heavy = this.#heavy.take(nowMs, pausesUntilMs);
@@ -209,7 +209,7 @@ export class Bundling {
       // Few bundles in flight: what comes meanwhile shares the next one and its signature.
       if (this.#sent.size >= (full ? BUNDLES_IN_FLIGHT_MAX : BUNDLES_IN_FLIGHT)) return;
       // A second operation of the cluster in a bundle would be refused (execution.ts).
-      const taken = this.#inTime(waiting.take(OPERATIONS_MAX, loadMax, isClusterOperation));
+      const taken = this.#butDear(this.#inTime(waiting.take(OPERATIONS_MAX, loadMax, isClusterOperation)));
       if (taken.length === 0) continue;
       const seq = this.#host.send(
         taken.map(({ bytes }) => bytes),
@@ -221,6 +221,22 @@ export class Bundling {
       this.#sentLoad += load;
       this.#sentLightLoad += lightLoad;
     }
+  }
+
+  /** The others go to the queue of dear ones: all of a burst has come before the first one showed what it takes. */
+  #butDear(operations: WaitingOperation[]): WaitingOperation[] {
+    const hasToWait = (operation: WaitingOperation) => this.#dear.hasToWait(operation, this.#host.nowMs());
+    if (!operations.some(hasToWait)) return operations;
+    const dear = operations.filter(hasToWait);
+    this.#done(dear);
+    this.#host.workAhead();
+    for (const operation of dear) {
+      if (this.#dear.waiting.hasRoomFor(operation.payer!))
+        this.#dear.waiting.add(operation.payer!, operation);
+      else this.#host.failed(operation.id, "tooManyRequests");
+    }
+    const moved = new Set(dear);
+    return operations.filter((operation) => !moved.has(operation));
   }
 
   /** Gives the others up. */
@@ -239,32 +255,31 @@ export class Bundling {
 
   /** Sends what has waited for its time, or for a vote: that leaves now, or takes too long. */
   release(): void {
-    if (this.#waitsForVote || this.#heavy.isActive || this.#reading.waiting.count > 0) this.close();
+    if (this.#waitsForVote || this.#heavy.isActive || this.#dear.waiting.count > 0) this.close();
   }
 
   /** An own bundle is being executed; undefined where nobody waits for it any more. */
   arrived(seq: number): Awaited | undefined {
     const sent = this.#sent.get(seq);
     if (sent !== undefined) this.#quickestMs = Math.min(this.#quickestMs, this.#host.nowMs() - sent.atMs);
-    this.#readers.clear();
-    for (const { id, reader } of sent?.operations ?? [])
-      if (reader !== undefined) this.#readers.set(id, reader);
+    this.#payers.clear();
+    for (const { id, payer } of sent?.operations ?? []) if (payer !== undefined) this.#payers.set(id, payer);
     return this.#end(seq);
   }
 
-  /** Whether the answer to this operation, of the bundle that has arrived last, may read much. */
-  mayReadMuch(id: number): boolean {
-    return this.#readers.has(id);
+  /** Whether this operation, of the bundle that has arrived last, may take long. */
+  mayTakeLong(id: number): boolean {
+    return this.#payers.has(id);
   }
 
-  /** Such an answer took so long to read. */
-  answered(id: number, readMs: number): void {
-    this.#reading.answered(this.#readers.get(id)!, readMs, this.#host.nowMs());
+  /** Such an operation is executed, and its client pays for so long. */
+  answered(id: number, spentMs: number): void {
+    this.#dear.answered(this.#payers.get(id)!, spentMs, this.#host.nowMs());
   }
 
   #done(operations: readonly WaitingOperation[]): void {
     this.#heavy.done(operations, this.#host.nowMs());
-    this.#reading.done(operations);
+    this.#dear.done(operations);
   }
 
   #end(seq: number): Awaited | undefined {
@@ -276,7 +291,7 @@ export class Bundling {
     this.#done(sent.operations);
     // There is room again. Where this was the last one on its way, no decision comes that would bring a turn.
     if (this.#sent.size === 0 && this.#waiting.count > 0) this.#host.workAhead();
-    else if (this.#reading.waiting.count > 0) this.#host.workAhead();
+    else if (this.#dear.waiting.count > 0) this.#host.workAhead();
     return { ids: sent.operations.map(({ id }) => id), sentAtMs: sent.atMs };
   }
 
@@ -319,10 +334,13 @@ function lastUntilMs(operations: readonly WaitingOperation[]): number | undefine
   return lastMs > 0 && hasRoom ? lastMs : undefined;
 }
 
-/** The name of its client, where its answer may read much. Requests to all masters are paid for by all (store/read-by-all.ts). */
-function readerOf(operation: AnyOperation, client: Partial<NamedClient>): string | undefined {
-  const isRead = operation.type === "txn" || operation.type === "asUser";
-  return isRead && mayReadMuch(operation) ? (client.name ?? "") : undefined;
+function isPaidFor(operation: AnyOperation): boolean {
+  if (operation.type === "broadcast") return isPaidFor(operation.operation);
+  const { type } = operation;
+  return (
+    (type === "txn" || type === "asUser" || type === "deleteRange" || type === "put") &&
+    mayTakeLong(operation)
+  );
 }
 
 function isDearToWeigh(operation: AnyOperation): boolean {

@@ -158,7 +158,7 @@ function budgetOf(historyMib: number, waiting: number): number {
   };
   const checkpoints = new Checkpoints(host);
   for (let cid = 1; cid <= waiting; cid++) checkpoints.capture(cid, new Uint8Array(0));
-  checkpoints.work(1);
+  checkpoints.work(1, true);
   return budget;
 }
 

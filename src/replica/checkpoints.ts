@@ -11,6 +11,7 @@ import { checkpointStatement } from "../consensus/statements.ts";
 import { signDecided } from "../consensus/votes.ts";
 import type { Store } from "../store/store.ts";
 import { encodeCertified, showCheckpoint } from "./checkpoint-proof.ts";
+import { workOnDigest } from "./digest-pace.ts";
 import type { SinceCheckpoint } from "./position-row.ts";
 import { RootLedger } from "./root-ledger.ts";
 import { firstEnough, isDisputed, type Signed, trimmed } from "./signed-roots.ts";
@@ -21,15 +22,6 @@ import { rollCall } from "./state-requests.ts";
  * come: one member is away, and a faulty one keeps its signatures back.
  */
 export const OVERDUE = 3;
-/** Records that one slice of digest work looks at. */
-const WORK_BUDGET_RECORDS = 256;
-/**
- * It looks at as many again for each of these bytes of decisions that are kept until a checkpoint covers them: at 512 MiB
- * no more writes are taken (bundling.ts).
- */
-const HURRY_SIZE_BYTES: number = 64 << 20;
-/** So many times as many while the next checkpoint waits already: it is then too slow for what is written. */
-const BEHIND_FACTOR = 4;
 
 export interface CheckpointHost {
   readonly core: Core;
@@ -51,6 +43,8 @@ export class Checkpoints {
   readonly #ledger: RootLedger;
   /** Checkpoints whose roots are not known yet, oldest first; of some they never will be. */
   #computing: number[] = [];
+  /** When the work on the oldest of them began, and what was changed since. */
+  #begun = { atMs: 0, changedBytes: 0 };
   #sinceInstances = 0;
   #sinceBytes = 0;
   /** Newest checkpoint that each member says it has come to. */
@@ -89,6 +83,7 @@ export class Checkpoints {
     const { options } = this.#host.core;
     this.#sinceInstances += 1;
     this.#sinceBytes += sizeBytes;
+    this.#begun.changedBytes += sizeBytes;
     const due =
       this.#sinceInstances >= options.checkpointInstances || this.#sinceBytes >= options.checkpointSizeBytes;
     if (!due || cid % options.certifyInstances !== 0) return false;
@@ -116,6 +111,7 @@ export class Checkpoints {
   capture(cid: number, extra: Uint8Array): void {
     const { core, store } = this.#host;
     store.captureCheckpoint(cid, extra, cid === core.viewStart || cid === core.unkeptCid);
+    if (this.#computing.length === 0) this.#begun = { atMs: core.monotonicMs, changedBytes: 0 };
     this.#computing.push(cid);
   }
 
@@ -132,13 +128,19 @@ export class Checkpoints {
     return this.#signed[core.self]!.filter(({ cid }) => cid > (core.checkpoint?.cid ?? 0)).length < OVERDUE;
   }
 
-  /** Some slices of digest work, or of removing what compactions left. */
-  work(slices: number): void {
+  /** See `workOnDigest`. */
+  work(slices: number, mayPause: boolean): number {
     const { core, store } = this.#host;
-    const behind = this.#computing.length > 1 ? BEHIND_FACTOR : 1;
-    const hurry = 1 + Math.floor(core.history.sizeBytesAfter(core.checkpoint?.cid ?? 0) / HURRY_SIZE_BYTES);
-    store.work(Math.floor(WORK_BUDGET_RECORDS * slices * Math.max(behind, hurry)));
+    const uncoveredBytes = core.history.sizeBytesAfter(core.checkpoint?.cid ?? 0);
+    const pauseTimes = workOnDigest(store, slices, {
+      uncoveredBytes,
+      runningMs: core.monotonicMs - this.#begun.atMs,
+      changedBytes: this.#begun.changedBytes,
+      isBehind: this.#computing.length > 1,
+      mayPause,
+    });
     this.#announce();
+    return pauseTimes;
   }
 
   /** Signs the own root once it is known. */
@@ -151,6 +153,7 @@ export class Checkpoints {
     if (computed === undefined) return;
     // They are computed in order: those before it were given up.
     this.#computing = this.#computing.filter((cid) => cid > computed.cid);
+    this.#begun = { atMs: core.monotonicMs, changedBytes: 0 };
     const { cid, root } = computed;
     this.#host.trace(cid, root, false);
     this.#unconfirmed = cid;

@@ -69,8 +69,9 @@ export interface ExecutionHost {
   arrived(seq: number): Awaited | undefined;
   /** Nobody will know here what comes of the operation with this id. */
   giveUp(id: number): void;
-  executeOwn(id: number, bytes: Uint8Array): OperationResult;
-  answer(id: number, result: OperationResult, cid: number): void;
+  /** Runs an operation, and has its client here pay for the time (dear-operations.ts). */
+  paying(id: number | undefined, execute: () => void): void;
+  answer(id: number, result: OperationResult, cid: number, bundle: Awaited): void;
   answerCluster(id: number, result: ClusterResult): void;
   /** The operators say whose execution is right. */
   chosen(choice: ExecutionChoice): void;
@@ -249,14 +250,11 @@ export class Execution {
           // Too many parts come only behind bundles of before its restart, or that it has given up.
           if (id !== undefined) this.#host.giveUp(id);
         } else if (isBroadcast(bytes)) {
-          this.#host.broadcasts.execute(bytes, origin, id);
+          this.#host.paying(id, () => this.#host.broadcasts.execute(bytes, origin, id));
         } else if (awaited === undefined || id === undefined) {
           store.executeBytes(bytes, false);
         } else {
-          const result = this.#host.executeOwn(id, bytes);
-          if (result.type === "leaseKeepAlive" || result.type === "leaseGrant")
-            store.noteRenewal(result.id, awaited.sentAtMs);
-          this.#host.answer(id, result, cid);
+          this.#host.paying(id, () => this.#host.answer(id, store.executeBytes(bytes), cid, awaited));
         }
         trail.note(cid, first + i, revision);
       }

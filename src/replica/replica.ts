@@ -38,6 +38,7 @@ import { isMembersChange } from "./cluster-operation.ts";
 import { ClusterState, EXECUTION_RULES } from "./cluster-state.ts";
 import type { LogRecovery, Now, ReplicaConfig, ReplicaInput, ReplicaOutput } from "./contract.ts";
 import { DEADLINE_RULES, encodeDeadline } from "./deadline.ts";
+import { priceMs } from "./dear-operations.ts";
 import { type Agreement, Divergence, type StateTrouble } from "./divergence.ts";
 import { effortBytesOf } from "./effort.ts";
 import { Execution } from "./execution.ts";
@@ -48,7 +49,6 @@ import { Outputs } from "./outputs.ts";
 import { type BudgetCounts, budgetCountsOf, type Overview, overviewOf } from "./overview.ts";
 import { OwnOperations } from "./own-operations.ts";
 import { Probe } from "./probe.ts";
-import { executeTimed } from "./reading-operations.ts";
 import { Reads } from "./reads.ts";
 import { SpareTime, type Timed } from "./spare-time.ts";
 import { StateServer } from "./state-server.ts";
@@ -229,13 +229,13 @@ export class Replica {
       broadcasts: this.#broadcasts,
       arrived: (seq) => this.#bundling.arrived(seq),
       giveUp: (id) => this.#reads.failed(id, "timeout"),
-      executeOwn: (id, bytes) => {
-        if (!this.#bundling.mayReadMuch(id)) return store.executeBytes(bytes);
-        const { result, readMs } = executeTimed(store, bytes, config.timed);
-        this.#bundling.answered(id, readMs);
-        return result;
+      paying: (id, execute) => {
+        if (id === undefined || !this.#bundling.mayTakeLong(id)) execute();
+        else this.#bundling.answered(id, priceMs(store, config.timed, execute));
       },
-      answer: (id, result, cid) => {
+      answer: (id, result, cid, { sentAtMs }) => {
+        if (result.type === "leaseKeepAlive" || result.type === "leaseGrant")
+          store.noteRenewal(result.id, sentAtMs);
         if (id >= 0) outputs.push({ type: "result", id, result });
         else this.#reads.ordered(id, cid);
       },
@@ -675,10 +675,13 @@ export class Replica {
     const isUrgent = this.#core.awaitsFirstState || this.#hashesUnkept;
     const slices = isUrgent ? URGENT_SLICES : this.#spareTime.take(monotonicMs);
     if (slices > 0) {
-      const durationMs = this.#timed(() => this.#checkpoints.work(slices));
       const isPressed =
         this.store.isDigestLate && history.sizeBytesAfter(checkpoint?.cid ?? 0) >= PRESSING_SIZE_BYTES;
-      this.#spareTime.noteWorked(slices, durationMs, !isUrgent && !isPressed);
+      let pauseTimes = 0;
+      const durationMs = this.#timed(() => {
+        pauseTimes = this.#checkpoints.work(slices, !isUrgent && !isPressed);
+      });
+      this.#spareTime.noteWorked(slices, durationMs, pauseTimes);
     }
     // While others ask, their next request or tick is soon enough.
     if (this.store.hasWork && (isUrgent || !this.#spareTime.isBusy(monotonicMs))) this.#outputs.workLater();
@@ -686,8 +689,11 @@ export class Replica {
 
   /** Whether a lease waits for agreed time to go on. */
   #timeIsDue(timeMs: number): boolean {
-    const next = this.store.nextExpiryMs();
-    return next !== undefined && next <= timeMs && !this.#execution.isBehind;
+    const { store } = this;
+    const isReached = (atMs: number | undefined) => atMs !== undefined && atMs <= timeMs;
+    // No leader is blamed for the value at a grace: those of earlier versions propose none.
+    const isDue = isReached(store.nextExpiryMs()) || (this.#core.isLeader && isReached(store.nextGraceMs()));
+    return isDue && !this.#execution.isBehind;
   }
 
   // ---- messages

@@ -101,11 +101,11 @@ test("long executions earn no pause: a client could hold checkpoints up with the
 });
 
 test("slow slices are made larger only where others have had much more time, with pauses or without", () => {
-  for (const mayPause of [true, false]) {
+  for (const pauseTimes of [1, 0]) {
     const taken = [20, 80, 200].map((othersMs) => {
       const spare = new SpareTime();
       assert.equal(spare.take(0), 1);
-      spare.noteWorked(1, 20, mayPause);
+      spare.noteWorked(1, 20, pauseTimes);
       spare.noteAsked(20 + othersMs);
       return spare.take(20 + othersMs);
     });

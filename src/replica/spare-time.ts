@@ -8,7 +8,7 @@ const LOADED_MS = 10;
 const BUSY_INTERVAL_MS = 8;
 /** Where it comes later than that it is larger, up to so many times. */
 const BUSY_SLICES_MAX = 3;
-/** The pause behind slices is as long as they were, up to this. */
+/** The pause behind slices is as long as they were, or some times that, up to this. */
 const PAUSE_MAX_MS = 60;
 
 /** Does some work, and gives the milliseconds that it took. */
@@ -36,14 +36,15 @@ export class SpareTime {
   }
 
   /**
-   * The slices just taken took so long: other work gets as much time before the next ones. Slices that outlast the interval would
+   * The slices just taken took so long: other work gets `pauseTimes` as much time before the next ones. Slices that outlast the interval would
    * else be in every turn, and at their largest.
    */
-  noteWorked(slices: number, durationMs: number, mayPause = true): void {
+  noteWorked(slices: number, durationMs: number, pauseTimes = 1): void {
     this.#sliceMs = durationMs / slices;
     this.#endedAtMs = this.#workedAtMs + durationMs;
-    if (!mayPause) return;
-    this.#workedAtMs += Math.max(0, durationMs + Math.min(durationMs, PAUSE_MAX_MS) - BUSY_INTERVAL_MS);
+    if (pauseTimes === 0) return;
+    const pauseMs = Math.min(pauseTimes * durationMs, PAUSE_MAX_MS);
+    this.#workedAtMs += Math.max(0, durationMs + pauseMs - BUSY_INTERVAL_MS);
   }
 
   /** How many slices of such work may be done now: 0 where the last ones were just before. */

@@ -18,8 +18,8 @@ export interface WaitingOperation extends Term {
   readonly bytes: Uint8Array;
   /** Its size, and what executing it takes this member beside that, in bytes. */
   readonly load: number;
-  /** The name of its client, where its answer may read much (reading-operations.ts). */
-  readonly reader?: string | undefined;
+  /** Its client, where it may take long (dear-operations.ts). */
+  readonly payer?: object | undefined;
 }
 
 /** From this load on an operation is heavy (heavy-operations.ts). */

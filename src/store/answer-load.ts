@@ -4,7 +4,7 @@
  */
 import type { KeyIndex } from "./key-index.ts";
 import { fetchLimit, hasFilters, KEYS_COUNTED_PER_RECORD, scanEnd } from "./range.ts";
-import type { Operation, RangeRequest, RequestOp } from "./types.ts";
+import { type Compare, CompareTarget, type Operation, type RangeRequest, type RequestOp } from "./types.ts";
 
 /** So many older keys are looked at in the time in which a record is read. */
 const KEYS_SCANNED_PER_RECORD = 32;
@@ -62,17 +62,39 @@ export function hasKeysToCount(operation: Operation | RequestOp): boolean {
   return operation.txn.success.some(hasKeysToCount) || operation.txn.failure.some(hasKeysToCount);
 }
 
-/** Whether it can have more read than one record that its client then has to take: none of Kubernetes' can. */
-export function mayReadMuch(operation: Operation): boolean {
+/** Whether its few bytes can have more read or written than one record that its client then has to take: none of Kubernetes' can. */
+export function mayTakeLong(operation: Operation): boolean {
   return recordsAtMost(operation) > 1;
 }
 
+const MANY = Number.POSITIVE_INFINITY;
+
 function recordsAtMost(operation: Operation | RequestOp): number {
-  if (operation.type === "asUser") return recordsAtMost(operation.operation);
-  if (operation.type === "range") return isPlainGet(operation.range) ? 1 : Number.POSITIVE_INFINITY;
-  if (operation.type !== "txn") return 0;
-  const sumOf = (ops: readonly RequestOp[]) => ops.reduce((sum, op) => sum + recordsAtMost(op), 0);
-  return Math.max(sumOf(operation.txn.success), sumOf(operation.txn.failure));
+  switch (operation.type) {
+    case "asUser":
+      return recordsAtMost(operation.operation);
+    case "range":
+      return isPlainGet(operation.range) ? 1 : MANY;
+    case "deleteRange":
+      return operation.deleteRange.rangeEnd === "" ? 0 : MANY;
+    case "put":
+      return operation.put.ignoreValue ? MANY : 0;
+    case "txn": {
+      const { compare, success, failure } = operation.txn;
+      const sumOf = (ops: readonly RequestOp[]) => ops.reduce((sum, op) => sum + recordsAtMost(op), 0);
+      return mayCompareMuch(compare) ? MANY : Math.max(sumOf(success), sumOf(failure));
+    }
+    default:
+      return 0;
+  }
+}
+
+/** One value is what Patroni compares to keep its lead. */
+function mayCompareMuch(compares: readonly Compare[]): boolean {
+  let values = 0;
+  return compares.some(
+    ({ rangeEnd, target }) => rangeEnd !== "" || (target === CompareTarget.value && ++values > 1),
+  );
 }
 
 function isPlainGet(range: RangeRequest): boolean {

@@ -77,6 +77,12 @@ export class Authors {
     return (this.#authors[number]?.usedUntilMs ?? 0) > timeMs + AHEAD_MS;
   }
 
+  /** How many have had all masters work for their clients lately. */
+  countSpending(timeMs: number): number {
+    return this.#authors.filter((author) => (author?.usedUntilMs ?? 0) > Math.max(0, timeMs - AHEAD_MS))
+      .length;
+  }
+
   /** How many there are; they are numbered from 1. */
   get count(): number {
     return this.#authors.length - 1;

@@ -36,6 +36,8 @@ export interface ChunkHashingParts {
 
 export class ChunkHashing {
   readonly #parts: ChunkHashingParts;
+  /** Work on records that stay, and are read only because others of their chunk go. Whoever asks sets it back. */
+  againWork = 0;
 
   constructor(parts: ChunkHashingParts) {
     this.#parts = parts;
@@ -103,6 +105,7 @@ export class ChunkHashing {
       return 1;
     }
     const mayHaveGarbage = this.#parts.reader.mayHaveGarbage(open.group);
+    const hasGarbage = job.collector.groups.has(open.group);
     const keys: Uint8Array[] = [];
     let sizeBytes = 0;
     for (const record of records) {
@@ -113,6 +116,7 @@ export class ChunkHashing {
       sizeBytes += record.length;
       const isGarbage =
         mayHaveGarbage && !isIndexed(this.#parts.space, decodeRecord(record, this.#parts.space));
+      if (hasGarbage && !isGarbage) this.againWork += 1 + record.length / BYTES_PER_RECORD;
       if (isGarbage) keys.push(keyOfRecord(record));
       // Kept until the group is hashed, which the garbage that was read with it need not be.
       else if (job.type === "checkpoint") open.leaves.add(mayHaveGarbage ? unshared(record) : record);

@@ -84,6 +84,12 @@ export function newJob(type: Job["type"], of: Capture, collector: GarbageCollect
   };
 }
 
+/** What one that is given up has changed becomes part of what the next one has changed. */
+export function inheriting(next: ComputedCheckpoint, givenUp: ComputedCheckpoint): ComputedCheckpoint {
+  const forgottenBytes = givenUp.forgottenBytes + next.forgottenBytes;
+  return { ...next, garbage: [...givenUp.garbage, ...next.garbage], forgottenBytes };
+}
+
 /** Whether the index has forgotten records for these, or may soon, that are still in the engine. */
 export function mayLeaveGarbage(job: Job | undefined, computed: readonly ComputedCheckpoint[]): boolean {
   const hasFound = job !== undefined && (!job.isCollected || job.collector.forgottenBytes > 0);

@@ -135,6 +135,16 @@ export class LeaseTerms {
       .reduce((ms, owner) => Math.min(ms, this.#endOf(this.#book.firstOf(owner)!, this.#nowMs)), endsAtMs);
   }
 
+  /**
+   * When the next lease has had its time and its grace begins; undefined where there is none. A value is asked for then, too: in an
+   * outage that one stays undecided, and the next finds the lease overdue. The value that ends it would be decided with its old time.
+   */
+  nextGraceMs(): number | undefined {
+    const expiresAtMs = this.#book.first()?.expiresAtMs;
+    // A large one may wait for seconds, and hides those behind it.
+    return expiresAtMs === undefined || expiresAtMs > this.#nowMs ? expiresAtMs : this.#nowMs + this.graceMs;
+  }
+
   /** @param wanted 0 for any that is free */
   grant(wanted: bigint, ttlSeconds: number, hasRoom: boolean): Lease | StoreErrorCode {
     if (ttlSeconds > LEASE_TTL_MAX_SECONDS) return StoreErrorCode.leaseTtlTooLarge;

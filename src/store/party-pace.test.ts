@@ -46,6 +46,13 @@ for (const [name, sizes] of Object.entries(SIZES)) {
   });
 }
 
+test("while a large lease waits, a value is asked for within the grace of any that comes due", () => {
+  const { store, wait } = withLeases([4096, 4096]);
+  wait(1, 1);
+  assert.equal(store.leases().length, 2);
+  assert.equal(store.nextGraceMs(), store.timeMs + 500);
+});
+
 test("by earlier rules of execution large leases end one after the other, at once", () => {
   const { store, wait } = withLeases([4096, 4096]);
   store.permits.executionRules = 12;

@@ -143,3 +143,21 @@ test("a transaction pays once for a key that is first chosen and then read", (co
   assert.ok(paidFor(1) >= queue.length);
   assert.equal(paidFor(queue.length), paidFor(1));
 });
+
+test("the newest keys of a range of long values are found without holding all of it", () => {
+  const [count, limit, sizeBytes] = [200, 10, 300_000];
+  const store = newStore(
+    Array.from({ length: count }, (_, i) => op.put(`k${(i * 7) % count}`, new Uint8Array(sizeBytes))),
+  );
+  const request = rangeOf("k", "l", { limit, sortTarget: SortTarget.mod, sortOrder: SortOrder.descend });
+  const parts = store.rangeInParts(request);
+  const kvs: KeyValue[] = [];
+  let next = parts.next();
+  for (; !next.done; next = parts.next()) {
+    const { heldSizeBytes, kvs: given } = next.value;
+    assert.ok(heldSizeBytes < (given.length > 0 ? 1.1 : 2.1) * limit * sizeBytes, `${heldSizeBytes}`);
+    kvs.push(...given);
+  }
+  const keysOf = (all: readonly KeyValue[]) => all.map(({ key }) => key);
+  assert.deepEqual(keysOf([...kvs, ...next.value.kvs]), keysOf(store.range(request).kvs));
+});

@@ -117,6 +117,7 @@ function* inKeyOrder(walk: Walk, limit: number, count: number | undefined): Part
 /** @param fetchMax how many keys are looked at: etcd sorts the first ones alone where no order is asked for */
 function* sorted(walk: Walk, limit: number, fetchMax: number, compare: CompareKeyValues): Parts<Read> {
   let found = 0;
+  let heldCount = 0;
   let heldSizeBytes = 0;
   const runs: KeyValue[][] = [];
   for (;;) {
@@ -124,28 +125,26 @@ function* sorted(walk: Walk, limit: number, fetchMax: number, compare: CompareKe
     found += read.length;
     // Else the best of every part is held, and each long value is a part: whoever asks who leads would hold all that wait.
     const before = limit <= FEW_KEYS ? runs.pop() : undefined;
-    if (before !== undefined) heldSizeBytes = 0;
+    if (before !== undefined) heldCount = heldSizeBytes = 0;
     const run = (before?.concat(read) ?? read).sort(compare);
     // What comes behind the limit in a part does so in the whole.
     if (run.length > limit) run.length = limit;
     // Those that have lost would be kept, and not counted.
     if (before !== undefined) before.length = read.length = 0;
+    heldCount += run.length;
     heldSizeBytes += heldBytesOf(run);
     if (run.length > 0) runs.push(run);
     if (walk.done || found >= fetchMax) break;
     yield { kvs: [], heldSizeBytes };
+    if (heldCount < 2 * limit) continue;
+    // Parts of long values have fewer keys than the limit: all of the range would be held.
+    runs.push(yield* merged(runs, limit, compare, heldSizeBytes));
+    [heldCount, heldSizeBytes] = [limit, heldBytesOf(runs[0]!)];
   }
-  const merging = mergeRuns(
-    runs,
-    limit,
-    compare,
-    KEYS_MERGED,
-    (kv) => 1 + Math.floor(sizeBytesOf(kv) / MERGED_SIZE_BYTES),
-  );
-  let next = merging.next();
-  for (; !next.done; next = merging.next()) yield { kvs: [], heldSizeBytes };
-  const all = walk.withValues(next.value);
-  if (all !== next.value) heldSizeBytes += heldBytesOf(all);
+  const chosen = yield* merged(runs, limit, compare, heldSizeBytes);
+  const all = walk.withValues(chosen);
+  if (heldCount > limit) heldSizeBytes = heldBytesOf(chosen);
+  if (all !== chosen) heldSizeBytes += heldBytesOf(all);
   for (let from = 0; ; ) {
     const to = walk.endOfPart(all, from);
     const kvs = walk.asAsked(all.slice(from, to));
@@ -153,6 +152,21 @@ function* sorted(walk: Walk, limit: number, fetchMax: number, compare: CompareKe
     yield { kvs, heldSizeBytes };
     from = to;
   }
+}
+
+/** The first so many keys of all runs. Those are emptied, or the keys that have lost would be kept. */
+function* merged(
+  runs: KeyValue[][],
+  limit: number,
+  compare: CompareKeyValues,
+  heldSizeBytes: number,
+): Parts<KeyValue[]> {
+  const weightOfKey = (kv: KeyValue) => 1 + Math.floor(sizeBytesOf(kv) / MERGED_SIZE_BYTES);
+  const merging = mergeRuns(runs, limit, compare, KEYS_MERGED, weightOfKey);
+  let next = merging.next();
+  for (; !next.done; next = merging.next()) yield { kvs: [], heldSizeBytes };
+  for (const run of runs.splice(0)) if (run !== next.value) run.length = 0;
+  return next.value;
 }
 
 function heldBytesOf(kvs: readonly KeyValue[]): number {

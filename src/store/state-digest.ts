@@ -15,6 +15,7 @@ import { GarbageCollector } from "./compaction.ts";
 import {
   type Capture,
   type ComputedCheckpoint,
+  inheriting,
   type Job,
   makeNodes,
   mayLeaveGarbage,
@@ -158,24 +159,27 @@ export class StateDigest {
     this.reader.collectedRevision = of.compactRevision;
   }
 
-  /** Handles about `budget` records of what is to do; true when there is more. */
-  work(budget: number): boolean {
-    if (this.#paused) return false;
+  /** See `Store.work`. */
+  work(budget: number, againMax: number): void {
+    this.#hashing.againWork = 0;
+    if (this.#paused) return;
     let left = budget;
     if (this.#job !== undefined || this.#parts.isDue) {
       // Half for the removal: a checkpoint behind each other must not let garbage pile up.
       left = budget / 2;
       // Before the job, so that checkpoints that are given up do not pile up.
       const leftForJob = this.#parts.work(left);
-      if (this.#job !== undefined) this.#workOnJob(this.#job, leftForJob);
+      if (this.#job !== undefined) this.#workOnJob(this.#job, leftForJob, againMax);
       this.#engine.commit();
     }
     while (left > 0 && this.removal.isDue) {
       left -= Math.max(this.removal.removeSome(), 1);
-      if (this.removal.isEmpty) this.#noteClean();
-      this.#engine.commit();
+      this.#commit();
     }
-    return this.hasWork;
+  }
+
+  get againWork(): number {
+    return this.#hashing.againWork;
   }
 
   /** What a checkpoint had may be in a later one again. */
@@ -184,14 +188,15 @@ export class StateDigest {
     return hasPart(this.#tree, level, part) || this.#computed.some(({ tree }) => hasPart(tree, level, part));
   }
 
-  /** Into the open unit: all garbage of the kept checkpoint is gone. */
-  #noteClean(): void {
-    putCleanRevision(this.#engine, this.#hasher, this.#keptCompactRevision);
+  /** Ends the open unit, with a note where all garbage of the kept checkpoint is gone. */
+  #commit(): void {
+    if (this.removal.isEmpty) putCleanRevision(this.#engine, this.#hasher, this.#keptCompactRevision);
+    this.#engine.commit();
   }
 
-  #workOnJob(job: Job, budget: number): void {
+  #workOnJob(job: Job, budget: number, againMax: number): void {
     let left = budget;
-    while (this.#job === job && left > 0) {
+    while (this.#job === job && left > 0 && this.againWork < againMax) {
       if (!job.isCollected) {
         // Looking at a key is far quicker than hashing a record.
         const keys = Math.min(left * 8, 1_000_000);
@@ -265,12 +270,10 @@ export class StateDigest {
     if (this.#computed.length > COMPUTED_MAX) this.#giveUpOldest();
   }
 
-  /** What the oldest one changed becomes part of what the next one changed. */
   #giveUpOldest(): void {
     const [oldest, next, ...others] = this.#computed;
     assert(oldest !== undefined && next !== undefined, "there are two");
-    const forgottenBytes = oldest.forgottenBytes + next.forgottenBytes;
-    this.#computed = [{ ...next, garbage: [...oldest.garbage, ...next.garbage], forgottenBytes }, ...others];
+    this.#computed = [inheriting(next, oldest), ...others];
     this.#parts.add(oldest.tree, next.tree);
   }
 
@@ -294,17 +297,14 @@ export class StateDigest {
     this.#keptCompactRevision = next.compactRevision;
     this.#served.clear();
     putKept(this.#engine, this.#hasher, this.#kept, this.#tree);
-    if (this.removal.isEmpty) this.#noteClean();
-    this.#engine.commit();
+    this.#commit();
     return true;
   }
 
   #finishCleaning(job: Job): void {
     this.#job = undefined;
     this.removal.add(job.garbage, job.collector.forgottenBytes);
-    if (!this.removal.isEmpty) return;
-    this.#noteClean();
-    this.#engine.commit();
+    this.#commit();
   }
 
   /** Begins with the checkpoint that the engine holds, if it does; the records are loaded already. Yields its work, in records, and ends no unit. */

@@ -561,6 +561,11 @@ export class Store {
     return Math.min(endsAtMs ?? Number.POSITIVE_INFINITY, this.timeMs + TIME_STEP_MAX_MS);
   }
 
+  /** See `LeaseTerms`. */
+  nextGraceMs(): number | undefined {
+    return this.#terms.nextGraceMs();
+  }
+
   // Reads
 
   /** Reads a range of the state after the last batch. Throws StoreError. */
@@ -657,6 +662,21 @@ export class Store {
     return this.#space.answers.operationMs;
   }
 
+  /** Bytes that were read for the answers to the transactions of this batch. */
+  get answersSizeBytes(): number {
+    return this.#space.answers.readSizeBytes;
+  }
+
+  /** About how long all replicas have worked for the last operation, in milliseconds. */
+  get workMs(): number {
+    return this.#space.work.operationMs;
+  }
+
+  /** How many members' clients have lately had all replicas do more than touch a few keys. */
+  get spendingAuthors(): number {
+    return this.#authors.countSpending(this.timeMs);
+  }
+
   /** Bytes that the operations of this batch have read; not the same everywhere, for one replica alone answers. */
   get readSizeBytes(): number {
     return this.#space.work.readSizeBytes + this.#space.answers.readSizeBytes;
@@ -693,13 +713,20 @@ export class Store {
   /**
    * Handles about `budgetRecords` records of what is to do (the digest of the checkpoint on its way, and the
    * physical part of the compactions before the kept one), between batches. True when there is more.
+   *
+   * @param againRecordsMax about so many of them at most are hashed again because a compaction has changed their chunk
    */
-  work(budgetRecords: number): boolean {
+  work(budgetRecords: number, againRecordsMax: number = Number.POSITIVE_INFINITY): boolean {
     assert(!this.#inBatch, "work is done between batches");
-    this.#digest.work(budgetRecords);
+    this.#digest.work(budgetRecords, againRecordsMax);
     // After a start it is here that garbage is found.
     this.#keepStartable();
     return this.hasWork;
+  }
+
+  /** How much the last `work` has hashed again, in records. */
+  get hashedAgainRecords(): number {
+    return this.#digest.againWork;
   }
 
   /** Whether `work` has something to do. */

@@ -141,7 +141,7 @@ export class Acceptor {
     });
     let isSecure = false;
     let connection: Connection | undefined;
-    const gate = new Gate(socket, timeMs, () => connection?.close("noisy"));
+    const gate = new Gate(socket, "server", timeMs, () => connection?.close("noisy"));
     // Node names the errors of TLS so, where no server of its own has made the socket.
     for (const event of ["error", "_tlsError"]) socket.on(event, () => socket.destroy());
     socket.once("close", () => {

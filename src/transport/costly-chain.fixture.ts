@@ -1,5 +1,5 @@
 /** A chain of certificates that takes long to check. Anybody can make one: no signature in it has to be right. */
-import { createPublicKey } from "node:crypto";
+import { createPublicKey, generateKeyPairSync } from "node:crypto";
 import type { LinkCredentials } from "./tls.ts";
 
 export const SEQUENCE = 0x30;
@@ -35,4 +35,14 @@ export function withCostlyChain({ key }: LinkCredentials, issuers: number): Link
   const costly = createPublicKey({ key: { kty: "RSA", n: n!, e: e! }, format: "jwk" }).export(format);
   const chain = Array.from({ length: issuers }, (_, i) => certificateOf(i + 1, costly));
   return { key, cert: certificateOf(0, createPublicKey(key).export(format)) + chain.join("") };
+}
+
+/** The same certificates, and behind them one with a key on this curve. P-256 that is spelt out is refused, too, whatever it would cost. */
+export function withOwnCurve(
+  { key, cert }: LinkCredentials,
+  namedCurve = "P-256",
+  paramEncoding: "explicit" | "named" = "explicit",
+): LinkCredentials {
+  const { publicKey } = generateKeyPairSync("ec", { namedCurve, paramEncoding });
+  return { key, cert: `${cert}\n${certificateOf(1, publicKey.export({ type: "spki", format: "der" }))}` };
 }

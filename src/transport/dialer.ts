@@ -96,7 +96,7 @@ export class Dialer {
     this.#timer = setTimeout(() => socket.destroy(), handshakeTimeoutMs);
     socket.on("error", () => socket.destroy());
     socket.once("connect", () => {
-      attempt.gate = new Gate(socket, this.#timeMs, () => attempt.connection?.close("noisy"));
+      attempt.gate = new Gate(socket, "client", this.#timeMs, () => attempt.connection?.close("noisy"));
     });
     socket.once("secureConnect", () => {
       attempt.isSecure = true;

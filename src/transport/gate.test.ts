@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, createSecureContext, createServer, type TLSSocket } from "node:tls";
-import { withCostlyChain } from "./costly-chain.fixture.ts";
+import { withCostlyChain, withOwnCurve } from "./costly-chain.fixture.ts";
 import { makeLinkCredentials } from "./credentials.fixture.ts";
 import { encodeFrames } from "./frame.ts";
 import { certificateFingerprint, encodeHello } from "./identity.ts";
@@ -69,6 +69,20 @@ test("a long chain of certificates is not checked, from whoever is dialed", asyn
     server.once("secureConnection", resolve);
   });
   assert.equal(links.stats().unknownKeys, 0);
+});
+
+test("a key that spells out its curve is not read, from whoever comes or is dialed", async (context) => {
+  const listening = await start(context, 0);
+  await isGreeted(dial(listening, withOwnCurve(stranger)));
+  const server = createServer(tlsOptions(withOwnCurve(stranger)));
+  context.after(() => server.close());
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  await start(context, 2, (server.address() as AddressInfo).port);
+  const isSecure = await new Promise((resolve) => {
+    server.once("tlsClientError", () => resolve(false));
+    server.once("secureConnection", () => resolve(true));
+  });
+  assert.deepEqual([listening.stats().unknownKeys, isSecure], [0, false]);
 });
 
 test("strangers with costly handshakes get a small part of the thread, and none of a member's", {

@@ -8,6 +8,7 @@
 import { readSync } from "node:fs";
 import type { TLSSocket } from "node:tls";
 import { GREETING_SIZE_BYTES_MAX } from "../base/limits.ts";
+import { HandshakeScreen } from "./handshake-screen.ts";
 import type { Quota } from "./quota.ts";
 import type { Wire } from "./wire.ts";
 
@@ -32,7 +33,8 @@ export class Gate {
   readonly #handle: Handle;
   readonly #timeMs: Time;
   readonly #crowd: Crowd;
-  readonly #onExcess: () => void;
+  readonly #onRefused: (why: string) => void;
+  readonly #screen: HandshakeScreen;
   #leftBytes = GREETING_SIZE_BYTES_MAX;
   #heardMs = performance.now();
   /** While TLS is at work: what the thread had used before. */
@@ -42,14 +44,21 @@ export class Gate {
 
   /**
    * To be made in the turn in which `socket` is connected. What TLS takes of the thread is charged to `timeMs`, and nothing is
-   * read while that is spent. `onExcess` is told of more bytes than may come, before the socket is ended.
+   * read while that is spent. `onRefused` is told of what may not come, before the socket is ended.
    */
-  constructor(socket: TLSSocket, timeMs: Time, onExcess: () => void, crowd: Crowd = "few") {
+  constructor(
+    socket: TLSSocket,
+    side: "server" | "client",
+    timeMs: Time,
+    onRefused: (why: string) => void,
+    crowd: Crowd = "few",
+  ) {
     this.#crowd = crowd;
     this.#socket = socket;
     this.#handle = (socket as unknown as { _handle: Handle })._handle;
     this.#timeMs = timeMs;
-    this.#onExcess = onExcess;
+    this.#onRefused = onRefused;
+    this.#screen = new HandshakeScreen(socket, side === "server");
     const wire = this.#handle._parent;
     // Windows has no descriptor for it.
     if (wire.fd < 0) return;
@@ -81,13 +90,14 @@ export class Gate {
     this.#leftBytes -= bytes.length;
     // Not by the clock: it is not the peer's fault if this process is kept waiting.
     this.#usedBefore ??= process.threadCpuUsage();
-    this.#handle.receive(bytes);
+    const objection = this.#screen.pass(bytes, (record) => this.#handle.receive(record));
     this.#charge();
+    if (objection !== undefined && !this.#socket.destroyed) this.#refuse(objection);
     this.#heardMs = performance.now();
   }
 
-  #refuse(): void {
-    this.#onExcess();
+  #refuse(why = "its handshake is too long"): void {
+    this.#onRefused(why);
     this.#socket.destroy();
   }
 

@@ -1,7 +1,8 @@
 /** TLS 1.3 as Node does not speak it: records made by hand, on a connection that Node has made the handshake of. */
-import { createCipheriv, createHmac } from "node:crypto";
+import { createCipheriv } from "node:crypto";
 import { connect as connectPlain, createServer, type Server, type Socket } from "node:net";
 import { connect, createServer as createTlsServer, type SecureContextOptions } from "node:tls";
+import { expandLabel } from "./handshake-screen.ts";
 
 const DATA = 23;
 const HANDSHAKE = 22;
@@ -39,7 +40,7 @@ export class HandMadeTls {
     const records: Buffer[] = [];
     for (let i = 0; i < count; i++) {
       records.push(this.#record(HANDSHAKE, KEY_UPDATE));
-      this.#secret = expandLabel(this.#secret, "traffic upd", 32);
+      this.#secret = expandLabel("sha256", this.#secret, "traffic upd", 32);
       this.#keys = undefined;
       this.#sequence = 0;
     }
@@ -49,7 +50,10 @@ export class HandMadeTls {
   #record(type: number, content: Uint8Array): Buffer {
     const sizeBytes = content.length + 17;
     const header = Uint8Array.of(DATA, 3, 3, sizeBytes >> 8, sizeBytes & 255);
-    this.#keys ??= { key: expandLabel(this.#secret, "key", 16), iv: expandLabel(this.#secret, "iv", 12) };
+    this.#keys ??= {
+      key: expandLabel("sha256", this.#secret, "key", 16),
+      iv: expandLabel("sha256", this.#secret, "iv", 12),
+    };
     const nonce = Buffer.from(this.#keys.iv);
     nonce.writeUInt32BE((nonce.readUInt32BE(8) ^ this.#sequence++) >>> 0, 8);
     const cipher = createCipheriv("aes-128-gcm", this.#keys.key, nonce);
@@ -57,13 +61,6 @@ export class HandMadeTls {
     const body = cipher.update(Buffer.concat([content, Uint8Array.of(type)]));
     return Buffer.concat([header, body, cipher.final(), cipher.getAuthTag()]);
   }
-}
-
-/** HKDF-Expand-Label of RFC 8446, 7.1, with SHA-256, no context and at most 32 bytes. */
-function expandLabel(secret: Buffer, label: string, sizeBytes: number): Buffer {
-  const name = Buffer.from(`tls13 ${label}`);
-  const info = Buffer.concat([Uint8Array.of(0, sizeBytes, name.length), name, Uint8Array.of(0, 1)]);
-  return createHmac("sha256", secret).update(info).digest().subarray(0, sizeBytes);
 }
 
 /** Secret of a line of Node's `keylog` event. */

@@ -1,11 +1,12 @@
 /** Links over real sockets on loopback. */
 
 import assert from "node:assert/strict";
-import { connect as connectPlain, createServer, type Socket } from "node:net";
+import { connect as connectPlain, type Socket } from "node:net";
 import { after, before, describe, it } from "node:test";
 import { connect, createServer as createTlsServer, type TLSSocket } from "node:tls";
 import { equalBytes } from "../base/bytes.ts";
 import { RATION_BYTES_PER_SECOND } from "../base/limits.ts";
+import { freePort } from "../cli/free-ports.ts";
 import type { Lane } from "../replica/contract.ts";
 import { makeLinkCredentials } from "./credentials.fixture.ts";
 import { encodeFrameHeader, encodeFrames } from "./frame.ts";
@@ -26,14 +27,6 @@ interface TestMember {
   readonly links: Links;
   readonly received: { from: number; bytes: Uint8Array }[];
   readonly events: string[];
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as { port: number };
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }
 
 function peersOf(self: number, ports: readonly number[], keys = credentials): LinkPeer[] {
@@ -330,7 +323,8 @@ describe("links", { concurrency: false }, () => {
       for (let k = 0; k < 4; k++) b.links.send(0, "bulk", new Uint8Array(20_000));
       if (i % 20 === 0) await new Promise((resolve) => setImmediate(resolve));
       const { queuedBytes } = b.links.stats().peers[0]!.bulk;
-      assert.ok(queuedBytes < 1_000_000 + 300_000, `${queuedBytes} bytes wait`);
+      // The socket takes one more write while it has less than 256 KiB.
+      assert.ok(queuedBytes < 1_000_000 + (256 + 64) * 1024, `${queuedBytes} bytes wait`);
     }
     assert.ok(b.links.stats().peers[0]!.bulk.droppedMessages > 500);
     b.links.send(0, "bulk", new Uint8Array(100_001));

@@ -53,8 +53,12 @@ export class TestMasters {
   }
 }
 
+/** As long as a test may take: one that has run out of time would else wait for its stopped masters for ever, and the suite with it. */
+const HEALTHY_WITHIN_MS = 120_000;
+
 /** Until these masters serve, and know the same members. */
 export async function becomeHealthy(names: string, endpoints: readonly string[]): Promise<void> {
+  const untilMs = performance.now() + HEALTHY_WITHIN_MS;
   for (const endpoint of endpoints) {
     for (;;) {
       const client = new EtcdClient(endpoint, {}, 5_000);
@@ -62,6 +66,8 @@ export async function becomeHealthy(names: string, endpoints: readonly string[])
       const isHealthy = await client.healthy().catch(() => false);
       client.close();
       if (isHealthy && members.map(({ name }) => name).join(" ") === names) break;
+      if (performance.now() > untilMs)
+        throw new Error(`${endpoint} is not healthy with the members ${names}`);
       await delay(50);
     }
   }

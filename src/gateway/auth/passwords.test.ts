@@ -116,3 +116,14 @@ test("who finds too many passwords waiting is told to try again", async () => {
   await assert.rejects(checks.pop()!, (error: StatusError) => error.status.code === 14);
   await Promise.all(checks);
 });
+
+test("twenty clients that keep all the passwords waiting that they may leave room for another one", async () => {
+  const passwords = new Passwords(4);
+  const hash = await passwords.hash(call, "secret");
+  const askerOf = (name: string, finished: boolean) => ({ client: { name } as Asker["client"], finished });
+  const guesses = Array.from({ length: 20 }, (_, i) => askerOf(`stranger ${i}`, true)).flatMap((asker) =>
+    Array.from({ length: 64 }, (_, i) => passwords.matches(asker, "root", `${i}`, hash).catch(() => false)),
+  );
+  assert.ok(await passwords.matches(askerOf("honest", false), "root", "secret", hash));
+  await Promise.all(guesses);
+});

@@ -21,7 +21,7 @@ const COST = 10;
 const COST_MAX = 15;
 const HASH = /^\$2[aby]\$(\d\d)\$[./A-Za-z0-9]{53}$/;
 const PASSWORD_SIZE_MAX_BYTES = 72;
-/** Passwords of one client that wait. */
+/** Passwords of one client that wait, and of all. None has more than there is room left, so that there is some for a newcomer. */
 const WAITING_PER_CLIENT_MAX = 64;
 const WAITING_MAX = 1024;
 /** Calls that wait for the check of another one, also those that are over. One client has half of what is left: further ones need a place of their own. */
@@ -172,7 +172,7 @@ export class Passwords {
   /** Throws StatusError where too many wait. */
   #inTurn<T>(client: ClientShare, work: () => Promise<T>): Promise<T> {
     const jobs = this.#waiting.get(client) ?? [];
-    if (jobs.length >= WAITING_PER_CLIENT_MAX || this.#waitingCount >= WAITING_MAX) {
+    if (jobs.length >= Math.min(WAITING_PER_CLIENT_MAX, WAITING_MAX - this.#waitingCount)) {
       throw new StatusError(TOO_MANY_WAIT);
     }
     return new Promise((resolve, reject) => {

@@ -102,14 +102,23 @@ test("what is wrong with a request is said in JSON", async (context) => {
   assert.deepEqual(await refused("kv/txn", `{"success":[${"{},".repeat(100_000)}{}]}`), many);
   const large = await post(port, "kv/put", JSON.stringify({ key: "YQ==", value: base64("x".repeat(4e6)) }));
   assert.equal(large.status, 429);
+  // Its text is short enough, and its message is not.
+  const key = base64("x".repeat(2_200_000));
+  assert.equal((await post(port, "kv/range", JSON.stringify({ key }))).status, 429);
+  assert.equal((await post(port, "watch", JSON.stringify({ create_request: { key } }))).status, 429);
 });
 
 test("a long answer comes whole, and a slow reader holds little of it", async (context) => {
   const { port, client } = await startGateway(context);
   const value = "v".repeat(1_000_000);
   for (let i = 0; i < 20; i++) await client.unary("/etcdserverpb.KV/Put", { key: `long${i}`, value });
+  const joined = context.mock.method(Buffer, "concat");
   const { status, text } = await post(port, "kv/range", JSON.stringify({ key: "AA==", range_end: "AA==" }));
   assert.equal(status, 200);
+  assert.ok(
+    joined.mock.calls.every(({ result }) => result!.length < 5_000_000),
+    "it was copied in one step",
+  );
   const { kvs } = JSON.parse(text) as { kvs: { value: string }[] };
   assert.equal(kvs.length, 20);
   for (const kv of kvs) assert.equal(Buffer.from(kv.value, "base64").toString(), value);

@@ -14,9 +14,6 @@ import { refuse, refuseStream } from "./refusals.ts";
 import { ROUTES } from "./routes.ts";
 import { Terms } from "./terms.ts";
 
-/** A request in JSON takes so many times the bytes of the same in protobuf: base64 and names. */
-const JSON_PART = 1.5;
-
 const NOT_FOUND: GrpcStatus = { code: GrpcCode.notFound, message: "Not Found" };
 const NOT_ALLOWED: GrpcStatus = { code: GrpcCode.unimplemented, message: "Method Not Allowed" };
 /** A browser lets any page send a POST to anywhere, with the certificate that it holds. */
@@ -39,7 +36,7 @@ function rpcOf(path: string): Rpc | undefined {
 
 export class JsonGateway {
   readonly #calls: InnerCalls;
-  readonly #bodySizeBytesMax: number;
+  readonly #messageSizeBytesMax: number;
   readonly #versions: ClientVersions;
   readonly #terms: Terms;
 
@@ -49,7 +46,7 @@ export class JsonGateway {
    */
   constructor(calls: InnerCalls, messageSizeBytesMax: number, grpc: Dispatcher) {
     this.#calls = calls;
-    this.#bodySizeBytesMax = messageSizeBytesMax * JSON_PART;
+    this.#messageSizeBytesMax = messageSizeBytesMax;
     this.#versions = grpc.versions;
     this.#terms = new Terms(calls, grpc);
   }
@@ -75,7 +72,7 @@ export class JsonGateway {
     if (refusal !== undefined) (isStream ? refuseStream : refuse)(exchange, refusal);
     else {
       const Answer = isStream ? ManyAnswers : OneAnswer;
-      exchange.events = new Answer(exchange, rpc, this.#calls, this.#terms, this.#bodySizeBytesMax);
+      exchange.events = new Answer(exchange, rpc, this.#calls, this.#terms, this.#messageSizeBytesMax);
     }
   }
 }

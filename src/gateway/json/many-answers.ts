@@ -12,7 +12,7 @@ import { lineOf } from "./answer-line.ts";
 import type { Exchange } from "./exchange.ts";
 import { PacedText } from "./paced-text.ts";
 import { CUT_SHORT, errorLine, httpStatusOf, statusOf, tooLarge } from "./refusals.ts";
-import { messageOf } from "./request-text.ts";
+import { JSON_PART, messageOf } from "./request-text.ts";
 import type { Terms } from "./terms.ts";
 import { ValueSplitter } from "./value-splitter.ts";
 
@@ -23,6 +23,7 @@ export class ManyAnswers implements StreamEvents, InnerReader {
   readonly #exchange: Exchange;
   readonly #rpc: Rpc;
   readonly #calls: InnerCalls;
+  /** Of a request in protobuf. */
   readonly #sizeBytesMax: number;
   readonly #splitter: ValueSplitter;
   readonly #call: InnerStreamCall;
@@ -98,7 +99,8 @@ export class ManyAnswers implements StreamEvents, InnerReader {
 
   #readAll(): void {
     const { sizeBytes } = this.#splitter;
-    if (sizeBytes > this.#sizeBytesMax) this.over(tooLarge(sizeBytes, this.#sizeBytesMax));
+    const textBytesMax = JSON_PART * this.#sizeBytesMax;
+    if (sizeBytes > textBytesMax) this.over(tooLarge(sizeBytes, textBytesMax));
     else if (!this.#hasEnded) {
       this.#expectMore(sizeBytes > 0);
       this.#exchange.resume();
@@ -124,7 +126,9 @@ export class ManyAnswers implements StreamEvents, InnerReader {
 
   #ask(text: string): void {
     this.#asked++;
-    this.#call.message(messageOf(this.#rpc.request, text));
+    const message = messageOf(this.#rpc.request, text);
+    if (message.length > this.#sizeBytesMax) this.over(tooLarge(message.length, this.#sizeBytesMax));
+    else this.#call.message(message);
   }
 
   #refuse(error: unknown): void {

@@ -14,17 +14,35 @@ import type { Rpc } from "../messages/etcd-api.ts";
 import type { Exchange } from "./exchange.ts";
 import { PacedText } from "./paced-text.ts";
 import { refuse, statusOf, tooLarge } from "./refusals.ts";
-import { messageOf } from "./request-text.ts";
+import { JSON_PART, messageOf } from "./request-text.ts";
 import type { Terms } from "./terms.ts";
 
 /** What a client has to read of an answer in the time that it has to go on. */
 const READ_BYTES_MIN = 64 * 1024;
+
+/** Of a long answer so much is copied in one step. */
+const JOINED_BYTES = 1024 * 1024;
+
+/** The parts of an answer's text. The first ones are empty, while its pieces are joined and let go of. */
+function* textOf(rpc: Rpc, pieces: Buffer[], sizeBytes: number): Generator<string, void, void> {
+  const message = Buffer.allocUnsafe(sizeBytes);
+  let pausedAt = sizeBytes;
+  for (let at = sizeBytes; pieces.length > 0; ) {
+    at -= pieces.at(-1)!.length;
+    pieces.pop()!.copy(message, at);
+    if (pausedAt - at < JOINED_BYTES) continue;
+    pausedAt = at;
+    yield "";
+  }
+  yield* jsonOf(rpc.response, message);
+}
 
 export class OneAnswer implements StreamEvents {
   readonly #exchange: Exchange;
   readonly #rpc: Rpc;
   readonly #calls: InnerCalls;
   readonly #terms: Terms;
+  /** Of a request in protobuf. */
   readonly #sizeBytesMax: number;
   readonly #body: HeldBytes;
   /** Of the answer. */
@@ -55,7 +73,8 @@ export class OneAnswer implements StreamEvents {
     if (this.#isOver) return;
     this.#body.add(chunk);
     const { sizeBytes } = this.#body;
-    if (sizeBytes > this.#sizeBytesMax) this.#fail(tooLarge(sizeBytes, this.#sizeBytesMax));
+    const textBytesMax = JSON_PART * this.#sizeBytesMax;
+    if (sizeBytes > textBytesMax) this.#fail(tooLarge(sizeBytes, textBytesMax));
   }
 
   end(): void {
@@ -86,19 +105,24 @@ export class OneAnswer implements StreamEvents {
       this.#fail(statusOf(error));
       return;
     }
+    if (message.length > this.#sizeBytesMax) {
+      this.#fail(tooLarge(message.length, this.#sizeBytesMax));
+      return;
+    }
     this.#call = this.#calls.unary(this.#exchange, this.#rpc.path, message, (answer) => {
       if (this.#isOver) return;
       if ("code" in answer) this.#fail(answer);
-      else this.#reply(Buffer.concat(answer));
+      else this.#reply([...answer]);
     });
     this.#liftTerms = this.#terms.limitTime(this.#exchange, this.#call);
   }
 
-  #reply(message: Buffer): void {
-    this.#hold(message.length);
+  #reply(pieces: Buffer[]): void {
+    const sizeBytes = pieces.reduce((sum, { length }) => sum + length, 0);
+    this.#hold(sizeBytes);
     const exchange = this.#exchange;
     exchange.begin(200);
-    const text = new PacedText(exchange, this.#calls, jsonOf(this.#rpc.response, message), () => {
+    const text = new PacedText(exchange, this.#calls, textOf(this.#rpc, pieces, sizeBytes), () => {
       exchange.finish();
       this.#over();
     });

@@ -2,6 +2,8 @@
 import { EXACT_NUMBER, JsonMessageError, messageOfJson } from "../../grpc/protobuf/json-reader.ts";
 import { encodeMessage, type MessageType } from "../../grpc/protobuf/message-type.ts";
 
+/** A request in JSON takes so many times the bytes of the same in protobuf: base64 and names. */
+export const JSON_PART = 1.5;
 /** Of objects, lists and what is in them. A request may be large; one of so many parts only keeps others waiting. */
 const VALUES_MAX = 20_000;
 /** Of a field's name. V8 keeps all names in one table, where very long ones are each compared with all of their length. */

@@ -103,23 +103,28 @@ function writeDeleteRangeBody(to: ProtoWriter, result: DeleteRangeResult): void 
   writeKeyValues(to, 0x1a, result.prevKvs);
 }
 
-function txnBodySize(result: TxnResult): number {
+/** @param sizes gets that of each response, at any depth, the one that is written first last: else each level would measure all below it */
+function txnBodySize(result: TxnResult, sizes: number[]): number {
   let size = result.succeeded ? 2 : 0;
-  for (const response of result.responses) size += delimitedSize(delimitedSize(responseOpSize(response)));
+  for (let i = result.responses.length - 1; i >= 0; i--) {
+    const responseSize = responseOpSize(result.responses[i]!, sizes);
+    sizes.push(responseSize);
+    size += delimitedSize(delimitedSize(responseSize));
+  }
   return size;
 }
 
-function writeTxnBody(to: ProtoWriter, result: TxnResult): void {
+function writeTxnBody(to: ProtoWriter, result: TxnResult, sizes: number[]): void {
   to.boolField(0x10, result.succeeded);
   for (const response of result.responses) {
-    const size = responseOpSize(response);
+    const size = sizes.pop()!;
     to.open(0x1a, delimitedSize(size));
-    writeResponseOp(to, response, size);
+    writeResponseOp(to, response, size, sizes);
   }
 }
 
 /** Size of the response inside a ResponseOp, with its inner header. */
-function responseOpSize(response: ResponseOp): number {
+function responseOpSize(response: ResponseOp, sizes: number[]): number {
   switch (response.type) {
     case "range":
       return innerHeaderSize(response.range.revision) + rangeBodySize(response.range);
@@ -128,13 +133,13 @@ function responseOpSize(response: ResponseOp): number {
     case "deleteRange":
       return innerHeaderSize(response.deleteRange.revision) + deleteRangeBodySize(response.deleteRange);
     case "txn":
-      return innerHeaderSize(response.txn.revision) + txnBodySize(response.txn);
+      return innerHeaderSize(response.txn.revision) + txnBodySize(response.txn, sizes);
     default:
       return unreachable(response);
   }
 }
 
-function writeResponseOp(to: ProtoWriter, response: ResponseOp, size: number): void {
+function writeResponseOp(to: ProtoWriter, response: ResponseOp, size: number, sizes: number[]): void {
   switch (response.type) {
     case "range":
       to.open(0x0a, size);
@@ -154,7 +159,7 @@ function writeResponseOp(to: ProtoWriter, response: ResponseOp, size: number): v
     case "txn":
       to.open(0x22, size);
       writeInnerHeader(to, response.txn.revision);
-      writeTxnBody(to, response.txn);
+      writeTxnBody(to, response.txn, sizes);
       return;
     default:
       unreachable(response);
@@ -260,9 +265,10 @@ export function encodeDeleteRangeResponse(
 
 /** Frame of a TxnResponse. */
 export function encodeTxnResponse(header: HeaderEncoder, term: number, result: TxnResult): Buffer {
-  writer.beginFrame(header.size(result.revision, term) + txnBodySize(result));
+  const sizes: number[] = [];
+  writer.beginFrame(header.size(result.revision, term) + txnBodySize(result, sizes));
   header.write(writer, result.revision, term);
-  writeTxnBody(writer, result);
+  writeTxnBody(writer, result, sizes);
   return writer.finish();
 }
 

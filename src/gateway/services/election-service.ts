@@ -8,6 +8,7 @@ import { unary } from "./context.ts";
 import { answerWith, complaint, InnerClient } from "./inner-client.ts";
 import { observing } from "./observation.ts";
 import { first, isAsItWas, leaseOrNew, prefixOf, takePlace, waitForTurn, waitingSizeBytes } from "./queue.ts";
+import type { UnreadAnswers } from "./unread-answers.ts";
 
 const { campaign, proclaim, leader, resign } = electionRpcs;
 
@@ -15,7 +16,7 @@ const NOT_LEADER = "election: not leader";
 
 type LeaderKey = MessageOf<typeof leaderKey.specs>;
 
-export function electionMethods(calls: InnerCalls): readonly Method[] {
+export function electionMethods(calls: InnerCalls, unread: UnreadAnswers): readonly Method[] {
   return [
     unary(campaign.path, (message, call) => {
       const { name = "", lease = 0n, value = "" } = readRequest(campaign.request, message);
@@ -34,7 +35,7 @@ export function electionMethods(calls: InnerCalls): readonly Method[] {
       const { leader: own } = readRequest(resign.request, message);
       answerWith(call, stepDown(new InnerClient(calls, call, message.length), own));
     }),
-    observing(calls),
+    observing(calls, unread),
   ];
 }
 

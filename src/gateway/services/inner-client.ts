@@ -6,14 +6,22 @@ import {
   type MessageOf,
   type MessageType,
 } from "../../grpc/protobuf/message-type.ts";
-import type { InnerAnswer, InnerCalls, InnerStreamCall } from "../../grpc/server/inner-call.ts";
+import type {
+  InnerAnswer,
+  InnerCalls,
+  InnerStreamCall,
+  InnerUnaryCall,
+} from "../../grpc/server/inner-call.ts";
 import type { Call, UnaryCall } from "../../grpc/server/method.ts";
+import type { Patience } from "../../grpc/server/patience.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import { Errand } from "../../grpc/turns.ts";
 import { BACKEND_STATUS, STORE_STATUS, StatusError } from "../errors.ts";
 import { type Rpc, rpcs, type watchCreateRequest } from "../messages/etcd-api.ts";
+import { MARKS } from "../watch/key-mark.ts";
 
 type WatchResponse = MessageOf<typeof rpcs.watch.response.specs>;
+type Watched = MessageOf<typeof watchCreateRequest.specs> & { readonly mark?: string };
 type AskTxn = (
   txn: MessageOf<typeof rpcs.txn.request.specs>,
 ) => Promise<MessageOf<typeof rpcs.txn.response.specs>>;
@@ -27,20 +35,25 @@ const QUEUED_SIZE_BYTES = 4096;
 const UNDO = { tries: 3_600, pauseMs: 1_000 } as const;
 /** By client: the end of the last of its long undoings. */
 const LAST_UNDONE = new WeakMap<object, Promise<void>>();
+/** An answer that is passed on, and not read, keeps others waiting for so long at most. */
+const IN_LINE_MS = 1_000;
 const NOTHING = (): void => {};
 
 export class InnerClient {
   readonly #calls: InnerCalls;
   readonly #call: Call;
   readonly #requestSizeBytes: number;
-  readonly #queuedBytes: () => number;
+  readonly #queuedBytes: (() => number) | undefined;
   #watch: InnerStreamCall | undefined;
+  #passedOn: InnerUnaryCall | undefined;
+  #inLine: Patience | undefined;
 
   /**
    * @param requestSizeBytes of the caller's request
-   * @param queuedBytes what the caller was sent and has not read: watches wait for it
+   * @param queuedBytes of a caller that is sent what is read and watched: what it has not read. Watches wait for that, and so do the reads
+   * of its client's other calls, until `passedOn`
    */
-  constructor(calls: InnerCalls, call: Call, requestSizeBytes: number, queuedBytes: () => number = () => 0) {
+  constructor(calls: InnerCalls, call: Call, requestSizeBytes: number, queuedBytes?: () => number) {
     this.#requestSizeBytes = requestSizeBytes;
     this.#calls = calls;
     this.#call = call;
@@ -140,6 +153,11 @@ export class InnerClient {
       };
       const inner = this.#calls.unary(this.#call, path, encoded, done, outer);
       if (!isRead || inner.finished) return;
+      if (this.#queuedBytes !== undefined) {
+        this.#leaveLine();
+        this.#passedOn = inner;
+        inner.isPassedOn = true;
+      }
       this.#call.whenOver = () => {
         inner.giveUp();
         reject(new StatusError(GIVEN_UP));
@@ -152,7 +170,7 @@ export class InnerClient {
    * over before. Rejects with StatusError when the watch ends by itself.
    */
   watch<Found>(
-    range: MessageOf<typeof watchCreateRequest.specs>,
+    range: Watched,
     see: (response: WatchResponse) => Found | undefined,
   ): Promise<Found | undefined> {
     return this.#inTurn(
@@ -162,7 +180,7 @@ export class InnerClient {
   }
 
   #watchNow<Found>(
-    range: MessageOf<typeof watchCreateRequest.specs>,
+    { mark, ...range }: Watched,
     see: (response: WatchResponse) => Found | undefined,
   ): Promise<Found | undefined> {
     const queuedBytes = this.#queuedBytes;
@@ -179,11 +197,12 @@ export class InnerClient {
         },
         over: (status) => reject(new StatusError(status ?? CLOSED)),
         get queuedBytes() {
-          return queuedBytes();
+          return queuedBytes?.() ?? 0;
         },
         pause: () => {},
         resume: () => {},
       });
+      if (mark !== undefined) MARKS.set(stream, mark);
       this.#watch = stream;
       this.#call.whenOver = () => {
         stream.giveUp();
@@ -200,8 +219,24 @@ export class InnerClient {
     });
   }
 
+  /** What was read last is sent, or not wanted any more. */
+  passedOn(): void {
+    if (this.isOver) this.#leaveLine();
+    else if (this.#passedOn?.finished !== true) return;
+    else if (this.#queuedBytes!() === 0) this.#leaveLine();
+    else this.#inLine ??= this.#calls.after(IN_LINE_MS, () => this.#leaveLine());
+  }
+
+  #leaveLine(): void {
+    this.#inLine?.stop();
+    this.#inLine = undefined;
+    if (this.#passedOn !== undefined) this.#call.seat.memory.forget(this.#passedOn);
+    this.#passedOn = undefined;
+  }
+
   /** The caller has read all that it was sent. */
   drained(): void {
+    this.passedOn();
     this.#watch?.drained();
   }
 }

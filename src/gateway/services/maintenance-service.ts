@@ -120,7 +120,7 @@ export class MaintenanceService {
     else access.toAdminister(call);
     this.#context.fenced(call, () => {
       const { backend, revision } = this.#context;
-      const isAsked = alarm === ALARM_NONE || alarm === ALARM_NO_SPACE;
+      const isAsked = alarm === ALARM_NO_SPACE || (alarm === ALARM_NONE && action === AlarmAction.get);
       const raised = isAsked ? backend.store.alarms() : [];
       if (action === AlarmAction.activate) call.fail(NO_ACTIVATION);
       else if (action !== AlarmAction.get && action !== AlarmAction.deactivate) call.fail(UNKNOWN_ACTION);

@@ -1,4 +1,5 @@
 /** v3electionpb.Election.Observe: who leads, and each who leads after them. */
+import { TINY_ANSWER_BYTES } from "../../grpc/memory.ts";
 import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { InnerCalls } from "../../grpc/server/inner-call.ts";
 import type { Method, StreamCall } from "../../grpc/server/method.ts";
@@ -13,20 +14,29 @@ import {
   type KeyValue,
   prefixOf,
   waitingSizeBytes,
+  watchedFor,
   within,
 } from "./queue.ts";
+import type { UnreadAnswers } from "./unread-answers.ts";
 
 const { observe } = electionRpcs;
 
-export function observing(calls: InnerCalls): Method {
-  return streaming(observe.path, (call) => new Observation(call, calls));
+interface Followed {
+  readonly watched: ReturnType<typeof watchedFor>;
+  readonly seen: number;
+}
+
+export function observing(calls: InnerCalls, unread: UnreadAnswers): Method {
+  return streaming(observe.path, (call) => new Observation(call, calls, unread));
 }
 
 class Observation extends AnswerStream<string> {
   readonly #client: InnerClient;
+  readonly #unread: UnreadAnswers;
 
-  constructor(call: StreamCall, calls: InnerCalls) {
+  constructor(call: StreamCall, calls: InnerCalls, unread: UnreadAnswers) {
     super(call);
+    this.#unread = unread;
     // It never writes.
     this.#client = new InnerClient(calls, call, 0, () => call.bufferedBytes);
   }
@@ -49,10 +59,10 @@ class Observation extends AnswerStream<string> {
     const leader = await this.#tellLeader(prefix);
     if (leader === undefined) return;
     await this.#client.watch(
-      { key: leader.key, start_revision: leader.seen + 1 },
+      { ...leader.watched, start_revision: leader.seen + 1 },
       ({ header: later, events = [] }) => {
         for (const event of events) {
-          if (event.type === EVENT_DELETE) return event;
+          if (event.type === EVENT_DELETE) return true;
           this.#tell(later!, event.kv!);
         }
         return undefined;
@@ -61,14 +71,21 @@ class Observation extends AnswerStream<string> {
   }
 
   /** A function of its own: one that waits keeps all its variables, and so would keep the leader's value. */
-  async #tellLeader(prefix: string): Promise<{ readonly key: string; readonly seen: number } | undefined> {
+  async #tellLeader(prefix: string): Promise<Followed | undefined> {
     const { header, kv } = await first(this.#client, prefix);
+    if (kv === undefined) this.#client.passedOn();
     const { revision = 0 } = header;
     const leader = kv ?? (await this.#firstToCome(prefix, revision));
     if (leader === undefined) return undefined;
     const seen = kv === undefined ? (leader.mod_revision ?? 0) : revision;
-    this.#tell({ ...header, revision: seen }, leader);
-    return { key: leader.key ?? "", seen };
+    const sizeBytes = this.#tell({ ...header, revision: seen }, leader);
+    // Hundreds of these that nobody reads would keep all large reads of their client waiting.
+    if (sizeBytes >= TINY_ANSWER_BYTES && this.call.bufferedBytes > 0 && !this.call.finished) {
+      this.#unread.forget(this.call);
+      this.#unread.add(this.call, sizeBytes);
+    }
+    this.#client.passedOn();
+    return { watched: watchedFor(prefix, leader.key ?? ""), seen };
   }
 
   #firstToCome(prefix: string, revision: number): Promise<KeyValue | undefined> {
@@ -78,13 +95,20 @@ class Observation extends AnswerStream<string> {
     );
   }
 
-  #tell(header: Header, kv: KeyValue): void {
-    this.call.write(encodeFrame(observe.response, { header, kv }));
+  /** Gives the size of what was written. */
+  #tell(header: Header, kv: KeyValue): number {
+    const frame = encodeFrame(observe.response, { header, kv });
+    this.call.write(frame);
+    return frame.length;
   }
 
   drain(): void {
+    this.#unread.forget(this.call);
     this.#client.drained();
   }
 
-  close(): void {}
+  close(): void {
+    this.#unread.forget(this.call);
+    this.#client.passedOn();
+  }
 }

@@ -4,8 +4,10 @@
  * for each other.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { fromByteString, prefixEnd, toByteString } from "../../base/bytes.ts";
 import type { MessageOf } from "../../grpc/protobuf/message-type.ts";
 import { type keyValue, type responseHeader, rpcs } from "../messages/etcd-api.ts";
+import { markOf, UNMARKED_LENGTH_MAX } from "../watch/key-mark.ts";
 import { complaint, type InnerClient } from "./inner-client.ts";
 
 /** Of the lease of somebody who brings none. */
@@ -96,7 +98,7 @@ export async function waitForTurn(
   let header: Header | undefined;
   const seen: Seen = {};
   try {
-    header = await comeFirst(client, prefixOf(name), place.revision, lost, seen);
+    header = await comeFirst(client, prefixOf(name), place, lost, seen);
     return header;
   } finally {
     if (header === undefined || client.isOver) await leave(client, prefixOf(name), place, seen);
@@ -106,7 +108,7 @@ export async function waitForTurn(
 async function comeFirst(
   client: InnerClient,
   prefix: string,
-  revision: number,
+  { key, revision }: Place,
   lost: string,
   seen: Seen,
 ): Promise<Header> {
@@ -120,18 +122,20 @@ async function comeFirst(
       sort_order: DESCENDING,
       max_create_revision: revision,
     });
-    const [own, before] = kvs;
+    const before = kvs.find((each) => each.key !== key);
+    // One transaction can make several places: behind two others of its revision it is not seen.
+    const own = kvs.find((each) => each.key === key) ?? kvs[1];
     // The lease may have ended meanwhile, and another place of the same name been taken.
     if (own?.create_revision !== revision) throw complaint(lost);
     seen.before = (before?.key?.length ?? 0) <= prefix.length + LEASE_NAME_LENGTH ? before : undefined;
-    return { header: header!, keyBefore: before?.key };
+    return { header: header!, watched: before && watchedFor(prefix, before.key ?? "") };
   };
   const moveUp = async (): Promise<Header | undefined> => {
-    const { header, keyBefore } = await look();
-    if (keyBefore === undefined) return header;
+    const { header, watched } = await look();
+    if (watched === undefined) return header;
     // Only this one: whoever comes later does not wake those that wait.
     await client.watch(
-      { key: keyBefore, start_revision: header.revision ?? 0, filters: [NO_PUTS] },
+      { ...watched, start_revision: (header.revision ?? 0) + 1, filters: [NO_PUTS] },
       ({ events }) => events?.[0],
     );
     return undefined;
@@ -184,6 +188,17 @@ export async function first(
 /** The condition that a key is the one that was made at this revision; without one that there is none. */
 export function isAsItWas({ key = "", rev = 0 }: { readonly key?: string; readonly rev?: number }) {
   return { key, target: COMPARE_CREATION, create_revision: rev };
+}
+
+/** What is watched to hear of a key in a queue. A long one is known by its mark, and the right to watch it by all that begin alike. */
+export function watchedFor(
+  prefix: string,
+  key: string,
+): { readonly key: string; readonly range_end?: string; readonly mark?: string } {
+  if (key.length <= prefix.length + UNMARKED_LENGTH_MAX) return { key };
+  // By a copy: a part of a string keeps all of it.
+  const head = toByteString(fromByteString(key.slice(0, prefix.length + UNMARKED_LENGTH_MAX)));
+  return { key: head, range_end: prefixEnd(head), mark: markOf(key) };
 }
 
 /** All keys that begin so. */

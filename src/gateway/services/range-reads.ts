@@ -142,10 +142,10 @@ function* readAt(
       begin(sizeBytesOf(kvs) + heldSizeBytes, false);
       // Taken out: as objects short keys take ten times their bytes.
       const piece = kvs.length > 0 ? encodeKeyValues(kvs.splice(0)) : undefined;
-      const sizeBytes = answeredBytes + encodedBytes + (piece?.length ?? 0) + heldSizeBytes;
+      const pageBytes = answeredBytes + encodedBytes + (piece?.length ?? 0);
       // A page may end early: `more` tells who pages to go on. Nothing is missing where only the count is left.
       const mayEnd = range.limit > 0 && encodedBytes > 0;
-      if ((mayEnd && sizeBytes > memory.pageSizeBytesMax) || !tryToHold(sizeBytes)) {
+      if ((mayEnd && pageBytes > memory.pageSizeBytesMax) || !tryToHold(pageBytes + heldSizeBytes)) {
         if (!mayEnd) throw new StatusError(TOO_LONG);
         if (piece !== undefined) break;
       }

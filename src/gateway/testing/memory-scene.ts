@@ -71,8 +71,12 @@ export async function startScene(context: TestContext, options: Partial<GatewayO
       });
     },
     /** So many times on one connection. */
-    async repeat(count: number, act: (caller: FrameCaller) => unknown): Promise<FrameCaller> {
-      const caller = scene.caller();
+    async repeat(
+      count: number,
+      act: (caller: FrameCaller) => unknown,
+      windowBytes?: number,
+    ): Promise<FrameCaller> {
+      const caller = scene.caller(windowBytes);
       for (let i = 0; i < count; i++) await act(caller);
       await caller.read();
       return caller;

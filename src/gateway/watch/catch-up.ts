@@ -283,7 +283,7 @@ export class CatchUp {
       if (watcher.beginsCompacted || watcher.nextRevision < from || watcher.nextRevision > nextMax) continue;
       const turnMs = performance.now();
       const events = slice.events
-        .filter(({ modRevision, key }) => modRevision >= watcher.nextRevision && watcher.watches(key))
+        .filter((event) => event.modRevision >= watcher.nextRevision && watcher.watches(event))
         .map(copyOf)
         .filter((event) => watcher.wants(event));
       const { count, isTooLarge } = yield* encodeInParts(stream, watcher, events, revisionSizeBytesMax);

@@ -3,6 +3,7 @@
  * no bytes, so nothing would ever set them aside, and tens of thousands would make each event late for all others of their client.
  */
 import type { Interval } from "./interval-tree.ts";
+import type { Keyed } from "./key-mark.ts";
 import { type Watched, WatchIndex } from "./watch-index.ts";
 
 /** Even a search that finds nothing can take long for such a key. */
@@ -56,8 +57,11 @@ export class SyncedWatchers<W extends Watched & { readonly nextRevision: number 
     }
   }
 
-  /** Those that watch the key, each once, though the index changes meanwhile. Yields undefined where the caller should look at the clock. */
-  *of(key: string): Generator<W | undefined, void, void> {
+  /** Those that watch the event's key, each once, though the index changes meanwhile. Yields undefined where the caller should look at the clock. */
+  *of(event: Keyed): Generator<W | undefined, void, void> {
+    const { key } = event;
+    const marked = this.#index.marked(event);
+    if (marked !== undefined) yield* [...marked];
     let after: Interval | undefined;
     do {
       const watchers: W[] = [];

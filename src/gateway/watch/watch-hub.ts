@@ -345,11 +345,11 @@ export class WatchHub {
     let heldBytes = 0;
     for (let i = 0; i < events.length; i++) {
       if ((i + 1) % EVENTS_UNTIMED === 0) yield;
-      const { key, modRevision: revision } = events[i]!;
+      const revision = events[i]!.modRevision;
       let event: SharedEvent | undefined;
       const isTooLong = heldBytes >= REVISION_HELD_SIZE_BYTES;
       let sizeBytes = 0;
-      for (const watcher of this.#synced.of(key)) {
+      for (const watcher of this.#synced.of(events[i]!)) {
         if (watcher === undefined || ++held % WATCHERS_UNTIMED === 0) yield;
         if (watcher?.state !== "synced" || watcher.stream.isOver || revision < watcher.nextRevision) continue;
         event ??= new SharedEvent(events[i]!);

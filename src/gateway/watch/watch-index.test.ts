@@ -111,7 +111,7 @@ test("the watchers of a long key are found in parts, each once, while others com
       for (const watcher of [...staying, ...going]) synced.add(watcher, 0);
       const found = new Set<Watched>();
       const parts: Set<string>[] = [];
-      for (const watcher of synced.of(longKey)) {
+      for (const watcher of synced.of({ key: longKey })) {
         if (watcher === undefined) {
           parts.push(new Set());
           for (const gone of going.splice(0, 50)) synced.remove(gone);

@@ -1,15 +1,19 @@
 /** Which watchers want to know of a key: single keys by a map, ranges by a tree, equal ranges grouped. */
 import { HASHED_LENGTH_MAX } from "../../base/bytes.ts";
 import { type Interval, IntervalTree } from "./interval-tree.ts";
+import { type Keyed, markOfEvent, UNMARKED_LENGTH_MAX } from "./key-mark.ts";
 
 /** What is watched: a key alone (`rangeEnd` ""), from a key on ("\0"), or [key, rangeEnd). */
 export interface Watched {
   readonly key: string;
   readonly rangeEnd: string;
+  /** Of the one key in that range that is wanted (key-mark.ts). */
+  readonly mark?: string | undefined;
 }
 
 export class WatchIndex<W extends Watched> {
   readonly #byKey = new Map<string, Set<W>>();
+  readonly #byMark = new Map<string, Set<W>>();
   readonly #byRange = new IntervalTree<Set<W>>();
   #size = 0;
 
@@ -18,11 +22,12 @@ export class WatchIndex<W extends Watched> {
   }
 
   add(watcher: W): void {
-    const { key } = watcher;
+    const { key, mark: name = key } = watcher;
+    const map = this.#mapOf(watcher);
     let group: Set<W> | undefined;
-    if (isHashed(watcher)) {
-      group = this.#byKey.get(key);
-      if (group === undefined) this.#byKey.set(key, (group = new Set()));
+    if (map !== undefined) {
+      group = map.get(name);
+      if (group === undefined) map.set(name, (group = new Set()));
     } else {
       const end = endOf(watcher);
       group = this.#byRange.get(key, end);
@@ -34,14 +39,26 @@ export class WatchIndex<W extends Watched> {
   }
 
   remove(watcher: W): void {
-    const { key } = watcher;
-    const isByKey = isHashed(watcher);
-    const group = isByKey ? this.#byKey.get(key) : this.#byRange.get(key, endOf(watcher));
+    const { key, mark: name = key } = watcher;
+    const map = this.#mapOf(watcher);
+    const group = map !== undefined ? map.get(name) : this.#byRange.get(key, endOf(watcher));
     if (group === undefined || !group.delete(watcher)) return;
     this.#size--;
     if (group.size > 0) return;
-    if (isByKey) this.#byKey.delete(key);
+    if (map !== undefined) map.delete(name);
     else this.#byRange.remove(key, endOf(watcher));
+  }
+
+  /** Undefined unless it is about one key that is marked, or short enough for a map. */
+  #mapOf({ key, rangeEnd, mark }: Watched): Map<string, Set<W>> | undefined {
+    if (mark !== undefined) return this.#byMark;
+    return rangeEnd === "" && key.length <= HASHED_LENGTH_MAX ? this.#byKey : undefined;
+  }
+
+  /** Those that know the event's key by its mark; `match` does not find them. */
+  marked(event: Keyed): ReadonlySet<W> | undefined {
+    if (this.#byMark.size === 0 || event.key.length <= UNMARKED_LENGTH_MAX) return undefined;
+    return this.#byMark.get(markOfEvent(event));
   }
 
   /** Calls `visit` with every group of watchers that watch the key; in parts, as `IntervalTree.stab`. */
@@ -50,11 +67,6 @@ export class WatchIndex<W extends Watched> {
     if (single !== undefined) visit(single);
     return this.#byRange.stab(key, visit, after);
   }
-}
-
-/** Whether it is about one key that is short enough for a map. */
-function isHashed({ key, rangeEnd }: Watched): boolean {
-  return rangeEnd === "" && key.length <= HASHED_LENGTH_MAX;
 }
 
 function endOf({ key, rangeEnd }: Watched): string | undefined {

@@ -16,6 +16,7 @@ import {
   type WatchCreateRequest,
   type WatchId,
 } from "../messages/watch-messages.ts";
+import { MARKS } from "./key-mark.ts";
 import type { SharedEvent } from "./shared-event.ts";
 import type { WatchHub } from "./watch-hub.ts";
 import { Watcher } from "./watcher.ts";
@@ -111,7 +112,7 @@ export class WatchStream implements StreamHandler {
       return;
     }
     const id = create.watchId === 0 ? this.#freeId() : create.watchId;
-    const watcher = new Watcher(this, id, create, this.#hub.store);
+    const watcher = new Watcher(this, id, create, this.#hub.store, MARKS.get(this.#call));
     this.#watchers.set(nameOf(id), watcher);
     if (watcher.startRevision > this.#hub.deliveredRevision) this.#early.add(watcher);
     this.#call.count(watcher.sizeBytes);

@@ -1,5 +1,6 @@
 /** One watcher of a watch stream. */
 import type { EventsResponse, WatchCreateRequest, WatchId } from "../messages/watch-messages.ts";
+import { type Keyed, markOfEvent } from "./key-mark.ts";
 import type { SharedEvent } from "./shared-event.ts";
 import type { WatchStream } from "./watch-stream.ts";
 
@@ -10,6 +11,7 @@ export class Watcher {
   readonly id: WatchId;
   readonly key: string;
   readonly rangeEnd: string;
+  readonly mark: string | undefined;
   /**
    * Changes from this revision on come with their previous values. As in etcd, not one that was compacted when it began. A later
    * compaction does not take them while they are held: without one a kube-apiserver lists all anew.
@@ -42,7 +44,9 @@ export class Watcher {
     id: WatchId,
     request: WatchCreateRequest,
     store: { readonly revision: number; readonly compactRevision: number },
+    mark?: string,
   ) {
+    this.mark = mark;
     this.stream = stream;
     this.id = id;
     this.key = request.key;
@@ -70,11 +74,13 @@ export class Watcher {
     return this.#pendingRevisions[0];
   }
 
-  /** Whether it is about this key. */
-  watches(key: string): boolean {
+  /** Whether it is about this event's key. */
+  watches(event: Keyed): boolean {
+    const { key } = event;
     const { key: start, rangeEnd } = this;
     if (rangeEnd === "") return key === start;
-    return key >= start && (rangeEnd === "\0" || key < rangeEnd);
+    const isWithin = key >= start && (rangeEnd === "\0" || key < rangeEnd);
+    return isWithin && (this.mark === undefined || markOfEvent(event) === this.mark);
   }
 
   /** Gives back pending events from this revision on: they will be read again. */

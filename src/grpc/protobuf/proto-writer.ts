@@ -24,13 +24,10 @@ export function varintSize(value: number): number {
 
 /** Bytes of the varint of a 64-bit integer, signed or unsigned. */
 export function varint64Size(value: bigint): number {
-  let rest = BigInt.asUintN(64, value);
-  let size = 1;
-  while (rest >= 0x80n) {
-    rest >>= 7n;
-    size++;
-  }
-  return size;
+  // No loop over bigints: a list has one for each key on a lease.
+  if (value < 0n || value >= 0x8000000000000000n) return 10;
+  if (value >= 0x100000000000000n) return 9;
+  return value >= 0x2000000000000n ? 8 : varintSize(Number(value));
 }
 
 /** A field of one-byte tag and number, left out when zero. */
@@ -111,12 +108,11 @@ export class ProtoWriter {
   }
 
   varint64(value: bigint): void {
-    let rest = BigInt.asUintN(64, value);
-    while (rest >= 0x80n) {
-      this.bytes[this.at++] = Number(rest & 0x7fn) | 0x80;
-      rest >>= 7n;
-    }
-    this.bytes[this.at++] = Number(rest);
+    const low = Number(BigInt.asUintN(28, value));
+    const high = Number(BigInt.asUintN(64, value) >> 28n);
+    if (high > 0)
+      for (let shift = 0; shift < 28; shift += 7) this.bytes[this.at++] = ((low >> shift) & 0x7f) | 0x80;
+    this.varint(high > 0 ? high : low);
   }
 
   numberField(tag: number, value: number): void {

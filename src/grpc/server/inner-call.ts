@@ -101,7 +101,10 @@ const ANY_SIZE = Number.POSITIVE_INFINITY;
 
 export class InnerUnaryCall extends CallWork<UnaryMethod> implements UnaryCall {
   readonly requestName = undefined;
-  readonly #done: (answer: InnerAnswer) => void;
+  /** Its answer is passed on: it stands in the line for room until its owner has the memory `forget` it, as one does that is unread. */
+  isPassedOn = false;
+  /** Until the call is over: it may keep what is made of the answer, and a call that is passed on is kept for longer. */
+  #done: ((answer: InnerAnswer) => void) | undefined;
   readonly #outer: Call | undefined;
 
   constructor(
@@ -130,8 +133,7 @@ export class InnerUnaryCall extends CallWork<UnaryMethod> implements UnaryCall {
 
   fail(status: GrpcStatus): void {
     if (this.finished) return;
-    this.settle(status.code);
-    this.#done(status);
+    this.#end(status.code, status);
   }
 
   reply(frame: Buffer): void {
@@ -140,9 +142,15 @@ export class InnerUnaryCall extends CallWork<UnaryMethod> implements UnaryCall {
 
   replyInPieces(pieces: readonly Buffer[]): void {
     if (this.finished) return;
-    this.settle(GrpcCode.ok);
     const [first, ...others] = pieces;
-    this.#done([first!.subarray(PREFIX_SIZE_BYTES), ...others]);
+    this.#end(GrpcCode.ok, [first!.subarray(PREFIX_SIZE_BYTES), ...others]);
+  }
+
+  #end(code: GrpcStatus["code"], answer: InnerAnswer): void {
+    const done = this.#done!;
+    this.#done = undefined;
+    this.settle(code);
+    done(answer);
   }
 
   waitLong(sizeBytes: number): void {
@@ -157,7 +165,7 @@ export class InnerUnaryCall extends CallWork<UnaryMethod> implements UnaryCall {
 
   protected free(): void {
     this.hold(0);
-    this.seat.memory.forget(this);
+    if (!this.isPassedOn) this.seat.memory.forget(this);
   }
 }
 
