@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
 import { MemoryEngine } from "../storage/memory-engine.ts";
+import { KeyIndex } from "./key-index.ts";
 import { Keyspace } from "./keyspace.ts";
 import type { PartLimits } from "./range-parts.ts";
 import { Store } from "./store.ts";
@@ -160,4 +161,15 @@ test("the newest keys of a range of long values are found without holding all of
   }
   const keysOf = (all: readonly KeyValue[]) => all.map(({ key }) => key);
   assert.deepEqual(keysOf([...kvs, ...next.value.kvs]), keysOf(store.range(request).kvs));
+});
+
+test("a read goes on behind a long key without making a copy of it", (context) => {
+  const keys = ["a", "b", "c"].map((start) => start.padEnd(300_000, "x"));
+  const store = newStore(keys.map((key) => op.put(key, "")));
+  const { mock } = context.mock.method(KeyIndex.prototype, "scan");
+  Array.from(store.rangeInParts(rangeOf("a", "d")));
+  assert.deepEqual(
+    mock.calls.map((call) => keys.indexOf(call.arguments[0]!)),
+    [-1, 0, 1],
+  );
 });

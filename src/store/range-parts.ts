@@ -187,14 +187,14 @@ class Walk {
   readonly #end: string | undefined;
   /** As the first of a lock's queue is asked for: the values of those behind it are never read. */
   readonly #choosesFirst: boolean;
-  #from: string;
+  /** The key behind which it goes on. Not the one that would follow it: that is a copy, and a key may have a megabyte. */
+  #last: string | undefined;
 
   constructor(space: Keyspace, request: RangeRequest, revision: number, limits: PartLimits) {
     this.#space = space;
     this.#request = request;
     this.#revision = revision;
     this.limits = limits;
-    this.#from = request.key;
     this.#end = request.rangeEnd === "" ? `${request.key}\0` : scanEnd(request.rangeEnd);
     const isOfFew = request.limit > 0 && request.limit <= FEW_KEYS && comparisonOf(request) !== undefined;
     this.#choosesFirst = isOfFew && request.sortTarget !== SortTarget.value && !request.keysOnly;
@@ -205,9 +205,9 @@ class Walk {
     }
   }
 
-  /** The key at which it goes on: once that is deleted and compacted, nobody else has it. */
+  /** The key behind which it goes on: once that is deleted and compacted, nobody else has it. */
   get heldSizeBytes(): number {
-    return this.#from.length;
+    return this.#last?.length ?? 0;
   }
 
   #checkReadable(): void {
@@ -218,19 +218,24 @@ class Walk {
   #scan(visit: (entry: KeyEntry) => boolean): void {
     this.#checkReadable();
     let left = this.limits.keysVisited;
+    let visited = this.#last;
     let last: string | undefined;
     const counted = (entry: KeyEntry): boolean => {
+      const wasVisited = entry.key === visited;
+      // Only the first can be, and long keys are dear to compare.
+      visited = undefined;
+      if (wasVisited) return true;
       const more = visit(entry) && (left -= weightOf(entry.key)) > 0;
       if (!more) last = entry.key;
       return more;
     };
     const { index, visibleRevision } = this.#space;
     // What was deleted since belongs to the answer.
-    if (visibleRevision === this.#revision) index.scan(this.#from, this.#end, counted);
-    else index.scanAll(this.#from, this.#end, counted);
+    const from = this.#last ?? this.#request.key;
+    if (visibleRevision === this.#revision) index.scan(from, this.#end, counted);
+    else index.scanAll(from, this.#end, counted);
     this.done = last === undefined;
-    // The one before must not stay: by being compared it has become a copy of its key, which nobody counts.
-    this.#from = last === undefined ? "" : `${last}\0`;
+    this.#last = last;
   }
 
   /** The next part of the keys that pass the filters, at most so many. */
