@@ -186,3 +186,17 @@ test("what is begun within a step waits once that step has taken the turn's time
   assert.ok(log.length <= 4, `${log.length} at once`);
   await finished(log, 40);
 });
+
+test("long work has short turns while all else has little to do, and two thirds of the time when that has more", (context) => {
+  const turnsDue: (() => void)[] = [];
+  context.mock.method(globalThis, "setImmediate", (turn: () => void) => turnsDue.push(turn));
+  let nowMs = 0;
+  context.mock.method(performance, "now", () => nowMs);
+  new Turns().addLong(new Lane(), () => (nowMs += 0.25) > 0);
+  const turnMsAfter = (betweenMs: number): number => {
+    const fromMs = (nowMs += betweenMs);
+    turnsDue.shift()!();
+    return nowMs - fromMs;
+  };
+  assert.deepEqual([50, 0, 0.25, 1, 0, 50].map(turnMsAfter), [0.25, 0.25, 0.5, 2, 0.25, 4]);
+});

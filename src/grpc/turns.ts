@@ -10,6 +10,11 @@ import { TransientMap } from "../base/transient-map.ts";
 const TURN_MS = 4;
 /** A lane hands over to the next one after so long. */
 const LANE_MS = 1;
+/**
+ * Long work gets so many times what all else has taken since the last turn. A write takes many turns with little to do in each, and
+ * would wait out a whole one each time. Nothing is lost by short turns, for the next one begins at once.
+ */
+const LONG_WORK = { times: 2, minMs: 0.1 } as const;
 /** So much work may go by before it is found out whether the turn is over. */
 const UNNOTICED_MS = 1;
 
@@ -115,6 +120,8 @@ class LaneQueue {
 export class Turns {
   #spentMs = 0;
   #turnScheduled = false;
+  /** The end of the last turn, if that has left work over. */
+  #leftAtMs: number | undefined;
   /** Lanes that begin to have work. */
   readonly #fresh = new LaneQueue();
   /** Lanes that had their part and want more. */
@@ -211,23 +218,27 @@ export class Turns {
   }
 
   readonly #turn = (): void => {
+    const betweenMs = this.#leftAtMs === undefined ? 0 : performance.now() - this.#leftAtMs;
+    const longMs = Math.min(Math.max(LONG_WORK.times * betweenMs, LONG_WORK.minMs), TURN_MS);
     this.#turnScheduled = false;
     this.#spentMs = 0;
     // Short work is done before long work goes on, of which a part is done in any case.
-    this.#runLanes(this.#fresh, 0);
-    this.#runLanes(this.#busy, 1);
-    if (!this.#fresh.isEmpty || !this.#busy.isEmpty) this.#scheduleTurn();
+    this.#runLanes(this.#fresh, 0, TURN_MS);
+    this.#runLanes(this.#busy, 1, longMs);
+    const isLeft = !this.#fresh.isEmpty || !this.#busy.isEmpty;
+    this.#leftAtMs = isLeft ? performance.now() : undefined;
+    if (isLeft) this.#scheduleTurn();
   };
 
   /** Gives lanes their parts while there is time, and to so many in any case. */
-  #runLanes(lanes: LaneQueue, least: number): void {
+  #runLanes(lanes: LaneQueue, least: number, forMs: number): void {
     // By the clock, too: what lies between many short steps takes longer than they do.
-    const untilMs = performance.now() + TURN_MS;
+    const untilMs = performance.now() + forMs;
     for (let count = 0; count < least || (!this.exhausted && performance.now() < untilMs); count++) {
       const lane = lanes.take();
       if (lane === undefined) return;
       const first = this.#first.get(lane.client);
-      this.#runLane(first ?? lane);
+      this.#runLane(first ?? lane, Math.min(forMs, LANE_MS));
       if (first?.steps.length === 0) this.#first.delete(lane.client);
       if (lane.steps.length > 0) this.#busy.add(lane);
       else lane.queued = false;
@@ -235,8 +246,8 @@ export class Turns {
   }
 
   /** The steps of a lane in turn, for its part of the time. */
-  #runLane(lane: Lane): void {
-    const untilMs = this.#spentMs + LANE_MS;
+  #runLane(lane: Lane, forMs: number): void {
+    const untilMs = this.#spentMs + forMs;
     const { steps } = lane;
     let next = 0;
     while (next < steps.length && this.#spentMs < untilMs) {
