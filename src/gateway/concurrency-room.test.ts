@@ -4,6 +4,7 @@ import { once } from "node:events";
 import http2 from "node:http2";
 import test, { type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { InnerUnaryCall } from "../grpc/server/inner-call.ts";
 import type { WatchCreateRequest } from "./messages/watch-messages.ts";
 import { type Fixture, KV, LEASE, startGateway, until } from "./testing/fixture.ts";
 import { put, remove } from "./testing/watching.ts";
@@ -75,6 +76,22 @@ test("many who each wait behind a long key all get their locks", async (context)
   assert.equal(looks.mock.callCount(), 0);
   for (const name of names) remove(backend, `${name}/${LARGE}`);
   assert.equal((await all).length, CALLS);
+});
+
+test("who waits behind long keys is given no copy of them", async (context) => {
+  const { client, backend } = await startSmall(context);
+  await client.unary(`${LEASE}/LeaseGrant`, { TTL: "100", ID: "1" });
+  const keys = ["a", "b"].map((end) => `it/${LARGE}${end}`);
+  for (const key of keys) put(backend, key, "");
+  const { mock } = context.mock.method(InnerUnaryCall.prototype, "replyInPieces");
+  const lock = client.unary("/v3lockpb.Lock/Lock", { name: Buffer.from("it"), lease: "1" });
+  // Two answers are those by which it takes its place.
+  for (const [at, key] of keys.toReversed().entries()) {
+    await until(() => mock.callCount() === 3 + at);
+    remove(backend, key);
+  }
+  await lock;
+  assert.ok(Buffer.concat(mock.calls.flatMap((call) => call.arguments[0])).length < 2_000);
 });
 
 test("observers that do not read keep no large read of their client waiting for long", async (context) => {

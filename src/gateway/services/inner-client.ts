@@ -18,7 +18,7 @@ import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import { Errand } from "../../grpc/turns.ts";
 import { BACKEND_STATUS, STORE_STATUS, StatusError } from "../errors.ts";
 import { type Rpc, rpcs, type watchCreateRequest } from "../messages/etcd-api.ts";
-import { MARKS } from "../watch/key-mark.ts";
+import { HEAD_LENGTHS, MARKS } from "../watch/key-mark.ts";
 
 type WatchResponse = MessageOf<typeof rpcs.watch.response.specs>;
 type Watched = MessageOf<typeof watchCreateRequest.specs> & { readonly mark?: string };
@@ -65,13 +65,18 @@ export class InnerClient {
     return this.#call.finished;
   }
 
-  /** One call. Rejects with StatusError. It ends with the caller's call, but for a write that has left for the other masters. */
+  /**
+   * One call. Rejects with StatusError. It ends with the caller's call, but for a write that has left for the other masters.
+   *
+   * @param headLength has a range of keys give longer ones `shortened` (key-mark.ts)
+   */
   ask<Request, Response>(
     rpc: Rpc<MessageType<Request>, MessageType<Response>>,
     message: MessageOf<Request>,
+    headLength?: number,
   ): Promise<MessageOf<Response>> {
     const givenUp = () => Promise.reject(new StatusError(GIVEN_UP));
-    return this.#inTurn(() => this.#ask(rpc, message, this.#call), givenUp);
+    return this.#inTurn(() => this.#ask(rpc, message, this.#call, headLength), givenUp);
   }
 
   /**
@@ -136,6 +141,7 @@ export class InnerClient {
     { path, request, response }: Rpc<MessageType<Request>, MessageType<Response>>,
     message: MessageOf<Request>,
     outer?: Call,
+    headLength?: number,
   ): Promise<MessageOf<Response>> {
     const isRead = path === rpcs.range.path;
     // Whoever waits for a write keeps the caller's request, also when that call is over and counts no more.
@@ -153,6 +159,7 @@ export class InnerClient {
       };
       const inner = this.#calls.unary(this.#call, path, encoded, done, outer);
       if (!isRead || inner.finished) return;
+      if (headLength !== undefined) HEAD_LENGTHS.set(inner, headLength);
       if (this.#queuedBytes !== undefined) {
         this.#leaveLine();
         this.#passedOn = inner;

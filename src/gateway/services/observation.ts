@@ -4,6 +4,7 @@ import { encodeFrame, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { InnerCalls } from "../../grpc/server/inner-call.ts";
 import type { Method, StreamCall } from "../../grpc/server/method.ts";
 import { electionRpcs } from "../messages/concurrency-api.ts";
+import { shortened } from "../watch/key-mark.ts";
 import { AnswerStream } from "./answer-stream.ts";
 import { streaming } from "./context.ts";
 import { InnerClient, raise } from "./inner-client.ts";
@@ -11,6 +12,7 @@ import {
   EVENT_DELETE,
   first,
   type Header,
+  headLengthOf,
   type KeyValue,
   prefixOf,
   waitingSizeBytes,
@@ -85,7 +87,7 @@ class Observation extends AnswerStream<string> {
       this.#unread.add(this.call, sizeBytes);
     }
     this.#client.passedOn();
-    return { watched: watchedFor(prefix, leader.key ?? ""), seen };
+    return { watched: watchedFor(prefix, shortened(leader.key ?? "", headLengthOf(prefix))), seen };
   }
 
   #firstToCome(prefix: string, revision: number): Promise<KeyValue | undefined> {

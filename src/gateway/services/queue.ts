@@ -4,10 +4,10 @@
  * for each other.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { fromByteString, prefixEnd, toByteString } from "../../base/bytes.ts";
+import { prefixEnd } from "../../base/bytes.ts";
 import type { MessageOf } from "../../grpc/protobuf/message-type.ts";
 import { type keyValue, type responseHeader, rpcs } from "../messages/etcd-api.ts";
-import { markOf, UNMARKED_LENGTH_MAX } from "../watch/key-mark.ts";
+import { UNMARKED_LENGTH_MAX } from "../watch/key-mark.ts";
 import { complaint, type InnerClient } from "./inner-client.ts";
 
 /** Of the lease of somebody who brings none. */
@@ -112,16 +112,17 @@ async function comeFirst(
   lost: string,
   seen: Seen,
 ): Promise<Header> {
+  const lastTwo = {
+    ...within(prefix),
+    limit: 2,
+    keys_only: true,
+    sort_target: SORT_BY_CREATION,
+    sort_order: DESCENDING,
+    max_create_revision: revision,
+  };
   // A function that waits keeps all that it has had in hand: keys of others stay in these two, which end.
   const look = async () => {
-    const { header, kvs = [] } = await client.ask(rpcs.range, {
-      ...within(prefix),
-      limit: 2,
-      keys_only: true,
-      sort_target: SORT_BY_CREATION,
-      sort_order: DESCENDING,
-      max_create_revision: revision,
-    });
+    const { header, kvs = [] } = await client.ask(rpcs.range, lastTwo, headLengthOf(prefix));
     const before = kvs.find((each) => each.key !== key);
     // One transaction can make several places: behind two others of its revision it is not seen.
     const own = kvs.find((each) => each.key === key) ?? kvs[1];
@@ -190,15 +191,23 @@ export function isAsItWas({ key = "", rev = 0 }: { readonly key?: string; readon
   return { key, target: COMPARE_CREATION, create_revision: rev };
 }
 
-/** What is watched to hear of a key in a queue. A long one is known by its mark, and the right to watch it by all that begin alike. */
+/** Longer keys of this queue are known by their marks. */
+export function headLengthOf(prefix: string): number {
+  return prefix.length + UNMARKED_LENGTH_MAX;
+}
+
+/**
+ * What is watched to hear of a key in a queue. A long one is known by its mark, and the right to watch it by all that begin alike.
+ *
+ * @param key as `shortened` gives it
+ */
 export function watchedFor(
   prefix: string,
   key: string,
 ): { readonly key: string; readonly range_end?: string; readonly mark?: string } {
-  if (key.length <= prefix.length + UNMARKED_LENGTH_MAX) return { key };
-  // By a copy: a part of a string keeps all of it.
-  const head = toByteString(fromByteString(key.slice(0, prefix.length + UNMARKED_LENGTH_MAX)));
-  return { key: head, range_end: prefixEnd(head), mark: markOf(key) };
+  const head = key.slice(0, headLengthOf(prefix));
+  if (head.length === key.length) return { key };
+  return { key: head, range_end: prefixEnd(head), mark: key.slice(head.length) };
 }
 
 /** All keys that begin so. */

@@ -16,6 +16,7 @@ import {
 } from "../../store/types.ts";
 import { StatusError, status } from "../errors.ts";
 import { encodeKeyValues, type RangeBody } from "../messages/kv-responses.ts";
+import { HEAD_LENGTHS, shortened } from "../watch/key-mark.ts";
 
 /** A read that is overtaken by compactions, or by another state, is begun anew so many times. */
 const RESTARTS_MAX = 3;
@@ -30,6 +31,7 @@ const TOO_LONG = status(
 );
 
 type Parts<T> = Generator<void, T, void>;
+type RangeParts = ReturnType<Store["rangeInParts"]>;
 
 /** Ends a read whose first keys have no room. It begins anew once they have. */
 const NO_ROOM = new Error("no room for the answer yet");
@@ -133,7 +135,9 @@ function* readAt(
   };
   for (const range of ranges) {
     if (bodies.length > 0) yield;
-    const parts = store.rangeInParts(range, at);
+    const whole = store.rangeInParts(range, at);
+    const headLength = HEAD_LENGTHS.get(call);
+    const parts = headLength === undefined ? whole : withKeysShortened(whole, headLength);
     const encoded: Buffer[] = [];
     let encodedBytes = 0;
     let next = parts.next();
@@ -170,6 +174,14 @@ function* readAt(
     if (answeredBytes < countedBytes) call.hold((countedBytes = answeredBytes));
   }
   return bodies;
+}
+
+/** To copy a long key into an answer, and out of it, takes longer than to hash it. */
+function* withKeysShortened(parts: RangeParts, headLength: number): RangeParts {
+  const short = (kv: KeyValue): KeyValue => ({ ...kv, key: shortened(kv.key, headLength) });
+  let next = parts.next();
+  for (; !next.done; next = parts.next()) yield { ...next.value, kvs: next.value.kvs.splice(0).map(short) };
+  return { ...next.value, kvs: next.value.kvs.map(short) };
 }
 
 function* endOfShortPage(store: Store, range: RangeRequest, at: number): Parts<RangeResult> {
