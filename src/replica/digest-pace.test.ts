@@ -6,6 +6,7 @@ import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Store } from "../store/store.ts";
 import { op } from "../store/test-kit.ts";
 import type { Operation } from "../store/types.ts";
+import { Checkpoints } from "./checkpoints.ts";
 import { type DigestNeed, workOnDigest } from "./digest-pace.ts";
 import { SpareTime } from "./spare-time.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
@@ -103,7 +104,7 @@ test("they get more where decisions or garbage pile up, or where it takes long",
   }
 });
 
-test("the time counts for each checkpoint anew", (context) => {
+test("the time, and what is written, count for each checkpoint anew", (context) => {
   const cluster = new TestCluster(4, { checkpointInstances: 1, certifyInstances: 1 });
   let isSlow = true;
   const { work } = Store.prototype;
@@ -126,6 +127,13 @@ test("the time counts for each checkpoint anew", (context) => {
   isSlow = false;
   cluster.run(1_000);
   assert.equal(mostWithin(1_000), 256);
+  const { count } = Checkpoints.prototype;
+  context.mock.method(Checkpoints.prototype, "count", function (this: Checkpoints, cid: number) {
+    return count.call(this, cid, 128 * MIB);
+  });
+  isSlow = true;
+  // The first put begins the checkpoint.
+  assert.deepEqual([mostWithin(1_000), mostWithin(1_000), mostWithin(1_000)], [256, 512, 1024]);
 });
 
 test("garbage is found as quickly as ever, for it grows with what is written", () => {
