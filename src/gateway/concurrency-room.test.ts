@@ -4,7 +4,7 @@ import { once } from "node:events";
 import http2 from "node:http2";
 import test, { type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { InnerUnaryCall } from "../grpc/server/inner-call.ts";
+import { InnerStreamCall, InnerUnaryCall } from "../grpc/server/inner-call.ts";
 import type { WatchCreateRequest } from "./messages/watch-messages.ts";
 import { type Fixture, KV, LEASE, startGateway, until } from "./testing/fixture.ts";
 import { put, remove } from "./testing/watching.ts";
@@ -92,6 +92,20 @@ test("who waits behind long keys is given no copy of them", async (context) => {
   }
   await lock;
   assert.ok(Buffer.concat(mock.calls.flatMap((call) => call.arguments[0])).length < 2_000);
+});
+
+test("who observes an empty election is given no deletions", async (context) => {
+  const { client, backend, gateway } = await startSmall(context);
+  put(backend, `it/${LARGE}`, "");
+  remove(backend, `it/${LARGE}`);
+  const { mock } = context.mock.method(InnerStreamCall.prototype, "write");
+  const observers = Array.from({ length: CALLS }, () =>
+    client.serverStream("/v3electionpb.Election/Observe", { name: Buffer.from("it") }),
+  );
+  await allWatch(gateway);
+  put(backend, "it/1", "");
+  for (const observer of observers) assert.equal((await observer.next()).kv.key, "it/1");
+  assert.ok(mock.calls.every((call) => call.arguments[0].length < 200));
 });
 
 test("observers that do not read keep no large read of their client waiting for long", async (context) => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import test from "node:test";
+import test, { type TestContext } from "node:test";
 import { Errand, Lane, Turns, UrgentLane } from "./turns.ts";
 
 /** Keeps the thread busy. */
@@ -187,16 +187,54 @@ test("what is begun within a step waits once that step has taken the turn's time
   await finished(log, 40);
 });
 
-test("long work has short turns while all else has little to do, and two thirds of the time when that has more", (context) => {
-  const turnsDue: (() => void)[] = [];
-  context.mock.method(globalThis, "setImmediate", (turn: () => void) => turnsDue.push(turn));
-  let nowMs = 0;
-  context.mock.method(performance, "now", () => nowMs);
-  new Turns().addLong(new Lane(), () => (nowMs += 0.25) > 0);
-  const turnMsAfter = (betweenMs: number): number => {
-    const fromMs = (nowMs += betweenMs);
-    turnsDue.shift()!();
-    return nowMs - fromMs;
+/** An event loop that goes round when it is told to, and a clock that only work moves on. */
+function loopOf(context: TestContext) {
+  const due: (() => void)[] = [];
+  const loop = {
+    nowMs: 0,
+    /** `afterwardsMs`: what follows the turn at once, as behind an `await`. */
+    goRound(afterwardsMs = 0): void {
+      const [turn, ...rest] = due.splice(0);
+      turn!();
+      loop.nowMs += afterwardsMs;
+      for (const next of rest) next();
+    },
   };
-  assert.deepEqual([50, 0, 0.25, 1, 0, 50].map(turnMsAfter), [0.25, 0.25, 0.5, 2, 0.25, 4]);
+  context.mock.method(globalThis, "setImmediate", (next: () => void) => due.push(next));
+  context.mock.method(performance, "now", () => loop.nowMs);
+  return loop;
+}
+
+test("long work has short turns while all else has little to do, and two thirds of the time when that has more", (context) => {
+  const loop = loopOf(context);
+  new Turns().addLong(new Lane(), () => (loop.nowMs += 0.25) > 0);
+  const turnMsAfter = (betweenMs: number): number => {
+    const fromMs = (loop.nowMs += betweenMs);
+    loop.goRound();
+    return loop.nowMs - fromMs;
+  };
+  assert.deepEqual([50, 0, 0.25, 0.5, 50, 0].map(turnMsAfter), [0.25, 0.25, 0.5, 1, 4, 0.25]);
+});
+
+test("what follows from a turn does not make the next one longer", (context) => {
+  const loop = loopOf(context);
+  let steps = 0;
+  new Turns().addLong(new Lane(), () => (loop.nowMs += 0.25) > 0 && ++steps > 0);
+  for (let i = 0; i < 10; i++) loop.goRound(2);
+  assert.equal(steps, 10);
+});
+
+test("in short turns a lane of short steps gets as much time as one of long steps", (context) => {
+  const loop = loopOf(context);
+  const turns = new Turns();
+  const workedMs = [0, 0];
+  for (const [at, stepMs] of [1, 1 / 64].entries()) {
+    turns.addLong(new Lane(), () => {
+      loop.nowMs += stepMs;
+      workedMs[at]! += stepMs;
+      return true;
+    });
+  }
+  while (workedMs[0]! < 11) loop.goRound();
+  assert.deepEqual(workedMs, [11, 10]);
 });

@@ -45,6 +45,8 @@ export class Errand {
 export class Lane {
   steps: Step[] = [];
   queued = false;
+  /** How much it has had of its part, which may take several turns. */
+  hadMs = 0;
   /** The next lane of its client that waits. */
   behind: Lane | undefined;
   /** Whose connection it is. */
@@ -89,9 +91,11 @@ class Chain {
 /** Lanes that wait, by their clients, whose turn is next first. */
 class LaneQueue {
   readonly #clients = new TransientMap<object, { usual: Chain; urgent: Chain; wasUrgent: boolean }>();
+  /** One whose part is not over: it goes on before all others. */
+  unfinished: Lane | undefined;
 
   get isEmpty(): boolean {
-    return this.#clients.size === 0;
+    return this.#clients.size === 0 && this.unfinished === undefined;
   }
 
   add(lane: Lane): void {
@@ -105,6 +109,9 @@ class LaneQueue {
 
   /** The lane whose turn it is; its client's others wait until all other clients had theirs. */
   take(): Lane | undefined {
+    const { unfinished } = this;
+    this.unfinished = undefined;
+    if (unfinished !== undefined) return unfinished;
     for (const [client, lanes] of this.#clients) {
       const { usual, urgent } = lanes;
       lanes.wasUrgent = usual.isEmpty || (!lanes.wasUrgent && !urgent.isEmpty);
@@ -215,6 +222,7 @@ export class Turns {
     if (this.#turnScheduled) return;
     this.#turnScheduled = true;
     setImmediate(this.#turn);
+    setImmediate(this.#noteEnd);
   }
 
   readonly #turn = (): void => {
@@ -225,9 +233,12 @@ export class Turns {
     // Short work is done before long work goes on, of which a part is done in any case.
     this.#runLanes(this.#fresh, 0, TURN_MS);
     this.#runLanes(this.#busy, 1, longMs);
-    const isLeft = !this.#fresh.isEmpty || !this.#busy.isEmpty;
-    this.#leftAtMs = isLeft ? performance.now() : undefined;
-    if (isLeft) this.#scheduleTurn();
+    if (!this.#fresh.isEmpty || !this.#busy.isEmpty) this.#scheduleTurn();
+  };
+
+  /** Behind what follows from the turn at once, as promises and writes to sockets do: that is the clients' work, too. */
+  readonly #noteEnd = (): void => {
+    this.#leftAtMs = this.#turnScheduled ? performance.now() : undefined;
   };
 
   /** Gives lanes their parts while there is time, and to so many in any case. */
@@ -238,22 +249,29 @@ export class Turns {
       const lane = lanes.take();
       if (lane === undefined) return;
       const first = this.#first.get(lane.client);
-      this.#runLane(first ?? lane, Math.min(forMs, LANE_MS));
+      lane.hadMs += this.#runLane(first ?? lane, Math.min(forMs, LANE_MS - lane.hadMs));
       if (first?.steps.length === 0) this.#first.delete(lane.client);
-      if (lane.steps.length > 0) this.#busy.add(lane);
-      else lane.queued = false;
+      if (lane.steps.length > 0 && lane.hadMs < LANE_MS) lanes.unfinished = lane;
+      else this.#endPart(lane);
     }
   }
 
-  /** The steps of a lane in turn, for its part of the time. */
-  #runLane(lane: Lane, forMs: number): void {
-    const untilMs = this.#spentMs + forMs;
-    const { steps } = lane;
+  /** The steps of a lane in turn, for so long. Gives how long they took. */
+  #runLane({ steps }: Lane, forMs: number): number {
+    const fromMs = this.#spentMs;
     let next = 0;
-    while (next < steps.length && this.#spentMs < untilMs) {
+    while (next < steps.length && this.#spentMs - fromMs < forMs) {
       const step = steps[next++]!;
       if (this.#timed(step)) steps.push(step);
     }
-    lane.steps = steps.filter((step, at) => at >= next && step.isCancelled !== true);
+    steps.splice(0, next);
+    return this.#spentMs - fromMs;
+  }
+
+  #endPart(lane: Lane): void {
+    lane.hadMs = 0;
+    lane.steps = lane.steps.filter((step) => step.isCancelled !== true);
+    if (lane.steps.length > 0) this.#busy.add(lane);
+    else lane.queued = false;
   }
 }

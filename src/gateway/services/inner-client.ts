@@ -155,7 +155,7 @@ export class InnerClient {
         // Or the caller's call would keep this promise, and the answer in it.
         if (isRead) this.#call.whenOver = undefined;
         if ("code" in answer) reject(new StatusError(answer));
-        else resolve(decodeMessage(response, Buffer.concat(answer)));
+        else resolve(decodeMessage(response, answer.length === 1 ? answer[0]! : Buffer.concat(answer)));
       };
       const inner = this.#calls.unary(this.#call, path, encoded, done, outer);
       if (!isRead || inner.finished) return;

@@ -22,6 +22,7 @@ import {
 import type { UnreadAnswers } from "./unread-answers.ts";
 
 const { observe } = electionRpcs;
+const NO_DELETES = 1;
 
 interface Followed {
   readonly watched: ReturnType<typeof watchedFor>;
@@ -92,8 +93,8 @@ class Observation extends AnswerStream<string> {
 
   #firstToCome(prefix: string, revision: number): Promise<KeyValue | undefined> {
     return this.#client.watch(
-      { ...within(prefix), start_revision: revision },
-      ({ events = [] }) => events.find(({ type }) => type !== EVENT_DELETE)?.kv,
+      { ...within(prefix), start_revision: revision + 1, filters: [NO_DELETES] },
+      ({ events }) => events?.[0]?.kv,
     );
   }
 
