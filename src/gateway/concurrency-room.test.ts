@@ -6,6 +6,7 @@ import test, { type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { InnerStreamCall, InnerUnaryCall } from "../grpc/server/inner-call.ts";
 import type { WatchCreateRequest } from "./messages/watch-messages.ts";
+import { InnerClient } from "./services/inner-client.ts";
 import { type Fixture, KV, LEASE, startGateway, until } from "./testing/fixture.ts";
 import { put, remove } from "./testing/watching.ts";
 import { markOf } from "./watch/key-mark.ts";
@@ -106,6 +107,24 @@ test("who observes an empty election is given no deletions", async (context) => 
   put(backend, "it/1", "");
   for (const observer of observers) assert.equal((await observer.next()).kv.key, "it/1");
   assert.ok(mock.calls.every((call) => call.arguments[0].length < 200));
+});
+
+test("an observer is told the leader within the step that has read it", async (context) => {
+  const { client, backend } = await startSmall(context);
+  put(backend, "it/1", LARGE);
+  const told = context.mock.method(InnerClient.prototype, "passedOn").mock;
+  const { replyInPieces } = InnerUnaryCall.prototype;
+  let toldInStep = 0;
+  context.mock.method(
+    InnerUnaryCall.prototype,
+    "replyInPieces",
+    function (this: InnerUnaryCall, pieces: Buffer[]) {
+      replyInPieces.call(this, pieces);
+      toldInStep = told.callCount();
+    },
+  );
+  await client.serverStream("/v3electionpb.Election/Observe", { name: Buffer.from("it") }).next();
+  assert.equal(toldInStep, 1);
 });
 
 test("observers that do not read keep no large read of their client waiting for long", async (context) => {

@@ -7,7 +7,15 @@ import { rpcs } from "../messages/etcd-api.ts";
 import { unary } from "./context.ts";
 import { answerWith, complaint, InnerClient } from "./inner-client.ts";
 import { observing } from "./observation.ts";
-import { first, isAsItWas, leaseOrNew, prefixOf, takePlace, waitForTurn, waitingSizeBytes } from "./queue.ts";
+import {
+  isAsItWas,
+  leaseOrNew,
+  prefixOf,
+  takePlace,
+  waitForTurn,
+  waitingSizeBytes,
+  withFirst,
+} from "./queue.ts";
 import type { UnreadAnswers } from "./unread-answers.ts";
 
 const { campaign, proclaim, leader, resign } = electionRpcs;
@@ -58,10 +66,11 @@ async function changeValue(client: InnerClient, own: LeaderKey | undefined, valu
   return encodeFrame(proclaim.response, { header: header! });
 }
 
-async function findLeader(client: InnerClient, name: string): Promise<Buffer> {
-  const { header, kv } = await first(client, prefixOf(name));
-  if (kv === undefined) throw complaint("election: no leader");
-  return encodeFrame(leader.response, { header, kv });
+function findLeader(client: InnerClient, name: string): Promise<Buffer> {
+  return withFirst(client, prefixOf(name), (header, kv) => {
+    if (kv === undefined) throw complaint("election: no leader");
+    return encodeFrame(leader.response, { header, kv });
+  });
 }
 
 async function stepDown(client: InnerClient, own: LeaderKey | undefined): Promise<Buffer> {

@@ -20,6 +20,8 @@ import { BACKEND_STATUS, STORE_STATUS, StatusError } from "../errors.ts";
 import { type Rpc, rpcs, type watchCreateRequest } from "../messages/etcd-api.ts";
 import { HEAD_LENGTHS, MARKS } from "../watch/key-mark.ts";
 
+type Range = MessageOf<typeof rpcs.range.request.specs>;
+export type RangeResponse = MessageOf<typeof rpcs.range.response.specs>;
 type WatchResponse = MessageOf<typeof rpcs.watch.response.specs>;
 type Watched = MessageOf<typeof watchCreateRequest.specs> & { readonly mark?: string };
 type AskTxn = (
@@ -65,18 +67,22 @@ export class InnerClient {
     return this.#call.finished;
   }
 
-  /**
-   * One call. Rejects with StatusError. It ends with the caller's call, but for a write that has left for the other masters.
-   *
-   * @param headLength has a range of keys give longer ones `shortened` (key-mark.ts)
-   */
+  /** One call that writes. Rejects with StatusError. It ends with the caller's call, unless it has left for the other masters. */
   ask<Request, Response>(
     rpc: Rpc<MessageType<Request>, MessageType<Response>>,
     message: MessageOf<Request>,
-    headLength?: number,
   ): Promise<MessageOf<Response>> {
-    const givenUp = () => Promise.reject(new StatusError(GIVEN_UP));
-    return this.#inTurn(() => this.#ask(rpc, message, this.#call, headLength), givenUp);
+    return this.#inTurn(() => this.#ask(rpc, message, this.#call), givenUp);
+  }
+
+  /**
+   * Reads a range, and gives what `use` makes of it. Rejects with StatusError. It ends with the caller's call.
+   *
+   * @param use runs in the caller's turn, as nothing behind an `await` does: an answer may have megabytes
+   * @param headLength has longer keys given `shortened` (key-mark.ts)
+   */
+  read<Made>(range: Range, use: (response: RangeResponse) => Made, headLength?: number): Promise<Made> {
+    return this.#inTurn(() => this.#read(range, use, headLength), givenUp);
   }
 
   /**
@@ -141,24 +147,38 @@ export class InnerClient {
     { path, request, response }: Rpc<MessageType<Request>, MessageType<Response>>,
     message: MessageOf<Request>,
     outer?: Call,
-    headLength?: number,
   ): Promise<MessageOf<Response>> {
-    const isRead = path === rpcs.range.path;
     // Whoever waits for a write keeps the caller's request, also when that call is over and counts no more.
     const { memory } = this.#call.seat;
-    const keptBytes = isRead ? 0 : KEPT_COPIES * this.#requestSizeBytes;
+    const keptBytes = KEPT_COPIES * this.#requestSizeBytes;
     return new Promise((resolve, reject) => {
       const encoded = encodeMessage(request, message);
-      if (keptBytes > 0) memory.addRequest(keptBytes);
+      memory.addRequest(keptBytes);
       const done = (answer: InnerAnswer): void => {
-        if (keptBytes > 0) memory.addRequest(-keptBytes);
-        // Or the caller's call would keep this promise, and the answer in it.
-        if (isRead) this.#call.whenOver = undefined;
+        memory.addRequest(-keptBytes);
         if ("code" in answer) reject(new StatusError(answer));
-        else resolve(decodeMessage(response, answer.length === 1 ? answer[0]! : Buffer.concat(answer)));
+        else resolve(decodeMessage(response, joined(answer)));
       };
-      const inner = this.#calls.unary(this.#call, path, encoded, done, outer);
-      if (!isRead || inner.finished) return;
+      this.#calls.unary(this.#call, path, encoded, done, outer);
+    });
+  }
+
+  #read<Made>(range: Range, use: (response: RangeResponse) => Made, headLength?: number): Promise<Made> {
+    const { path, request, response } = rpcs.range;
+    return new Promise((resolve, reject) => {
+      const done = (answer: InnerAnswer): void => {
+        // Or the caller's call would keep this promise, and what is in it.
+        this.#call.whenOver = undefined;
+        try {
+          if ("code" in answer) reject(new StatusError(answer));
+          else resolve(use(decodeMessage(response, joined(answer))));
+        } catch (error) {
+          reject(error);
+        }
+      };
+      const inner = this.#calls.unary(this.#call, path, encodeMessage(request, range), done, this.#call);
+      if (inner.finished) return;
+      // In time: a range of keys is read in a later turn.
       if (headLength !== undefined) HEAD_LENGTHS.set(inner, headLength);
       if (this.#queuedBytes !== undefined) {
         this.#leaveLine();
@@ -250,6 +270,14 @@ export class InnerClient {
 
 const GIVEN_UP: GrpcStatus = { code: GrpcCode.canceled, message: "context canceled" };
 const CLOSED: GrpcStatus = { code: GrpcCode.unknown, message: "lost watcher waiting for delete" };
+
+function givenUp(): Promise<never> {
+  return Promise.reject(new StatusError(GIVEN_UP));
+}
+
+function joined(pieces: readonly Buffer[]): Buffer {
+  return pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
+}
 
 /** Tries that have timed out can fill the room for requests. */
 function passes({ code, message }: GrpcStatus): boolean {

@@ -10,13 +10,13 @@ import { streaming } from "./context.ts";
 import { InnerClient, raise } from "./inner-client.ts";
 import {
   EVENT_DELETE,
-  first,
   type Header,
   headLengthOf,
   type KeyValue,
   prefixOf,
   waitingSizeBytes,
   watchedFor,
+  withFirst,
   within,
 } from "./queue.ts";
 import type { UnreadAnswers } from "./unread-answers.ts";
@@ -59,7 +59,7 @@ class Observation extends AnswerStream<string> {
 
   /** Until the leader is gone, and its key with this function; then whoever has waited longest leads. */
   async #followLeader(prefix: string): Promise<void> {
-    const leader = await this.#tellLeader(prefix);
+    const leader = await this.#findLeader(prefix);
     if (leader === undefined) return;
     await this.#client.watch(
       { ...leader.watched, start_revision: leader.seen + 1 },
@@ -73,29 +73,33 @@ class Observation extends AnswerStream<string> {
     );
   }
 
-  /** A function of its own: one that waits keeps all its variables, and so would keep the leader's value. */
-  async #tellLeader(prefix: string): Promise<Followed | undefined> {
-    const { header, kv } = await first(this.#client, prefix);
-    if (kv === undefined) this.#client.passedOn();
-    const { revision = 0 } = header;
-    const leader = kv ?? (await this.#firstToCome(prefix, revision));
-    if (leader === undefined) return undefined;
-    const seen = kv === undefined ? (leader.mod_revision ?? 0) : revision;
-    const sizeBytes = this.#tell({ ...header, revision: seen }, leader);
+  /** Tells who leads, or else who comes first. */
+  async #findLeader(prefix: string): Promise<Followed | undefined> {
+    const { header, leader } = await withFirst(this.#client, prefix, (header, kv) => ({
+      header,
+      leader: kv && this.#tellLeader(prefix, header, kv),
+    }));
+    if (leader !== undefined) return leader;
+    this.#client.passedOn();
+    return this.#client.watch(
+      { ...within(prefix), start_revision: (header.revision ?? 0) + 1, filters: [NO_DELETES] },
+      ({ events }) => {
+        const kv = events?.[0]?.kv;
+        return kv && this.#tellLeader(prefix, { ...header, revision: kv.mod_revision ?? 0 }, kv);
+      },
+    );
+  }
+
+  #tellLeader(prefix: string, header: Header, leader: KeyValue): Followed {
+    const sizeBytes = this.#tell(header, leader);
     // Hundreds of these that nobody reads would keep all large reads of their client waiting.
     if (sizeBytes >= TINY_ANSWER_BYTES && this.call.bufferedBytes > 0 && !this.call.finished) {
       this.#unread.forget(this.call);
       this.#unread.add(this.call, sizeBytes);
     }
     this.#client.passedOn();
-    return { watched: watchedFor(prefix, shortened(leader.key ?? "", headLengthOf(prefix))), seen };
-  }
-
-  #firstToCome(prefix: string, revision: number): Promise<KeyValue | undefined> {
-    return this.#client.watch(
-      { ...within(prefix), start_revision: revision + 1, filters: [NO_DELETES] },
-      ({ events }) => events?.[0]?.kv,
-    );
+    const watched = watchedFor(prefix, shortened(leader.key ?? "", headLengthOf(prefix)));
+    return { watched, seen: header.revision ?? 0 };
   }
 
   /** Gives the size of what was written. */

@@ -8,7 +8,7 @@ import { prefixEnd } from "../../base/bytes.ts";
 import type { MessageOf } from "../../grpc/protobuf/message-type.ts";
 import { type keyValue, type responseHeader, rpcs } from "../messages/etcd-api.ts";
 import { UNMARKED_LENGTH_MAX } from "../watch/key-mark.ts";
-import { complaint, type InnerClient } from "./inner-client.ts";
+import { complaint, type InnerClient, type RangeResponse } from "./inner-client.ts";
 
 /** Of the lease of somebody who brings none. */
 const LEASE_TTL_SECONDS = 60;
@@ -68,8 +68,8 @@ export async function takePlace(
 ): Promise<Place> {
   const own = await leaseOrNew(client, lease);
   const key = `${prefixOf(name)}${own.toString(16)}`;
-  const { count = 0 } = await client.ask(rpcs.range, { key, count_only: true });
-  if (count > 0) await sleep(TAKE_OVER_PAUSE_MS);
+  const isThere = await client.read({ key, count_only: true }, ({ count = 0 }) => count > 0);
+  if (isThere) await sleep(TAKE_OVER_PAUSE_MS);
   // No transaction with a put in each branch: the value would count twice against the size of a request.
   const { header, prev_kv: there } = await client.ask(rpcs.put, { key, value, lease: own, prev_kv: true });
   const revision = there?.create_revision ?? header?.revision ?? 0;
@@ -121,8 +121,7 @@ async function comeFirst(
     max_create_revision: revision,
   };
   // A function that waits keeps all that it has had in hand: keys of others stay in these two, which end.
-  const look = async () => {
-    const { header, kvs = [] } = await client.ask(rpcs.range, lastTwo, headLengthOf(prefix));
+  const look = ({ header, kvs = [] }: RangeResponse) => {
     const before = kvs.find((each) => each.key !== key);
     // One transaction can make several places: behind two others of its revision it is not seen.
     const own = kvs.find((each) => each.key === key) ?? kvs[1];
@@ -132,7 +131,7 @@ async function comeFirst(
     return { header: header!, watched: before && watchedFor(prefix, before.key ?? "") };
   };
   const moveUp = async (): Promise<Header | undefined> => {
-    const { header, watched } = await look();
+    const { header, watched } = await client.read(lastTwo, look, headLengthOf(prefix));
     if (watched === undefined) return header;
     // Only this one: whoever comes later does not wake those that wait.
     await client.watch(
@@ -172,18 +171,14 @@ async function leave(client: InnerClient, prefix: string, place: Place, seen: Se
   });
 }
 
-/** Who has the oldest place. */
-export async function first(
+/** Gives what `use` makes of the oldest place, in the caller's turn. */
+export function withFirst<Made>(
   client: InnerClient,
   prefix: string,
-): Promise<{ readonly kv: KeyValue | undefined; readonly header: Header }> {
-  const { header, kvs = [] } = await client.ask(rpcs.range, {
-    ...within(prefix),
-    limit: 1,
-    sort_target: SORT_BY_CREATION,
-    sort_order: ASCENDING,
-  });
-  return { kv: kvs[0], header: header! };
+  use: (header: Header, kv: KeyValue | undefined) => Made,
+): Promise<Made> {
+  const oldest = { ...within(prefix), limit: 1, sort_target: SORT_BY_CREATION, sort_order: ASCENDING };
+  return client.read(oldest, ({ header, kvs }) => use(header!, kvs?.[0]));
 }
 
 /** The condition that a key is the one that was made at this revision; without one that there is none. */
