@@ -4,9 +4,12 @@ import net from "node:net";
 import test, { type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { InnerCalls, InnerUnaryCall } from "../../grpc/server/inner-call.ts";
+import type { Call } from "../../grpc/server/method.ts";
 import type { Step } from "../../grpc/turns.ts";
 import { op, rangeOf } from "../../store/test-kit.ts";
 import { KV, LEASE, startGateway, until } from "../testing/fixture.ts";
+import { put } from "../testing/watching.ts";
+import { InnerClient } from "./inner-client.ts";
 
 const WAITERS = 30;
 /** A LockRequest behind its prefix: the name "it", the lease 2. */
@@ -125,6 +128,37 @@ test("places that were taken over are left at once, by no write that all masters
     assert.ok(operation.type === "txn" && operation.txn.compare.every(({ rangeEnd }) => rangeEnd === ""));
   fences.restore();
   looks[0]!(undefined);
+});
+
+test("a place that is left names no long key of another to all masters", async (context) => {
+  const { client, backend, port } = await startGateway(context);
+  await client.unary(`${LEASE}/LeaseGrant`, { TTL: "100", ID: "2" });
+  for (const key of [`it/${"x".repeat(500_000)}`, "it/2"]) put(backend, key, "");
+  const watches = context.mock.method(InnerCalls.prototype, "stream").mock;
+  const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
+  send(session, "/v3lockpb.Lock/Lock", SECOND_LOCK);
+  await until(() => watches.callCount() === 1);
+  const writes = context.mock.method(backend, "submit").mock;
+  const looks = context.mock.method(InnerClient.prototype, "oneAtATime").mock;
+  session.destroy();
+  await until(() => looks.callCount() === 1);
+  await looks.calls[0]!.result;
+  assert.equal(writes.callCount(), 0);
+});
+
+test("undoings that wait for each other are bounded, by their own bytes and by the room for requests", async () => {
+  let hasRoom = true;
+  const memory = { client: {}, hasRoomForRequest: () => hasRoom };
+  const call = { seat: { memory }, headSizeBytes: 0 } as unknown as Call;
+  const client = new InnerClient({} as InnerCalls, call, 2 ** 19);
+  const doneOf = async (count: number): Promise<number> => {
+    let done = 0;
+    await Promise.all(Array.from({ length: count }, () => client.oneAtATime(async () => void done++)));
+    return done;
+  };
+  assert.deepEqual([await doneOf(100), await doneOf(100)], [20, 20]);
+  hasRoom = false;
+  assert.equal(await doneOf(100), 1);
 });
 
 test("a place that was taken over stays where it has become the first meanwhile", async (context) => {

@@ -35,8 +35,10 @@ const KEPT_COPIES = 2;
 const QUEUED_SIZE_BYTES = 4096;
 /** For an hour or more, unless the caller's token ends before. */
 const UNDO = { tries: 3_600, pauseMs: 1_000 } as const;
-/** By client: the end of the last of its long undoings. */
-const LAST_UNDONE = new WeakMap<object, Promise<void>>();
+/** By client: its long undoings, and the end of the last one. */
+const UNDOINGS = new WeakMap<object, { sizeBytes: number; lastEnded: Promise<void> }>();
+/** Enough for all calls that one connection can have. */
+const UNDOINGS_SIZE_BYTES_MAX = 20 * 2 ** 20;
 /** An answer that is passed on, and not read, keeps others waiting for so long at most. */
 const IN_LINE_MS = 1_000;
 const NOTHING = (): void => {};
@@ -93,7 +95,7 @@ export class InnerClient {
   undo(work: Undoing, pauseMs = 0, triesLeft: number = UNDO.tries): Promise<unknown> {
     const { memory } = this.#call.seat;
     // What outlasts its call is not counted by that any more.
-    const sizeBytes = QUEUED_SIZE_BYTES + this.#call.headSizeBytes + KEPT_COPIES * this.#requestSizeBytes;
+    const sizeBytes = this.#undoingSizeBytes;
     memory.addRequest(sizeBytes);
     const begin = () => work(this.#askFirst);
     const tried = pauseMs === 0 ? begin() : sleep(pauseMs, undefined, { ref: false }).then(begin);
@@ -106,11 +108,26 @@ export class InnerClient {
     return tried;
   }
 
-  /** For a part of an undoing that may read much: a client's are done one at a time, for no end of a connection stops them. */
-  oneAtATime(work: () => Promise<void>): Promise<void> {
-    const { client } = this.#call.seat.memory;
-    const ended = (LAST_UNDONE.get(client) ?? Promise.resolve()).then(work);
-    LAST_UNDONE.set(client, ended.then(NOTHING, NOTHING));
+  get #undoingSizeBytes(): number {
+    return QUEUED_SIZE_BYTES + this.#call.headSizeBytes + KEPT_COPIES * this.#requestSizeBytes;
+  }
+
+  /**
+   * For a part of an undoing that may read much: a client's are done one at a time, for no end of a connection stops them. They can
+   * come faster than that, so it is not done at all where too many wait.
+   */
+  async oneAtATime(work: () => Promise<void>): Promise<void> {
+    const { memory } = this.#call.seat;
+    const line = UNDOINGS.get(memory.client) ?? { sizeBytes: 0, lastEnded: Promise.resolve() };
+    UNDOINGS.set(memory.client, line);
+    const hasRoom =
+      line.sizeBytes < UNDOINGS_SIZE_BYTES_MAX && memory.hasRoomForRequest(Number.POSITIVE_INFINITY);
+    if (line.sizeBytes > 0 && !hasRoom) return;
+    line.sizeBytes += this.#undoingSizeBytes;
+    const ended = line.lastEnded.then(work).finally(() => {
+      line.sizeBytes -= this.#undoingSizeBytes;
+    });
+    line.lastEnded = ended.then(NOTHING, NOTHING);
     return ended;
   }
 

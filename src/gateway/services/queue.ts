@@ -165,7 +165,9 @@ async function leave(client: InnerClient, prefix: string, place: Place, seen: Se
       for (;;) {
         const { responses } = await ask({ compare: [isOwn], success: [{ request_range: older }] });
         const before = responses?.[0]?.response_range?.kvs?.[0];
-        if (before === undefined || (await leavesBehind(before))) return;
+        // To name a long key would have all masters order a megabyte for a call of a few bytes. Who made it can block the queue anyway.
+        if (before === undefined || before.key!.length > headLengthOf(prefix)) return;
+        if (await leavesBehind(before)) return;
       }
     });
   });
