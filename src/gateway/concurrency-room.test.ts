@@ -119,8 +119,9 @@ test("an observer is told the leader within the step that has read it", async (c
     InnerUnaryCall.prototype,
     "replyInPieces",
     function (this: InnerUnaryCall, pieces: Buffer[]) {
+      const before = told.callCount();
       replyInPieces.call(this, pieces);
-      toldInStep = told.callCount();
+      toldInStep = told.callCount() - before;
     },
   );
   await client.serverStream("/v3electionpb.Election/Observe", { name: Buffer.from("it") }).next();
@@ -146,6 +147,21 @@ test("observers that do not read keep no large read of their client waiting for 
   await until(() => false, 300).catch(() => {});
   const { kvs } = await client.unary(`${KV}/Range`, { key: "it/1" }, { timeoutMs: 20_000 });
   assert.equal(kvs[0].value.length, LARGE.length);
+});
+
+test("observers by JSON that do not read are ended, too", async (context) => {
+  const { backend, port } = await startSmall(context);
+  put(backend, "it/1", LARGE);
+  const session = http2.connect(`http://127.0.0.1:${port}`, { settings: { initialWindowSize: 100 } });
+  context.after(() => session.on("error", () => {}).destroy());
+  let ended = 0;
+  for (let i = 0; i < 10; i++) {
+    const stream = session.request({ ":method": "POST", ":path": "/v3/election/observe" });
+    stream.on("error", () => {}).on("close", () => ended++);
+    stream.end('{"name":"aXQ="}');
+  }
+  await until(() => ended > 0, 25_000);
+  assert.ok(ended < 10 && !session.destroyed);
 });
 
 test("a watcher that reads up knows a long key by its mark, too", () => {

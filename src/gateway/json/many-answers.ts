@@ -194,6 +194,12 @@ export class ManyAnswers implements StreamEvents, InnerReader {
     this.#exchange.resume();
   }
 
+  abort(): void {
+    if (this.#isOver) return;
+    this.#exchange.abort();
+    this.closed();
+  }
+
   #begin(status: number): void {
     if (!this.#hasBegun) this.#exchange.begin(status);
     this.#hasBegun = true;

@@ -3,13 +3,15 @@ import http2 from "node:http2";
 import net from "node:net";
 import test, { type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { ConnectionMemory } from "../../grpc/memory.ts";
+import { encodeFrame } from "../../grpc/protobuf/message-type.ts";
 import { InnerCalls, InnerUnaryCall } from "../../grpc/server/inner-call.ts";
-import type { Call } from "../../grpc/server/method.ts";
 import type { Step } from "../../grpc/turns.ts";
 import { op, rangeOf } from "../../store/test-kit.ts";
+import { lockRpcs } from "../messages/concurrency-api.ts";
 import { KV, LEASE, startGateway, until } from "../testing/fixture.ts";
 import { put } from "../testing/watching.ts";
-import { InnerClient } from "./inner-client.ts";
+import { Undoings } from "./undoings.ts";
 
 const WAITERS = 30;
 /** A LockRequest behind its prefix: the name "it", the lease 2. */
@@ -139,26 +141,33 @@ test("a place that is left names no long key of another to all masters", async (
   send(session, "/v3lockpb.Lock/Lock", SECOND_LOCK);
   await until(() => watches.callCount() === 1);
   const writes = context.mock.method(backend, "submit").mock;
-  const looks = context.mock.method(InnerClient.prototype, "oneAtATime").mock;
+  const looks = context.mock.method(Undoings.prototype, "look").mock;
   session.destroy();
   await until(() => looks.callCount() === 1);
   await looks.calls[0]!.result;
   assert.equal(writes.callCount(), 0);
 });
 
-test("undoings that wait for each other are bounded, by their own bytes and by the room for requests", async () => {
-  let hasRoom = true;
-  const memory = { client: {}, hasRoomForRequest: () => hasRoom };
-  const call = { seat: { memory }, headSizeBytes: 0 } as unknown as Call;
-  const client = new InnerClient({} as InnerCalls, call, 2 ** 19);
-  const doneOf = async (count: number): Promise<number> => {
-    let done = 0;
-    await Promise.all(Array.from({ length: count }, () => client.oneAtATime(async () => void done++)));
-    return done;
-  };
-  assert.deepEqual([await doneOf(100), await doneOf(100)], [20, 20]);
-  hasRoom = false;
-  assert.equal(await doneOf(100), 1);
+test("places are left also where their undoings fill the room for requests", async (context) => {
+  const { client, backend, port } = await startGateway(context);
+  await client.unary(`${LEASE}/LeaseGrant`, { TTL: "100", ID: "2" });
+  const name = "n".repeat(5_000);
+  put(backend, `${name}/1`, "");
+  const watches = context.mock.method(InnerCalls.prototype, "stream").mock;
+  const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
+  send(session, lockRpcs.lock.path, encodeFrame(lockRpcs.lock.request, { name, lease: 2n }));
+  await until(() => watches.callCount() === 1);
+  context.mock.method(ConnectionMemory.prototype, "hasRoomForRequest", () => false);
+  session.destroy();
+  await until(() => backend.store.range(rangeOf("\0", "\0")).kvs.length === 1);
+});
+
+test("a client with many places to leave gets no more", async (context) => {
+  const { client, backend } = await startGateway(context);
+  context.mock.getter(Undoings.prototype, "areMany", () => true);
+  const writes = context.mock.method(backend, "submit").mock;
+  await assert.rejects(client.unary(lockRpcs.lock.path, { name: Buffer.from("it") }), /too many requests/);
+  assert.equal(writes.callCount(), 0);
 });
 
 test("a place that was taken over stays where it has become the first meanwhile", async (context) => {

@@ -1,5 +1,4 @@
 /** A client of this door's own services, for services that are made of others: all that it does is its caller's. */
-import { setTimeout as sleep } from "node:timers/promises";
 import {
   decodeMessage,
   encodeMessage,
@@ -12,13 +11,14 @@ import type {
   InnerStreamCall,
   InnerUnaryCall,
 } from "../../grpc/server/inner-call.ts";
-import type { Call, UnaryCall } from "../../grpc/server/method.ts";
+import type { Call, Origin, UnaryCall } from "../../grpc/server/method.ts";
 import type { Patience } from "../../grpc/server/patience.ts";
 import { GrpcCode, type GrpcStatus } from "../../grpc/status.ts";
 import { Errand } from "../../grpc/turns.ts";
-import { BACKEND_STATUS, STORE_STATUS, StatusError } from "../errors.ts";
+import { STORE_STATUS, StatusError } from "../errors.ts";
 import { type Rpc, rpcs, type watchCreateRequest } from "../messages/etcd-api.ts";
 import { HEAD_LENGTHS, MARKS } from "../watch/key-mark.ts";
+import { Undoings } from "./undoings.ts";
 
 type Range = MessageOf<typeof rpcs.range.request.specs>;
 export type RangeResponse = MessageOf<typeof rpcs.range.response.specs>;
@@ -33,15 +33,10 @@ type Undoing = (ask: AskTxn) => Promise<unknown>;
 const KEPT_COPIES = 2;
 /** The promises and closures of a call that waits for its turn. */
 const QUEUED_SIZE_BYTES = 4096;
-/** For an hour or more, unless the caller's token ends before. */
-const UNDO = { tries: 3_600, pauseMs: 1_000 } as const;
-/** By client: its long undoings, and the end of the last one. */
-const UNDOINGS = new WeakMap<object, { sizeBytes: number; lastEnded: Promise<void> }>();
-/** Enough for all calls that one connection can have. */
-const UNDOINGS_SIZE_BYTES_MAX = 20 * 2 ** 20;
+/** By client. */
+const UNDOINGS = new WeakMap<object, Undoings>();
 /** An answer that is passed on, and not read, keeps others waiting for so long at most. */
 const IN_LINE_MS = 1_000;
-const NOTHING = (): void => {};
 
 export class InnerClient {
   readonly #calls: InnerCalls;
@@ -74,7 +69,7 @@ export class InnerClient {
     rpc: Rpc<MessageType<Request>, MessageType<Response>>,
     message: MessageOf<Request>,
   ): Promise<MessageOf<Response>> {
-    return this.#inTurn(() => this.#ask(rpc, message, this.#call), givenUp);
+    return this.#inTurn(() => this.#ask(rpc, message, this.#call, this.#call), givenUp);
   }
 
   /**
@@ -87,55 +82,31 @@ export class InnerClient {
     return this.#inTurn(() => this.#read(range, use, headLength), givenUp);
   }
 
-  /**
-   * Takes back what a write of this call has done, also when the call is over. That write has had a turn, so these cannot pile up.
-   * Gives what comes of the first try. Where this master gets nothing done just then it goes on trying: `work` must be good to do
-   * twice. It must write nothing that touches many keys, or its tries would use up the share for that, and so have each other refused.
-   */
-  undo(work: Undoing, pauseMs = 0, triesLeft: number = UNDO.tries): Promise<unknown> {
+  /** Those of the caller's client. */
+  get undoings(): Undoings {
     const { memory } = this.#call.seat;
+    const undoings = UNDOINGS.get(memory.client) ?? new Undoings();
+    UNDOINGS.set(memory.client, undoings);
+    return undoings;
+  }
+
+  /**
+   * Takes back what a write of this call has done, also when the call is over: see `Undoings.add`. It must write nothing that touches many
+   * keys, or its tries would use up the share for that, and so have each other refused.
+   */
+  undo(work: Undoing): Promise<unknown> {
     // What outlasts its call is not counted by that any more.
-    const sizeBytes = this.#undoingSizeBytes;
-    memory.addRequest(sizeBytes);
-    const begin = () => work(this.#askFirst);
-    const tried = pauseMs === 0 ? begin() : sleep(pauseMs, undefined, { ref: false }).then(begin);
-    void tried
-      .catch((error: unknown) => {
-        if (error instanceof StatusError && passes(error.status) && triesLeft > 1)
-          void this.undo(work, UNDO.pauseMs, triesLeft - 1);
-      })
-      .finally(() => memory.addRequest(-sizeBytes));
-    return tried;
-  }
-
-  get #undoingSizeBytes(): number {
-    return QUEUED_SIZE_BYTES + this.#call.headSizeBytes + KEPT_COPIES * this.#requestSizeBytes;
-  }
-
-  /**
-   * For a part of an undoing that may read much: a client's are done one at a time, for no end of a connection stops them. They can
-   * come faster than that, so it is not done at all where too many wait.
-   */
-  async oneAtATime(work: () => Promise<void>): Promise<void> {
-    const { memory } = this.#call.seat;
-    const line = UNDOINGS.get(memory.client) ?? { sizeBytes: 0, lastEnded: Promise.resolve() };
-    UNDOINGS.set(memory.client, line);
-    const hasRoom =
-      line.sizeBytes < UNDOINGS_SIZE_BYTES_MAX && memory.hasRoomForRequest(Number.POSITIVE_INFINITY);
-    if (line.sizeBytes > 0 && !hasRoom) return;
-    line.sizeBytes += this.#undoingSizeBytes;
-    const ended = line.lastEnded.then(work).finally(() => {
-      line.sizeBytes -= this.#undoingSizeBytes;
-    });
-    line.lastEnded = ended.then(NOTHING, NOTHING);
-    return ended;
+    const sizeBytes = QUEUED_SIZE_BYTES + this.#call.headSizeBytes + KEPT_COPIES * this.#requestSizeBytes;
+    return this.undoings.add(() => work(this.#askFirst), sizeBytes, this.#call.seat.memory);
   }
 
   /** No end of a connection frees it, so its client must not be able to put it off. */
   readonly #askFirst: AskTxn = (txn) =>
     new Promise((resolve) => {
       this.#calls.beforeAllElse(this.#call, () => {
-        resolve(this.#ask(rpcs.txn, txn));
+        const { seat, token, headSizeBytes } = this.#call;
+        // Undoings count as requests: where they fill the room for those, each would have the others refused.
+        resolve(this.#ask(rpcs.txn, txn, { seat, token, headSizeBytes, needsNoRoom: true }));
         return false;
       });
     });
@@ -163,6 +134,7 @@ export class InnerClient {
   #ask<Request, Response>(
     { path, request, response }: Rpc<MessageType<Request>, MessageType<Response>>,
     message: MessageOf<Request>,
+    origin: Origin,
     outer?: Call,
   ): Promise<MessageOf<Response>> {
     // Whoever waits for a write keeps the caller's request, also when that call is over and counts no more.
@@ -176,7 +148,7 @@ export class InnerClient {
         if ("code" in answer) reject(new StatusError(answer));
         else resolve(decodeMessage(response, joined(answer)));
       };
-      this.#calls.unary(this.#call, path, encoded, done, outer);
+      this.#calls.unary(origin, path, encoded, done, outer);
     });
   }
 
@@ -294,11 +266,6 @@ function givenUp(): Promise<never> {
 
 function joined(pieces: readonly Buffer[]): Buffer {
   return pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
-}
-
-/** Tries that have timed out can fill the room for requests. */
-function passes({ code, message }: GrpcStatus): boolean {
-  return code === GrpcCode.unavailable || message === BACKEND_STATUS.tooManyRequests.message;
 }
 
 function canceled({ cancel_reason, compact_revision }: WatchResponse): GrpcStatus {

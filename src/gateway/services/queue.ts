@@ -6,6 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { prefixEnd } from "../../base/bytes.ts";
 import type { MessageOf } from "../../grpc/protobuf/message-type.ts";
+import { BACKEND_STATUS, StatusError } from "../errors.ts";
 import { type keyValue, type responseHeader, rpcs } from "../messages/etcd-api.ts";
 import { UNMARKED_LENGTH_MAX } from "../watch/key-mark.ts";
 import { complaint, type InnerClient, type RangeResponse } from "./inner-client.ts";
@@ -66,6 +67,8 @@ export async function takePlace(
   lease: bigint,
   value: string,
 ): Promise<Place> {
+  // Each place may have to be left again.
+  if (client.undoings.areMany) throw new StatusError(BACKEND_STATUS.tooManyRequests);
   const own = await leaseOrNew(client, lease);
   const key = `${prefixOf(name)}${own.toString(16)}`;
   const isThere = await client.read({ key, count_only: true }, ({ count = 0 }) => count > 0);
@@ -161,7 +164,7 @@ async function leave(client: InnerClient, prefix: string, place: Place, seen: Se
     };
     // At once where that can be: one that becomes the first meanwhile has to stay, and holds the lock until its lease ends.
     if (seen.before !== undefined && (await leavesBehind(seen.before))) return;
-    return client.oneAtATime(async () => {
+    return client.undoings.look(async () => {
       for (;;) {
         const { responses } = await ask({ compare: [isOwn], success: [{ request_range: older }] });
         const before = responses?.[0]?.response_range?.kvs?.[0];

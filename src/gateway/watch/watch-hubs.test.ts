@@ -9,7 +9,7 @@ import { StoredRecord } from "../../store/record.ts";
 import { DEFAULT_LIMITS } from "../limits.ts";
 import { rpcs } from "../messages/etcd-api.ts";
 import { ServiceContext } from "../services/context.ts";
-import { startGateway } from "../testing/fixture.ts";
+import { startGateway, until } from "../testing/fixture.ts";
 import { LocalBackend } from "../testing/local-backend.ts";
 import { create, put, putAll } from "../testing/watching.ts";
 import { SharedEvent } from "./shared-event.ts";
@@ -350,7 +350,8 @@ test("a hundred streams that go on from one old revision get their events in few
     hubs.open(call).message(encodeMessage(rpcs.watch.request, { create_request }));
     return revisions;
   });
-  while (hubs.behindCount > 0) await new Promise(setImmediate);
+  // The last one is sent its events a step after it has caught up.
+  await until(() => seen.every((revisions) => revisions.length >= eventCount / streamCount), 30_000);
   for (const [i, revisions] of seen.entries()) {
     const wanted = Array.from({ length: eventCount / streamCount }, (_, at) => 2 + i + at * streamCount);
     assert.deepEqual(revisions, wanted);

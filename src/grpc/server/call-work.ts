@@ -53,6 +53,7 @@ export abstract class CallWork<M extends Method> implements Call {
   protected wantedBytes = 0;
   #isWhole = false;
   readonly #startedMs: number;
+  readonly #needsNoRoom: boolean;
   #requestSizeBytes: number;
   /** The request counts while there are any. */
   #retainers = 0;
@@ -63,7 +64,8 @@ export abstract class CallWork<M extends Method> implements Call {
   /** A call that is over is counted no more, so that none of these may hold it until its turn. */
   #errands: Errand[] | undefined;
 
-  constructor(method: M, context: CallContext, { seat, token, headSizeBytes }: Origin) {
+  constructor(method: M, context: CallContext, { seat, token, headSizeBytes, needsNoRoom = false }: Origin) {
+    this.#needsNoRoom = needsNoRoom;
     this.method = method;
     this.context = context;
     this.seat = seat;
@@ -136,7 +138,7 @@ export abstract class CallWork<M extends Method> implements Call {
   }
 
   #hasRoomFor(sizeBytes: number): boolean {
-    if (this.seat.memory.hasRoomForRequest(sizeBytes)) return true;
+    if (this.#needsNoRoom || this.seat.memory.hasRoomForRequest(sizeBytes)) return true;
     this.fail(this.context.noRoom);
     return false;
   }

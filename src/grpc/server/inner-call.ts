@@ -28,6 +28,8 @@ export interface InnerReader {
   message(message: Buffer): void;
   /** The call is over; without a status all went well. */
   over(status: GrpcStatus | undefined): void;
+  /** Drops what it has not passed on, for want of memory. Left out where it keeps nothing. */
+  abort?(): void;
   /** What it was given and has not passed on. */
   readonly queuedBytes: number;
   pause(): void;
@@ -238,6 +240,7 @@ export class InnerStreamCall extends CallWork<StreamMethod> implements StreamCal
   }
 
   abort(): void {
+    this.#reader.abort?.();
     this.fail(this.context.noRoom);
   }
 

@@ -19,6 +19,8 @@ export interface Origin {
   readonly token: string | undefined;
   /** Of its headers, which whoever keeps the call may keep with it. */
   readonly headSizeBytes: number;
+  /** For an inner call that has a bound of its own: its request is counted, and not refused for want of room. */
+  readonly needsNoRoom?: boolean;
 }
 
 /** What every call offers to its service. */

@@ -1,0 +1,54 @@
+import assert from "node:assert/strict";
+import test, { type TestContext } from "node:test";
+import { setImmediate as settled } from "node:timers/promises";
+import { BACKEND_STATUS, StatusError } from "../errors.ts";
+import { Undoings } from "./undoings.ts";
+
+const MIB = 2 ** 20;
+
+/** So many undoings of a MiB at a master that gets nothing done. */
+async function failing(context: TestContext, count: number) {
+  context.mock.timers.enable({ apis: ["setTimeout"] });
+  const seen = { countedBytes: 0, tries: 0, isDown: true, nowMs: 0 };
+  context.mock.method(performance, "now", () => seen.nowMs);
+  const undoings = new Undoings();
+  const memory = { addRequest: (sizeBytes: number) => void (seen.countedBytes += sizeBytes) };
+  const work = async (): Promise<void> => {
+    seen.tries++;
+    if (seen.isDown) throw new StatusError(BACKEND_STATUS.tooManyRequests);
+  };
+  for (let i = 0; i < count; i++) undoings.add(work, MIB, memory).catch(() => {});
+  await settled();
+  const pass = (durationMs: number): Promise<void> => {
+    seen.nowMs += durationMs;
+    context.mock.timers.tick(durationMs);
+    return settled();
+  };
+  return { undoings, seen, pass };
+}
+
+test("while nothing gets done one of them is tried each second, and afterwards all", async (context) => {
+  const { undoings, seen, pass } = await failing(context, 100);
+  assert.deepEqual([seen.tries, seen.countedBytes, undoings.areMany], [2, 100 * MIB, true]);
+  for (let i = 0; i < 5; i++) await pass(1_000);
+  assert.equal(seen.tries, 7);
+  seen.isDown = false;
+  await pass(1_000);
+  assert.deepEqual([seen.tries, seen.countedBytes, undoings.areMany], [107, 0, false]);
+});
+
+test("after an hour they are given up", async (context) => {
+  const { seen, pass } = await failing(context, 100);
+  await pass(3_600_000);
+  assert.deepEqual([seen.tries, seen.countedBytes], [2, 0]);
+});
+
+test("only a few looks wait for each other", async () => {
+  const undoings = new Undoings();
+  const doneOf = async (count: number): Promise<number> => {
+    let done = 0;
+    await Promise.all(Array.from({ length: count }, () => undoings.look(async () => void done++)));
+    return done;
+  };
+  assert.deepEqual([await doneOf(100), await doneOf(100)], [32, 32]);
+});
