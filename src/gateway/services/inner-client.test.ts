@@ -162,6 +162,29 @@ test("places are left also where their undoings fill the room for requests", asy
   await until(() => backend.store.range(rangeOf("\0", "\0")).kvs.length === 1);
 });
 
+test("a client has the same line of undoings when it comes back after its last connection was reset", async (context) => {
+  const { backend, port } = await startGateway(context);
+  backend.submit(op.grant(2n, 100), () => {});
+  put(backend, "it/1", "");
+  const watches = context.mock.method(InnerCalls.prototype, "stream").mock;
+  // The first try of each never ends.
+  context.mock.method(InnerCalls.prototype, "beforeAllElse", () => {});
+  const added = context.mock.method(Undoings.prototype, "add").mock;
+  for (const round of [1, 2]) {
+    const socket = net.connect(port, "127.0.0.1").on("error", () => {});
+    const session = http2.connect(`http://127.0.0.1:${port}`, { createConnection: () => socket });
+    send(
+      session.on("error", () => {}),
+      lockRpcs.lock.path,
+      SECOND_LOCK,
+    );
+    await until(() => watches.callCount() === round);
+    socket.resetAndDestroy();
+    await until(() => added.callCount() === round);
+  }
+  assert.ok(added.calls[0]!.this === added.calls[1]!.this);
+});
+
 test("a client with many places to leave gets no more", async (context) => {
   const { client, backend } = await startGateway(context);
   context.mock.getter(Undoings.prototype, "areMany", () => true);

@@ -278,10 +278,15 @@ function canceled({ cancel_reason, compact_revision }: WatchResponse): GrpcStatu
  * pass the text on and lose the code.
  */
 export function answerWith(call: UnaryCall, work: Promise<Buffer>): void {
-  work.then(
-    (frame) => call.attempt(() => call.reply(frame)),
-    (error: unknown) => call.attempt(() => raise(error)),
-  );
+  // A client of which nothing is counted is forgotten with its last connection, and its undoings would then be nobody's.
+  const { memory } = call.seat;
+  memory.addRequest(1);
+  work
+    .finally(() => memory.addRequest(-1))
+    .then(
+      (frame) => call.attempt(() => call.reply(frame)),
+      (error: unknown) => call.attempt(() => raise(error)),
+    );
 }
 
 export function raise(error: unknown): never {

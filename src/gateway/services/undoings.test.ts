@@ -43,12 +43,14 @@ test("after an hour they are given up", async (context) => {
   assert.deepEqual([seen.tries, seen.countedBytes], [2, 0]);
 });
 
-test("only a few looks wait for each other", async () => {
+test("only a few looks are done at once, and then one for each second, also where none waits for another", async (context) => {
+  let [nowMs, done] = [0, 0];
+  context.mock.method(performance, "now", () => nowMs);
   const undoings = new Undoings();
-  const doneOf = async (count: number): Promise<number> => {
-    let done = 0;
-    await Promise.all(Array.from({ length: count }, () => undoings.look(async () => void done++)));
+  const doneAfter = async (durationMs: number): Promise<number> => {
+    [nowMs, done] = [nowMs + durationMs, 0];
+    for (let i = 0; i < 100; i++) await undoings.look(async () => void done++);
     return done;
   };
-  assert.deepEqual([await doneOf(100), await doneOf(100)], [32, 32]);
+  assert.deepEqual([await doneAfter(0), await doneAfter(3_000), await doneAfter(3_600_000)], [32, 3, 32]);
 });

@@ -10,7 +10,8 @@ import { BACKEND_STATUS, StatusError } from "../errors.ts";
 const MANY_SIZE_BYTES = 32 * 2 ** 20;
 /** No more are begun beside so much: 500 with short names. Their requests are let in whether there is room or not. */
 const UNDER_WAY_SIZE_BYTES = 2 * 2 ** 20;
-const LOOKS_MAX = 32;
+/** So many can be saved up. */
+const LOOKS = { perSecond: 1, max: 32 } as const;
 const PAUSE_MS = 1_000;
 const LIFE_MS = 3_600_000;
 
@@ -34,7 +35,8 @@ export class Undoings {
   /** The last try has come to nothing: then one is made after each pause. */
   #isFailing = false;
   #pause: NodeJS.Timeout | undefined;
-  #looks = 0;
+  #looksLeft: number = LOOKS.max;
+  #looksCountedMs = 0;
   #lastLook: Promise<unknown> = Promise.resolve();
 
   get areMany(): boolean {
@@ -51,11 +53,15 @@ export class Undoings {
     });
   }
 
-  /** For a part of an undoing that may read a whole queue. These are done one at a time, and not at all where many wait. */
+  /** For a part of an undoing that may read a whole queue. These are done one at a time, and not at all where there have been many. */
   async look(work: () => Promise<void>): Promise<void> {
-    if (this.#looks >= LOOKS_MAX) return;
-    this.#looks++;
-    const ended = this.#lastLook.then(work).finally(() => this.#looks--);
+    const nowMs = performance.now();
+    const earned = ((nowMs - this.#looksCountedMs) / 1000) * LOOKS.perSecond;
+    this.#looksLeft = Math.min(this.#looksLeft + earned, LOOKS.max);
+    this.#looksCountedMs = nowMs;
+    if (this.#looksLeft < 1) return;
+    this.#looksLeft--;
+    const ended = this.#lastLook.then(work);
     this.#lastLook = ended.catch(() => {});
     return ended;
   }
