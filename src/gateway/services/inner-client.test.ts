@@ -185,6 +185,27 @@ test("a client has the same line of undoings when it comes back after its last c
   assert.ok(added.calls[0]!.this === added.calls[1]!.this);
 });
 
+test("a look ends after a few rounds, though those before its place go on leaving", async (context) => {
+  const { backend, port } = await startGateway(context);
+  backend.submit(op.grant(2n, 100), () => {});
+  const older = [..."abcdefgh"].map((start) => `it/${start.repeat(30)}`);
+  for (const key of [...older, "it/2"]) put(backend, key, "");
+  const watches = context.mock.method(InnerCalls.prototype, "stream").mock;
+  const session = http2.connect(`http://127.0.0.1:${port}`).on("error", () => {});
+  send(session, lockRpcs.lock.path, SECOND_LOCK);
+  await until(() => watches.callCount() === 1);
+  const { submit } = backend;
+  const writes = context.mock.method(backend, "submit", (...write: Parameters<typeof submit>) => {
+    submit.call(backend, op.delete(older.shift()!), () => {});
+    submit.apply(backend, write);
+  }).mock;
+  const looks = context.mock.method(Undoings.prototype, "look").mock;
+  session.destroy();
+  await until(() => looks.callCount() === 1);
+  await looks.calls[0]!.result;
+  assert.equal(writes.callCount(), 3);
+});
+
 test("a client with many places to leave gets no more", async (context) => {
   const { client, backend } = await startGateway(context);
   context.mock.getter(Undoings.prototype, "areMany", () => true);

@@ -17,6 +17,8 @@ const LEASE_TTL_SECONDS = 60;
 const WAITING_SIZE_BYTES = 4096;
 /** In hexadecimal, with a sign. */
 const LEASE_NAME_LENGTH = 17;
+/** Each reads the whole queue, and leases that end one by one could bring about any number. */
+const LOOK_ROUNDS_MAX = 3;
 const SORT_BY_CREATION = 2;
 const ASCENDING = 1;
 const DESCENDING = 2;
@@ -165,7 +167,7 @@ async function leave(client: InnerClient, prefix: string, place: Place, seen: Se
     // At once where that can be: one that becomes the first meanwhile has to stay, and holds the lock until its lease ends.
     if (seen.before !== undefined && (await leavesBehind(seen.before))) return;
     return client.undoings.look(async () => {
-      for (;;) {
+      for (let round = 0; round < LOOK_ROUNDS_MAX; round++) {
         const { responses } = await ask({ compare: [isOwn], success: [{ request_range: older }] });
         const before = responses?.[0]?.response_range?.kvs?.[0];
         // To name a long key would have all masters order a megabyte for a call of a few bytes. Who made it can block the queue anyway.

@@ -54,3 +54,18 @@ test("only a few looks are done at once, and then one for each second, also wher
   };
   assert.deepEqual([await doneAfter(0), await doneAfter(3_000), await doneAfter(3_600_000)], [32, 3, 32]);
 });
+
+test("a look earns no other by taking long, and costs none where nothing gets done", async (context) => {
+  let [nowMs, done] = [0, 0];
+  context.mock.method(performance, "now", () => nowMs);
+  const undoings = new Undoings();
+  const refused = () => Promise.reject(new StatusError(BACKEND_STATUS.tooManyRequests));
+  for (let i = 0; i < 20; i++) await assert.rejects(undoings.look(refused));
+  for (let i = 0; i < 100; i++) {
+    await undoings.look(async () => {
+      nowMs += 2_000;
+      done++;
+    });
+  }
+  assert.equal(done, 32);
+});

@@ -10,7 +10,7 @@ import { BACKEND_STATUS, StatusError } from "../errors.ts";
 const MANY_SIZE_BYTES = 32 * 2 ** 20;
 /** No more are begun beside so much: 500 with short names. Their requests are let in whether there is room or not. */
 const UNDER_WAY_SIZE_BYTES = 2 * 2 ** 20;
-/** So many can be saved up. */
+/** They are earned while none is under way, and so many can be saved up. */
 const LOOKS = { perSecond: 1, max: 32 } as const;
 const PAUSE_MS = 1_000;
 const LIFE_MS = 3_600_000;
@@ -37,6 +37,7 @@ export class Undoings {
   #pause: NodeJS.Timeout | undefined;
   #looksLeft: number = LOOKS.max;
   #looksCountedMs = 0;
+  #isLooking = false;
   #lastLook: Promise<unknown> = Promise.resolve();
 
   get areMany(): boolean {
@@ -56,14 +57,28 @@ export class Undoings {
   /** For a part of an undoing that may read a whole queue. These are done one at a time, and not at all where there have been many. */
   async look(work: () => Promise<void>): Promise<void> {
     const nowMs = performance.now();
-    const earned = ((nowMs - this.#looksCountedMs) / 1000) * LOOKS.perSecond;
+    const earned = this.#isLooking ? 0 : ((nowMs - this.#looksCountedMs) / 1000) * LOOKS.perSecond;
     this.#looksLeft = Math.min(this.#looksLeft + earned, LOOKS.max);
     this.#looksCountedMs = nowMs;
     if (this.#looksLeft < 1) return;
     this.#looksLeft--;
-    const ended = this.#lastLook.then(work);
+    const ended = this.#lastLook.then(() => this.#look(work));
     this.#lastLook = ended.catch(() => {});
     return ended;
+  }
+
+  async #look(work: () => Promise<void>): Promise<void> {
+    this.#isLooking = true;
+    try {
+      await work();
+    } catch (error) {
+      // It is tried again, after a pause.
+      if (passes(error)) this.#looksLeft++;
+      throw error;
+    } finally {
+      this.#isLooking = false;
+      this.#looksCountedMs = performance.now();
+    }
   }
 
   #append(undoing: Undoing): void {
