@@ -11,9 +11,9 @@ import { constants } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-const NODE_MAJOR_NEEDED = 24;
-/** That of the bundled one. Earlier ones have known holes, and so have some with a higher major number. */
-const NODE_MINOR_WANTED = 24;
+const NODE_MAJOR_NEEDED = 26;
+/** That of the bundled one. Earlier ones have known holes, and those with a higher major number are not tried. */
+const NODE_MINOR_WANTED = 15;
 /** Of the bundled one, too; a distribution's Node may have another. With 3.5.8 one certificate of a stranger holds a master for 2 s. */
 const OPENSSL_LINE = "3.5.";
 const OPENSSL_PATCH_WANTED = 10;

@@ -1,6 +1,6 @@
 /**
  * Builds the unmodified Kubernetes programs that run on a store in the tests, from their Go modules
- * (lab/kubernetes/go.mod), into `.cache/kubernetes/`. Needs Go 1.26 or later; takes 6 minutes on 2 cores the first
+ * (lab/kubernetes/go.mod), into `.cache/kubernetes/`. Needs Go 1.27 or later; takes 6 minutes on 2 cores the first
  * time. Run: `node scripts/build-kubernetes.ts [--parallel N]`. KUBERNETES_BIN_DIR names a folder with programs that
  * are taken instead, of whatever version.
  */
@@ -103,7 +103,7 @@ export function buildGoProgram(
     },
   );
   if (result.error !== undefined) {
-    throw new KubernetesBuildError(`cannot run go (${result.error.message}): install Go 1.26 or later`);
+    throw new KubernetesBuildError(`cannot run go (${result.error.message}): install Go 1.27 or later`);
   }
   if (result.status !== 0) {
     throw new KubernetesBuildError(

@@ -30,7 +30,7 @@ function byClient({ name, what, prepare }: ClientAttack): Attack {
       const thread = new Worker(new URL("./client-thread.ts", import.meta.url), { workerData });
       let failure: Error | undefined;
       thread.once("error", (error) => {
-        failure = error;
+        failure = error as Error;
       });
       while (arena.going()) await sleep(50);
       await thread.terminate();

@@ -21,7 +21,7 @@ async function fill({ cluster, target }: Arena, filledShare: number): Promise<vo
   const quotaBytes = await metricOf(cluster, target, "etcd_server_quota_backend_bytes");
   const deadlineMs = performance.now() + FILLING_MAX_MS;
   await calling(cluster, target, async (client) => {
-    for (let at = 0, share = 0; !(share >= filledShare); ) {
+    for (let at = 0, share = 0; !(share >= filledShare);) {
       if (performance.now() > deadlineMs) throw new Error(`only ${share} of the quota could be filled`);
       for (let round = 0; round < ROUNDS_PER_COUNT; round++)
         await Promise.all(

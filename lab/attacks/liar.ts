@@ -33,8 +33,7 @@ type Step = (input: ReplicaInput, now: Now, out: ReplicaOutput[]) => void;
 
 /** What a liar asks for: another master's restart, or that one direction of a link fails. */
 export type Mishap =
-  | { readonly type: "restart"; readonly member: MemberIndex; readonly downMs: number }
-  | CutRequest;
+  { readonly type: "restart"; readonly member: MemberIndex; readonly downMs: number } | CutRequest;
 
 export interface CutRequest {
   readonly type: "cut";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { createServer, type Http2Server } from "node:http2";
+import { createServer, type Http2Server, type ServerHttp2Stream } from "node:http2";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import type { Cluster } from "../clusters/cluster.ts";
 import { AcknowledgementLog, CounterWriters } from "./counter-writers.ts";
@@ -76,7 +76,7 @@ async function startStore(mischiefOf: (write: number) => Mischief): Promise<Clus
   };
   const server = createServer();
   servers.push(server);
-  server.on("stream", (stream, headers) => {
+  server.on("stream", (stream: ServerHttp2Stream, headers) => {
     const chunks: Buffer[] = [];
     stream.on("error", () => {});
     stream.on("data", (chunk: Buffer) => chunks.push(chunk));
@@ -140,9 +140,9 @@ test("a write that is done twice is found", async () => {
   assert.match(faults.join(), /writes were done for a counter/);
 });
 
-test("the longest pause is that of a plain search", () => {
+test("the longest pause is that of a plain search", async () => {
   const gaps = fc.array(fc.integer({ min: 0, max: 100 }), { maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       gaps,
       fc.integer({ min: 0, max: 2000 }),

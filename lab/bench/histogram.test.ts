@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Histogram } from "./histogram.ts";
 
 const durations = fc.array(fc.double({ min: 0, max: 100_000, noNaN: true }), {
@@ -8,8 +8,8 @@ const durations = fc.array(fc.double({ min: 0, max: 100_000, noNaN: true }), {
   maxLength: 300,
 });
 
-test("quantiles are within 1.6 % or 1 us of the exact ones", () => {
-  fc.assert(
+test("quantiles are within 1.6 % or 1 us of the exact ones", async () => {
+  await fc.assert(
     fc.property(durations, fc.double({ min: 0, max: 1, noNaN: true }), (values, share) => {
       const histogram = new Histogram();
       for (const value of values) histogram.record(value);
@@ -21,8 +21,8 @@ test("quantiles are within 1.6 % or 1 us of the exact ones", () => {
   );
 });
 
-test("merging equals recording into one", () => {
-  fc.assert(
+test("merging equals recording into one", async () => {
+  await fc.assert(
     fc.property(durations, durations, (left, right) => {
       const [merged, other, whole] = [new Histogram(), new Histogram(), new Histogram()];
       for (const value of left) merged.record(value);

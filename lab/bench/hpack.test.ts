@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeHeaders, HeaderBlockError } from "../../src/grpc/http2/hpack.ts";
 import { decodeHeaders } from "./hpack.ts";
 
 const names = fc.stringMatching(/^[a-z][a-z0-9-]{0,20}$/);
 const values = fc.stringMatching(/^[ -~]{0,300}$/);
 
-test("what is encoded decodes to the same", () => {
-  fc.assert(
+test("what is encoded decodes to the same", async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.tuple(names, values), { selector: ([name]) => name }), (headers) => {
       assert.deepEqual([...decodeHeaders(encodeHeaders(headers))], headers);
     }),
@@ -39,8 +39,8 @@ test("the examples of RFC 7541 without a dynamic table decode, Huffman coded and
   );
 });
 
-test("any bytes decode or are refused with HeaderBlockError", () => {
-  fc.assert(
+test("any bytes decode or are refused with HeaderBlockError", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       try {
         decodeHeaders(Buffer.from(bytes));

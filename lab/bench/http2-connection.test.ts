@@ -31,7 +31,7 @@ function answer(stream: ServerHttp2Stream, path: string, message: Buffer): void 
 
 before(async () => {
   server = createServer({ settings: { maxConcurrentStreams: 100 } });
-  server.on("stream", (stream, headers) => {
+  server.on("stream", (stream: ServerHttp2Stream, headers) => {
     const chunks: Buffer[] = [];
     stream.on("error", () => {});
     if (headers[":path"] === "/hang") return;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Http2Connection } from "./http2-connection.ts";
 import { LoadError, OpenLoopSchedule, runLoad } from "./load.ts";
 import type { Outcome, Requester } from "./requester.ts";
@@ -16,8 +16,8 @@ function requesterOf(answer: (done: (outcome: Outcome) => void, connection: stri
   return { send: (connection, done) => answer(done, connection as unknown as string) };
 }
 
-test("an open loop hands out every request once, when it is due, whenever it is asked", () => {
-  fc.assert(
+test("an open loop hands out every request once, when it is due, whenever it is asked", async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 100_000 }),
       fc.array(fc.double({ min: 0, max: 50, noNaN: true }), { maxLength: 50 }),

@@ -72,7 +72,7 @@ export function descendantsOf(pid: number): number[] {
     childrenOf.set(parent, [...(childrenOf.get(parent) ?? []), candidate]);
   }
   const found: number[] = [];
-  for (const next = [pid]; next.length > 0; ) {
+  for (const next = [pid]; next.length > 0;) {
     const children = childrenOf.get(next.pop()!) ?? [];
     found.push(...children);
     next.push(...children);

@@ -45,7 +45,7 @@ async function run(what: string, count: number, encodedOf: (i: number) => Uint8A
   const encoded = Array.from({ length: Math.min(count, 20_000) }, (_, i) => encodedOf(i));
   const cpu = process.cpuUsage();
   const startedMs = performance.now();
-  for (let i = 0; i < count; ) {
+  for (let i = 0; i < count;) {
     store.beginBatch(store.timeMs + 1);
     for (let j = 0; j < BATCH; j++, i++) store.executeBytes(encoded[i % encoded.length]!, j % 4 === 0);
     store.endBatch();
@@ -117,7 +117,7 @@ cpu = process.cpuUsage();
 startedMs = performance.now();
 store.captureCheckpoint(3, new Uint8Array(0));
 let longestMs = 0;
-for (let more = true; more; ) {
+for (let more = true; more;) {
   const sliceMs = performance.now();
   more = store.work(256);
   longestMs = Math.max(longestMs, performance.now() - sliceMs);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import * as wire from "./wire.ts";
 
@@ -40,8 +40,8 @@ const decode = (name: string, bytes: Uint8Array): unknown => {
 const bytes = fc.uint8Array({ minLength: 1, maxLength: 400 });
 const revision = fc.nat({ max: 2 ** 31 - 1 }).map((value) => value * 1_000_003);
 
-test("requests decode to what was meant", () => {
-  fc.assert(
+test("requests decode to what was meant", async () => {
+  await fc.assert(
     fc.property(bytes, bytes, revision, (key, value, modRevision) => {
       const [keyList, valueList] = [[...key], [...value]];
       assert.deepEqual(decode("Put", wire.encodePut(key, value)), { key: keyList, value: valueList });
@@ -72,8 +72,8 @@ test("requests decode to what was meant", () => {
   );
 });
 
-test("answers give the fields that are looked at", () => {
-  fc.assert(
+test("answers give the fields that are looked at", async () => {
+  await fc.assert(
     fc.property(bytes, bytes, revision, fc.nat(1000), (key, value, modRevision, version) => {
       const header = { cluster_id: 7, member_id: 8, revision: modRevision, raft_term: 3 };
       const kv = { key, value, create_revision: 5, mod_revision: modRevision, version };
@@ -100,8 +100,8 @@ test("answers give the fields that are looked at", () => {
   );
 });
 
-test("watch answers give every event's revision and whether each has its previous value", () => {
-  fc.assert(
+test("watch answers give every event's revision and whether each has its previous value", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(revision, fc.boolean()), { maxLength: 20 }),
       fc.boolean(),
@@ -148,14 +148,14 @@ test("watch answers give every event's revision and whether each has its previou
   );
 });
 
-test("any bytes are read or refused with WireError", () => {
+test("any bytes are read or refused with WireError", async () => {
   const readers: ((message: Uint8Array) => unknown)[] = [
     wire.readPutRevision,
     wire.readRange,
     wire.countRange,
     wire.readUpdate,
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), fc.constantFrom(...readers), (message, read) => {
       try {
         read(message);

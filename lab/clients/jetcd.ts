@@ -21,7 +21,7 @@ export const jetcd: OtherClient = {
   clientTls: true,
   missing: () => {
     const isThere = ["javac", "mvn"].every((program) => spawnSync(program, ["-version"]).status === 0);
-    return isThere ? undefined : "no Java 17 with Maven";
+    return isThere ? undefined : "no Java 25 with Maven";
   },
   install: async (folder) => {
     writeFileSync(join(folder, "pom.xml"), PROJECT);

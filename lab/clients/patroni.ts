@@ -12,7 +12,7 @@ import { untilServing } from "../clusters/serving.ts";
 import type { OtherClient, Place } from "./client.ts";
 import { createPython, pythonOf, pythonProblem } from "./python.ts";
 
-const PACKAGES = ["patroni[etcd3]==4.1.5", "psycopg2-binary==2.9.11"];
+const PACKAGES = ["patroni[etcd3]==4.1.6", "psycopg2-binary==2.9.13"];
 const DEBIAN_FOLDER = "/usr/lib/postgresql";
 /** Seconds without a word of the leader before another one may lead: the least that Patroni takes. */
 export const TTL_SECONDS = 20;
@@ -32,9 +32,9 @@ export const patroni: OtherClient = {
   clientTls: false,
   missing: () => {
     if (serverFolder() === undefined) return "no PostgreSQL server (Debian: postgresql)";
-    return process.getuid?.() === 0 ? pythonProblem() : "needs root, to become the user of PostgreSQL";
+    return process.getuid?.() === 0 ? pythonProblem(NOBODY) : "needs root, to become the user of PostgreSQL";
   },
-  install: (folder) => createPython(folder, PACKAGES),
+  install: (folder) => createPython(folder, PACKAGES, NOBODY),
   complaints: async (place) => {
     const hosts = place.cluster.members.map(({ clientUrl }) => new URL(clientUrl).host);
     const databases = await startDatabases(place, () => ({ hosts }));

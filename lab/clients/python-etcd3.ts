@@ -70,7 +70,7 @@ export const pythonEtcd3: OtherClient = {
     const env = {
       ...process.env,
       ETCDCTL_ENDPOINTS: clientUrl,
-      TEST_ETCD_VERSION: "v3.7.4",
+      TEST_ETCD_VERSION: "v3.7.5",
       PYTHONPATH: scratch,
       PATH: `${etcdCacheFolder}${delimiter}${process.env.PATH}`,
     };

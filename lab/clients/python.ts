@@ -3,22 +3,23 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { runStep } from "./client.ts";
 
-/** Debian's own: others may lie where only their user can read them. */
-const PROGRAMS = ["/usr/bin/python3", "python3"] as const;
+/** The first is that of .python-version. Debian's is for another user, who cannot read what lies in a home folder. */
+const PROGRAMS = ["python3", "/usr/bin/python3"] as const;
 
-function program(): string | undefined {
-  return PROGRAMS.find((name) => spawnSync(name, ["-c", "import venv, ensurepip"]).status === 0);
+function program(uid?: number): string | undefined {
+  return PROGRAMS.find((name) => spawnSync(name, ["-c", "import venv, ensurepip"], { uid }).status === 0);
 }
 
-export function pythonProblem(): string | undefined {
-  return program() === undefined ? "no Python with venv (Debian: python3-venv)" : undefined;
+/** Why there is no Python for this user, or for the one with that number; undefined when there is one. */
+export function pythonProblem(uid?: number): string | undefined {
+  return program(uid) === undefined ? "no Python with venv (Debian: python3-venv)" : undefined;
 }
 
 export function pythonOf(folder: string): string {
   return join(folder, "python", "bin", "python");
 }
 
-export async function createPython(folder: string, packages: readonly string[]): Promise<void> {
-  await runStep(program()!, ["-m", "venv", "python"], folder);
+export async function createPython(folder: string, packages: readonly string[], uid?: number): Promise<void> {
+  await runStep(program(uid)!, ["-m", "venv", "python"], folder);
   await runStep(pythonOf(folder), ["-m", "pip", "install", "--quiet", ...packages], folder);
 }

@@ -1,7 +1,7 @@
 // Lighthouse and Karmada for `npm run clusterset`. In one module, so that what both need is compiled once.
 module kmmr/clusterset
 
-go 1.26.0
+go 1.27.0
 
 tool (
 	github.com/karmada-io/karmada/cmd/aggregated-apiserver

@@ -42,13 +42,11 @@ export class MemberClient {
   constructor(endpoint: string, tls: TlsFiles | undefined) {
     const secure = tls && {
       channel: credentials.createSsl(readFileSync(tls.cacert), readFileSync(tls.key), readFileSync(tls.cert)),
-      // An address is no name that TLS may ask for; the certificate is good for this one too.
-      settings: { "grpc.ssl_target_name_override": "localhost" },
     };
     this.#client = new EtcdClient(Number(new URL(endpoint).port), {
       codecOf,
       ...secure,
-      settings: { ...LEAN, ...secure?.settings },
+      settings: LEAN,
     });
   }
 

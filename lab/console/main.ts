@@ -74,7 +74,7 @@ describe("the page in a browser", () => {
   async function untilFlooding(is: boolean): Promise<void> {
     const received = () =>
       metricOf(cluster, cluster.members[1]!, 'etcd_network_peer_received_bytes_total{From="m1"}');
-    for (const endMs = performance.now() + PATIENCE_MS; ; ) {
+    for (const endMs = performance.now() + PATIENCE_MS; ;) {
       const before = await received();
       await sleep(1_000);
       const sizeBytes = (await received()) - before;

@@ -50,7 +50,7 @@ export function problemOf(
   if (script !== undefined && !(script in scripts)) return `package.json has no script "${script}"`;
   if (words[0] === "npx")
     return "npx asks the registry where the package is not installed: print bin/kmmr.js";
-  if (words[0] === "node") return "Node 20 cannot run the sources: make it a script of package.json";
+  if (words[0] === "node") return "the system's Node may have known holes: make it a script of package.json";
   const path = words.find((word) => /^(\.ci|bin|deploy|lab|scripts|src)\/[\w./-]+$/.test(word));
   return path !== undefined && !exists(path) ? `there is no ${path}` : undefined;
 }

@@ -87,7 +87,7 @@ const environment = {
   GOENV: process.env.GOENV ?? join(homedir(), ".config", "go", "env"),
   GOCACHE: process.env.GOCACHE ?? join(homedir(), ".cache", "go-build"),
   GOMODCACHE: process.env.GOMODCACHE ?? join(process.env.GOPATH ?? join(homedir(), "go"), "pkg", "mod"),
-  // Without the Node 24 that npm put in front for this program.
+  // Without the Node that npm put in front for this program.
   PATH: [
     join(prefix, "bin"),
     etcdCacheFolder,

@@ -3,7 +3,7 @@
  * behind the checks of signatures: what it signs is right, or damaged before it is signed, or after.
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes } from "../../src/base/bytes.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import { againstQuorum, type Evidence, inContext, withExhibit } from "../../src/consensus/evidence.ts";
@@ -45,12 +45,24 @@ export class ClusterOperations {
   readonly #values: readonly Uint8Array[];
   readonly #reports: readonly Uint8Array[];
 
-  constructor(prng: Prng, operations: Operations) {
+  static async create(prng: Prng, operations: Operations): Promise<ClusterOperations> {
+    const drawn = { seed: prng.u32(), numRuns: SAMPLES };
+    const values = await fc.sample(
+      arbitrary.value.map((value) => encodeValue(value).slice()),
+      drawn,
+    );
+    const reports = await fc.sample(
+      arbitrary.stopDataBody.map((body) => encodeStopDataBody(body).slice()),
+      drawn,
+    );
+    return new ClusterOperations(prng, operations, values, reports);
+  }
+
+  private constructor(prng: Prng, operations: Operations, values: Uint8Array[], reports: Uint8Array[]) {
     this.#prng = prng;
     this.#operations = operations;
-    const drawn = { seed: prng.u32(), numRuns: SAMPLES };
-    this.#values = fc.sample(arbitrary.value, drawn).map((value) => encodeValue(value).slice());
-    this.#reports = fc.sample(arbitrary.stopDataBody, drawn).map((body) => encodeStopDataBody(body).slice());
+    this.#values = values;
+    this.#reports = reports;
   }
 
   /** The bytes of an operation of the cluster that the member with this number orders, damaged or not. */

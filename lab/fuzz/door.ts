@@ -171,7 +171,7 @@ export async function fuzzConnection(prng: Prng, port: number): Promise<void> {
   socket.on("error", () => {});
   if (prng.chance(0.8)) socket.resume();
   const bytes = Buffer.concat([PREFACE, ...frames]);
-  for (let at = 0; at < bytes.length && !socket.destroyed; ) {
+  for (let at = 0; at < bytes.length && !socket.destroyed;) {
     const next = at + prng.between(1, prng.pick([20, 4000]));
     socket.write(bytes.subarray(at, next));
     if (prng.chance(0.1)) await new Promise((resolve) => setImmediate(resolve));

@@ -14,12 +14,9 @@ test("also under write rules", () => {
   );
 });
 
-test("so can whole instances, in which each kind of operation of the cluster gets through", () => {
+test("so can whole instances, in which each kind of operation of the cluster gets through", async () => {
   const done = new Set<string>();
-  assert.equal(
-    fuzzInstances(1, 10_000, (type) => done.add(type)),
-    undefined,
-  );
+  assert.equal(await fuzzInstances(1, 10_000, (type) => done.add(type)), undefined);
   assert.deepEqual([...done].sort(), [
     "askCheckpoint",
     "changeMembers",

@@ -27,7 +27,7 @@ else if (!(Number.isSafeInteger(count) && Number.isSafeInteger(first) && count >
 } else {
   for (let seed = first, done = 0; done < count && process.exitCode === undefined; seed++, done += PER_SEED) {
     const part = Math.min(PER_SEED, count - done);
-    const fault = fuzzExecution(seed, part) ?? fuzzInstances(seed, INSTANCES_SHARE * part);
+    const fault = fuzzExecution(seed, part) ?? (await fuzzInstances(seed, INSTANCES_SHARE * part));
     if (fault === undefined) {
       console.log(`seed ${seed}: no fault`);
       continue;

@@ -9,7 +9,7 @@ const TOO_LARGE = "too large";
 
 function readPlainly(stream: Buffer): string[] {
   const found: string[] = [];
-  for (let at = 0; at + FRAME_HEADER_SIZE_BYTES <= stream.length; ) {
+  for (let at = 0; at + FRAME_HEADER_SIZE_BYTES <= stream.length;) {
     const length = stream.readUInt32BE(at);
     if (length > FRAME_SIZE_MAX_BYTES) return [...found, TOO_LARGE];
     at += FRAME_HEADER_SIZE_BYTES + length;
@@ -21,7 +21,7 @@ function readPlainly(stream: Buffer): string[] {
 function readInChunks(stream: Buffer, prng: Prng): string[] {
   const found: string[] = [];
   const reader = new FrameReader(FRAME_SIZE_MAX_BYTES, (message) => found.push(toHex(message)) > 0);
-  for (let at = 0; at < stream.length; ) {
+  for (let at = 0; at < stream.length;) {
     const chunk = stream.subarray(at, at + prng.between(1, prng.pick([2, 8, 200])));
     if (!reader.read(chunk)) return [...found, TOO_LARGE];
     at += chunk.length;

@@ -45,15 +45,15 @@ const KNOWS_RULES = encodeClusterOperation({ type: "knowRules", rules: EXECUTION
  *
  * @param done is told each kind of operation of the cluster that was not refused, as far as one member has ordered it
  */
-export function fuzzInstances(
+export async function fuzzInstances(
   seed: number,
   count: number,
   done: (type: string) => void = () => {},
-): ExecutionFault | undefined {
+): Promise<ExecutionFault | undefined> {
   const prng = new Prng(seed);
   const operations = new Operations(prng);
-  const ofCluster = new ClusterOperations(prng, operations);
-  for (let executed = 0; executed < count; ) {
+  const ofCluster = await ClusterOperations.create(prng, operations);
+  for (let executed = 0; executed < count;) {
     const genesis = testMembership(prng.pick([4, 4, 7]));
     const rules = prng.chance(0.5) ? EXECUTION_RULES : prng.between(1, EXECUTION_RULES);
     const members = [0, 1].map((number) => new Executor(genesis, number, rules, done));

@@ -35,7 +35,7 @@ async function fuzz(seconds: number, firstSeed: number): Promise<number> {
   try {
     for (; performance.now() < untilMs && faults.length === 0; seed++) {
       const prng = new Prng(seed);
-      for (const fuzzer of FUZZERS) inputs += fuzzer(prng, PARSER_ROUNDS);
+      for (const fuzzer of FUZZERS) inputs += await fuzzer(prng, PARSER_ROUNDS);
       await Promise.all(Array.from({ length: CONNECTIONS }, () => fuzzConnection(prng, port)));
     }
   } catch (error) {

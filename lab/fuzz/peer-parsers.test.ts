@@ -5,8 +5,8 @@ import { fuzzObjects } from "./objects.ts";
 import { fuzzPeerParsers } from "./peer-parsers.ts";
 import { fuzzRulesTexts } from "./rules-texts.ts";
 
-test("what masters send each other is refused, or has one encoding", () => {
-  fuzzPeerParsers(new Prng(20261225), 2_000);
+test("what masters send each other is refused, or has one encoding", async () => {
+  await fuzzPeerParsers(new Prng(20261225), 2_000);
 });
 
 test("frames of a link are the same however the stream is cut, and none is too large", () => {

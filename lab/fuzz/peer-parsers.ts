@@ -2,7 +2,7 @@
  * Damaged bytes for the parsers of what masters send each other. A parser refuses with DecodeError, or reads what has no
  * other encoding: else a liar could show one signed thing in two forms.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes, equalBytes, toHex } from "../../src/base/bytes.ts";
 import { DecodeError } from "../../src/base/codec.ts";
 import type { Prng } from "../../src/base/prng.ts";
@@ -48,7 +48,7 @@ const SAMPLES = 200;
 interface Parser {
   /** Reads, and encodes what it has read. */
   readonly again: (bytes: Uint8Array) => Uint8Array | undefined;
-  readonly samples: (seed: number) => readonly Uint8Array[];
+  readonly samples: (seed: number) => Promise<readonly Uint8Array[]>;
 }
 
 /** Without `made`, the samples are all that it takes of one small byte with zeros behind it. */
@@ -69,12 +69,16 @@ function parser<T>(
   if (made !== undefined) {
     return {
       again,
-      samples: (seed) => fc.sample(made, { seed, numRuns: SAMPLES }).map((one) => encode(one).slice()),
+      samples: (seed) =>
+        fc.sample(
+          made.map((one) => encode(one).slice()),
+          { seed, numRuns: SAMPLES },
+        ),
     };
   }
   const plain = Array.from({ length: 32 * 256 }, (_, i) => new Uint8Array(i >> 5).fill(i & 31, 0, 1));
   const taken = plain.filter((bytes) => again(bytes) !== undefined);
-  return { again, samples: () => taken };
+  return { again, samples: async () => taken };
 }
 
 const child = fc.record({
@@ -217,9 +221,9 @@ const PARSERS: Readonly<Record<string, Parser>> = {
 };
 
 /** Gives each parser so many inputs, and returns how many those were in all. Throws with the input at the first fault. */
-export function fuzzPeerParsers(prng: Prng, rounds: number): number {
+export async function fuzzPeerParsers(prng: Prng, rounds: number): Promise<number> {
   for (const [name, { again, samples }] of Object.entries(PARSERS)) {
-    const known: Buffer[] = samples(prng.u32()).map((bytes) => Buffer.from(bytes));
+    const known: Buffer[] = (await samples(prng.u32())).map((bytes) => Buffer.from(bytes));
     for (let round = 0; round < rounds; round++) {
       const bytes = damaged(prng, prng.pick(known));
       try {

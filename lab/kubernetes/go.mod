@@ -2,7 +2,7 @@
 // k8s.io/kubernetes are published as v0.37.3 of their own, and its own go.mod names them by folder only.
 module kmmr/conformance
 
-go 1.26.0
+go 1.27.0
 
 require k8s.io/kubernetes v1.37.3 // indirect
 

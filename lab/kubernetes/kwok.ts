@@ -31,7 +31,7 @@ export function buildKwok(): Kwok {
   const download = ["mod", "download", "-json", `sigs.k8s.io/kwok@${VERSION}`];
   const { stdout, stderr, error } = spawnSync("go", download, { cwd: tmpdir(), encoding: "utf8" });
   if (error !== undefined)
-    throw new KubernetesBuildError("kwok comes as a Go module: install Go 1.26 or later");
+    throw new KubernetesBuildError("kwok comes as a Go module: install Go 1.27 or later");
   const { Dir: source, Sum } = JSON.parse(stdout || "{}");
   if (Sum !== SUM)
     throw new KubernetesBuildError(

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Exploration, explore } from "./ballot-model.ts";
 import { ALL_RULES, type BallotRules } from "./ballot-rules.ts";
 import {
@@ -185,9 +185,9 @@ const reportsOfCluster = fc
     }),
   );
 
-test("the replicas' selection agrees with the plainest form of the rule", () => {
+test("the replicas' selection agrees with the plainest form of the rule", async () => {
   const kinds = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(reportsOfCluster, ({ quorum, faults, reports }) => {
       const allowed = plainSelection(faults)(reports, quorum);
       const taken = protocolSelection(faults)(reports, quorum);
@@ -228,8 +228,8 @@ const member: fc.Arbitrary<Member> = fc.record(
   { noNullPrototype: true },
 );
 
-test("states that differ in names only are one state", () => {
-  fc.assert(
+test("states that differ in names only are one state", async () => {
+  await fc.assert(
     fc.property(fc.array(member, { maxLength: 5 }), fc.tuple(member, member, member), (others, three) => {
       const table = new MemberTable();
       // The numbers that members get depend on which were there before.
@@ -250,8 +250,8 @@ test("states that differ in names only are one state", () => {
   );
 });
 
-test("a member has one number, and swapping its values twice changes nothing", () => {
-  fc.assert(
+test("a member has one number, and swapping its values twice changes nothing", async () => {
+  await fc.assert(
     fc.property(member, member, (one, other) => {
       assert.deepEqual(withValuesSwapped(withValuesSwapped(one)), one);
       const table = new MemberTable();
@@ -313,9 +313,9 @@ test("the store of states grows and keeps what it was given", () => {
   assert.equal(store.parent(12_345), 12_344);
 });
 
-test("a state is the numbers of its members", () => {
+test("a state is the numbers of its members", async () => {
   const number = fc.integer({ min: 0, max: 2 ** 16 - 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(number, number, number, (a, b, c) => {
       assert.deepEqual(membersOf(stateOf(a, b, c)), [a, b, c]);
     }),

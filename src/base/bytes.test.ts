@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareBytes, equalBytes, prefixEnd, readU53, sharedLength, writeU53 } from "./bytes.ts";
 
-test("bytes: a safe integer is written as a DataView writes it, and read back", () => {
+test("bytes: a safe integer is written as a DataView writes it, and read back", async () => {
   const edges = fc.constantFrom(0, -1, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1, 2 ** 32, Number.MAX_SAFE_INTEGER);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(edges, fc.maxSafeInteger()), (value) => {
       const bytes = new Uint8Array(10);
       writeU53(bytes, 1, value);
@@ -31,9 +31,9 @@ test("bytes: long arrays compare as short ones do, wherever they differ or end",
   }
 });
 
-test("bytes: the keys from a prefix up to its end are those that begin with it", () => {
+test("bytes: the keys from a prefix up to its end are those that begin with it", async () => {
   const text = fc.string({ unit: fc.constantFrom("\0", "a", "b", "\xfe", "\xff"), maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, (prefix, key) => {
       const end = prefixEnd(prefix);
       assert.equal(key >= prefix && (end === "\0" || key < end), key.startsWith(prefix));

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Slab, unshared } from "./slab.ts";
 
-test("slab: arrays of any sizes are zero at first and never overlap", () => {
-  fc.assert(
+test("slab: arrays of any sizes are zero at first and never overlap", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 10_000 }), { maxLength: 60 }), (sizes) => {
       const slab = new Slab();
       const arrays = sizes.map((size, i) => {

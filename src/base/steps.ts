@@ -10,7 +10,7 @@ export function atOnce<Result>(steps: Iterator<unknown, Result>): Result {
 
 /** Joins steps that say what they cost into larger ones of about `budget` each. */
 export function* inSlices<Result>(steps: Iterator<number, Result>, budget: number): Generator<void, Result> {
-  for (let left = budget; ; ) {
+  for (let left = budget; ;) {
     const step = steps.next();
     if (step.done === true) return step.value;
     left -= step.value;

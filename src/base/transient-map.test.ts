@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TransientMap } from "./transient-map.ts";
 
-test("it has what a Map has, in the same order, over many copies", () => {
+test("it has what a Map has, in the same order, over many copies", async () => {
   const change = fc.tuple(fc.nat(99), fc.nat(40));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { minLength: 1_500, maxLength: 2_000 }), (changes) => {
       const maps = [new TransientMap<number, number>(), new Map<number, number>()] as const;
       for (const [index, [kind, key]] of changes.entries()) {

@@ -89,7 +89,7 @@ export class ControlServer {
     const server = createServer((socket) => {
       socket.on("error", () => socket.destroy());
       firstLine(socket, (line) => {
-        answerRequest(line, handle).then((text) => socket.end(`${JSON.stringify(text)}\n`));
+        void answerRequest(line, handle).then((text) => socket.end(`${JSON.stringify(text)}\n`));
       });
     });
     await new Promise<void>((resolve, reject) => {

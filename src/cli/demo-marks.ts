@@ -19,7 +19,7 @@ export function markedParts(text: string, from = 0, to: number = text.length): M
     for (const { 0: found, index } of text.matchAll(pattern)) marks.fill(mark, index, index + found.length);
   }
   const parts: MarkedPart[] = [];
-  for (let start = from; start < to; ) {
+  for (let start = from; start < to;) {
     const mark = marks[start];
     let end = start + 1;
     while (end < to && marks[end] === mark) end++;

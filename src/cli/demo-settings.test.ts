@@ -109,9 +109,8 @@ test("a demo takes the kind of tokens and the ciphers that it is given, and has 
   const { ca, key, cert } = tlsOf(line);
   const channel = credentials.createSsl(Buffer.from(ca!), Buffer.from(key!), Buffer.from(cert!));
   // Node warns of an address as a server's name.
-  const byName = { channel, settings: { "grpc.ssl_target_name_override": "localhost" } };
   for (const endpoint of [line.endpoints[0]!, line.endpoints[3]!]) {
-    const door = new GrpcClient(Number(new URL(endpoint).port), byName);
+    const door = new GrpcClient(Number(new URL(endpoint).port), { channel });
     context.after(() => door.close());
     const ask = (path: string, token: string) =>
       door.unary(path, { key: "k" }, { metadata: Metadata.fromHttp2Headers({ token }) });
@@ -135,7 +134,7 @@ test("a demo takes the newest TLS and the life of simple tokens that it is given
   const client = new EtcdClient(line.endpoints[0]!, tlsOf(line), 20_000);
   const { ca, key, cert } = tlsOf(line);
   const channel = credentials.createSsl(Buffer.from(ca!), Buffer.from(key!), Buffer.from(cert!));
-  const door = new GrpcClient(port, { channel, settings: { "grpc.ssl_target_name_override": "localhost" } });
+  const door = new GrpcClient(port, { channel });
   const socket = connect({ host: "127.0.0.1", port, ...tlsOf(line) });
   context.after(async () => {
     socket.destroy();

@@ -139,7 +139,7 @@ function rewrite(file: string, before: string, text: string): void {
         `${file} was changed meanwhile: copy it to a folder of your own, and look at it again`,
       );
     const bytes = Buffer.from(text);
-    for (let at = 0; at < bytes.length; ) at += writeSync(descriptor, bytes, at, bytes.length - at, at);
+    for (let at = 0; at < bytes.length;) at += writeSync(descriptor, bytes, at, bytes.length - at, at);
     ftruncateSync(descriptor, bytes.length);
     fsyncSync(descriptor);
   } finally {

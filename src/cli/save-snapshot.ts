@@ -51,7 +51,7 @@ export async function saveSnapshot(client: EtcdClient, file: string, maxBytes = 
   try {
     const { bavail, bsize } = statfsSync(file);
     await readSnapshot(client, Math.min(maxBytes, bavail * bsize * FREE_SPACE_PART), (bytes, left) => {
-      for (let at = 0; at < bytes.length; ) at += writeSync(descriptor, bytes, at);
+      for (let at = 0; at < bytes.length;) at += writeSync(descriptor, bytes, at);
       savedBytes += bytes.length;
       bar.note(0, savedBytes / (savedBytes + left));
     });

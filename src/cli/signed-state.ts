@@ -286,7 +286,7 @@ class Fetch {
 
   async #chunk(instance: number, { number, sizeBytes }: Child): Promise<Uint8Array> {
     const parts: Uint8Array[] = [];
-    for (let at = 0; at < sizeBytes; ) {
+    for (let at = 0; at < sizeBytes;) {
       await this.#waitFor(Math.min(sizeBytes - at, SIGNED_PARTS_SIZE_BYTES));
       const part = await this.#part(instance, { type: "chunkPart", chunk: number, offsetBytes: at });
       if (at + part.length > sizeBytes) throw new BackupFileError("hands out too long a part");

@@ -26,7 +26,7 @@ test("a leader that proposes nothing is shown as passed over, as suspected when 
     rmSync(folder, { recursive: true, force: true });
   });
   const shown = async (isSo: (row: Row) => unknown): Promise<Row> => {
-    for (const deadlineMs = performance.now() + PATIENCE_MS; ; ) {
+    for (const deadlineMs = performance.now() + PATIENCE_MS; ;) {
       const { stdout } = await kmmr("status", "--output=json", ...target);
       const row = (JSON.parse(stdout) as { members: Row[] }).members.find(isSo);
       if (row !== undefined) return row;

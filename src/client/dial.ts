@@ -31,7 +31,7 @@ export function dialerOf(endpoint: string, tls: ConnectionOptions): Dial {
     const socket = connect(url);
     const session = connectHttp2(url, { settings, createConnection: () => socket });
     endWithSession(session, socket);
-    // An older Node keeps all that ORIGIN frames name, without a bound. No master sends one.
+    // Node keeps what ORIGIN frames name. No master sends one.
     return session.once("origin", () => session.destroy(new Error("it names origins, as no master does")));
   };
 }

@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
-import { type ClientHttp2Stream, createServer, type Http2Server, type ServerHttp2Session } from "node:http2";
+import {
+  type ClientHttp2Stream,
+  createServer,
+  type Http2Server,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from "node:http2";
 import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
@@ -25,7 +31,7 @@ test("calls at the same time share one connection, and a call after its end open
   const server = createServer();
   const sessions: ServerHttp2Session[] = [];
   server.on("session", (session) => sessions.push(session));
-  server.on("stream", (stream) => {
+  server.on("stream", (stream: ServerHttp2Stream) => {
     stream.resume();
     stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
@@ -121,7 +127,7 @@ test("a master that does not take the request, and sends pings, is not waited fo
 });
 
 test("the timeout is for all of a call, however late its answer begins", async (context) => {
-  const server = createServer().on("stream", async (stream) => {
+  const server = createServer().on("stream", async (stream: ServerHttp2Stream) => {
     stream.on("error", () => {}).resume();
     stream.respond({ "grpc-status": 0 });
     for (const piece of [Buffer.alloc(2), Buffer.alloc(3)]) {
@@ -136,7 +142,7 @@ test("the timeout is for all of a call, however late its answer begins", async (
 
 test("who takes long for a part of a stream is not told that the other end is silent", async (context) => {
   const taken = Promise.withResolvers<void>();
-  const server = createServer().on("stream", async (stream) => {
+  const server = createServer().on("stream", async (stream: ServerHttp2Stream) => {
     stream.on("error", () => {}).resume();
     stream.respond({ "grpc-status": 0 });
     stream.write(Buffer.alloc(5));
@@ -151,7 +157,7 @@ test("who takes long for a part of a stream is not told that the other end is si
 });
 
 test("a large request has the time that a slow link takes for it", async (context) => {
-  const server = createServer().on("stream", async (stream) => {
+  const server = createServer().on("stream", async (stream: ServerHttp2Stream) => {
     await delay(3_100);
     stream.on("error", () => {}).resume();
     await once(stream, "end");

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer } from "node:http2";
+import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { encodeFrame } from "../grpc/protobuf/message-type.ts";
 import { EtcdClient } from "./etcd-client.ts";
@@ -26,7 +26,7 @@ test("an answer that comes byte by byte takes little more memory than its size",
   const version = "0123456789".repeat(5_000);
   const answer = encodeFrame(rpcs.status.response, { version });
   let grownBytes = Number.NaN;
-  const server = createServer().on("stream", async (stream) => {
+  const server = createServer().on("stream", async (stream: ServerHttp2Stream) => {
     const write = promisify(stream.write.bind(stream)) as (bytes: Buffer) => Promise<void>;
     stream.resume().respond({ "grpc-status": 0 });
     const beforeBytes = keptBytes();
@@ -44,8 +44,8 @@ test("an answer that comes byte by byte takes little more memory than its size",
   assert.ok(grownBytes < 3 * 2 ** 20, `${grownBytes} bytes`);
 });
 
-test("it holds what came and was not dropped, and what it gave before stays as it was", () => {
-  fc.assert(
+test("it holds what came and was not dropped, and what it gave before stays as it was", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.uint8Array(), fc.nat())), (steps) => {
       const held = new HeldBytes();
       const given: [Buffer, number[]][] = [];

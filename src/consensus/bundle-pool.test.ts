@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { toByteString } from "../base/bytes.ts";
 import { testMembership } from "../replica/testing/cluster.ts";
 import { Forge } from "../replica/testing/forge.ts";
@@ -159,8 +159,8 @@ const step = fc.oneof(
   },
 );
 
-test("the pool agrees with a plain list of bundles, and takes from it within bounds", () => {
-  fc.assert(
+test("the pool agrees with a plain list of bundles, and takes from it within bounds", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
       const table = new OriginTable(ORIGINS);
       const pool = new BundlePool(ORIGINS, table, SIZE_BYTES_MAX);
@@ -207,8 +207,8 @@ test("the pool agrees with a plain list of bundles, and takes from it within bou
   );
 });
 
-test("an origin with a backlog is served within n turns, whatever the others bring", () => {
-  fc.assert(
+test("an origin with a backlog is served within n turns, whatever the others bring", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 6 }), { minLength: 4, maxLength: 4 }), (backlogs) => {
       const table = new OriginTable(ORIGINS);
       const pool = new BundlePool(ORIGINS, table, 1 << 20);
@@ -311,7 +311,7 @@ test("an origin that restarts gives up what it had pending, and only the origin 
   );
 });
 
-test("no origin is left out of as many values in a row as would have the leader replaced", () => {
+test("no origin is left out of as many values in a row as would have the leader replaced", async () => {
   const valueSizeBytes = 2 << 20;
   const sizes = fc.array(fc.constantFrom(100, 40_000, 1_100_000, valueSizeBytes - 1_000), {
     minLength: ORIGINS,
@@ -339,7 +339,7 @@ test("no origin is left out of as many values in a row as would have the leader 
     }
   });
   const full = valueSizeBytes - 1_000;
-  fc.assert(law, {
+  await fc.assert(law, {
     examples: [
       [[4_096, 4_096, 4_096, full], 512],
       [[full, full, full, 400_000], 512],

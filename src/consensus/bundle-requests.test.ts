@@ -93,7 +93,7 @@ function chargedFor(context: TestContext, askers: readonly number[], asksForEach
   // What is handed on would only make the test slow.
   cluster.drop = (from, to, bytes) =>
     from === LEADER && askers.includes(to) && decodeMessage(bytes).type === "bundle";
-  for (let seq = 1; seq <= 1_500; ) {
+  for (let seq = 1; seq <= 1_500;) {
     const isAsked = asksForEach || seq === 1;
     const bundles = Array.from({ length: 100 }, () =>
       forge.bundle(ORIGIN, seq++, { operations: [new Uint8Array(1)] }),

@@ -1,7 +1,7 @@
 /** Laws of the encodings: one encoding for each message, record, value and bundle, and one reading of it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../base/codec.ts";
 import { MAX_BUNDLES_PER_VALUE, MAX_VALUE_SIZE_BYTES } from "../base/limits.ts";
 import { testHasher, testMembership } from "../replica/testing/cluster.ts";
@@ -14,12 +14,12 @@ import * as arbitrary from "./test-arbitraries.test.ts";
 import { decodeValue, encodeValue } from "./value.ts";
 
 /** Checks both laws for one pair of functions: what is written is read back, and what is read is canonical. */
-function checkCodec<T>(
+async function checkCodec<T>(
   items: fc.Arbitrary<T>,
   encode: (item: T) => Uint8Array,
   decode: (bytes: Uint8Array) => T,
   numRuns = 60,
-): void {
+): Promise<void> {
   const readOrRefused = (bytes: Uint8Array) => {
     let item: T;
     try {
@@ -30,7 +30,7 @@ function checkCodec<T>(
     }
     assert.deepEqual(encode(item), bytes);
   };
-  fc.assert(
+  await fc.assert(
     fc.property(items, arbitrary.mutation, (item, mutation) => {
       const bytes = encode(item);
       assert.deepEqual(decode(bytes), item);
@@ -41,20 +41,20 @@ function checkCodec<T>(
 }
 
 for (const [type, items] of Object.entries(arbitrary.messageOfType)) {
-  test(`${type}: decode(encode(m)) = m, and accepted bytes are canonical`, () => {
-    checkCodec(items, encodeMessage, decodeMessage);
+  test(`${type}: decode(encode(m)) = m, and accepted bytes are canonical`, async () => {
+    await checkCodec(items, encodeMessage, decodeMessage);
   });
 }
 
 for (const [type, items] of Object.entries(arbitrary.logEntryOfType)) {
-  test(`log record ${type}: decode(encode(r)) = r, and accepted bytes are canonical`, () => {
-    checkCodec(items, encodeLogEntry, decodeLogEntry);
+  test(`log record ${type}: decode(encode(r)) = r, and accepted bytes are canonical`, async () => {
+    await checkCodec(items, encodeLogEntry, decodeLogEntry);
   });
 }
 
-test("bodies of STOPDATA, values and applied positions have one encoding", () => {
-  checkCodec(arbitrary.stopDataBody, encodeStopDataBody, decodeStopDataBody, 200);
-  checkCodec(arbitrary.value, encodeValue, decodeValue, 200);
+test("bodies of STOPDATA, values and applied positions have one encoding", async () => {
+  await checkCodec(arbitrary.stopDataBody, encodeStopDataBody, decodeStopDataBody, 200);
+  await checkCodec(arbitrary.value, encodeValue, decodeValue, 200);
   const position = fc.record(
     {
       cid: arbitrary.number53,
@@ -65,17 +65,17 @@ test("bodies of STOPDATA, values and applied positions have one encoding", () =>
     },
     { noNullPrototype: true },
   );
-  checkCodec(position, encodeAppliedPosition, decodeAppliedPosition, 200);
+  await checkCodec(position, encodeAppliedPosition, decodeAppliedPosition, 200);
 });
 
-test("random bytes are read as something canonical or refused", () => {
+test("random bytes are read as something canonical or refused", async () => {
   const decoders = [
     [decodeMessage, encodeMessage],
     [decodeLogEntry, encodeLogEntry],
     [decodeValue, encodeValue],
     [decodeStopDataBody, encodeStopDataBody],
   ] as const;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat({ max: 24 }), (bytes, code) => {
       if (bytes.length > 0) bytes[0] = code;
       for (const [decode, encode] of decoders) {
@@ -93,8 +93,8 @@ test("random bytes are read as something canonical or refused", () => {
   );
 });
 
-test("messages of different content have different bytes", () => {
-  fc.assert(
+test("messages of different content have different bytes", async () => {
+  await fc.assert(
     fc.property(arbitrary.message, arbitrary.message, (a, b) => {
       const same = Buffer.compare(encodeMessage(a), encodeMessage(b)) === 0;
       assert.equal(same, JSON.stringify(a) === JSON.stringify(b));
@@ -113,12 +113,12 @@ test("a value of the most bundles fits its bound exactly, and none passes it", (
   assert.throws(() => decodeMessage(longer), DecodeError);
 });
 
-test("a bundle's digest covers all but its signature, and the membership", () => {
+test("a bundle's digest covers all but its signature, and the membership", async () => {
   const membership = testMembership(4).digest;
   const contents = fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 4 });
   const number = arbitrary.number53;
   const header = fc.tuple(fc.nat({ max: 255 }), number, number, contents);
-  fc.assert(
+  await fc.assert(
     fc.property(
       header,
       header,
@@ -148,8 +148,8 @@ test("a bundle's digest covers all but its signature, and the membership", () =>
   );
 });
 
-test("descriptions never throw, whatever the bytes are", () => {
-  fc.assert(
+test("descriptions never throw, whatever the bytes are", async () => {
+  await fc.assert(
     fc.property(arbitrary.message, arbitrary.mutation, (message, mutation) => {
       const bytes = encodeMessage(message);
       assert.ok(describeBytes(bytes).startsWith(message.type));
@@ -159,7 +159,7 @@ test("descriptions never throw, whatever the bytes are", () => {
     { numRuns: 300 },
   );
   for (const items of Object.values(arbitrary.logEntryOfType)) {
-    fc.assert(
+    await fc.assert(
       fc.property(items, (entry) => assert.ok(describeRecord(encodeLogEntry(entry)).startsWith(entry.type))),
       { numRuns: 30 },
     );

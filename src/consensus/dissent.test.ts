@@ -175,7 +175,7 @@ test("and though a certificate brings the right one afterwards", () => {
   };
   const stable = () =>
     cluster.traces.filter(({ event }) => event.kind === "checkpoint" && event.stable).length;
-  for (const before = stable(); stable() === before; ) write(cluster, 1);
+  for (const before = stable(); stable() === before;) write(cluster, 1);
   // It sends its vote again, and is shown the certificate of the others.
   cluster.alter = () => undefined;
   cluster.run(6_000);

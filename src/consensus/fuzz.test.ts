@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { toHex } from "../base/bytes.ts";
 import { MAX_BUNDLES_PER_VALUE } from "../base/limits.ts";
 import { Prng } from "../base/prng.ts";
@@ -123,8 +123,8 @@ function assertGoesOn(solo: Solo, liar: number): void {
   assert.equal(solo.replica.lastExecuted, 1);
 }
 
-test("W9: whatever one member sends, another neither throws nor is kept from deciding", () => {
-  fc.assert(
+test("W9: whatever one member sends, another neither throws nor is kept from deciding", async () => {
+  await fc.assert(
     fc.property(fc.constantFrom(0, 1, 2), fc.array(input, { maxLength: 40, size: "max" }), (liar, inputs) => {
       const solo = new Solo({ self: 3, options: { checkpointInstances: 4 } });
       for (const step of inputs) {
@@ -138,14 +138,14 @@ test("W9: whatever one member sends, another neither throws nor is kept from dec
   );
 });
 
-test("W9: bytes in place of operations are executed as errors, the same everywhere", () => {
+test("W9: bytes in place of operations are executed as errors, the same everywhere", async () => {
   const operation = fc.oneof(
     fc.uint8Array({ maxLength: 40 }),
     fc
       .tuple(fc.constantFrom("a", "b"), arbitrary.mutation)
       .map(([key, mutation]) => arbitrary.mutated(encodeOperation(put(key, "value")), mutation)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { minLength: 1, maxLength: 6 }), (operations) => {
       const hashes = [2, 3].map((self) => {
         const solo = new Solo({ self });

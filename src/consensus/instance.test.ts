@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { toByteString } from "../base/bytes.ts";
 import { Instance, VoteSet } from "./instance.ts";
 import { quorumSize } from "./membership.ts";
@@ -8,7 +8,7 @@ import type { MemberSignature } from "./messages.ts";
 
 const digestOf = (value: number) => new Uint8Array(32).fill(value);
 
-test("votes are counted as the plainest book of first votes counts them", () => {
+test("votes are counted as the plainest book of first votes counts them", async () => {
   const votes = fc
     .constantFrom(4, 6, 7)
     .chain((n) =>
@@ -17,7 +17,7 @@ test("votes are counted as the plainest book of first votes counts them", () => 
         fc.array(fc.tuple(fc.nat({ max: n - 1 }), fc.constantFrom(1, 2, 3)), { maxLength: 24, size: "max" }),
       ),
     );
-  fc.assert(
+  await fc.assert(
     fc.property(votes, ([n, cast]) => {
       const set = new VoteSet<MemberSignature>(n);
       const book = new Map<number, { value: number; turn: number }>();
@@ -44,8 +44,8 @@ test("votes are counted as the plainest book of first votes counts them", () => 
   );
 });
 
-test("an instance keeps the votes of the newest ballots, and no more than a few", () => {
-  fc.assert(
+test("an instance keeps the votes of the newest ballots, and no more than a few", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 40 }), { maxLength: 60, size: "max" }), (regencies) => {
       const instance = new Instance(1, 4);
       for (const regency of regencies) {

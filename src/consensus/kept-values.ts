@@ -34,7 +34,7 @@ export function keepValue(core: Core, encoded: Uint8Array, value: Value): KeptVa
     if (core.instance.bodies.has(key)) continue;
     const pooled = core.pool.get(key) ?? core.lateBodies.ahead(key);
     if (pooled !== undefined) core.instance.bodies.set(key, pooled);
-    else core.wanted.set(key, (core.wanted.get(key) ?? new Set()).add(kept));
+    else core.wanted.getOrInsertComputed(key, () => new Set()).add(kept);
   }
   return kept;
 }

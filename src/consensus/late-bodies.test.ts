@@ -82,7 +82,7 @@ test("an origin that hides many small bundles from one member makes no correct o
   cluster.alter = (from) => (from === liar ? [] : undefined);
   let id = cluster.submit(victim, put("key", "x"));
   let done = 0;
-  for (let seq = 0; seq < 10_000; ) {
+  for (let seq = 0; seq < 10_000;) {
     for (let i = 0; i < 20; i++) {
       const { message } = forge.bundle(liar, ++seq, { incarnation: 5 });
       for (const to of [0, 1]) cluster.send(liar, to, message);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { INCARNATION_AHEAD_MAX_MS, OriginTable } from "./origin-table.ts";
 import type { BundleReference } from "./value.ts";
@@ -60,9 +60,9 @@ class NaiveTable {
   }
 }
 
-test("the table agrees with the list of all that was decided", () => {
+test("the table agrees with the list of all that was decided", async () => {
   let accepted = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(list, likely), { maxLength: 12, size: "max" }), (proposals) => {
       const table = new OriginTable(ORIGINS);
       const naive = new NaiveTable();
@@ -95,9 +95,9 @@ test("the table agrees with the list of all that was decided", () => {
   assert.ok(accepted > 300);
 });
 
-test("the table comes back from its bytes, and from those of another membership it does not", () => {
+test("the table comes back from its bytes, and from those of another membership it does not", async () => {
   const positions = fc.array(fc.tuple(fc.maxSafeNat(), fc.maxSafeNat()), { minLength: 4, maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(positions, (all) => {
       const table = new OriginTable(ORIGINS);
       const rest = { sizeBytes: 1, digest: new Uint8Array(32) };

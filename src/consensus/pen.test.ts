@@ -1,7 +1,7 @@
 /** What a member signs, and what it refuses: no two values under one name, in this life and after a restart. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { put, TestCluster, testHasher, testMembership, testSigner } from "../replica/testing/cluster.ts";
 import { Pen } from "./pen.ts";
 
@@ -28,10 +28,10 @@ test("one value for each ballot, as often as somebody asks", () => {
   assert.deepEqual(refused, ["a second WRITE in ballot (5, 2)", "a second ACCEPT in ballot (5, 2)"]);
 });
 
-test("never two values under one name, whatever is asked for in whatever order", () => {
+test("never two values under one name, whatever is asked for in whatever order", async () => {
   const name = fc.tuple(fc.integer({ min: 1, max: 400 }), fc.integer({ min: 1, max: 3 }));
   const asked = fc.array(fc.tuple(name, fc.boolean()), { minLength: 300, maxLength: 900 });
-  fc.assert(
+  await fc.assert(
     fc.property(asked, (votes) => {
       const { pen } = newPen();
       const signed = new Map<string, boolean>();

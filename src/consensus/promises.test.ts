@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { replicasWith } from "../../lab/mutants/plant.ts";
 import { toHex } from "../base/bytes.ts";
 import type { ForgedBundle, ForgedValue } from "../replica/testing/forge.ts";
@@ -231,10 +231,10 @@ function play(
 
 const runs = fc.array(step, { minLength: 10, maxLength: 60, size: "max" });
 
-test("a member never goes back on what it said, however often it crashes", () => {
+test("a member never goes back on what it said, however often it crashes", async () => {
   let said = 0;
   let logged = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(runs, (steps) => {
       const played = play(steps, "");
       assert.deepEqual(played.violations, []);
@@ -253,8 +253,8 @@ for (const [mutation, violation] of [
   ["loggedNotSynced", /hides logged WRITE/],
   ["loggedForgotten", /hides logged WRITE/],
 ] as const) {
-  test(`with the planted ${mutation} it does`, () => {
-    const samples = fc.sample(runs, { numRuns: 300, seed: 7 });
+  test(`with the planted ${mutation} it does`, async () => {
+    const samples = await fc.sample(runs, { numRuns: 300, seed: 7 });
     assert.ok(samples.some((steps) => play(steps, mutation).violations.some((what) => violation.test(what))));
   });
 }

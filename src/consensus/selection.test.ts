@@ -1,7 +1,7 @@
 /** Laws of the selection (selection.ts) for clusters of several sizes; lab/model explores n = 4. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { planted } from "../../lab/mutants/plant.ts";
 import { faultsTolerated, quorumSize } from "./membership.ts";
 import {
@@ -80,9 +80,9 @@ const decided: fc.Arbitrary<Decided> = fc
       });
   });
 
-test("whatever reports arrive after a decision, nothing but the decided value is selected", () => {
+test("whatever reports arrive after a decision, nothing but the decided value is selected", async () => {
   const violations = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(decided, ({ n, reports }) => {
       const selection = selectValue(quorumSize(n), reports);
       assert.notEqual(selection.kind, "free");
@@ -97,7 +97,7 @@ test("whatever reports arrive after a decision, nothing but the decided value is
   assert.deepEqual([...violations].sort(), Object.keys(WEAK_SELECTIONS).sort());
 });
 
-test("the reports of the correct members alone always settle", () => {
+test("the reports of the correct members alone always settle", async () => {
   const correct = fc.constantFrom(4, 5, 6, 7, 10).chain((n) => {
     // In one ballot correct members accept one value only.
     const acceptedIn = fc.array(fc.constantFrom("v", "w"), {
@@ -113,7 +113,7 @@ test("the reports of the correct members alone always settle", () => {
       fc.array(anyReport, { maxLength: faultsTolerated(n) }),
     );
   });
-  fc.assert(
+  await fc.assert(
     fc.property(correct, ([n, acceptedIn, ballots, lies]) => {
       const reports = ballots.map((ballot) =>
         ballot === 0 ? undefined : claim(ballot, acceptedIn[ballot]!),
@@ -126,10 +126,10 @@ test("the reports of the correct members alone always settle", () => {
   );
 });
 
-test("a further report never takes a binding back, and can only raise it", () => {
+test("a further report never takes a binding back, and can only raise it", async () => {
   const sizes = fc.constantFrom(3, 4, 5);
   const many = fc.array(anyReport, { maxLength: 9, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, many, anyReport, fc.nat(), (quorum, reports, further, at) => {
       const before = selectValue(quorum, reports);
       const place = at % (reports.length + 1);
@@ -143,8 +143,8 @@ test("a further report never takes a binding back, and can only raise it", () =>
   );
 });
 
-test("what is selected was claimed, is backed by a quorum, and is the highest such claim", () => {
-  fc.assert(
+test("what is selected was claimed, is backed by a quorum, and is the highest such claim", async () => {
+  await fc.assert(
     fc.property(
       fc.constantFrom(3, 4, 5),
       fc.array(anyReport, { maxLength: 9, size: "max" }),
@@ -283,9 +283,9 @@ for (const [how, decision, breaking] of [
   ["all members' logged WRITEs", decidedByLogged, ["loggedIgnored", "oneReportFewer", "oneReportMore"]],
   ["ACCEPTs", decidedByAccepts, ["loggedFirst", "oneReportFewer"]],
 ] as const) {
-  test(`whatever reports arrive after a decision by ${how}, no other value is selected`, () => {
+  test(`whatever reports arrive after a decision by ${how}, no other value is selected`, async () => {
     const broken = new Set<string>();
-    fc.assert(
+    await fc.assert(
       fc.property(arrived(decision), ({ n, reports }) => {
         assert.ok(!losesDecision(theRule(n, reports)));
         for (const [name, weak] of Object.entries(WEAK_RULES)) {
@@ -297,8 +297,8 @@ for (const [how, decision, breaking] of [
     assert.deepEqual([...broken].sort(), breaking);
   });
 
-  test(`once all correct members' reports are there after a decision by ${how}, its value is selected`, () => {
-    fc.assert(
+  test(`once all correct members' reports are there after a decision by ${how}, its value is selected`, async () => {
+    await fc.assert(
       fc.property(decision, fc.nat(), ({ n, correct, liars }, some) => {
         const lies = liars.slice(0, some % (liars.length + 1));
         for (const reports of [
@@ -322,8 +322,8 @@ const anyReports = size.chain((n) =>
   }),
 );
 
-test("logged WRITEs neither make the selection wait nor end its wait", () => {
-  fc.assert(
+test("logged WRITEs neither make the selection wait nor end its wait", async () => {
+  await fc.assert(
     fc.property(anyReports, ({ n, reports }) => {
       const byAccepts = selectValue(
         quorumSize(n),
@@ -335,9 +335,9 @@ test("logged WRITEs neither make the selection wait nor end its wait", () => {
   );
 });
 
-test("a value that f reporters or fewer say they logged is not bound for that", () => {
+test("a value that f reporters or fewer say they logged is not bound for that", async () => {
   let tried = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(anyReports, fc.nat(), ({ n, reports }, at) => {
       // The logged WRITEs of f reporters, wherever they stand; the others have none.
       const f = faultsTolerated(n);
@@ -357,7 +357,7 @@ test("a value that f reporters or fewer say they logged is not bound for that", 
   assert.ok(tried > 300);
 });
 
-test("no two values can be bound by logged WRITEs: the order of the reports does not matter", () => {
+test("no two values can be bound by logged WRITEs: the order of the reports does not matter", async () => {
   let bound = 0;
   const few = fc.constantFrom("v", "v", "w");
   const loggedOnly = fc.record({
@@ -379,7 +379,7 @@ test("no two values can be bound by logged WRITEs: the order of the reports does
   );
   const keyOf = (selection: Selection) =>
     selection.kind === "bound" ? selection.claim.digestKey : selection.kind;
-  fc.assert(
+  await fc.assert(
     fc.property(both, ([n, reports, shuffled]) => {
       const key = keyOf(theRule(n, reports));
       assert.equal(keyOf(theRule(n, shuffled)), key);

@@ -1,5 +1,5 @@
 /** Random messages, log records, values and bundles, for property tests and fuzzing (no tests itself). */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { LogEntry } from "./log-records.ts";
 import type { Message, MessageType } from "./messages.ts";
 import type { Value } from "./value.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Writer } from "../base/codec.ts";
 import { CONTEXT_RULES, EXCESS_RULES, rulesForMisfit } from "../replica/proof-rules.ts";
 import { put, TestCluster, testHasher, testVerifier } from "../replica/testing/cluster.ts";
@@ -149,7 +149,7 @@ test("a first bundle is out of order only where it comes twice: in a new view or
   assert.ok(holds(against(forge.value([bundles[0]], { previous: second }), "order", before)));
 });
 
-test("nothing that was said, or that liars can make, convicts for a right value", () => {
+test("nothing that was said, or that liars can make, convicts for a right value", async () => {
   const rival = forge.value([forge.bundle(1, 9)], { previous: second, timestampMs: 1 });
   const values = [first, second, third, rival];
   const unsigned = { ...syncFor(2, rival).sync, signature: new Uint8Array(64) };
@@ -170,7 +170,7 @@ test("nothing that was said, or that liars can make, convicts for a right value"
   const damaged = fc
     .tuple(fc.constantFrom(...material), fc.nat(), fc.nat(255))
     .map(([bytes, at, byte]) => bytes.with(at % bytes.length, byte));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...misfits),
       fc.array(damaged, { maxLength: 3 }),

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { WorkBudget } from "./work-budget.ts";
 
-test("a peer that takes all it can get causes no more than is earned, whatever it does in between", () => {
+test("a peer that takes all it can get causes no more than is earned, whatever it does in between", async () => {
   const steps = fc.array(fc.record({ waitMs: fc.nat(5000), units: fc.nat(3000) }), { maxLength: 200 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (taken) => {
       const budget = new WorkBudget(2);
       let nowMs = 0;

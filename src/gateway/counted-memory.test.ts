@@ -241,8 +241,9 @@ test("a body in tiny chunks counts while its stream is paused, and so does what 
   socket.write("POST /v3/watch HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n \r\n");
   await until(() => mock.callCount() === 1);
   const beforeBytes = await counts(0);
-  socket.write("1\r\n \r\n".repeat(1_000));
-  const pausedBytes = await counts(beforeBytes + 200_000);
+  // Node joins the chunks of one piece. Padding gives each a piece of its own.
+  socket.write(`1;${"x".repeat(1_024)}\r\n \r\n`.repeat(1_000));
+  const pausedBytes = await counts(beforeBytes + 250_000, beforeBytes + 260_000);
   socket.write(`40000\r\n${" ".repeat(0x40000)}\r\n`);
   await counts(pausedBytes + 64 * 1024);
   const exchange = mock.calls[0]!.this as Http1Exchange;

@@ -51,7 +51,7 @@ test("the HTTP paths answer on the port of gRPC, over HTTP/1.1 and HTTP/2", asyn
   const { port, backend, client } = await startGateway(context);
   assert.deepEqual(await get(port, "/health"), [200, '{"health":"true","reason":""}']);
   assert.deepEqual(await getHttp2(port, "/health"), [200, '{"health":"true","reason":""}']);
-  const version = '{"etcdserver":"3.7.4","etcdcluster":"3.7.0","storage":"3.7.0"}';
+  const version = '{"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"}';
   assert.deepEqual(await get(port, "/version"), [200, version]);
   assert.deepEqual(await get(port, "/livez"), [200, "ok\n"]);
   assert.deepEqual(await get(port, "/livez/serializable_read?verbose"), [
@@ -142,7 +142,7 @@ test("a slow talker is told apart by its first bytes, and one that says nothing 
     slow.write(part);
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
-  await until(() => answer.includes("3.7.4"));
+  await until(() => answer.includes("3.7.5"));
   const mute = net.connect(port, "127.0.0.1");
   let closed = false;
   mute.on("close", () => {

@@ -123,7 +123,7 @@ export class Handshakes {
       // That it has to wait is not its fault.
       clearTimeout(timer);
       if (socket.destroyed) return;
-      this.#waiting.set(source, (this.#waiting.get(source) ?? new Set<net.Socket>()).add(socket));
+      this.#waiting.getOrInsertComputed(source, () => new Set()).add(socket);
       this.#schedule(setImmediate);
     });
   }

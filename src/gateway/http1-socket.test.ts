@@ -8,7 +8,7 @@ import { until } from "./testing/fixture.ts";
 
 /** As long as clients have in a turn. */
 function burn(): void {
-  for (const endMs = performance.now() + 5; performance.now() < endMs; );
+  for (const endMs = performance.now() + 5; performance.now() < endMs;);
 }
 
 /** Both ends of a connection. */

@@ -350,7 +350,7 @@ test("members, status and health are what the backend says", async (context) => 
   const status = await client.unary("/etcdserverpb.Maintenance/Status");
   assert.deepEqual(
     [status.version, status.storageVersion, status.dbSize, status.leader, status.errors],
-    ["3.7.4", "3.7.0", "20480", "13758215386640154626", []],
+    ["3.7.5", "3.7.0", "20480", "13758215386640154626", []],
   );
   backend.leader = false;
   assert.deepEqual((await client.unary("/etcdserverpb.Maintenance/Status")).errors, [

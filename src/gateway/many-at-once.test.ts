@@ -42,7 +42,7 @@ test("who waits for pages has a bound, and is answered in turns", async (context
     await until(() => sent === 23 * round - 20);
     backend.held = false;
     backend.release();
-    for (const endMs = performance.now() + 10_000; sent < 23 * round; ) {
+    for (const endMs = performance.now() + 10_000; sent < 23 * round;) {
       assert.ok(performance.now() < endMs, "an answer is lost");
       const before = sent;
       await new Promise((resolve) => setImmediate(resolve));
@@ -78,7 +78,7 @@ test("the thousands of requests of one frame are answered in turns, all of them 
   const keys: string[] = [];
   context.mock.method(WatchHub.prototype, "deniedRead", (_call: unknown, { key }: { key: string }) => {
     // As on a slow master.
-    for (const endMs = performance.now() + 0.03; performance.now() < endMs; );
+    for (const endMs = performance.now() + 0.03; performance.now() < endMs;);
     keys.push(key);
     return "denied";
   });
@@ -86,7 +86,7 @@ test("the thousands of requests of one frame are answered in turns, all of them 
   context.after(() => caller.raw.socket.destroy());
   const streamId = caller.call(WATCH, Buffer.concat(Array(count).fill(plain(field(1, "")))), false);
   caller.data(streamId, plain(field(1, field(1, "last"))), true);
-  for (const endMs = performance.now() + 10_000; keys.length <= count; ) {
+  for (const endMs = performance.now() + 10_000; keys.length <= count;) {
     assert.ok(performance.now() < endMs, "a request is lost");
     const before = keys.length;
     await new Promise((resolve) => setImmediate(resolve));

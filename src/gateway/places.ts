@@ -29,7 +29,7 @@ export class Places {
     const [certificate, place] = [fingerprintOf(socket), placeOf(socket.remoteAddress ?? "")];
     const holder = this.#byCertificate.get(certificate) ?? { size: 0, byPlace: new Map() as ByPlace };
     this.#byCertificate.set(certificate, holder);
-    holder.byPlace.set(place, (holder.byPlace.get(place) ?? new Set<net.Socket>()).add(socket));
+    holder.byPlace.getOrInsertComputed(place, () => new Set()).add(socket);
     holder.size++;
     this.#names.set(socket, [certificate, place]);
     socket.once("close", () => this.release(socket));

@@ -105,7 +105,7 @@ test("a page that would cost its connection ends early, another such list fails,
   await watch.next();
   const all = { key: "k", range_end: "l" };
   const listed: string[] = [];
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     const key = listed.length === 0 ? "k" : `${listed.at(-1)}\0`;
     const page = await client.unary(`${KV}/Range`, { ...all, key, limit: 500 });
     assert.equal(Number(page.count), keys.length - listed.length);

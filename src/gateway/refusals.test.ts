@@ -4,9 +4,10 @@ import { randomBytes } from "node:crypto";
 import http2 from "node:http2";
 import net from "node:net";
 import test, { type TestContext } from "node:test";
-import { createGunzip, gzipSync } from "node:zlib";
+import { gzipSync } from "node:zlib";
 import { ErrorCode, FrameType } from "../grpc/http2/constants.ts";
 import { encodeHeaders } from "../grpc/http2/hpack.ts";
+import { LongMessages } from "../grpc/server/long-messages.ts";
 import { RawClient, requestFrame } from "../grpc/testing/raw-client.ts";
 import { encodeMessage } from "./testing/client.ts";
 import { type Fixture, KV, LEASE, startGateway, until, WATCH } from "./testing/fixture.ts";
@@ -136,8 +137,7 @@ test("long messages are unpacked by another thread, and refused as short ones ar
   const put = (packed: Buffer) => call(`${KV}/Put`, frame(packed, 1), { "grpc-encoding": "gzip" });
   const noise = randomBytes(20_000).toString("hex");
   const long = (more: number) => gzipSync(putBytes("long", noise + "x".repeat(more)));
-  // Only a message that goes to the pool is written as to a stream.
-  const { mock } = context.mock.method(Object.getPrototypeOf(createGunzip()), "end");
+  const { mock } = context.mock.method(LongMessages.prototype, "add");
   assert.equal((await put(long(0))).grpc, "0");
   assert.ok(mock.callCount() > 0);
   assert.match((await put(long(0).subarray(0, -9))).text, /failed to decompress/);

@@ -52,7 +52,7 @@ export class SmallListener {
     this.#server = createHttpServer(options, onRequest).on("checkExpectation", onRequest);
     this.#server.maxHeadersCount = HEADERS_MAX;
     // Node would parse all that it has read in one go, thousands of requests, also of a connection that was ended for the first ones.
-    const [parse] = this.#server.listeners("connection");
+    const [parse] = this.#server.listeners("connection") as ((socket: Duplex) => void)[];
     const turns = new Turns(onFault);
     this.#server.removeAllListeners("connection").on("connection", (connection) => {
       // It closes then.

@@ -61,7 +61,7 @@ test("what comes in one read with the end of a handshake takes the time of hands
   // In the place of key updates, which OpenSSL makes before that read is over.
   context.mock.method(NoisyClients.prototype, "admit", () => {
     const [usedBefore, beforeMs] = [process.threadCpuUsage(), performance.now()];
-    for (let used = { user: 0, system: 0 }; used.user + used.system < 200_000; )
+    for (let used = { user: 0, system: 0 }; used.user + used.system < 200_000;)
       used = process.threadCpuUsage(usedBefore);
     setImmediate(() => isOpenToOthers.resolve(time!.mayBegin("another", beforeMs)));
     return true;

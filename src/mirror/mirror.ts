@@ -273,7 +273,7 @@ export class Mirror {
    */
   async #awaitRemoval(client: EtcdClient, revision: number): Promise<void> {
     this.#isRemoving = true;
-    for (let isLate = true; isLate; ) {
+    for (let isLate = true; isLate;) {
       isLate = await client.call(rpcs.compact, { revision, physical: true }).then(
         () => false,
         (error: unknown) => String(error).includes("no answer in time"),

@@ -61,7 +61,7 @@ export async function holdUntilServing(
   door.hold(true);
   const beganMs = performance.now();
   let progress = { headway: report().headway, atMs: beganMs };
-  for (let limitMs = HOLD_ALONE_MS; ; ) {
+  for (let limitMs = HOLD_ALONE_MS; ;) {
     const { serving, leader, headway } = report();
     const nowMs = performance.now();
     // It is not alone, also where leaders change after this.

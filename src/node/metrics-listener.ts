@@ -24,7 +24,7 @@ export function metricsListener(
     const socket = request.socket as unknown as Http1Socket;
     // A body in chunks of one byte would be kept at 200 bytes each.
     request.resume();
-    endpoints.handle({ method, target, asker: endpoints.askerOn(socket) }).then((answer) =>
+    void endpoints.handle({ method, target, asker: endpoints.askerOn(socket) }).then((answer) =>
       // All who wait for one page would else be answered in one step.
       socket.inTurn(() => {
         response.writeHead(answer.status, httpHeaders(answer));

@@ -139,7 +139,7 @@ function checkHash({ descriptor, sizeBytes }: OpenSnapshot, progress: (part: num
   const end = sizeBytes - HASH_SIZE_BYTES;
   const buffer = Buffer.alloc(READ_SIZE_BYTES);
   const hash = createHash("sha256");
-  for (let at = 0; at < end; ) {
+  for (let at = 0; at < end;) {
     const count = readSync(descriptor, buffer, 0, Math.min(buffer.length, end - at), at);
     if (count === 0) throw new BoltFileError("it became shorter while it was read");
     hash.update(buffer.subarray(0, count));

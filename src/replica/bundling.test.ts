@@ -271,7 +271,7 @@ test("a small write passes where its client has filled both queues", () => {
   const apiserver = {};
   for (const sizeBytes of [900_000, 31_000]) {
     const large = put("large", "x".repeat(sizeBytes));
-    for (refused.length = 0; refused.length === 0; ) bundling.submit(1, large, apiserver);
+    for (refused.length = 0; refused.length === 0;) bundling.submit(1, large, apiserver);
   }
   bundling.submit(2, put("lease", "x"), apiserver);
   assert.deepEqual(refused, [1, 1]);

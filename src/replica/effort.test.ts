@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { operation } from "../store/test-arbitraries.test.ts";
 import type { Operation, RequestOp } from "../store/types.ts";
 import { CLIENT_ID_SIZE_BYTES } from "./broadcast-request.ts";
@@ -13,9 +13,9 @@ function partsOf(asked: Operation | RequestOp): number {
   return [...success, ...failure].reduce((sum, each) => sum + 1 + partsOf(each), compare.length);
 }
 
-test("each compare and request of a transaction counts, whoever asks for it and however", () => {
+test("each compare and request of a transaction counts, whoever asks for it and however", async () => {
   const name = { client: new Uint8Array(CLIENT_ID_SIZE_BYTES), number: 1, sentAtMs: 1 };
-  fc.assert(
+  await fc.assert(
     fc.property(operation, (plain) => {
       const ofUser = {
         type: "asUser",
@@ -32,8 +32,8 @@ test("each compare and request of a transaction counts, whoever asks for it and 
   );
 });
 
-test("damaged bytes count for no more than they have room for", () => {
-  fc.assert(
+test("damaged bytes count for no more than they have room for", async () => {
+  await fc.assert(
     fc.property(operation, fc.nat(), fc.nat(255), fc.nat(20), (asked, at, byte, cut) => {
       const bytes = encodeAnyOperation(asked);
       bytes[at % bytes.length] = byte;

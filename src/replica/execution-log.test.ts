@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ExecutionLog } from "./execution-log.ts";
 
 const hashOf = (value: number) => new Uint8Array(32).fill(value);
@@ -21,9 +21,9 @@ const step = fc.oneof(
   },
 );
 
-test("what more than f members say of the own execution is told, in whatever order all comes", () => {
+test("what more than f members say of the own execution is told, in whatever order all comes", async () => {
   const seen = { same: 0, other: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
       const log = new ExecutionLog(1);
       const own: number[] = [];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Fences, type NamedInstances, nonceBase } from "./fences.ts";
 
 const N = 4;
@@ -127,9 +127,9 @@ function runWorld(quorum: number, steps: readonly Step[]): World {
   return world;
 }
 
-test("a fence is never answered before all that was acknowledged when it came is executed, liar or not", () => {
+test("a fence is never answered before all that was acknowledged when it came is executed, liar or not", async () => {
   const steps = fc.array(step, { maxLength: 80, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (taken) => {
       const world = runWorld(3, taken);
       assert.equal(world.violations, 0);
@@ -138,11 +138,10 @@ test("a fence is never answered before all that was acknowledged when it came is
     { numRuns: 600 },
   );
   // The weak rule breaks in one of some hundred runs: enough of them, up to the first that shows it.
-  const weak = fc.check(
-    fc.property(steps, (taken) => runWorld(2, taken).violations === 0),
-    { numRuns: 60_000, endOnFailure: true },
-  );
-  assert.ok(weak.failed, "answers of two members would not do");
+  let isBroken = false;
+  const weak = fc.property(steps, (taken) => !(isBroken = runWorld(2, taken).violations > 0));
+  await assert.rejects(fc.assert(weak, { numRuns: 60_000, endOnFailure: true }));
+  assert.ok(isBroken, "answers of two members would not do");
 });
 
 test("once a second it is timed how long each member takes to answer", () => {

@@ -57,7 +57,7 @@ test("liars that are one checkpoint ahead do not keep the turns from the one tha
         cluster.send(held[0]!.from, VICTIM, held[0]!.bytes);
   };
   const nextCheckpoint = () => {
-    for (const { size } = signatures; signatures.size === size; ) overwriteKeys(cluster, 1);
+    for (const { size } = signatures; signatures.size === size;) overwriteKeys(cluster, 1);
     run(60);
     cluster.send(0, LIARS[0]!, ASK);
     run(10);

@@ -301,7 +301,7 @@ test("a false change of members that is decided while its checkpoint is put in p
     "finish",
     function* (this: StateInstaller, ...given: Parameters<typeof finish>) {
       for (const run of runs) cluster.send(liar, VICTIM, run);
-      for (const untilMs = cluster.now + 3; cluster.now < untilMs; ) yield true;
+      for (const untilMs = cluster.now + 3; cluster.now < untilMs;) yield true;
       return yield* finish.apply(this, given);
     },
   );

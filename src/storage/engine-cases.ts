@@ -3,7 +3,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareBytes } from "../base/bytes.ts";
 import { type Engine, Table } from "../store/engine.ts";
 
@@ -88,7 +88,7 @@ export function engineCases(name: string, create: () => Promise<EngineUnderTest>
 
   test(`${name}: agrees with a plain map under random changes, pauses and restarts`, async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 60 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 60 }), async (steps) => {
         await agreesWithModel(await create(), steps);
       }),
       { numRuns: 25 },

@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, readdirSync, rmSync, truncateSync } from "node:fs"
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Prng } from "../base/prng.ts";
 import { type Log, type LogOptions, openLog } from "./log.ts";
 
@@ -29,10 +29,10 @@ async function write(log: Log, sizes: readonly number[]): Promise<Uint8Array[]> 
 test("each record is read as it was written, wherever it begins and ends in its sectors, also after a restart", async () => {
   const size = fc.oneof(fc.nat(1600), fc.integer({ min: 436, max: 452 }), fc.integer({ min: 500, max: 516 }));
   const batches = fc.array(fc.array(size, { minLength: 1, maxLength: 4 }), { maxLength: 8 });
-  const property = fc.asyncProperty(batches, batches, async (...lives) => {
+  const property = fc.property(batches, batches, async (first, second) => {
     const directory = mkdtempSync(join(root, "log"));
     const records: Uint8Array[] = [];
-    for (const life of lives) {
+    for (const life of [first, second]) {
       const log = open(directory);
       for (const sizes of life) records.push(...(await write(log, sizes)));
       const read = records.map((_, i) => log.reader.read(i + 1));

@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { equalBytes } from "../base/bytes.ts";
 import { Prng } from "../base/prng.ts";
 import { LogDamagedError, markFresh, type OpenedLog, openLog } from "./log.ts";
@@ -116,7 +116,7 @@ async function writeLog(seed: number): Promise<WrittenLog> {
 
 /** Ends when nothing changes any more: old segments have gone, or are there as new ones. */
 async function settled(directory: string): Promise<void> {
-  for (let before = ""; ; ) {
+  for (let before = ""; ;) {
     const now = readdirSync(directory).sort().join();
     if (now === before && !now.includes(".preparing")) return;
     before = now;
@@ -202,30 +202,35 @@ describe("log recovery", { concurrency: false }, () => {
 
   it("cuts a write of which any sectors are missing, cleanly", async () => {
     await fc.assert(
-      fc.asyncProperty(anyLog, fc.infiniteStream(fc.boolean()), fc.boolean(), async (pick, draws, usable) => {
-        const { records, files, earlier, earlierCount } = logs[pick]!;
-        const torn: Files = new Map();
-        let missing = 0;
-        for (const [name, bytes] of files) {
-          if (!name.endsWith(".log")) continue;
-          const old = earlier.get(name) ?? asPrepared(bytes);
-          const mixed = Buffer.from(bytes);
-          for (let at = 0; at < bytes.length; at += SECTOR_SIZE_BYTES) {
-            const end = at + SECTOR_SIZE_BYTES;
-            if (bytes.compare(old, at, end, at, end) === 0 || draws.next().value) continue;
-            old.copy(mixed, at, at, end);
-            missing++;
+      fc.property(
+        anyLog,
+        fc.iterator(fc.boolean(), { minLength: Infinity }),
+        fc.boolean(),
+        async (pick, draws, usable) => {
+          const { records, files, earlier, earlierCount } = logs[pick]!;
+          const torn: Files = new Map();
+          let missing = 0;
+          for (const [name, bytes] of files) {
+            if (!name.endsWith(".log")) continue;
+            const old = earlier.get(name) ?? asPrepared(bytes);
+            const mixed = Buffer.from(bytes);
+            for (let at = 0; at < bytes.length; at += SECTOR_SIZE_BYTES) {
+              const end = at + SECTOR_SIZE_BYTES;
+              if (bytes.compare(old, at, end, at, end) === 0 || draws.next().value) continue;
+              old.copy(mixed, at, at, end);
+              missing++;
+            }
+            torn.set(name, mixed);
           }
-          torn.set(name, mixed);
-        }
-        for (const [name, bytes] of earlier) if (!torn.has(name)) torn.set(name, bytes);
-        const result = await recover(torn, records);
-        const expected = missing === 0 ? records.length : earlierCount;
-        assert.equal(result.count, expected);
-        assert.equal(result.state, expected === 0 ? "fresh" : "clean");
-        if (usable) await checkUsable(result.directory, records.slice(0, expected));
-        rmSync(result.directory, { recursive: true });
-      }),
+          for (const [name, bytes] of earlier) if (!torn.has(name)) torn.set(name, bytes);
+          const result = await recover(torn, records);
+          const expected = missing === 0 ? records.length : earlierCount;
+          assert.equal(result.count, expected);
+          assert.equal(result.state, expected === 0 ? "fresh" : "clean");
+          if (usable) await checkUsable(result.directory, records.slice(0, expected));
+          rmSync(result.directory, { recursive: true });
+        },
+      ),
       { numRuns: 200 },
     );
   });
@@ -234,7 +239,7 @@ describe("log recovery", { concurrency: false }, () => {
     const flips = fc.array(fc.tuple(fraction, fc.nat({ max: 7 })), { minLength: 1, maxLength: 4 });
     const seen = new Map<string, number>();
     await fc.assert(
-      fc.asyncProperty(anyLog, fraction, flips, async (pick, which, bits) => {
+      fc.property(anyLog, fraction, flips, async (pick, which, bits) => {
         const { records, files } = logs[pick]!;
         const damaged: Files = new Map([...files].map(([name, bytes]) => [name, Buffer.from(bytes)]));
         const segments = [...damaged.entries()].filter(([name]) => name.endsWith(".log"));
@@ -257,7 +262,7 @@ describe("log recovery", { concurrency: false }, () => {
 
   it("never takes a shortened or missing file for good", async () => {
     await fc.assert(
-      fc.asyncProperty(anyLog, fraction, fc.option(fraction), async (pick, which, where) => {
+      fc.property(anyLog, fraction, fc.option(fraction), async (pick, which, where) => {
         const { records, files } = logs[pick]!;
         const damaged: Files = new Map(files);
         const used = [...files.keys()].filter(

@@ -158,7 +158,7 @@ export function* readRecords(segments: readonly RecoveredSegment[]): Generator<L
   for (const segment of segments) {
     if (segment.firstSequence === undefined) continue;
     bytes = readSegment(segment.path, bytes);
-    for (let at = SECTOR_SIZE_BYTES; at < segment.endOffset; ) {
+    for (let at = SECTOR_SIZE_BYTES; at < segment.endOffset;) {
       const header = parseBatchHeader(bytes, at, segment.header.nonce);
       if (!header || batchChain(bytes, at, header.payloadSizeBytes) !== header.chain) {
         throw new LogDamagedError(

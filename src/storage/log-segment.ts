@@ -94,7 +94,7 @@ export function writeAgain(path: string, from: number, to: number): void {
   try {
     const bytes = Buffer.allocUnsafe(to - from);
     assert(readInto(fd, bytes, from) === bytes.length, "the file has what was read from it before");
-    for (let at = 0; at < bytes.length; ) at += writeSync(fd, bytes, at, bytes.length - at, from + at);
+    for (let at = 0; at < bytes.length;) at += writeSync(fd, bytes, at, bytes.length - at, from + at);
   } finally {
     closeSync(fd);
   }
@@ -269,5 +269,5 @@ export function createSegment(directory: string, header: SegmentHeader): Segment
 export const ZEROS = Buffer.alloc(PREPARE_STEP_MAX_BYTES);
 
 function writeZeros(fd: number, from: number, to: number): void {
-  for (let at = from; at < to; ) at += writeSync(fd, ZEROS, 0, Math.min(ZEROS.length, to - at), at);
+  for (let at = from; at < to;) at += writeSync(fd, ZEROS, 0, Math.min(ZEROS.length, to - at), at);
 }

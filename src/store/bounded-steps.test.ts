@@ -42,7 +42,7 @@ class CountingEngine extends MemoryEngine {
   /** Runs all steps; gives the most that one of them has read. */
   mostReadBytes(steps: Iterator<unknown>): number {
     let mostBytes = 0;
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       this.readBytes = 0;
       isDone = steps.next().done === true;
       mostBytes = Math.max(mostBytes, this.readBytes);
@@ -136,7 +136,7 @@ test("large values are merged, and handed on, few at a time", () => {
   for (const key of keys) run(store, op.put(key, LARGE));
   const parts = store.rangeInParts(rangeOf("k", "l", BY_VALUE));
   const found: string[][] = [];
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     const { done, value } = parts.next();
     found.push(value.kvs.map(({ key }) => key));
     isDone = done === true;
@@ -319,7 +319,7 @@ test("a master that takes a state of many parts hashes, writes and reads few nod
   fetchAll(installer, peer, MIB);
   const steps = installer.finish(1, NOTHING);
   take();
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     isDone = steps.next().done === true;
     const { hashes, putBytes } = take();
     assert.ok(hashes < 3500 && putBytes < 0.75 * MIB, `${hashes} hashes, ${putBytes} bytes`);

@@ -200,7 +200,7 @@ export class ChunkReader {
 
   *#sifted(chunk: number, revisionMax: number, collector: GarbageCollector): Generator<SiftedRecord[], void> {
     const span = spanWithin(chunk, 2, revisionMax);
-    for (let from: Uint8Array | undefined = span.from; from !== undefined; ) {
+    for (let from: Uint8Array | undefined = span.from; from !== undefined;) {
       const step = sift(this.#engine, { from, to: span.to }, collector);
       if (step === undefined) {
         yield* this.#values({ from, to: span.to });

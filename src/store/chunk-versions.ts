@@ -63,7 +63,7 @@ export class ChunkVersions {
   #slotsOf(chunk: number): number[] {
     const slots: number[] = [];
     const inChain = chunk % CHUNKS_PER_CHAIN;
-    for (let slot = this.#chains.get(Math.floor(chunk / CHUNKS_PER_CHAIN)) ?? 0; slot !== 0; ) {
+    for (let slot = this.#chains.get(Math.floor(chunk / CHUNKS_PER_CHAIN)) ?? 0; slot !== 0;) {
       const block = this.#blockOf(slot);
       if (block[placeOf(slot) + CHUNK_AT] === inChain) slots.push(slot);
       slot = readU32(block, placeOf(slot));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TXN_OPS_TOTAL_MAX } from "../base/limits.ts";
 import { hasDuplicateKeys } from "./duplicate-keys.ts";
 import { decodeOperation, encodeOperation } from "./operation.ts";
@@ -53,8 +53,8 @@ function changed(
   return { puts, deletes };
 }
 
-test("the keys that count as changed twice are those of etcd", () => {
-  fc.assert(
+test("the keys that count as changed twice are those of etcd", async () => {
+  await fc.assert(
     fc.property(ops, (all) => {
       assert.equal(hasDuplicateKeys(all), changed(all) === undefined);
     }),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { atOnce } from "../base/steps.ts";
 import { NodeHasher } from "../node/crypto.ts";
 import { branchesNotIn, changeTree, findIn, type HashTree, levelOf, topOf, treeOf } from "./hash-tree.ts";
@@ -14,8 +14,8 @@ const number = fc
   .map(([border, distance]) => border + distance);
 const change = fc.tuple(number, fc.option(fc.uint8Array({ minLength: 1, maxLength: 2 }), { freq: 2 }));
 
-test("a tree that was changed is that of its leaves, the one before stays, and what differs is told", () => {
-  fc.assert(
+test("a tree that was changed is that of its leaves, the one before stays, and what differs is told", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.array(change, { maxLength: 30 }), { maxLength: 8 }), (rounds) => {
       const model = new Map<number, Child | undefined>();
       let tree: HashTree = [];

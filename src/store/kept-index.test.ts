@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Writer } from "../base/codec.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { type EngineEntry, Table } from "./engine.ts";
@@ -138,7 +138,7 @@ test("while a compaction is half done nothing is kept: the records that it leave
   assert.ok(open(engine).recordsRead > 3_000);
 });
 
-test("a store goes on with its kept index as one that was never closed", () => {
+test("a store goes on with its kept index as one that was never closed", async () => {
   // Around the lengths at which keys are hashed in part, and no longer packed.
   const key = fc
     .tuple(
@@ -164,7 +164,7 @@ test("a store goes on with its kept index as one that was never closed", () => {
       }
     }
   });
-  fc.assert(goesOn, { numRuns: 15 });
+  await fc.assert(goesOn, { numRuns: 15 });
 });
 
 test("long keys are kept in rows of about a megabyte, of which none may be missing and none is left", () => {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NodeHasher } from "../node/crypto.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Table } from "./engine.ts";
@@ -42,8 +42,8 @@ const step = fc.record({
   keptBack: fc.option(fc.integer({ min: 0, max: 5 }), { freq: 2 }),
 });
 
-test("the kept checkpoint has all its parts at any time, and in the end there are no others", () => {
-  fc.assert(
+test("the kept checkpoint has all its parts at any time, and in the end there are no others", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 25, size: "max" }), (steps) => {
       const engine = new MemoryEngine();
       const store = open(engine);

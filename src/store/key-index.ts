@@ -93,7 +93,7 @@ export class KeyIndex {
   *writeBlocks(writer: Writer): Generator<void, void> {
     for (const order of [this.#live, this.#deleted]) {
       for (const block of order.blocks) {
-        for (let at = 0; at < block.size; ) {
+        for (let at = 0; at < block.size;) {
           at = block.write(writer.boolean(order === this.#deleted), at);
           yield;
         }

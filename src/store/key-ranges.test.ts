@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type KeyRange, KeyRanges } from "./key-ranges.ts";
 
 const key = fc.constantFrom("a", "a\0", "ab", "b", "ba", "c", "d");
@@ -17,8 +17,8 @@ function has({ key: first, rangeEnd }: KeyRange, one: string): boolean {
   return one >= first && (rangeEnd === "\0" || one < rangeEnd);
 }
 
-test("ranges include another one if each of its keys is in one of them", () => {
-  fc.assert(
+test("ranges include another one if each of its keys is in one of them", async () => {
+  await fc.assert(
     fc.property(fc.array(range, { maxLength: 5 }), range, (ranges, asked) => {
       const keys = KEYS.filter((one) => has(asked, one));
       // One without keys is taken for its first.

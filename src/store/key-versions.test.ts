@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Store } from "./store.ts";
 import { op, rangeOf, weakHasher } from "./test-kit.ts";
@@ -25,8 +25,8 @@ function foundByReads(store: Store, key: string): string[] {
   return found.reverse();
 }
 
-test("the versions of a key are those that reads at all revisions find", () => {
-  fc.assert(
+test("the versions of a key are those that reads at all revisions find", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const store = new Store({ engine: new MemoryEngine(), hasher: weakHasher, recentSizeBytes: 0 });
       for (const { key, what } of steps) {

@@ -323,7 +323,7 @@ export class Keyspace implements PreviousSource {
 
   /** Tells all leases which keys they have, some at each step. Nothing may change meanwhile. */
   *attachLeases(): Generator<void, void> {
-    for (let from = ""; ; ) {
+    for (let from = ""; ;) {
       let left = LOAD_STEP_COUNT;
       this.index.scanLeased(from, ({ lease, key }) => {
         this.leases.attach(lease, key);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { fromByteString } from "../base/bytes.ts";
 import { isObjectNamed, labelsOf } from "./kubernetes-object.ts";
 
@@ -55,7 +55,7 @@ test("an object of the whole cluster has no namespace", () => {
   assert.ok(!isOwn('{"metadata":{"name":"own","namespace":"other"}}'));
 });
 
-test("whatever else stands in JSON, the name is that which a parser finds", () => {
+test("whatever else stands in JSON, the name is that which a parser finds", async () => {
   const word = fc.constantFrom("own", "space", "west");
   const members = fc.dictionary(
     fc.constantFrom("name", "namespace", "metadata", "x"),
@@ -64,7 +64,7 @@ test("whatever else stands in JSON, the name is that which a parser finds", () =
   const metadata = fc
     .tuple(members, fc.record({ name: word, namespace: word }))
     .map(([a, b]) => ({ ...a, ...b }));
-  fc.assert(
+  await fc.assert(
     fc.property(members, metadata, (rest, metadata) => {
       const value = Buffer.from(JSON.stringify({ ...rest, metadata })).toString("latin1");
       assert.equal(isOwn(value), metadata.name === "own" && metadata.namespace === "space");
@@ -111,12 +111,12 @@ test("labels and annotations in JSON are read where no parser can find others", 
     assert.equal(having(maps), undefined, what);
 });
 
-test("whatever else stands in JSON, the labels are those which a parser finds", () => {
+test("whatever else stands in JSON, the labels are those which a parser finds", async () => {
   const others = fc.dictionary(fc.constantFrom("a", "site2", "labels"), fc.string({ unit: "binary" }));
   const site = fc.record({ site: fc.constantFrom("west", "") }, { requiredKeys: [] });
   const map = fc.tuple(others, site, others).map(([a, b, c]) => ({ ...a, ...b, ...c }));
   const maps = fc.record({ annotations: map, x: fc.jsonValue(), labels: map }, { requiredKeys: [] });
-  fc.assert(
+  await fc.assert(
     fc.property(maps, maps, (spec, metadata) => {
       const value = Buffer.from(JSON.stringify({ spec, metadata })).toString("latin1");
       assert.deepEqual(

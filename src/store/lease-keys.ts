@@ -1,10 +1,11 @@
 /** The keys of a lease. Those that V8 would hash by their length alone are kept in order instead. */
 import { HASHED_LENGTH_MAX } from "../base/bytes.ts";
 import { type OrderedMap, orderedMap } from "./ordered-map.ts";
+import type { KeySet } from "./types.ts";
 
 const NONE: ReadonlySet<string> = new Set();
 
-export class LeaseKeys implements ReadonlySet<string> {
+export class LeaseKeys implements KeySet {
   /** Both undefined until there is one: there may be millions of leases, and the quota counts no set for them. */
   #short: Set<string> | undefined;
   #long: OrderedMap<string> | undefined;
@@ -45,18 +46,6 @@ export class LeaseKeys implements ReadonlySet<string> {
 
   [Symbol.iterator](): SetIterator<string> {
     return this.values();
-  }
-
-  keys(): SetIterator<string> {
-    return this.values();
-  }
-
-  entries(): SetIterator<[string, string]> {
-    return Array.from(this, (key): [string, string] => [key, key]).values();
-  }
-
-  forEach(visit: (value: string, key: string, set: ReadonlySet<string>) => void): void {
-    for (const key of this) visit(key, key, this);
   }
 }
 

@@ -39,7 +39,7 @@ function* merge<T>(
 ): Generator<void, T[], void> {
   const total = Math.min(first.length + second.length, limit);
   const merged: T[] = [];
-  for (let i = 0, k = 0; merged.length < total; ) {
+  for (let i = 0, k = 0; merged.length < total;) {
     const takeSecond = i === first.length || (k < second.length && compare(first[i]!, second[k]!) > 0);
     const item = takeSecond ? second[k++]! : first[i++]!;
     merged.push(item);

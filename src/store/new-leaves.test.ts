@@ -1,7 +1,7 @@
 /** What is hashed when it is written gives the same state as what is read from the engine. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { LEAF_RULES } from "./change-digest.ts";
 import { chunkBytes, leafOf, leafOfRows } from "./state-tree.ts";
@@ -43,17 +43,17 @@ const stretch = fc.record({
   ),
 });
 
-test("rows have the leaf of their chunk's bytes, be they large or small", () => {
+test("rows have the leaf of their chunk's bytes, be they large or small", async () => {
   const row = fc.nat({ max: 10_000 }).map((size) => new Uint8Array(size).fill(size));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(row, { minLength: 1 }), (rows) => {
       assert.deepEqual(leafOfRows(weakHasher, 7, rows), leafOf(weakHasher, 7, chunkBytes(rows)));
     }),
   );
 });
 
-test("the state has the same hash for who was there all the time and for who starts before each checkpoint", () => {
-  fc.assert(
+test("the state has the same hash for who was there all the time and for who starts before each checkpoint", async () => {
+  await fc.assert(
     fc.property(fc.array(stretch, { minLength: 2, maxLength: 6 }), (stretches) => {
       const engine = new MemoryEngine();
       const always = open(new MemoryEngine());
@@ -116,11 +116,11 @@ test("a large value is hashed once for the execution and the state, and twice by
   assert.deepEqual([timesOf(LEAF_RULES), timesOf(LEAF_RULES - 1)], ["1.0", "2.0"]);
 });
 
-test("the state has the same hash where leaves come from the execution", () => {
+test("the state has the same hash where leaves come from the execution", async () => {
   const puts = fc
     .array(fc.constantFrom(0, 5_000, 17_000), { minLength: 1, maxLength: 2 })
     .map((sizes) => op.txn({ success: sizes.map((size, i) => op.put(`k${i}`, "v".repeat(size))) }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(puts), { maxLength: 20, size: "max" }), (batches) => {
       assert.deepEqual(hashed(batches, LEAF_RULES).root, hashed(batches, LEAF_RULES - 1).root);
     }),

@@ -229,7 +229,7 @@ export class OrderedMap<V, B extends Block<V> = Block<V>> {
     if (blocks[first] === undefined) return 0;
     const last = to === undefined ? blocks.length - 1 : this.#blockOf(to);
     let total = to === undefined ? blocks[last]!.size : blocks[last]!.lowerBound(to);
-    for (let index = first; index < last; ) {
+    for (let index = first; index < last;) {
       const isWhole = index % GROUP_BLOCKS === 0 && index + GROUP_BLOCKS <= last;
       total += isWhole ? this.#groupSizes[index / GROUP_BLOCKS]! : blocks[index]!.size;
       index += isWhole ? GROUP_BLOCKS : 1;

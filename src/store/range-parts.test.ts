@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { KeyIndex } from "./key-index.ts";
 import { Keyspace } from "./keyspace.ts";
@@ -66,9 +66,9 @@ function atOnce(store: Store, request: RangeRequest): unknown {
   }
 }
 
-test("a range read in parts is the one read at once, whatever is written meanwhile", () => {
+test("a range read in parts is the one read at once, whatever is written meanwhile", async () => {
   const operations = fc.array(operation, { maxLength: 25 });
-  fc.assert(
+  await fc.assert(
     fc.property(operations, operations, range, limits, (before, meanwhile, request, each) => {
       const store = newStore(before);
       const expected = atOnce(store, request);
@@ -80,9 +80,9 @@ test("a range read in parts is the one read at once, whatever is written meanwhi
   );
 });
 
-test("the key that fills a page comes with the count, wherever parts end", () => {
+test("the key that fills a page comes with the count, wherever parts end", async () => {
   const keys = [..."abcdef"];
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 5 }),
       fc.integer({ min: 6, max: 8 }),

@@ -104,7 +104,7 @@ const NOTHING: Read = { kvs: [], found: 0 };
  */
 function* inKeyOrder(walk: Walk, limit: number, count: number | undefined): Parts<Read> {
   const foundMax = count === undefined ? limit + 1 : Math.min(limit, count);
-  for (let found = 0; ; ) {
+  for (let found = 0; ;) {
     // At once as they are asked for: nobody counts the values of keys that come without them.
     const kvs = walk.asAsked(walk.read(foundMax - found));
     found += kvs.length;
@@ -145,7 +145,7 @@ function* sorted(walk: Walk, limit: number, fetchMax: number, compare: CompareKe
   const all = walk.withValues(chosen);
   if (heldCount > limit) heldSizeBytes = heldBytesOf(chosen);
   if (all !== chosen) heldSizeBytes += heldBytesOf(all);
-  for (let from = 0; ; ) {
+  for (let from = 0; ;) {
     const to = walk.endOfPart(all, from);
     const kvs = walk.asAsked(all.slice(from, to));
     if (to === all.length) return { kvs, found };

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { fromByteString } from "../base/bytes.ts";
 import { OPERATION_RECORDS_MAX } from "../base/limits.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
@@ -71,10 +71,10 @@ const compare = fc.record({
   value: value.map(fromByteString),
 });
 
-test("compares in parts come out as an execution at their start would, whatever is written between them", () => {
+test("compares in parts come out as an execution at their start would, whatever is written between them", async () => {
   const writes = fc.array(write, { maxLength: 6 });
   const compares = fc.array(compare, { minLength: 1, maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(writes, compares, writes, (before, compared, meanwhile) => {
       const store = storeWith([op.grant(7n, 100), ...before]);
       const txn = txnOf({ compare: compared });

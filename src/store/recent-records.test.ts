@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Slab } from "../base/slab.ts";
 import { RecentRecords } from "./recent-records.ts";
 
-test("recent records: the newest whole revisions that fit are there, byte for byte, and no other", () => {
+test("recent records: the newest whole revisions that fit are there, byte for byte, and no other", async () => {
   const revision = fc.array(fc.integer({ min: 1, max: 90 }), { minLength: 1, maxLength: 5 });
   // Enough revisions for the lists to move up several times.
   const revisions = fc.array(revision, { minLength: 1500, maxLength: 2000 });
-  fc.assert(
+  await fc.assert(
     fc.property(revisions, fc.integer({ min: 0, max: 20_000 }), (sizes, sizeMaxBytes) => {
       const recent = new RecentRecords(sizeMaxBytes);
       const slab = new Slab();

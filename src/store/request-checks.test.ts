@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TXN_OPS_TOTAL_MAX } from "../base/limits.ts";
 import { SETTINGS } from "../replica/settings.ts";
 import { checkTxn, clientOpsTotalMax } from "./request-checks.ts";
@@ -20,12 +20,12 @@ function txnWith(count: number): TxnRequest {
 
 const { min, max } = SETTINGS.maxTxnOps;
 
-test("the door's check of a transaction is never weaker than the execution's, whatever the setting", () => {
+test("the door's check of a transaction is never weaker than the execution's, whatever the setting", async () => {
   const near = fc
     .constantFrom(4_096, TXN_OPS_TOTAL_MAX)
     .chain((at) => fc.integer({ min: at - 2, max: at + 2 }));
   const counts = fc.oneof(near, fc.integer({ min: 100, max: 2 * TXN_OPS_TOTAL_MAX }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min, max }), counts, (opsMax, count) => {
       const txn = txnWith(count);
       return (

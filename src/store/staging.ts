@@ -122,7 +122,7 @@ function* clear(engine: Engine, chunk: number): Generator<number, void> {
   const span = isRows
     ? { from: rowKey(chunk * CHUNK_ROWS), to: rowKey((chunk + 1) * CHUNK_ROWS) }
     : spanOf(chunk);
-  for (let { from } = span; ; ) {
+  for (let { from } = span; ;) {
     // By keys, so that damaged rows go, too.
     const keys = engine.keys(table, from, span.to, REMOVED_AT_ONCE);
     for (const key of keys) engine.delete(table, key);

@@ -1,7 +1,7 @@
 /** The check of a state finds what was changed behind the store's back, and nothing where nothing was. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes } from "../base/bytes.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { type EngineEntry, Table } from "./engine.ts";
@@ -54,8 +54,8 @@ const batch = fc.record({
   restart: fc.constantFrom(false, false, false, true),
 });
 
-test("nothing is found in a state that is right, also while it changes and after restarts", () => {
-  fc.assert(
+test("nothing is found in a state that is right, also while it changes and after restarts", async () => {
+  await fc.assert(
     fc.property(fc.array(batch, { minLength: 2, maxLength: 25 }), fc.nat({ max: 3 }), (batches, pause) => {
       const engine = new MemoryEngine();
       let store = open(engine);
@@ -105,9 +105,9 @@ function tamper(engine: MemoryEngine, table: Table, change: Change, which: numbe
   return true;
 }
 
-test("any row that was altered, deleted or inserted is found, whether or not memory still has it", () => {
+test("any row that was altered, deleted or inserted is found, whether or not memory still has it", async () => {
   let found = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(batch, { minLength: 2, maxLength: 25 }),
       fc.constantFrom(Table.record, Table.record, Table.row),

@@ -124,7 +124,7 @@ export class StateCheck {
 
   /** One chunk as the checkpoint has it by then: a later one may take its place in the middle. */
   *#chunk(chunk: number): Generator<number, string | undefined> {
-    for (let tries = 0; ; ) {
+    for (let tries = 0; ;) {
       const certified = this.#parts.certified();
       if (certified === undefined) {
         yield 0;

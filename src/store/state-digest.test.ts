@@ -1,7 +1,7 @@
 /** Checkpoints over restarts: the same root everywhere, and the kept one served or recognised as damaged. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { equalBytes, toByteString, toHex } from "../base/bytes.ts";
 import { Prng } from "../base/prng.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
@@ -151,8 +151,8 @@ class Shaken {
   }
 }
 
-test("roots are the same over restarts that lose units, and all of what is kept is served", () => {
-  fc.assert(
+test("roots are the same over restarts that lose units, and all of what is kept is served", async () => {
+  await fc.assert(
     fc.property(fc.array(batch, { minLength: 3, maxLength: 40 }), (batches) => {
       const calm = open(new MemoryEngine());
       const roots = new Map<number, string>();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { decodeOperation, encodeOperation } from "./operation.ts";
 import { Store } from "./store.ts";
@@ -152,9 +152,9 @@ class Pair {
   }
 }
 
-test("the store agrees with a naive model, through restarts, compactions and checkpoints", () => {
+test("the store agrees with a naive model, through restarts, compactions and checkpoints", async () => {
   const steps = fc.array(step, { minLength: 5, maxLength: 50 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.constantFrom(0, 300, 1_000_000), (all, recentSizeBytes) => {
       const pair = new Pair(recentSizeBytes);
       for (const each of all) pair.run(each);
@@ -163,15 +163,15 @@ test("the store agrees with a naive model, through restarts, compactions and che
   );
 });
 
-test("operations have one encoding, and decoding is its inverse", () => {
-  fc.assert(
+test("operations have one encoding, and decoding is its inverse", async () => {
+  await fc.assert(
     fc.property(operation, (one) => {
       assert.deepEqual(plain(decodeOperation(encodeOperation(one))), plain(one));
     }),
   );
   // Every accepted encoding is the canonical one, also when it was damaged on the way.
   const damage = fc.array(fc.tuple(fc.nat(200), fc.nat(255)), { maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(operation, damage, fc.integer({ min: -3, max: 1 }), (one, changes, grow) => {
       const bytes = encodeOperation(one);
       for (const [at, byte] of changes) if (at < bytes.length) bytes[at] = byte;

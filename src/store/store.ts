@@ -54,6 +54,7 @@ import {
   prepareTxn,
 } from "./txn.ts";
 import {
+  type KeySet,
   type LeaseInfo,
   type Operation,
   type OperationResult,
@@ -538,11 +539,7 @@ export class Store {
   }
 
   /** The same as `leases` for callers that have other things to do between the parts; all leases as of the first one. */
-  leasesInParts(): Generator<
-    void,
-    readonly { readonly id: bigint; readonly keys: ReadonlySet<string> }[],
-    void
-  > {
+  leasesInParts(): Generator<void, readonly { readonly id: bigint; readonly keys: KeySet }[], void> {
     return this.#leases.byExpiry();
   }
 

@@ -1,7 +1,7 @@
 /**
  * Random requests over few keys, for the property tests of the store (no tests itself).
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Operation, RangeRequest, RequestOp, TxnRequest } from "./types.ts";
 
 const key = fc.constantFrom("a", "b", "ba", "c", "d");

@@ -228,7 +228,7 @@ export interface LeaseInfo {
   /** Agreed time (milliseconds since 1970, of the last executed batch) at which it expires. */
   readonly expiresAtMs: number;
   /** The lease's own, which changes with it; in no order that anything may depend on. */
-  readonly keys: ReadonlySet<string>;
+  readonly keys: KeySet;
 }
 
 /** Why an operation or a fence got no answer; see gateway/backend.ts for the texts. */
@@ -248,3 +248,6 @@ export const BackendErrorCode = {
   ofParties: "ofParties",
 } as const;
 export type BackendErrorCode = (typeof BackendErrorCode)[keyof typeof BackendErrorCode];
+
+/** As much of a set of keys as readers need. */
+export type KeySet = Pick<ReadonlySet<string>, "size" | "has" | "values" | typeof Symbol.iterator>;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseWriteRules, RulesTextError } from "./write-rules.ts";
 
 function ruleFor(text: string, key: string): string | undefined {
@@ -70,14 +70,14 @@ function longestMatch(patterns: readonly string[], key: string): number {
   return Math.max(0, ...lengths.map(({ length }) => length));
 }
 
-test("patterns match as regular expressions would", () => {
+test("patterns match as regular expressions would", async () => {
   const part = fc.constantFrom("a", "b", "ab", "*");
   const path = (parts: fc.Arbitrary<string>) =>
     fc
       .tuple(fc.boolean(), fc.array(parts, { minLength: 1, maxLength: 4 }), fc.boolean())
       .map(([begins, all, ends]) => `${begins ? "/" : ""}${all.join("/")}${ends ? "/" : ""}`);
   const patterns = fc.uniqueArray(path(part), { minLength: 1, maxLength: 12 });
-  fc.assert(
+  await fc.assert(
     fc.property(patterns, path(fc.constantFrom("a", "b", "ab", "")), (all, key) => {
       const rules = parseWriteRules(all.map((pattern) => `${pattern} any`).join("\n"))!;
       assert.equal(rules.ruleFor(key)?.pattern.length ?? 0, longestMatch(all, key), `${all} ${key}`);

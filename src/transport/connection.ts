@@ -92,14 +92,7 @@ export function newTerms(limits: LaneLimits): LaneTerms {
 
 /** Why a connection ended; counted. */
 export type CloseReason =
-  | "closed"
-  | "banned"
-  | "malformed"
-  | "noisy"
-  | "silent"
-  | "replaced"
-  | "refused"
-  | "shutdown";
+  "closed" | "banned" | "malformed" | "noisy" | "silent" | "replaced" | "refused" | "shutdown";
 
 /** What a connection tells its owner. */
 export interface ConnectionHandler {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeFrameHeader, encodeFrames, FRAME_HEADER_SIZE_BYTES, FrameReader } from "./frame.ts";
 
 function encode(messages: readonly Uint8Array[]): Buffer {
@@ -9,10 +9,10 @@ function encode(messages: readonly Uint8Array[]): Buffer {
 }
 
 describe("frames", () => {
-  it("come out as they went in, however the stream is cut", () => {
+  it("come out as they went in, however the stream is cut", async () => {
     const messages = fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), { maxLength: 20 });
     const cuts = fc.array(fc.integer({ min: 1, max: 50 }), { minLength: 1, maxLength: 50 });
-    fc.assert(
+    await fc.assert(
       fc.property(messages, cuts, (sent, sizes) => {
         const received: number[][] = [];
         const reader = new FrameReader(300, (message) => {
@@ -54,8 +54,8 @@ describe("frames", () => {
     assert.equal(count, 2);
   });
 
-  it("end in no surprise whatever the bytes are", () => {
-    fc.assert(
+  it("end in no surprise whatever the bytes are", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 40 })), (chunks) => {
         let delivered = 0;
         const reader = new FrameReader(64, (message) => {

@@ -71,7 +71,7 @@ async function stop(member: TestMember): Promise<void> {
 }
 
 async function until(condition: () => boolean, what: string, timeoutMs = 5000): Promise<void> {
-  for (const end = performance.now() + timeoutMs; !condition(); ) {
+  for (const end = performance.now() + timeoutMs; !condition();) {
     assert.ok(performance.now() < end, `timed out: ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 2));
   }

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { QUEUE_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { Outbox } from "./outbox.ts";
 
 describe("outbox", () => {
-  it("keeps order, stays within its bound, and drops the oldest only", () => {
+  it("keeps order, stays within its bound, and drops the oldest only", async () => {
     const steps = fc.array(fc.oneof(fc.nat({ max: 60 }), fc.constant("take" as const)), { maxLength: 200 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, fc.integer({ min: 1, max: 100 }), (script, takeBytes) => {
         const outbox = new Outbox(200);
         let next = 0;

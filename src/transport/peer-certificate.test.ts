@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import tls from "node:tls";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { makeLinkCredentials } from "./credentials.fixture.ts";
 import { certificateFingerprint, peerFingerprint } from "./identity.ts";
 import { withOddName } from "./odd-certificate.fixture.ts";
@@ -67,7 +67,7 @@ test("a name is read as Node reads it, and holds no other attribute", async () =
     "\r",
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(piece, { minLength: 1, maxLength: 8 }), async (pieces) => {
+    fc.property(fc.array(piece, { minLength: 1, maxLength: 8 }), async (pieces) => {
       const certificate = new X509Certificate((await makeLinkCredentials(`n${pieces.join("")}`)).cert);
       assert.deepEqual(attributesOf(certificate.subject, "CN"), [certificate.toLegacyObject().subject.CN]);
       assert.deepEqual(attributesOf(certificate.subject, "O"), []);

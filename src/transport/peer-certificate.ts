@@ -26,7 +26,7 @@ export function peerCertificateOf(socket: TLSSocket): X509Certificate | undefine
   const session = (socket as unknown as Inner)._handle?.getSession();
   if (session === undefined) return undefined;
   let base64: string | undefined;
-  for (let at = contentAt(session, 0).start; at < session.length && base64 === undefined; ) {
+  for (let at = contentAt(session, 0).start; at < session.length && base64 === undefined;) {
     const { start, end } = contentAt(session, at);
     if (session[at] === PEER_TAG) base64 = session.toString("base64", start, end);
     at = end;

@@ -16,7 +16,7 @@ export const KEY_UPDATE_SIZE_BYTES: number = RECORD_SIZE_BYTES + 5;
 
 /**
  * Tells of each key update while it is made: thousands fit one read, and thousands of reads one turn of the event loop.
- * A read goes on after the socket is destroyed. For a connection whose handshake is done. OpenSSL 3.0, which Node 20 has, tells of none.
+ * A read goes on after the socket is destroyed. For a connection whose handshake is done.
  */
 export function onKeyUpdate(socket: TLSSocket, told: () => void): void {
   socket.on("keylog", (line: Buffer) => {

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, cpSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { basename, join, relative } from "node:path";
 
-const VERSION = "v3.7.4";
+const VERSION = "v3.7.5";
 const SUM = "h1:/fm5Fwsn5e/TB50jwuXnggbWMIwDgcujSgnGTte4d9Q=";
 const FRAMEWORK = "framework/integration";
 /** They fit the file that is replaced to other suites, and do not compile without it. */

@@ -28,10 +28,7 @@ export interface Liar {
 }
 
 export type Escape =
-  | "rules were held back"
-  | "it had overspent"
-  | "the holder restarted"
-  | "the holder failed or left";
+  "rules were held back" | "it had overspent" | "the holder restarted" | "the holder failed or left";
 
 type World = Pick<Cluster, "viewOf" | "makeJudge" | "makeWitness" | "positionOf" | "scheduler">;
 

@@ -142,7 +142,7 @@ export function worsen(
   choicesFor: (target: Target, step: Step) => readonly (string | undefined)[],
 ): void {
   let most = harmOf(forecast(of));
-  for (let before = Number.NEGATIVE_INFINITY; most > before; ) {
+  for (let before = Number.NEGATIVE_INFINITY; most > before;) {
     before = most;
     for (const step of STEPS) {
       for (const target of of.targets) {

@@ -1,7 +1,7 @@
 // The 3.4 line was never published under a proper version of its module: the pseudo-version is a commit of it.
 module kmmr/etcd-3.4
 
-go 1.24
+go 1.27.0
 
 require go.etcd.io/etcd v0.5.0-alpha.5.0.20220915004622-85b640cee793
 

@@ -1,7 +1,7 @@
 // etcdctl of the 3.5 line, for npm run compare:etcdctl.
 module kmmr/etcd-3.5
 
-go 1.26.0
+go 1.27.0
 
 tool go.etcd.io/etcd/etcdctl/v3
 

@@ -69,5 +69,5 @@ field.addEventListener("input", suggest);
 field.addEventListener("focus", suggest);
 byId("key-form").addEventListener("submit", (event) => {
   event.preventDefault();
-  show();
+  void show();
 });

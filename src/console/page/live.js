@@ -110,6 +110,6 @@ export function follow(path, told) {
   document.addEventListener("visibilitychange", run);
   // An address with another token was opened in this tab.
   window.addEventListener("hashchange", run);
-  run();
+  void run();
   return run;
 }

@@ -107,5 +107,5 @@ const again = follow("/api/live", {
 byId("locked").addEventListener("submit", (event) => {
   event.preventDefault();
   setToken(/** @type {HTMLInputElement} */ (byId("token")).value.trim().replace(/^.*#/, ""));
-  again();
+  void again();
 });

@@ -233,7 +233,7 @@ test("long requests that are complete at once are read one a turn", async (conte
   let answered = 0;
   let turnsWithAnswers = 0;
   for (const socket of sockets) socket.once("data", () => answered++).write("}");
-  for (let seen = 0; seen < sockets.length; ) {
+  for (let seen = 0; seen < sockets.length;) {
     await new Promise((resolve) => setImmediate(resolve));
     if (answered > seen) turnsWithAnswers++;
     seen = answered;

@@ -27,7 +27,7 @@ const JOINED_BYTES = 1024 * 1024;
 function* textOf(rpc: Rpc, pieces: Buffer[], sizeBytes: number): Generator<string, void, void> {
   const message = Buffer.allocUnsafe(sizeBytes);
   let pausedAt = sizeBytes;
-  for (let at = sizeBytes; pieces.length > 0; ) {
+  for (let at = sizeBytes; pieces.length > 0;) {
     at -= pieces.at(-1)!.length;
     pieces.pop()!.copy(message, at);
     if (pausedAt - at < JOINED_BYTES) continue;

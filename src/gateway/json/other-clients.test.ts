@@ -138,7 +138,7 @@ test("a master that stops closes a connection by HTTP/1.1 as soon as that has it
 /** The whole chunks of an answer by HTTP/1.1, as far as it has come. */
 function chunksOf(answer: string): string[] {
   const chunks: string[] = [];
-  for (let at = answer.indexOf("\r\n\r\n") + 4; ; ) {
+  for (let at = answer.indexOf("\r\n\r\n") + 4; ;) {
     const start = answer.indexOf("\r\n", at) + 2;
     const end = start + Number.parseInt(answer.slice(at, start), 16);
     if (start < at || !(end + 2 <= answer.length)) return chunks;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { JsonMessageError } from "../../grpc/protobuf/json-reader.ts";
 import { decodeMessage } from "../../grpc/protobuf/message-type.ts";
 import { rpcs } from "../messages/etcd-api.ts";
@@ -11,9 +11,9 @@ const { request } = rpcs.put;
 const read = (text: string) => decodeMessage(request, messageOf(request, text));
 const leaseOf = (text: string) => read(`{"lease":${text}}`).lease ?? 0n;
 
-test("no digit of a number is lost, however it is written", () => {
+test("no digit of a number is lost, however it is written", async () => {
   const ids = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
-  fc.assert(fc.property(ids, (id) => leaseOf(`${id}`) === id && leaseOf(`"${id}"`) === id));
+  await fc.assert(fc.property(ids, (id) => leaseOf(`${id}`) === id && leaseOf(`"${id}"`) === id));
   assert.equal(leaseOf("9007199254740993"), 9007199254740993n);
   assert.equal(leaseOf("7.587869753191549701e+018"), 7587869753191549701n);
   assert.deepEqual(['"1e1"', '"1.0"', "-2E2", '"1200e-2"'].map(leaseOf), [10n, 1n, -200n, 12n]);
@@ -30,9 +30,9 @@ test("a large number is no key, no name and no value of an enum", () => {
   assert.throws(() => messageOf(rpcs.range.request, '{"sort_order":1e30}'), /field sort_order: 1e30$/);
 });
 
-test("digits in a text stay as they are, beside any JSON in a field that is not known", () => {
+test("digits in a text stay as they are, beside any JSON in a field that is not known", async () => {
   const key = "12345678901234567890";
-  fc.assert(
+  await fc.assert(
     fc.property(fc.json(), (unknown) => {
       assert.deepEqual(read(`{"x":${unknown},"key":"${key}","y":${key},"lease":1234567890123456789}`), {
         key: Buffer.from(key, "base64").toString("latin1"),

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NoObjectError, ValueSplitter } from "./value-splitter.ts";
 
-test("objects come out as they went in, wherever the bytes are cut", () => {
+test("objects come out as they went in, wherever the bytes are cut", async () => {
   const objects = fc.array(fc.dictionary(fc.string({ unit: "grapheme" }), fc.jsonValue()), { maxLength: 5 });
   const cuts = fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1, maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(objects, fc.constantFrom("", " ", "\n"), cuts, (sent, space, sizes) => {
       const bytes = Buffer.from(sent.map((object) => JSON.stringify(object)).join(space));
       const found: unknown[] = [];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FrameReader, frameHead, Opcode, WebSocketError } from "./websocket-frames.ts";
 
 /** A client's frame: that of a server, masked. */
@@ -23,10 +23,10 @@ function read(chunks: readonly Buffer[]): { readonly text: string; readonly cont
   return { text: parts.join(""), control };
 }
 
-test("messages of any size are read, however they are cut", () => {
+test("messages of any size are read, however they are cut", async () => {
   const size = fc.oneof(fc.integer({ max: 300, min: 0 }), fc.constantFrom(65_535, 65_536, 70_000));
   const sizes = fc.array(size, { maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, fc.array(fc.nat(), { maxLength: 20 }), (lengths, cuts) => {
       const payloads = lengths.map((length, i) => Buffer.alloc(length, `${i}abcdefg`));
       const frames = payloads.flatMap((payload, i) => [

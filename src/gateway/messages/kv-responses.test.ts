@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeMessage } from "../../grpc/protobuf/message-type.ts";
 import { PREFIX_SIZE_BYTES } from "../../grpc/protobuf/proto-writer.ts";
 import type { KeyValue, TxnResult } from "../../store/types.ts";
@@ -32,11 +32,11 @@ test("a key is looked at no more often for being deep in nested transactions", (
   assert.equal(looksAt(40), looksAt(0));
 });
 
-test("the id of a lease comes as it is, with any number of bits", () => {
+test("the id of a lease comes as it is, with any number of bits", async () => {
   const edges = Array.from({ length: 64 }, (_, bits) =>
     [-1n, 0n].map((by) => BigInt.asIntN(64, 2n ** BigInt(bits) + by)),
   ).flat();
   const comes = (lease: bigint) => (sent({ ...KEY, lease }, 0).lease ?? 0n) === lease;
   assert.ok(edges.every(comes));
-  fc.assert(fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), comes));
+  await fc.assert(fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), comes));
 });

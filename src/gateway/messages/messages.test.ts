@@ -1,7 +1,7 @@
 /** The hand-written codecs against protobufjs with a schema of its own: every message both ways. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ProtoError, ProtoReader } from "../../grpc/protobuf/proto-reader.ts";
 import { varint64Size, varintSize, writer } from "../../grpc/protobuf/proto-writer.ts";
 import {
@@ -83,9 +83,9 @@ const plainKvOrNull = (kv: KeyValue | undefined): Message => (kv === undefined ?
 
 const runs = { numRuns: 150 };
 
-test("varint sizes are those of the bytes written", () => {
+test("varint sizes are those of the bytes written", async () => {
   const sizes = fc.oneof(fc.integer({ min: -5, max: 5 }), fc.maxSafeInteger());
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, (value) => {
       writer.begin(varintSize(value));
       writer.varint(value);
@@ -94,7 +94,7 @@ test("varint sizes are those of the bytes written", () => {
       assert.equal(reader.at, reader.end);
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(int64, (value) => {
       writer.begin(varint64Size(value));
       writer.varint64(value);
@@ -111,7 +111,7 @@ test("int64 gives the nearest number beyond 2^53", () => {
   }
 });
 
-test("range requests are read as protobufjs writes them", () => {
+test("range requests are read as protobufjs writes them", async () => {
   const shape = fc.record({
     key,
     range_end: key,
@@ -127,7 +127,7 @@ test("range requests are read as protobufjs writes them", () => {
     min_create_revision: natural,
     max_create_revision: natural,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(shape, (request) => {
       assert.deepEqual(readMessage(encodeMessage("etcdserverpb.RangeRequest", request), readRangeRequest), {
         key: request.key,
@@ -158,7 +158,7 @@ test("numbers of a range request keep their sign, and beyond 2^53 become the lar
   assert.equal(read({ revision: "-9223372036854775808" }).revision, -Number.MAX_SAFE_INTEGER);
 });
 
-test("put and delete requests are read as protobufjs writes them", () => {
+test("put and delete requests are read as protobufjs writes them", async () => {
   const put = fc.record({
     key,
     value: byteString(200),
@@ -167,7 +167,7 @@ test("put and delete requests are read as protobufjs writes them", () => {
     ignore_value: fc.boolean(),
     ignore_lease: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(put, (request) => {
       const bytes = encodeMessage("etcdserverpb.PutRequest", { ...request, lease: String(request.lease) });
       const got = readMessage(bytes, readPutRequest);
@@ -261,8 +261,8 @@ function lengthDelimited(tag: number, content: Buffer): Buffer {
   return writer.finish();
 }
 
-test("bytes that are no message raise ProtoError and nothing else", () => {
-  fc.assert(
+test("bytes that are no message raise ProtoError and nothing else", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       const attempts = [
         () => readMessage(Buffer.from(bytes), readRangeRequest),
@@ -298,14 +298,14 @@ test("a request cut anywhere is refused or read as a shorter one, never beyond i
   }
 });
 
-test("KV responses are read by protobufjs as they were meant", () => {
+test("KV responses are read by protobufjs as they were meant", async () => {
   const range = fc.record({
     revision: positive,
     kvs: fc.array(keyValue, { maxLength: 4 }),
     more: fc.boolean(),
     count: natural,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(range, natural, (result, term) => {
       assert.deepEqual(
         decodeMessage("etcdserverpb.RangeResponse", unframe(encodeRangeResponse(header, term, result))),
@@ -319,7 +319,7 @@ test("KV responses are read by protobufjs as they were meant", () => {
     }),
     runs,
   );
-  fc.assert(
+  await fc.assert(
     fc.property(positive, fc.option(keyValue, { nil: undefined }), (revision, prevKv) => {
       assert.deepEqual(
         decodeMessage(
@@ -331,7 +331,7 @@ test("KV responses are read by protobufjs as they were meant", () => {
     }),
     runs,
   );
-  fc.assert(
+  await fc.assert(
     fc.property(positive, natural, fc.array(keyValue, { maxLength: 3 }), (revision, deleted, prevKvs) => {
       assert.deepEqual(
         decodeMessage(
@@ -410,8 +410,8 @@ function plainOp(op: ResponseOp): Message {
   }
 }
 
-test("transaction responses are read by protobufjs as they were meant, nested ones too", () => {
-  fc.assert(
+test("transaction responses are read by protobufjs as they were meant, nested ones too", async () => {
+  await fc.assert(
     fc.property(
       fc.array(responseOp, { maxLength: 4 }),
       positive,
@@ -465,13 +465,13 @@ test("watch requests are read as protobufjs writes them", () => {
   assert.deepEqual(read({}), { type: "unknown" });
 });
 
-test("watch responses are read by protobufjs as they were meant", () => {
+test("watch responses are read by protobufjs as they were meant", async () => {
   const event: fc.Arbitrary<WatchEvent> = fc.record({
     type: fc.constantFrom("put" as const, "delete" as const),
     kv: keyValue,
     prevKv: fc.option(keyValue, { nil: undefined }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(event, { maxLength: 4 }),
       natural,

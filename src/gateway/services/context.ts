@@ -24,7 +24,7 @@ import { ServingWaits } from "./serving-waits.ts";
 import { UnreadAnswers } from "./unread-answers.ts";
 
 /** The versions that the door reports: etcd's whose API it speaks. */
-export const SERVER_VERSION = "3.7.4";
+export const SERVER_VERSION = "3.7.5";
 export const CLUSTER_VERSION = "3.7.0";
 export const STORAGE_VERSION = "3.7.0";
 

@@ -1,7 +1,8 @@
 /** etcdserverpb.Lease. Leases live by the agreed time of executed batches, so renewing one is ordered too. */
+
 import { encodeFrame, encodeMessage, frameOfPieces, readRequest } from "../../grpc/protobuf/message-type.ts";
 import type { Method, StreamCall, StreamHandler, UnaryCall } from "../../grpc/server/method.ts";
-import type { BackendErrorCode, OperationResult } from "../../store/types.ts";
+import type { BackendErrorCode, KeySet, OperationResult } from "../../store/types.ts";
 import type { Backend } from "../backend.ts";
 import { BACKEND_STATUS, STORE_STATUS } from "../errors.ts";
 import { rpcs } from "../messages/etcd-api.ts";
@@ -126,10 +127,7 @@ export class LeaseService {
   }
 
   /** Who lists leases must be allowed to read all their keys, as with etcd. */
-  *#checkLeases(
-    call: UnaryCall,
-    leases: readonly { readonly keys: ReadonlySet<string> }[],
-  ): Generator<void, void, void> {
+  *#checkLeases(call: UnaryCall, leases: readonly { readonly keys: KeySet }[]): Generator<void, void, void> {
     const { access, backend } = this.#context;
     access.toAsk(call);
     if (!backend.store.auth.isEnabled) return;

@@ -90,7 +90,7 @@ function* untilRead<T>(
   checkRights: () => void,
   read: (at: number) => Parts<T>,
 ): Parts<T> {
-  for (let restarts = 0; ; ) {
+  for (let restarts = 0; ;) {
     checkRights();
     const { revision: at, loadCount } = store;
     try {

@@ -40,7 +40,7 @@ test("who asks for a few bytes of each of very many chunks has them read one at 
   const message = encodeFrame(signedState.request, { instance, parts }).subarray(PREFIX_SIZE_BYTES);
   method.handle(message, call as unknown as Parameters<typeof method.handle>[1]);
   let longest = 0;
-  for (let isMore = true; isMore; ) {
+  for (let isMore = true; isMore;) {
     const before = store.servingWork;
     isMore = steps[0]!();
     longest = Math.max(longest, store.servingWork - before);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LeafPlan, LeafWriter, layOut, PAGE_SIZE_BYTES } from "./bolt-file.ts";
 import { ELEMENT_SIZE_BYTES, Flag, HEADER_SIZE_BYTES, type Row } from "./bolt-format.ts";
 import { BoltFileError, BoltReader } from "./bolt-reader.ts";
@@ -41,12 +41,12 @@ function fileOf(buckets: readonly (readonly Row[])[], small: readonly Row[]): Bu
 const readerOf = (file: Buffer) =>
   new BoltReader({ sizeBytes: file.length, read: (at, size) => file.subarray(at, at + size) });
 
-test("what was written is read again, in order, whatever its size", () => {
+test("what was written is read again, in order, whatever its size", async () => {
   const value = fc.oneof(
     bytes(50),
     fc.nat(5_000).map((size) => Buffer.alloc(size, size)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(rowsOf(value, 400), rowsOf(bytes(8), 400), rowsOf(bytes(8), 12), (first, second, small) => {
       const reader = readerOf(fileOf([first, second], small));
       for (const [name, rows] of [
@@ -72,14 +72,14 @@ test("a tree of several levels is read again", () => {
   assert.deepEqual([...readerOf(file).rows("large0")], rows);
 });
 
-test("a damaged file is told, and nothing else is thrown", () => {
+test("a damaged file is told, and nothing else is thrown", async () => {
   const rows = Array.from({ length: 300 }, (_, i) => ({
     key: Buffer.from([i / 256, i]),
     value: Buffer.alloc(600),
   }));
   const file = fileOf([rows, rows], []);
   const damage = fc.record({ at: fc.nat(file.length - 1), byte: fc.nat(255), cut: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(damage, ({ at, byte, cut }) => {
       const damaged = cut ? file.subarray(0, at) : Buffer.from(file);
       if (!cut) damaged[at] = byte;

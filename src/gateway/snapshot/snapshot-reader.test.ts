@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { HASHED_LENGTH_MAX } from "../../base/bytes.ts";
 import { MAX_OPERATION_SIZE_BYTES } from "../../base/limits.ts";
 import { MemoryEngine } from "../../storage/memory-engine.ts";
@@ -64,8 +64,8 @@ const history = fc.array(fc.oneof({ weight: 6, arbitrary: operation }, { weight:
   maxLength: 60,
 });
 
-test("a store that begins with the snapshot of another one has all that it had, and goes on alike", () => {
-  fc.assert(
+test("a store that begins with the snapshot of another one has all that it had, and goes on alike", async () => {
+  await fc.assert(
     fc.property(history, history, (before, after) => {
       const first = new Store({ engine: new MemoryEngine(), hasher });
       execute(first, before);
@@ -213,16 +213,16 @@ test("what no master can hold is refused, with what to do", () => {
   }
 });
 
-test("a damaged file is refused, or read as if it were another one; nothing else happens", () => {
+test("a damaged file is refused, or read as if it were another one; nothing else happens", async () => {
   const store = new Store({ engine: new MemoryEngine(), hasher });
-  execute(store, fc.sample(history, { numRuns: 20, seed: 1 }).flat());
+  execute(store, (await fc.sample(history, { numRuns: 20, seed: 1 })).flat());
   const file = fileOf(store);
   const places = fc.array(fc.record({ at: fc.nat(file.length - 1), byte: fc.nat(255) }), {
     minLength: 1,
     maxLength: 8,
   });
   let refused = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(places, fc.nat(file.length), fc.boolean(), (damage, end, isCut) => {
       const damaged = Buffer.from(isCut ? file.subarray(0, end) : file);
       for (const { at, byte } of damage) if (at < damaged.length) damaged[at] = byte;

@@ -111,6 +111,8 @@ export class EtcdClient {
       "grpc.max_receive_message_length": -1,
       // Without it, clients of one process share connections and then a server's per-connection order.
       "grpc.use_local_subchannel_pool": 1,
+      // It would name the address as its server, which Node refuses.
+      "grpc.ssl_target_name_override": "localhost",
       ...options.settings,
     });
   }

@@ -180,7 +180,7 @@ test("a watcher that reads up does not have half a revision sent to another one 
   context.mock.method(SharedEvent.prototype, "bytes", function (this: SharedEvent, withPrevKv: boolean) {
     if (!isWritten) putAll(backend, live);
     isWritten = true;
-    for (const untilMs = performance.now() + 2; performance.now() < untilMs; );
+    for (const untilMs = performance.now() + 2; performance.now() < untilMs;);
     return bytes.call(this, withPrevKv);
   });
   watch.send({ create_request: { key: "a", range_end: "b", prev_kv: true, start_revision } });
@@ -276,7 +276,7 @@ test("a watcher that large values have left behind gets them after a compaction"
   for (let i = 0; i < REVISIONS; i++) put(backend, "a", "x".repeat(VALUE_SIZE_BYTES));
   const { revision } = backend.store;
   backend.execute({ type: "compact", revision });
-  for (let last = 1; last < revision; ) {
+  for (let last = 1; last < revision;) {
     const { canceled, events } = await watch.next();
     assert.ok(!canceled, `ended behind revision ${last}`);
     for (const { kv } of events) assert.equal(Number(kv.mod_revision), ++last);

@@ -23,7 +23,7 @@ for (const [what, large] of Object.entries({ values: op.put("k", LONG), keys: op
       const slices = new EventSlices(store);
       const revisions: number[] = [];
       const counts: number[] = [];
-      for (let from = 2; from <= store.revision; ) {
+      for (let from = 2; from <= store.revision;) {
         mock.resetCalls();
         const { events, to } = slices.read(from, store.revision)!;
         const read = mock.calls.flatMap(({ result }) => result!);

@@ -177,7 +177,7 @@ export class IntervalTree<T> {
     /** Nodes whose left side is done or under way. */
     const open: Node<T>[] = [];
     let node = this.#root;
-    for (let comparedBytes = 0; ; ) {
+    for (let comparedBytes = 0; ;) {
       // Below a node whose furthest end is not behind the key nothing holds it.
       while (node !== undefined && (node.furthest === undefined || node.furthest > key)) {
         const isDone =

@@ -29,7 +29,7 @@ export class SyncedWatchers<W extends Watched & { readonly nextRevision: number 
       return;
     }
     const name = nameOf(watcher.nextRevision);
-    this.#early.set(name, (this.#early.get(name) ?? new Set<W>()).add(watcher));
+    this.#early.getOrInsertComputed(name, () => new Set()).add(watcher);
     this.#earlyCount++;
   }
 

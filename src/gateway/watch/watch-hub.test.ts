@@ -59,7 +59,7 @@ test("a watcher that is canceled while a revision is delivered does not get half
   context.mock.method(SharedEvent.prototype, "bytes", function (this: SharedEvent, withPrevKv: boolean) {
     if (!isCanceled) watch.send({ cancel_request: { watch_id } });
     isCanceled = true;
-    for (const untilMs = performance.now() + 5; performance.now() < untilMs; );
+    for (const untilMs = performance.now() + 5; performance.now() < untilMs;);
     return bytes.call(this, withPrevKv);
   });
   const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
@@ -89,7 +89,7 @@ async function duringDelivery(context: TestContext, { client, backend }: Fixture
   let calls = 0;
   context.mock.method(SharedEvent.prototype, "bytes", function (this: SharedEvent, withPrevKv: boolean) {
     if (calls++ === 0) meanwhile();
-    for (const untilMs = performance.now() + 3; performance.now() < untilMs; );
+    for (const untilMs = performance.now() + 3; performance.now() < untilMs;);
     return bytes.call(this, withPrevKv);
   });
   const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
@@ -177,7 +177,7 @@ for (const [what, streamCount, watcherCount] of [
     let removedAtOnce = 0;
     context.mock.method(WatchHub.prototype, "remove", function (this: WatchHub, watcher: Watcher) {
       if (removed++ === 0) setImmediate(() => (removedAtOnce = removed));
-      for (const untilMs = performance.now() + 1; performance.now() < untilMs; );
+      for (const untilMs = performance.now() + 1; performance.now() < untilMs;);
       remove.call(this, watcher);
     });
     session.destroy();

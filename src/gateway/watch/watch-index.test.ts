@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Interval, IntervalTree } from "./interval-tree.ts";
 import { SyncedWatchers } from "./synced-watchers.ts";
 import { type Watched, WatchIndex } from "./watch-index.ts";
@@ -16,8 +16,8 @@ function holds({ key: start, rangeEnd }: Watched, wanted: string): boolean {
   return start <= wanted && (rangeEnd === "\0" || wanted < rangeEnd);
 }
 
-test("the index finds exactly the watchers whose range holds the key, while they come and go", () => {
-  fc.assert(
+test("the index finds exactly the watchers whose range holds the key, while they come and go", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(watched, fc.boolean()), { maxLength: 60 }), key, (changes, wanted) => {
       const index = new WatchIndex<Watched>();
       const present = new Set<Watched>();
@@ -96,7 +96,7 @@ test("a short range comes and goes without the long ends above it being compared
   assert.equal(looks, depth);
 });
 
-test("the watchers of a long key are found in parts, each once, while others come and go", () => {
+test("the watchers of a long key are found in parts, each once, while others come and go", async () => {
   const longKey = "b".repeat(2 ** 20);
   const range = fc.record({
     key: fc.nat(999).map((i) => `a${i}`),
@@ -104,7 +104,7 @@ test("the watchers of a long key are found in parts, each once, while others com
     nextRevision: fc.constant(1),
   });
   const ranges = fc.array(range, { minLength: 200, maxLength: 300 });
-  fc.assert(
+  await fc.assert(
     fc.property(ranges, ranges, ranges, (staying, toGo, toCome) => {
       const [going, coming] = [[...toGo], [...toCome]];
       const synced = new SyncedWatchers<(typeof staying)[number]>();

@@ -43,7 +43,7 @@ test("previous values are not read from a state that is half in place, which wou
   const { mock } = context.mock.method(store, "recentEvents", (...asked: Parameters<typeof recentEvents>) => {
     mock.restore();
     // This turn ends behind the first event, as it does with many watchers.
-    for (const endMs = performance.now() + 50; performance.now() < endMs; );
+    for (const endMs = performance.now() + 50; performance.now() < endMs;);
     queueMicrotask(beginInstall);
     return recentEvents(...asked);
   });

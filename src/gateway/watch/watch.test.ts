@@ -252,7 +252,7 @@ test("of many watchers with progress_notify the last one is notified when all ot
   const total = 50;
   for (let i = 0; i < total; i++) watch.send({ create_request: { key: "a", progress_notify: true } });
   for (let i = 1; i < total; i++) watch.send({ cancel_request: { watch_id: i } });
-  for (let canceled = 1; canceled < total; ) if ((await watch.next()).canceled) canceled++;
+  for (let canceled = 1; canceled < total;) if ((await watch.next()).canceled) canceled++;
   const progress = await watch.next();
   assert.deepEqual([progress.watch_id, progress.events], ["0", []]);
   watch.send({ cancel_request: { watch_id: 0 } });

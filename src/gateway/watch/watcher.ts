@@ -122,7 +122,7 @@ export class Watcher {
     this.#pendingRevisions = [];
     let from = 0;
     let sizeBytes = 0;
-    for (let at = 0; at < events.length; ) {
+    for (let at = 0; at < events.length;) {
       // One revision at a time: it has to stay together.
       const revision = revisions[at]!;
       let revisionEnd = at;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import http2 from "node:http2";
 import net from "node:net";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ClientMemory } from "../memory.ts";
 import { TEST_OPTIONS } from "../testing/raw-client.ts";
 import { Http2Connection } from "./connection.ts";
@@ -59,8 +59,8 @@ test("blocks that break the rules are refused", () => {
   }
 });
 
-test("any bytes are decoded or refused, nothing else", () => {
-  fc.assert(
+test("any bytes are decoded or refused, nothing else", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 5 }), (blocks) => {
       const decoder = new HeaderDecoder();
       for (const block of blocks) {
@@ -76,9 +76,9 @@ test("any bytes are decoded or refused, nothing else", () => {
   );
 });
 
-test("what we encode is what we decode", () => {
+test("what we encode is what we decode", async () => {
   const text = fc.string({ maxLength: 300 });
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, (hasLeader, token) => {
       const block = encodeHeaders([
         [":method", "POST"],

@@ -1,7 +1,7 @@
 /** JSON of protobuf messages, there and back. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { JsonMessageError, messageOfJson } from "./json-reader.ts";
 import { jsonOf } from "./json-writer.ts";
 import { decodeMessage, encodeMessage, type MessageType, messageType } from "./message-type.ts";
@@ -41,8 +41,8 @@ const message = fc.record(
   { requiredKeys: [] },
 );
 
-test("a message that is written and read is the same", () => {
-  fc.assert(
+test("a message that is written and read is the same", async () => {
+  await fc.assert(
     fc.property(message, (sent) => {
       const bytes = encodeMessage(everything, sent);
       const text = [...jsonOf(everything, bytes)].join("");

@@ -1,7 +1,7 @@
 /** The codec by tables, on a message with fields of all kinds and on those of etcd's API. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { authRpcs } from "../../gateway/messages/auth-api.ts";
 import { electionRpcs, lockRpcs } from "../../gateway/messages/concurrency-api.ts";
 import { type Rpc, rpcs } from "../../gateway/messages/etcd-api.ts";
@@ -68,8 +68,8 @@ function withoutDefaults(value: unknown): unknown {
   return Object.fromEntries(kept.map(([name, item]) => [name, withoutDefaults(item)]));
 }
 
-test("what is encoded is decoded, with defaults left out", () => {
-  fc.assert(
+test("what is encoded is decoded, with defaults left out", async () => {
+  await fc.assert(
     fc.property(message, (sent) => {
       const bytes = encodeMessage(everything, sent);
       assert.deepEqual(decodeMessage(everything, bytes), withoutDefaults(sent));
@@ -142,9 +142,9 @@ test("a known field of a wrong type is refused in etcd's words, and an unknown o
   }
 });
 
-test("an int64 beyond 2^53 comes back as the nearest number, and keeps its sign", () => {
+test("an int64 beyond 2^53 comes back as the nearest number, and keeps its sign", async () => {
   const [least, most] = [-(2n ** 63n), 2n ** 63n - 1n];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.bigInt({ min: least, max: most }), (whole) => {
       const bytes = encodeMessage(everything, { number: Number(whole) });
       assert.equal(decodeMessage(everything, bytes).number ?? 0, Number(whole));

@@ -18,8 +18,7 @@ type Scalar = number | bigint | boolean | string;
 type KindSpec = ScalarKind | readonly string[] | (() => MessageType);
 /** Number, kind, whether it repeats. */
 type FieldSpec =
-  | readonly [number: number, kind: KindSpec]
-  | readonly [number: number, kind: KindSpec, rule: "repeated"];
+  readonly [number: number, kind: KindSpec] | readonly [number: number, kind: KindSpec, rule: "repeated"];
 type FieldSpecs = Readonly<Record<string, FieldSpec>>;
 
 type ValueOf<Kind> = Kind extends "int32" | "uint32" | "int64" | readonly string[]

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { syncBuiltinESMExports } from "node:module";
 import test from "node:test";
-import { createGunzip, gzipSync } from "node:zlib";
+import zlib, { gzipSync } from "node:zlib";
 import { until } from "../../gateway/testing/fixture.ts";
 import { ClientMemory } from "../memory.ts";
 import { LongMessages } from "./long-messages.ts";
@@ -22,7 +23,12 @@ function start() {
 
 test("long messages take one thread, clients take turns, and what waits is counted", async (context) => {
   const { memory, done, add } = start();
-  const { mock } = context.mock.method(Object.getPrototypeOf(createGunzip()), "end");
+  const { mock } = context.mock.method(zlib, "gunzip");
+  syncBuiltinESMExports();
+  context.after(() => {
+    mock.restore();
+    syncBuiltinESMExports();
+  });
   const stops = [..."aaaaabb"].map(add);
   assert.equal(add("a"), undefined, "no room");
   assert.equal(memory.sizeBytes, 6 * PACKED.length);

@@ -46,7 +46,7 @@ export class LongMessages {
     memory.addRequest(packed.buffer.byteLength);
     const job: Job = { packed, memory, done };
     const { name } = memory.client;
-    this.#waiting.set(name, (this.#waiting.get(name) ?? new Set<Job>()).add(job));
+    this.#waiting.getOrInsertComputed(name, () => new Set()).add(job);
     this.#next();
     return () => {
       job.done = undefined;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { gzipSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MessageAssembler } from "./message-assembler.ts";
 
 function framed(message: Uint8Array): Buffer {
@@ -11,9 +11,9 @@ function framed(message: Uint8Array): Buffer {
   return frame;
 }
 
-test("messages come out as they went in, however they are cut, and keep nothing of the chunks they came in", () => {
+test("messages come out as they went in, however they are cut, and keep nothing of the chunks they came in", async () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 600 }), { maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(messages, fc.array(fc.integer({ min: 1, max: 700 }), { minLength: 1 }), (sent, cuts) => {
       let heldBytes = 0;
       const assembler = new MessageAssembler(1_000, (sizeBytes) => (heldBytes += sizeBytes));

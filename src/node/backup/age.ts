@@ -157,7 +157,7 @@ export class AgeWriter {
 
   /** What of the file is known with these bytes. */
   *add(bytes: Uint8Array): Generator<Buffer, void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       // The last chunk is marked, and may be a full one: so none leaves before something follows it.
       if (this.#heldBytes === CHUNK_SIZE_BYTES) yield this.#take(false);
       const part = bytes.subarray(at, at + CHUNK_SIZE_BYTES - this.#heldBytes);
@@ -256,7 +256,7 @@ function contentOf(source: BoltSource, first: number, key: Uint8Array): BoltSour
     read(offsetBytes, wantedBytes) {
       const end = Math.min(offsetBytes + wantedBytes, sizeBytes);
       const parts: Buffer[] = [];
-      for (let at = offsetBytes; at < end; ) {
+      for (let at = offsetBytes; at < end;) {
         const number = Math.floor(at / CHUNK_SIZE_BYTES);
         const begin = number * CHUNK_SIZE_BYTES;
         const part = chunkAt(number).subarray(at - begin, end - begin);

@@ -55,7 +55,7 @@ export class BackupWriter {
   #put(bytes: Uint8Array): void {
     this.#hash.update(bytes);
     this.#sizeBytes += bytes.length;
-    for (let at = 0; at < bytes.length; ) at += writeSync(this.#descriptor, bytes, at);
+    for (let at = 0; at < bytes.length;) at += writeSync(this.#descriptor, bytes, at);
     if (this.#sizeBytes - this.#syncedBytes < SYNC_EVERY_BYTES) return;
     fsyncSync(this.#descriptor);
     this.#syncedBytes = this.#sizeBytes;
