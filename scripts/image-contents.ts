@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 
 /** A package of npm, as it was installed. */
 export interface Package {
@@ -62,6 +62,11 @@ export function sharedObjects(root: string): SharedObjects {
   };
 }
 
+/** Where a library lies in the image. That has no ld.so.cache, so the loader looks in its own folders only. */
+export function placeInImage(library: string): string {
+  return /^(\/usr)?\/lib(64)?\//.test(library) ? library : join("/usr/lib", basename(library));
+}
+
 /** A package of Debian, or of a system that is made from it. */
 export interface SystemPackage {
   readonly name: string;
@@ -108,13 +113,16 @@ function npmComponent({ name, version, license, integrity }: Package): object {
   };
 }
 
-function systemComponents(libraries: readonly string[]): object[] {
+function systemComponents(libraries: readonly string[], system: string): object[] {
   const { id, version: release } = distribution();
   const components = libraries.map((path) => {
     const found = systemPackageOf(path);
     if (found === undefined) {
-      const content = createHash("sha256").update(readFileSync(path)).digest("hex");
-      return { type: "file", "bom-ref": path, name: path, hashes: [{ alg: "SHA-256", content }] };
+      const name = placeInImage(path);
+      const content = createHash("sha256")
+        .update(readFileSync(join(system, name)))
+        .digest("hex");
+      return { type: "file", "bom-ref": name, name, hashes: [{ alg: "SHA-256", content }] };
     }
     const { name, version, architecture } = found;
     const purl = `pkg:deb/${id}/${name}@${encodeURIComponent(version)}?arch=${architecture}&distro=${id}-${release}`;
@@ -130,10 +138,12 @@ export interface Contents {
   readonly created: string;
   readonly packages: readonly Package[];
   readonly libraries: readonly string[];
+  /** The folder that has them as the image does. */
+  readonly system: string;
 }
 
 /** The bill of materials in the form of CycloneDX: the same contents give the same text. */
-export function billOfMaterials({ version, created, packages, libraries }: Contents): string {
+export function billOfMaterials({ version, created, packages, libraries, system }: Contents): string {
   const node = process.versions.node;
   const nodePurl = `pkg:generic/node@${node}`;
   const bill = {
@@ -160,7 +170,7 @@ export function billOfMaterials({ version, created, packages, libraries }: Conte
         purl: nodePurl,
         cpe: `cpe:2.3:a:nodejs:node.js:${node}:*:*:*:*:*:*:*`,
       },
-      ...systemComponents(libraries),
+      ...systemComponents(libraries, system),
       ...packages.map(npmComponent),
     ],
   };

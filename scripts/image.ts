@@ -5,7 +5,7 @@
  *
  * The same commit on a machine with the same libraries gives the same digest.
  */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
   chmodSync,
@@ -28,6 +28,7 @@ import { gzipSync } from "node:zlib";
 import {
   billOfMaterials,
   type Package,
+  placeInImage,
   productPackages,
   sharedObjects,
   systemPackageOf,
@@ -82,15 +83,26 @@ function copy(from: string, folder: string, path: string): void {
   copyFileSync(from, join(folder, path));
 }
 
+/** Symbols for a debugger are a fifth of Node, and most of a C++ library that was built by hand. */
+function copyStripped(from: string, folder: string, path: string): void {
+  copy(from, folder, path);
+  if (spawnSync("strip", ["--strip-unneeded", join(folder, path)]).status !== 0)
+    console.error(`${path} keeps its symbols: with strip (Debian: binutils) the image is smaller`);
+}
+
 /** Node and the system's libraries: a layer that stays the same from one release to the next. */
 function stageSystem(folder: string, libraries: readonly string[]): void {
-  copy(process.execPath, folder, "usr/bin/node");
+  copyStripped(process.execPath, folder, "usr/bin/node");
   copy(join(dirname(process.execPath), "..", "LICENSE"), folder, "usr/share/doc/node/LICENSE");
   for (const library of libraries) {
-    copy(library, folder, library);
     const name = systemPackageOf(library)?.name;
+    if (name === undefined) {
+      copyStripped(library, folder, placeInImage(library));
+      continue;
+    }
+    copy(library, folder, placeInImage(library));
     const licence = `usr/share/doc/${name}/copyright`;
-    if (name !== undefined) copy(`/${licence}`, folder, licence);
+    copy(`/${licence}`, folder, licence);
   }
   put(folder, "etc/nsswitch.conf", "hosts: files dns\n");
   for (const empty of ["etc/kmmr", "var/lib/kmmr", "tmp"])
@@ -193,10 +205,10 @@ function build(out: string, scratch: string): void {
   const created = new Date(Number(git("log", "-1", "--format=%ct")) * 1000).toISOString();
   const { libraries, addons } = sharedObjects(root);
   const packages = productPackages(root);
-  const bill = billOfMaterials({ version, created, packages, libraries });
 
   const system = join(scratch, "system");
   stageSystem(system, libraries);
+  const bill = billOfMaterials({ version, created, packages, libraries, system });
   const product = join(scratch, "product");
   stageProduct(product, packages, addons);
   put(product, "usr/share/sbom/kmmr.cdx.json", bill);
