@@ -7,7 +7,11 @@ import { runStep } from "./client.ts";
 const PROGRAMS = ["python3", "/usr/bin/python3"] as const;
 
 function program(uid?: number): string | undefined {
-  return PROGRAMS.find((name) => spawnSync(name, ["-c", "import venv, ensurepip"], { uid }).status === 0);
+  // By the real path: a name or a link may lead that user elsewhere, or nowhere.
+  const asked = ["-c", "import os, sys; print(os.path.realpath(sys.executable), end='')"];
+  return PROGRAMS.map((name) => spawnSync(name, asked, { encoding: "utf8" }).stdout).find(
+    (path) => path && spawnSync(path, ["-c", "import venv, ensurepip"], { uid }).status === 0,
+  );
 }
 
 /** Why there is no Python for this user, or for the one with that number; undefined when there is one. */

@@ -119,6 +119,7 @@ async function comeFirst(
 ): Promise<Header> {
   const lastTwo = {
     ...within(prefix),
+    // A page may end early, but never before its second key.
     limit: 2,
     keys_only: true,
     sort_target: SORT_BY_CREATION,
