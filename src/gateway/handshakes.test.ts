@@ -125,6 +125,41 @@ test("certificates that come unasked with the first bytes are not read", async (
   assert.equal(socket.bytesRead, 0);
 });
 
+/** A client whose handshake begins when these pieces wait at the door, each as it came. */
+async function withWaitingPieces(context: TestContext, pieces: readonly Buffer[]) {
+  const server = net.createServer();
+  context.after(() => server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const client = net.connect((server.address() as net.AddressInfo).port, "127.0.0.1").on("error", () => {});
+  context.after(() => client.destroy());
+  const [waiting] = (await once(server, "connection")) as [net.Socket];
+  for (const piece of pieces) {
+    client.setNoDelay().write(piece);
+    while (waiting.bytesRead < client.bytesWritten) await sleep(1);
+  }
+  const settings = { cert: serverCert, key: serverKey, ca, requireClientCert: true };
+  const options = { tls: { requestCert: true }, timeoutMs: 2_000, strangersMax: () => 1 };
+  const handshakes = new Handshakes(secureContextOf(settings), { ...options, onSecure() {}, onFailed() {} });
+  context.after(() => handshakes.destroy());
+  handshakes.accept(waiting);
+  return client;
+}
+
+test("nothing that came in pieces while a connection waited gets past the gate", async (context) => {
+  const client = await withWaitingPieces(context, [await recordHello(context), Buffer.alloc(20_000)]);
+  await new Promise((resolve) => client.resume().once("close", resolve));
+  assert.equal(client.bytesRead, 0);
+});
+
+test("a hello that came in pieces while its connection waited is answered", async (context) => {
+  const hello = await recordHello(context);
+  const client = await withWaitingPieces(context, [hello.subarray(0, 100), hello.subarray(100)]);
+  const answer = await new Promise<Buffer | boolean>((resolve) =>
+    client.once("data", resolve).once("close", resolve),
+  );
+  assert.equal(Buffer.isBuffer(answer) && answer[0], 22, "a record of the handshake");
+});
+
 test("a flood of costly handshakes gets a part of the thread, and another address is served", {
   skip: process.platform !== "linux" && "needs many loopback addresses",
 }, async (context) => {

@@ -15,7 +15,7 @@ import {
 } from "node:tls";
 import { GREETING_SIZE_BYTES_MAX } from "../base/limits.ts";
 import { BUFFER_SIZE_BYTES } from "../grpc/held-bytes.ts";
-import { limitWaiting } from "../grpc/unread-bytes.ts";
+import { limitWaiting, readWaiting } from "../grpc/unread-bytes.ts";
 import { Gate } from "../transport/gate.ts";
 import { Objection } from "../transport/handshake-screen.ts";
 import { claimedNameOf, placeOf, readCertificate } from "./client-name.ts";
@@ -174,7 +174,7 @@ export class Handshakes {
   #begin(plain: net.Socket, source: string): void {
     const { tls, timeoutMs, onSecure, onFailed, onRefused } = this.#options;
     // Node would hand these to TLS past the gate, and a client of TLS 1.2 can send its certificates unasked.
-    const first: Buffer | null = plain.read();
+    const first = readWaiting(plain);
     // To answer those who gave up waiting would keep the others waiting until they give up, too.
     if (first === null || (plain as unknown as Plain)._readableState.ended) {
       plain.destroy();

@@ -17,7 +17,7 @@ import type { CallSeat } from "../grpc/server/method.ts";
 import { refuse } from "../grpc/server/status-headers.ts";
 import { GrpcCode, type GrpcStatus } from "../grpc/status.ts";
 import { Lane } from "../grpc/turns.ts";
-import { countUnread, countWaiting, readOwnPieces } from "../grpc/unread-bytes.ts";
+import { countUnread, countWaiting, readOwnPieces, readWaiting } from "../grpc/unread-bytes.ts";
 import { clientOf, commonNameOf, isOperator } from "./client-name.ts";
 import { BACKLOG, type EarlyPort } from "./early-port.ts";
 import { type GatewayTls, Handshakes, type OnRefused, secureContextOf } from "./handshakes.ts";
@@ -219,7 +219,7 @@ export class Listener {
     timer.unref();
     let seen: Buffer = Buffer.alloc(0);
     const onReadable = (): void => {
-      const chunk: Buffer | null = socket.read();
+      const chunk = readWaiting(socket);
       if (chunk === null) return;
       seen = seen.length === 0 ? chunk : Buffer.concat([seen, chunk]);
       // No HTTP/1.1 method begins like this.

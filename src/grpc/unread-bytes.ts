@@ -67,3 +67,8 @@ export function limitWaiting(stream: Readable, sizeBytesMax: number): () => void
     if (sizeBytes > sizeBytesMax) stream.destroy();
   });
 }
+
+/** All that waits in a paused stream, or null. Without a size `read` gives the first piece alone. */
+export function readWaiting(stream: Readable): Buffer | null {
+  return stream.read(stream.readableLength);
+}

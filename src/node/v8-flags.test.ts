@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -22,6 +22,15 @@ test("a machine of 4 GiB gives the heap that the default quota needs, and a smal
   // The kernel keeps some for itself.
   assert.equal(heapLimitMib(3.6 * gib, 0), heapLimitNeededMib(INITIAL_SETTINGS.quotaBytes, 0));
   assert.equal(heapLimitMib(2 * gib, 0), 1536);
+});
+
+test("V8 knows each flag that it is given", () => {
+  const program = `import { paceCompiler, setV8Flags } from "${new URL("./v8-flags.ts", import.meta.url)}";
+    setV8Flags();
+    paceCompiler(true, 0, Infinity);`;
+  const parameters = [...memberNodeFlags(), "--input-type=module", "-e", program];
+  const { status, stdout, stderr } = spawnSync(process.execPath, parameters, { encoding: "utf8" });
+  assert.deepEqual([status, stdout + stderr], [0, ""]);
 });
 
 test("buffers that come and go do not have the whole heap collected", () => {

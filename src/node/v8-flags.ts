@@ -12,8 +12,6 @@ const RUNTIME_FLAGS = [
   "--invocation-count-for-maglev=30",
   "--minimum-invocations-after-ic-update=50",
   MANY_BUFFERS_FLAG,
-  // Young buffers are collected when they have four times this many MiB. V8 goes by its own 32, whatever size the young generation was given.
-  "--scavenger-max-new-space-capacity-mb=16",
   // After one burst in which requests wait for long V8 would make all later ones old at once, and with them all that they refer to.
   "--no-allocation-site-pretenuring",
   // With a limit of gigabytes V8 lets garbage grow to three times what is alive, buffers included, and malloc keeps the peak.
