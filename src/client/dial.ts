@@ -84,8 +84,6 @@ function connectGated(url: URL, tls: ConnectionOptions, timeMs: Quota): TLSSocke
   readServerSafely(socket);
   let gate: Gate | undefined;
   socket.once("connect", () => {
-    // A program that uses the library may run on a Node before 22.19, which cannot say what a thread has used.
-    if (typeof process.threadCpuUsage !== "function") return;
     gate = new Gate(socket, "client", timeMs, (why) => socket.destroy(new Error(why)));
   });
   socket.once("secureConnect", () => {

@@ -76,7 +76,7 @@ export class NoisyClients {
   /** Call it once the connection's data is read: what its records need beside that is no noise. */
   noteReads(socket: Socket): void {
     const noise = this.#connections.get(socket)?.noise;
-    if (noise !== undefined) socket.on("data", () => noise.read());
+    if (noise !== undefined) socket.on("data", (piece: Buffer) => noise.read(piece.length));
   }
 
   #check(): void {

@@ -3,7 +3,7 @@
  * before timers or votes get the thread, and to pause a socket does not stop that until it holds 64 KiB of data. With tiny records of TLS
  * on a thousand connections that takes seconds.
  *
- * Node tells of no read, only of its *pieces*: a record of data, or a key update. So the time from one to the next is counted.
+ * Node tells of no read, only of its *pieces*: a record of data with the long ones behind it, or a key update. So the time from one to the next is counted.
  */
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";

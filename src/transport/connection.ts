@@ -20,7 +20,7 @@ import { HELLO_SIZE_BYTES } from "./identity.ts";
 import { Outbox } from "./outbox.ts";
 import { onPulse } from "./pulse.ts";
 import { Quota } from "./quota.ts";
-import { TlsNoise } from "./tls-noise.ts";
+import { KEY_UPDATE_SIZE_BYTES, onKeyUpdate, TlsNoise } from "./tls-noise.ts";
 
 /** Messages up to this size are copied together into one write; larger ones are written as they are. */
 const COPY_LIMIT_BYTES = 64 * 1024;
@@ -121,6 +121,7 @@ export class Connection {
   readonly #reader: FrameReader;
   readonly #noise: TlsNoise;
   readonly #noiseSizeBytesMax: number;
+  #keyUpdatesSizeBytes = 0;
   readonly #stopNoiseChecks: () => void;
   /** Undefined until the other end's hello. */
   #outbox: Outbox | undefined;
@@ -151,6 +152,7 @@ export class Connection {
     this.#socket = socket;
     this.#handler = handler;
     this.#noise = new TlsNoise(socket);
+    onKeyUpdate(socket, () => (this.#keyUpdatesSizeBytes += KEY_UPDATE_SIZE_BYTES));
     // From the start: a peer can be noisy before its hello.
     this.#stopNoiseChecks = onPulse(NOISE_CHECK_MS, () => {
       if (this.#isNoisy) this.close("noisy");
@@ -172,6 +174,7 @@ export class Connection {
   }
 
   get #isNoisy(): boolean {
+    if (this.#keyUpdatesSizeBytes > this.#noiseSizeBytesMax) return true;
     // Small messages that were received and wait to be read look like noise, too.
     const waits = this.#pause !== undefined || this.#socket.readableLength > 0;
     return this.#noise.sizeBytes > this.#noiseSizeBytesMax * (waits ? 4 : 1);
@@ -256,7 +259,7 @@ export class Connection {
   receive(chunk: Uint8Array): void {
     if (this.#closed) return;
     this.#received = true;
-    this.#noise.read();
+    this.#noise.read(chunk.length);
     const terms = this.#terms;
     // All of it, also headers and signs of life.
     terms?.quota.take(chunk.length);

@@ -471,6 +471,26 @@ describe("links", { concurrency: false }, () => {
     }
   });
 
+  it("are closed to a peer that hides its key updates behind data", async () => {
+    const ports = [await freePort(), await freePort()];
+    const b = await start(1, ports, { limits: { noiseSizeBytesMax: 8 * 1024 } });
+    const peer = await dialByHand(ports[1]!, tlsOptions(credentials[0]!));
+    peer.sendData(hello("vote"));
+    await until(() => b.links.stats().peers[0]!.vote.isUp, "the lane is up");
+    peer.socket.cork();
+    for (let i = 0; i < 40; i++) {
+      peer.sendData(encodeFrames([new Uint8Array(8_000)], 8_004));
+      peer.sendKeyUpdates(20);
+    }
+    peer.socket.uncork();
+    await until(() => !b.links.stats().peers[0]!.vote.isUp, "the lane is down");
+    const again = await dial(ports[1]!, credentials[0]);
+    again.write(hello("vote"));
+    await closed(again);
+    assert.equal(b.links.stats().peers[0]!.vote.connects, 1);
+    await stop(b);
+  });
+
   it("are closed for a while to a peer that sends many key updates and breaks off", async () => {
     const ports = [await freePort(), await freePort()];
     const b = await start(1, ports, { limits: { noiseSizeBytesMax: 8 * 1024 } });
