@@ -1,7 +1,7 @@
 /** The state on a disk that refuses writes, and at the next start. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -102,9 +102,25 @@ test("a state is not damaged because its lock file cannot be opened", async () =
   rmSync(lock);
   mkdirSync(lock);
   for (let start = 0; start < 2; start++) run([], dataDir, "");
-  rmSync(lock, { recursive: true, force: true });
   assert.deepEqual(await unitsIn(dataDir), [1]);
 });
+
+// Both meta pages of LMDB's, which have 4 KiB each.
+for (const [what, at] of [
+  ["version", 28],
+  ["last page's number", 0x95],
+] as const) {
+  test(`a state whose file has a wrong bit in its ${what} is set aside by the second start`, async () => {
+    const dataDir = mkdtempSync(join(base, "head-"));
+    run([], dataDir, "write(1, 1); await engine.flushed();");
+    const file = join(dataDir, "state", "data.mdb");
+    const bytes = readFileSync(file);
+    for (const page of [0, 4096]) bytes[page + at]! ^= 0x40;
+    writeFileSync(file, bytes);
+    assert.match(run([], dataDir, "") + run([], dataDir, ""), /is set aside/);
+    assert.deepEqual(await unitsIn(dataDir), []);
+  });
+}
 
 test("a write that fails for want of memory costs no state", async (context) => {
   const noMemory = ["strace", "-f", "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=ENOMEM"];

@@ -51,12 +51,13 @@ export async function copyState(folder: string): Promise<CopyResult> {
   }
   rmSync(copy, { recursive: true, force: true });
   if (result.state !== "damaged") return result;
-  // LMDB dies by a signal where it lacks addresses, descriptors or a lock file. Then it does so of an empty state, too.
+  // LMDB opens nothing where it lacks addresses or descriptors: not an empty state, either.
   const empty = await runCopier([copy], TIMEOUT_MS);
   rmSync(copy, { recursive: true, force: true });
   if (empty.state !== "whole")
     return { state: "unknown", reason: `not even an empty state can be opened (${empty.reason})` };
   accessSync(folder, constants.W_OK);
+  if (sizeBytes > 0) accessSync(join(folder, DATA_FILE), constants.R_OK | constants.W_OK);
   rmSync(join(folder, LOCK_FILE), { recursive: true, force: true });
   // LMDB also dies by a signal where it writes to a full disk: the state is to blame only for what reading alone does.
   const read = await runCopier([folder], timeoutMs);
@@ -111,8 +112,9 @@ export async function copyTable(table: Table, from: LmdbEngine, to: LmdbEngine |
 }
 
 async function copyRows(from: string, to: string | undefined): Promise<CopyExit> {
+  let source: LmdbEngine | undefined;
   try {
-    const source = new LmdbEngine({ path: from });
+    source = new LmdbEngine({ path: from });
     const target = to === undefined ? undefined : new LmdbEngine({ path: to });
     for (const table of Object.values(Table)) await copyTable(table, source, target);
     if (source.damagedCount > 0) throw new EngineCorruptError(`${source.damagedCount} rows are damaged`);
@@ -120,7 +122,8 @@ async function copyRows(from: string, to: string | undefined): Promise<CopyExit>
     return CopyExit.whole;
   } catch (error) {
     console.error(String(error));
-    return error instanceof EngineCorruptError ? CopyExit.damaged : CopyExit.failed;
+    // A damaged head gives any error, such as a want of memory: `copyState` rules out the other causes.
+    return source === undefined || error instanceof EngineCorruptError ? CopyExit.damaged : CopyExit.failed;
   }
 }
 
