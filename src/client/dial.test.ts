@@ -99,23 +99,31 @@ test("a master that asks for a second handshake loses its connection at once", a
   await until(() => tls.socket.closed);
 });
 
-test("a master that sends key updates by the hundred loses its connection", async (context) => {
-  const connected = Promise.withResolvers<HandMadeTls>();
-  const liar = await listenByHand(0, { cert, key, ciphers: "TLS_AES_128_GCM_SHA256" }, (tls) => {
-    tls.sendKeyUpdates(2);
-    tls.sendData(SETTINGS);
-    connected.resolve(tls);
+for (const [what, send] of [
+  ["key updates", "sendKeyUpdates"],
+  ["session tickets", "sendTickets"],
+] as const)
+  test(`a master that sends ${what} by the hundred loses its connection`, async (context) => {
+    const connected = Promise.withResolvers<HandMadeTls>();
+    const liar = await listenByHand(0, { cert, key, ciphers: "TLS_AES_128_GCM_SHA256" }, (tls) => {
+      tls.sendKeyUpdates(2);
+      tls.sendData(SETTINGS);
+      connected.resolve(tls);
+    });
+    const client = new EtcdClient(
+      `https://127.0.0.1:${(liar.address() as AddressInfo).port}`,
+      { ca },
+      60_000,
+    );
+    context.after(() => {
+      client.close();
+      liar.close();
+    });
+    await client.connect();
+    const tls = await connected.promise;
+    tls[send](500);
+    await until(() => tls.socket.closed);
   });
-  const client = new EtcdClient(`https://127.0.0.1:${(liar.address() as AddressInfo).port}`, { ca }, 60_000);
-  context.after(() => {
-    client.close();
-    liar.close();
-  });
-  await client.connect();
-  const tls = await connected.promise;
-  tls.sendKeyUpdates(500);
-  await until(() => tls.socket.closed);
-});
 
 test("a master that says goodbye and never closes leaves the client no socket", async (context) => {
   let isClosed = false;

@@ -16,6 +16,8 @@ const HANDSHAKE_MS_AT_ONCE = 100;
 const LINGER_MS = 1_000;
 /** Each is charged as so much of a handshake, far more than it takes: a correct server makes one after gigabytes. */
 const KEY_UPDATE_MS = 1;
+/** A correct server sends one or two. */
+const TICKETS_MAX = 16;
 const UNIX = "unix://";
 
 /** Begins a connection. */
@@ -93,6 +95,10 @@ function connectGated(url: URL, tls: ConnectionOptions, timeMs: Quota): TLSSocke
       timeMs.take(KEY_UPDATE_MS);
       if (!socket.destroyed && timeMs.isSpent(performance.now()))
         socket.destroy(new Error("it changes its keys without end"));
+    });
+    let tickets = 0;
+    socket.on("session", () => {
+      if (++tickets === TICKETS_MAX) socket.destroy(new Error("it sends session tickets without end"));
     });
   });
   // After an error of TLS Node leaves the connection open, and keeps all that still comes.

@@ -16,7 +16,7 @@ export const CLIENT_TURN_MS = 10;
 export const TURN_MS: number = 4 * CLIENT_TURN_MS;
 /** Both grow by so much for each connection: to stop one and start it again takes half of that. */
 const CONNECTION_MS = 0.005;
-/** What a piece counts for. More than the most is other work, or none: OpenSSL takes 200 records without data before it at most. */
+/** What a piece counts for. More than the most is other work, or none, or noise that ends the connection (noisy-clients.ts). */
 export const PIECE_MS = { min: 0.005, max: 0.25 } as const;
 /** The rest of a read that is full of wishes for a second handshake. */
 const SECOND_HANDSHAKE_MS = 30;

@@ -259,15 +259,17 @@ export class Connection {
   receive(chunk: Uint8Array): void {
     if (this.#closed) return;
     this.#received = true;
-    this.#noise.read(chunk.length);
     const terms = this.#terms;
     // All of it, also headers and signs of life.
     terms?.quota.take(chunk.length);
     const before = this.counts.receivedMessages;
     const signsBefore = this.#reader.signsOfLife;
     const isSound = this.#reader.read(chunk);
+    const signs = this.#reader.signsOfLife - signsBefore;
+    // A correct peer's record ends with a message, a sign of life or the header of a long message, or is full.
+    this.#noise.read(chunk.length, this.counts.receivedMessages - before + signs + 1);
     // A record has room for thousands, and a correct peer sends one a second.
-    terms?.quota.take((this.#reader.signsOfLife - signsBefore) * terms.limits.messageCostBytes);
+    terms?.quota.take(signs * terms.limits.messageCostBytes);
     // A record of one byte takes as long as a small message, and a message can come in a million of them.
     if (this.counts.receivedMessages === before)
       terms?.quota.take(Math.max(0, terms.limits.messageCostBytes - chunk.length));

@@ -8,6 +8,8 @@ const DATA = 23;
 const HANDSHAKE = 22;
 /** RFC 8446, 4.6.3; no answer is asked for. */
 const KEY_UPDATE = Uint8Array.of(24, 0, 0, 1, 0);
+/** RFC 8446, 4.6.1: good for a second, without a nonce, of one byte. */
+const TICKET = Uint8Array.of(4, 0, 0, 14, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0);
 /** Session tickets that a server of Node's sends after its handshake. */
 const TICKETS = 2;
 
@@ -45,6 +47,11 @@ export class HandMadeTls {
       this.#sequence = 0;
     }
     this.socket.write(Buffer.concat(records));
+  }
+
+  /** Sends session tickets in one record, as a server may. */
+  sendTickets(count: number): void {
+    this.socket.write(this.#record(HANDSHAKE, Buffer.concat(new Array(count).fill(TICKET))));
   }
 
   #record(type: number, content: Uint8Array): Buffer {

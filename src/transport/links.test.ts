@@ -527,6 +527,46 @@ describe("links", { concurrency: false }, () => {
     server.close();
   });
 
+  it("do not dial a peer for a while that hides session tickets behind long messages", async () => {
+    const ports = [await freePort(), await freePort()];
+    let accepted = 0;
+    const ended: Promise<void>[] = [];
+    const server = await listenByHand(ports[1]!, tlsOptions(credentials[1]!), async (peer, first) => {
+      accepted++;
+      ended.push(closed(peer.socket));
+      peer.sendData(await first);
+      for (let i = 0; i < 60; i++) {
+        peer.sendData(encodeFrames([new Uint8Array(16_000)], 16_004));
+        peer.sendTickets(70);
+      }
+    });
+    const a = await start(0, ports, { limits: { noiseSizeBytesMax: 8 * 1024 } });
+    await until(() => accepted === 2, "both lanes dialed");
+    await Promise.all(ended);
+    await new Promise((resolve) => setTimeout(resolve, 500));
+    server.close();
+    assert.equal(accepted, 2);
+    await stop(a);
+  });
+
+  it("stay up while Node joins the records of messages of any size", async () => {
+    const ports = [await freePort(), await freePort()];
+    const b = await start(1, ports, { limits: { noiseSizeBytesMax: 20 * 1024 } });
+    const peer = await dialByHand(ports[1]!, tlsOptions(credentials[0]!));
+    peer.sendData(hello("vote"));
+    const sizes = Array.from({ length: 4_000 }, (_, i) => 1 + ((i * 37) % (i % 100 === 0 ? 40_000 : 900)));
+    peer.socket.cork();
+    for (const size of sizes) {
+      const bytes = encodeFrames([new Uint8Array(size)], size + 4);
+      for (let at = 0; at < bytes.length; at += 16_384) peer.sendData(bytes.subarray(at, at + 16_384));
+    }
+    peer.socket.uncork();
+    await until(() => b.received.length === sizes.length, "all have come");
+    await new Promise((resolve) => setTimeout(resolve, 450));
+    assert.ok(b.links.stats().peers[0]!.vote.isUp);
+    await stop(b);
+  });
+
   it("count what cannot be sent to a peer that is away", async () => {
     const ports = [await freePort(), await freePort()];
     const a = await start(0, ports);

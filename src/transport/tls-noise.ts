@@ -8,7 +8,7 @@ import { type Wire, wireOf } from "./wire.ts";
 /** What a record of data has beside it in TLS 1.3: header, type and tag. */
 const RECORD_SIZE_BYTES = 22;
 
-/** Node joins a record to the piece before it where it has some hundred bytes, and none that has less than this. */
+/** Node joins a record to the piece before it where that takes some hundred bytes on the wire, and none that takes less than this. */
 const JOINED_SIZE_BYTES_MIN = 256;
 
 /** The largest record, about. What is here of one that is not complete looks like noise. */
@@ -55,15 +55,20 @@ export class TlsNoise {
     this.#recordSizeBytes = recordSizeBytes;
   }
 
-  /** Call it for each piece of data that is read: that is one record, and those that Node may have joined to it. */
-  read(sizeBytes: number): void {
-    this.#neededSizeBytes += this.#recordSizeBytes * (1 + Math.floor(sizeBytes / JOINED_SIZE_BYTES_MIN));
+  /**
+   * Call it for each piece of data that is read: that is one record, and those that Node may have joined to it.
+   *
+   * @param joinedMax where more is known of how a correct sender cuts its records: room that it does not need could hide anything
+   */
+  read(sizeBytes: number, joinedMax = Number.POSITIVE_INFINITY): void {
+    const joined = Math.min(Math.floor(sizeBytes / JOINED_SIZE_BYTES_MIN), joinedMax);
+    this.#neededSizeBytes += this.#recordSizeBytes * (1 + joined);
   }
 
   /**
    * Bytes that came since the connection was made and were neither data nor what data needs; also once it is closed. A few
    * thousand belong to the handshake, and what is still to be read may look like more. Padding counts. Long records
-   * leave room for a twelfth of their size that is not seen here: key updates have to be counted apart.
+   * leave room for up to a twelfth of their size that is not seen here: key updates have to be counted apart.
    */
   get sizeBytes(): number {
     const besideSizeBytes = (this.#wire?.bytesRead ?? 0) - this.#socket.bytesRead;
