@@ -122,6 +122,19 @@ for (const [what, at] of [
   });
 }
 
+test("a state with rows that LMDB refuses in other words than those for damage is set aside", async () => {
+  const dataDir = mkdtempSync(join(base, "flags-"));
+  const put = `engine.put(${Table.record}, Buffer.from("key-" + i), new Uint8Array(9))`;
+  run([], dataDir, `for (let i = 0; i < 9; i++) ${put}; write(1, 1); await engine.flushed();`);
+  const file = join(dataDir, "state", "data.mdb");
+  const bytes = readFileSync(file);
+  // The flag of a row with several values, which no table here has.
+  bytes[bytes.indexOf("key-3") - 4]! ^= 4;
+  writeFileSync(file, bytes);
+  writeFileSync(join(dataDir, "state-in-use"), "4\n");
+  assert.match(run([], dataDir, ""), /is set aside/);
+});
+
 test("a write that fails for want of memory costs no state", async (context) => {
   const noMemory = ["strace", "-f", "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=ENOMEM"];
   if (spawnSync(noMemory[0]!, [...noMemory.slice(1), "true"]).status !== 0)

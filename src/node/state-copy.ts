@@ -6,6 +6,7 @@ import { spawn } from "node:child_process";
 import { accessSync, constants, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { LmdbEngine } from "../storage/lmdb-engine.ts";
+import { isOfLmdb } from "../storage/lmdb-errors.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { storedEntries } from "../store/chunk-reader.ts";
 import { EngineCorruptError, Table } from "../store/engine.ts";
@@ -122,8 +123,9 @@ async function copyRows(from: string, to: string | undefined): Promise<CopyExit>
     return CopyExit.whole;
   } catch (error) {
     console.error(String(error));
-    // A damaged head gives any error, such as a want of memory: `copyState` rules out the other causes.
-    return source === undefined || error instanceof EngineCorruptError ? CopyExit.damaged : CopyExit.failed;
+    // Damage gives any error of LMDB's, and in the head also one of the system's: `copyState` rules out the other causes.
+    const mayBeDamage = source === undefined || error instanceof EngineCorruptError || isOfLmdb(error);
+    return mayBeDamage ? CopyExit.damaged : CopyExit.failed;
   }
 }
 

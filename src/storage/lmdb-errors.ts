@@ -25,6 +25,11 @@ export function named(error: unknown): unknown {
   return Object.assign(new Error(`${error}; ${advice}`, { cause: error }), { code: name });
 }
 
+/** Whether LMDB itself has refused, and not the system below it, whose codes are positive. */
+export function isOfLmdb(error: unknown): boolean {
+  return error instanceof Error && "code" in error && typeof error.code === "number" && error.code < 0;
+}
+
 /** Why a transaction failed: LMDB hands it over in a promise of its own, which may never settle. */
 export async function causeOf(error: unknown): Promise<unknown> {
   if (!(error instanceof Error) || !("commitError" in error)) return named(error);

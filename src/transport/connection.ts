@@ -266,8 +266,8 @@ export class Connection {
     const signsBefore = this.#reader.signsOfLife;
     const isSound = this.#reader.read(chunk);
     const signs = this.#reader.signsOfLife - signsBefore;
-    // A correct peer's record ends with a message, a sign of life or the header of a long message, or is full.
-    this.#noise.read(chunk.length, this.counts.receivedMessages - before + signs + 1);
+    // A correct peer's record has the end of a message or a sign of life in it, but for a full one, and no piece ends two of those.
+    this.#noise.read(chunk.length, this.counts.receivedMessages - before + signs);
     // A record has room for thousands, and a correct peer sends one a second.
     terms?.quota.take(signs * terms.limits.messageCostBytes);
     // A record of one byte takes as long as a small message, and a message can come in a million of them.
