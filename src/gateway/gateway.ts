@@ -81,6 +81,8 @@ export interface GatewayOptions {
 }
 
 const MONITOR_INTERVAL_MS = 200;
+/** To hand the lead on takes less. A kube-apiserver whose watch is refused in that moment lists everything anew. */
+const HAND_OVER_MS = 200;
 const CLOSE_GRACE_MS = 1_000;
 
 export class Gateway {
@@ -148,7 +150,7 @@ export class Gateway {
     const methods = [...etcdMethods, ...lockMethods(inner), ...electionMethods(inner, context.unread)];
     const dispatcher = new Dispatcher({
       methods,
-      leaderMissing: () => (options.backend.hasLeader() ? undefined : BACKEND_STATUS.noLeader),
+      leaderMissing: () => (this.#lacksLeader() ? BACKEND_STATUS.noLeader : undefined),
       context: calls,
     });
     this.#leaderStreams = dispatcher.leaderStreams;
@@ -245,5 +247,11 @@ export class Gateway {
     this.#options.logger?.error({ err: error, path }, "a request met a fault of this process");
     const message = error instanceof Error ? error.message : String(error);
     return { code: GrpcCode.unknown, message: `kmmr: ${message}` };
+  }
+
+  #lacksLeader(): boolean {
+    if (this.#leaderlessSinceMs === undefined || this.#context.backend.hasLeader()) return false;
+    const patienceMs = Math.min(HAND_OVER_MS, this.#limits.noLeaderStreamTimeoutMs);
+    return performance.now() - this.#leaderlessSinceMs >= patienceMs;
   }
 }

@@ -211,14 +211,26 @@ test("without a quorum the answer is Unavailable, never Unknown or Internal", as
   backend.failWith = undefined;
   backend.reason = "stopped";
   assert.equal((await client.failure(`${KV}/Range`, { key: "a", serializable: true })).code, 14);
-  backend.reason = undefined;
-  backend.leader = false;
+});
+
+test("who requires a leader is served while the lead is handed on, and refused where none comes", async (context) => {
+  const { client, backend } = await startGateway(context);
   const metadata = new Metadata();
   metadata.set("hasleader", "true");
-  assert.deepEqual(await client.failure(`${KV}/Range`, { key: "a" }, { metadata }), {
-    code: 14,
-    details: "etcdserver: no leader",
+  const read = () => client.unary(`${KV}/Range`, { key: "a" }, { metadata });
+  await read();
+  // The clock stands from when the door notices it.
+  let noticedMs: number | undefined;
+  const now = performance.now.bind(performance);
+  context.mock.method(performance, "now", () => noticedMs ?? now());
+  context.mock.method(backend, "hasLeader", () => {
+    noticedMs ??= now();
+    return false;
   });
+  await until(() => noticedMs !== undefined);
+  await read();
+  noticedMs! += 400;
+  await assert.rejects(read(), { code: 14, details: "etcdserver: no leader" });
 });
 
 test("a deadline ends a call that waits, and its late result is dropped", async (context) => {
