@@ -144,3 +144,34 @@ test("buffers that are dead are collected at 64 MiB, and not at V8's own 128", (
   const printed = execFileSync(process.execPath, [...flags, "-e", program], { cwd, encoding: "utf8" });
   assert.ok(Number(printed) < 70, `${printed} MiB`);
 });
+
+test("compiled code outlasts collections of the whole heap that find no request, also where it is seldom called", () => {
+  const program = `
+    import { constants, PerformanceObserver } from "node:perf_hooks";
+    import { setV8Flags } from "./src/node/v8-flags.ts";
+    setV8Flags();
+    class Request { constructor(id) { this.id = id; } }
+    const answer = (request) => request.id + 1;
+    const seldom = (a) => a + 1;
+    const natives = ["%PrepareFunctionForOptimization", "%OptimizeFunctionOnNextCall", "%ActiveTierIsTurbofan", "%GetOptimizationStatus"];
+    const [prepare, optimize, isTurbofanned, status] = natives.map((name) => new Function("f", "return " + name + "(f)"));
+    const ask = (step) => [step(answer), answer(new Request(1))];
+    for (const step of [prepare, prepare, optimize]) ask(step);
+    seldom(1);
+    const before = status(seldom);
+    // Not by gc(): a collection that is asked for keeps no shapes.
+    let collections = 0;
+    const isWhole = ({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
+    new PerformanceObserver((list) => (collections += list.getEntries().filter(isWhole).length)).observe({ type: "gc" });
+    for (let i = 0, lately = []; collections < 10; i++) {
+      lately[i % 20] = new Array(200_000).fill(i);
+      await new Promise(setImmediate);
+    }
+    console.log(isTurbofanned(answer), status(seldom) === before);`;
+  const cwd = fileURLToPath(new URL("../..", import.meta.url));
+  const flags = ["--allow-natives-syntax", "--no-concurrent-recompilation", "--input-type=module-typescript"];
+  assert.equal(
+    execFileSync(process.execPath, [...flags, "-e", program], { cwd, encoding: "utf8" }),
+    "true true\n",
+  );
+});

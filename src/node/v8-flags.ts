@@ -16,6 +16,11 @@ const RUNTIME_FLAGS = [
   "--no-allocation-site-pretenuring",
   // With a limit of gigabytes V8 lets garbage grow to three times what is alive, buffers included, and malloc keeps the peak.
   "--heap-growing-percent=50",
+  // The shape of a request's objects goes with the second collection of the whole heap that finds none of them, and with the shape
+  // all compiled code that has used it: a master would compile its hottest code anew for as long as it runs.
+  "--retain-maps-for-n-gc=1000000000",
+  // So goes all that V8 has learnt of a function that was not called for six collections, such as those of a leader change.
+  "--no-flush-bytecode",
 ] as const;
 
 /**
