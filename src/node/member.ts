@@ -25,6 +25,7 @@ import { DiskWatch } from "./disk-watch.ts";
 import { doorSignatures } from "./door-signatures.ts";
 import { DurableLog } from "./durable-log.ts";
 import { clusterLineOf, useFirstStartMark } from "./first-start.ts";
+import { FreeMemory } from "./free-memory.ts";
 import { gatewayLimitsOf } from "./gateway-limits.ts";
 import { beginningOf, consensusOptionsOf } from "./genesis.ts";
 import { handOver } from "./hand-over.ts";
@@ -82,6 +83,7 @@ export class Member {
   /** Undefined where the config names no address for it. */
   readonly #page: MasterPage | undefined;
   readonly #tlsWatch: ClientTlsWatch;
+  readonly #freeMemory = new FreeMemory();
   #fatal: (error: unknown) => void = () => {};
 
   /**
@@ -296,6 +298,7 @@ export class Member {
     this.#backend.tick(monotonicMs);
     this.#compaction.tick(monotonicMs);
     this.#diskWatch.tick(monotonicMs);
+    this.#freeMemory.tick(monotonicMs);
     this.#peerLinks.ration(this.#replica, monotonicMs);
     this.#traceLog.serving(this.#replica.serving, this.#replica.store.revision);
     const isServing = this.#replica.serving && !this.#replica.isAtRest;

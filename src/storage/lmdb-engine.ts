@@ -9,6 +9,7 @@
  * Each value carries a CRC-32 over its key and itself, checked whenever it is read. What does not fit its checksum is as if
  * it were not there, and counted, so that whoever reads can have it mended.
  */
+import { join } from "node:path";
 import { type Database, open, type RootDatabase } from "lmdb";
 import { toByteString } from "../base/bytes.ts";
 import { Slab } from "../base/slab.ts";
@@ -19,6 +20,7 @@ import { type BufferedRows, bufferedRows, Generation, TABLE_NAMES } from "./lmdb
 import { orderedRows, UNREAD } from "./lmdb-order.ts";
 import { sizeOf } from "./lmdb-size.ts";
 import { makeDirectory, syncDirectory } from "./log-segment.ts";
+import { MappedPages } from "./mapped-pages.ts";
 
 /** Addresses, not memory. Each time that the file outgrows its map it gets another one, and pages stay in the old ones, too. */
 const MAP_SIZE_BYTES = 4 * 2 ** 30;
@@ -78,6 +80,7 @@ export class LmdbEngine implements Engine {
   #lastWrite: Promise<unknown> = Promise.resolve();
   readonly #read = new Slab();
   readonly #rows = new CheckedRows();
+  readonly #pages: MappedPages;
   #failure: { readonly error: unknown } | undefined;
   #closed = false;
 
@@ -111,6 +114,7 @@ export class LmdbEngine implements Engine {
       throw named(error);
     }
     syncDirectory(options.path);
+    this.#pages = new MappedPages(join(options.path, "data.mdb"));
   }
 
   get(table: Table, key: Uint8Array): Uint8Array | undefined {
@@ -194,6 +198,7 @@ export class LmdbEngine implements Engine {
       }
       start = buffered.until;
     }
+    if (this.#writing.length === 0) this.#pages.release();
   }
 
   /** Hands on what lies in [from, to), of which memory holds the rows given; false as soon as `take` wants no more. */
@@ -211,6 +216,7 @@ export class LmdbEngine implements Engine {
     };
     // Drained here and now: a range that stays open holds a snapshot and lets the file grow.
     for (const { key, value } of cleared ? [] : orderedRows(this.#databases[table]!, from, to, hasValues)) {
+      this.#pages.passed(key.length + value.length);
       const name = at < rows.length ? toByteString(key) : "";
       while (at < rows.length && rows[at]!.name < name) if (!takeBuffered()) return false;
       if (rows[at]?.name === name) {
@@ -308,7 +314,10 @@ export class LmdbEngine implements Engine {
       () => {
         // LMDB commits in order, so the oldest one is the one that is done.
         this.#root.resetReadTxn();
-        const { buffer } = this.#writing.shift()!;
+        const { buffer, sizeBytes } = this.#writing.shift()!;
+        // The next write begins behind this.
+        this.#pages.passed(sizeBytes);
+        this.#pages.release();
         const isSpare = buffer.length === BUFFER_SIZE_BYTES && this.#spareBuffers.length < SPARE_BUFFERS_MAX;
         if (isSpare) this.#spareBuffers.push(buffer);
         this.onWritten?.(performance.now() - startedMs);

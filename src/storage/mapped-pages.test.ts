@@ -1,0 +1,74 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { Table } from "../store/engine.ts";
+import { recordKey } from "../store/record.ts";
+import { LmdbEngine } from "./lmdb-engine.ts";
+
+const base = realpathSync(mkdtempSync(join(tmpdir(), "kmmr pages ")));
+after(() => rmSync(base, { recursive: true, force: true }));
+
+const COUNT = 1_024;
+const valueAt = (number: number) => new Uint8Array(64 * 1024).fill(number);
+
+/** With 64 MiB, and reached by a link. */
+async function filledEngine(name: string): Promise<LmdbEngine> {
+  symlinkSync(base, join(base, `to ${name}`));
+  const engine = new LmdbEngine({ path: join(base, `to ${name}`, name) });
+  for (let number = 0; number < COUNT; number++) {
+    engine.put(Table.record, recordKey(number, 0), valueAt(number));
+    engine.commit();
+  }
+  await engine.flushed();
+  return engine;
+}
+
+function mappedMib(name: string): number {
+  const maps = readFileSync("/proc/self/smaps", "utf8")
+    .split(join(base, name, "data.mdb"))
+    .slice(1);
+  assert.ok(maps.length > 0);
+  return maps.reduce((sum, map) => sum + Number(/^Rss: +(\d+)/m.exec(map)![1]), 0) / 1024;
+}
+
+test("what a scan has read does not stay mapped, and is read again as it was", async () => {
+  const engine = await filledEngine("scanned");
+  for (let pass = 0; pass < 2; pass++) {
+    for (let number = 0; number < COUNT; number++) {
+      const [row] = engine.range(Table.record, recordKey(number, 0), recordKey(COUNT, 0), 1);
+      assert.deepEqual(row!.value, valueAt(number));
+      if (number % 100 === 0) assert.ok(mappedMib("scanned") < 24, `${mappedMib("scanned")} MiB`);
+    }
+  }
+  await engine.close();
+});
+
+test("what is read by its key stays mapped, until much was written", async () => {
+  const engine = await filledEngine("read");
+  for (let number = 0; number < COUNT; number++) engine.get(Table.record, recordKey(number, 0));
+  engine.range(Table.record, recordKey(0, 0), recordKey(COUNT, 0), 1);
+  assert.ok(mappedMib("read") > 32, `${mappedMib("read")} MiB`);
+  engine.put(Table.record, recordKey(COUNT, 0), new Uint8Array(9 * 2 ** 20));
+  engine.commit();
+  await engine.flushed();
+  assert.ok(mappedMib("read") < 8, `${mappedMib("read")} MiB`);
+  await engine.close();
+});
+
+test("the C library is reached without a word on stderr, and a Node that may not call it goes on without", () => {
+  const program = `import { madvise, mallocTrim } from "${new URL("./c-library.ts", import.meta.url)}";
+    console.log(typeof madvise, typeof mallocTrim);
+    process.emitWarning("others are heard");`;
+  for (const [flags, type] of [
+    [[], "function"],
+    [["--no-experimental-ffi"], "undefined"],
+  ] as const) {
+    const parameters = [...flags, "--input-type=module", "-e", program];
+    const { stdout, stderr } = spawnSync(process.execPath, parameters, { encoding: "utf8" });
+    assert.equal(stdout, `${type} ${type}\n`);
+    assert.deepEqual(stderr.match(/\w*Warning: .*/g), ["Warning: others are heard"]);
+  }
+});
