@@ -7,6 +7,7 @@ import { type Lane, type Turns, UrgentLane } from "../../grpc/turns.ts";
 import type { StoredRecord } from "../../store/record.ts";
 import type { Backend } from "../backend.ts";
 import type { EventSlices, Slice } from "./event-slices.ts";
+import { EventsByKey } from "./events-by-key.ts";
 import { STREAMS_AT_ONCE } from "./room-waits.ts";
 import { SharedEvent } from "./shared-event.ts";
 import type { WatchStream } from "./watch-stream.ts";
@@ -53,6 +54,7 @@ interface Turn {
 interface Shared {
   readonly from: number;
   readonly slice: Slice;
+  readonly byKey: EventsByKey<StoredRecord>;
   readonly readMs: number;
   readonly streams: WatchStream[];
 }
@@ -233,7 +235,7 @@ export class CatchUp {
     const { stream, nextRevision: from } = last;
     const count = Math.min(this.#streams.size, SWEEP_SLICES_MAX);
     const read = yield* this.#options.slices.readLong(from, upTo, count);
-    if (read !== undefined) this.#share(stream, { ...read, from, streams: [] });
+    if (read !== undefined) this.#share(stream, from, read.slice, read.readMs);
     this.#turnsBeforeLast = read?.partCount ?? 1;
     if (last.state === "behind") yield* this.#feed(last, upTo);
   }
@@ -244,13 +246,14 @@ export class CatchUp {
     const beganMs = performance.now();
     const slice = from > upTo ? { events: [], to: upTo } : this.#options.slices.read(from, upTo);
     if (slice === undefined) return undefined;
-    const shared = this.#share(stream, { from, slice, readMs: performance.now() - beganMs, streams: [] });
+    const shared = this.#share(stream, from, slice, performance.now() - beganMs);
     this.#turnsBeforeLast -= shared.streams.length;
     return shared;
   }
 
   /** Else each stream would read all that others write anew, and hundreds of them could not keep up with that. */
-  #share(reader: WatchStream, shared: Shared): Shared {
+  #share(reader: WatchStream, from: number, slice: Slice, readMs: number): Shared {
+    const shared: Shared = { from, slice, byKey: new EventsByKey(slice.events), readMs, streams: [] };
     let left = SHARING_STREAMS_MAX;
     for (const other of this.#streams) {
       if (left-- === 0) break;
@@ -270,7 +273,7 @@ export class CatchUp {
       stream.cancelCompacted(first, backend.store.compactRevision);
       return;
     }
-    const { slice, readMs } = shared;
+    const { slice, byKey, readMs } = shared;
     // What is encoded for this stream goes with its turn.
     const copies = new Map<StoredRecord, SharedEvent>();
     const copyOf = (event: StoredRecord) =>
@@ -282,7 +285,8 @@ export class CatchUp {
     for (const watcher of stream.behind) {
       if (watcher.beginsCompacted || watcher.nextRevision < from || watcher.nextRevision > nextMax) continue;
       const turnMs = performance.now();
-      const events = slice.events
+      const events = byKey
+        .near(watcher)
         .filter((event) => event.modRevision >= watcher.nextRevision && watcher.watches(event))
         .map(copyOf)
         .filter((event) => watcher.wants(event));

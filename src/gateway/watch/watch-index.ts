@@ -63,13 +63,16 @@ export class WatchIndex<W extends Watched> {
 
   /** Calls `visit` with every group of watchers that watch the key; in parts, as `IntervalTree.stab`. */
   match(key: string, visit: (watchers: ReadonlySet<W>) => void, after?: Interval): Interval | undefined {
-    const single = after === undefined && key.length <= HASHED_LENGTH_MAX ? this.#byKey.get(key) : undefined;
+    // Also an empty map has V8 put the key into its table of strings, where it stays until the whole heap is collected.
+    const mayBeSingle = after === undefined && this.#byKey.size > 0 && key.length <= HASHED_LENGTH_MAX;
+    const single = mayBeSingle ? this.#byKey.get(key) : undefined;
     if (single !== undefined) visit(single);
     return this.#byRange.stab(key, visit, after);
   }
 }
 
-function endOf({ key, rangeEnd }: Watched): string | undefined {
+/** The first key behind what is watched; undefined where there is none. */
+export function endOf({ key, rangeEnd }: Watched): string | undefined {
   if (rangeEnd === "") return `${key}\0`;
   return rangeEnd === "\0" ? undefined : rangeEnd;
 }
