@@ -4,7 +4,7 @@ const SLAB_SIZE_BYTES = 65536;
 /** Larger ones get memory of their own, so that a slab is never mostly wasted. */
 const SLAB_ITEM_SIZE_MAX_BYTES = 8192;
 /** V8 keeps an array of up to this size in its heap; a longer one costs an allocation outside. */
-const HEAP_ARRAY_MAX_BYTES = 64;
+export const HEAP_ARRAY_MAX_BYTES = 64;
 
 /**
  * Cuts arrays out of shared buffers: a buffer of its own costs an array more than all else that is done with it.

@@ -4,6 +4,7 @@
  */
 import { crc32 } from "node:zlib";
 import { readU32, toByteString, writeU32 } from "../base/bytes.ts";
+import { HEAP_ARRAY_MAX_BYTES } from "../base/slab.ts";
 import { type Engine, EngineCorruptError, type Table } from "../store/engine.ts";
 
 export const CRC_SIZE_BYTES = 4;
@@ -13,6 +14,15 @@ const DAMAGED_MAX = 10_000;
 /** Puts the checksum behind a key and its value that lie side by side from `start` to `end`. */
 export function putChecksum(bytes: Uint8Array, start: number, end: number): void {
   writeU32(bytes, end, crc32(bytes.subarray(start, end)));
+}
+
+/** V8 keeps a short array in its heap, and moves it out for good when Node is given it: that takes longer than to check a row. */
+const shortKey = new Uint8Array(new ArrayBuffer(HEAP_ARRAY_MAX_BYTES));
+
+function checksumOfKey(key: Uint8Array): number {
+  if (key.length > shortKey.length) return crc32(key);
+  shortKey.set(key);
+  return crc32(shortKey.subarray(0, key.length));
 }
 
 export class CheckedRows {
@@ -26,7 +36,7 @@ export class CheckedRows {
     const end = stored.length - CRC_SIZE_BYTES;
     if (end >= 0) {
       const value = new Uint8Array(stored.buffer, stored.byteOffset, end);
-      if (crc32(value, crc32(key)) === readU32(stored, end)) return value;
+      if (crc32(value, checksumOfKey(key)) === readU32(stored, end)) return value;
     }
     const name = `${table} ${toByteString(key)}`;
     if (this.#damaged.has(name)) return undefined;

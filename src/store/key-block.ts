@@ -289,13 +289,14 @@ export class KeyBlock implements Block<KeyEntry> {
   }
 
   #setCapacity(count: number): void {
-    const bytes = new ArrayBuffer(count * ENTRY_SIZE_BYTES);
-    const long = new Float64Array(bytes);
+    // One buffer: to get one takes longer than to fill it.
+    const bytes = new ArrayBuffer(count * (ENTRY_SIZE_BYTES + Uint16Array.BYTES_PER_ELEMENT));
+    const long = new Float64Array(bytes, 0, count * Long.count);
     long.set(this.#long.subarray(0, this.#size * Long.count));
     this.#long = long;
-    this.#leases = new BigInt64Array(bytes);
-    this.#short = new Uint32Array(bytes);
-    const hashes = new Uint16Array(count);
+    this.#leases = new BigInt64Array(bytes, 0, count * Long.count);
+    this.#short = new Uint32Array(bytes, 0, count * Short.count);
+    const hashes = new Uint16Array(bytes, count * ENTRY_SIZE_BYTES);
     hashes.set(this.#hashes.subarray(0, this.#size));
     this.#hashes = hashes;
   }

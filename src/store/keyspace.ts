@@ -3,6 +3,7 @@
  * Changes come in groups (`beginChanges` to `endChanges`), each of which makes at most one new revision.
  */
 import { assert } from "../base/assert.ts";
+import { equalBytes } from "../base/bytes.ts";
 import type { Authors } from "./authors.ts";
 import type { ChangeDigest } from "./change-digest.ts";
 import { storedRecords } from "./chunk-reader.ts";
@@ -347,9 +348,7 @@ export class Keyspace implements PreviousSource {
   }
 
   #loadRecord(key: Uint8Array, record: StoredRecord): void {
-    const expected = recordKey(record.modRevision, record.sub);
-    const misplaced = key.length !== expected.length || key.some((byte, i) => byte !== expected[i]);
-    if (misplaced || record.modRevision > this.#revision) {
+    if (!equalBytes(key, keyOfRecord(record.bytes)) || record.modRevision > this.#revision) {
       throw new EngineCorruptError(
         `a record of revision ${record.modRevision} is misplaced; repair from peers`,
       );
