@@ -105,6 +105,13 @@ test("a state is not damaged because its lock file cannot be opened", async () =
   assert.deepEqual(await unitsIn(dataDir), [1]);
 });
 
+function flipBit(dataDir: string, bit: number, placesIn: (file: Buffer) => readonly number[]): void {
+  const path = join(dataDir, "state", "data.mdb");
+  const file = readFileSync(path);
+  for (const place of placesIn(file)) file[place]! ^= bit;
+  writeFileSync(path, file);
+}
+
 // Both meta pages of LMDB's, which have 4 KiB each.
 for (const [what, at] of [
   ["version", 28],
@@ -113,10 +120,7 @@ for (const [what, at] of [
   test(`a state whose file has a wrong bit in its ${what} is set aside by the second start`, async () => {
     const dataDir = mkdtempSync(join(base, "head-"));
     run([], dataDir, "write(1, 1); await engine.flushed();");
-    const file = join(dataDir, "state", "data.mdb");
-    const bytes = readFileSync(file);
-    for (const page of [0, 4096]) bytes[page + at]! ^= 0x40;
-    writeFileSync(file, bytes);
+    flipBit(dataDir, 0x40, () => [at, 4096 + at]);
     assert.match(run([], dataDir, "") + run([], dataDir, ""), /is set aside/);
     assert.deepEqual(await unitsIn(dataDir), []);
   });
@@ -126,11 +130,8 @@ test("a state with rows that LMDB refuses in other words than those for damage i
   const dataDir = mkdtempSync(join(base, "flags-"));
   const put = `engine.put(${Table.record}, Buffer.from("key-" + i), new Uint8Array(9))`;
   run([], dataDir, `for (let i = 0; i < 9; i++) ${put}; write(1, 1); await engine.flushed();`);
-  const file = join(dataDir, "state", "data.mdb");
-  const bytes = readFileSync(file);
   // The flag of a row with several values, which no table here has.
-  bytes[bytes.indexOf("key-3") - 4]! ^= 4;
-  writeFileSync(file, bytes);
+  flipBit(dataDir, 4, (file) => [file.indexOf("key-3") - 4]);
   writeFileSync(join(dataDir, "state-in-use"), "4\n");
   assert.match(run([], dataDir, ""), /is set aside/);
 });
