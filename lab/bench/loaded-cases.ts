@@ -4,7 +4,7 @@ import { GOAL_SIZES, LOAD_CASES } from "./cases.ts";
 import { measureDisk } from "./disk.ts";
 import { type Measurement, measure, memoryOf } from "./measurement.ts";
 import { type LaterMemory, memoryUnder, worstMemory } from "./memory-later.ts";
-import { figuresOf, type Pair, type Run, sizeOf, totalCpuMs, withPair } from "./pair.ts";
+import { figuresOf, memoryFinding, type Pair, type Run, sizeOf, totalCpuMs, withPair } from "./pair.ts";
 import { formatRate } from "./report.ts";
 import { median } from "./summary.ts";
 import type { Both } from "./verdict.ts";
@@ -31,8 +31,8 @@ export async function measureLoaded(run: Run): Promise<void> {
   await withPair(run, async (pair) => {
     await pair.load(keys);
     const size = sizeOf(keys, GOAL_SIZES.keys);
-    const memory = await pair.memoryMib();
-    if (cases.has("memory")) findings.push({ name: "memory", rounds: [memory], ...size });
+    const memory = await pair.memoryAtRest();
+    if (cases.has("memory")) findings.push(memoryFinding("memory", memory, size));
     if (cases.has("idle")) findings.push({ name: "idle", rounds: [await idlePercent(run, pair)], ...size });
     if (cases.has("disk")) findings.push(await measureDisk(run, pair));
     const memories: LaterMemory[] = [];

@@ -6,7 +6,16 @@ import { GOAL_SIZES } from "./cases.ts";
 import { type Contestant, PATIENCE_MS } from "./contestant.ts";
 import { growthOf } from "./growth.ts";
 import type { Measurement } from "./measurement.ts";
-import { FEW_KEYS, figuresOf, type Pair, type Run, SETTLE_MS, sizeOf, withPair } from "./pair.ts";
+import {
+  FEW_KEYS,
+  figuresOf,
+  memoryFinding,
+  type Pair,
+  type Run,
+  SETTLE_MS,
+  sizeOf,
+  withPair,
+} from "./pair.ts";
 import { lifeOf, usageOf } from "./process-usage.ts";
 import { formatRate } from "./report.ts";
 import { type Both, mapBoth } from "./verdict.ts";
@@ -25,7 +34,7 @@ export async function measureManyKeys(run: Run): Promise<void> {
     if (cases.has("by-keys")) await loadInSteps(run, pair);
     else await pair.load(manyKeys);
     if (cases.has("memory-many"))
-      run.findings.push({ name: "memory-many", rounds: [await pair.memoryMib()], ...size });
+      run.findings.push(memoryFinding("memory-many", await pair.memoryAtRest(), size));
     if (cases.has("many-keys")) await withPair(run, (few) => compareWithFew(run, pair, few));
     if (!cases.has("start") && !cases.has("start-memory")) return;
     const starts = await pair.each(restart);

@@ -1,6 +1,6 @@
 /** The case `memory-later`. KmMR is warmed up for longer and writes quicker, so memory is compared once both have stored as much. */
-import { type Measurement, measure } from "./measurement.ts";
-import { meanMib, type Pair, progress } from "./pair.ts";
+import { type Measurement, type MemberUsage, measure } from "./measurement.ts";
+import { meanMib, memoryFinding, type Pair, progress } from "./pair.ts";
 import { formatRate } from "./report.ts";
 import { type Both, type Finding, mapBoth } from "./verdict.ts";
 import { parseWorkload, type Workload } from "./workload.ts";
@@ -9,10 +9,10 @@ const FILL = parseWorkload("put-512");
 /** Short, so that who catches up does not get far ahead. */
 const FILL_TIMES = { warmupMs: 0, durationMs: 250 } as const;
 
-/** Of a member of each store, in MiB, at the end of a load. */
+/** Of each store, at the end of a load. */
 export interface LaterMemory {
   readonly workload: string;
-  readonly mib: Both<number>;
+  readonly members: Both<readonly MemberUsage[]>;
 }
 
 /** Puts into the store with fewer revisions until it has as many, and looks at both after `durationMs` more of this load. */
@@ -27,12 +27,14 @@ export async function memoryUnder(pair: Pair, workload: Workload, durationMs: nu
     progress(`${workload.name}, memory, ${cluster.name}: ${formatRate(await session.revision())} revisions`);
     return measure(session, workload, 0, { warmupMs: 0, durationMs });
   });
-  return { workload: workload.name, mib: mapBoth(rounds, ({ members }) => meanMib(members)) };
+  return { workload: workload.name, members: mapBoth(rounds, ({ members }) => members) };
 }
 
 /** The load after which KmMR had most, beside etcd. */
 export function worstMemory(all: readonly LaterMemory[], size: Pick<Finding, "note" | "doubt">): Finding {
-  const ratios = all.map(({ mib }) => (mib.kmmr ?? 0) / (mib.etcd || 1));
-  const { workload, mib } = all[ratios.indexOf(Math.max(...ratios))]!;
-  return { name: "memory-later", rounds: [mib], ...size, note: `after ${workload}, ${size.note}` };
+  const ratios = all
+    .map(({ members }) => mapBoth(members, meanMib))
+    .map(({ kmmr = 0, etcd }) => kmmr / (etcd || 1));
+  const { workload, members } = all[ratios.indexOf(Math.max(...ratios))]!;
+  return memoryFinding("memory-later", members, { ...size, note: `after ${workload}, ${size.note}` });
 }

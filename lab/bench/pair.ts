@@ -94,11 +94,11 @@ export class Pair {
     );
   }
 
-  /** Of a member at rest. */
-  memoryMib(): Promise<Both<number>> {
+  /** What the members have at rest. */
+  memoryAtRest(): Promise<Both<readonly MemberUsage[]>> {
     return this.each(async ({ session }) => {
       await sleep(SETTLE_MS);
-      return meanMib(memoryOf(session));
+      return memoryOf(session);
     });
   }
 
@@ -133,9 +133,23 @@ export class Pair {
   }
 }
 
-/** Resident memory of a member. */
-export function meanMib(members: readonly MemberUsage[]): number {
-  return members.reduce((sum, member) => sum + member.rssBytes, 0) / members.length / 2 ** 20;
+/** Memory of a member. */
+export function meanMib(
+  members: readonly MemberUsage[],
+  of: "rssBytes" | "anonymousBytes" = "rssBytes",
+): number {
+  return members.reduce((sum, member) => sum + member[of], 0) / members.length / 2 ** 20;
+}
+
+/** What is resident is judged. The note has it without mapped files, too: the system can take those back, and KmMR unmaps some itself. */
+export function memoryFinding(
+  name: Finding["name"],
+  members: Both<readonly MemberUsage[]>,
+  size: Pick<Finding, "note" | "doubt">,
+): Finding {
+  const own = Object.values(mapBoth(members, (all) => meanMib(all, "anonymousBytes").toFixed(0)));
+  const note = `${size.note}; without mapped files ${own.join(" and ")} MiB`;
+  return { name, rounds: [mapBoth(members, meanMib)], ...size, note };
 }
 
 /** Processor time of all of them. */
