@@ -21,8 +21,8 @@ function givenAt(seconds: number, shareAt: (second: number) => number, tookMs = 
 }
 
 test("nothing is given back under load; after it at once, and then ever more seldom", () => {
-  const given = givenAt(140, (second) => (second < 10 ? 0.5 : 0.02));
-  assert.deepEqual(given, [11, 13, 17, 25, 41, 73, 105, 137]);
+  const given = givenAt(1_600, (second) => (second < 10 ? 0.5 : 0.02));
+  assert.deepEqual(given, [11, 13, 17, 25, 41, 73, 137, 265, 521, 1_033, 1_545]);
 });
 
 test("bursts cannot make a master spend much of its time on it", () => {

@@ -7,8 +7,8 @@ import { mallocTrim } from "../storage/c-library.ts";
 const WINDOW_MS = 1_000;
 /** A window in which the process had less than this of a processor is a calm one. */
 const CALM_SHARE = 0.15;
-/** V8 frees buffers when it collects its heap, up to a minute after a burst: so the pauses double from a window to this. */
-const PAUSE_MAX_MS = 32_000;
+/** V8 frees buffers when it next collects its heap, and a try that finds nothing takes time, too: so the pauses double from a window to this. */
+const PAUSE_MAX_MS = 512_000;
 /** And they are so many times what it took: that grows with what is free, in how many pieces. */
 const PAUSE_TIMES = 200;
 

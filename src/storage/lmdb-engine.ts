@@ -198,7 +198,7 @@ export class LmdbEngine implements Engine {
       }
       start = buffered.until;
     }
-    if (this.#writing.length === 0) this.#pages.release();
+    if (this.#writing.length === 0 && !this.#closed) this.#pages.release();
   }
 
   /** Hands on what lies in [from, to), of which memory holds the rows given; false as soon as `take` wants no more. */
@@ -315,9 +315,9 @@ export class LmdbEngine implements Engine {
         // LMDB commits in order, so the oldest one is the one that is done.
         this.#root.resetReadTxn();
         const { buffer, sizeBytes } = this.#writing.shift()!;
-        // The next write begins behind this.
         this.#pages.passed(sizeBytes);
-        this.#pages.release();
+        // The next write begins behind this.
+        if (!this.#closed) this.#pages.release();
         const isSpare = buffer.length === BUFFER_SIZE_BYTES && this.#spareBuffers.length < SPARE_BUFFERS_MAX;
         if (isSpare) this.#spareBuffers.push(buffer);
         this.onWritten?.(performance.now() - startedMs);

@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync } from "node:fs";
+import fs, { mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { Table } from "../store/engine.ts";
 import { recordKey } from "../store/record.ts";
 import { LmdbEngine } from "./lmdb-engine.ts";
+import { MappedPages } from "./mapped-pages.ts";
 
 const base = realpathSync(mkdtempSync(join(tmpdir(), "kmmr pages ")));
 after(() => rmSync(base, { recursive: true, force: true }));
@@ -40,21 +42,46 @@ test("what a scan has read does not stay mapped, and is read again as it was", a
     for (let number = 0; number < COUNT; number++) {
       const [row] = engine.range(Table.record, recordKey(number, 0), recordKey(COUNT, 0), 1);
       assert.deepEqual(row!.value, valueAt(number));
-      if (number % 100 === 0) assert.ok(mappedMib("scanned") < 24, `${mappedMib("scanned")} MiB`);
+      if (number % 100 === 0) assert.ok(mappedMib("scanned") < 52, `${mappedMib("scanned")} MiB`);
     }
   }
   await engine.close();
 });
 
+function readAll(engine: LmdbEngine): void {
+  for (let number = 0; number < COUNT; number++) engine.get(Table.record, recordKey(number, 0));
+}
+
 test("what is read by its key stays mapped, until much was written", async () => {
   const engine = await filledEngine("read");
-  for (let number = 0; number < COUNT; number++) engine.get(Table.record, recordKey(number, 0));
+  readAll(engine);
   engine.range(Table.record, recordKey(0, 0), recordKey(COUNT, 0), 1);
-  assert.ok(mappedMib("read") > 32, `${mappedMib("read")} MiB`);
-  engine.put(Table.record, recordKey(COUNT, 0), new Uint8Array(9 * 2 ** 20));
-  engine.commit();
-  await engine.flushed();
-  assert.ok(mappedMib("read") < 8, `${mappedMib("read")} MiB`);
+  assert.ok(mappedMib("read") >= 64, `${mappedMib("read")} MiB`);
+  for (let count = 0; count < 8; count++) {
+    engine.put(Table.record, recordKey(COUNT, 0), new Uint8Array(8 * 2 ** 20));
+    engine.commit();
+    await engine.flushed();
+  }
+  assert.ok(mappedMib("read") < 16, `${mappedMib("read")} MiB`);
+  await engine.close();
+});
+
+test("where much is mapped a part goes at a time, and the maps of the process are read once", async (context) => {
+  const engine = await filledEngine("parts");
+  readAll(engine);
+  const read = context.mock.method(fs, "readFileSync").mock;
+  syncBuiltinESMExports();
+  context.after(syncBuiltinESMExports);
+  let nowMs = 0;
+  const pages = new MappedPages(join(base, "parts", "data.mdb"), () => nowMs++);
+  const leftMib = Array.from({ length: 5 }, () => {
+    pages.passed(8 * 2 ** 20);
+    pages.release();
+    return mappedMib("parts");
+  });
+  assert.ok(leftMib[0]! >= 48 && leftMib[2]! >= 16 && leftMib[4] === 0, `${leftMib} MiB`);
+  assert.equal(read.calls.filter(({ arguments: [path] }) => path === "/proc/self/maps").length, 1);
+  read.restore();
   await engine.close();
 });
 

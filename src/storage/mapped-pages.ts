@@ -3,22 +3,39 @@
  * large as its file: for its operator, and for the kernel when that chooses a process to end. So pages are unmapped behind what
  * passes over the data. They stay in the system's cache, from which a read maps them again.
  */
-import { readFileSync, realpathSync } from "node:fs";
+import { readFileSync, realpathSync, statSync } from "node:fs";
 import { madvise } from "./c-library.ts";
 
-/** Pages are unmapped each time that so much was scanned or written. Reads of single keys do not count: theirs are wanted again. */
+/** Pages are unmapped each time that so much was scanned or written. Reads of single keys do not count. */
 const PASSED_SIZE_BYTES = 8 * 2 ** 20;
+/**
+ * Part after part for so long, which is enough for some tens of MiB that are mapped, and for gigabytes that are not. Nobody can tell
+ * which pages reads of single keys want again: so few of those go at a time, and to map them again costs less than the scan did.
+ */
+const RELEASE_MS = 1;
+const PART_SIZE_BYTES = 16 * 2 ** 20;
 const MADV_DONTNEED = 4;
 /** A line of /proc/PID/maps, for a file that is shared and only read: of other memory the advice would lose the content. */
 const READ_ONLY_MAP = /^([0-9a-f]+)-([0-9a-f]+) r--s \S+ \S+ \S+ +(.+)$/gm;
 
+interface FileMap {
+  readonly address: bigint;
+  readonly sizeBytes: number;
+}
+
 export class MappedPages {
   readonly #file: string;
+  readonly #nowMs: () => number;
+  /** Looked for once, and when the file has outgrown it: clients can make the list of a process's maps long. */
+  #map: FileMap | undefined;
   #passedBytes = 0;
+  /** Where in the file the next part begins. */
+  #offset = 0;
 
-  /** The file must exist. */
-  constructor(file: string) {
+  /** The file must exist. Tests have a clock of their own. */
+  constructor(file: string, nowMs = () => performance.now()) {
     this.#file = realpathSync(file);
+    this.#nowMs = nowMs;
   }
 
   /** So many bytes were scanned or written. */
@@ -26,23 +43,40 @@ export class MappedPages {
     this.#passedBytes += sizeBytes;
   }
 
-  /** Unmaps all pages where that is due. Only while no other thread uses the file, and so could move its map. Never throws. */
+  /** Unmaps pages where that is due. Only while LMDB has the file open and does not write, which can move its map. Never throws. */
   release(): void {
     if (this.#passedBytes < PASSED_SIZE_BYTES || madvise === undefined) return;
     this.#passedBytes = 0;
-    for (const [, start, end, file] of ownMaps().matchAll(READ_ONLY_MAP)) {
-      if (file !== this.#file) continue;
-      const address = BigInt(`0x${start}`);
-      madvise(address, BigInt(`0x${end}`) - address, MADV_DONTNEED);
+    const used = this.#usedMap();
+    if (used === undefined) return;
+    const untilMs = this.#nowMs() + RELEASE_MS;
+    for (let doneBytes = 0; doneBytes < used.sizeBytes; doneBytes += PART_SIZE_BYTES) {
+      if (this.#offset >= used.sizeBytes) this.#offset = 0;
+      const sizeBytes = Math.min(PART_SIZE_BYTES, used.sizeBytes - this.#offset);
+      madvise(used.address + BigInt(this.#offset), BigInt(sizeBytes), MADV_DONTNEED);
+      this.#offset += PART_SIZE_BYTES;
+      if (this.#nowMs() >= untilMs) return;
+    }
+  }
+
+  /** As much of the newest map as the file fills. Undefined without /proc, or while clients have all descriptors. */
+  #usedMap(): FileMap | undefined {
+    try {
+      const { size } = statSync(this.#file);
+      if (this.#map === undefined || size > this.#map.sizeBytes) this.#map = largestMapOf(this.#file);
+      return this.#map && { address: this.#map.address, sizeBytes: Math.min(size, this.#map.sizeBytes) };
+    } catch {
+      return undefined;
     }
   }
 }
 
-/** Empty without /proc, or while clients have all descriptors. */
-function ownMaps(): string {
-  try {
-    return readFileSync("/proc/self/maps", "utf8");
-  } catch {
-    return "";
+function largestMapOf(file: string): FileMap | undefined {
+  let largest: FileMap | undefined;
+  for (const [, start, end, name] of readFileSync("/proc/self/maps", "utf8").matchAll(READ_ONLY_MAP)) {
+    const address = BigInt(`0x${start}`);
+    const sizeBytes = Number(BigInt(`0x${end}`) - address);
+    if (name === file && sizeBytes > (largest?.sizeBytes ?? 0)) largest = { address, sizeBytes };
   }
+  return largest;
 }
