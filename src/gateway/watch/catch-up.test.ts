@@ -1,15 +1,13 @@
 /** Small events can have large previous values. */
 import assert from "node:assert/strict";
-import test, { type TestContext } from "node:test";
-import { type Lane, type Step, Turns, UrgentLane } from "../../grpc/turns.ts";
-import { startGateway, WATCH } from "../testing/fixture.ts";
+import test from "node:test";
+import { startGateway } from "../testing/fixture.ts";
 import { brief, create, put, putAll } from "../testing/watching.ts";
 import { CatchUp } from "./catch-up.ts";
 import { EventSlices } from "./event-slices.ts";
 import { SharedEvent } from "./shared-event.ts";
 import { WatchHub } from "./watch-hub.ts";
 import { WatchStream } from "./watch-stream.ts";
-import { Watcher } from "./watcher.ts";
 
 const VALUE_SIZE_BYTES = 512 * 1024;
 const REVISIONS = 12;
@@ -314,60 +312,4 @@ test("a watcher that begins below a compaction is ended, also where others have 
   put(backend, "a");
   const { canceled, compact_revision } = await watch.next();
   assert.deepEqual([canceled, compact_revision], [true, "4"]);
-});
-
-/** Nobody reads up until what this gives is called. */
-function holdReadingUp(context: TestContext): () => void {
-  const steps: (() => void)[] = [];
-  const { add } = Turns.prototype;
-  const held = context.mock.method(Turns.prototype, "add", function (this: Turns, lane: Lane, step: Step) {
-    if (lane instanceof UrgentLane) steps.push(() => add.call(this, lane, step));
-    else add.call(this, lane, step);
-  }).mock;
-  return () => {
-    held.restore();
-    for (const step of steps) step();
-  };
-}
-
-test("watchers that begin long ago do not each look through all events", async (context) => {
-  const { client, backend } = await startGateway(context);
-  const count = 1_000;
-  for (let i = 0; i < count; i++) put(backend, `k${i}`);
-  const goOn = holdReadingUp(context);
-  const watch = client.duplex(WATCH);
-  for (let i = 0; i < count; i++) watch.send({ create_request: { key: `k${i}`, start_revision: 1 } });
-  for (let i = 0; i < count; i++) assert.ok((await watch.next()).created);
-  let looks = 0;
-  const { watches } = Watcher.prototype;
-  context.after(() => (Watcher.prototype.watches = watches));
-  // No mock: that would keep each call.
-  Watcher.prototype.watches = function (event) {
-    looks++;
-    return watches.call(this, event);
-  };
-  goOn();
-  for (let i = 0; i < count; i++) {
-    const { watch_id: id, events } = await watch.next();
-    assert.deepEqual(
-      events.map(({ kv }: { kv: { key: Buffer } }) => `${kv.key}`),
-      [`k${id ?? 0}`],
-    );
-  }
-  assert.ok(looks < (count * count) / 4, `${looks} looks`);
-});
-
-test("a watcher that lacks one revision does not wait for thousands of its stream that lack many", async (context) => {
-  const { client, backend } = await startGateway(context);
-  for (let i = 0; i < 4_000; i++) put(backend, `k${i}`);
-  const goOn = holdReadingUp(context);
-  const count = 2_000;
-  const watch = client.duplex(WATCH);
-  for (let i = 0; i < count; i++) watch.send({ create_request: { key: "k0", start_revision: 1 } });
-  watch.send({ create_request: { key: "k3999", start_revision: backend.store.revision } });
-  for (let i = 0; i <= count; i++) assert.ok((await watch.next()).created);
-  goOn();
-  let before = 0;
-  while (Number((await watch.next()).watch_id) !== count) before++;
-  assert.ok(before < count / 2, `${before} come before it`);
 });

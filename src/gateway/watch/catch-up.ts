@@ -15,7 +15,7 @@ import type { Watcher } from "./watcher.ts";
 
 /** A stream hands over to the next one after so long. */
 const STREAM_MS = 1;
-/** And after so many times what it took to read its slice. */
+/** And after so many times what it took to read its slice, and to sort it. */
 const READ_TIMES = 4;
 /** Among so many streams that wait, those are looked for that can use a slice, too. */
 const SHARING_STREAMS_MAX = 1024;
@@ -23,8 +23,8 @@ const SHARING_STREAMS_MAX = 1024;
 const COMPARED_MAX = 2 * SHARING_STREAMS_MAX;
 /** A slice that is read for many streams has the events of so many at most. */
 const SWEEP_SLICES_MAX = 16;
-/** A watcher that lacks fewer has soon caught up. */
-const NEAR_REVISIONS = 512;
+/** A watcher goes ahead of another that lacks so many times as much. Else it waits to share that one's slices. */
+const NEAR_TIMES = 4;
 /** A watcher's turn ends behind the revision with which it gets so much: previous values do not count for the size of a slice. */
 const TURN_SIZE_BYTES = 4 * 1024 * 1024;
 
@@ -208,8 +208,8 @@ export class CatchUp {
     const { stream } = first;
     let nearest = first;
     for (const watcher of stream.behind) if (watcher.nextRevision > nearest.nextRevision) nearest = watcher;
-    const isNear = ({ nextRevision }: Watcher) => upTo - nextRevision < NEAR_REVISIONS;
-    if (isNear(nearest) && !isNear(first)) {
+    const lacked = ({ nextRevision }: Watcher) => upTo + 1 - nextRevision;
+    if (nearest !== first && NEAR_TIMES * lacked(nearest) <= lacked(first)) {
       yield* this.#feed(nearest, upTo);
       if (first.state !== "behind" || stream.blocked || stream.isOver) return;
     }
@@ -278,8 +278,9 @@ export class CatchUp {
     const copies = new Map<StoredRecord, SharedEvent>();
     const copyOf = (event: StoredRecord) =>
       copies.get(event) ?? copies.set(event, new SharedEvent(event)).get(event)!;
-    // A large revision takes long to read, whoever wrote it: that is not done anew for each watcher.
-    let leftMs = STREAM_MS + READ_TIMES * readMs;
+    // A large revision takes long to read and to sort, whoever wrote it: that is not done anew for every few watchers.
+    let spentMs = 0;
+    let stepEndMs = STREAM_MS;
     // Those that have had this slice would only use up that time, unless they have caught up with it.
     const nextMax = slice.to < upTo ? slice.to : slice.to + 1;
     for (const watcher of stream.behind) {
@@ -303,9 +304,11 @@ export class CatchUp {
         this.remove(watcher);
         this.#options.caughtUp(watcher);
       }
-      leftMs -= performance.now() - turnMs;
-      if (stream.blocked || leftMs <= 0) break;
-      if (readMs >= STREAM_MS) yield;
+      spentMs += performance.now() - turnMs;
+      if (stream.blocked || spentMs >= STREAM_MS + READ_TIMES * (readMs + byKey.sortMs)) break;
+      if (spentMs < stepEndMs) continue;
+      stepEndMs = spentMs + STREAM_MS;
+      yield;
     }
     if (stream.behind.delete(first)) stream.behind.add(first);
     // A delivery that began meanwhile may have given other watchers of the stream half of a revision.

@@ -7,7 +7,7 @@ import { endOf, type Watched } from "./watch-index.ts";
 
 /** To sort takes as long as for so many to look through all. */
 const UNSORTED_ASKS = 8;
-/** It is done in one step, of some milliseconds at most: a revision can have any number of keys, and long ones that begin alike. */
+/** It is done in one step, of about ten milliseconds at most: a revision can have any number of keys, and long ones that begin alike. */
 const SORTED_MAX = { count: 8_192, keyBytes: 1024 * 1024 } as const;
 
 export class EventsByKey<E extends Keyed> {
@@ -15,6 +15,8 @@ export class EventsByKey<E extends Keyed> {
   #askCount = 0;
   /** Places in `#events`. */
   #byKey: number[] | undefined;
+  /** What it took to sort them; 0 before. */
+  sortMs = 0;
 
   constructor(events: readonly E[]) {
     this.#events = events;
@@ -23,7 +25,11 @@ export class EventsByKey<E extends Keyed> {
   /** All events of the keys that are watched, and maybe others; in the order in which they happened. */
   near(watched: Watched): readonly E[] {
     const events = this.#events;
-    if (this.#askCount++ === UNSORTED_ASKS) this.#byKey = placesByKey(events);
+    if (this.#askCount++ === UNSORTED_ASKS) {
+      const beganMs = performance.now();
+      this.#byKey = placesByKey(events);
+      this.sortMs = performance.now() - beganMs;
+    }
     const byKey = this.#byKey;
     if (byKey === undefined) return events;
     const end = endOf(watched);
