@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import fs, { mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync } from "node:fs";
+import fs, { mkdtempSync, readFileSync, realpathSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -83,6 +83,19 @@ test("where much is mapped a part goes at a time, and the maps of the process ar
   assert.equal(read.calls.filter(({ arguments: [path] }) => path === "/proc/self/maps").length, 1);
   read.restore();
   await engine.close();
+});
+
+test("the map of another file that has taken the name is left alone", async () => {
+  const first = await filledEngine("moved");
+  const pages = new MappedPages(join(base, "moved", "data.mdb"));
+  renameSync(join(base, "moved"), join(base, "elsewhere"));
+  rmSync(join(base, "to moved"));
+  const second = await filledEngine("moved");
+  readAll(second);
+  pages.passed(8 * 2 ** 20);
+  pages.release();
+  assert.ok(mappedMib("moved") >= 64, `${mappedMib("moved")} MiB`);
+  await Promise.all([first.close(), second.close()]);
 });
 
 test("the C library is reached without a word on stderr, and a Node that may not call it goes on without", () => {

@@ -16,26 +16,29 @@ const RELEASE_MS = 1;
 const PART_SIZE_BYTES = 16 * 2 ** 20;
 const MADV_DONTNEED = 4;
 /** A line of /proc/PID/maps, for a file that is shared and only read: of other memory the advice would lose the content. */
-const READ_ONLY_MAP = /^([0-9a-f]+)-([0-9a-f]+) r--s \S+ \S+ \S+ +(.+)$/gm;
+const READ_ONLY_MAP = /^([0-9a-f]+)-([0-9a-f]+) r--s \S+ (\S+ \S+) +(.+)$/gm;
 
 interface FileMap {
   readonly address: bigint;
   readonly sizeBytes: number;
+  /** With its device. Another file may get the name, and the map of that one may end while this is open. */
+  readonly inode: string;
 }
 
 export class MappedPages {
   readonly #file: string;
   readonly #nowMs: () => number;
-  /** Looked for once, and when the file has outgrown it: clients can make the list of a process's maps long. */
+  /** Looked for at once, and when the file has outgrown it: clients can make the list of a process's maps long. */
   #map: FileMap | undefined;
   #passedBytes = 0;
   /** Where in the file the next part begins. */
   #offset = 0;
 
-  /** The file must exist. Tests have a clock of their own. */
+  /** LMDB must have just opened the file. Tests have a clock of their own. */
   constructor(file: string, nowMs = () => performance.now()) {
     this.#file = realpathSync(file);
     this.#nowMs = nowMs;
+    this.#map = largestMap((_, name) => name === this.#file);
   }
 
   /** So many bytes were scanned or written. */
@@ -59,24 +62,41 @@ export class MappedPages {
     }
   }
 
-  /** As much of the newest map as the file fills. Undefined without /proc, or while clients have all descriptors. */
+  /** As much of the newest map as the file fills. */
   #usedMap(): FileMap | undefined {
-    try {
-      const { size } = statSync(this.#file);
-      if (this.#map === undefined || size > this.#map.sizeBytes) this.#map = largestMapOf(this.#file);
-      return this.#map && { address: this.#map.address, sizeBytes: Math.min(size, this.#map.sizeBytes) };
-    } catch {
-      return undefined;
-    }
+    const size = sizeOf(this.#file);
+    const known = this.#map;
+    if (known !== undefined && size > known.sizeBytes)
+      this.#map = largestMap((inode) => inode === known.inode) ?? known;
+    return this.#map && { ...this.#map, sizeBytes: Math.min(size, this.#map.sizeBytes) };
   }
 }
 
-function largestMapOf(file: string): FileMap | undefined {
+/** 0 where it is gone. */
+function sizeOf(file: string): number {
+  try {
+    return statSync(file).size;
+  } catch {
+    return 0;
+  }
+}
+
+function largestMap(isWanted: (inode: string, name: string) => boolean): FileMap | undefined {
   let largest: FileMap | undefined;
-  for (const [, start, end, name] of readFileSync("/proc/self/maps", "utf8").matchAll(READ_ONLY_MAP)) {
+  for (const [, start, end, inode, name] of ownMaps().matchAll(READ_ONLY_MAP)) {
     const address = BigInt(`0x${start}`);
     const sizeBytes = Number(BigInt(`0x${end}`) - address);
-    if (name === file && sizeBytes > (largest?.sizeBytes ?? 0)) largest = { address, sizeBytes };
+    if (isWanted(inode!, name!) && sizeBytes > (largest?.sizeBytes ?? 0))
+      largest = { address, sizeBytes, inode: inode! };
   }
   return largest;
+}
+
+/** Empty without /proc, or while clients have all descriptors. */
+function ownMaps(): string {
+  try {
+    return readFileSync("/proc/self/maps", "utf8");
+  } catch {
+    return "";
+  }
 }

@@ -67,6 +67,8 @@ export class CatchUp {
   readonly #options: CatchUpOptions;
   /** Streams with watchers that can go on. Those that are blocked come back when they are drained. */
   readonly #streams = new Set<WatchStream>();
+  /** Streams that their nearest watcher has filled in the turn of another: the next turn is that one's alone. */
+  readonly #passedOver = new WeakSet<WatchStream>();
   readonly #lane: Lane;
   readonly #walkLane: Lane;
   #turn: Turn | undefined;
@@ -209,8 +211,13 @@ export class CatchUp {
     let nearest = first;
     for (const watcher of stream.behind) if (watcher.nextRevision > nearest.nextRevision) nearest = watcher;
     const lacked = ({ nextRevision }: Watcher) => upTo + 1 - nextRevision;
-    if (nearest !== first && NEAR_TIMES * lacked(nearest) <= lacked(first)) {
+    if (
+      !this.#passedOver.delete(stream) &&
+      nearest !== first &&
+      NEAR_TIMES * lacked(nearest) <= lacked(first)
+    ) {
       yield* this.#feed(nearest, upTo);
+      if (stream.blocked) this.#passedOver.add(stream);
       if (first.state !== "behind" || stream.blocked || stream.isOver) return;
     }
     yield* this.#feed(first, upTo);

@@ -5,6 +5,8 @@ import { type Lane, type Step, Turns, UrgentLane } from "../../grpc/turns.ts";
 import { startGateway, WATCH } from "../testing/fixture.ts";
 import { put } from "../testing/watching.ts";
 import { EventSlices } from "./event-slices.ts";
+import type { SharedEvent } from "./shared-event.ts";
+import { WatchStream } from "./watch-stream.ts";
 import { Watcher } from "./watcher.ts";
 
 /** Nobody reads up until what this gives is called. */
@@ -95,3 +97,38 @@ for (const [what, lackedCount] of [
     assert.ok(before < count / 2, `${before} come before it`);
   });
 }
+
+test("a watcher that fills its stream at each turn, and falls behind again, lets an older one have turns, too", async (context) => {
+  const { client, backend } = await startGateway(context);
+  for (let i = 0; i < 1_000; i++) put(backend, "other");
+  put(backend, "cold");
+  put(backend, "hot");
+  let isFull = false;
+  const { feed } = WatchStream.prototype;
+  context.mock.getter(WatchStream.prototype, "blocked", () => isFull);
+  let hotCount = 0;
+  context.mock.method(
+    WatchStream.prototype,
+    "feed",
+    function (this: WatchStream, watcher: Watcher, event: SharedEvent) {
+      if (watcher.key === "hot" && ++hotCount < 30) {
+        isFull = true;
+        setTimeout(() => put(backend, "hot"), 1);
+        setTimeout(() => {
+          isFull = false;
+          this.drain();
+        }, 30);
+      }
+      return feed.call(this, watcher, event);
+    },
+  );
+  const goOn = holdReadingUp(context);
+  const watch = client.duplex(WATCH);
+  watch.send({ create_request: { key: "cold", start_revision: 1 } });
+  watch.send({ create_request: { key: "hot", start_revision: backend.store.revision } });
+  for (let i = 0; i < 2; i++) assert.ok((await watch.next()).created);
+  goOn();
+  while (Number((await watch.next()).watch_id ?? 0) !== 0);
+  assert.ok(hotCount < 15, `${hotCount} events come before it`);
+  hotCount = Number.POSITIVE_INFINITY;
+});
