@@ -3,6 +3,7 @@
  * master has little to do: under load it would be asked for again at once, and each page cost a fault.
  */
 import { mallocTrim } from "../storage/c-library.ts";
+import { timed } from "./host-loop.ts";
 
 const WINDOW_MS = 1_000;
 /** A window in which the process had less than this of a processor is a calm one. */
@@ -25,11 +26,7 @@ const SYSTEM: FreeMemorySystem = {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1000;
   },
-  giveBack: () => {
-    const startMs = performance.now();
-    mallocTrim?.(0n);
-    return performance.now() - startMs;
-  },
+  giveBack: () => timed(() => mallocTrim?.(0n)),
 };
 
 /** All times are of the steady clock. */
