@@ -44,10 +44,14 @@ export interface CatchUpOptions {
   readonly failed: (error: unknown) => void;
 }
 
+/** A turn in parts. It says where it can go on only behind the delivery that is under way. */
+type Parts = Generator<"awaits delivery" | undefined, void, void>;
+
 interface Turn {
   readonly stream: WatchStream;
   /** What is left of it. */
-  readonly parts: Generator<void, void, void>;
+  readonly parts: Parts;
+  awaitsDelivery?: boolean;
 }
 
 /** A slice that was read for one stream, and the others that can use it. */
@@ -75,7 +79,7 @@ export class CatchUp {
   #shared: Shared | undefined;
   /** So many streams have their turn before the last watcher has one again: as many as slices were read for that. */
   #turnsBeforeLast = 1;
-  #running = false;
+  #isInLane = false;
   /** What is written may let a request in, and that may begin a delivery. */
   #isFeeding = false;
   #size = 0;
@@ -109,15 +113,20 @@ export class CatchUp {
   forget(stream: WatchStream): void {
     this.#streams.delete(stream);
     if (this.#turn?.stream === stream) this.#turn = undefined;
+    this.#dropUnusedSlice();
+  }
+
+  #dropUnusedSlice(): void {
+    if (this.#turn === undefined && this.#streams.size === 0) this.#shared = undefined;
   }
 
   /** The stream may take more. */
   goOn(stream: WatchStream): void {
     if (stream.behind.size === 0 || stream.isOver) return;
     this.#streams.add(stream);
-    if (this.#running) return;
-    this.#running = true;
-    this.#options.turns.add(this.#lane, this.#step);
+    if (this.#isInLane) return;
+    this.#isInLane = true;
+    this.#options.turns.add(this.#lane, this.#stepInLane);
   }
 
   /** The same for all of these that are not blocked, in turns. Does nothing while it is still at those of the last time. */
@@ -136,14 +145,24 @@ export class CatchUp {
 
   /** Does a part now: those of its lane may all fall into deliveries, when nobody can read up. */
   betweenDeliveries(): void {
-    if (!this.#running || this.#isFeeding) return;
+    if (!this.#canGoOn || this.#isFeeding) return;
     const untilMs = performance.now() + STREAM_MS;
     while (this.#step() && performance.now() < untilMs);
-    // The step is still in its lane.
-    this.#running = true;
+    if (this.#isInLane || !this.#canGoOn) return;
+    this.#isInLane = true;
+    this.#options.turns.addLong(this.#lane, this.#stepInLane);
   }
 
-  readonly #step = (): boolean => {
+  /** A turn begins and ends between deliveries. To wait for that in its lane would use up the time that the delivery needs. */
+  get #canGoOn(): boolean {
+    const isBetween = this.#options.delivered() !== undefined;
+    if (this.#turn === undefined) return isBetween && this.#streams.size > 0;
+    return isBetween || this.#turn.awaitsDelivery !== true;
+  }
+
+  readonly #stepInLane = (): boolean => (this.#isInLane = this.#step());
+
+  #step(): boolean {
     this.#isFeeding = true;
     try {
       // While the process may not answer nothing is read; the door calls when it may again.
@@ -158,24 +177,24 @@ export class CatchUp {
       this.#turn = undefined;
       this.#shared = undefined;
       this.#streams.clear();
-      this.#running = false;
       this.#options.failed(error);
       return false;
     } finally {
       this.#isFeeding = false;
     }
-    this.#running = this.#turn !== undefined || this.#streams.size > 0;
-    if (!this.#running) this.#shared = undefined;
-    return this.#running;
-  };
+    this.#dropUnusedSlice();
+    return this.#canGoOn;
+  }
 
   #goOnFeeding(): void {
-    this.#turn ??= this.#nextTurn();
-    if (this.#turn === undefined) return;
-    const { stream, parts } = this.#turn;
+    const turn = (this.#turn ??= this.#nextTurn());
+    if (turn === undefined) return;
+    const { stream, parts } = turn;
     let isOver = true;
     stream.attempt(() => {
-      isOver = parts.next().done === true;
+      const { done, value } = parts.next();
+      isOver = done === true;
+      turn.awaitsDelivery = value === "awaits delivery";
     });
     if (!isOver) return;
     this.#turn = undefined;
@@ -206,7 +225,7 @@ export class CatchUp {
   }
 
   /** All tenants of a kube-apiserver share a stream: a watch that follows a list must not wait for thousands that begin long ago. */
-  *#feedNearestToo(first: Watcher, upTo: number): Generator<void, void, void> {
+  *#feedNearestToo(first: Watcher, upTo: number): Parts {
     const { stream } = first;
     let nearest = first;
     for (const watcher of stream.behind) if (watcher.nextRevision > nearest.nextRevision) nearest = watcher;
@@ -238,7 +257,7 @@ export class CatchUp {
   }
 
   /** The last watcher's slice is the longer the more streams wait: of a short one, each of a hundred streams would get two events in a write of their own. */
-  *#sweep(last: Watcher, upTo: number): Generator<void, void, void> {
+  *#sweep(last: Watcher, upTo: number): Parts {
     const { stream, nextRevision: from } = last;
     const count = Math.min(this.#streams.size, SWEEP_SLICES_MAX);
     const read = yield* this.#options.slices.readLong(from, upTo, count);
@@ -272,7 +291,7 @@ export class CatchUp {
   }
 
   /** Gives the watcher whose turn it is a slice, and with it others of the stream that can use it. */
-  *#feed(first: Watcher, upTo: number): Generator<void, void, void> {
+  *#feed(first: Watcher, upTo: number): Parts {
     const { stream, nextRevision: from } = first;
     const { backend, revisionSizeBytesMax } = this.#options;
     const shared = first.beginsCompacted ? undefined : this.#read(first, upTo);
@@ -319,7 +338,7 @@ export class CatchUp {
     }
     if (stream.behind.delete(first)) stream.behind.add(first);
     // A delivery that began meanwhile may have given other watchers of the stream half of a revision.
-    while (this.#options.delivered() === undefined) yield;
+    while (this.#options.delivered() === undefined) yield "awaits delivery";
     stream.flush();
   }
 }
@@ -333,7 +352,7 @@ function* encodeInParts(
   watcher: Watcher,
   events: readonly SharedEvent[],
   sizeBytesMax: number,
-): Generator<void, { count: number; isTooLarge?: true }, void> {
+): Generator<undefined, { count: number; isTooLarge?: true }, void> {
   let untilMs = performance.now() + STREAM_MS;
   let sizeBytes = 0;
   let heldBytes = 0;

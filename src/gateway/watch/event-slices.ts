@@ -41,7 +41,7 @@ export class EventSlices {
     from: number,
     to: number,
     partsMax: number,
-  ): Generator<void, { slice: Slice; readMs: number; partCount: number } | undefined, void> {
+  ): Generator<undefined, { slice: Slice; readMs: number; partCount: number } | undefined, void> {
     const events: StoredRecord[] = [];
     let next = from;
     let sizeMaxBytes = SLICE.sizeMaxBytes;

@@ -207,8 +207,9 @@ test("watches do not wait for each busy connection of their client, whether they
 });
 
 test("a watcher catches up although each turn of its client begins with a delivery", async (context) => {
-  let nowMs = performance.now();
+  let nowMs = 0;
   context.mock.method(performance, "now", () => (nowMs += 0.01));
+  context.mock.timers.enable({ apis: ["setTimeout"] });
   const backend = new LocalBackend();
   const turns = new Turns();
   const hubs = new WatchHubs(new ServiceContext(backend, DEFAULT_LIMITS), turns);
@@ -224,15 +225,17 @@ test("a watcher catches up although each turn of its client begins with a delive
     return turn < 200;
   };
   for (let i = 0; i < 3; i++) turns.addLong(new Lane(call.client), list);
-  let behindMax = 0;
+  let turnsBehind = 0;
   for (; turn < 200; turn++) {
+    const beganMs = nowMs;
     put(backend, "k");
     if (turn % 50 === 20) watch(2);
     await new Promise(setImmediate);
-    behindMax = Math.max(behindMax, hubs.behindCount);
+    context.mock.timers.tick(nowMs - beganMs);
+    turnsBehind += hubs.behindCount;
   }
   assert.equal(hubs.watcherCount, 9);
-  assert.ok(behindMax <= 1, `${behindMax} were behind at once`);
+  assert.ok(turnsBehind <= 50, `four watchers were behind for ${turnsBehind} turns in all`);
 });
 
 test("a stream that is full after each slice does not serve only the watcher that is furthest behind", async () => {
