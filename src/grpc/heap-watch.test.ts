@@ -13,26 +13,40 @@ const PROGRAM = `
   if (process.argv[1] === "watched") watchHeap(memory);
   memory.connect("modest", () => process.exit(3)).add(8 * ${MIB});
   const kept = new Set();
+  let mostKept = 0;
   for (let i = 0; i < 500; i++) {
     const hidden = new Array(${MIB} / 2).fill(i);
     kept.add(hidden);
     memory.connect("greedy", () => kept.delete(hidden)).add(${MIB});
+    mostKept = Math.max(mostKept, kept.size);
     await new Promise(setImmediate);
   }
+  console.log(4 * mostKept);
 `;
 
+function run(how: string, ...moreFlags: string[]) {
+  const flags = ["--max-old-space-size=1000", "--max-semi-space-size=4", "--input-type=module", ...moreFlags];
+  // No core file of the one that dies.
+  const shell = ["-c", 'ulimit -c 0; exec "$@"', "sh"];
+  return spawnSync("sh", [...shell, process.execPath, ...flags, "--eval", PROGRAM, how], {
+    encoding: "utf8",
+  });
+}
+
 test("a client that has more kept than is counted loses connections before the heap is full, and others do not", () => {
-  const run = (how: string) => {
-    const flags = ["--max-old-space-size=1000", "--max-semi-space-size=16", "--input-type=module"];
-    // No core file of the one that dies.
-    const shell = ["-c", 'ulimit -c 0; exec "$@"', "sh"];
-    return spawnSync("sh", [...shell, process.execPath, ...flags, "--eval", PROGRAM, how], {
-      encoding: "utf8",
-    });
-  };
   assert.match(run("alone").stderr, /heap out of memory/);
   const { status, stderr } = run("watched");
   assert.equal(status, 0, stderr);
+});
+
+test("it does so also where no collection of the whole heap ends before the limit", () => {
+  const { status, stdout, stderr } = run(
+    "watched",
+    "--initial-old-space-size=1000",
+    "--no-incremental-marking",
+  );
+  assert.equal(status, 0, stderr);
+  assert.ok(Number.parseInt(stdout, 10) < 970, `MiB of 1,000 that were kept at most: ${stdout}`);
 });
 
 test("where clients hold little, a full heap is not their doing and costs them nothing", () => {

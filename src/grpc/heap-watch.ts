@@ -6,16 +6,22 @@ import { constants, PerformanceObserver } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import type { ClientMemory } from "./memory.ts";
 
-/** More than a full quota takes (node/heap-limit.ts). V8 collects again halfway to its limit at the latest, so this is seen in time. */
+/** More than a full quota takes (node/heap-limit.ts). V8 begins to collect again halfway to its limit at the latest. */
 const FULL_SHARE = 0.85;
+/** Beyond that halfway mark. On a busy machine a collection may end only at the limit, when it is too late to let go of anything. */
+const FULL_WITH_GARBAGE_SHARE = 0.92;
 
-/** Has clients hold less whenever the heap is nearly full after its garbage was collected. Gives what ends that. */
+/** Has clients hold less whenever the heap is nearly full, as a rule after its garbage was collected. Gives what ends that. */
 export function watchHeap(memory: ClientMemory): () => void {
+  // What was let go of shows only after the next collection of the whole heap.
+  let awaitsCollection = false;
   const observer = new PerformanceObserver((list) => {
     const collections = list.getEntries() as unknown as { readonly detail: { readonly kind: number } }[];
-    if (!collections.some(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR)) return;
+    const isCollected = collections.some(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR);
+    if (!isCollected && awaitsCollection) return;
     const { used_heap_size: usedBytes, heap_size_limit: limitBytes } = getHeapStatistics();
-    memory.noteHeap(usedBytes > FULL_SHARE * limitBytes);
+    awaitsCollection = usedBytes > (isCollected ? FULL_SHARE : FULL_WITH_GARBAGE_SHARE) * limitBytes;
+    if (isCollected || awaitsCollection) memory.noteHeap(awaitsCollection);
   });
   observer.observe({ type: "gc" });
   return () => observer.disconnect();
