@@ -13,7 +13,7 @@ const FULL_WITH_GARBAGE_SHARE = 0.92;
 
 /** Has clients hold less whenever the heap is nearly full, as a rule after its garbage was collected. Gives what ends that. */
 export function watchHeap(memory: ClientMemory): () => void {
-  // What was let go of shows only after the next collection of the whole heap.
+  // What was let go of shows with the next collection of the whole heap at the earliest.
   let awaitsCollection = false;
   const observer = new PerformanceObserver((list) => {
     const collections = list.getEntries() as unknown as { readonly detail: { readonly kind: number } }[];
