@@ -2,7 +2,7 @@
  * A KmMR cluster on this machine: `kmmr demo` without state, which tells in one line of JSON where its masters
  * are, and ends when its standard input closes.
  */
-import { closeSync, existsSync, mkdirSync, openSync } from "node:fs";
+import { closeSync, copyFileSync, existsSync, mkdirSync, openSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
@@ -115,6 +115,11 @@ export async function startKmmr(options: ClusterOptions): Promise<Cluster & { re
     members.find((candidate) => candidate.name === name)!.pid = pid;
   };
   const stop = async (): Promise<void> => {
+    // The demo deletes its folder, and a run that has failed keeps this one.
+    for (const { name, dataDir } of demo.masters) {
+      const masterLog = join(dirname(dataDir), "kmmr.log");
+      if (existsSync(masterLog)) copyFileSync(masterLog, join(options.folder, `${name}.log`));
+    }
     child.stdin!.end();
     await stopChild(child, STOP_PATIENCE_MS);
     const pids = members.flatMap((member) => member.pid ?? []);

@@ -33,18 +33,21 @@ const calmInstead = async () => console.log("etcd cannot be told to lie: that wa
 export const TROUBLES: Readonly<Record<string, Trouble>> = {
   none: async () => async () => {},
   async move({ store }) {
-    const leaders = new Set<string | undefined>();
+    const leaders: string[] = [];
     let isOver = false;
     const moving = (async () => {
-      for (; !isOver; await sleep(MOVE_INTERVAL_MS)) leaders.add((await handOn(store))?.name);
+      for (; !isOver; await sleep(MOVE_INTERVAL_MS)) {
+        // Who leads counts, not whose call succeeds: that to a master which is barred since the outage fails, and the next one leads.
+        await handOn(store);
+        const leader = await leaderOf(store);
+        if (leader !== undefined) leaders.push(leader.name);
+      }
     })();
     return async () => {
       isOver = true;
       await moving;
-      assert.ok(
-        store.members.filter(({ name }) => leaders.has(name)).length > 2,
-        "the lead has not gone round",
-      );
+      console.log(`led by ${leaders.join(", ")}`);
+      assert.ok(new Set(leaders).size > 2, "the lead has not gone round");
     };
   },
   async kill({ store }, apis) {
