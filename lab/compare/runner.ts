@@ -145,6 +145,7 @@ export class Runner {
     // Watchers read previous values when they send an event, which a compaction may have taken away.
     if (rpc === "compact") await this.#drainAll();
     const requests = this.#sides.map((side) => side.resolve(this.#progress, operation.request));
+    const beganMs = performance.now();
     const [left, right] = (await Promise.all(
       this.#sides.map((side, i) => side.call(member, rpc, requests[i]!, operation.as)),
     )) as unknown as Pair<Answer>;
@@ -157,7 +158,9 @@ export class Runner {
     // A request that was refused need not have gone further than the door: that member may lag behind the last write.
     if (!isRead(operation) && left.ok && right.ok) this.#writer = member;
     const pair = [left, right].map((answer, i) => comparable(this.#sides[i]!, requests[i]!, answer));
-    if (rpc === "leaseTimeToLive") toleratePassingTime(pair as unknown as Pair<Value>);
+    // A renewal that took over a second tells the time that is left (docs/etcd-compatibility.md).
+    const isSlowRenewal = rpc === "leaseKeepAlive" && performance.now() - beganMs > 1000;
+    if (rpc === "leaseTimeToLive" || isSlowRenewal) toleratePassingTime(pair as unknown as Pair<Value>);
     const found = firstDivergence(pair[0], pair[1]);
     if (found !== undefined) {
       const texts = (items: readonly Value[]): Pair<string> => items.map(describe) as unknown as Pair<string>;
