@@ -5,7 +5,7 @@ import { copyFileSync, cpSync, existsSync, mkdirSync, renameSync, rmSync } from 
 import { basename, join, relative } from "node:path";
 
 const VERSION = "v3.7.5";
-const SUM = "h1:/fm5Fwsn5e/TB50jwuXnggbWMIwDgcujSgnGTte4d9Q=";
+const SUM = "h1:XBwjkIRW1glxYMYLtk5pN8qiB4EhXLpuvLe02tmahPY=";
 const FRAMEWORK = "framework/integration";
 /** They fit the file that is replaced to other suites, and do not compile without it. */
 const ADAPTERS = ["integration.go", "config.go"];
