@@ -25,7 +25,12 @@ const PROGRAM = `
 `;
 
 function run(how: string, ...moreFlags: string[]) {
-  const flags = ["--max-old-space-size=1000", "--max-semi-space-size=4", "--input-type=module", ...moreFlags];
+  const flags = [
+    "--max-old-space-size=1000",
+    "--max-semi-space-size=16",
+    "--input-type=module",
+    ...moreFlags,
+  ];
   // No core file of the one that dies.
   const shell = ["-c", 'ulimit -c 0; exec "$@"', "sh"];
   return spawnSync("sh", [...shell, process.execPath, ...flags, "--eval", PROGRAM, how], {
@@ -44,6 +49,8 @@ test("it does so also where no collection of the whole heap ends before the limi
     "watched",
     "--initial-old-space-size=1000",
     "--no-incremental-marking",
+    // The young generation counts in the limit: in so small a heap that of a master would hide the margin.
+    "--max-semi-space-size=4",
   );
   assert.equal(status, 0, stderr);
   assert.ok(Number.parseInt(stdout, 10) < 970, `MiB of 1,000 that were kept at most: ${stdout}`);
