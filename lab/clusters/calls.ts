@@ -7,8 +7,8 @@ const CALL_TIMEOUT_MS = 10_000;
 
 /** With a client of that member, which has the operator's certificate. */
 export async function calling<T>(
-  { tls }: Cluster,
-  { clientUrl }: ClusterMember,
+  { tls }: Pick<Cluster, "tls">,
+  { clientUrl }: Pick<ClusterMember, "clientUrl">,
   use: (client: EtcdClient) => Promise<T>,
 ): Promise<T> {
   const client = new EtcdClient(clientUrl, readTlsFiles(tls ?? {}), CALL_TIMEOUT_MS);

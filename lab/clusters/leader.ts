@@ -24,11 +24,16 @@ export async function leaderOf({ members, tls }: Cluster): Promise<ClusterMember
   return running[await leaderAmong(endpoints, tls)];
 }
 
+/** Has the leader at one endpoint hand over to the member at another. Throws CallError. */
+export async function handOver(from: string, to: string, tls: TlsFiles | undefined): Promise<void> {
+  const { memberId: targetID } = await calling({ tls }, { clientUrl: to }, (client) => client.status());
+  await calling({ tls }, { clientUrl: from }, (client) => client.call(rpcs.moveLeader, { targetID }));
+}
+
 /** Has the leader hand over to this member. Throws CallError. */
 export async function moveLead(cluster: Cluster, to: ClusterMember): Promise<void> {
-  const { memberId: targetID } = await calling(cluster, to, (client) => client.status());
   const leader = (await leaderOf(cluster)) ?? to;
-  await calling(cluster, leader, (client) => client.call(rpcs.moveLeader, { targetID }));
+  await handOver(leader.clientUrl, to.clientUrl, cluster.tls);
 }
 
 /** Has the leader hand over to the next in turn. Gives the member that did so; undefined where none leads, or the call fails. */

@@ -17,8 +17,9 @@ import {
   writeDeployment,
 } from "../../../src/node/deployment.ts";
 import { memberEnvironment, memberNodeFlags } from "../../../src/node/v8-flags.ts";
+import { unanswered } from "../../clusters/calls.ts";
 import type { TlsFiles } from "../../clusters/cluster.ts";
-import { leaderAmong } from "../../clusters/leader.ts";
+import { handOver, leaderAmong } from "../../clusters/leader.ts";
 import { logTail, spawnBound, stopChild } from "../../clusters/processes.ts";
 import { untilServing } from "../../clusters/serving.ts";
 import { cache } from "./build.ts";
@@ -184,12 +185,16 @@ export class Stage {
     for (const master of this.#members[member]!) this.#links.mend(master);
   }
 
-  /** Waits until one of these members leads, and gives its place among them. */
+  /** Waits until one of these members leads, and gives its place among them. A master that no test can ask hands over to them. */
   async leader(members: readonly number[]): Promise<number> {
     const urls = members.map((member) => this.#urls[member]!);
+    const unseen = this.#urls.slice(this.#members.length);
+    const heir = members.find((member) => this.#running.has(member))!;
     for (const endMs = performance.now() + PATIENCE_MS; performance.now() < endMs; await sleep(50)) {
       const place = await leaderAmong(urls, this.#tls);
       if (place >= 0) return place;
+      const leaderUrl = unseen[await leaderAmong(unseen, this.#tls)];
+      if (leaderUrl !== undefined) await handOver(leaderUrl, this.#urls[heir]!, this.#tls).catch(unanswered);
     }
     throw new Error("none of these members leads");
   }
