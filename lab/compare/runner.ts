@@ -5,6 +5,7 @@
 import type { Answer } from "./client.ts";
 import { Coverage } from "./coverage.ts";
 import type { Message, Value } from "./message.ts";
+import { isNamedDifference } from "./named-differences.ts";
 import { type Divergence, describe, firstDivergence, normalizeResponse } from "./normalize.ts";
 import { isLocal, isRead, leavesIdToStore, type Operation } from "./operation.ts";
 import { type CallName, OWN_ANSWERS } from "./rpcs.ts";
@@ -151,9 +152,7 @@ export class Runner {
     )) as unknown as Pair<Answer>;
     this.coverage.call(operation, requests[0]!, left);
     if (left.ok && right.ok && OWN_ANSWERS.includes(rpc)) return;
-    // After a compaction at revision 0 etcd takes the hash of that for the newest one (docs/etcd-compatibility.md).
-    if (rpc === "hashKv" && left.ok && right.ok && left.message.hash_revision === undefined) return;
-    if (rpc === "downgrade" && [left, right].every(refusesDowngrade)) return;
+    if (isNamedDifference(rpc, requests[0]!, left, right)) return;
     if (left.ok && right.ok && rpc === "leaseGrant") await this.#granted(operation, left, right);
     // A request that was refused need not have gone further than the door: that member may lag behind the last write.
     if (!isRead(operation) && left.ok && right.ok) this.#writer = member;
@@ -322,11 +321,6 @@ export class Runner {
 function comparable(side: Side, request: Message, answer: Answer): Value {
   if (!answer.ok) return { error: answer.code, text: answer.text };
   return normalizeResponse(side, request, answer.message);
-}
-
-/** Each store has its own reason; who may not ask is told the same by both. */
-function refusesDowngrade(answer: Answer): boolean {
-  return !answer.ok && /target version|older format/.test(answer.text);
 }
 
 /** The remaining time to live may differ by the moment of the question. */
