@@ -29,6 +29,13 @@ test("numbers make no kind of their own, and what the apiserver canceled is none
   assert.deepEqual([...countErrors(log.join("\n"), "")], [["kmmr: master N is behind", 2]]);
 });
 
+test("a write that lost against another is no error of the store", () => {
+  const updates = (reason: string, count: number) =>
+    `etcd_request_errors_total{group="",operation="update",reason="${reason}",resource="pods"} ${count}\n`;
+  const counts = countErrors("", updates("Conflict", 9) + updates("Unavailable", 2));
+  assert.deepEqual([...counts], [["etcd_request_errors_total update", 2]]);
+});
+
 test("what an apiserver finds when it holds its cache against the store counts, too", () => {
   const reads = (fallback: boolean, count: number) =>
     `apiserver_watch_cache_consistent_read_total{fallback="${fallback}",group="",success="true"} ${count}\n`;

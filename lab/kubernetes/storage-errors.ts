@@ -11,6 +11,8 @@ const IN_LOG =
   /rpc error: code = \w+ desc = [^"\\\n]+|(?:etcdserver|kmmr): [^"\\\n]+|PrevKv=nil|StorageError: corrupt object|Cache consistency check failed|Too large resource version/g;
 const IN_METRICS =
   /^(etcd_request_errors_total|apiserver_storage_decode_errors_total)\{(?:.*operation="(\w+)")?.*\} (\S+)$/gm;
+/** From Kubernetes 1.38 a compare that fails counts as an error. Each round has those, and they would hide all others of writes. */
+const CONFLICT = 'reason="Conflict"';
 /** A cache that has not caught up with its store in 3 s. A client's read is counted in this metric, one of the apiserver's own is logged. */
 const LATE_CACHE = "a cache did not catch up in time";
 const FALLBACKS = /^apiserver_watch_cache_consistent_read_total\{.*fallback="true".*\} (\S+)$/gm;
@@ -35,8 +37,8 @@ export function countErrors(log: string, metrics: string): ErrorCounts {
     if (!text.includes("code = Canceled")) add(kindOf(text), 1);
   }
   for (const _ of log.matchAll(CANCELED_WRITE)) add(CANCELED, 1);
-  for (const [, name, operation = "", count] of metrics.matchAll(IN_METRICS)) {
-    add(`${name} ${operation}`.trim(), Number(count));
+  for (const [series, name, operation = "", count] of metrics.matchAll(IN_METRICS)) {
+    if (!series.includes(CONFLICT)) add(`${name} ${operation}`.trim(), Number(count));
   }
   for (const [, count] of metrics.matchAll(FALLBACKS)) add(LATE_CACHE, Number(count));
   return counts;
