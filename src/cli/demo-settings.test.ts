@@ -16,7 +16,21 @@ import { ErrorCode, FrameType } from "../grpc/http2/constants.ts";
 import { frameBytes, RawClient } from "../grpc/testing/raw-client.ts";
 import { loadConfig } from "../node/config.ts";
 import { CONFIG_FILE } from "../node/deployment.ts";
+import { askDemo } from "./demo-control.ts";
+import { readRunning } from "./demo-state.ts";
 import { ended, startDemo, tlsOf } from "./testing/demo.ts";
+
+test("what happens while a demo still applies its settings does not come before its first line", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-early-"));
+  const starting = startDemo("--ephemeral", `--data-dir=${folder}`, "--set=quota=8MiB");
+  let isOver = false;
+  void starting.catch(() => (isOver = true));
+  while (readRunning(folder) === undefined && !isOver) await delay(1);
+  await askDemo(readRunning(folder)!.controlSocket, { command: "kill", master: "m4" });
+  const { child, line } = await starting;
+  context.after(() => child.kill() && ended(child));
+  assert.equal(line.endpoints.length, 4);
+});
 
 test("a demo begins with those of etcd's settings that it is given", async (context) => {
   const settings = [

@@ -188,8 +188,11 @@ async function runDemo(options: DemoOptions): Promise<void> {
     const layout = await prepareDemo({ ...options, set: options.set?.config, folder, command: ownCommand() });
     if (options.restore !== undefined) await restoreDemo(layout, options.restore);
     if (options.output === "table") process.stdout.write(`Starting ${layout.masters.length} masters ...\n`);
+    // Programs take the first line for the one that says where the masters are.
+    let earlyNews: string[] | undefined = [];
     const announce = (text: string) => {
-      screen.event(text);
+      if (earlyNews === undefined) screen.event(text);
+      else earlyNews.push(text);
       watch?.disturbed();
     };
     supervisor = new DemoSupervisor({ layout, ephemeral, announce });
@@ -200,6 +203,8 @@ async function runDemo(options: DemoOptions): Promise<void> {
     if (early === undefined) {
       page = new DemoPage(layout, supervisor);
       printReady(options, layout, supervisor, await page.listen(), performance.now() - startedMs);
+      for (const text of earlyNews) screen.event(text);
+      earlyNews = undefined;
       if (options.load ?? options.output === "table") {
         const { masters, cacert, cert, key } = layout;
         const files = cacert !== null && cert !== null && key !== null ? { cacert, cert, key } : {};

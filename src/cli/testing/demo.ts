@@ -62,7 +62,11 @@ export async function startDemo(...args: string[]): Promise<{ child: ChildProces
     lines.once("line", resolve);
     child.once("exit", (code) => reject(new Error(`the demo ended with exit code ${code}`)));
   });
-  return { child, line: JSON.parse(line) as DemoLine };
+  const first = JSON.parse(line) as DemoLine;
+  if (first.endpoints !== undefined) return { child, line: first };
+  // Its test cannot end it any more, and would never be over.
+  child.kill();
+  throw new Error(`the demo's first line names no endpoints: ${line}`);
 }
 
 /** What a client of the demo shows and trusts. */
