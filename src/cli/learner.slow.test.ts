@@ -95,7 +95,11 @@ test("an observer serves reads, watches, writes and leases while masters and its
 
   const status = await kmmr(["status", ...at]);
   assert.equal(status.code, 0, status.output);
-  assert.match(status.output, /^m5 .* learner\n\n4 of 4 masters healthy\n$/m);
+  // One that was stopped when its turn to lead came is complained of.
+  assert.match(
+    status.output,
+    /^m5 .* learner\n\n(others complained of m[34] .*\n)*4 of 4 masters healthy\n$/m,
+  );
 
   const promote = () => kmmr(["member", "promote", "m5", "--cluster", cluster, ...at]);
   assert.match((await promote()).output, /can only promote .* role: observer/);
