@@ -51,7 +51,7 @@ test("nor does one do a write whose end comes in the same read, as behind a mach
   context.after(() => child.kill() && once(child, "exit"));
   const [tls, endpoint] = [tlsOf(line), new URL(line.endpoints[3]!)];
   let held: Buffer[] | undefined;
-  const upstream = connect(Number(endpoint.port), endpoint.hostname);
+  const upstream = connect(Number(endpoint.port), endpoint.hostname).on("error", () => {});
   const proxy = createServer((socket) => {
     socket.on("data", (chunk: Buffer) => (held === undefined ? upstream.write(chunk) : held.push(chunk)));
     upstream.pipe(socket.on("error", () => {}));
@@ -66,18 +66,18 @@ test("nor does one do a write whose end comes in the same read, as behind a mach
   context.after(() => [client.close(), direct.close(), upstream.destroy(), proxy.close()]);
   await direct.call(rpcs.put, { key: "before" });
   await client.status();
-  // Frames are read for 2 ms a turn. A busy machine can take those from a master, and the ends then come too late (docs/known-holes.md).
-  for (let attempt = 1; ; attempt++) {
-    held = [];
-    const keys = [..."abc"].map((name) => `${attempt}/${name}`);
-    await Promise.all(keys.map((key) => assert.rejects(client.call(rpcs.put, { key }))));
-    await delay(100);
-    upstream.write(Buffer.concat(held));
-    held = undefined;
-    await client.status();
-    await direct.call(rpcs.put, { key: "behind" });
-    const { count = 0 } = await direct.call(rpcs.range, { key: `${attempt}/`, range_end: `${attempt}0` });
-    if (count === 0) break;
-    assert.ok(attempt < 5, `${count} of the writes were done`);
-  }
+  held = [];
+  // More than a master reads in one turn.
+  const keys = Array.from({ length: 200 }, (_, i) => `given up/${i}`);
+  await Promise.all(keys.map((key) => assert.rejects(client.call(rpcs.put, { key }))));
+  await delay(100);
+  upstream.write(Buffer.concat(held));
+  held = undefined;
+  await client.status();
+  await direct.call(rpcs.put, { key: "behind" });
+  const { kvs = [] } = await direct.call(rpcs.range, { key: "a", range_end: "z" });
+  assert.deepEqual(
+    kvs.map(({ key }) => key),
+    ["before", "behind"],
+  );
 });

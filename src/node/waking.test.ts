@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { STANDSTILL_MS, Waking } from "./waking.ts";
+import { STANDSTILL_MS } from "../grpc/http2/backlog.ts";
+import { Waking } from "./waking.ts";
 
 /** How many ticks of this length it takes to wake. */
 function ticksToWake(tickMs: number): number {

@@ -2,9 +2,8 @@
  * The moments after this process has stood still. Its sockets then hold requests of any age, and behind each the news that its client has
  * given up, if it has. A write that is ordered before that is read would come about long after its client has gone on elsewhere.
  */
+import { STANDSTILL_MS } from "../grpc/http2/backlog.ts";
 
-/** Clients do not give up sooner. */
-export const STANDSTILL_MS = 1_000;
 /** For reading what has piled up. */
 const WAKING_MS = 250;
 /** The most that one tick counts for, for a long turn reads no more of a client than a short one (gateway/read-turns.ts). */

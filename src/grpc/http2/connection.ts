@@ -8,6 +8,7 @@ import { TransientMap } from "../../base/transient-map.ts";
 import type { ConnectionMemory } from "../memory.ts";
 import { Lane, type Step } from "../turns.ts";
 import { countUnread } from "../unread-bytes.ts";
+import { Backlog } from "./backlog.ts";
 import type { ConnectionEvents, ConnectionOptions } from "./connection-options.ts";
 import { ErrorCode, Flag, FrameType, Setting, WINDOW_DEFAULT_BYTES, WINDOW_MAX_BYTES } from "./constants.ts";
 import { FloodGuard } from "./flood-guard.ts";
@@ -51,6 +52,10 @@ export class Http2Connection {
   /** A lane of its own: resets and pings do not wait behind the reads of this client. */
   readonly #readLane: Lane;
   #reading = false;
+  readonly backlog = new Backlog(
+    { isBehind: () => this.#reading, run: (step) => this.#limits.turns.run(this.lane, step) },
+    performance.now(),
+  );
   /** What is counted for the reader. */
   #keptBytes = 0;
   #waitTimer: NodeJS.Timeout | undefined;
@@ -100,9 +105,13 @@ export class Http2Connection {
     if (this.#dead) this.#gate.discard(chunk.length);
     else this.#reader.add(chunk);
     if (this.#dead || this.#reading) return;
+    this.backlog.heard(performance.now());
     this.#reading = true;
     this.#limits.turns.run(this.#readLane, this.#readFrames);
-    if (this.#reading) this.#gate.hold(Hold.unreadFrames);
+    if (this.#reading) {
+      this.#gate.hold(Hold.unreadFrames);
+      this.backlog.fellBehind();
+    }
     this.#countKept();
   }
 

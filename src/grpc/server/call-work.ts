@@ -144,12 +144,17 @@ export abstract class CallWork<M extends Method> implements Call {
   }
 
   inTurn(work: () => void): void {
+    this.context.turns.run(this.seat.lane, this.stepOf(work));
+  }
+
+  /** A step that does the work once, unless the call is over by then. */
+  protected stepOf(work: () => void): Step {
     const once = this.#untilOver(() => {
       this.attempt(work);
       this.#forget(once);
       return false;
     });
-    this.context.turns.run(this.seat.lane, once);
+    return once;
   }
 
   #untilOver(step: Step): Step {

@@ -208,6 +208,15 @@ export class UnaryHttp2Call extends Http2Call<UnaryMethod> implements UnaryCall 
     this.noteRequest();
     const request = this.admit(message);
     if (request === undefined) return;
+    if (this.connection.backlog.lasts) this.#handleLater(request);
+    else this.#handle(request);
+  }
+
+  #handleLater(request: Buffer): void {
+    this.connection.backlog.add(this.stepOf(() => this.#handle(request)));
+  }
+
+  #handle(request: Buffer): void {
     try {
       this.method.handle(request, this);
     } catch (error) {
