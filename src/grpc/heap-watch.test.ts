@@ -49,11 +49,9 @@ test("it does so also where no collection of the whole heap ends before the limi
     "watched",
     "--initial-old-space-size=1000",
     "--no-incremental-marking",
-    // The young generation counts in the limit: in so small a heap that of a master would hide the margin.
-    "--max-semi-space-size=4",
   );
   assert.equal(status, 0, stderr);
-  assert.ok(Number.parseInt(stdout, 10) < 970, `MiB of 1,000 that were kept at most: ${stdout}`);
+  assert.ok(Number.parseInt(stdout, 10) < 955, `MiB of 1,000 that were kept at most: ${stdout}`);
 });
 
 test("where clients hold little, a full heap is not their doing and costs them nothing", () => {
