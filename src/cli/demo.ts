@@ -183,13 +183,13 @@ async function runDemo(options: DemoOptions): Promise<void> {
   let watch: DemoWatch | undefined;
   let page: DemoPage | undefined;
   let failure: unknown;
+  // Programs take the first line for the one that says where the masters are.
+  let earlyNews: string[] | undefined = [];
   try {
     if (options.new === true) removeDemo(folder);
     const layout = await prepareDemo({ ...options, set: options.set?.config, folder, command: ownCommand() });
     if (options.restore !== undefined) await restoreDemo(layout, options.restore);
     if (options.output === "table") process.stdout.write(`Starting ${layout.masters.length} masters ...\n`);
-    // Programs take the first line for the one that says where the masters are.
-    let earlyNews: string[] | undefined = [];
     const announce = (text: string) => {
       if (earlyNews === undefined) screen.event(text);
       else earlyNews.push(text);
@@ -219,6 +219,8 @@ async function runDemo(options: DemoOptions): Promise<void> {
     if (options.output === "table") process.stdout.write("\nEnding all masters ...\n");
   } catch (error) {
     failure = error;
+    // It may be the reason.
+    for (const text of earlyNews ?? []) process.stderr.write(`kmmr: ${text}\n`);
   }
   await page?.close();
   await supervisor?.stop();
