@@ -8,6 +8,8 @@ import type { Step } from "../turns.ts";
 export const STANDSTILL_MS = 1_000;
 /** They wait for so many turns at most: a client may send faster than it is read. */
 export const BACKLOG_TURNS_MAX = 64;
+/** Node reads some 500 KB of a socket in one turn. Fewer than this were all that it had: a client that is only busy does not wait. */
+export const FULL_TURN_SIZE_BYTES: number = 64 * 1024;
 
 /** The connection, as its backlog sees it. */
 export interface BacklogReader {
@@ -22,8 +24,9 @@ export class Backlog {
   /** Undefined while requests need not wait. */
   #waiting: Step[] | undefined;
   #turnsLeft = 0;
-  /** At any time since the last turn ended. */
+  /** Both are since the last turn ended. */
   #wasBehind = false;
+  #heardBytes = 0;
 
   constructor(reader: BacklogReader, nowMs: number) {
     this.#reader = reader;
@@ -35,14 +38,16 @@ export class Backlog {
     return this.#waiting !== undefined;
   }
 
-  /** Bytes have come, and are not read yet. */
-  heard(nowMs: number): void {
+  /** So many bytes have come, and are not read yet. */
+  heard(sizeBytes: number, nowMs: number): void {
     const wasSilent = nowMs - this.#heardAtMs > STANDSTILL_MS;
     this.#heardAtMs = nowMs;
+    if (this.lasts) this.#heardBytes += sizeBytes;
     if (!wasSilent || this.lasts) return;
     this.#waiting = [];
     this.#turnsLeft = BACKLOG_TURNS_MAX;
     this.#wasBehind = false;
+    this.#heardBytes = sizeBytes;
     setImmediate(this.#endTurn);
   }
 
@@ -58,10 +63,10 @@ export class Backlog {
 
   readonly #endTurn = (): void => {
     const isBehind = this.#reader.isBehind();
-    // A socket that was held in this turn may have more, which the next one brings.
-    const goesOn = (isBehind || this.#wasBehind) && --this.#turnsLeft > 0;
+    const mayHaveMore = isBehind || this.#wasBehind || this.#heardBytes >= FULL_TURN_SIZE_BYTES;
     this.#wasBehind = isBehind;
-    if (goesOn) return void setImmediate(this.#endTurn);
+    this.#heardBytes = 0;
+    if (mayHaveMore && --this.#turnsLeft > 0) return void setImmediate(this.#endTurn);
     const waiting = this.#waiting!;
     this.#waiting = undefined;
     for (const step of waiting) if (step.isCancelled !== true) this.#reader.run(step);

@@ -53,7 +53,7 @@ export class Http2Connection {
   readonly #readLane: Lane;
   #reading = false;
   readonly backlog = new Backlog(
-    { isBehind: () => this.#reading, run: (step) => this.#limits.turns.run(this.lane, step) },
+    { isBehind: () => this.#reading, run: (step) => this.#limits.turns.run(this.#readLane, step) },
     performance.now(),
   );
   /** What is counted for the reader. */
@@ -105,7 +105,7 @@ export class Http2Connection {
     if (this.#dead) this.#gate.discard(chunk.length);
     else this.#reader.add(chunk);
     if (this.#dead || this.#reading) return;
-    this.backlog.heard(performance.now());
+    this.backlog.heard(chunk.length, performance.now());
     this.#reading = true;
     this.#limits.turns.run(this.#readLane, this.#readFrames);
     if (this.#reading) {
