@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import test from "node:test";
+import { fullHeapBytes } from "./heap-watch.ts";
 import { ClientMemory } from "./memory.ts";
 
 const MIB = 2 ** 20;
@@ -52,6 +53,11 @@ test("it does so also where no collection of the whole heap ends before the limi
   );
   assert.equal(status, 0, stderr);
   assert.ok(Number.parseInt(stdout, 10) < 955, `MiB of 1,000 that were kept at most: ${stdout}`);
+});
+
+test("garbage never makes a heap full sooner than what is alive would, however small it is", () => {
+  for (let limitBytes = 512 * MIB; limitBytes <= 4096 * MIB; limitBytes += 64 * MIB)
+    assert.ok(fullHeapBytes(limitBytes, false) >= fullHeapBytes(limitBytes, true), `${limitBytes / MIB} MiB`);
 });
 
 test("where clients hold little, a full heap is not their doing and costs them nothing", () => {

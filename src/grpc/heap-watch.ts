@@ -11,10 +11,16 @@ const FULL_SHARE = 0.85;
 /** Beyond that halfway mark. On a busy machine a collection may end only at the limit, when it is too late to let go of anything. */
 const FULL_WITH_GARBAGE_SHARE = 0.92;
 /**
- * What is left then at least, in a small heap: the limit counts 48 MiB for the young generation, and as much can come between two
- * collections. A full quota leaves 512 MiB, so this is beyond the halfway mark, too.
+ * What should be left then: the limit counts 48 MiB for the young generation, and as much can come between two collections.
  */
 const LEFT_MIN_BYTES = 160 * 2 ** 20;
+
+/** Bytes in use from which a heap is nearly full; `isCollected`: just after a collection of all of it. */
+export function fullHeapBytes(limitBytes: number, isCollected: boolean): number {
+  const aliveBytes = FULL_SHARE * limitBytes;
+  if (isCollected) return aliveBytes;
+  return Math.max(aliveBytes, Math.min(FULL_WITH_GARBAGE_SHARE * limitBytes, limitBytes - LEFT_MIN_BYTES));
+}
 
 /** Has clients hold less whenever the heap is nearly full, as a rule after its garbage was collected. Gives what ends that. */
 export function watchHeap(memory: ClientMemory): () => void {
@@ -25,10 +31,7 @@ export function watchHeap(memory: ClientMemory): () => void {
     const isCollected = collections.some(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR);
     if (!isCollected && awaitsCollection) return;
     const { used_heap_size: usedBytes, heap_size_limit: limitBytes } = getHeapStatistics();
-    const fullBytes = isCollected
-      ? FULL_SHARE * limitBytes
-      : Math.min(FULL_WITH_GARBAGE_SHARE * limitBytes, limitBytes - LEFT_MIN_BYTES);
-    awaitsCollection = usedBytes > fullBytes;
+    awaitsCollection = usedBytes > fullHeapBytes(limitBytes, isCollected);
     if (isCollected || awaitsCollection) memory.noteHeap(awaitsCollection);
   });
   observer.observe({ type: "gc" });
