@@ -66,26 +66,18 @@ test("nor does one do a write whose end comes in the same read, as behind a mach
   context.after(() => [client.close(), direct.close(), upstream.destroy(), proxy.close()]);
   await direct.call(rpcs.put, { key: "before" });
   await client.status();
-  // More frames than a master reads in one turn, and more bytes.
-  for (const [count, sizeBytes] of [
-    [200, 10],
-    [60, 10_000],
-  ] as const) {
-    held = [];
-    const puts = Array.from({ length: count }, (_, i) => ({
-      key: `given up/${i}`,
-      value: "v".repeat(sizeBytes),
-    }));
-    await Promise.all(puts.map((put) => assert.rejects(client.call(rpcs.put, put))));
-    await delay(100);
-    upstream.write(Buffer.concat(held));
-    held = undefined;
-    await client.status();
-    await direct.call(rpcs.put, { key: "behind" });
-    const { kvs = [] } = await direct.call(rpcs.range, { key: "a", range_end: "z" });
-    assert.deepEqual(
-      kvs.map(({ key }) => key),
-      ["before", "behind"],
-    );
-  }
+  held = [];
+  // More than a master reads in one turn.
+  const keys = Array.from({ length: 200 }, (_, i) => `given up/${i}`);
+  await Promise.all(keys.map((key) => assert.rejects(client.call(rpcs.put, { key }))));
+  await delay(100);
+  upstream.write(Buffer.concat(held));
+  held = undefined;
+  await client.status();
+  await direct.call(rpcs.put, { key: "behind" });
+  const { kvs = [] } = await direct.call(rpcs.range, { key: "a", range_end: "z" });
+  assert.deepEqual(
+    kvs.map(({ key }) => key),
+    ["before", "behind"],
+  );
 });

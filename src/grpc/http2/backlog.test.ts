@@ -2,51 +2,63 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Errand } from "../turns.ts";
-import { BACKLOG_TURNS_MAX, Backlog, FULL_TURN_SIZE_BYTES, STANDSTILL_MS } from "./backlog.ts";
+import { BACKLOG_TURNS_MAX, Backlog, STANDSTILL_MS } from "./backlog.ts";
 
-/** Turns until a request runs that came after a silence, where the reader is behind for so many. */
-async function turnsWaited(behindTurns: number): Promise<number> {
-  let turns = 0;
-  let hasRun = false;
-  const backlog = new Backlog({ isBehind: () => turns + 1 < behindTurns, run: (step) => step() }, 0);
-  backlog.heard(100, STANDSTILL_MS + 1);
-  backlog.add(() => !(hasRun = true));
-  if (behindTurns > 0) backlog.fellBehind();
-  for (; !hasRun; turns++) await nextTurn();
-  assert.ok(!backlog.lasts);
-  return turns;
+/** A chunk that comes in a turn, and how things are at its end. */
+interface Turn {
+  readonly heard?: number;
+  readonly buffered?: number;
+  readonly isBehind?: boolean;
 }
 
+/** Turns until a request runs that came after a silence. The last turn that is given repeats. */
+async function turnsWaited(...turns: Turn[]): Promise<number> {
+  let now = turns[0]!;
+  let hasRun = false;
+  const backlog = new Backlog(
+    { isBehind: () => now.isBehind ?? false, bufferedBytes: () => now.buffered ?? 0, run: (step) => step() },
+    0,
+  );
+  // Before the silence, and no part of what comes after it.
+  backlog.heard(1_000, 0);
+  let count = 0;
+  for (; !hasRun; count++) {
+    now = turns[count] ?? now;
+    if (now.heard !== undefined) backlog.heard(now.heard, STANDSTILL_MS + 1);
+    if (count === 0) backlog.add(() => !(hasRun = true));
+    await nextTurn();
+  }
+  assert.ok(!backlog.lasts);
+  return count;
+}
+
+const IDLE = { isBehind: () => false, bufferedBytes: () => 0, run: () => {} };
+
 test("nothing waits on a connection that was heard within the last second", () => {
-  const backlog = new Backlog({ isBehind: () => true, run: () => {} }, 0);
+  const backlog = new Backlog(IDLE, 0);
   for (let i = 1; i <= 5; i++) backlog.heard(100, i * STANDSTILL_MS);
   assert.ok(!backlog.lasts);
 });
 
-test("after a silence a request waits for the end of the first turn in which its socket was not held", async () => {
-  assert.deepEqual([await turnsWaited(0), await turnsWaited(1), await turnsWaited(5)], [1, 2, 6]);
+test("after a silence a request waits until all that came with it is read", async () => {
+  assert.equal(await turnsWaited({ heard: 100 }), 1);
+  assert.equal(await turnsWaited({ heard: 100, isBehind: true }, { isBehind: true }, {}), 3);
+  assert.equal(await turnsWaited({ heard: 100, buffered: 50 }, { heard: 50, isBehind: true }, {}), 3);
 });
 
-test("and in which it brought too little to have more", async () => {
-  const backlog = new Backlog({ isBehind: () => false, run: () => {} }, 0);
-  const lasted = [];
-  for (const sizeBytes of [FULL_TURN_SIZE_BYTES, FULL_TURN_SIZE_BYTES, FULL_TURN_SIZE_BYTES - 1]) {
-    for (const part of [1, sizeBytes - 1]) backlog.heard(part, STANDSTILL_MS + 1);
-    await nextTurn();
-    lasted.push(backlog.lasts);
-  }
-  assert.deepEqual(lasted, [true, true, false]);
+test("and not for what comes later, of which a busy master always has some unread", async () => {
+  assert.equal(await turnsWaited({ heard: 100, isBehind: true }, { heard: 100, isBehind: true }), 2);
 });
 
-test("a client that sends faster than it is read is served all the same", async () => {
-  assert.equal(await turnsWaited(Number.POSITIVE_INFINITY), BACKLOG_TURNS_MAX);
+test("nor for ever", async () => {
+  assert.equal(await turnsWaited({ heard: 100, isBehind: true }, { isBehind: true }), BACKLOG_TURNS_MAX);
 });
 
 test("requests run in their order, but for those that were given up", async () => {
   const ran: number[] = [];
   const errands = [0, 1, 2].map(() => new Errand(() => false));
   const run = (step: object) => ran.push(errands.findIndex((errand) => errand.step === step));
-  const backlog = new Backlog({ isBehind: () => false, run }, 0);
+  const backlog = new Backlog({ ...IDLE, run }, 0);
   backlog.heard(100, STANDSTILL_MS + 1);
   for (const { step } of errands) backlog.add(step);
   errands[1]!.cancel();

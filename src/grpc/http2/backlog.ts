@@ -1,20 +1,21 @@
 /**
  * What comes on a connection after a silence may have waited in the network, with the news behind it that its client has given up.
- * So requests wait until all that came with them is read, which can take more than one turn of the event loop.
+ * So requests wait until all that came with them is read, which can take more than one turn of the event loop. Not for what comes
+ * later: on a busy master some of that is always unread.
  */
 import type { Step } from "../turns.ts";
 
 /** Clients do not give up sooner. */
 export const STANDSTILL_MS = 1_000;
-/** They wait for so many turns at most: a client may send faster than it is read. */
+/** They wait for so many turns at most: on a busy master each may read only one record of TLS. */
 export const BACKLOG_TURNS_MAX = 64;
-/** Node reads some 500 KB of a socket in one turn. Fewer than this were all that it had: a client that is only busy does not wait. */
-export const FULL_TURN_SIZE_BYTES: number = 64 * 1024;
 
 /** The connection, as its backlog sees it. */
 export interface BacklogReader {
-  /** Whether frames wait for their turn. Its socket is not read meanwhile. */
+  /** Whether frames of the last chunk wait for their turn. */
   isBehind(): boolean;
+  /** What Node has taken from the socket, and not handed on. */
+  bufferedBytes(): number;
   run(step: Step): void;
 }
 
@@ -24,9 +25,11 @@ export class Backlog {
   /** Undefined while requests need not wait. */
   #waiting: Step[] | undefined;
   #turnsLeft = 0;
-  /** Both are since the last turn ended. */
-  #wasBehind = false;
+  /** Since the connection began, with the last chunk and without. */
   #heardBytes = 0;
+  #earlierBytes = 0;
+  /** What had come when the first turn ended. */
+  #dueBytes: number | undefined;
 
   constructor(reader: BacklogReader, nowMs: number) {
     this.#reader = reader;
@@ -38,22 +41,17 @@ export class Backlog {
     return this.#waiting !== undefined;
   }
 
-  /** So many bytes have come, and are not read yet. */
+  /** A chunk has come, and is not read yet. All before it is. */
   heard(sizeBytes: number, nowMs: number): void {
     const wasSilent = nowMs - this.#heardAtMs > STANDSTILL_MS;
     this.#heardAtMs = nowMs;
-    if (this.lasts) this.#heardBytes += sizeBytes;
+    this.#earlierBytes = this.#heardBytes;
+    this.#heardBytes += sizeBytes;
     if (!wasSilent || this.lasts) return;
     this.#waiting = [];
     this.#turnsLeft = BACKLOG_TURNS_MAX;
-    this.#wasBehind = false;
-    this.#heardBytes = sizeBytes;
+    this.#dueBytes = undefined;
     setImmediate(this.#endTurn);
-  }
-
-  /** Some of them are left for later. */
-  fellBehind(): void {
-    this.#wasBehind = true;
   }
 
   /** Has the step run at its end. Only while it `lasts`. */
@@ -62,11 +60,9 @@ export class Backlog {
   }
 
   readonly #endTurn = (): void => {
-    const isBehind = this.#reader.isBehind();
-    const mayHaveMore = isBehind || this.#wasBehind || this.#heardBytes >= FULL_TURN_SIZE_BYTES;
-    this.#wasBehind = isBehind;
-    this.#heardBytes = 0;
-    if (mayHaveMore && --this.#turnsLeft > 0) return void setImmediate(this.#endTurn);
+    this.#dueBytes ??= this.#heardBytes + this.#reader.bufferedBytes();
+    const readBytes = this.#reader.isBehind() ? this.#earlierBytes : this.#heardBytes;
+    if (readBytes < this.#dueBytes && --this.#turnsLeft > 0) return void setImmediate(this.#endTurn);
     const waiting = this.#waiting!;
     this.#waiting = undefined;
     for (const step of waiting) if (step.isCancelled !== true) this.#reader.run(step);

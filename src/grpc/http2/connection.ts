@@ -53,7 +53,11 @@ export class Http2Connection {
   readonly #readLane: Lane;
   #reading = false;
   readonly backlog = new Backlog(
-    { isBehind: () => this.#reading, run: (step) => this.#limits.turns.run(this.#readLane, step) },
+    {
+      isBehind: () => this.#reading,
+      bufferedBytes: () => this.#socket.readableLength,
+      run: (step) => this.#limits.turns.run(this.#readLane, step),
+    },
     performance.now(),
   );
   /** What is counted for the reader. */
@@ -108,10 +112,7 @@ export class Http2Connection {
     this.backlog.heard(chunk.length, performance.now());
     this.#reading = true;
     this.#limits.turns.run(this.#readLane, this.#readFrames);
-    if (this.#reading) {
-      this.#gate.hold(Hold.unreadFrames);
-      this.backlog.fellBehind();
-    }
+    if (this.#reading) this.#gate.hold(Hold.unreadFrames);
     this.#countKept();
   }
 
