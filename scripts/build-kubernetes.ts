@@ -1,8 +1,8 @@
 /**
  * Builds the unmodified Kubernetes programs that run on a store in the tests, from their Go modules
  * (lab/kubernetes/go.mod), into `.cache/kubernetes/`. Needs Go 1.27 or later; takes 6 minutes on 2 cores the first
- * time. Run: `node scripts/build-kubernetes.ts [--parallel N]`. KUBERNETES_BIN_DIR names a folder with programs that
- * are taken instead, of whatever version.
+ * time. Run: `node scripts/build-kubernetes.ts [--parallel N]`. KUBERNETES_LINE, such as 1.38, chooses another release.
+ * KUBERNETES_BIN_DIR names a folder with programs that are taken instead, of whatever version.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
@@ -10,9 +10,15 @@ import { dirname, join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
-/** Where the built programs are. */
+/** Where the built programs are; those of another line than the usual one have a folder in it. */
 export const kubernetesFolder = join(root, ".cache", "kubernetes");
-const moduleDir = join(root, "lab", "kubernetes");
+
+const USUAL_LINE = "1.37";
+/** For each line its folder, below that of the modules and that of the programs. */
+const LINES: ReadonlyMap<string, string> = new Map([
+  [USUAL_LINE, "."],
+  ["1.38", "version-1.38"],
+]);
 
 const programs = [
   "kube-apiserver",
@@ -31,6 +37,20 @@ export class KubernetesBuildError extends Error {
   override name = "KubernetesBuildError";
 }
 
+function lineFolder(): string {
+  const line = process.env.KUBERNETES_LINE || USUAL_LINE;
+  const folder = LINES.get(line);
+  if (folder !== undefined) return folder;
+  throw new KubernetesBuildError(
+    `KUBERNETES_LINE=${line} is none of ${[...LINES.keys()].join(", ")}; for other releases set KUBERNETES_BIN_DIR`,
+  );
+}
+
+/** The folder of the go.mod that names the chosen Kubernetes. Throws KubernetesBuildError. */
+export function kubernetesModule(): string {
+  return join(root, "lab", "kubernetes", lineFolder());
+}
+
 /** The folder that the user names, with all programs in it; undefined where none is named. */
 function namedFolder(): string | undefined {
   const folder = process.env.KUBERNETES_BIN_DIR;
@@ -42,7 +62,7 @@ function namedFolder(): string | undefined {
   );
 }
 
-/** The version of the programs, such as "v1.36.3": what those in the named folder say, else what lab/kubernetes/go.mod names. */
+/** The version of the programs, such as "v1.36.3": what those in the named folder say, else what the go.mod names. */
 export function kubernetesVersion(): string {
   const folder = namedFolder();
   if (folder !== undefined) {
@@ -53,12 +73,10 @@ export function kubernetesVersion(): string {
       `kube-apiserver in ${folder} does not run; correct or unset KUBERNETES_BIN_DIR`,
     );
   }
-  const match = /^\s*(?:require\s+)?k8s\.io\/kubernetes (v\S+)/m.exec(
-    readFileSync(join(moduleDir, "go.mod"), "utf8"),
-  );
-  if (match?.[1] === undefined) {
-    throw new KubernetesBuildError("lab/kubernetes/go.mod names no version of k8s.io/kubernetes");
-  }
+  const file = join(kubernetesModule(), "go.mod");
+  const match = /^\s*(?:require\s+)?k8s\.io\/kubernetes (v\S+)/m.exec(readFileSync(file, "utf8"));
+  if (match?.[1] === undefined)
+    throw new KubernetesBuildError(`${file} names no version of k8s.io/kubernetes`);
   return match[1];
 }
 
@@ -113,20 +131,27 @@ export function buildGoProgram(
   renameSync(`${target}.part`, target);
 }
 
-/** Builds what is missing or of another version than lab/kubernetes/go.mod names; gives the folder. */
+/** Builds what is missing or of another version than the go.mod names; gives the folder. */
 function builtFolder(parallel: number): string {
   const version = kubernetesVersion();
-  const stamp = join(kubernetesFolder, "version");
-  mkdirSync(kubernetesFolder, { recursive: true });
+  const folder = join(kubernetesFolder, lineFolder());
+  const stamp = join(folder, "version");
+  mkdirSync(folder, { recursive: true });
   const stale = !existsSync(stamp) || readFileSync(stamp, "utf8").trim() !== version;
   for (const program of programs) {
-    if (stale || !existsSync(join(kubernetesFolder, program))) {
-      const target = join(kubernetesFolder, program);
-      buildGoProgram(moduleDir, `k8s.io/kubernetes/cmd/${program}`, target, linkerFlags(version), parallel);
+    if (stale || !existsSync(join(folder, program))) {
+      const target = join(folder, program);
+      buildGoProgram(
+        kubernetesModule(),
+        `k8s.io/kubernetes/cmd/${program}`,
+        target,
+        linkerFlags(version),
+        parallel,
+      );
     }
   }
   writeFileSync(stamp, `${version}\n`);
-  return kubernetesFolder;
+  return folder;
 }
 
 /**

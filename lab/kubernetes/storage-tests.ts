@@ -19,6 +19,7 @@ import {
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Command } from "commander";
+import { kubernetesModule } from "../../scripts/build-kubernetes.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 const cache = join(root, ".cache", "storage-tests");
@@ -42,7 +43,7 @@ function go(...parameters: readonly string[]): string {
 /** Makes a module whose kube-apiserver is a copy with our file in it; gives the folder of that copy. */
 function prepare(): string {
   mkdirSync(cache, { recursive: true });
-  for (const name of ["go.mod", "go.sum"]) copyFileSync(join(import.meta.dirname, name), join(cache, name));
+  for (const name of ["go.mod", "go.sum"]) copyFileSync(join(kubernetesModule(), name), join(cache, name));
   go("mod", "download", MODULE);
   const source = go("list", "-m", "-f", "{{.Dir}}", MODULE);
   // Its name has the version.

@@ -20,16 +20,37 @@ import (
 	storagetesting "k8s.io/apiserver/pkg/storage/testing"
 )
 
+// T is a test.
+type T = testing.TB
+
 // NewTestConfig gives the settings that tests change before they start a store.
-func NewTestConfig(t testing.TB) *embed.Config {
+func NewTestConfig(t T) *embed.Config {
 	return embed.NewConfig()
 }
 
+// configOf takes what the tests of Kubernetes 1.37 hand in, whole settings or nil, and those of 1.38, functions that change them.
+func configOf(t T, wishes []any) *embed.Config {
+	cfg := NewTestConfig(t)
+	for _, wish := range wishes {
+		switch wish := wish.(type) {
+		case nil:
+		case *embed.Config:
+			cfg = wish
+		case func(*embed.Config):
+			wish(cfg)
+		default:
+			t.Fatalf("no settings can be made of a %T", wish)
+		}
+	}
+	return cfg
+}
+
 // RunEtcd starts a cluster, which ends with the test, and connects to it.
-func RunEtcd(t testing.TB, cfg *embed.Config) *kubernetes.Client {
+func RunEtcd(t T, wishes ...any) *kubernetes.Client {
 	t.Helper()
+	cfg := configOf(t, wishes)
 	parameters := []string{os.Getenv("KMMR_MAIN"), "demo", "--ephemeral", "--client-tls=off", "--output=json"}
-	if cfg != nil && cfg.WatchProgressNotifyInterval != 0 {
+	if cfg.WatchProgressNotifyInterval != 0 {
 		interval := max(cfg.WatchProgressNotifyInterval, 100*time.Millisecond).Milliseconds()
 		parameters = append(parameters, fmt.Sprintf("--set=limits.progressNotifyIntervalMs=%d", interval))
 	}
@@ -60,6 +81,7 @@ func RunEtcd(t testing.TB, cfg *embed.Config) *kubernetes.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { client.Close() })
 	warmUp(t, client.KV)
 	recorder := storagetesting.NewKubernetesRecorder(client.Kubernetes)
 	client.KV = storagetesting.NewKVRecorder(client.KV, recorder)
@@ -69,7 +91,7 @@ func RunEtcd(t testing.TB, cfg *embed.Config) *kubernetes.Client {
 
 // warmUp writes without making a revision. Masters that have just started run code that is not compiled yet, and TestCompact
 // gives two writes together 100 ms.
-func warmUp(t testing.TB, client clientv3.KV) {
+func warmUp(t T, client clientv3.KV) {
 	writes := 1
 	if t.Name() == "TestCompact" {
 		writes = 300
