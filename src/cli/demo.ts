@@ -219,9 +219,9 @@ async function runDemo(options: DemoOptions): Promise<void> {
     if (options.output === "table") process.stdout.write("\nEnding all masters ...\n");
   } catch (error) {
     failure = error;
-    // It may be the reason.
-    for (const text of earlyNews ?? []) process.stderr.write(`kmmr: ${text}\n`);
   }
+  // It never served, and this may say why.
+  for (const text of earlyNews ?? []) process.stderr.write(`kmmr: ${text}\n`);
   await page?.close();
   await supervisor?.stop();
   if (ephemeral) rmSync(folder, { recursive: true, force: true });
