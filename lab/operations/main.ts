@@ -54,7 +54,8 @@ async function run(steps: readonly Step[], options: Options): Promise<void> {
     console.log(
       `the earlier version: ${from ?? "there is no history and no --from, so THE SAME ONE is restarted"}`,
     );
-    if (from !== undefined) earlier = install(folder, from);
+    if (from !== undefined)
+      earlier = await timed("the earlier one installed", async () => install(folder, from));
   }
   const plan: Plan = { ...options, steps, folder, earlier, later };
   const command = [

@@ -1,4 +1,4 @@
-/** Versions of kmmr, installed as the README says. Needs the npm registry. */
+/** Versions of kmmr, made ready to run. Needs the npm registry. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, existsSync, mkdtempSync, readdirSync, statSync } from "node:fs";
@@ -47,22 +47,21 @@ function pack(sources: string): string {
 }
 
 /**
- * Gives the path of the command.
+ * Gives the path of the command. These sources and a packed file are installed as the README says. A git ref gets the libraries
+ * of its lock file, for `npm install` would give it today's, which it was never tested with.
  * @param version a git ref, a packed file, or the folder of one that is ready to run; left out, the sources that lie here
  */
 export function install(folder: string, version?: string): string {
   const isPath = version !== undefined && existsSync(version);
   if (isPath && statSync(version).isDirectory()) return resolve(version, "bin", "kmmr.js");
+  if (version !== undefined && !isPath) {
+    const sources = sourcesOf(folder, version);
+    run(sources, "npm", "ci", "--omit=dev");
+    return join(sources, "bin", "kmmr.js");
+  }
   const prefix = mkdtempSync(join(folder, "prefix-"));
-  run(
-    folder,
-    "npm",
-    "install",
-    "-g",
-    "--prefix",
-    prefix,
-    isPath ? resolve(version) : pack(sourcesOf(folder, version)),
-  );
+  const packed = isPath ? resolve(version) : pack(sourcesOf(folder));
+  run(folder, "npm", "install", "-g", "--prefix", prefix, packed);
   return join(prefix, "bin", "kmmr");
 }
 
