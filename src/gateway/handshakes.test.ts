@@ -76,19 +76,33 @@ for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
     assert.equal(reasons.length, 1);
   });
 
-  test(`${maxVersion}: much may follow the handshake, sessions resume, strangers are refused`, async (context) => {
+  test(`${maxVersion}: much may follow the handshake, and strangers are refused`, async (context) => {
     const port = await start(context, true);
     const first = dial(context, port, { ...honest, maxVersion });
-    const session = once(first, "session");
     const body = "a".repeat(300_000);
     const put = JSON.stringify({ key: "YQ==", value: body });
     const head = `POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: ${put.length}\r\n\r\n`;
     assert.ok(await isAnswered(first, head + put));
-    const second = dial(context, port, { ...honest, maxVersion, session: (await session)[0] });
-    assert.ok(await isAnswered(second));
-    assert.ok(second.isSessionReused());
     assert.equal(await isAnswered(dial(context, port, { ...withCostlyChain(honest, 0), maxVersion })), false);
     assert.equal(await isAnswered(dial(context, port, { maxVersion })), false);
+  });
+
+  test(`${maxVersion}: a session stands in for no certificate, which may have expired since`, async (context) => {
+    const port = await start(context, true);
+    const first = dial(context, port, { ...honest, maxVersion });
+    const [[session]] = await Promise.all([once(first, "session"), isAnswered(first)]);
+    assert.equal(await isAnswered(dial(context, port, { maxVersion, session })), false);
+    assert.ok(await isAnswered(dial(context, port, { ...honest, maxVersion, session })));
+  });
+
+  test(`${maxVersion}: sessions resume where no certificates are asked for`, async (context) => {
+    const settings = { cert: serverCert, key: serverKey, requireClientCert: false };
+    const { port } = await startGateway(context, { tls: settings });
+    const first = dial(context, port, { maxVersion });
+    const [[session]] = await Promise.all([once(first, "session"), isAnswered(first)]);
+    const second = dial(context, port, { maxVersion, session });
+    assert.ok(await isAnswered(second));
+    assert.ok(second.isSessionReused());
   });
 }
 

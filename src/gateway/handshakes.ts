@@ -50,8 +50,10 @@ export interface GatewayTls {
 /** What handshakes with these settings are made with. */
 export function secureContextOf(settings: GatewayTls): SecureContext {
   const { cert, key, ca, ciphers, minVersion = "TLSv1.2", maxVersion = "TLSv1.3" } = settings;
+  // Who resumes a session shows no certificate, and would be let in for two hours after his own or its authority's has expired.
+  const noResuming = ca === undefined ? 0 : constants.SSL_OP_NO_TICKET;
   // A client of TLS 1.2 could have us make handshakes without end on one connection.
-  const secureOptions = constants.SSL_OP_NO_RENEGOTIATION;
+  const secureOptions = constants.SSL_OP_NO_RENEGOTIATION | noResuming;
   // As a server of Node's has them. Without a name for its sessions, a client that resumes one is refused.
   const asServer = { honorCipherOrder: true, sessionIdContext: "kmmr" };
   // As in etcd, an intermediate authority is trusted without its root, which would let in all others below that, too.
@@ -199,7 +201,6 @@ export class Handshakes {
       const isVerified = tls.requestCert === true && !fault;
       if (fault && tls.rejectUnauthorized)
         onRefused?.(socket.remoteAddress ?? "", fault.code, () => claimedNameOf(socket));
-      // Node finds no fault with a resumed session of TLS 1.3 in which no certificate was ever shown.
       try {
         socket.authorized = isVerified && readCertificate(socket);
       } catch {
