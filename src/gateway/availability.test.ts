@@ -97,3 +97,35 @@ test("a write that comes while a master starts waits and is done, and probes are
   gateway.hold(false);
   await put;
 });
+
+test("calls in JSON wait while a master starts, and none is answered from the state that it has found", async (context) => {
+  const { port, backend, client, gateway } = await startGateway(context);
+  const post = async (path: string, body: object) => {
+    const request = { method: "POST", headers: { connection: "close" }, body: JSON.stringify(body) };
+    const response = await fetch(`http://127.0.0.1:${port}/v3/${path}`, request);
+    return { status: response.status, text: await response.text() };
+  };
+  const range = { key: btoa("a"), serializable: true };
+  const reads = () => [
+    post("kv/range", range),
+    post("kv/txn", { success: [{ request_range: range }] }),
+    post("maintenance/hashkv", {}),
+    post("maintenance/snapshot", {}),
+  ];
+  await client.unary(`${KV}/Put`, { key: "a", value: "old" });
+  [backend.reason, backend.isWhole] = ["stopped", true];
+  gateway.hold(true);
+  for (const { text } of await Promise.all(reads())) assert.match(text, /server stopped/);
+  const calls = [...reads(), post("kv/put", { key: btoa("b") })];
+  assert.equal(await Promise.race([...calls, sleep(200, "waits")]), "waits");
+  backend.reason = undefined;
+  gateway.hold(false);
+  for (const { status } of await Promise.all(calls)) assert.equal(status, 200);
+  // One that has found nobody to catch up with.
+  backend.reason = "stopped";
+  gateway.hold(true);
+  const alone = post("kv/range", range);
+  await sleep(100);
+  gateway.hold(false);
+  assert.ok((await alone).text.includes(btoa("old")));
+});

@@ -192,8 +192,9 @@ export class Gateway {
     return listening;
   }
 
-  /** Keeps new gRPC connections waiting, or lets them in. */
+  /** While a master starts: keeps new gRPC connections waiting, and calls over HTTP/1.1, whose connections probes need. */
   hold(isHeld: boolean): void {
+    this.#context.isStarting = isHeld;
     this.#listener.hold(isHeld);
   }
 

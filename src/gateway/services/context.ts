@@ -55,6 +55,8 @@ export class ServiceContext {
   /** Who calls, and what they may do. */
   readonly access: Access;
   readonly unread = new UnreadAnswers();
+  /** The state that a master finds at its start can lack what it has acknowledged itself, and the users that guard it: so nothing is read of it. */
+  isStarting = false;
   readonly #servingWaits: ServingWaits;
   /** Also while no leader is known, as in the first moments after a start. */
   readonly #quorumWaits: ServingWaits;
@@ -62,7 +64,9 @@ export class ServiceContext {
   constructor(backend: Backend, limits: GatewayLimits, tokens?: TokenKind) {
     this.backend = backend;
     this.limits = limits;
-    this.#servingWaits = new ServingWaits(() => backend.isCatchingUp() || backend.isWaking());
+    this.#servingWaits = new ServingWaits(
+      () => this.isStarting || backend.isCatchingUp() || backend.isWaking(),
+    );
     this.#quorumWaits = new ServingWaits(() => backend.unavailable() !== undefined);
     this.header = new HeaderEncoder(backend.clusterId, backend.memberId);
     this.access = new Access(backend, tokens ?? new SimpleTokens(backend, limits.tokenLifeMs));
@@ -85,7 +89,7 @@ export class ServiceContext {
 
   /** Fails the call and returns true when this process may not answer now. */
   refused(call: Call, serializable = false): boolean {
-    const reason = this.backend.unavailable(serializable);
+    const reason = this.backend.unavailable(serializable && !this.isStarting);
     if (reason === undefined) return false;
     call.fail(BACKEND_STATUS[reason]);
     return true;
@@ -244,8 +248,9 @@ export class ServiceContext {
 
   /** Calls back when a read may begin; what it throws fails the call. */
   whenReadable(call: Call, serializable: boolean, ready: () => void): void {
-    if (serializable || !this.#servingWaits.isNeeded()) this.#whenReadable(call, serializable, ready);
-    else this.#wait(call, () => this.#whenReadable(call, false, ready));
+    const mustWait = serializable ? this.isStarting : this.#servingWaits.isNeeded();
+    if (mustWait) this.#wait(call, () => this.#whenReadable(call, serializable, ready));
+    else this.#whenReadable(call, serializable, ready);
   }
 
   /** Calls back when all that was acknowledged is here. Where that cannot be told it never does. Fails the call only as `counted` does. */

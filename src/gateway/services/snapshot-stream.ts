@@ -49,9 +49,10 @@ export class SnapshotStream extends PacedAnswer<void> {
 
   protected begin(): void {
     this.context.access.toAdminister(this.call);
-    if (this.context.refused(this.call, true)) return;
-    this.#timer = setTimeout(this.#take, CURRENT_WAIT_MS).unref();
-    this.context.whenKnownCurrent(this.call, this.#take);
+    this.context.whenReadable(this.call, true, () => {
+      this.#timer = setTimeout(this.#take, CURRENT_WAIT_MS).unref();
+      this.context.whenKnownCurrent(this.call, this.#take);
+    });
   }
 
   readonly #take = (): void => {
