@@ -51,8 +51,7 @@ function sourceOf(bytes: Buffer): BoltSource {
 }
 
 const genesis: Trial = {
-  draw: (prng) =>
-    prng.chance(0.3) ? damaged(prng, sample.GENESIS_AS_YAML) : damagedJson(prng, sample.PROOF.genesis),
+  draw: (prng) => damagedJson(prng, sample.PROOF.genesis),
   read(input) {
     const read = parseGenesis(input.toString());
     assert.equal(formatGenesis(parseGenesis(formatGenesis(read))), formatGenesis(read));

@@ -1,6 +1,5 @@
 /** Right files of one cluster, for files.ts to damage. Its keys are the same in every run, so that a seed gives the same inputs. */
 import { createPrivateKey } from "node:crypto";
-import { parse, stringify } from "yaml";
 import { checkpointStatement, successorStatement } from "../../src/consensus/statements.ts";
 import { BACKUP_HEAD, type BackupProof, encodeProof, rootOf } from "../../src/node/backup/backup-file.ts";
 import { type Card, genesisOf } from "../../src/node/cards.ts";
@@ -40,7 +39,6 @@ export const CARDS: readonly Card[] = masters.map(({ publicKey }, i) => ({
 
 /** One operator is enough in it. */
 export const GENESIS: Genesis = genesisOf(CARDS, { needed: 1, quotaBytes: 2 ** 30, clockBoundMs: 1500 });
-export const GENESIS_AS_YAML: Buffer = Buffer.from(stringify(parse(formatGenesis(GENESIS))));
 
 function signedIn(view: KnownView, change: Uint8Array): SignedChange {
   const signatories = signatoriesFor(view, change);

@@ -15,6 +15,7 @@ import {
 import { type Attestation, decodeAttestation } from "../gateway/attestation.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { NodeHasher, NodeVerifier } from "../node/crypto.ts";
+import { parseForeignJson } from "../node/foreign-json.ts";
 import { type Genesis, GenesisError, parseGenesis, toMembership } from "../node/genesis.ts";
 import { proveViews } from "../node/view-chain.ts";
 import { askEach } from "./call-any.ts";
@@ -167,7 +168,7 @@ interface VerifyOptions {
 
 function readDocument(file: string) {
   const parse = (text: string) => {
-    const document = documentSchema.parse(JSON.parse(text));
+    const document = documentSchema.parse(parseForeignJson(text));
     return { document, statement: decodeAttestation(fromHex(document.statement)!) };
   };
   return readAs("", file, parse, "kmmr attest --output json");

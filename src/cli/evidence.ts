@@ -7,6 +7,7 @@ import { CallError, type EtcdClient } from "../client/etcd-client.ts";
 import { decodeEvidence, isProven, readEvidence, statementsOf, viewOf } from "../consensus/evidence.ts";
 import type { Membership } from "../consensus/membership.ts";
 import { NodeHasher, NodeVerifier } from "../node/crypto.ts";
+import { parseForeignJson } from "../node/foreign-json.ts";
 import { type Genesis, GenesisError, parseGenesis } from "../node/genesis.ts";
 import { proveViews } from "../node/view-chain.ts";
 import { allEvidence } from "./all-evidence.ts";
@@ -127,7 +128,7 @@ function verify(
   const { caught, views } = readAs(
     "",
     file,
-    (text) => documentSchema.parse(JSON.parse(text)),
+    (text) => documentSchema.parse(parseForeignJson(text)),
     "kmmr evidence list --output json",
   );
   const known = membershipsOf(first, views);

@@ -22,6 +22,7 @@ import {
   writeOperator,
 } from "./deployment.ts";
 import {
+  documentIn,
   FIRST_RULES,
   formatGenesis,
   type Genesis,
@@ -61,12 +62,7 @@ export function formatCard(card: Card): string {
 
 /** Throws GenesisError. */
 export function parseCard(text: string): Card {
-  let document: unknown;
-  try {
-    document = JSON.parse(text);
-  } catch {
-    throw new GenesisError(["not JSON: this is no card that kmmr party new writes"]);
-  }
+  const document = documentIn(text, "this is no card that kmmr party new writes");
   const result = schema.safeParse(document, { reportInput: true });
   if (!result.success) throw new GenesisError(result.error.issues.map(problemOf));
   const { format: _, ...card } = result.data;

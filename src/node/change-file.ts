@@ -11,7 +11,7 @@ import { decodeSettingsChange } from "../replica/settings.ts";
 import { isApproved, isPartlyApproved, orShortened, type SignedChange } from "../replica/signed-change.ts";
 import { decodeViewChange, type ViewChange } from "../replica/view-change.ts";
 import { NodeHasher, NodeVerifier } from "./crypto.ts";
-import { type Genesis, GenesisError } from "./genesis.ts";
+import { documentIn, type Genesis, GenesisError } from "./genesis.ts";
 import { checkLateOnesCome, checkNextMembers } from "./next-members.ts";
 import { decodeRecovery } from "./recovery-order.ts";
 import {
@@ -64,12 +64,7 @@ export function formatChange(signed: SignedChange, says: string, views: readonly
  * @param isPartly whether some of those that it takes are enough
  */
 export function parseChange(text: string, genesis: Genesis, isPartly = false): FiledChange {
-  let document: unknown;
-  try {
-    document = JSON.parse(text);
-  } catch {
-    throw new GenesisError(["not JSON: this is no change that operators sign"]);
-  }
+  const document = documentIn(text, "this is no change that operators sign");
   const result = schema.safeParse(document);
   if (!result.success) {
     throw new GenesisError(result.error.issues.map(({ path, message }) => `${path.join(".")}: ${message}`));

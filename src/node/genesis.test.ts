@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { stringify } from "yaml";
 import { CLIENT_URLS_MAX, MAX_MEMBERS } from "../base/limits.ts";
 import { NodeHasher } from "./crypto.ts";
 import {
@@ -49,11 +48,10 @@ function problemsOf(change: (document: Draft) => void): readonly string[] {
 }
 
 describe("genesis", () => {
-  it("comes back as it was written, from JSON and from YAML", () => {
+  it("comes back as it was written", () => {
     const genesis = someGenesis(4);
     const text = formatGenesis(genesis);
     assert.deepEqual(parseGenesis(text), genesis);
-    assert.deepEqual(parseGenesis(stringify(JSON.parse(text))), genesis);
     const [first, ...others] = genesis.members;
     const ofParty = { ...genesis, members: [{ ...first!, party: "west" }, ...others] };
     assert.deepEqual(parseGenesis(formatGenesis(ofParty)), ofParty);
@@ -115,10 +113,10 @@ describe("genesis", () => {
     ] as const) {
       assert.match(problemsOf((d) => (d.operators = operators))[0]!, problem);
     }
-    assert.throws(() => parseGenesis("{"), /not YAML or JSON/);
+    assert.throws(() => parseGenesis("{"), /not JSON at line 1, column 2: this is no genesis/);
     const noGenesis = { message: "this is no genesis: it must hold the keys that kmmr init writes" };
     assert.throws(() => parseGenesis("3"), noGenesis);
-    assert.throws(() => parseGenesis(""), noGenesis);
+    assert.throws(() => parseGenesis(""), /not JSON: this is no genesis/);
     assert.deepEqual(
       problemsOf((d) => {
         delete d.clusterId;
@@ -134,27 +132,9 @@ describe("genesis", () => {
   });
 });
 
-it("nothing of a genesis comes to the terminal as a warning", (context) => {
-  const warn = context.mock.method(process, "emitWarning", () => {});
-  assert.throws(() => parseGenesis('a: !tag "\x1b[2J"'), GenesisError);
-  assert.equal(warn.mock.callCount(), 0);
-});
-
 describe("a genesis that a forged backup brings", () => {
-  const fields = (count: number, length: number) =>
-    JSON.stringify(Object.fromEntries(Array.from({ length: count }, (_, i) => [`${i}`.padStart(length), 0])));
-
-  it("is not read to its end where each field would be compared with very many others", () => {
-    assert.throws(() => parseGenesis(fields(20, 16_384)), /longer than any genesis/);
-    assert.throws(() => parseGenesis(fields(1_000, 4)), /more fields than any genesis/);
-    assert.throws(() => parseGenesis(`[${"&a 1, *a, ".repeat(200)}]`), /too many aliases/);
-    assert.throws(() => parseGenesis("{{{a}}}"), /all keys must be strings/);
-    // As an ordered map it would be refused for the key that is there twice.
-    assert.throws(() => parseGenesis("!!omap [a, a]"), /this is no genesis/);
-    assert.throws(
-      () => parseGenesis('{"members": 1, "members": 2}'),
-      /keys must be unique at line 1, column 16$/,
-    );
+  it("is not read where it is too long", () => {
+    assert.throws(() => parseGenesis(" ".repeat(2 ** 18 + 1)), /longer than any genesis/);
   });
 
   it("may be the largest that there can be", () => {

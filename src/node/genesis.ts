@@ -4,7 +4,6 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { isScalar, LineCounter, parse, YAMLError } from "yaml";
 import { z } from "zod";
 import { fromHex, toHex } from "../base/bytes.ts";
 import type { Hasher } from "../base/crypto.ts";
@@ -13,6 +12,7 @@ import { Membership, MembershipError } from "../consensus/membership.ts";
 import { EXECUTION_RULES } from "../replica/cluster-state.ts";
 import { INITIAL_SETTINGS } from "../replica/settings.ts";
 import type { Operators } from "../replica/signed-change.ts";
+import { parseForeignJson } from "./foreign-json.ts";
 
 /** A genesis that cannot be used: `problems` holds one line for each thing to correct. */
 export class GenesisError extends Error {
@@ -72,13 +72,8 @@ export const CLOCK_BOUND_MS = { min: 1_000, max: 60_000 } as const;
 
 const FORMAT = "kmmr-genesis/1";
 const KEY_SIZE_BYTES = 32;
-/** The largest that there can be has some 160,000 characters, and its fields are compared a thousand times. */
+/** The largest that there can be has some 160,000 characters. */
 const LENGTH_MAX = 2 ** 18;
-const COMPARISONS_MAX = 100_000;
-/** For each alias of YAML the parser goes through the document. */
-const ALIASES_MAX = 100;
-/** Maps as keys are written out again at each level, and an `!!omap` compares each key with all others. */
-const PLAIN_YAML = { stringKeys: true, resolveKnownTags: false, schema: "core" } as const;
 
 const id = z
   .string("must be 16 hexadecimal digits in quotes")
@@ -145,33 +140,19 @@ const schema = z.strictObject({
   members: z.array(memberSchema),
 });
 
-/** Reads a genesis from JSON or YAML; throws GenesisError. */
+/** What the JSON of such a file holds. Throws GenesisError, which ends with `otherwise`. */
+export function documentIn(text: string, otherwise: string): unknown {
+  try {
+    return parseForeignJson(text);
+  } catch (error) {
+    throw new GenesisError([`${(error as SyntaxError).message}: ${otherwise}`]);
+  }
+}
+
+/** Reads a genesis from JSON; throws GenesisError. */
 export function parseGenesis(text: string): Genesis {
   if (text.length > LENGTH_MAX) throw new GenesisError(["it is longer than any genesis"]);
-  if (text.split("*").length - 1 > ALIASES_MAX) throw new GenesisError(["it has too many aliases (*)"]);
-  let comparisons = 0;
-  // To find one that is there twice, the parser compares each field with all before it.
-  const uniqueKeys = (a: unknown, b: unknown): boolean => {
-    if (++comparisons > COMPARISONS_MAX) throw new Error("more fields than any genesis");
-    return isScalar(a) && isScalar(b) && a.value === b.value;
-  };
-  // Left to the parser, each of thousands of errors would be shown with its line.
-  const lineCounter = new LineCounter();
-  let document: unknown;
-  try {
-    // A warning would put a line of the text on the terminal as it is, and a backup may bring any text.
-    document = parse(text, {
-      ...PLAIN_YAML,
-      logLevel: "error",
-      uniqueKeys,
-      lineCounter,
-      prettyErrors: false,
-    });
-  } catch (error) {
-    const at = error instanceof YAMLError ? lineCounter.linePos(error.pos[0]) : undefined;
-    const where = at === undefined ? "" : ` at line ${at.line}, column ${at.col}`;
-    throw new GenesisError([`not YAML or JSON: ${String((error as Error).message).split("\n")[0]}${where}`]);
-  }
+  const document = documentIn(text, "this is no genesis that kmmr init writes");
   const result = schema.safeParse(document, { reportInput: true });
   if (!result.success) throw new GenesisError(result.error.issues.map(problemOf));
   const { format: _, quotaBytes, ...rest } = result.data;
