@@ -26,6 +26,8 @@ import { MappedPages } from "./mapped-pages.ts";
 const MAP_SIZE_BYTES = 4 * 2 ** 30;
 const WRITE_INTERVAL_MS = 1000;
 const WRITE_SIZE_BYTES = 4 * 1024 * 1024;
+/** So much that was taken goes in one transaction, for its pages stay mapped until that ends. */
+const TAKEN_SIZE_BYTES = 16 * 1024 * 1024;
 /** A generation is handed over at WRITE_SIZE_BYTES, behind a unit that may have the largest value. Larger units are rare. */
 const BUFFER_SIZE_BYTES = WRITE_SIZE_BYTES + 2 * 1024 * 1024;
 /** So many buffers are kept for generations to come: the system takes longer to hand out new memory than we do to fill it. */
@@ -70,6 +72,7 @@ export class LmdbEngine implements Engine {
   #open = this.#newGeneration();
   /** Handed to LMDB and not yet known to be committed; oldest first. */
   #writing: Generation[] = [];
+  #isInTransaction = false;
   #uncommitted = false;
   /** A write was asked for while a unit was open: it starts when the unit ends. */
   #writeDue = false;
@@ -117,15 +120,24 @@ export class LmdbEngine implements Engine {
     this.#pages = new MappedPages(join(options.path, "data.mdb"));
   }
 
-  get(table: Table, key: Uint8Array): Uint8Array | undefined {
+  get(table: Table, key: Uint8Array, isLent = false): Uint8Array | undefined {
     try {
-      return this.#get(table, key);
+      return this.#get(table, key, isLent);
     } catch (error) {
       throw this.#found(error);
     }
   }
 
-  #get(table: Table, key: Uint8Array): Uint8Array | undefined {
+  take(table: Table, key: Uint8Array): Uint8Array | undefined {
+    this.#releasePages();
+    const value = this.get(table, key, true);
+    this.delete(table, key);
+    this.#open.takenBytes += value?.length ?? 0;
+    this.#pages.passed(value?.length ?? 0);
+    return value;
+  }
+
+  #get(table: Table, key: Uint8Array, isLent: boolean): Uint8Array | undefined {
     const name = toByteString(key);
     for (let i = this.#writing.length; i >= 0; i--) {
       const generation = i === this.#writing.length ? this.#open : this.#writing[i]!;
@@ -135,7 +147,7 @@ export class LmdbEngine implements Engine {
     }
     const stored = this.#databases[table]!.getBinaryFast(key);
     if (stored === undefined) return undefined;
-    return this.#rows.value(table, key, this.#copyOfLent(stored));
+    return this.#rows.value(table, key, isLent ? stored : this.#copyOfLent(stored));
   }
 
   /** LMDB reads into a buffer of its own that the next read overwrites; its `length` is made to be that of the value. */
@@ -198,7 +210,11 @@ export class LmdbEngine implements Engine {
       }
       start = buffered.until;
     }
-    if (this.#writing.length === 0 && !this.#closed) this.#pages.release();
+    this.#releasePages();
+  }
+
+  #releasePages(): void {
+    if (!this.#isInTransaction && !this.#closed) this.#pages.release();
   }
 
   /** Hands on what lies in [from, to), of which memory holds the rows given; false as soon as `take` wants no more. */
@@ -248,7 +264,8 @@ export class LmdbEngine implements Engine {
   commit(): void {
     if (this.#failure !== undefined) throw this.#failure.error;
     this.#uncommitted = false;
-    if (this.#writeDue || this.#open.sizeBytes >= this.#writeSizeBytes) this.#write();
+    const { sizeBytes, takenBytes } = this.#open;
+    if (this.#writeDue || sizeBytes >= this.#writeSizeBytes || takenBytes >= TAKEN_SIZE_BYTES) this.#write();
     else if (this.#timer === undefined && !this.#open.isEmpty) {
       // Not beside a write: where each takes longer than the interval, small ones would queue up without end.
       this.#timer = setTimeout(() => void this.#lastWrite.then(() => this.#write()), this.#writeIntervalMs);
@@ -308,16 +325,17 @@ export class LmdbEngine implements Engine {
     const written = Promise.all([this.#lastWrite, this.beforeWrite?.()]).then(() => {
       if (this.#failure !== undefined) throw this.#failure.error;
       startedMs = performance.now();
+      this.#isInTransaction = true;
       return this.#root.batch(() => this.#enqueue(generation));
     });
     this.#lastWrite = written.then(
       () => {
         // LMDB commits in order, so the oldest one is the one that is done.
         this.#root.resetReadTxn();
-        const { buffer, sizeBytes } = this.#writing.shift()!;
-        this.#pages.passed(sizeBytes);
-        // The next write begins behind this.
-        if (!this.#closed) this.#pages.release();
+        this.#isInTransaction = false;
+        const { buffer, sizeBytes, takenBytes } = this.#writing.shift()!;
+        this.#pages.passed(sizeBytes + takenBytes);
+        this.#releasePages();
         const isSpare = buffer.length === BUFFER_SIZE_BYTES && this.#spareBuffers.length < SPARE_BUFFERS_MAX;
         if (isSpare) this.#spareBuffers.push(buffer);
         this.onWritten?.(performance.now() - startedMs);

@@ -32,6 +32,8 @@ export class Generation {
   /** Everything older is gone. */
   cleared = false;
   sizeBytes = 0;
+  /** Of the values that were taken: to free the pages of one, LMDB maps them. */
+  takenBytes = 0;
 
   /** Writes over what is in the buffer, and takes a larger one where it needs that. */
   constructor(buffer: Uint8Array) {

@@ -48,6 +48,25 @@ test("what a scan has read does not stay mapped, and is read again as it was", a
   await engine.close();
 });
 
+test("what is taken is not copied, and stays mapped neither when it is read nor when it is removed", async () => {
+  const engine = await filledEngine("taken");
+  const mapped: number[] = [];
+  engine.onWritten = () => mapped.push(mappedMib("taken"));
+  for (let number = 0; number < COUNT; number++) {
+    const value = engine.take(Table.record, recordKey(number, 0))!;
+    assert.deepEqual(value, valueAt(number));
+    assert.notEqual(value.buffer.byteLength, value.length);
+    engine.commit();
+    if (number % 100 === 0) assert.ok(mappedMib("taken") < 52, `${mappedMib("taken")} MiB`);
+  }
+  await engine.flushed();
+  assert.ok(mapped.length >= 4 && Math.max(...mapped) < 52, `${mapped} MiB`);
+  assert.equal(engine.take(Table.record, recordKey(0, 0)), undefined);
+  engine.commit();
+  assert.deepEqual(engine.keys(Table.record, recordKey(0, 0), recordKey(COUNT, 0), 1), []);
+  await engine.close();
+});
+
 function readAll(engine: LmdbEngine): void {
   for (let number = 0; number < COUNT; number++) engine.get(Table.record, recordKey(number, 0));
 }

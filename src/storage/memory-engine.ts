@@ -41,6 +41,12 @@ export class MemoryEngine implements Engine {
     return this.#tables[table]!.get(toByteString(key))?.value;
   }
 
+  take(table: Table, key: Uint8Array): Uint8Array | undefined {
+    const value = this.get(table, key);
+    this.delete(table, key);
+    return value;
+  }
+
   range(
     table: Table,
     from: Uint8Array,

@@ -19,6 +19,8 @@ export class EngineCorruptError extends Error {
 export interface Engine {
   /** The value as written last (also when not committed yet), or undefined. Callers do not modify it. */
   get(table: Table, key: Uint8Array): Uint8Array | undefined;
+  /** Deletes a large value, and lends it until the next call: to go through many of those then takes no memory. */
+  take(table: Table, key: Uint8Array): Uint8Array | undefined;
   /**
    * Entries with from <= key < to in ascending byte order, all read before it returns: at most `limit`, and none behind the one
    * with which their values have `sizeMaxBytes`.

@@ -4,7 +4,10 @@ import * as fc from "fast-check";
 import { Writer } from "../base/codec.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { type EngineEntry, Table } from "./engine.ts";
+import { takeIndex } from "./kept-index.ts";
+import { KeyIndex } from "./key-index.ts";
 import { metaKey, numberedMeta, numberedMetaKey } from "./meta-keys.ts";
+import { SizeBook } from "./size-book.ts";
 import { Store } from "./store.ts";
 import { leaseOf, op, rangeOf, weakHasher } from "./test-kit.ts";
 
@@ -182,6 +185,21 @@ test("long keys are kept in rows of about a megabyte, of which none may be missi
     assert.deepEqual(again.store.range(rangeOf("a", "\0")), store.range(rangeOf("a", "\0")));
     assert.deepEqual(sizesBytes(), []);
   }
+});
+
+test("a crash while the index is taken leaves none of which a part is missing", () => {
+  const engine = new MemoryEngine({ crashable: true });
+  const store = new Store({ engine, hasher: weakHasher });
+  for (let i = 0; i < 50; i++) execute(store, 1, op.put(`k${i}`.padEnd(100_000), "v"));
+  Array.from(store.keepIndex());
+  const space = { index: new KeyIndex(), sizes: new SizeBook(), revision: store.revision };
+  takeIndex(engine, space, Uint8Array.of()).next();
+  engine.flush();
+  const crashed = engine.crash();
+  assert.equal(crashed.get(Table.meta, numberedMetaKey("store/index/", 0)), undefined);
+  assert.equal(crashed.get(Table.meta, metaKey("store/index")), undefined);
+  const again = new Store({ engine: crashed, hasher: weakHasher });
+  assert.deepEqual(again.range(rangeOf("a", "\0")), store.range(rangeOf("a", "\0")));
 });
 
 test("an older version that was made up in the kept index has no record of another key compacted", () => {

@@ -7,7 +7,7 @@ import { equalBytes } from "../base/bytes.ts";
 import { DecodeError, Reader, Writer } from "../base/codec.ts";
 import { type Engine, Table } from "./engine.ts";
 import type { Keyspace } from "./keyspace.ts";
-import { metaKey, numberedMeta, numberedMetaKey } from "./meta-keys.ts";
+import { metaKey, numberedMetaKey, numberedMetaKeys } from "./meta-keys.ts";
 
 const HEAD_KEY: Uint8Array = metaKey("store/index");
 const ROWS_PREFIX = "store/index/";
@@ -68,20 +68,24 @@ export function* takeIndex(
     count = reader.u32();
     sizes.read(reader);
   });
-  const keys: Uint8Array[] = [];
-  for (const { number, row } of numberedMeta(engine, ROWS_PREFIX, 1)) {
-    keys.push(row.key);
+  // First, for rows go unit by unit.
+  engine.delete(Table.meta, HEAD_KEY);
+  let number = 0;
+  for (const key of numberedMetaKeys(engine, ROWS_PREFIX)) {
+    const row = engine.take(Table.meta, key);
     // An earlier stop that was cut short may have left more.
-    if (keys.length > count) continue;
-    isSound &&= number === keys.length - 1;
-    isSound &&= decodes(row.value, (reader) => {
-      while (reader.remaining > 0) index.readBlock(reader, revision);
-    });
+    if (number < count) {
+      isSound &&= row !== undefined && equalBytes(key, numberedMetaKey(ROWS_PREFIX, number));
+      isSound &&= decodes(row!, (reader) => {
+        while (reader.remaining > 0) index.readBlock(reader, revision);
+      });
+    }
+    number++;
+    engine.commit();
     yield;
   }
-  for (const key of [HEAD_KEY, ...keys]) engine.delete(Table.meta, key);
   engine.commit();
-  return isSound && keys.length >= count;
+  return isSound && number >= count;
 }
 
 /** Whether `read` takes all of the bytes. */

@@ -20,13 +20,22 @@ export function numberedMetaKey(name: string, number: number): Uint8Array {
     .finish();
 }
 
+function endOf(name: string): Uint8Array {
+  return new Writer(64).raw(numberedMetaKey(name, Number.MAX_SAFE_INTEGER)).u8(0).finish();
+}
+
+/** The keys of all values under a name, ascending; for values so large that these are few. */
+export function numberedMetaKeys(engine: Engine, name: string): Uint8Array[] {
+  return engine.keys(Table.meta, numberedMetaKey(name, 0), endOf(name), Number.POSITIVE_INFINITY);
+}
+
 /** All values under a name, ascending. They may be changed meanwhile. */
 export function* numberedMeta(
   engine: Engine,
   name: string,
   pageCount = PAGE_COUNT,
 ): Generator<{ readonly number: number; readonly row: EngineEntry }, void> {
-  const end = new Writer(64).raw(numberedMetaKey(name, Number.MAX_SAFE_INTEGER)).u8(0).finish();
+  const end = endOf(name);
   let from = numberedMetaKey(name, 0);
   for (;;) {
     const rows = engine.range(Table.meta, from, end, pageCount);
