@@ -7,7 +7,7 @@ import { ClientMemory } from "./memory.ts";
 const MIB = 2 ** 20;
 
 /** A client whose connections keep four times what they count, beside a modest one, for twice as much as the heap has. */
-const PROGRAM = `
+const programOf = (hidden: string) => `
   import { watchHeap } from ${JSON.stringify(import.meta.resolve("./heap-watch.ts"))};
   import { ClientMemory } from ${JSON.stringify(import.meta.resolve("./memory.ts"))};
   const memory = new ClientMemory(1024 * ${MIB});
@@ -16,7 +16,7 @@ const PROGRAM = `
   const kept = new Set();
   let mostKept = 0;
   for (let i = 0; i < 500; i++) {
-    const hidden = new Array(${MIB} / 2).fill(i);
+    const hidden = ${hidden};
     kept.add(hidden);
     memory.connect("greedy", () => kept.delete(hidden)).add(${MIB});
     mostKept = Math.max(mostKept, kept.size);
@@ -25,7 +25,11 @@ const PROGRAM = `
   console.log(4 * mostKept);
 `;
 
-function run(how: string, ...moreFlags: string[]) {
+const ONE_ARRAY = `new Array(${MIB} / 2).fill(i)`;
+/** Each takes a page of 256 KiB for itself, and leaves half of it empty. */
+const HALF_PAGES = "Array.from({ length: 16 }, () => Buffer.alloc(131_050, i).toString('latin1'))";
+
+function run(how: string, hidden: string, ...moreFlags: string[]) {
   const flags = [
     "--max-old-space-size=1000",
     "--max-semi-space-size=16",
@@ -34,25 +38,31 @@ function run(how: string, ...moreFlags: string[]) {
   ];
   // No core file of the one that dies.
   const shell = ["-c", 'ulimit -c 0; exec "$@"', "sh"];
-  return spawnSync("sh", [...shell, process.execPath, ...flags, "--eval", PROGRAM, how], {
+  return spawnSync("sh", [...shell, process.execPath, ...flags, "--eval", programOf(hidden), how], {
     encoding: "utf8",
   });
 }
 
 test("a client that has more kept than is counted loses connections before the heap is full, and others do not", () => {
-  assert.match(run("alone").stderr, /heap out of memory/);
-  const { status, stderr } = run("watched");
+  assert.match(run("alone", ONE_ARRAY).stderr, /heap out of memory/);
+  const { status, stderr } = run("watched", ONE_ARRAY);
   assert.equal(status, 0, stderr);
 });
 
 test("it does so also where no collection of the whole heap ends before the limit", () => {
   const { status, stdout, stderr } = run(
     "watched",
+    ONE_ARRAY,
     "--initial-old-space-size=1000",
     "--no-incremental-marking",
   );
   assert.equal(status, 0, stderr);
   assert.ok(Number.parseInt(stdout, 10) < 955, `MiB of 1,000 that were kept at most: ${stdout}`);
+});
+
+test("and where what it keeps leaves the pages of the heap half empty", () => {
+  const { status, stderr } = run("watched", HALF_PAGES);
+  assert.equal(status, 0, stderr);
 });
 
 test("garbage never makes a heap full sooner than what is alive would, however small it is", () => {

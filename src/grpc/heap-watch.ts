@@ -26,12 +26,20 @@ export function fullHeapBytes(limitBytes: number, isCollected: boolean): number 
 export function watchHeap(memory: ClientMemory): () => void {
   // What was let go of shows with the next collection of the whole heap at the earliest.
   let awaitsCollection = false;
+  let pagesBeforeBytes = 0;
   const observer = new PerformanceObserver((list) => {
     const collections = list.getEntries() as unknown as { readonly detail: { readonly kind: number } }[];
     const isCollected = collections.some(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR);
     if (!isCollected && awaitsCollection) return;
-    const { used_heap_size: usedBytes, heap_size_limit: limitBytes } = getHeapStatistics();
-    awaitsCollection = usedBytes > fullHeapBytes(limitBytes, isCollected);
+    const {
+      used_heap_size: usedBytes,
+      total_heap_size: pagesBytes,
+      heap_size_limit: limitBytes,
+    } = getHeapStatistics();
+    // The limit is one of pages, which long texts can leave half empty. While no more are needed, their gaps are of use.
+    const needsLastPages = pagesBytes > Math.max(pagesBeforeBytes, fullHeapBytes(limitBytes, false));
+    pagesBeforeBytes = pagesBytes;
+    awaitsCollection = needsLastPages || usedBytes > fullHeapBytes(limitBytes, isCollected);
     if (isCollected || awaitsCollection) memory.noteHeap(awaitsCollection);
   });
   observer.observe({ type: "gc" });

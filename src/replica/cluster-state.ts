@@ -42,7 +42,7 @@ import { type WitnessedChange, Witnesses } from "./witnesses.ts";
  * The newest rules of execution that this program knows. Whoever changes what an operation does, or which are refused,
  * adds one, and leaves what was before in place for `ClusterState.rules` below it: masters are upgraded one by one.
  */
-export const EXECUTION_RULES = 23;
+export const EXECUTION_RULES = 24;
 /** The first rules with users and roles. */
 const AUTH_RULES = 2;
 /** The first rules by which a lease ends a moment after its time. */

@@ -10,7 +10,7 @@ import type { Keyspace } from "./keyspace.ts";
 import { LargeMap } from "./large-map.ts";
 import { RECORD_KEY_SIZE_BYTES, type StoredRecord } from "./record.ts";
 import { partOf } from "./record-chunks.ts";
-import { KEY_COST_BYTES, VERSION_COST_BYTES } from "./size-book.ts";
+import { KEY_COST_BYTES, lostBytesOf, VERSION_COST_BYTES } from "./size-book.ts";
 import { CHUNK_ROWS } from "./state-tree.ts";
 
 /** Bits of a number that V8 keeps without a box. */
@@ -95,7 +95,7 @@ export class GarbageCollector {
       // A deletion at the very revision stays for watchers that start there.
       if (!entry.tombstone || entry.modRevision === this.#revision) return { ...entry, history: undefined };
       this.#dropVersion(entry.modRevision, entry.sub);
-      this.forgottenBytes += KEY_COST_BYTES + entry.key.length;
+      this.forgottenBytes += KEY_COST_BYTES + entry.key.length + lostBytesOf(entry.key);
       return undefined;
     }
     if (history === undefined) return entry;

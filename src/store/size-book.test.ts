@@ -1,8 +1,9 @@
 /** The quota has to come before the heap's end: what it counts for small things, against the memory of this process. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setFlagsFromString } from "node:v8";
+import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { toByteString } from "../base/bytes.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Store } from "./store.ts";
 import { op, weakHasher } from "./test-kit.ts";
@@ -71,3 +72,56 @@ for (const [kind, one] of Object.entries(KINDS)) {
     assert.ok(grownBytes <= store.quotaUsedBytes, figures);
   });
 }
+
+/** What V8 holds against its limit: pages, also where they are half empty. */
+function pagesBytes(): number {
+  usedBytes();
+  const spaces = getHeapSpaceStatistics().filter(({ space_name }) => /^(old|large_object)_/.test(space_name));
+  return spaces.reduce((sum, { space_size }) => sum + space_size, 0);
+}
+
+// Just too long for one more to fit into a page of 256 KiB.
+for (const length of [4_090, 16_380, 43_700, 65_540, 87_400, 131_050, 131_100]) {
+  test(`keys of ${length} bytes take no more pages of the heap than the quota counts, and a tenth`, (context) => {
+    const beforeBytes = pagesBytes();
+    const store = fill(
+      (i) => [op.put(toByteString(Buffer.alloc(length, `${i} `)), "")],
+      Math.max(BATCH, 2 ** 25 / length),
+    );
+    const share = (pagesBytes() - beforeBytes) / store.quotaUsedBytes;
+    context.diagnostic(share.toFixed(2));
+    assert.ok(share <= 1.1, `${share}`);
+  });
+}
+
+test("from rules 24 a long key counts twice while it exists, however the state was opened", () => {
+  const engine = new MemoryEngine();
+  const open = () => new Store({ engine, hasher: weakHasher });
+  const longKeysBytes = (store: Store) => {
+    const [before, after] = [23, 24].map((rules) => {
+      store.permits.executionRules = rules;
+      return store.quotaUsedBytes;
+    });
+    return after! - before!;
+  };
+  const [short, long, longer] = ["k".repeat(4_096), "k".repeat(4_097), "k".repeat(200_000)];
+  let store = open();
+  for (const [operation, expectedBytes] of [
+    [op.put(short, ""), 0],
+    [op.put(long, ""), 4_097],
+    [op.put(long, "again"), 4_097],
+    [op.put(longer, ""), 204_097],
+    [op.delete(long), 200_000],
+    [op.compact(6), 200_000],
+    [op.put(long, ""), 204_097],
+  ] as const) {
+    store.beginBatch(NOW_MS);
+    assert.notEqual(store.execute(operation).type, "error");
+    store.endBatch();
+    assert.equal(longKeysBytes(store), expectedBytes);
+    assert.equal(longKeysBytes(open()), expectedBytes, "from its records");
+    Array.from(store.keepIndex());
+    store = open();
+    assert.equal(longKeysBytes(store), expectedBytes, "from the kept index");
+  }
+});

@@ -10,13 +10,26 @@ import { LargeMap } from "./large-map.ts";
 import { recordSizeBytes } from "./record.ts";
 
 /** Changes with the way in which sizes are counted: what was kept of another one is counted anew. */
-const RECKONING = 2;
+const RECKONING = 3;
 /** What a key takes in the index beside its own bytes, also a deleted one until compaction passes it: 70 to 120 B. */
 export const KEY_COST_BYTES = 128;
 /** What an older version takes there: 20 to 90 B. */
 export const VERSION_COST_BYTES = 96;
 /** What a lease takes; with the set for its keys, a first key pays the rest (size-book.test.ts). */
 export const LEASE_COST_BYTES = 448;
+
+/** The first rules of execution by which the quota has `longKeysBytes`. */
+export const LONG_KEYS_RULES = 24;
+/** With keys up to this length a 64th of a page stays empty at most. */
+const SHORT_KEY_SIZE_MAX_BYTES = 4 * 1024;
+
+/**
+ * What a key can leave empty of V8's pages. Those have 256 KiB and count for the heap's limit as a whole, and one that holds a key of
+ * nearly 128 KiB has no room for a second.
+ */
+export function lostBytesOf(key: string): number {
+  return key.length > SHORT_KEY_SIZE_MAX_BYTES ? key.length : 0;
+}
 
 type SizedVersion = Pick<KeyEntry, "key" | "sizeBytes" | "author">;
 
@@ -33,6 +46,7 @@ export function shareOf({ key, sizeBytes }: Pick<SizedVersion, "key" | "sizeByte
 export class SizeBook {
   #liveBytes = 0;
   #historyBytes = 0;
+  #longKeysBytes = 0;
   /** Bytes that became history at revision `#base + i`, at `#head + i` and before `#end`: for revisions above the last compaction. */
   #historyByRevision = new Float64Array(0);
   /** Whom those bytes count for; where a revision has changed several keys, others may have a part of them. */
@@ -46,6 +60,11 @@ export class SizeBook {
 
   get totalBytes(): number {
     return this.#liveBytes + this.#historyBytes;
+  }
+
+  /** `lostBytesOf` all keys that exist. One that is deleted is in two records, and so counts twice without this. */
+  get longKeysBytes(): number {
+    return this.#longKeysBytes;
   }
 
   /** Bytes that count for the member with this number. */
@@ -62,6 +81,7 @@ export class SizeBook {
   reset(compactRevision: number): void {
     this.#liveBytes = 0;
     this.#historyBytes = 0;
+    this.#longKeysBytes = 0;
     this.#historyByRevision = new Float64Array(0);
     this.#payers = new Uint32Array(0);
     this.#otherPayers.clear();
@@ -74,6 +94,7 @@ export class SizeBook {
   /** A record of this author became the newest of a key that exists. */
   addLive(version: SizedVersion): void {
     this.#liveBytes += version.sizeBytes + KEY_COST_BYTES;
+    this.#longKeysBytes += lostBytesOf(version.key);
     this.#count(version.author, shareOf(version));
   }
 
@@ -84,6 +105,7 @@ export class SizeBook {
   supersede(before: SizedVersion, revision: number): void {
     const { sizeBytes } = before;
     this.#liveBytes -= sizeBytes + KEY_COST_BYTES;
+    this.#longKeysBytes -= lostBytesOf(before.key);
     this.#count(before.author, -shareOf(before));
     this.#addHistory(revision, before.author, sizeBytes + VERSION_COST_BYTES);
   }
@@ -134,7 +156,7 @@ export class SizeBook {
       writer.u53(revision).list([...others], ([payer, sizeBytes], each) => each.u32(payer).u53(sizeBytes));
     }
     writer.list(this.#byAuthor, (sizeBytes, w) => w.i64(BigInt(sizeBytes)));
-    writer.u8(RECKONING);
+    writer.u53(this.#longKeysBytes).u8(RECKONING);
   }
 
   /** Throws DecodeError. */
@@ -158,6 +180,7 @@ export class SizeBook {
       this.#otherPayers.add(revision, new Map(others));
     });
     this.#byAuthor = reader.list(anyCount, (from) => Number(from.i64()));
+    this.#longKeysBytes = reader.u53();
     if (reader.u8() !== RECKONING) throw new DecodeError("sizes that another version has counted");
   }
 

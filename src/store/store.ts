@@ -38,7 +38,7 @@ import { attachKeys, repeatChanges } from "./repetition.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn, partsOf } from "./request-checks.ts";
 import { type RestoredChange, UnfitStateError } from "./restored-state.ts";
 import { onlyRowOf, Rows, RowTable, rowKey } from "./rows.ts";
-import { LEASE_COST_BYTES } from "./size-book.ts";
+import { LEASE_COST_BYTES, LONG_KEYS_RULES } from "./size-book.ts";
 import { installStaged } from "./staging.ts";
 import { type CheckProgress, type Damage, StateCheck } from "./state-check.ts";
 import { StateDigest } from "./state-digest.ts";
@@ -203,7 +203,9 @@ export class Store {
 
   /** Bytes that count for the quota: the same on every replica. */
   get quotaUsedBytes(): number {
-    return this.#space.sizes.totalBytes + this.#leases.count * LEASE_COST_BYTES;
+    const { sizes, permits } = this.#space;
+    const longKeysBytes = permits.executionRules >= LONG_KEYS_RULES ? sizes.longKeysBytes : 0;
+    return sizes.totalBytes + longKeysBytes + this.#leases.count * LEASE_COST_BYTES;
   }
 
   /** etcd's alarms. `noSpace` goes away by itself once compaction has made room. */
