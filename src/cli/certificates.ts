@@ -137,13 +137,15 @@ async function replace({ cluster, passphrase, publicKey, signWith, output }: Rep
     signWith === undefined
       ? newAuthorityKey(passphrase ? newPassphrase(folder) : undefined)
       : readAs("--public-key: ", publicKey!, (pem) => tokenAuthorityKey(pem, signWith));
-  await inFolder(() => replaceAuthorities(cluster, kept));
+  const notAdded = await inFolder(() => replaceAuthorities(cluster, kept));
   const text = `New authorities are in ${folder}. The old ones are still trusted. So that nobody is shut out:
   1. Copy *.crt of each master's folder to its host. Restart the kube-apiservers, one by one: they read ca.crt only when they start.
   2. kmmr certificates renew, and copy as it says.
   3. kmmr certificates retire, and copy as it says.
 ${KUBEADM_COPIES}`;
-  console.log(output === "json" ? JSON.stringify({ authorities: folder }) : text);
+  console.log(output === "json" ? JSON.stringify({ authorities: folder, notAdded }) : text);
+  if (output !== "json" && notAdded.length > 0)
+    console.log(`NOT added where the old one had been taken out: ${notAdded.join(", ")}`);
 }
 
 async function retire({ cluster, output }: CertificateOptions): Promise<void> {

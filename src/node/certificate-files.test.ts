@@ -112,6 +112,18 @@ test("a new authority is added where the one that it replaces is trusted, and th
   assert.ok(await connects(endsOf(folder), endsOf(folder)));
 });
 
+test("nor does an authority that was taken out of a file come back when it is replaced", async (context) => {
+  const folder = await freshFolder(context);
+  const company = await createAuthority("company");
+  writeFileSync(join(folder, "a/clients.crt"), company.cert);
+  const { code, stdout } = await kmmrIn(folder, ["certificates", "replace", "--cluster", "."]);
+  assert.equal(code, 0);
+  assert.match(stdout, /NOT added.*: a\/clients.crt\n/);
+  await renewCertificates(folder);
+  retireAuthorities(folder);
+  assert.equal(readFileSync(join(folder, "a/clients.crt"), "utf8"), company.cert);
+});
+
 test("a damaged file is named, and nothing is replaced then", async (context) => {
   const folder = await freshFolder(context);
   const first = readFileSync(join(folder, "ca", "ca.crt"), "utf8");

@@ -296,9 +296,9 @@ function dutiesOfAll(folder: string): readonly Duty[] {
 
 /**
  * Makes new authorities, which are trusted beside the old ones and have issued nothing yet. It needs no old key, only the masters'
- * certificates. Throws KeyError, TooEarlyError.
+ * certificates. Gives the files that do not get one, for the old one was taken out of them. Throws KeyError, TooEarlyError.
  */
-export async function replaceAuthorities(folder: string, kept: AuthorityKey): Promise<void> {
+export async function replaceAuthorities(folder: string, kept: AuthorityKey): Promise<string[]> {
   const pki = await import("./pki.ts");
   const duties = dutiesOfAll(folder);
   const made = await Promise.all(
@@ -315,7 +315,19 @@ export async function replaceAuthorities(folder: string, kept: AuthorityKey): Pr
   );
   newFolder(folder, AUTHORITY_FOLDER);
   write(folder, REPLACED, old);
-  for (const [index, duty] of duties.entries()) install(folder, duty, made[index]!);
+  // Before any is written: a file that is lost gets all of its authorities.
+  const without = duties.map(({ commonName, trustedIn }) =>
+    trustedIn.filter(
+      (path) =>
+        existsSync(join(folder, path)) &&
+        !read(folder, path).some(({ subject }) => subject === `CN=${commonName}`),
+    ),
+  );
+  for (const [index, duty] of duties.entries()) {
+    const trustedIn = duty.trustedIn.filter((path) => !without[index]!.includes(path));
+    install(folder, { ...duty, trustedIn }, made[index]!);
+  }
+  return [...new Set(without.flat())].sort();
 }
 
 /** Ends the trust in the authorities that were replaced. Throws KeyError, TooEarlyError. */
