@@ -54,7 +54,7 @@ test("kmmr evidence verify tells a proof from a slander, without any master", ()
     assert.equal(slander.status, 1);
     assert.equal(verify("00").status, 1);
     // What a liar has added to the list does not make the file unreadable.
-    const caught = ["", evidence("b")].map((hex) => ({
+    const caught = [...new Array(5_000).fill(""), evidence("b")].map((hex) => ({
       master: "b",
       what: "?",
       at: "?",
@@ -63,7 +63,7 @@ test("kmmr evidence verify tells a proof from a slander, without any master", ()
     }));
     writeFileSync(join(folder, "mixed.json"), JSON.stringify({ caught }));
     const mixed = kmmr("evidence", "verify", join(folder, "mixed.json"), "--genesis", genesis);
-    assert.match(mixed.stdout, /^no proof: .*\nproven: b voted/, mixed.stderr);
+    assert.match(mixed.stdout, /^no proof: .*\nproven: b voted/m, mixed.stderr);
     const [odd, ...quorum] = ["a", "b", "c", "d"].map((name, member) => {
       const key = new NodeSigner(readFileSync(join(out, name, "identity.key"), "utf8"));
       const statement = checkpointStatement(

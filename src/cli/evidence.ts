@@ -128,7 +128,8 @@ function verify(
   const { caught, views } = readAs(
     "",
     file,
-    (text) => documentSchema.parse(parseForeignJson(text)),
+    // A liar can have added any number of proofs to the list.
+    (text) => documentSchema.parse(parseForeignJson(text, Number.POSITIVE_INFINITY)),
     "kmmr evidence list --output json",
   );
   const known = membershipsOf(first, views);

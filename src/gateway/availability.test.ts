@@ -2,6 +2,9 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { GrpcCode } from "../grpc/status.ts";
+import { Access } from "./auth/access.ts";
+import { StatusError } from "./errors.ts";
 import { SERVING_WAIT_MAX_MS } from "./services/serving-waits.ts";
 import { KV, startGateway, until } from "./testing/fixture.ts";
 
@@ -111,6 +114,8 @@ test("calls in JSON wait while a master starts, and none is answered from the st
     post("kv/txn", { success: [{ request_range: range }] }),
     post("maintenance/hashkv", {}),
     post("maintenance/snapshot", {}),
+    post("maintenance/status", {}),
+    post("cluster/member/list", {}),
   ];
   await client.unary(`${KV}/Put`, { key: "a", value: "old" });
   [backend.reason, backend.isWhole] = ["stopped", true];
@@ -128,4 +133,14 @@ test("calls in JSON wait while a master starts, and none is answered from the st
   await sleep(100);
   gateway.hold(false);
   assert.ok((await alone).text.includes(btoa("old")));
+  // Who may ask is not known before either.
+  backend.reason = undefined;
+  gateway.hold(true);
+  const stranger = post("maintenance/hashkv", {});
+  await sleep(100);
+  context.mock.method(Access.prototype, "toAdminister", () => {
+    throw new StatusError({ code: GrpcCode.permissionDenied, message: "users were switched on" });
+  });
+  gateway.hold(false);
+  assert.match((await stranger).text, /users were switched on/);
 });

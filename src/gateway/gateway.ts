@@ -28,7 +28,7 @@ import { registerGatewayMetrics } from "./metrics.ts";
 import { AuthService } from "./services/auth-service.ts";
 import { checkMethods } from "./services/check-service.ts";
 import { ClusterService } from "./services/cluster-service.ts";
-import { ServiceContext } from "./services/context.ts";
+import { afterStart, ServiceContext } from "./services/context.ts";
 import { type Complaint, convictionMethods } from "./services/convictions-service.ts";
 import { electionMethods } from "./services/election-service.ts";
 import { HealthService } from "./services/health-service.ts";
@@ -154,7 +154,8 @@ export class Gateway {
       context: calls,
     });
     this.#leaderStreams = dispatcher.leaderStreams;
-    const json = new JsonGateway(new InnerCalls(methods, calls), messageSizeBytesMax, dispatcher);
+    const jsonMethods = methods.map((method) => afterStart(context, method));
+    const json = new JsonGateway(new InnerCalls(jsonMethods, calls), messageSizeBytesMax, dispatcher);
     this.#listener = new Listener({
       limits: this.#limits,
       turns,

@@ -26,7 +26,7 @@ test("what would take long, or could be read in two ways, is refused with its pl
     [fields(2, 16_384), "too long a name at line 1, column 2"],
     [fields(65, 2), "too many fields at line 1, column 450"],
     ["[".repeat(17), "nested too deeply at line 1, column 17"],
-    [`[${"0,".repeat(100_000)}0]`, "more than 100000 values"],
+    [`[${"0,".repeat(20_000)}0]`, "more than 20000 values"],
     ['{"a": {"b": 1},\n "a": 2}', "a field is there twice at line 2, column 2"],
     ['{"a": 1, "\\u0061": 2}', "a name with escapes at line 1, column 10"],
     ['{\n"a": 1,\n}', "not JSON at line 3, column 1"],
@@ -35,6 +35,17 @@ test("what would take long, or could be read in two ways, is refused with its pl
   ] as const) {
     assert.throws(() => parseForeignJson(text), { name: "SyntaxError", message });
   }
+});
+
+test("a byte-order mark is passed over", () => {
+  assert.deepEqual(parseForeignJson('\uFEFF{"a": 1}'), { a: 1 });
+});
+
+test("of thousands of problems only the first are told", () => {
+  assert.throws(
+    () => parseGenesis(JSON.stringify({ members: new Array(1_000).fill({}) })),
+    ({ message }: Error) => message.split("\n").length === 21 && message.endsWith("and 6983 more"),
+  );
 });
 
 test("a forged genesis, card or change is not read to its end where each field would be compared with very many others", () => {

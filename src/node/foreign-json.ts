@@ -5,15 +5,17 @@ const NAME_LENGTH_MAX = 256;
 /** Of one object; those of our files have a dozen. */
 const FIELDS_MAX = 64;
 const DEPTH_MAX = 16;
-/** A schema has a complaint for each. Ten thousand changes of members have fewer. */
-const VALUES_MAX = 100_000;
+/** A schema has a complaint for each. A change with 6,000 before it has fewer. */
+const VALUES_MAX = 20_000;
 
 /**
  * As JSON.parse, in time that grows with the text and no faster. Throws SyntaxError, whose message has nothing of the text, also for
  * a field that is there twice: a person would read the first, and a program the last.
  */
-export function parseForeignJson(text: string): unknown {
-  checkShape(text);
+export function parseForeignJson(given: string, valuesMax: number = VALUES_MAX): unknown {
+  // Editors of Windows put a byte-order mark in front.
+  const text = given.replace(/^\uFEFF/, "");
+  checkShape(text, valuesMax);
   try {
     return JSON.parse(text);
   } catch (error) {
@@ -24,7 +26,7 @@ export function parseForeignJson(text: string): unknown {
   }
 }
 
-function checkShape(text: string): void {
+function checkShape(text: string, valuesMax: number): void {
   /** The names so far, of each object and list that is open. */
   const open: Set<string>[] = [];
   let values = 0;
@@ -40,7 +42,7 @@ function checkShape(text: string): void {
       if (problem !== undefined) throw problemAt(text, string.start, problem);
     } else if (character === "}" || character === "]") open.pop();
     else if (character === "{" || character === "[" || character === ",") {
-      if (++values > VALUES_MAX) throw new SyntaxError(`more than ${VALUES_MAX} values`);
+      if (++values > valuesMax) throw new SyntaxError(`more than ${valuesMax} values`);
       if (character !== "," && open.push(new Set()) > DEPTH_MAX)
         throw problemAt(text, at, "nested too deeply");
     }

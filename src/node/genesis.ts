@@ -14,12 +14,16 @@ import { INITIAL_SETTINGS } from "../replica/settings.ts";
 import type { Operators } from "../replica/signed-change.ts";
 import { parseForeignJson } from "./foreign-json.ts";
 
+const PROBLEMS_TOLD_MAX = 20;
+
 /** A genesis that cannot be used: `problems` holds one line for each thing to correct. */
 export class GenesisError extends Error {
   override name = "GenesisError";
   readonly problems: readonly string[];
 
-  constructor(problems: readonly string[]) {
+  constructor(all: readonly string[]) {
+    const problems = all.slice(0, PROBLEMS_TOLD_MAX);
+    if (all.length > problems.length) problems.push(`and ${all.length - problems.length} more`);
     super(problems.join("\n"));
     this.problems = problems;
   }

@@ -200,6 +200,7 @@ test("a crash while the index is taken leaves none of which a part is missing", 
   assert.equal(crashed.get(Table.meta, metaKey("store/index")), undefined);
   const again = new Store({ engine: crashed, hasher: weakHasher });
   assert.deepEqual(again.range(rangeOf("a", "\0")), store.range(rangeOf("a", "\0")));
+  assert.deepEqual([...numberedMeta(crashed, "store/index/")], []);
 });
 
 test("an older version that was made up in the kept index has no record of another key compacted", () => {

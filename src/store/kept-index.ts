@@ -59,21 +59,23 @@ export function* takeIndex(
   state: Uint8Array | undefined,
 ): Generator<void, boolean> {
   const head = engine.get(Table.meta, HEAD_KEY);
-  if (head === undefined || state === undefined) return false;
+  if (state === undefined) return false;
   const { index, sizes, revision } = space;
   let count = 0;
-  let isSound = decodes(head, (reader) => {
-    if (![LAYOUT, state].every((own) => equalBytes(reader.bytes(), own)))
-      throw new DecodeError("of another state");
-    count = reader.u32();
-    sizes.read(reader);
-  });
+  let isSound =
+    head !== undefined &&
+    decodes(head, (reader) => {
+      if (![LAYOUT, state].every((own) => equalBytes(reader.bytes(), own)))
+        throw new DecodeError("of another state");
+      count = reader.u32();
+      sizes.read(reader);
+    });
   // First, for rows go unit by unit.
-  engine.delete(Table.meta, HEAD_KEY);
+  if (head !== undefined) engine.delete(Table.meta, HEAD_KEY);
   let number = 0;
   for (const key of numberedMetaKeys(engine, ROWS_PREFIX)) {
     const row = engine.take(Table.meta, key);
-    // An earlier stop that was cut short may have left more.
+    // A stop or a start that was cut short may have left more.
     if (number < count) {
       isSound &&= row !== undefined && equalBytes(key, numberedMetaKey(ROWS_PREFIX, number));
       isSound &&= decodes(row!, (reader) => {
@@ -84,7 +86,7 @@ export function* takeIndex(
     engine.commit();
     yield;
   }
-  engine.commit();
+  if (head !== undefined) engine.commit();
   return isSound && number >= count;
 }
 

@@ -57,6 +57,7 @@ export class ServiceContext {
   readonly unread = new UnreadAnswers();
   /** The state that a master finds at its start can lack what it has acknowledged itself, and the users that guard it: so nothing is read of it. */
   isStarting = false;
+  readonly #startWaits = new ServingWaits(() => this.isStarting);
   readonly #servingWaits: ServingWaits;
   /** Also while no leader is known, as in the first moments after a start. */
   readonly #quorumWaits: ServingWaits;
@@ -64,9 +65,7 @@ export class ServiceContext {
   constructor(backend: Backend, limits: GatewayLimits, tokens?: TokenKind) {
     this.backend = backend;
     this.limits = limits;
-    this.#servingWaits = new ServingWaits(
-      () => this.isStarting || backend.isCatchingUp() || backend.isWaking(),
-    );
+    this.#servingWaits = new ServingWaits(() => backend.isCatchingUp() || backend.isWaking());
     this.#quorumWaits = new ServingWaits(() => backend.unavailable() !== undefined);
     this.header = new HeaderEncoder(backend.clusterId, backend.memberId);
     this.access = new Access(backend, tokens ?? new SimpleTokens(backend, limits.tokenLifeMs));
@@ -89,7 +88,7 @@ export class ServiceContext {
 
   /** Fails the call and returns true when this process may not answer now. */
   refused(call: Call, serializable = false): boolean {
-    const reason = this.backend.unavailable(serializable && !this.isStarting);
+    const reason = this.backend.unavailable(serializable);
     if (reason === undefined) return false;
     call.fail(BACKEND_STATUS[reason]);
     return true;
@@ -248,9 +247,16 @@ export class ServiceContext {
 
   /** Calls back when a read may begin; what it throws fails the call. */
   whenReadable(call: Call, serializable: boolean, ready: () => void): void {
-    const mustWait = serializable ? this.isStarting : this.#servingWaits.isNeeded();
-    if (mustWait) this.#wait(call, () => this.#whenReadable(call, serializable, ready));
-    else this.#whenReadable(call, serializable, ready);
+    if (this.isStarting) this.whenStarted(call, () => this.whenReadable(call, serializable, ready));
+    else if (serializable || !this.#servingWaits.isNeeded()) this.#whenReadable(call, serializable, ready);
+    else this.#wait(call, () => this.#whenReadable(call, false, ready));
+  }
+
+  /** Calls back once the start is over; fails the call where that takes long. */
+  whenStarted(call: Call, goOn: () => void): void {
+    const afterWait = () => (this.isStarting ? call.fail(BACKEND_STATUS.stopped) : goOn());
+    if (this.isStarting) this.#wait(call, afterWait, this.#startWaits);
+    else goOn();
   }
 
   /** Calls back when all that was acknowledged is here. Where that cannot be told it never does. Fails the call only as `counted` does. */
@@ -286,6 +292,15 @@ export class ServiceContext {
 /** Declares a unary method. */
 export function unary(path: string, handle: UnaryMethod["handle"]): Method {
   return { kind: "unary", path, handle, stats: new MethodStats(path, "unary") };
+}
+
+/** The same method for calls whose connections are not held while the master starts. A stream waits in `whenReadable`, or is refused. */
+export function afterStart(context: ServiceContext, method: Method): Method {
+  if (method.kind === "stream") return method;
+  return {
+    ...method,
+    handle: (message, call) => context.whenStarted(call, () => method.handle(message, call)),
+  };
 }
 
 /** Declares a streaming method. */
