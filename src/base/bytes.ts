@@ -13,6 +13,11 @@
 export const HASHED_LENGTH_MAX = 16_383;
 
 const CHUNK = 4096;
+/**
+ * Strings of these lengths leave a quarter to a half of V8's pages of 256 KiB empty. V8 packs the emptiest pages first: it would pack
+ * those again and again, and run out of memory beside pages with holes. Longer ones get pages of their own.
+ */
+const BULKY_LENGTH = { min: 65_001, max: 2 ** 17 } as const;
 /** Argument lists for short strings, one of each length: half the time of passing a typed array. */
 const ARGUMENTS: readonly number[][] = Array.from({ length: 129 }, (_, length) => new Array(length).fill(0));
 
@@ -34,7 +39,10 @@ export function toByteString(bytes: Uint8Array, start = 0, end = bytes.length): 
       bytes.subarray(at, Math.min(at + CHUNK, end)) as unknown as number[],
     );
   }
-  return text;
+  // As a part of a longer one, which the quota pays for (store/size-book.ts).
+  return length >= BULKY_LENGTH.min && length < BULKY_LENGTH.max
+    ? text.padEnd(BULKY_LENGTH.max).slice(0, length)
+    : text;
 }
 
 /** Bytes of a byte string. Characters above 255 are a caller's error and are cut to eight bits. */

@@ -30,6 +30,10 @@ const ONE_ARRAY = `new Array(${MIB} / 2).fill(i)`;
 const HALF_PAGES = "Array.from({ length: 16 }, () => Buffer.alloc(131_050, i).toString('latin1'))";
 
 function run(how: string, hidden: string, ...moreFlags: string[]) {
+  return runProgram(programOf(hidden), how, ...moreFlags);
+}
+
+function runProgram(program: string, how: string, ...moreFlags: string[]) {
   const flags = [
     "--max-old-space-size=1000",
     "--max-semi-space-size=16",
@@ -38,7 +42,7 @@ function run(how: string, hidden: string, ...moreFlags: string[]) {
   ];
   // No core file of the one that dies.
   const shell = ["-c", 'ulimit -c 0; exec "$@"', "sh"];
-  return spawnSync("sh", [...shell, process.execPath, ...flags, "--eval", programOf(hidden), how], {
+  return spawnSync("sh", [...shell, process.execPath, ...flags, "--eval", program, how], {
     encoding: "utf8",
   });
 }
@@ -62,6 +66,25 @@ test("it does so also where no collection of the whole heap ends before the limi
 
 test("and where what it keeps leaves the pages of the heap half empty", () => {
   const { status, stderr } = run("watched", HALF_PAGES);
+  assert.equal(status, 0, stderr);
+});
+
+test("large garbage beside half-empty pages costs nobody a connection", () => {
+  const program = `
+    import { watchHeap } from ${JSON.stringify(import.meta.resolve("./heap-watch.ts"))};
+    import { ClientMemory } from ${JSON.stringify(import.meta.resolve("./memory.ts"))};
+    const text = (length) => Buffer.alloc(length, 1).toString("latin1");
+    const kept = Array.from({ length: 2_900 }, () => text(131_050));
+    const memory = new ClientMemory(1024 * ${MIB});
+    gc();
+    watchHeap(memory);
+    memory.connect("honest", () => process.exit(3)).add(48 * ${MIB});
+    for (let i = 0; i < 1_000; i++) {
+      kept[i % 40] = text(900_000);
+      await new Promise(setImmediate);
+    }
+  `;
+  const { status, stderr } = runProgram(program, "", "--expose-gc");
   assert.equal(status, 0, stderr);
 });
 

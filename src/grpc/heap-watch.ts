@@ -3,7 +3,7 @@
  * process, where the end of some connections would have done.
  */
 import { constants, PerformanceObserver } from "node:perf_hooks";
-import { getHeapStatistics } from "node:v8";
+import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
 import type { ClientMemory } from "./memory.ts";
 
 /** More than a full quota takes (node/heap-limit.ts). V8 begins to collect again halfway to its limit at the latest. */
@@ -22,11 +22,16 @@ export function fullHeapBytes(limitBytes: number, isCollected: boolean): number 
   return Math.max(aliveBytes, Math.min(FULL_WITH_GARBAGE_SHARE * limitBytes, limitBytes - LEFT_MIN_BYTES));
 }
 
+/** Of the pages that old objects share; large ones have their own. */
+function sharedPagesBytes(): number {
+  return getHeapSpaceStatistics().find(({ space_name: name }) => name === "old_space")!.space_size;
+}
+
 /** Has clients hold less whenever the heap is nearly full, as a rule after its garbage was collected. Gives what ends that. */
 export function watchHeap(memory: ClientMemory): () => void {
   // What was let go of shows with the next collection of the whole heap at the earliest.
   let awaitsCollection = false;
-  let pagesBeforeBytes = 0;
+  let sharedBeforeBytes = 0;
   const observer = new PerformanceObserver((list) => {
     const collections = list.getEntries() as unknown as { readonly detail: { readonly kind: number } }[];
     const isCollected = collections.some(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR);
@@ -36,9 +41,10 @@ export function watchHeap(memory: ClientMemory): () => void {
       total_heap_size: pagesBytes,
       heap_size_limit: limitBytes,
     } = getHeapStatistics();
-    // The limit is one of pages, which long texts can leave half empty. While no more are needed, their gaps are of use.
-    const needsLastPages = pagesBytes > Math.max(pagesBeforeBytes, fullHeapBytes(limitBytes, false));
-    pagesBeforeBytes = pagesBytes;
+    // The limit is one of pages, which long texts can leave half empty. While no more of those are needed, their gaps are of use.
+    const sharedBytes = sharedPagesBytes();
+    const needsLastPages = sharedBytes > sharedBeforeBytes && pagesBytes > fullHeapBytes(limitBytes, false);
+    sharedBeforeBytes = sharedBytes;
     awaitsCollection = needsLastPages || usedBytes > fullHeapBytes(limitBytes, isCollected);
     if (isCollected || awaitsCollection) memory.noteHeap(awaitsCollection);
   });

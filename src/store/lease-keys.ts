@@ -6,7 +6,7 @@ import type { KeySet } from "./types.ts";
 const NONE: ReadonlySet<string> = new Set();
 
 export class LeaseKeys implements KeySet {
-  /** Both undefined until there is one: there may be millions of leases, and the quota counts no set for them. */
+  /** Each undefined while it would be empty: there may be millions of leases, and the quota counts no set for them. */
   #short: Set<string> | undefined;
   #long: OrderedMap<string> | undefined;
 
@@ -25,7 +25,10 @@ export class LeaseKeys implements KeySet {
 
   /** False when it was not there. */
   delete(key: string): boolean {
-    return isShort(key) ? this.#short?.delete(key) === true : this.#long?.delete(key) === true;
+    const wasThere = (isShort(key) ? this.#short : this.#long)?.delete(key) === true;
+    if (this.#short?.size === 0) this.#short = undefined;
+    if (this.#long?.size === 0) this.#long = undefined;
+    return wasThere;
   }
 
   /** In no order that anything may depend on. */

@@ -5,6 +5,7 @@ import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { toByteString } from "../base/bytes.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
+import { LeaseKeys } from "./lease-keys.ts";
 import { Store } from "./store.ts";
 import { op, weakHasher } from "./test-kit.ts";
 import type { Operation } from "./types.ts";
@@ -73,6 +74,17 @@ for (const [kind, one] of Object.entries(KINDS)) {
   });
 }
 
+test("a lease that its keys have left keeps nothing for them", () => {
+  const keys = ["k", toByteString(Buffer.alloc(16_384))];
+  const leases = Array.from({ length: COUNT }, () => new LeaseKeys());
+  const beforeBytes = usedBytes();
+  for (const lease of leases) {
+    for (const key of keys) lease.add(key);
+    for (const key of keys) assert.ok(lease.delete(key));
+  }
+  assert.ok((usedBytes() - beforeBytes) / leases.length < 64);
+});
+
 /** What V8 holds against its limit: pages, also where they are half empty. */
 function pagesBytes(): number {
   usedBytes();
@@ -93,6 +105,21 @@ for (const length of [4_090, 16_380, 43_700, 65_540, 87_400, 131_050, 131_100]) 
     assert.ok(share <= 1.1, `${share}`);
   });
 }
+
+test("keys leave no page emptier than V8 would want it: it would pack those in vain, and never get to pages with holes", () => {
+  for (const length of [65_000, 65_540, 87_400, 131_050]) {
+    const pages = () => {
+      usedBytes();
+      return getHeapSpaceStatistics().find(({ space_name }) => space_name === "old_space")!;
+    };
+    const before = pages();
+    const keys = Array.from({ length: 400 }, (_, i) => toByteString(Buffer.alloc(length, `${i} `))).sort();
+    const { space_size, space_used_size } = pages();
+    const emptyBytes = space_size - space_used_size - (before.space_size - before.space_used_size);
+    assert.ok(emptyBytes < 0.2 * keys.length * length, `${emptyBytes} bytes beside keys of ${length}`);
+    assert.deepEqual(Buffer.from(keys[0]!, "latin1"), Buffer.alloc(length, "0 "));
+  }
+});
 
 test("from rules 24 a long key counts twice while it exists, however the state was opened", () => {
   const engine = new MemoryEngine();

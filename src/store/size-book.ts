@@ -24,8 +24,8 @@ export const LONG_KEYS_RULES = 24;
 const SHORT_KEY_SIZE_MAX_BYTES = 4 * 1024;
 
 /**
- * What a key can leave empty of V8's pages. Those have 256 KiB and count for the heap's limit as a whole, and one that holds a key of
- * nearly 128 KiB has no room for a second.
+ * What a key can take of the heap beside its bytes. V8's pages have 256 KiB and count for its limit as a whole. Long keys leave a part
+ * of them empty, and from 64 KiB on one takes twice that for itself (base/bytes.ts).
  */
 export function lostBytesOf(key: string): number {
   return key.length > SHORT_KEY_SIZE_MAX_BYTES ? key.length : 0;
