@@ -69,6 +69,28 @@ test("and where what it keeps leaves the pages of the heap half empty", () => {
   assert.equal(status, 0, stderr);
 });
 
+test("and where large objects come behind such pages", () => {
+  const program = `
+    import { watchHeap } from ${JSON.stringify(import.meta.resolve("./heap-watch.ts"))};
+    import { ClientMemory } from ${JSON.stringify(import.meta.resolve("./memory.ts"))};
+    const text = (length) => Buffer.alloc(length, 1).toString("latin1");
+    const memory = new ClientMemory(1024 * ${MIB});
+    const kept = Array.from({ length: 26 }, (_, i) => {
+      memory.connect("greedy", () => (kept[i] = undefined)).add(100 * 2 * 131_050);
+      return Array.from({ length: 100 }, () => text(131_050));
+    });
+    gc();
+    watchHeap(memory);
+    const keys = [];
+    while (keys.length < 3_600) {
+      keys.push(text(131_100));
+      await new Promise(setImmediate);
+    }
+  `;
+  const { status, stderr } = runProgram(program, "", "--expose-gc");
+  assert.equal(status, 0, stderr);
+});
+
 test("large garbage beside half-empty pages costs nobody a connection", () => {
   const program = `
     import { watchHeap } from ${JSON.stringify(import.meta.resolve("./heap-watch.ts"))};

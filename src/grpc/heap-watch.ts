@@ -32,6 +32,7 @@ export function watchHeap(memory: ClientMemory): () => void {
   // What was let go of shows with the next collection of the whole heap at the earliest.
   let awaitsCollection = false;
   let sharedBeforeBytes = 0;
+  let collectedPagesBytes = 0;
   const observer = new PerformanceObserver((list) => {
     const collections = list.getEntries() as unknown as { readonly detail: { readonly kind: number } }[];
     const isCollected = collections.some(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR);
@@ -43,8 +44,11 @@ export function watchHeap(memory: ClientMemory): () => void {
     } = getHeapStatistics();
     // The limit is one of pages, which long texts can leave half empty. While no more of those are needed, their gaps are of use.
     const sharedBytes = sharedPagesBytes();
-    const needsLastPages = sharedBytes > sharedBeforeBytes && pagesBytes > fullHeapBytes(limitBytes, false);
+    // Pages of large objects may be garbage until the whole heap was collected.
+    const hasGrown = sharedBytes > sharedBeforeBytes || (isCollected && pagesBytes > collectedPagesBytes);
+    const needsLastPages = hasGrown && pagesBytes > fullHeapBytes(limitBytes, false);
     sharedBeforeBytes = sharedBytes;
+    if (isCollected) collectedPagesBytes = pagesBytes;
     awaitsCollection = needsLastPages || usedBytes > fullHeapBytes(limitBytes, isCollected);
     if (isCollected || awaitsCollection) memory.noteHeap(awaitsCollection);
   });
