@@ -95,10 +95,10 @@ test("an observer serves reads, watches, writes and leases while masters and its
 
   const status = await kmmr(["status", ...at]);
   assert.equal(status.code, 0, status.output);
-  // One that was stopped when its turn to lead came is complained of.
+  // One that was stopped when its turn to lead came is complained of. So is the leader, by one that starts slowly.
   assert.match(
     status.output,
-    /^m5 .* learner\n\n(others complained of m[34] .*\n)*4 of 4 masters healthy\n$/m,
+    /^m5 .* learner\n\n(others complained of (m[34] .*|.*: the link to the leader is down)\n)*4 of 4 masters healthy\n$/m,
   );
 
   const promote = () => kmmr(["member", "promote", "m5", "--cluster", cluster, ...at]);
