@@ -63,7 +63,7 @@ test("kmmr evidence verify tells a proof from a slander, without any master", ()
     }));
     writeFileSync(join(folder, "mixed.json"), JSON.stringify({ caught }));
     const mixed = kmmr("evidence", "verify", join(folder, "mixed.json"), "--genesis", genesis);
-    assert.match(mixed.stdout, /^no proof: .*\nproven: b voted/m, mixed.stderr);
+    assert.match(mixed.stdout, /^(no proof: .*\n){5000}proven: b voted/, mixed.stderr);
     const [odd, ...quorum] = ["a", "b", "c", "d"].map((name, member) => {
       const key = new NodeSigner(readFileSync(join(out, name, "identity.key"), "utf8"));
       const statement = checkpointStatement(

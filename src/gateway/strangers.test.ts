@@ -16,7 +16,7 @@ import { startGateway } from "./testing/fixture.ts";
 const { ca, serverCert, serverKey, clientCert, clientKey } = await createCertificates();
 const own = { cert: serverCert, key: serverKey, ca };
 
-test("who resumes a session without a certificate is served as a stranger", async (context) => {
+test("who offers a session without a certificate is served as a stranger", async (context) => {
   const { port } = await startGateway(context, { tls: { ...own, requireClientCert: false } });
   const { mock } = context.mock.method(Places.prototype, "add");
   const dial = (more: tls.ConnectionOptions): tls.TLSSocket => {
@@ -28,6 +28,7 @@ test("who resumes a session without a certificate is served as a stranger", asyn
   const [session] = await once(dial({}).resume(), "session");
   const second = dial({ session });
   const [answer] = await once(second, "data", { signal: AbortSignal.timeout(5000) });
+  assert.ok(!second.isSessionReused());
   assert.match(String(answer), /^HTTP\/1.1 200/);
   // A known client gets the time of its handshake back.
   assert.equal((mock.calls.at(-1)!.arguments[0] as tls.TLSSocket).authorized, false);

@@ -1,7 +1,6 @@
 /** JSON in files that another party may have forged: a genesis, a card, a change, a proof. */
+import { endOfString, NAME_LENGTH_MAX } from "../base/json-text.ts";
 
-/** V8 keeps all names in one table, where very long ones are each compared with all of their length. */
-const NAME_LENGTH_MAX = 256;
 /** Of one object; those of our files have a dozen. */
 const FIELDS_MAX = 64;
 const DEPTH_MAX = 16;
@@ -35,7 +34,7 @@ function checkShape(text: string, valuesMax: number): void {
     const character = text[at];
     if (character === '"') {
       const start = at;
-      for (at++; at < text.length && text[at] !== '"'; at++) if (text[at] === "\\") at++;
+      at = endOfString(text, start);
       string = { start, end: at + 1 };
     } else if (character === ":") {
       const problem = addName(open.at(-1), text.slice(string.start, string.end));

@@ -58,8 +58,8 @@ export function* takeIndex(
   space: IndexedSpace,
   state: Uint8Array | undefined,
 ): Generator<void, boolean> {
-  const head = engine.get(Table.meta, HEAD_KEY);
   if (state === undefined) return false;
+  const head = engine.get(Table.meta, HEAD_KEY);
   const { index, sizes, revision } = space;
   let count = 0;
   let isSound =

@@ -1,4 +1,5 @@
 /** The bytes of a request by the text that stands for it. */
+import { endOfString, NAME_LENGTH_MAX } from "../../base/json-text.ts";
 import { EXACT_NUMBER, JsonMessageError, messageOfJson } from "../../grpc/protobuf/json-reader.ts";
 import { encodeMessage, type MessageType } from "../../grpc/protobuf/message-type.ts";
 
@@ -6,8 +7,6 @@ import { encodeMessage, type MessageType } from "../../grpc/protobuf/message-typ
 export const JSON_PART = 1.5;
 /** Of objects, lists and what is in them. A request may be large; one of so many parts only keeps others waiting. */
 const VALUES_MAX = 20_000;
-/** Of a field's name. V8 keeps all names in one table, where very long ones are each compared with all of their length. */
-const NAME_LENGTH_MAX = 256;
 const REST_OF_NUMBER = /[-+.\deE]{0,64}/y;
 const EXACT_NUMBER_OPENS = JSON.stringify(EXACT_NUMBER).slice(0, -1);
 
@@ -62,14 +61,4 @@ function prepared(text: string): string {
       throw new JsonMessageError(`a request has more than ${VALUES_MAX} values`);
   }
   return pieces.length === 0 ? text : [...pieces, text.slice(piecesEnd)].join("");
-}
-
-/** Where the string that begins here ends. */
-function endOfString(text: string, start: number): number {
-  for (let end = text.indexOf('"', start + 1); end >= 0; end = text.indexOf('"', end + 1)) {
-    let escapes = 0;
-    while (text[end - 1 - escapes] === "\\") escapes++;
-    if (escapes % 2 === 0) return end;
-  }
-  return text.length;
 }
