@@ -12,14 +12,14 @@ import { parseWorkload } from "./workload.ts";
 
 /** If it is asked for. */
 export async function measureApart(run: Run): Promise<void> {
-  const { cases, roundTripMs } = run.options;
+  const { cases, roundTripMs, isBare } = run.options;
   if (!cases.has("apart")) return;
   const relay = new Relay(roundTripMs);
   try {
     await withPair(
       run,
       async (pair) => {
-        await pair.each((contestant) => moveMastersApart(contestant, relay));
+        if (!isBare) await pair.each((contestant) => moveMastersApart(contestant, relay));
         await pair.load(FEW_KEYS);
         await pair.warm(parseWorkload("put-4"));
         const rounds = await pair.rounds({ ...parseWorkload("put-1"), name: "put-1, apart" });
@@ -33,7 +33,7 @@ export async function measureApart(run: Run): Promise<void> {
               : `the goal is for ${GOAL_SIZES.roundTripMs} ms`,
         });
       },
-      { etcd: { relay } },
+      { etcd: { relay }, kmmr: isBare ? { relay } : {} },
     );
   } finally {
     await relay.close();

@@ -56,6 +56,9 @@ export const LOAD_CASES: readonly CaseName[] = [
   "put-1m-4",
 ];
 
+/** Those that bare masters cannot do: they order each renewal of a lease, and cannot be started again. */
+export const NOT_BARE: readonly CaseName[] = ["keep-alive-64", "start", "start-memory"];
+
 /** How cost grows: curves, without a goal. */
 export const GROWTHS = ["by-keys", "by-watchers", "by-members"] as const;
 export type GrowthName = (typeof GROWTHS)[number];

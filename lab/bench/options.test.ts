@@ -29,6 +29,13 @@ test("who names something gets nothing else", () => {
     assert.equal(parseOptions([given]).cases.size, 0);
 });
 
+test("bare masters leave out what they cannot do, and their figures are never written as KmMR's", () => {
+  const { cases, isBare } = parseOptions(["--bare"]);
+  assert.ok(isBare && cases.has("put-1") && !cases.has("start"));
+  for (const given of ["--cases=start", "--write", "--client-tls=on"])
+    assert.throws(() => parseOptions(["--bare", given]), UsageError);
+});
+
 test("options are read", () => {
   const given = "--masters 7 --duration 0.5 --rounds 1 --workloads put@250,mix-8 --only kmmr --client-tls on";
   const options = parseOptions(given.split(" "));

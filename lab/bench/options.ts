@@ -10,6 +10,7 @@ import {
   GOAL_SIZES,
   GROWTHS,
   type GrowthName,
+  NOT_BARE,
 } from "./cases.ts";
 import { valueBytesMin } from "./keyspace.ts";
 import { parseWorkload, type Workload } from "./workload.ts";
@@ -39,6 +40,8 @@ export interface BenchOptions {
   /** Files of earlier results. */
   readonly from: readonly string[];
   readonly write: boolean;
+  /** Whether bare masters (bare/ordering.ts) stand in the place of KmMR's. */
+  readonly isBare: boolean;
   readonly durationMs: number;
   readonly warmupMs: number;
   readonly rounds: number;
@@ -61,6 +64,8 @@ holds each case against its goal. The clusters take turns; the other one stands 
   --cases LIST        the cases below, separated by commas (all, unless --workloads or --from is given)
   --from LIST         earlier results (.json) to add to; of a case that is there twice the last one counts
   --write             makes the measured part of docs/performance.md, with its pictures
+  --bare              measures the limit: masters with KmMR's door, store and log, and its messages, signatures and syncs,
+                      but without any defence, checkpoint or check of their data
   --masters N         members of KmMR, 4 to 10 (4)
   --etcd-members N    members of etcd, 3 to 10 (2f+1: 3 beside 4)
   --duration S        seconds that each workload is measured in each round (1.5)
@@ -107,6 +112,7 @@ const optionTypes = {
   cases: { type: "string" },
   from: { type: "string" },
   write: { type: "boolean", default: false },
+  bare: { type: "boolean", default: false },
   "etcd-members": { type: "string" },
   "many-keys": { type: "string", default: String(GOAL_SIZES.manyKeys) },
   "round-trip": { type: "string", default: String(GOAL_SIZES.roundTripMs) },
@@ -135,7 +141,9 @@ export function parseOptions(parameters: readonly string[]): BenchOptions {
   const only =
     values.only === undefined ? undefined : choice("--only", values.only, ["etcd", "kmmr"] as const);
   const members = integerOption("--masters", values.masters, 4, 10);
-  const all = [...caseNames, ...GROWTHS];
+  if (values.bare && (values.write || values["client-tls"] === "on"))
+    throw new UsageError("--bare goes neither with --write nor with --client-tls on");
+  const all = [...caseNames.filter((name) => !values.bare || !NOT_BARE.includes(name)), ...GROWTHS];
   const named = values.cases?.split(",").map((name) => choice("--cases", name, all));
   const from = values.from?.split(",") ?? [];
   return {
@@ -151,6 +159,7 @@ export function parseOptions(parameters: readonly string[]): BenchOptions {
     roundTripMs: integerOption("--round-trip", values["round-trip"], 1, 200),
     from,
     write: values.write,
+    isBare: values.bare,
     durationMs: secondsOption("--duration", values.duration, 0.1, 3600) * 1000,
     warmupMs: secondsOption("--warmup", values.warmup, 0, 600) * 1000,
     rounds: integerOption("--rounds", values.rounds, 1, 1000),

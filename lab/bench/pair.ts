@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterOptions } from "../clusters/cluster.ts";
 import { startCluster } from "../clusters/start.ts";
+import { startBare } from "./bare/cluster.ts";
 import { Contestant } from "./contestant.ts";
 import type { Growth } from "./growth.ts";
 import { type Measurement, type MemberUsage, measure, memoryOf } from "./measurement.ts";
@@ -40,7 +41,7 @@ export async function withPair(
   work: (pair: Pair) => Promise<void>,
   unusual: Both<Partial<ClusterOptions>> = {},
 ): Promise<void> {
-  const { clusters, clientTls } = run.options;
+  const { clusters, clientTls, isBare } = run.options;
   const folder = mkdtempSync(join(run.folder, "p"));
   const contestants: Contestant[] = [];
   try {
@@ -48,7 +49,7 @@ export async function withPair(
       const members = name === "kmmr" ? run.options.members : run.options.etcdMembers;
       const options = { members, clientTls, folder: join(folder, name), ...unusual[name] };
       progress(`starting ${options.members} members of ${name}`);
-      const cluster = await startCluster(name, options);
+      const cluster = await (name === "kmmr" && isBare ? startBare(options) : startCluster(name, options));
       run.descriptions[name] = cluster.description;
       contestants.push(new Contestant(cluster));
     }

@@ -75,7 +75,7 @@ export interface ClusterOptions {
   readonly bcryptCost?: number;
   /** Only etcd: the place of a member that leaves the port of its `peerUrl` to whoever wants to stand in front of it. */
   readonly hiddenMember?: number;
-  /** Only etcd: all members are hidden, and this passes the port that the others know on to the one of each, before any starts. */
+  /** Not for KmMR: all members are hidden, and this passes the port that the others know on to the one of each, before any starts. */
   readonly relay?: { add(fromPort: number, toPort: number): Promise<void> };
   /** Only etcd: whether each member has a plain port for probes and metrics, as with kubeadm. */
   readonly probePorts?: boolean;

@@ -8,7 +8,7 @@ import type { ConvictionRecord } from "../../replica/convictions.ts";
 import { INITIAL_SETTINGS } from "../../replica/settings.ts";
 import { type SignedChange, soleOperator } from "../../replica/signed-change.ts";
 import { MemoryEngine } from "../../storage/memory-engine.ts";
-import { Store } from "../../store/store.ts";
+import { Store, type StoreOptions } from "../../store/store.ts";
 import type { BackendErrorCode, Operation, OperationResult } from "../../store/types.ts";
 import type {
   Backend,
@@ -81,7 +81,7 @@ export class LocalBackend implements Backend {
   readonly #listeners: ((revision: number) => void)[] = [];
   #batches = 0;
 
-  constructor(options: { quotaBytes?: number } = {}) {
+  constructor(options: Partial<StoreOptions> = {}) {
     this.store = new Store({ engine: new MemoryEngine(), hasher, ...options });
   }
 
