@@ -36,7 +36,7 @@ function bareCluster() {
   const step = (choice = 0): boolean => {
     for (const member of members) member.endTurn();
     const due = [...queues.values()].filter(({ length }) => length > 0);
-    due[choice % due.length]?.shift()!();
+    if (due.length > 0) due[choice % due.length]!.shift()!();
     return due.length > 0;
   };
   const finish = () => {
