@@ -28,7 +28,7 @@ import {
   type SegmentHeader,
 } from "./log-format.ts";
 import { RecordPlaces } from "./log-reader.ts";
-import { listSegments, readSegment, type SegmentFile } from "./log-segment.ts";
+import { listSegments, readSegment, SegmentBuffer, type SegmentFile } from "./log-segment.ts";
 
 /** How the readable part of a segment ends. */
 type Ending =
@@ -113,9 +113,9 @@ export function recoverLog(directory: string, owner: Uint8Array): RecoveredLog {
   let activeIndex = 0;
   let open: { scan: SegmentScan; file: SegmentFile } | undefined;
   let logId: Uint8Array | undefined;
-  let bytes: Buffer | undefined;
+  using buffer = new SegmentBuffer();
   for (const file of files) {
-    bytes = readSegment(file.path, bytes);
+    const bytes = buffer.read(file.path);
     const next = position?.nextSequence ?? 1;
     const header = checkSegmentHeader(file, bytes, owner, logId, next);
     logId = header.logId;
@@ -154,10 +154,10 @@ export function recoverLog(directory: string, owner: Uint8Array): RecoveredLog {
 
 /** The records of a recovered log, one segment in memory at a time. */
 export function* readRecords(segments: readonly RecoveredSegment[]): Generator<LogRecord> {
-  let bytes: Buffer | undefined;
+  using buffer = new SegmentBuffer();
   for (const segment of segments) {
     if (segment.firstSequence === undefined) continue;
-    bytes = readSegment(segment.path, bytes);
+    const bytes = buffer.read(segment.path);
     for (let at = SECTOR_SIZE_BYTES; at < segment.endOffset;) {
       const header = parseBatchHeader(bytes, at, segment.header.nonce);
       if (!header || batchChain(bytes, at, header.payloadSizeBytes) !== header.chain) {

@@ -60,15 +60,32 @@ export function removeUnfinished(directory: string): void {
   }
 }
 
-/** The whole file; in `used` where that has its size, for new memory takes longer than the reading. */
-export function readSegment(path: string, used?: Buffer): Buffer {
-  const { size } = statSync(path);
-  const bytes = used?.length === size ? used : Buffer.allocUnsafe(size);
-  const fd = openSync(path, "r");
-  try {
-    return bytes.subarray(0, readInto(fd, bytes, 0));
-  } finally {
-    closeSync(fd);
+/** The whole file, in memory of its own. */
+export function readSegment(path: string): Buffer {
+  return new SegmentBuffer().read(path);
+}
+
+/** Holds one segment after the other, for new memory takes longer than the reading. */
+export class SegmentBuffer implements Disposable {
+  #bytes: Buffer<ArrayBuffer> | undefined;
+
+  /** The whole file. It is good until the next call, or the disposal. */
+  read(path: string): Buffer {
+    const { size } = statSync(path);
+    if (this.#bytes?.length !== size) this[Symbol.dispose]();
+    this.#bytes ??= Buffer.allocUnsafeSlow(size);
+    const fd = openSync(path, "r");
+    try {
+      return this.#bytes.subarray(0, readInto(fd, this.#bytes, 0));
+    } finally {
+      closeSync(fd);
+    }
+  }
+
+  /** Frees the memory at once. V8 would do so with its next collection of the whole heap, long after a start. */
+  [Symbol.dispose](): void {
+    this.#bytes?.buffer.transfer(0);
+    this.#bytes = undefined;
   }
 }
 
