@@ -306,6 +306,11 @@ export const LOG_LINES: readonly Explanation[] = [
     action: "give it more memory, or lower the quota",
   },
   {
+    name: "the system allows too few memory maps for the quota",
+    means: "if the store fills up with keys of over 64 KiB, Linux refuses this process further memory before",
+    action: "raise vm.max_map_count on its host as the line says, also in /etc/sysctl.d, or lower the quota",
+  },
+  {
     name: "the quota in the genesis changes nothing any more",
     means: "somebody edited genesis.json after the first start, or has set another quota since",
     action: "kmmr settings set quota=...",

@@ -36,3 +36,7 @@ test("a quota that the heap cannot hold gets a line that says how to start", () 
     /^warn the heap is too small.*--max-old-space-size=1310720/,
   );
 });
+
+test("so does one that needs more maps than Linux can give", { skip: process.platform !== "linux" }, () => {
+  assert.match(linesOf(2 ** 48, 2 ** 48, 0).join(), /too few memory maps.*vm\.max_map_count=2684358656/);
+});

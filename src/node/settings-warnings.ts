@@ -3,7 +3,7 @@ import type { ClusterState } from "../replica/cluster-state.ts";
 import type { Succession } from "../replica/succession.ts";
 import type { Config } from "./config.ts";
 import { beginningOf, type Genesis } from "./genesis.ts";
-import { heapLimitNeededMib } from "./heap-limit.ts";
+import { heapLimitNeededMib, mapCountNeeded } from "./heap-limit.ts";
 import type { Logger } from "./logger.ts";
 
 /** Says what an operator would otherwise learn too late. */
@@ -27,6 +27,13 @@ export function warnOfSettings(
     logger.warn("the heap is too small for the quota: this master may end before the store is full", {
       quotaBytes,
       startWith: `NODE_OPTIONS=--max-old-space-size=${heapMib}`,
+    });
+  }
+  const maps = mapCountNeeded(quotaBytes);
+  if (maps !== undefined) {
+    logger.warn("the system allows too few memory maps for the quota: long keys can end this master", {
+      quotaBytes,
+      setWith: `sysctl -w vm.max_map_count=${maps}`,
     });
   }
 }

@@ -1,4 +1,5 @@
 /** What the answer to a request to all masters takes while it is kept for late copies. */
+import { lostBytesOf } from "../store/size-book.ts";
 import type { KeyValue, OperationResult, ResponseOp } from "../store/types.ts";
 
 /** Each part of an answer without what it has read. */
@@ -25,7 +26,7 @@ export function weighed(result: OperationResult): KeptAnswer {
     if (answer.type === "txn") for (const response of answer.txn.responses) add(response);
     for (const { key, value } of keyValuesOf(answer)) {
       sizeBytes += PART_SIZE_BYTES + key.length + value.length;
-      heldSizeBytes += PART_SIZE_BYTES + key.length;
+      heldSizeBytes += PART_SIZE_BYTES + key.length + lostBytesOf(key);
       buffers.add(value.buffer);
     }
   };
