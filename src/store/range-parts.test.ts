@@ -145,6 +145,14 @@ test("a transaction pays once for a key that is first chosen and then read", (co
   assert.equal(paidFor(queue.length), paidFor(1));
 });
 
+test("a sorted list counts long keys for what they take of the heap", () => {
+  const [count, sizeBytes] = [20, 70_000];
+  const store = newStore(Array.from({ length: count }, (_, i) => op.put(`k${i}`.padEnd(sizeBytes), "")));
+  const request = rangeOf("k", "l", { sortTarget: SortTarget.mod, sortOrder: SortOrder.descend });
+  const heldBytes = Math.max(...store.rangeInParts(request).map(({ heldSizeBytes }) => heldSizeBytes));
+  assert.ok(heldBytes >= 2 * count * sizeBytes, `${heldBytes}`);
+});
+
 test("the newest keys of a range of long values are found without holding all of it", () => {
   const [count, limit, sizeBytes] = [200, 10, 300_000];
   const store = newStore(

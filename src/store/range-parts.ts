@@ -17,6 +17,7 @@ import {
   scanEnd,
   sizeBytesOf,
 } from "./range.ts";
+import { lostBytesOf } from "./size-book.ts";
 import {
   type KeyValue,
   type RangeRequest,
@@ -170,7 +171,7 @@ function* merged(
 }
 
 function heldBytesOf(kvs: readonly KeyValue[]): number {
-  return kvs.reduce((sum, kv) => sum + KEY_VALUE_SIZE_BYTES + sizeBytesOf(kv), 0);
+  return kvs.reduce((sum, kv) => sum + KEY_VALUE_SIZE_BYTES + sizeBytesOf(kv) + lostBytesOf(kv.key), 0);
 }
 
 /** A way through the keys of a range as of one revision, with stops. */
