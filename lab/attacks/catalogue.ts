@@ -88,6 +88,7 @@ export const ATTACKS: readonly Attack[] = [
   lyingMaster("unprovenTail", "falsely signed votes while another master restarts, and then none"),
   lyingMaster("oneShort", "votes for the leader alone, so that others are one short"),
   lyingMaster("lateToOne", "a leader is late to one master, for which all have to wait"),
+  lyingMaster("earlyToOne", "a leader proposes to one master at once, and to the others late"),
   lyingMaster("twoValues", "a leader proposes two values, and votes late", { isProvable: true }),
   lyingMaster("adaptive", "a leader tries lies in all combinations, and keeps the worst", { isUneven: true }),
   lyingMaster("delaying", "a leader tells each master what delays the decision most", { isUneven: true }),

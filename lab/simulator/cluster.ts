@@ -257,7 +257,8 @@ export class Cluster {
   }
 
   #makeClients(host: Host, prng: Prng): Client[] {
-    const { clientsPerMember } = this.#options.workload;
+    const { clientsPerMember, onlyAt = host.member } = this.#options.workload;
+    if (onlyAt !== host.member) return [];
     return Array.from(
       { length: clientsPerMember },
       (_, index) =>

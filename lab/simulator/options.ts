@@ -41,6 +41,8 @@ export const DEFAULT_TIMEOUT_MS = 7_000;
 
 export interface WorkloadOptions {
   readonly clientsPerMember: number;
+  /** The only member that has clients; left out, all have. */
+  readonly onlyAt?: number;
   /** Clients that send each request to all members (broadcaster.ts). */
   readonly broadcasters: number;
   /** Mean pause of a client between an answer and its next request. */

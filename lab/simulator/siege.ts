@@ -103,14 +103,23 @@ export function siegeOptions(
   attackMs = ATTACK_MS,
 ): SimulationOptions {
   const f = faultsTolerated(n);
-  const { role, consensus, filledKeys = 0, cutsOneOff, keepsLeader }: SchemeEntry = SCHEMES[name];
+  const {
+    role,
+    consensus,
+    filledKeys = 0,
+    cutsOneOff,
+    keepsLeader,
+    hasOneWriter,
+  }: SchemeEntry = SCHEMES[name];
   const limits = limitsFor(f, role);
   // Who is cut off writes nothing, and its share is nobody's fault.
   const others = (n - f - 1) / (n - f);
   const first = role === "leader" ? 0 : n - f;
   const window = windowFor(attackMs);
+  const quiet = quietOptions(n, seed);
   return {
-    ...quietOptions(n, seed),
+    ...quiet,
+    workload: { ...quiet.workload, ...(hasOneWriter ? { onlyAt: n - 1 } : {}) },
     faulty: Array.from({ length: f }, (_, i) => ({
       member: first + i,
       kind: "byzantine" as const,

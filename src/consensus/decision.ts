@@ -71,7 +71,7 @@ function decide(core: Core, outcome: Outcome): boolean {
     core.noteMissing();
     return false;
   }
-  noteOutcome(core);
+  noteOutcome(core, entry.bundles);
   core.lag.isRejoining = false;
   adopt(core, entry, fast);
   // Its ACCEPT will never come: where a faulty member gave its votes to this one alone, the others are one short.

@@ -1,11 +1,13 @@
 /** What becomes of a fast instance that not everybody could decide: nobody waits for a leader change in vain. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Agenda } from "../replica/testing/agenda.ts";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { Solo } from "../replica/testing/solo.ts";
 import { decodeLogEntry } from "./log-records.ts";
 import { decodeMessage, decodeStopDataBody, type StopDataBody } from "./messages.ts";
 import { DEFAULT_OPTIONS } from "./options.ts";
+import { decodeValue } from "./value.ts";
 
 const { fastWaitMs, leaderUnlinkedTimeoutMs } = DEFAULT_OPTIONS;
 const FAST = { certifyInstances: 32 };
@@ -150,4 +152,36 @@ test("a certificate in the log counts though the log has lost the instance that 
     reports[0].logged.map(({ cid }) => cid),
     [37, 38, 39, 40, 41, 42, 43, 44],
   );
+});
+
+test("a follower that is late only where one master's clients wait does not hide that among writes of its own", () => {
+  const [victim, liar] = [1, 3];
+  const cluster = new TestCluster(4, FAST);
+  const agenda = new Agenda(cluster);
+  agenda.run(300);
+  let victimsCid = 0;
+  cluster.alter = (from, to, bytes) => {
+    const message = decodeMessage(bytes);
+    if (
+      message.type === "propose" &&
+      decodeValue(message.value).bundles.some(({ origin }) => origin === victim)
+    )
+      victimsCid = message.cid;
+    if (from !== liar || to !== victim || message.type !== "write" || message.cid !== victimsCid)
+      return undefined;
+    agenda.after(fastWaitMs - 2, () => cluster.send(from, to, bytes));
+    return [];
+  };
+  const writeAt = (member: number): number => {
+    const [id, sinceMs] = [cluster.submit(member, put("k", "v")), cluster.now];
+    while (!cluster.results.has(id)) agenda.run(1);
+    return cluster.now - sinceMs;
+  };
+  const count = 100;
+  let waitedMs = 0;
+  for (let i = 0; i < count; i++) {
+    waitedMs += writeAt(victim);
+    for (let own = 0; own < 6; own++) writeAt(liar);
+  }
+  assert.ok(waitedMs / count < 10, `${waitedMs / count} ms for a write`);
 });

@@ -36,6 +36,8 @@ export class FastPolicy {
   #slowest = 0;
   /** Of all together, or each of f liars could cause as much. */
   #waitMs = 0;
+  /** The same in instances with own bundles: a liar could else be late in just those, and thin the average with writes of its own. */
+  #ownWaitMs = 0;
   #good = 0;
   /** What the ordinary way takes on average from the quorum of WRITEs on. */
   #roundMs = 0;
@@ -60,18 +62,24 @@ export class FastPolicy {
     this.#roundMs += (Math.min(durationMs, WAIT_COUNTED_MS) - this.#roundMs) * WAIT_WEIGHT;
   }
 
-  /** In an instance that was offered as fast this member was waited for so long after a quorum had voted. */
-  note(member: number, waitedMs: number, nowMs: number, isLeader = true): void {
+  /**
+   * In an instance that was offered as fast this member was waited for so long after a quorum had voted.
+   *
+   * @param isOwn whether clients of the member that notes it have waited for the instance
+   */
+  note(member: number, waitedMs: number, nowMs: number, isLeader = true, isOwn = false): void {
     const worthMs = Math.min(Math.max(this.#roundMs, WAIT_LIMIT_MS), WAIT_LIMIT_MAX_MS);
     const limitMs = Math.min(worthMs * (isLeader ? 1 : FOLLOWER_FACTOR), LONGEST_FACTOR * this.#longestMs);
     this.#waitMs += (Math.min(waitedMs, WAIT_COUNTED_MS) - this.#waitMs) * WAIT_WEIGHT;
+    if (isOwn) this.#ownWaitMs += (Math.min(waitedMs, WAIT_COUNTED_MS) - this.#ownWaitMs) * WAIT_WEIGHT;
     for (const score of this.#scores) score.waitedMs *= 1 - WAIT_WEIGHT;
     this.#scores[member]!.waitedMs += Math.min(waitedMs, WAIT_COUNTED_MS);
-    if (this.#waitMs > limitMs) {
+    if (Math.max(this.#waitMs, this.#ownWaitMs) > limitMs) {
       const slowest = this.#scores.reduce((a, b) => (b.waitedMs > a.waitedMs ? b : a));
       this.#slowest = this.#scores.indexOf(slowest);
       for (const score of this.#scores) score.waitedMs = 0;
       this.#waitMs = 0;
+      this.#ownWaitMs = 0;
       this.#good = 0;
       this.#fromMs = nowMs + slowest.backOffMs;
       slowest.backOffMs = Math.min(2 * slowest.backOffMs, BACK_OFF_MAX_MS);

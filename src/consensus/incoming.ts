@@ -225,7 +225,7 @@ function recordProposal(core: Core, from: number, message: Propose, ballot: Ball
     verdict: "unchecked",
   };
   if (message.regency === core.regency) {
-    noteLateProposal(core, ballot);
+    noteLateProposal(core, ballot, kept?.digestKey);
     core.instance.proposalSeenAtMs = core.monotonicMs;
   }
   if (kept === undefined) {

@@ -12,9 +12,11 @@ import { VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { endorsedValues } from "./endorsed.ts";
-import type { Ballot, KeptValue } from "./instance.ts";
+import type { Ballot, KeptValue, Vote } from "./instance.ts";
 import { keepEncodedValue } from "./kept-values.ts";
 import { noteProposal } from "./leader-watch.ts";
+import { askLoneVoters, showProposal, signedByLeader, votedAloneSinceMs } from "./lone-voters.ts";
+import type { WriteSignature } from "./messages.ts";
 import { REQUESTS_MAX } from "./patience.ts";
 import { valueDigest } from "./value.ts";
 
@@ -30,9 +32,13 @@ export function noteLeftOut(core: Core, member: number): void {
 export function showLeftOut(core: Core, { encoded }: KeptValue, bundles: readonly Bundle[]): void {
   const { leader, monotonicMs: now, peers } = core;
   const lackers = core.lateBodies.lackedBy(leader, now);
+  let leftOut = 0;
+  for (const { valueRequests } of peers) if (valueRequests.at(now) > REQUESTS_MAX) leftOut++;
   for (let member = 0; member < peers.length; member++) {
     if (member === leader) continue;
     const lacksValue = peers[member]!.valueRequests.at(now) > REQUESTS_MAX;
+    // Fewer hold nobody up, and liars alone shall not have a signature checked in each instance.
+    if (lacksValue && leftOut > core.membership.f) showProposal(core, member);
     if ((lacksValue || lackers.includes(member)) && helpersOf(core, member).includes(core.self))
       handOn(core, member, bundles);
     if (lacksValue) core.send(member, { type: "value", cid: core.instance.cid, value: encoded });
@@ -75,7 +81,8 @@ export function followVoters(core: Core): void {
   // What no correct member votes for is as good as none.
   if (ballot === undefined || (ballot.proposal !== undefined && ballot.proposal.verdict !== "invalid"))
     return;
-  const vouched = ballot.writes.winner(core.membership.f + 1);
+  const vouched = ballot.writes.winner(core.membership.f + 1) ?? shownProposal(core, ballot);
+  if (vouched === undefined && ballot.proposal === undefined) askLoneVoters(core, ballot);
   if (vouched === undefined || vouched.digestKey === ballot.proposal?.digestKey) return;
   if (ballot.vouchedAtMs === 0) {
     ballot.vouchedAtMs = core.monotonicMs;
@@ -85,7 +92,7 @@ export function followVoters(core: Core): void {
   const { digest, digestKey } = vouched;
   const kept = instance.values.get(digestKey) ?? takeOffered(core, digestKey);
   if (kept !== undefined) {
-    noteLateProposal(core, ballot);
+    noteLateProposal(core, ballot, digestKey);
     ballot.proposal = {
       encoded: kept.encoded,
       digest,
@@ -110,9 +117,17 @@ export function followVoters(core: Core): void {
 }
 
 /** The value of the current ballot is here, by the leader's PROPOSE or by asking: notes for how long others had it before. */
-export function noteLateProposal(core: Core, { vouchedAtMs }: Ballot): void {
-  if (vouchedAtMs === 0) return;
-  core.lateProposals.noteWait(core.leader, vouchedAtMs, core.monotonicMs);
+export function noteLateProposal(core: Core, ballot: Ballot, digestKey: string | undefined): void {
+  const sinceMs = Math.min(ballot.vouchedAtMs || Infinity, votedAloneSinceMs(ballot, digestKey));
+  if (sinceMs < Infinity) core.lateProposals.noteWait(core.leader, sinceMs, core.monotonicMs);
+}
+
+/** The leader's signed WRITE, where its value is here, too. Without that a leader could stop the clock, and propose nothing. */
+function shownProposal(core: Core, ballot: Ballot): Vote<WriteSignature> | undefined {
+  const digestKey = ballot.writes.votes[core.leader]?.digestKey;
+  if (digestKey === undefined || ballot.proposal !== undefined) return undefined;
+  const kept = core.instance.values.get(digestKey) ?? takeOffered(core, digestKey);
+  return kept && signedByLeader(core, ballot);
 }
 
 function takeOffered(core: Core, digestKey: string): KeptValue | undefined {

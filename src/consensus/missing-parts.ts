@@ -11,6 +11,7 @@ import { DEAR_BYTES_PER_UNIT } from "./costs.ts";
 import { onUnsigned } from "./incoming.ts";
 import type { KeptValue } from "./instance.ts";
 import { askForParts, helpersOf, noteLeftOut } from "./left-out.ts";
+import { showProposal } from "./lone-voters.ts";
 import type { Message } from "./messages.ts";
 import { lateMs } from "./outbox.ts";
 
@@ -135,6 +136,7 @@ export function onValueRequest(
       : core.history.get(message.cid)?.encodedValue;
   if (value === undefined) return;
   noteLeftOut(core, from);
+  if (message.cid === core.instance.cid) showProposal(core, from);
   core.send(from, { type: "value", cid: message.cid, value });
 }
 

@@ -33,6 +33,8 @@ export class Peer {
   held: readonly HeldRun[] = [];
   /** Values that it had to ask this member for: with more of them the leader seems to leave it out (left-out.ts). */
   readonly valueRequests = new Fading(REQUESTS_HALVE_MS);
+  /** The newest instance of which it has shown the leader's WRITE for nothing (shown-votes.ts). */
+  shownFreeCid = 0;
   /** Bundles that it has asked for and was given. */
   readonly givenBundles = new WeakSet<Bundle>();
   /** Bytes of its bundles that were decided since rations were last given (rations.ts). */

@@ -13,6 +13,9 @@ import { decodeMessage, encodeMessage, type Message, type ShownVote } from "./me
 
 type Vote = Extract<Message, { type: "write" | "accept" }>;
 
+/** Who shows the leader's WRITE may be so many instances ahead. */
+const FREE_AHEAD = 8;
+
 /** Shows the others a vote that is not for what the leader has proposed to this member, if it is none. */
 export function showOther(
   core: Core,
@@ -85,7 +88,16 @@ export function readShown(
       core.report("untrue", from, "shows a vote that its member did not give");
       return [];
     }
+    if (member === core.leader) refundOnce(core, from, vote);
     read.push({ member, vote });
   }
   return read;
+}
+
+/** A leader can have a follower show its WRITE in each instance (lone-voters.ts), and must not use up that one's budget by it. */
+function refundOnce(core: Core, from: number, { cid }: Vote): void {
+  const peer = core.peers[from]!;
+  if (cid <= peer.shownFreeCid || cid > core.instance.cid + FREE_AHEAD) return;
+  peer.shownFreeCid = cid;
+  core.checkedForOthers += 1;
 }

@@ -14,7 +14,7 @@ import { adaptive } from "./adaptive.ts";
 import { delaying, splitting } from "./calculating.ts";
 import { claimAhead } from "./claim-ahead.ts";
 import { lostValue, privateCertificate, slowKnower } from "./decisions.ts";
-import { censor, halfLink, lateToOne, leftOut, oneShort, twoValues } from "./leading.ts";
+import { censor, earlyToOne, halfLink, lateToOne, leftOut, oneShort, twoValues } from "./leading.ts";
 import { askedBundles, bundlesToLeader, hiddenBundles, unsignedBundles } from "./origins.ts";
 import type { SchemeMaker } from "./scheme.ts";
 
@@ -36,6 +36,8 @@ export interface SchemeEntry {
   readonly cutsOneOff?: true;
   /** All that it is after is one leader change, so its siege allows none. Ordinary seeds have many anyhow, and go without it. */
   readonly keepsLeader?: true;
+  /** In its siege only the last member has clients: those of others would show the leader up. */
+  readonly hasOneWriter?: true;
 }
 
 /** Checkpoints come often, so that a short run has many. */
@@ -78,6 +80,7 @@ const ENTRIES = {
   },
   oneShort: { make: oneShort, role: "follower" },
   lateToOne: { make: lateToOne, role: "leader" },
+  earlyToOne: { make: earlyToOne, role: "leader", hasOneWriter: true },
   twoValues: { make: twoValues, role: "leader" },
   adaptive: { make: adaptive, role: "leader" },
   delaying: { make: delaying, role: "leader" },

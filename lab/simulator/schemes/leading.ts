@@ -74,6 +74,19 @@ export function lateToOne(ring: Ring): Scheme {
   };
 }
 
+/** One correct member gets each PROPOSE at once, and so has nothing to time. The others get it late, and are not told that a request waits. */
+export function earlyToOne(ring: Ring): Scheme {
+  const victim = ring.correct.at(-1);
+  return {
+    bend(from, { message, ...sending }) {
+      if (message.type === "heartbeat") return [{ ...sending, message: { ...message, held: [] } }];
+      if ((message.type !== "propose" && message.type !== "write") || sending.to === victim) return undefined;
+      ring.tell(from, sending.to, message, HELD_MS);
+      return [];
+    },
+  };
+}
+
 /** The leader proposes another value to so many that the others need the liars' votes, and those come late. */
 export function twoValues(ring: Ring): Scheme {
   const victims = ring.correct.slice(-ring.liars.length);
