@@ -129,7 +129,7 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   if (entry.certificate !== undefined) core.promises.loggedCertificate = entry.cid;
   core.promises.previousSequence = promised ?? sequence;
   keepOtherVotes(core, digestKey);
-  noteNeverCame(core, entry.bundles);
+  noteNeverCame(core, entry);
   core.lateBodies.orderedCount += entry.bundles.length;
   core.done.instances += 1;
   core.done.bundles += entry.bundles.length;
@@ -156,11 +156,11 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
  * Counts the wait for what came only with the decision. Where the first that are asked for it keep silent, that is so in every
  * instance, and this member would never lose its patience with them.
  */
-function noteNeverCame(core: Core, bundles: readonly Bundle[]): void {
+function noteNeverCame(core: Core, { bundles, digest: decided }: DecidedEntry): void {
   const { instance, monotonicMs: now } = core;
   const ballot = instance.find(core.regency);
   if (ballot === undefined || instance.missingSinceMs === 0) return;
-  if (ballot.proposal === undefined) noteLateProposal(core, ballot);
+  if (ballot.proposal === undefined) noteLateProposal(core, ballot, toByteString(decided));
   for (const { origin, digest } of bundles) {
     if (!core.wanted.has(toByteString(digest))) continue;
     core.lateBodies.patience.noteWait(origin, instance.missingSinceMs, now);

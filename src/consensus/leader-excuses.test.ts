@@ -127,7 +127,7 @@ test("a leader that gives one member its PROPOSE, and the others only a late WRI
     const message = decodeMessage(bytes);
     // As from a member of an earlier version: else the others would follow at once (lone-voters.ts).
     if (message.type === "shown" || (from === 0 && message.type === "write")) return [];
-    if (message.type !== "propose" || to === 1) return undefined;
+    if (from !== 0 || message.type !== "propose" || to === 1) return undefined;
     const write = forge.write(0, message.regency, message.cid, valueDigest(testHasher, message.value));
     if (!late.has(message.cid)) late.set(message.cid, { atMs: cluster.now + 600, write });
     return [];
