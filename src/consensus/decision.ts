@@ -8,6 +8,7 @@ import { acceptedIn, learnedValue } from "./endorsed.ts";
 import { decidedByAll, noteOutcome } from "./fast-path.ts";
 import { replayFuture } from "./incoming.ts";
 import type { Instance, KeptValue } from "./instance.ts";
+import { noteLateBody } from "./kept-values.ts";
 import { noteLateness } from "./lateness.ts";
 import { isAmong, noteDecision } from "./leader-watch.ts";
 import { noteLateProposal } from "./left-out.ts";
@@ -71,7 +72,7 @@ function decide(core: Core, outcome: Outcome): boolean {
     core.noteMissing();
     return false;
   }
-  noteOutcome(core, entry.bundles);
+  noteOutcome(core);
   core.lag.isRejoining = false;
   adopt(core, entry, fast);
   // Its ACCEPT will never come: where a faulty member gave its votes to this one alone, the others are one short.
@@ -118,6 +119,7 @@ export function tellDecided(core: Core, cid: number): void {
 export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   const digestKey = toByteString(entry.digest);
   const promised = promisedIn(core.instance, digestKey);
+  noteNeverCame(core, entry.bundles, digestKey);
   const { proposalSeenAtMs, bodiesHereAtMs, wasKeptBack, wasDoubtful } = core.instance;
   const isFromLeader = core.instance.find(core.regency)?.proposal?.signature !== undefined;
   const body = bodyToLog(core, digestKey, entry.encodedValue, entry.bundles);
@@ -129,7 +131,6 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   if (entry.certificate !== undefined) core.promises.loggedCertificate = entry.cid;
   core.promises.previousSequence = promised ?? sequence;
   keepOtherVotes(core, digestKey);
-  noteNeverCame(core, entry);
   core.lateBodies.orderedCount += entry.bundles.length;
   core.done.instances += 1;
   core.done.bundles += entry.bundles.length;
@@ -156,14 +157,16 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
  * Counts the wait for what came only with the decision. Where the first that are asked for it keep silent, that is so in every
  * instance, and this member would never lose its patience with them.
  */
-function noteNeverCame(core: Core, { bundles, digest: decided }: DecidedEntry): void {
+function noteNeverCame(core: Core, bundles: readonly Bundle[], digestKey: string): void {
   const { instance, monotonicMs: now } = core;
   const ballot = instance.find(core.regency);
   if (ballot === undefined || instance.missingSinceMs === 0) return;
-  if (ballot.proposal === undefined) noteLateProposal(core, ballot, toByteString(decided));
-  for (const { origin, digest } of bundles) {
-    if (!core.wanted.has(toByteString(digest))) continue;
-    core.lateBodies.patience.noteWait(origin, instance.missingSinceMs, now);
+  if (ballot.proposal === undefined) noteLateProposal(core, ballot, digestKey);
+  for (const bundle of bundles) {
+    if (!core.wanted.has(toByteString(bundle.digest))) continue;
+    core.lateBodies.patience.noteWait(bundle.origin, instance.missingSinceMs, now);
+    // Else a leader could hold a body back for as long as it likes, and then give it in a run of decisions.
+    if (ballot.proposal?.digestKey === digestKey) noteLateBody(core, ballot, bundle);
   }
 }
 

@@ -185,3 +185,43 @@ test("a follower that is late only where one master's clients wait does not hide
   }
   assert.ok(waitedMs / count < 10, `${waitedMs / count} ms for a write`);
 });
+
+for (const [target, lateTo] of [
+  [1, "that master"],
+  [0, "the leader"],
+] as const) {
+  test(`nor where it is late to ${lateTo} in the instance behind which they wait`, () => {
+    const [victim, liar] = [1, 3];
+    const cluster = new TestCluster(4, FAST);
+    const agenda = new Agenda(cluster);
+    agenda.run(300);
+    let isDue = false;
+    let victimsCid = 0;
+    cluster.alter = (from, to, bytes) => {
+      const message = decodeMessage(bytes);
+      if (from === victim && to === liar && message.type === "bundle") agenda.after(1, () => (isDue = true));
+      if (
+        message.type === "propose" &&
+        decodeValue(message.value).bundles.some(({ origin }) => origin === victim)
+      )
+        victimsCid = message.cid;
+      if (from !== liar || to !== target || message.type !== "write" || !isDue) return undefined;
+      isDue = false;
+      if (message.cid === victimsCid) return undefined;
+      agenda.after(fastWaitMs - 2, () => cluster.send(from, to, bytes));
+      return [];
+    };
+    const step = () => {
+      cluster.submit(liar, { type: "noop" });
+      agenda.run(1);
+    };
+    const count = 60;
+    let waitedMs = 0;
+    for (let i = 0; i < count; i++) {
+      const id = cluster.submit(victim, put("k", "v"));
+      for (; !cluster.results.has(id); waitedMs++) step();
+      for (let ms = 0; ms < 60 + (i % 5); ms++) step();
+    }
+    assert.ok(waitedMs / count < 11, `${waitedMs / count} ms for a write`);
+  });
+}

@@ -8,7 +8,6 @@ import { equalBytes } from "../base/bytes.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import type { Ballot, KeptValue, OwnLogged } from "./instance.ts";
-import { isAmong } from "./leader-watch.ts";
 import { appendVote, executionFor, sendOnceDurable, signDecided } from "./votes.ts";
 
 /**
@@ -116,7 +115,7 @@ export function decidedByAll(
 }
 
 /** When the instance is decided: how the leader's offer turned out, for itself and for this member. */
-export function noteOutcome(core: Core, bundles: readonly Bundle[]): void {
+export function noteOutcome(core: Core): void {
   const { monotonicMs: now } = core;
   const { accepted } = core.instance;
   if (accepted?.regency === core.regency) core.fastPolicy.noteRound(now - accepted.sinceMs);
@@ -130,7 +129,7 @@ export function noteOutcome(core: Core, bundles: readonly Bundle[]): void {
     gaveUp ? core.options.fastWaitMs : waitedMs,
     now,
     core.isLeader,
-    isAmong(core.self, bundles),
+    (origin) => core.pool.next(origin) !== undefined,
   );
 }
 

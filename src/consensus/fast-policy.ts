@@ -36,8 +36,8 @@ export class FastPolicy {
   #slowest = 0;
   /** Of all together, or each of f liars could cause as much. */
   #waitMs = 0;
-  /** The same in instances with own bundles: a liar could else be late in just those, and thin the average with writes of its own. */
-  #ownWaitMs = 0;
+  /** The same by origin, while its bundles waited: a liar could else be late just then, and thin the average with writes of its own. */
+  readonly #originWaitMs: number[];
   #good = 0;
   /** What the ordinary way takes on average from the quorum of WRITEs on. */
   #roundMs = 0;
@@ -45,6 +45,7 @@ export class FastPolicy {
   /** @param longestMs after which a member waits no more in an instance */
   constructor(n: number, longestMs: number) {
     this.#scores = Array.from({ length: n }, () => ({ waitedMs: 0, backOffMs: BACK_OFF_MIN_MS }));
+    this.#originWaitMs = new Array(n).fill(0);
     this.#longestMs = longestMs;
   }
 
@@ -65,21 +66,34 @@ export class FastPolicy {
   /**
    * In an instance that was offered as fast this member was waited for so long after a quorum had voted.
    *
-   * @param isOwn whether clients of the member that notes it have waited for the instance
+   * @param hasWaited whether a bundle of this origin was in the instance, or behind it
    */
-  note(member: number, waitedMs: number, nowMs: number, isLeader = true, isOwn = false): void {
+  note(
+    member: number,
+    waitedMs: number,
+    nowMs: number,
+    isLeader = true,
+    hasWaited?: (origin: number) => boolean,
+  ): void {
     const worthMs = Math.min(Math.max(this.#roundMs, WAIT_LIMIT_MS), WAIT_LIMIT_MAX_MS);
     const limitMs = Math.min(worthMs * (isLeader ? 1 : FOLLOWER_FACTOR), LONGEST_FACTOR * this.#longestMs);
-    this.#waitMs += (Math.min(waitedMs, WAIT_COUNTED_MS) - this.#waitMs) * WAIT_WEIGHT;
-    if (isOwn) this.#ownWaitMs += (Math.min(waitedMs, WAIT_COUNTED_MS) - this.#ownWaitMs) * WAIT_WEIGHT;
+    const countedMs = Math.min(waitedMs, WAIT_COUNTED_MS);
+    this.#waitMs += (countedMs - this.#waitMs) * WAIT_WEIGHT;
+    let worstMs = this.#waitMs;
+    const byOrigin = this.#originWaitMs;
+    for (let origin = 0; origin < byOrigin.length; origin++) {
+      if (hasWaited?.(origin) !== true) continue;
+      byOrigin[origin]! += (countedMs - byOrigin[origin]!) * WAIT_WEIGHT;
+      worstMs = Math.max(worstMs, byOrigin[origin]!);
+    }
     for (const score of this.#scores) score.waitedMs *= 1 - WAIT_WEIGHT;
-    this.#scores[member]!.waitedMs += Math.min(waitedMs, WAIT_COUNTED_MS);
-    if (Math.max(this.#waitMs, this.#ownWaitMs) > limitMs) {
+    this.#scores[member]!.waitedMs += countedMs;
+    if (worstMs > limitMs) {
       const slowest = this.#scores.reduce((a, b) => (b.waitedMs > a.waitedMs ? b : a));
       this.#slowest = this.#scores.indexOf(slowest);
       for (const score of this.#scores) score.waitedMs = 0;
       this.#waitMs = 0;
-      this.#ownWaitMs = 0;
+      byOrigin.fill(0);
       this.#good = 0;
       this.#fromMs = nowMs + slowest.backOffMs;
       slowest.backOffMs = Math.min(2 * slowest.backOffMs, BACK_OFF_MAX_MS);

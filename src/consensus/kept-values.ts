@@ -5,7 +5,7 @@ import { readIf } from "../base/codec.ts";
 import { MAX_BODIES_SIZE_BYTES } from "../base/limits.ts";
 import { type Bundle, decodeBundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
-import type { KeptValue } from "./instance.ts";
+import type { Ballot, KeptValue } from "./instance.ts";
 import { isLargeFirst } from "./late-bodies.ts";
 import type { InstanceBody } from "./log-records.ts";
 import { INCARNATION_AHEAD_MAX_MS } from "./origin-table.ts";
@@ -78,15 +78,7 @@ export function keepForValues(core: Core, bundle: Bundle): boolean {
   let mayBeVotedFor = false;
   for (const value of values) {
     // What a value of another regency names says nothing of this leader.
-    if (value.digestKey === ballot?.proposal?.digestKey) {
-      // Where others had it before, the leader has given it to them, and it is the link to this member that is slow.
-      // Not so for a small one of its own: that goes before the PROPOSE, in the same lane.
-      // But a value that came with the others' votes may overtake both.
-      const isOwnSmall = bundle.origin === core.leader && laneFor(bundle.encoded) === "vote";
-      core.instance.wasKeptBack ||= isOwnSmall && ballot.proposal.signature !== undefined;
-      core.instance.bodiesHereAtMs =
-        (!core.instance.wasKeptBack && ballot.bodiesVouchedAtMs) || core.monotonicMs;
-    }
+    if (value.digestKey === ballot?.proposal?.digestKey) noteLateBody(core, ballot, bundle);
     value.fetchedSizeBytes += bundle.encoded.length;
     if (value.fetchedSizeBytes <= MAX_BODIES_SIZE_BYTES) mayBeVotedFor = true;
   }
@@ -97,6 +89,17 @@ export function keepForValues(core: Core, bundle: Bundle): boolean {
   core.wanted.delete(key);
   core.instance.bodies.set(key, bundle);
   return true;
+}
+
+/** A body of the ballot's proposal is here that was not with it: the leader answers for that (leader-watch.ts). */
+export function noteLateBody(core: Core, { proposal, bodiesVouchedAtMs }: Ballot, bundle: Bundle): void {
+  const { instance } = core;
+  // Where others had it before, the leader has given it to them, and it is the link to this member that is slow.
+  // Not so for a small one of its own: that goes before the PROPOSE, in the same lane.
+  // But a value that came with the others' votes may overtake both.
+  const isOwnSmall = bundle.origin === core.leader && laneFor(bundle.encoded) === "vote";
+  instance.wasKeptBack ||= isOwnSmall && proposal?.signature !== undefined;
+  instance.bodiesHereAtMs = (!instance.wasKeptBack && bodiesVouchedAtMs) || core.monotonicMs;
 }
 
 /** Whether a value of the instance in progress is here with all bodies. */

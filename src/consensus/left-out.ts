@@ -15,7 +15,13 @@ import { endorsedValues } from "./endorsed.ts";
 import type { Ballot, KeptValue, Vote } from "./instance.ts";
 import { keepEncodedValue } from "./kept-values.ts";
 import { noteProposal } from "./leader-watch.ts";
-import { askLoneVoters, showProposal, signedByLeader, votedAloneSinceMs } from "./lone-voters.ts";
+import {
+  askLoneVoters,
+  isStillOpen,
+  showProposal,
+  signedByLeader,
+  votedAloneSinceMs,
+} from "./lone-voters.ts";
 import type { WriteSignature } from "./messages.ts";
 import { REQUESTS_MAX } from "./patience.ts";
 import { valueDigest } from "./value.ts";
@@ -122,17 +128,24 @@ export function noteLateProposal(core: Core, ballot: Ballot, digestKey: string |
   if (sinceMs < Infinity) core.lateProposals.noteWait(core.leader, sinceMs, core.monotonicMs);
 }
 
-/** The leader's signed WRITE, where its value is here, too. Without that a leader could stop the clock, and propose nothing. */
+/**
+ * The leader's signed WRITE, where its value is here, too: without that a leader could stop the clock, and propose nothing. Not by
+ * the leader's own offer, for it answers for more in a PROPOSE.
+ */
 function shownProposal(core: Core, ballot: Ballot): Vote<WriteSignature> | undefined {
   const digestKey = ballot.writes.votes[core.leader]?.digestKey;
-  if (digestKey === undefined || ballot.proposal !== undefined) return undefined;
-  const kept = core.instance.values.get(digestKey) ?? takeOffered(core, digestKey);
+  if (digestKey === undefined || ballot.proposal !== undefined || !isStillOpen(core)) return undefined;
+  const kept = core.instance.values.get(digestKey) ?? takeOffered(core, digestKey, core.leader);
   return kept && signedByLeader(core, ballot);
 }
 
-function takeOffered(core: Core, digestKey: string): KeptValue | undefined {
-  for (const offered of core.instance.offered.values()) {
-    if (offered.digestKey === digestKey) return keepEncodedValue(core, offered.encoded);
+/** @param butOf whose offer is left */
+function takeOffered(core: Core, digestKey: string, butOf?: number): KeptValue | undefined {
+  for (const [member, offered] of core.instance.offered) {
+    if (member === butOf || offered.digestKey !== digestKey) continue;
+    // Bytes that are no value would else be decoded again at each step.
+    core.instance.offered.delete(member);
+    return keepEncodedValue(core, offered.encoded);
   }
   return undefined;
 }

@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Agenda } from "../replica/testing/agenda.ts";
-import { put, TestCluster } from "../replica/testing/cluster.ts";
+import { put, TestCluster, testHasher } from "../replica/testing/cluster.ts";
+import { Forge } from "../replica/testing/forge.ts";
+import type { Core } from "./core.ts";
 import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
+import { valueDigest } from "./value.ts";
 import { WorkBudget } from "./work-budget.ts";
 
 const LEADER = 0;
@@ -125,4 +128,90 @@ test("under a correct leader nobody asks, and a WRITE out of the blue has only i
   agenda.run(1_000);
   assert.deepEqual(new Set(asked), new Set([3]));
   assert.ok(asked.length <= 5, `${asked.length} questions`);
+});
+
+/** What a liar, the last member, can show of each proposal that it was given from now on, by instance. */
+function savedProposals(cluster: TestCluster): Map<number, { value: Message; shown: Message }> {
+  const saved = new Map<number, { value: Message; shown: Message }>();
+  cluster.drop = (_, to, bytes) => {
+    const message = decodeMessage(bytes.slice());
+    if (to !== 3 || message.type !== "propose") return false;
+    const { cid, regency, value, signature } = message;
+    const digest = valueDigest(testHasher, value);
+    const vote = encodeMessage({ type: "write", regency, cid, digest, signature, logged: undefined }).slice();
+    saved.set(cid, {
+      value: { type: "value", cid, value },
+      shown: { type: "shown", votes: [{ member: LEADER, vote }] },
+    });
+    return false;
+  };
+  return saved;
+}
+
+test("old WRITEs of the leader that a liar has saved up are paid for", (context) => {
+  const { cluster, agenda, rates, writerAt } = earlyToOne(4);
+  const saved = savedProposals(cluster);
+  rates(writerAt(VICTIM));
+  agenda.run(50);
+  const charged = context.mock.method(WorkBudget.prototype, "charge");
+  for (const { shown } of saved.values()) cluster.send(3, 2, shown);
+  agenda.run(2);
+  const units = charged.mock.calls.reduce(
+    (sum, call) => sum + (call.arguments[0] === 3 ? call.arguments[1] : 0),
+    0,
+  );
+  assert.ok(saved.size > 100 && units > saved.size - 20, `${units} units for ${saved.size}`);
+});
+
+test("a member that is behind takes no proposal that it is shown, for it would hold the time of an old proposal against the leader", () => {
+  const { cluster, agenda, rates, writerAt } = earlyToOne(4);
+  const saved = savedProposals(cluster);
+  rates(writerAt(2));
+  agenda.run(200);
+  cluster.kill(VICTIM);
+  for (let second = 0; second < 3; second++) rates(writerAt(2));
+  // It hears how far the others are, and is slow to get what it lacks.
+  cluster.drop = (_, to, bytes) => to === VICTIM && decodeMessage(bytes).type === "decisions";
+  cluster.start(VICTIM);
+  const core = cluster.nodes[VICTIM]!.replica.seat as Core;
+  agenda.run(10);
+  const { value, shown } = saved.get(core.instance.cid)!;
+  for (const message of [value, shown]) cluster.send(3, VICTIM, message);
+  agenda.run(300);
+  assert.equal(core.instance.find(1)?.writes.votes[LEADER]?.vote.member, LEADER);
+  assert.equal(core.instance.find(1)!.proposal, undefined);
+});
+
+test("bytes that are offered for the leader's WRITE and are no value are looked at once", () => {
+  const { cluster, agenda } = earlyToOne(4);
+  const { instance } = cluster.nodes[2]!.replica.seat as Core;
+  const value = Uint8Array.of(1, 2, 3);
+  cluster.send(3, 2, { type: "value", cid: instance.cid, value });
+  agenda.run(2);
+  assert.equal(instance.offered.size, 1);
+  cluster.send(
+    LEADER,
+    2,
+    new Forge(cluster.membership).write(LEADER, 1, instance.cid, valueDigest(testHasher, value)),
+  );
+  agenda.run(2);
+  assert.equal(instance.offered.size, 0);
+});
+
+test("a leader answers for a body that it keeps from all, and then gives its victim in a run of decisions", () => {
+  const { cluster, agenda, writerAt } = earlyToOne(4);
+  const victim = cluster.nodes[VICTIM]!.replica.seat as Core;
+  const heldMs = 500;
+  const dueAtMs = cluster.now + heldMs;
+  cluster.alter = (from, to, bytes) => {
+    const { type } = decodeMessage(bytes);
+    if (to === VICTIM) return type === "bundle" ? [] : undefined;
+    if (from !== LEADER || type === "heartbeat" || cluster.now >= dueAtMs) return undefined;
+    agenda.after(dueAtMs - cluster.now, () => cluster.send(from, to, bytes));
+    return [];
+  };
+  const { cid } = victim.instance;
+  writerAt(LEADER)();
+  while (victim.lastDecided < cid) agenda.run(1);
+  assert.ok(victim.watch.heldBackMs >= heldMs, `${victim.watch.heldBackMs} ms`);
 });

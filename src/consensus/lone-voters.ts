@@ -33,6 +33,21 @@ export function votedAloneSinceMs({ writes }: Ballot, digestKey: string | undefi
   return sinceMs;
 }
 
+/**
+ * Whether a correct member has said of late that it has not decided the instance in progress either. A liar could else show one that is
+ * behind an old proposal, whose time that would hold against a correct leader.
+ */
+export function isStillOpen({ peers, self, instance, monotonicMs, options, membership }: Core): boolean {
+  const undecided = peers.filter(
+    ({ decided, heardAtMs }, member) =>
+      member !== self &&
+      heardAtMs > 0 &&
+      monotonicMs - heardAtMs <= options.leaderTimeoutMs &&
+      decided < instance.cid,
+  );
+  return undecided.length > membership.f;
+}
+
 /** The leader's WRITE in the current ballot, if it has signed that. Checked once: it may have been taken unchecked over its link. */
 export function signedByLeader(core: Core, { writes, regency }: Ballot): Vote<WriteSignature> | undefined {
   const vote = writes.votes[core.leader];

@@ -13,8 +13,8 @@ import { decodeMessage, encodeMessage, type Message, type ShownVote } from "./me
 
 type Vote = Extract<Message, { type: "write" | "accept" }>;
 
-/** Who shows the leader's WRITE may be so many instances ahead. */
-const FREE_AHEAD = 8;
+/** Who shows the leader's WRITE may be so many instances ahead or behind. Older ones a liar could save up. */
+const FREE_APART = 8;
 
 /** Shows the others a vote that is not for what the leader has proposed to this member, if it is none. */
 export function showOther(
@@ -97,7 +97,7 @@ export function readShown(
 /** A leader can have a follower show its WRITE in each instance (lone-voters.ts), and must not use up that one's budget by it. */
 function refundOnce(core: Core, from: number, { cid }: Vote): void {
   const peer = core.peers[from]!;
-  if (cid <= peer.shownFreeCid || cid > core.instance.cid + FREE_AHEAD) return;
+  if (cid <= peer.shownFreeCid || Math.abs(cid - core.instance.cid) > FREE_APART) return;
   peer.shownFreeCid = cid;
   core.checkedForOthers += 1;
 }
