@@ -52,8 +52,8 @@ export interface Vote<T extends MemberSignature> {
   readonly vote: T;
   /** Of a leader's that was to be shown: whether it bears its signature (shown-votes.ts). */
   isSigned?: boolean;
-  /** Of a follower's WRITE that came before the PROPOSE: since when it is here, and when its member is asked (lone-voters.ts). */
-  alone?: { readonly sinceMs: number; askAtMs: number };
+  /** Of a follower's WRITE that came before the PROPOSE: since when it is here, when its member is asked, and for what it was (lone-voters.ts). */
+  alone?: { readonly sinceMs: number; askAtMs: number; askedFor?: "proposal" | "bodies" };
 }
 
 /** The votes of one kind in one ballot: the first of each member counts. */

@@ -44,8 +44,9 @@ export function showLeftOut(core: Core, { encoded }: KeptValue, bundles: readonl
     if (member === leader) continue;
     const lacksValue = peers[member]!.valueRequests.at(now) > REQUESTS_MAX;
     // Fewer hold nobody up, and liars alone shall not have a signature checked in each instance.
-    if (lacksValue && leftOut > core.membership.f) showProposal(core, member);
-    if ((lacksValue || lackers.includes(member)) && helpersOf(core, member).includes(core.self))
+    const isShown = lacksValue && leftOut > core.membership.f;
+    if (isShown) showProposal(core, member);
+    if (isShown || ((lacksValue || lackers.includes(member)) && helpersOf(core, member).includes(core.self)))
       handOn(core, member, bundles);
     if (lacksValue) core.send(member, { type: "value", cid: core.instance.cid, value: encoded });
   }
@@ -129,14 +130,16 @@ export function noteLateProposal(core: Core, ballot: Ballot, digestKey: string |
 }
 
 /**
- * The leader's signed WRITE, where its value is here, too: without that a leader could stop the clock, and propose nothing. Not by
+ * The leader's signed WRITE, where value and bodies are here, too: without those a leader could stop the clock, and propose nothing. Not by
  * the leader's own offer, for it answers for more in a PROPOSE.
  */
 function shownProposal(core: Core, ballot: Ballot): Vote<WriteSignature> | undefined {
   const digestKey = ballot.writes.votes[core.leader]?.digestKey;
   if (digestKey === undefined || ballot.proposal !== undefined || !isStillOpen(core)) return undefined;
   const kept = core.instance.values.get(digestKey) ?? takeOffered(core, digestKey, core.leader);
-  return kept && signedByLeader(core, ballot);
+  const signed = kept && signedByLeader(core, ballot);
+  // What is shown can overtake the bodies, and a correct leader would be blamed for that.
+  return signed !== undefined && core.bodiesOf(kept!.value) !== undefined ? signed : undefined;
 }
 
 /** @param butOf whose offer is left */

@@ -215,3 +215,17 @@ test("a leader answers for a body that it keeps from all, and then gives its vic
   while (victim.lastDecided < cid) agenda.run(1);
   assert.ok(victim.watch.heldBackMs >= heldMs, `${victim.watch.heldBackMs} ms`);
 });
+
+test("a correct leader is not blamed where what a near follower shows overtakes its bundles", () => {
+  const { cluster, agenda, rates, writerAt } = earlyToOne(7);
+  cluster.alter = (from, to, bytes) => {
+    if (from !== LEADER || to === VICTIM) return undefined;
+    agenda.after(10, () => cluster.send(from, to, bytes));
+    return [];
+  };
+  const [writes] = rates(writerAt(LEADER));
+  // Over the leader's own links it would be 70.
+  assert.ok(writes! > 100, `${writes} puts`);
+  const heldBackMs = cluster.nodes.map(({ replica }) => (replica.seat as Core).watch.heldBackMs);
+  assert.ok(Math.max(...heldBackMs) < 50, `${heldBackMs}`);
+});

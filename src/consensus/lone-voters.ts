@@ -8,18 +8,23 @@
  */
 import type { Core } from "./core.ts";
 import type { Ballot, Vote } from "./instance.ts";
+import { askForParts } from "./left-out.ts";
 import { encodeMessage, type WriteSignature } from "./messages.ts";
 
 /** Asks those that have voted in a ballot of which no PROPOSE is here: after a moment, or at once where the leader was often late. */
 export function askLoneVoters(core: Core, ballot: Ballot): void {
-  const { monotonicMs: now, options, leader } = core;
+  const { monotonicMs: now, options, leader, instance } = core;
   const delayMs = core.lateProposals.isUsedUp(leader) ? 0 : options.fetchDelayMs;
   for (const vote of ballot.writes.votes) {
     if (vote === undefined || vote.vote.member === leader || vote.vote.member === core.self) continue;
-    vote.alone ??= { sinceMs: now, askAtMs: now + delayMs };
-    if (now < vote.alone.askAtMs) continue;
-    vote.alone.askAtMs = now + options.resendIntervalMs;
-    core.send(vote.vote.member, { type: "valueRequest", cid: core.instance.cid, digest: vote.digest });
+    const { digest, digestKey } = vote;
+    const isShown = ballot.writes.votes[leader]?.digestKey === digestKey && instance.values.has(digestKey);
+    const alone = (vote.alone ??= { sinceMs: now, askAtMs: now + delayMs });
+    if (now < alone.askAtMs && !(isShown && alone.askedFor === "proposal")) continue;
+    alone.askAtMs = now + options.resendIntervalMs;
+    alone.askedFor = isShown ? "bodies" : "proposal";
+    if (isShown) askForParts(core, vote.vote.member, digestKey);
+    else core.send(vote.vote.member, { type: "valueRequest", cid: instance.cid, digest });
   }
 }
 

@@ -30,6 +30,8 @@ function setUp(signer = LIAR) {
   cluster.run(500);
   cluster.alter = (from, _, bytes) =>
     from === LIAR && decodeMessage(bytes).type !== "heartbeat" ? [] : undefined;
+  // Else the others would vote for it at once (consensus/lone-voters.ts).
+  cluster.drop = (_, __, bytes) => decodeMessage(bytes).type === "shown";
   const bundle = forge.bundle(LIAR, 1, {
     incarnation: 2,
     signer,

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VOTE_LANE_SIZE_BYTES } from "../base/limits.ts";
+import { decodeMessage } from "../consensus/messages.ts";
 import { BROADCAST_RULES, type BroadcastRequest } from "./broadcast-request.ts";
 import { HELD_MAX } from "./held-copies.ts";
 import { put, TestCluster, type TestOptions } from "./testing/cluster.ts";
@@ -128,6 +129,8 @@ test("a leader cannot stretch the time for which copies are held, by being early
   const scene = new Scene();
   const { cluster, leader, followers } = scene;
   const isLeading = () => cluster.nodes[leader]!.replica.isLeading;
+  // Else the others would follow that one at once (consensus/lone-voters.ts).
+  cluster.drop = (_, __, bytes) => decodeMessage(bytes).type === "shown";
   for (let i = 0; i < 600 && isLeading(); i++) {
     const late: [number, Uint8Array][] = [];
     cluster.alter = (from, to, bytes) => {
