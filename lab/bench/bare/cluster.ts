@@ -1,4 +1,4 @@
-/** Bare masters on this machine, for `npm run bench -- --bare`: the limit that no work on KmMR's agreement can pass. */
+/** Bare masters on this machine, for `npm run bench -- --bare`: what KmMR would do if its defences cost nothing. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "../../../src/cli/free-ports.ts";
