@@ -23,6 +23,7 @@ import {
   votedAloneSinceMs,
 } from "./lone-voters.ts";
 import type { WriteSignature } from "./messages.ts";
+import { askForParts } from "./part-requests.ts";
 import { REQUESTS_MAX } from "./patience.ts";
 import { valueDigest } from "./value.ts";
 
@@ -151,19 +152,4 @@ function takeOffered(core: Core, digestKey: string, butOf?: number): KeptValue |
     return keepEncodedValue(core, offered.encoded);
   }
   return undefined;
-}
-
-/** Asks a member for a value of the instance in progress, or for those of its bodies that are not here. */
-export function askForParts(core: Core, member: number, digestKey: string): void {
-  const { cid, values, bodies } = core.instance;
-  const kept = values.get(digestKey);
-  if (kept === undefined) {
-    const digest = Uint8Array.from(digestKey, (c) => c.charCodeAt(0));
-    core.send(member, { type: "valueRequest", cid, digest });
-    return;
-  }
-  const digests = kept.value.bundles
-    .map((reference) => reference.digest)
-    .filter((digest) => !bodies.has(toByteString(digest)));
-  if (digests.length > 0) core.send(member, { type: "bundleRequest", digests });
 }

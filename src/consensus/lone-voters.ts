@@ -8,8 +8,8 @@
  */
 import type { Core } from "./core.ts";
 import type { Ballot, Vote } from "./instance.ts";
-import { askForParts } from "./left-out.ts";
 import { encodeMessage, type WriteSignature } from "./messages.ts";
+import { askForParts } from "./part-requests.ts";
 
 /** Asks those that have voted in a ballot of which no PROPOSE is here: after a moment, or at once where the leader was often late. */
 export function askLoneVoters(core: Core, ballot: Ballot): void {

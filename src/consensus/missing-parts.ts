@@ -10,10 +10,11 @@ import type { Core } from "./core.ts";
 import { DEAR_BYTES_PER_UNIT } from "./costs.ts";
 import { onUnsigned } from "./incoming.ts";
 import type { KeptValue } from "./instance.ts";
-import { askForParts, helpersOf, noteLeftOut } from "./left-out.ts";
+import { helpersOf, noteLeftOut } from "./left-out.ts";
 import { showProposal } from "./lone-voters.ts";
 import type { Message } from "./messages.ts";
 import { lateMs } from "./outbox.ts";
+import { askForParts } from "./part-requests.ts";
 
 /** Asks for what the instance in progress lacks, once that is late. */
 export function askForInstance(core: Core): void {
