@@ -243,8 +243,8 @@ export const KNOWN_ATTACKS: readonly KnownAttack[] = [
     test: "a member that votes for one value here and for another one there",
     without: patch(
       `${CONSENSUS}/shown-votes.ts`,
-      "  if (unsigned === undefined) {\n    core.broadcast({",
-      "  if (unsigned === undefined) {\n    if (member >= 0) return;\n    core.broadcast({",
+      "  if (unsigned === undefined) {\n    core.broadcast(",
+      "  if (unsigned === undefined) {\n    if (member >= 0) return;\n    core.broadcast(",
     ),
   },
   {

@@ -13,7 +13,7 @@ import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { endorsedValues } from "./endorsed.ts";
 import type { Ballot, KeptValue, Vote } from "./instance.ts";
-import { keepEncodedValue } from "./kept-values.ts";
+import { holdsValue, keepEncodedValue } from "./kept-values.ts";
 import { noteProposal } from "./leader-watch.ts";
 import {
   askLoneVoters,
@@ -140,7 +140,7 @@ function shownProposal(core: Core, ballot: Ballot): Vote<WriteSignature> | undef
   const kept = core.instance.values.get(digestKey) ?? takeOffered(core, digestKey, core.leader);
   const signed = kept && signedByLeader(core, ballot);
   // What is shown can overtake the bodies, and a correct leader would be blamed for that.
-  return signed !== undefined && core.bodiesOf(kept!.value) !== undefined ? signed : undefined;
+  return holdsValue(core, digestKey) ? signed : undefined;
 }
 
 /** @param butOf whose offer is left */

@@ -8,8 +8,9 @@
  */
 import type { Core } from "./core.ts";
 import type { Ballot, Vote } from "./instance.ts";
-import { encodeMessage, type WriteSignature } from "./messages.ts";
+import type { WriteSignature } from "./messages.ts";
 import { askForParts } from "./part-requests.ts";
+import { shownOf } from "./shown-votes.ts";
 
 /** Asks those that have voted in a ballot of which no PROPOSE is here: after a moment, or at once where the leader was often late. */
 export function askLoneVoters(core: Core, ballot: Ballot): void {
@@ -75,13 +76,13 @@ export function showProposal(core: Core, member: number): void {
   const signed = signedByLeader(core, ballot);
   if (signed === undefined) return;
   const { signature, logged } = signed.vote;
-  const vote = encodeMessage({
+  const vote = {
     type: "write",
     regency,
     cid: instance.cid,
     digest: signed.digest,
     signature,
     logged,
-  });
-  core.send(member, { type: "shown", votes: [{ member: leader, vote: vote.slice() }] });
+  } as const;
+  core.send(member, shownOf([{ member: leader, vote }]));
 }

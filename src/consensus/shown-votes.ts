@@ -45,10 +45,7 @@ export function showOther(
   // Both were taken unchecked over their senders' links. What is not signed proves nothing to the others.
   const unsigned = shown.find((one) => one.member !== core.self && !isSigned(core, one.member, one.vote));
   if (unsigned === undefined) {
-    core.broadcast({
-      type: "shown",
-      votes: shown.map((one) => ({ member: one.member, vote: encodeMessage(one.vote).slice() })),
-    });
+    core.broadcast(shownOf(shown));
     return;
   }
   core.suspect(unsigned.member, "bad signature on a vote for another value than the others'");
@@ -63,8 +60,15 @@ export function showUnvoted(core: Core): void {
   if (digest === undefined || signature === undefined || instance.writtenIn >= regency || core.isLeader)
     return;
   const vote = { type: "write", regency, cid: instance.cid, digest, signature, logged: undefined } as const;
-  if (isSigned(core, leader, vote))
-    core.broadcast({ type: "shown", votes: [{ member: leader, vote: encodeMessage(vote).slice() }] });
+  if (isSigned(core, leader, vote)) core.broadcast(shownOf([{ member: leader, vote }]));
+}
+
+/** The message that shows these votes. */
+export function shownOf(votes: readonly { readonly member: number; readonly vote: Vote }[]): Message {
+  return {
+    type: "shown",
+    votes: votes.map(({ member, vote }) => ({ member, vote: encodeMessage(vote).slice() })),
+  };
 }
 
 function isSigned({ checker }: Core, member: number, vote: Vote): boolean {

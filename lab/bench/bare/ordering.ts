@@ -5,6 +5,7 @@
 import { Reader, Writer } from "../../../src/base/codec.ts";
 import type { Hasher, Signer } from "../../../src/base/crypto.ts";
 import { BUNDLE_SIZE_BYTES, BUNDLES_IN_FLIGHT_MAX } from "../../../src/base/limits.ts";
+import { quorumSize } from "../../../src/consensus/membership.ts";
 
 const LEADER = 0;
 /** As consensus/fast-path.ts. */
@@ -70,7 +71,7 @@ export class BareOrdering {
 
   constructor(host: OrderingHost) {
     this.#host = host;
-    this.#quorum = Math.floor((host.members + Math.floor((host.members - 1) / 3)) / 2) + 1;
+    this.#quorum = quorumSize(host.members);
     this.#held = Array.from({ length: host.members }, () => []);
   }
 
