@@ -24,8 +24,14 @@ test("a watcher that is behind gets the revisions for which there is room, and d
   context.mock.method(
     ConnectionMemory.prototype,
     "canTakeEvents",
-    (sizeBytes: number) => sizeBytes < 1 << 20,
+    function (this: ConnectionMemory, sizeBytes: number) {
+      return this.sizeBytes + sizeBytes < 1 << 20;
+    },
   );
+  // As on a slow machine: each event takes a step of its own, and what is encoded counts for the connection meanwhile.
+  const now = performance.now.bind(performance);
+  let aheadMs = 0;
+  context.mock.method(performance, "now", () => now() + (aheadMs += 2));
   for (let i = 0; i < 20; i++) put(backend, "rights", "r".repeat(250_000));
   const watch = create(client, { key: "rights", start_revision: 2 });
   const revisions: number[] = [];
