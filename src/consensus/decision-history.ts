@@ -17,7 +17,7 @@ import {
   type WriteSignature,
   writeAcceptSignature,
 } from "./messages.ts";
-import type { KeptBodies, PastBodies } from "./past-bodies.ts";
+import type { KeptBodies, PastBodies, StoredBodies } from "./past-bodies.ts";
 import type { Value } from "./value.ts";
 
 /** Newest decisions whose bundles stay at hand, for members that lack a body. */
@@ -69,14 +69,14 @@ export class KeptDecision implements KeptBodies {
     return DECISION_SIZE_BYTES + this.encodedValue.length + this.bodiesSizeBytes;
   }
 
-  constructor(entry: BareDecision, bodies: readonly Uint8Array[], bodySequence: number, startBytes: number) {
+  constructor(entry: BareDecision, stored: StoredBodies, startBytes: number) {
     this.cid = entry.cid;
     this.regency = entry.regency;
     this.digest = entry.digest;
     this.encodedValue = unshared(entry.encodedValue);
-    this.bodies = bodies;
-    this.bodiesSizeBytes = bodies.reduce((sum, body) => sum + body.length, 0);
-    this.bodySequence = bodySequence;
+    this.bodies = stored.bodies;
+    this.bodiesSizeBytes = stored.bodiesSizeBytes;
+    this.bodySequence = stored.bodySequence;
     this.claim = entry.claim;
     this.loggedIn = entry.loggedIn;
     this.certificate = entry.certificate;
@@ -151,7 +151,7 @@ export class DecisionHistory {
     this.#onBadSignature = onBadSignature;
   }
 
-  /** What the decisions take in the log, about, and in memory at a start. */
+  /** What the decisions take in the log, about. */
   get sizeBytes(): number {
     return this.sizeBytesAfter(this.#base);
   }
@@ -200,20 +200,18 @@ export class DecisionHistory {
    */
   add(entry: DecidedEntry, bodySequence: number, isOfView = true): void {
     // Own ones lie among other messages, of which a peer can have any number made.
-    this.addOld(
-      entry,
-      entry.bundles.map((bundle) => unshared(bundle.encoded)),
-      bodySequence,
-    );
+    const bodies = entry.bundles.map((bundle) => unshared(bundle.encoded));
+    const bodiesSizeBytes = bodies.reduce((sum, body) => sum + body.length, 0);
+    this.addOld(entry, { bodies, bodiesSizeBytes, bodySequence });
     this.#recent.push(isOfView ? entry.bundles : []);
     if (this.#recent.length > RECENT_DECISIONS) this.#recent.shift();
     this.#recentByDigest = undefined;
   }
 
   /** The same for one that is not among the recent ones, so that its bodies need not be read. They are kept as they are. */
-  addOld(entry: BareDecision, bodies: readonly Uint8Array[], bodySequence: number): void {
+  addOld(entry: BareDecision, stored: StoredBodies): void {
     assert(entry.cid === this.last + 1, "decisions are kept in order");
-    const kept = new KeptDecision(entry, bodies, bodySequence, this.#entries.at(-1)?.endBytes ?? 0);
+    const kept = new KeptDecision(entry, stored, this.#entries.at(-1)?.endBytes ?? 0);
     this.#entries.push(kept);
     this.#bodies.add(kept);
     if (entry.certificate !== undefined) this.#noteCertified(entry.cid);

@@ -17,15 +17,19 @@ export interface LogReader {
   read(sequence: number): Uint8Array | undefined;
 }
 
-/** The bodies of one decision. */
-export interface KeptBodies {
-  readonly encodedValue: Uint8Array;
+/** Where the bodies of one decision are. */
+export interface StoredBodies {
   /** Encoded bundles in the value's order, while they are in memory. */
   bodies: readonly Uint8Array[] | undefined;
-  /** What the whole decision takes: one without bundles is held here, too. */
-  readonly sizeBytes: number;
+  readonly bodiesSizeBytes: number;
   /** The record of the log that has them; 0 where none can be read. */
   readonly bodySequence: number;
+}
+
+export interface KeptBodies extends StoredBodies {
+  readonly encodedValue: Uint8Array;
+  /** What the whole decision takes: one without bundles is held here, too. */
+  readonly sizeBytes: number;
 }
 
 /** So many have left memory before the others move up. */
@@ -45,9 +49,14 @@ export class PastBodies {
     this.#heldSizeMaxBytes = heldSizeMaxBytes;
   }
 
+  /** Whether there is a log to read them from. */
+  get canRead(): boolean {
+    return this.#log !== undefined;
+  }
+
   /** Those of the next decision. */
   add(kept: KeptBodies): void {
-    if (this.#log === undefined || kept.bodySequence === 0) return;
+    if (!this.canRead || kept.bodySequence === 0 || kept.bodies === undefined) return;
     this.#held.push(kept);
     this.#heldSizeBytes += kept.sizeBytes;
   }

@@ -1,6 +1,7 @@
 /**
  * Start: what the log and the executed state say, put together so that every promise of before still holds.
  */
+import { assert } from "../base/assert.ts";
 import { equalBytes, toByteString } from "../base/bytes.ts";
 import { Reader, Writer } from "../base/codec.ts";
 import { DIGEST_SIZE_BYTES } from "../base/crypto.ts";
@@ -11,9 +12,17 @@ import { install } from "./decision.ts";
 import { type DecidedEntry, RECENT_DECISIONS } from "./decision-history.ts";
 import { sendLogged } from "./fast-path.ts";
 import { restoreBody } from "./kept-values.ts";
-import { setRegency } from "./leader-change.ts";
-import { decodeLogEntry, type InstanceBody, type LogEntry } from "./log-records.ts";
+import {
+  type AcceptEntry,
+  append,
+  bodyKey,
+  type LogContent,
+  type LogRecords,
+  readLog,
+  type WriteEntry,
+} from "./log-content.ts";
 import type { AcceptSignature, CertifiedCheckpoint, DecisionCertificate } from "./messages.ts";
+import type { StoredBodies } from "./past-bodies.ts";
 import { decodeValue } from "./value.ts";
 
 /** How far the executed state goes, as it is kept beside it, in the same unit. */
@@ -85,28 +94,8 @@ function repeatVotes(core: Core): void {
   });
 }
 
-type WriteEntry = Extract<LogEntry, { type: "write" }>;
-type AcceptEntry = Extract<LogEntry, { type: "accept" }>;
-type DecisionEntry = Extract<LogEntry, { type: "decision" }>;
-
-interface LogContent {
-  /** Own logged WRITEs by instance, newest regency last. */
-  readonly writes: Map<number, WriteEntry[]>;
-  /** Own ACCEPTs by instance, newest regency last. */
-  readonly accepts: Map<number, AcceptEntry[]>;
-  readonly decisions: Map<number, DecisionEntry>;
-  /** Each with the record that has it. */
-  readonly bodies: Map<string, InstanceBody & { readonly sequence: number }>;
-  /** The records of each instance. */
-  readonly sequences: Map<number, number[]>;
-  readonly proofs: Uint8Array[];
-  stopData: Extract<LogEntry, { type: "stopData" }> | undefined;
-  state: Extract<LogEntry, { type: "state" }> | undefined;
-  empty: boolean;
-}
-
 export interface Recovered {
-  readonly records: Iterable<{ readonly sequence: number; readonly record: Uint8Array }>;
+  readonly records: LogRecords;
   readonly nextSequence: number;
   readonly state: "clean" | "uncertain" | "fresh" | "lost";
 }
@@ -122,7 +111,7 @@ export function recover(
   applied: AppliedPosition | undefined,
   kept: CertifiedCheckpoint | undefined,
 ): readonly Uint8Array[] {
-  const content = readLog(core, log);
+  const content = readLog(core, log.records, applied?.cid ?? core.lastDecided);
   core.disk.nextSequence = log.nextSequence;
   core.disk.durableSequence = log.nextSequence - 1;
   core.checkpoint = content.state?.checkpoint;
@@ -164,81 +153,12 @@ export function recover(
   return content.proofs;
 }
 
-function readLog(core: Core, log: Recovered): LogContent {
-  const content: LogContent = {
-    writes: new Map(),
-    accepts: new Map(),
-    decisions: new Map(),
-    bodies: new Map(),
-    sequences: new Map(),
-    proofs: [],
-    stopData: undefined,
-    state: undefined,
-    empty: true,
-  };
-  const keep = (cid: number, digest: Uint8Array, body: InstanceBody | undefined, sequence: number) => {
-    if (body !== undefined) content.bodies.set(`${cid}:${toByteString(digest)}`, { ...body, sequence });
-    core.disk.noteRecord(cid, sequence);
-    append(content.sequences, cid, sequence);
-  };
-  const enter = (authority: { readonly regency: number } & Parameters<typeof setRegency>[1]) => {
-    if (authority.regency > core.regency) setRegency(core, authority);
-  };
-  for (const { sequence, record } of log.records) {
-    const entry = decodeLogEntry(record);
-    content.empty = false;
-    switch (entry.type) {
-      case "write":
-        core.pen.promise(entry);
-        append(content.writes, entry.cid, entry);
-        keep(entry.cid, entry.digest, entry.body, sequence);
-        break;
-      case "accept":
-        core.pen.promise(entry);
-        append(content.accepts, entry.cid, entry);
-        keep(entry.cid, entry.digest, entry.body, sequence);
-        break;
-      case "decision": {
-        const { cid, digest } = entry.certificate;
-        core.pen.restoreDecision(cid, digest);
-        content.decisions.set(cid, entry);
-        keep(cid, digest, entry.body, sequence);
-        break;
-      }
-      case "regency":
-        enter(entry.authority);
-        break;
-      case "stop":
-        core.change.stopTarget = Math.max(core.change.stopTarget, entry.regency);
-        break;
-      case "stopData":
-        content.stopData = entry;
-        break;
-      case "proof":
-        content.proofs.push(entry.evidence);
-        break;
-      case "state":
-        if (entry.authority !== undefined) enter(entry.authority);
-        core.change.stopTarget = Math.max(core.change.stopTarget, entry.stopped);
-        content.state = entry;
-        break;
-    }
-  }
-  return content;
-}
-
-function append<T>(byInstance: Map<number, T[]>, cid: number, item: T): void {
-  const before = byInstance.get(cid);
-  if (before === undefined) byInstance.set(cid, [item]);
-  else before.push(item);
-}
-
 interface LoggedDecision extends Omit<DecidedEntry, "bundles"> {
-  readonly bodies: readonly Uint8Array[];
-  readonly bodySequence: number;
+  readonly stored: StoredBodies;
 }
 
-function withBundles(core: Core, { bodies, bodySequence: _, ...entry }: LoggedDecision): DecidedEntry {
+function withBundles(core: Core, { stored: { bodies }, ...entry }: LoggedDecision): DecidedEntry {
+  assert(bodies !== undefined, "only bundles of old decisions are left in the log");
   return { ...entry, bundles: bodies.map((body) => decodeBundle(core.hasher, core.membership.digest, body)) };
 }
 
@@ -249,7 +169,7 @@ function entryOf(
   cid: number,
   digest: Uint8Array,
 ): LoggedDecision | undefined {
-  const body = content.bodies.get(`${cid}:${toByteString(digest)}`);
+  const body = content.bodies.get(bodyKey(cid, digest));
   if (body === undefined) return undefined;
   const stable = core.checkpointDecision;
   // The checkpoint's decision was kept beside the state: the log may have lost its own record of it since.
@@ -266,9 +186,12 @@ function entryOf(
     digest,
     encodedValue: body.value,
     value: decodeValue(body.value),
-    bodies: body.bundles,
-    // The decision that begins a view stands in the log as the end of the one before.
-    bodySequence: cid > core.viewStart ? body.sequence : 0,
+    stored: {
+      bodies: body.bundles,
+      bodiesSizeBytes: body.bundlesSizeBytes,
+      // The decision that begins a view stands in the log as the end of the one before.
+      bodySequence: cid > core.viewStart ? body.sequence : 0,
+    },
     accepts,
     claim: own && { regency: own.regency, writes: own.writes },
     loggedIn: logged?.regency ?? 0,
@@ -291,9 +214,9 @@ function restoreHistory(core: Core, content: LogContent): void {
   const decision = core.checkpointDecision;
   core.history.reset(cid, decision !== undefined && decision.cid === cid ? decision : undefined);
   for (const entry of entries.reverse()) {
-    const { cid, bodies, bodySequence } = entry;
-    if (cid <= core.lastDecided - RECENT_DECISIONS) core.history.addOld(entry, bodies, bodySequence);
-    else core.history.add(withBundles(core, entry), bodySequence, cid > core.viewStart);
+    const { cid, stored } = entry;
+    if (cid <= core.lastDecided - RECENT_DECISIONS) core.history.addOld(entry, stored);
+    else core.history.add(withBundles(core, entry), stored.bodySequence, cid > core.viewStart);
   }
   core.pastBodies.release(core.disk.durableSequence);
 }
@@ -320,7 +243,7 @@ function replayDecisions(core: Core, content: LogContent): void {
     const decision = content.decisions.get(cid);
     const entry = decision && entryOf(core, content, cid, decision.certificate.digest);
     if (entry === undefined || !equalBytes(entry.value.previousDigest, core.lastDigest)) return;
-    install(core, withBundles(core, entry), entry.bodySequence);
+    install(core, withBundles(core, entry), entry.stored.bodySequence);
   }
 }
 
@@ -338,7 +261,8 @@ function restoreClaims(core: Core, content: LogContent): void {
   ) => {
     for (const vote of newestOpen(core, votes, certified)) {
       const digestKey = toByteString(vote.digest);
-      const body = content.bodies.get(`${vote.cid}:${digestKey}`);
+      const logged = content.bodies.get(bodyKey(vote.cid, vote.digest));
+      const body = logged?.bundles && { ...logged, bundles: logged.bundles };
       if (vote.cid !== instance.cid) {
         loose(vote);
         if (vote.cid > instance.cid && body !== undefined) append(core.promises.looseBodies, vote.cid, body);

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Core } from "../consensus/core.ts";
-import { KeptDecision } from "../consensus/decision-history.ts";
+import { KeptDecision, RECENT_DECISIONS } from "../consensus/decision-history.ts";
+import { readLog } from "../consensus/log-content.ts";
 import { decodeMessage, type Message } from "../consensus/messages.ts";
 import { decidedBundles, PastBodies } from "../consensus/past-bodies.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
@@ -61,6 +62,39 @@ test("only the newest bodies stay in memory, also after a restart", () => {
     cluster.kill(1);
     cluster.start(1);
   }
+});
+
+/** The buffers that would stay in memory with this. */
+function buffersOf(held: unknown): ArrayBufferLike[] {
+  if (held instanceof Uint8Array) return [held.buffer];
+  if (typeof held !== "object" || held === null) return [];
+  return (held instanceof Map ? [...held.values()] : Object.values(held)).flatMap(buffersOf);
+}
+
+test("a start holds no record of an old decision in memory, not for a moment", () => {
+  const cluster = afterWrites();
+  const core = coreOf(cluster, 1);
+  const records = cluster.nodes[1]!.log.map(({ sequence, record }) => ({ sequence, record: record.slice() }));
+  const held = new Set(buffersOf(readLog(core, records, core.lastDecided)));
+  const large = records.filter(({ record }) => record.length > VALUE_SIZE_BYTES);
+  assert.equal(large.length, WRITES);
+  const kept = large.map(({ record }) => held.has(record.buffer));
+  assert.deepEqual(
+    kept,
+    large.map((_, i) => i >= WRITES - RECENT_DECISIONS),
+  );
+});
+
+test("masters that have restarted hand out what they left in their logs", () => {
+  const cluster = afterWrites();
+  for (const member of [0, 1, 2]) {
+    cluster.kill(member);
+    cluster.start(member);
+  }
+  cluster.start(LATE);
+  cluster.run(5_000);
+  assert.equal(cluster.nodes[LATE]!.replica.store.revision, WRITES + 1);
+  assert.ok(!cluster.traces.some(({ event }) => event.kind === "transfer"));
 });
 
 test("a member that was away catches up by what the others read from their logs", () => {
@@ -240,7 +274,11 @@ test("decisions without bundles, of which a leader can have any number made, do 
   const none = { accepts: [], claim: undefined, loggedIn: 0, certificate: undefined };
   const entry = { regency: 1, digest: new Uint8Array(32), encodedValue: new Uint8Array(52), ...none };
   const all = Array.from({ length: 100 }, (_, i) => {
-    return new KeptDecision({ ...entry, cid: i + 1 }, [], i + 1, 0);
+    return new KeptDecision(
+      { ...entry, cid: i + 1 },
+      { bodies: [], bodiesSizeBytes: 0, bodySequence: i + 1 },
+      0,
+    );
   });
   for (const kept of all) past.add(kept);
   past.release(all.length);
