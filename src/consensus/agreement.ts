@@ -139,9 +139,11 @@ function considerWrite(core: Core): void {
   const proposal = ballot?.proposal;
   if (ballot === undefined || proposal === undefined) return;
   if (instance.writtenIn >= regency) return;
-  const isVouched = ballot.writes.count(proposal.digestKey) > core.membership.f;
   // Also while this member may not vote, or it would blame the leader for its own slow link (kept-values.ts).
-  if (isVouched) ballot.bodiesVouchedAtMs ||= core.monotonicMs;
+  if (ballot.writes.count(proposal.digestKey) > core.membership.f)
+    ballot.bodiesVouchedAtMs ||= core.monotonicMs;
+  // Once is enough: a liar can take back a vote that it did not sign (second-votes.ts).
+  const isVouched = ballot.bodiesVouchedAtMs > 0;
   if (!core.mayWrite) return;
   if (proposal.verdict === "unchecked") {
     const fault = faultOf(core, proposal);

@@ -16,5 +16,9 @@ export function isAwaited(core: Core, bundleKey: string): boolean {
   const naming = core.wanted.get(bundleKey);
   if (naming === undefined) return false;
   const values = wantedValues(core);
+  // What the leader has signed is as good as its PROPOSE: who hands those bodies on was asked for them (lone-voters.ts).
+  const ballot = core.instance.find(core.regency);
+  const shown = ballot?.proposal === undefined ? ballot?.writes.votes[core.leader] : undefined;
+  if (shown?.isSigned) values.add(shown.digestKey);
   return [...naming].some(({ digestKey }) => values.has(digestKey));
 }

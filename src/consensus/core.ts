@@ -334,16 +334,16 @@ export class Core {
       this.application.caught({ member, first, second });
     }
     this.suspect(member, areSigned ? undefined : `bad signature on one of ${what}`);
-    if (member === this.leader) this.accuse(CAUGHT);
     return areSigned;
   }
 
   /**
    * A member was caught with a bad signature, or with two votes: for a while its signatures are checked before they count, and
-   * what was taken from it unchecked is checked now.
+   * what was taken from it unchecked is checked now. A leader is accused: what it did not sign cannot be shown to the others.
    */
   suspect(member: number, what: string | undefined): void {
     if (what !== undefined) this.report("falseSignature", member, what);
+    if (member === this.leader) this.accuse(CAUGHT);
     this.peers[member]!.suspectedAtMs = this.monotonicMs;
     if (this.peers[member]!.suspect) return;
     this.peers[member]!.suspect = true;

@@ -135,10 +135,13 @@ export function noteLateProposal(core: Core, ballot: Ballot, digestKey: string |
  * the leader's own offer, for it answers for more in a PROPOSE.
  */
 function shownProposal(core: Core, ballot: Ballot): Vote<WriteSignature> | undefined {
-  const digestKey = ballot.writes.votes[core.leader]?.digestKey;
-  if (digestKey === undefined || ballot.proposal !== undefined || !isStillOpen(core)) return undefined;
-  const kept = core.instance.values.get(digestKey) ?? takeOffered(core, digestKey, core.leader);
-  const signed = kept && signedByLeader(core, ballot);
+  if (ballot.proposal !== undefined || ballot.writes.votes[core.leader] === undefined || !isStillOpen(core))
+    return undefined;
+  // Before the value is kept: of votes that are not signed a leader can give one after the other.
+  const signed = signedByLeader(core, ballot);
+  if (signed === undefined) return undefined;
+  const { digestKey } = signed;
+  if (!core.instance.values.has(digestKey)) takeOffered(core, digestKey, core.leader);
   // What is shown can overtake the bodies, and a correct leader would be blamed for that.
   return holdsValue(core, digestKey) ? signed : undefined;
 }

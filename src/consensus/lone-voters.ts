@@ -62,9 +62,7 @@ export function signedByLeader(core: Core, { writes, regency }: Ballot): Vote<Wr
     vote.isSigned = core.checker.write({ cid: core.instance.cid, regency, digest: vote.digest }, vote.vote);
     if (!vote.isSigned) core.suspect(core.leader, "bad signature on a vote that others lack");
   }
-  if (vote.isSigned) return vote;
-  core.accuse("the leader signs wrongly");
-  return undefined;
+  return vote.isSigned ? vote : undefined;
 }
 
 /** Shows a member the leader's WRITE, unless a quorum has voted: then more than f correct ones have, and it follows those. */

@@ -49,7 +49,6 @@ export function showOther(
     return;
   }
   core.suspect(unsigned.member, "bad signature on a vote for another value than the others'");
-  if (unsigned.member === core.leader) core.accuse("the leader signs wrongly");
 }
 
 /** The regency ends before this member has voted for what its leader proposed: nothing else would show that to the others. */
