@@ -5,7 +5,7 @@ import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import type { DecidedEntry } from "./decision-history.ts";
 import { acceptedIn, learnedValue } from "./endorsed.ts";
-import { decidedByAll, noteOutcome } from "./fast-path.ts";
+import { decidedByAll, noteOutcome, waitedForLeaderMs } from "./fast-path.ts";
 import { replayFuture } from "./incoming.ts";
 import type { Instance, KeptValue } from "./instance.ts";
 import { noteLateBody } from "./kept-values.ts";
@@ -121,6 +121,7 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
   const promised = promisedIn(core.instance, digestKey);
   noteNeverCame(core, entry.bundles, digestKey);
   const { proposalSeenAtMs, bodiesHereAtMs, wasKeptBack, wasDoubtful } = core.instance;
+  const leadersVoteMs = waitedForLeaderMs(core);
   const isFromLeader = core.instance.find(core.regency)?.proposal?.signature !== undefined;
   const body = bodyToLog(core, digestKey, entry.encodedValue, entry.bundles);
   const sequence = core.disk.append(
@@ -146,7 +147,13 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
     type: "trace",
     event: { kind: "decided", cid: entry.cid, regency: entry.regency, digest: entry.digest, fast },
   });
-  noteDecision(core, entry, { seenAtMs: proposalSeenAtMs, bodiesHereAtMs, wasKeptBack, wasDoubtful });
+  noteDecision(core, entry, {
+    seenAtMs: proposalSeenAtMs,
+    bodiesHereAtMs,
+    wasKeptBack,
+    wasDoubtful,
+    leadersVoteMs,
+  });
   // What was only learned from others makes up for nothing.
   if (promised !== undefined) noteGiven(core, entry.bundles, isFromLeader);
   measureProgress(core);

@@ -114,6 +114,13 @@ export function decidedByAll(
   return ballot.logged.winner(core.membership.n);
 }
 
+/** When the instance is decided: how long a quorum has waited for the leader's logged WRITE, where that was the last one. */
+export function waitedForLeaderMs(core: Core): number {
+  const ballot = core.instance.find(core.regency);
+  if (ballot === undefined || ballot.quorumSeenAtMs === 0 || ballot.logged.slowest !== core.leader) return 0;
+  return core.monotonicMs - ballot.quorumSeenAtMs;
+}
+
 /** When the instance is decided: how the leader's offer turned out, for itself and for this member. */
 export function noteOutcome(core: Core): void {
   const { monotonicMs: now } = core;

@@ -63,3 +63,31 @@ test("and one whose link is up only for the moment of each heartbeat", () => {
   }
   for (const id of ids) assert.equal(typeof cluster.results.get(id), "object");
 });
+
+test("and one that is silent behind a closed lane for a little less than it may be, and then proposes at once", () => {
+  const cluster = new TestCluster(4, DEFAULT_OPTIONS, [], undefined, FIRST_RULES);
+  cluster.run(300);
+  const followers = [1, 2, 3];
+  const link = (type: "linkUp" | "linkDown") => {
+    const now = { monotonicMs: cluster.now, wallMs: WALL_START_MS + cluster.now };
+    for (const member of followers) cluster.nodes[member]!.succession.step({ type, peer: LEADER }, now, []);
+  };
+  const { regency } = cluster.nodes[1]!.replica;
+  for (let round = 0; round < 6; round++) {
+    const held: [number, number, Uint8Array][] = [];
+    link("linkDown");
+    cluster.drop = (from, to, bytes) =>
+      from === LEADER || (to === LEADER && held.push([from, to, bytes.slice()]) > 0);
+    for (const member of followers) cluster.submit(member, put("key", "v"));
+    cluster.run(DEFAULT_OPTIONS.leaderUnlinkedTimeoutMs - 20);
+    link("linkUp");
+    cluster.drop = () => false;
+    cluster.alter = (from, _to, bytes) => {
+      const message = from === LEADER ? decodeMessage(bytes) : undefined;
+      return message?.type === "heartbeat" ? [encodeMessage({ ...message, held: [] }).slice()] : undefined;
+    };
+    for (const message of held) cluster.send(...message);
+    cluster.run(100);
+  }
+  assert.ok(cluster.nodes[1]!.replica.regency > regency);
+});

@@ -177,15 +177,10 @@ function leaderHasSince(core: Core, pooled: Pooled): number | undefined {
   if (core.isLeader) return pooled.arrivedAtMs;
   if (pooled.leaderHas.regency === core.regency) return pooled.leaderHas.sinceMs;
   if (pooled.bundle.origin !== core.self) return undefined;
-  // A link that is down excuses only a leader that is silent: a liar can close one lane, and go on talking on the other.
-  // At a start the time at which it was heard lies ahead.
-  const { leaderHeardAtMs } = core.timers;
-  const isHeard = leaderHeardAtMs > pooled.arrivedAtMs && leaderHeardAtMs <= core.monotonicMs;
-  if (!core.peers[core.leader]!.linked && !isHeard) return undefined;
-  // An own one went to all, behind those before it.
+  // An own one went to all, behind those before it. A link that is down is no excuse: a liar can close it whenever it likes.
   const sizeBytes = pooled.bundle.encoded.length;
   const aheadBytes = sizeBytes <= VOTE_LANE_SIZE_BYTES ? 0 : core.outbox.sizeBytes;
-  const sentAtMs = Math.max(pooled.arrivedAtMs, core.peers[core.leader]!.linkedAtMs);
+  const sentAtMs = Math.max(pooled.arrivedAtMs, core.installed.readyAtMs);
   return noteHas(core, pooled, sentAtMs + transferMs(Math.max(sizeBytes, aheadBytes)), core.watch.wayMs);
 }
 
@@ -237,8 +232,8 @@ export function noteProposal(core: Core, value: Pick<Value, "cid" | "bundles">):
  * An instance is decided, and `lastDecidedAtMs` is still that of the one before: notes what the leader could have proposed
  * and did not.
  *
- * @param proposal when it was seen here, 0 where it was not; when the last body came that was not here then, or 0; and whether
- * this member's vote waited for its clock, or for others who found the time right
+ * @param proposal when it was seen here, 0 where it was not; when the last body came that was not here then, or 0; whether
+ * this member's vote waited for its clock, or for others who found the time right; and how long the leader's own vote was waited for
  */
 export function noteDecision(
   core: Core,
@@ -248,6 +243,7 @@ export function noteDecision(
     readonly bodiesHereAtMs: number;
     readonly wasKeptBack: boolean;
     readonly wasDoubtful: boolean;
+    readonly leadersVoteMs: number;
   },
 ): void {
   const { watch, options, monotonicMs: now } = core;
@@ -259,7 +255,7 @@ export function noteDecision(
     // A leader sees to it that bodies are there (late-bodies.ts): what they are late is its doing, not the others'.
     const bodiesLateMs = Math.max(0, proposal.bodiesHereAtMs - proposal.seenAtMs);
     watch.heldBackMs += proposal.wasKeptBack ? KEPT_BACK_WEIGHT * bodiesLateMs : bodiesLateMs;
-    const tookMs = now - proposal.seenAtMs - bodiesLateMs;
+    const tookMs = Math.max(0, now - proposal.seenAtMs - bodiesLateMs - proposal.leadersVoteMs);
     // With a time that is just too far ahead a leader could else stretch the measure by which it is judged, or keep it stretched.
     if (!proposal.wasDoubtful || tookMs < watch.agreementMs) {
       watch.agreements = Math.min(watch.agreements + 1, AGREEMENT_INSTANCES);

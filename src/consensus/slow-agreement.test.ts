@@ -1,9 +1,11 @@
 /** A leader that proposes at once and sees to it that agreement takes nearly as long as the others are patient. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Agenda } from "../replica/testing/agenda.ts";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
 import { Forge, WALL_START_MS } from "../replica/testing/forge.ts";
 import { Solo } from "../replica/testing/solo.ts";
+import type { Core } from "./core.ts";
 import { decodeMessage, encodeMessage, type Message } from "./messages.ts";
 import { DEFAULT_OPTIONS } from "./options.ts";
 import { decodeValue } from "./value.ts";
@@ -70,4 +72,24 @@ test("a time that some clocks allow and others do not keeps nobody from voting w
   assert.equal(solo.said("write").length, 0);
   solo.receive(1, forge.write(1, 1, 1, value.digest));
   assert.equal(solo.said("write").length, 1);
+});
+
+test("a leader whose logged WRITE is late in each fast instance is not allowed more time for its proposals by that", () => {
+  const agreementMsWith = (lateMs: number) => {
+    const cluster = new TestCluster(4, { certifyInstances: 32 });
+    const agenda = new Agenda(cluster);
+    cluster.alter = (from, to, bytes) => {
+      if (from !== LEADER || decodeMessage(bytes).type !== "write") return undefined;
+      agenda.after(lateMs, () => cluster.send(from, to, bytes));
+      return [];
+    };
+    agenda.run(300);
+    for (let i = 0; i < 100; i++) {
+      cluster.submit(1, put("key", "v"));
+      agenda.run(12);
+    }
+    return (cluster.nodes[1]!.replica.seat as Core).watch.agreementMs;
+  };
+  const [late, timely] = [agreementMsWith(4), agreementMsWith(1)];
+  assert.ok(late < timely + 1, `${late} ms instead of ${timely}`);
 });
