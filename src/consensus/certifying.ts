@@ -1,7 +1,7 @@
 /** Certificates for what is decided here: a fast instance leaves none, and those who are behind need one (catch-up.ts). */
 import type { Core } from "./core.ts";
 import type { DecisionCertificate, Message } from "./messages.ts";
-import { signAccept, signDecided } from "./votes.ts";
+import { broadcastDecided, signAccept, signDecided } from "./votes.ts";
 
 /**
  * Uncertified decisions after which the newest certificate is checked without anybody asking: those of two certifying
@@ -25,7 +25,7 @@ export function signCertifying(core: Core, idle: boolean): void {
   const message = entry.accepts[core.self]?.late === false ? undefined : signDecided(core, cid);
   if (message === undefined) return;
   core.lag.toldDecided = cid;
-  core.broadcast(message);
+  broadcastDecided(core, message);
 }
 
 /** Sees to it that certificates keep up with decisions, so that no leader change has much to report. */

@@ -59,6 +59,8 @@ export class KeptDecision implements KeptBodies {
   readonly bodySequence: number;
   claim: DecidedEntry["claim"];
   loggedIn: number;
+  /** Whether the others have no more of this member than its logged WRITE: a DECIDED that one asked for is not theirs. */
+  isUntold: boolean;
   certificate: DecisionCertificate | undefined;
   #accepts: (AcceptSignature | undefined)[] | undefined;
   #packed: Uint8Array | undefined;
@@ -79,6 +81,7 @@ export class KeptDecision implements KeptBodies {
     this.bodySequence = stored.bodySequence;
     this.claim = entry.claim;
     this.loggedIn = entry.loggedIn;
+    this.isUntold = entry.loggedIn === entry.regency && entry.claim === undefined;
     this.certificate = entry.certificate;
     this.#accepts = entry.accepts;
     this.endBytes = startBytes + this.sizeBytes;

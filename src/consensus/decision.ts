@@ -14,7 +14,7 @@ import { isAmong, noteDecision } from "./leader-watch.ts";
 import { noteLateProposal } from "./left-out.ts";
 import type { AcceptSignature, DecisionCertificate } from "./messages.ts";
 import { spendTime } from "./proposal-check.ts";
-import { bodyToLog, signDecided } from "./votes.ts";
+import { bodyToLog, broadcastDecided, signDecided } from "./votes.ts";
 
 /** Value and bodies of the instance in progress, when all are here. */
 export function completeValue(
@@ -108,7 +108,7 @@ export function decidedEntry(core: Core, outcome: Outcome): DecidedEntry | undef
 export function tellDecided(core: Core, cid: number): void {
   core.disk.whenDurable(core.promises.previousSequence, () => {
     const message = signDecided(core, cid);
-    if (message !== undefined) core.broadcast(message);
+    if (message !== undefined) broadcastDecided(core, message);
   });
 }
 

@@ -41,7 +41,7 @@ export function endorsedValues(core: Core): Set<string> {
   for (const ballot of core.instance.ballots()) {
     const decided = acceptedIn(core, ballot);
     if (decided !== undefined) endorsed.add(decided.digestKey);
-    const written = ballot.writes.winner(core.membership.f + 1);
+    const written = ballot.writes.winner(core.membership.f + 1) ?? ballot.vouched;
     if (written !== undefined) endorsed.add(written.digestKey);
   }
   return endorsed;

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Agenda } from "../replica/testing/agenda.ts";
 import { put, TestCluster } from "../replica/testing/cluster.ts";
+import { Forge } from "../replica/testing/forge.ts";
 import { Solo } from "../replica/testing/solo.ts";
 import { decodeLogEntry } from "./log-records.ts";
 import { decodeMessage, decodeStopDataBody, type StopDataBody } from "./messages.ts";
@@ -223,5 +224,29 @@ for (const [target, lateTo] of [
       for (let ms = 0; ms < 60 + (i % 5); ms++) step();
     }
     assert.ok(waitedMs / count < 11, `${waitedMs / count} ms for a write`);
+  });
+}
+
+for (const isCertified of [false, true]) {
+  test(`a liar that has asked the others for their DECIDED does not keep it from a member that lacks its WRITE${isCertified ? ", nor by a certificate" : ""}`, () => {
+    const [LIAR, VICTIM] = [3, 1];
+    const { cluster, decisions } = deciding();
+    const agenda = new Agenda(cluster);
+    const forge = new Forge(cluster.membership);
+    cluster.alter = (from, to, bytes) => {
+      const message = decodeMessage(bytes.slice());
+      if (from !== LIAR || message.type === "heartbeat") return undefined;
+      if (message.type !== "write" || to === VICTIM) return [];
+      const { cid, digest } = message;
+      agenda.after(2, () => {
+        cluster.send(LIAR, to, { type: "acceptRequest", cid });
+        cluster.send(LIAR, to, forge.decided(LIAR, cid, digest));
+        if (isCertified) cluster.send(LIAR, to, { type: "decisionsRequest", from: cid });
+      });
+      return undefined;
+    };
+    cluster.submit(2, put("k", "v"));
+    agenda.run(fastWaitMs + 20);
+    assert.ok(decisions.some(({ member }) => member === VICTIM));
   });
 }

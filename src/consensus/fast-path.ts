@@ -7,8 +7,9 @@
 import { equalBytes } from "../base/bytes.ts";
 import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
+import { RECENT_DECISIONS } from "./decision-history.ts";
 import type { Ballot, KeptValue, OwnLogged } from "./instance.ts";
-import { appendVote, executionFor, sendOnceDurable, signDecided } from "./votes.ts";
+import { appendVote, broadcastDecided, executionFor, sendOnceDurable, signDecided } from "./votes.ts";
 
 /**
  * Operations of an instance up to which it may be fast. More come with load, and then another round costs less than to
@@ -150,17 +151,20 @@ export function helpLate(
   { cid, regency, digest }: { readonly cid: number; readonly regency: number; readonly digest: Uint8Array },
 ): void {
   const entry = core.history.get(cid);
-  if (entry === undefined || entry.loggedIn !== regency || entry.regency !== regency) return;
-  if (!equalBytes(entry.digest, digest)) return;
-  // Decided here by ACCEPTs: everybody has them, or sees to it in the usual ways.
-  if (entry.accepts.filter((accept) => accept !== undefined).length >= core.membership.quorum) return;
-  const isFirst = entry.accepts[core.self] === undefined;
+  if (entry === undefined || entry.regency !== regency || !equalBytes(entry.digest, digest)) return;
+  // Whatever is here: a liar can have DECIDEDs and a certificate made that nobody else gets. Who lacks an old one catches up.
+  const isFirst = entry.isUntold && core.lastDecided - cid < RECENT_DECISIONS;
+  if (!isFirst) {
+    if (entry.loggedIn !== regency) return;
+    // Decided here by ACCEPTs: everybody has them, or sees to it in the usual ways.
+    if (entry.accepts.filter((accept) => accept !== undefined).length >= core.membership.quorum) return;
+    if (!core.mayAnswer("accept", from)) return;
+  }
   if (isFirst && core.isLeader && regency === core.regency) {
     core.fastPolicy.note(from, core.options.fastWaitMs, core.monotonicMs);
   }
-  if (!isFirst && !core.mayAnswer("accept", from)) return;
   const message = signDecided(core, cid);
   if (message === undefined) return;
-  if (isFirst) core.broadcast(message);
+  if (isFirst) broadcastDecided(core, message);
   else core.send(from, message);
 }

@@ -3,26 +3,27 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FIRST_RULES } from "../node/genesis.ts";
 import { put, TestCluster, testMembership } from "../replica/testing/cluster.ts";
-import { Forge, WALL_START_MS } from "../replica/testing/forge.ts";
+import { Forge } from "../replica/testing/forge.ts";
 import { assertGoesOn } from "../replica/testing/going-on.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
 import { DEFAULT_OPTIONS } from "./options.ts";
 
 const LEADER = 0;
 
+/** Else the others would hand over what the leader says that it lacks. */
+function tellsNoHoldings(from: number, _to: number, bytes: Uint8Array): Uint8Array[] | undefined {
+  const message = from === LEADER ? decodeMessage(bytes) : undefined;
+  return message?.type === "heartbeat" ? [encodeMessage({ ...message, held: [] }).slice()] : undefined;
+}
+
 /** The leader closes its bulk lanes to these members, takes none of their bundles, and says of no origin what it holds. */
 function ignoring(n: number, victims: readonly number[], closesLanes = true): TestCluster {
   const cluster = new TestCluster(n, DEFAULT_OPTIONS, [], undefined, FIRST_RULES);
   cluster.run(300);
   assertGoesOn(cluster, 1);
-  const now = { monotonicMs: cluster.now, wallMs: WALL_START_MS + cluster.now };
-  for (const member of closesLanes ? victims : [])
-    cluster.nodes[member]!.succession.step({ type: "linkDown", peer: LEADER }, now, []);
+  for (const member of closesLanes ? victims : []) cluster.link(member, "linkDown", LEADER);
   cluster.drop = (_from, to, bytes) => to === LEADER && isBundleOf(bytes, victims);
-  cluster.alter = (from, _to, bytes) => {
-    const message = from === LEADER ? decodeMessage(bytes) : undefined;
-    return message?.type === "heartbeat" ? [encodeMessage({ ...message, held: [] }).slice()] : undefined;
-  };
+  cluster.alter = tellsNoHoldings;
   return cluster;
 }
 
@@ -55,10 +56,8 @@ test("and one whose link is up only for the moment of each heartbeat", () => {
   const cluster = ignoring(4, [1, 2, 3]);
   const ids = [1, 2, 3].map((member) => cluster.submit(member, put("key", "v")));
   for (let ms = 0; ms < 3_000; ms += 100) {
-    const now = { monotonicMs: cluster.now, wallMs: WALL_START_MS + cluster.now };
     for (const member of [1, 2, 3])
-      for (const type of ["linkUp", "linkDown"] as const)
-        cluster.nodes[member]!.succession.step({ type, peer: LEADER }, now, []);
+      for (const type of ["linkUp", "linkDown"] as const) cluster.link(member, type, LEADER);
     cluster.run(100);
   }
   for (const id of ids) assert.equal(typeof cluster.results.get(id), "object");
@@ -69,8 +68,7 @@ test("and one that is silent behind a closed lane for a little less than it may 
   cluster.run(300);
   const followers = [1, 2, 3];
   const link = (type: "linkUp" | "linkDown") => {
-    const now = { monotonicMs: cluster.now, wallMs: WALL_START_MS + cluster.now };
-    for (const member of followers) cluster.nodes[member]!.succession.step({ type, peer: LEADER }, now, []);
+    for (const member of followers) cluster.link(member, type, LEADER);
   };
   const { regency } = cluster.nodes[1]!.replica;
   for (let round = 0; round < 6; round++) {
@@ -82,12 +80,60 @@ test("and one that is silent behind a closed lane for a little less than it may 
     cluster.run(DEFAULT_OPTIONS.leaderUnlinkedTimeoutMs - 20);
     link("linkUp");
     cluster.drop = () => false;
-    cluster.alter = (from, _to, bytes) => {
-      const message = from === LEADER ? decodeMessage(bytes) : undefined;
-      return message?.type === "heartbeat" ? [encodeMessage({ ...message, held: [] }).slice()] : undefined;
-    };
+    cluster.alter = tellsNoHoldings;
     for (const message of held) cluster.send(...message);
     cluster.run(100);
   }
   assert.ok(cluster.nodes[1]!.replica.regency > regency);
+});
+
+for (const [outageMs, everyMs, apartMs] of [
+  [100, 5, 500],
+  [2_000, 20, 3_000],
+] as const) {
+  test(`a correct leader stays whose links to two busy followers are down for ${outageMs} ms, one after the other`, () => {
+    const cluster = new TestCluster(4, { certifyInstances: 32, keptCheckpoints: 4 });
+    const write = (forMs: number) => {
+      for (let ms = 0; ms < forMs; ms += everyMs) {
+        for (const member of [1, 2, 3]) cluster.submit(member, put("key", "v"));
+        cluster.run(everyMs);
+      }
+    };
+    write(1_000);
+    for (const follower of [1, 2]) {
+      const link = (type: "linkUp" | "linkDown") => {
+        const ends = [LEADER, follower];
+        cluster.drop = (from, to) => type === "linkDown" && ends.includes(from) && ends.includes(to);
+        cluster.link(follower, type, LEADER);
+        cluster.link(LEADER, type, follower);
+      };
+      link("linkDown");
+      write(outageMs);
+      link("linkUp");
+      write(apartMs);
+    }
+    assert.equal(cluster.nodes[3]!.replica.regency, 1);
+  });
+}
+
+test("a follower that alone is treated so asks for another leader, also while the others are served", () => {
+  const cluster = new TestCluster(4, { certifyInstances: 32 });
+  cluster.run(300);
+  cluster.alter = tellsNoHoldings;
+  const serveOther = (forMs: number) => {
+    for (let ms = 0; ms < forMs; ms += 10) {
+      cluster.submit(2, put("key", "v"));
+      cluster.run(10);
+    }
+  };
+  for (let round = 0; round < 6; round++) {
+    cluster.link(1, "linkDown", LEADER);
+    cluster.drop = (from, to) => from + to === 1;
+    cluster.submit(1, put("key", "v"));
+    serveOther(DEFAULT_OPTIONS.leaderUnlinkedTimeoutMs - 20);
+    cluster.drop = () => false;
+    cluster.link(1, "linkUp", LEADER);
+    serveOther(10);
+  }
+  assert.ok(cluster.traces.some(({ member, event }) => member === 1 && event.kind === "stop"));
 });

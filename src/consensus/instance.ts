@@ -129,6 +129,8 @@ export interface Ballot {
   quorumSeenAtMs: number;
   /** When this member saw more than f WRITEs for a value of which no PROPOSE was here (left-out.ts); 0 before. */
   vouchedAtMs: number;
+  /** The value that had those. It is kept, for a liar can take its vote back (second-votes.ts). */
+  vouched: { readonly digest: Uint8Array; readonly digestKey: string } | undefined;
   /** When more than f members had voted for the proposal and this one had not; 0 before. */
   bodiesVouchedAtMs: number;
   /** When more than f ACCEPTs had come, while this member was in an earlier instance; else 0. */
@@ -257,6 +259,7 @@ export class Instance {
         accepts: new VoteSet(this.#n),
         quorumSeenAtMs: 0,
         vouchedAtMs: 0,
+        vouched: undefined,
         bodiesVouchedAtMs: 0,
         acceptedEarlyAtMs: 0,
         areVotersAsked: false,

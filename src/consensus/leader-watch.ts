@@ -177,11 +177,31 @@ function leaderHasSince(core: Core, pooled: Pooled): number | undefined {
   if (core.isLeader) return pooled.arrivedAtMs;
   if (pooled.leaderHas.regency === core.regency) return pooled.leaderHas.sinceMs;
   if (pooled.bundle.origin !== core.self) return undefined;
-  // An own one went to all, behind those before it. A link that is down is no excuse: a liar can close it whenever it likes.
+  // Behind a link that is down a silent leader answers for the outage instead. One that talks on the other lane is timed as ever.
+  // At a start the time at which it was heard lies ahead.
+  const { leaderHeardAtMs } = core.timers;
+  const isHeard = leaderHeardAtMs > pooled.arrivedAtMs && leaderHeardAtMs <= core.monotonicMs;
+  if (!core.peers[core.leader]!.linked && !isHeard) return undefined;
+  // An own one went to all, behind those before it.
   const sizeBytes = pooled.bundle.encoded.length;
   const aheadBytes = sizeBytes <= VOTE_LANE_SIZE_BYTES ? 0 : core.outbox.sizeBytes;
-  const sentAtMs = Math.max(pooled.arrivedAtMs, core.installed.readyAtMs);
+  const sentAtMs = Math.max(pooled.arrivedAtMs, core.peers[core.leader]!.linkedAtMs);
   return noteHas(core, pooled, sentAtMs + transferMs(Math.max(sizeBytes, aheadBytes)), core.watch.wayMs);
+}
+
+/**
+ * The link to the leader is about to be up again: it answers for the time that an own bundle has waited for that, for a liar can close
+ * a link whenever it likes. Of a long outage only the beginning counts: this member has asked for another leader during the rest.
+ */
+export function noteOutage(core: Core): void {
+  const { watch, monotonicMs: now } = core;
+  if (core.isLearner || core.installed.isSyncing || !timesLeader(core)) return;
+  const own = core.pool.next(core.self);
+  if (own === undefined || own.leaderHas.regency === core.regency) return;
+  watch.begin(core.regency, now);
+  const sinceMs = Math.max(own.arrivedAtMs, core.peers[core.leader]!.unlinkedAtMs, core.installed.readyAtMs);
+  const countedMaxMs = core.options.leaderUnlinkedTimeoutMs * core.timers.timeoutFactor;
+  watch.heldBackMs += Math.min(Math.max(0, now - sinceMs), countedMaxMs);
 }
 
 /** How long the leader has owed an origin's next bundle a PROPOSE; 0 where it owes none. */

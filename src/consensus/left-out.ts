@@ -89,7 +89,8 @@ export function followVoters(core: Core): void {
   // What no correct member votes for is as good as none.
   if (ballot === undefined || (ballot.proposal !== undefined && ballot.proposal.verdict !== "invalid"))
     return;
-  const vouched = ballot.writes.winner(core.membership.f + 1) ?? shownProposal(core, ballot);
+  ballot.vouched = ballot.writes.winner(core.membership.f + 1) ?? ballot.vouched;
+  const vouched = ballot.vouched ?? shownProposal(core, ballot);
   if (vouched === undefined && ballot.proposal === undefined) askLoneVoters(core, ballot);
   if (vouched === undefined || vouched.digestKey === ballot.proposal?.digestKey) return;
   if (ballot.vouchedAtMs === 0) {

@@ -147,3 +147,28 @@ for (const [what, forVictim] of Object.entries(UNSIGNED)) {
     assert.ok(cluster.results.has(id) && cluster.nodes[VICTIM]!.replica.regency > 1);
   });
 }
+
+test("a vote that makes more than f, and is taken back, has the others follow all the same", () => {
+  const LIAR = 6;
+  const { cluster, agenda } = start(7);
+  cluster.alter = (from, to, bytes) => {
+    if (from === LIAR) return [];
+    if (from !== LEADER) return undefined;
+    const message = decodeMessage(bytes.slice());
+    if (message.type === "heartbeat") return [encodeMessage({ ...message, held: [] })];
+    if (message.type === "bundle" && to === VICTIM)
+      return UNSIGNED["a bundle of its own"]!(message).map(encodeMessage);
+    if (message.type !== "propose") return [];
+    if (to === VICTIM || to === LIAR) return undefined;
+    const { cid, value, signature } = message;
+    agenda.after(2, () => {
+      for (const mark of [1, 2]) cluster.send(LIAR, to, unsigned(cid, value, mark));
+    });
+    return [encodeMessage({ ...unsigned(cid, value, 0), signature })];
+  };
+  cluster.submit(LEADER, put("own", "x"));
+  agenda.run(1);
+  const id = cluster.submit(5, put("key", "x"));
+  agenda.run(300);
+  assert.ok(cluster.results.has(id));
+});

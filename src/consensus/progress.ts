@@ -9,7 +9,7 @@ import { spread } from "./late-bodies.ts";
 import { noteLateness } from "./lateness.ts";
 import { askNext, sendStopData } from "./leader-change.ts";
 import { handOverUntold, noteNeglect, onLeaderHolds, witness } from "./leader-holds.ts";
-import { complaint } from "./leader-watch.ts";
+import { complaint, noteOutage } from "./leader-watch.ts";
 import type { Message } from "./messages.ts";
 import { memberInTurn } from "./missing-parts.ts";
 import { laneForMessage } from "./outbox.ts";
@@ -225,6 +225,7 @@ export function heardLeader(core: Core): number | undefined {
 export function linkUp(core: Core, peer: number): void {
   if (core.peers[peer]!.isShutOut) return;
   const { linked, linkedAtMs } = core.peers[peer]!;
+  if (!linked && peer === core.leader) noteOutage(core);
   if (!linked && linkedAtMs > 0) core.peers[peer]!.returnedAtMs = core.monotonicMs;
   core.peers[peer]!.linked = true;
   core.peers[peer]!.linkedAtMs = core.monotonicMs;

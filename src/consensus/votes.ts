@@ -94,3 +94,10 @@ export function signDecided(core: Core, cid: number): Extract<Message, { type: "
   core.history.addAccept(cid, digest, { member: core.self, signature, ...report, late: true });
   return { type: "decided", cid, digest, ...report, signature };
 }
+
+/** Sends the own DECIDED to all, and notes that they have it. */
+export function broadcastDecided(core: Core, message: Extract<Message, { type: "decided" }>): void {
+  const entry = core.history.get(message.cid);
+  if (entry !== undefined) entry.isUntold = false;
+  core.broadcast(message);
+}

@@ -288,6 +288,11 @@ export class TestCluster {
     }
   }
 
+  /** Tells one end of a link that it is up or down. What gets through is for `drop` to say. */
+  link(member: number, type: "linkUp" | "linkDown", peer: number): void {
+    this.#step(member, { type, peer });
+  }
+
   /** kill -9 with a loss of power: records that nobody asked to sync are gone. */
   crash(member: number): void {
     this.kill(member);
