@@ -9,6 +9,7 @@ import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { RECENT_DECISIONS } from "./decision-history.ts";
 import type { Ballot, KeptValue, OwnLogged } from "./instance.ts";
+import { decidedByOthers } from "./lateness.ts";
 import { appendVote, broadcastDecided, executionFor, sendOnceDurable, signDecided } from "./votes.ts";
 
 /**
@@ -100,6 +101,8 @@ export function waitsForAll(core: Core, ballot: Ballot, digestKey: string): bool
   // Members kept this one waiting of late, and a leader that lies may offer it all the same.
   if (!core.fastPolicy.allows(now)) return false;
   if (ballot.quorumSeenAtMs === 0) ballot.quorumSeenAtMs = now;
+  // Others are in the next instance, where they may wait for this member. Nobody measures that, and a liar could do it to each in turn.
+  if (decidedByOthers(core) >= instance.cid) return false;
   return ballot.accepts.count(digestKey) === 0 && now - ballot.quorumSeenAtMs < core.options.fastWaitMs;
 }
 
@@ -125,10 +128,13 @@ export function waitedForLeaderMs(core: Core): number {
 /** When the instance is decided: how the leader's offer turned out, for itself and for this member. */
 export function noteOutcome(core: Core): void {
   const { monotonicMs: now } = core;
-  const { accepted } = core.instance;
+  const { accepted, proposalSeenAtMs } = core.instance;
   if (accepted?.regency === core.regency) core.fastPolicy.noteRound(now - accepted.sinceMs);
   const offered = core.instance.find(core.regency);
   if (offered === undefined || !isFast(core, offered)) return;
+  // A round of ACCEPTs would have taken as long as that of WRITEs. Else a liar could have a few slow ones remembered for good.
+  if (accepted === undefined && proposalSeenAtMs > 0)
+    core.fastPolicy.noteRound((offered.quorumSeenAtMs || now) - proposalSeenAtMs);
   // An ACCEPT says that somebody did not wait any longer: it costs another sync everywhere.
   const gaveUp = core.isLeader && offered.accepts.votes.some((vote) => vote !== undefined);
   const waitedMs = offered.quorumSeenAtMs === 0 ? 0 : now - offered.quorumSeenAtMs;

@@ -2,7 +2,7 @@
 
 /**
  * Longest average wait for the last member, once a quorum has voted: beyond it the leader offers nothing for a
- * while. It is all the delay that a slow or Byzantine member can cause by this path.
+ * while.
  */
 const WAIT_LIMIT_MS = 2;
 /** Where the round of ACCEPTs that is saved takes longer than that, so may the wait. */
@@ -58,7 +58,7 @@ export class FastPolicy {
     return this.allows(nowMs) ? undefined : this.#slowest;
   }
 
-  /** An instance was decided by ACCEPTs, so long after a quorum had voted. */
+  /** A round of votes that go to the disk first has taken so long. */
   noteRound(durationMs: number): void {
     this.#roundMs += (Math.min(durationMs, WAIT_COUNTED_MS) - this.#roundMs) * WAIT_WEIGHT;
   }

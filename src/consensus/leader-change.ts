@@ -88,6 +88,9 @@ export function installRegency(core: Core, authority: AuthorityCertificate): voi
     : Math.min(core.timers.timeoutFactor * 2, core.options.timeoutFactorMax);
   core.timers.leaderHeardAtMs = core.monotonicMs;
   core.instance.awaitNewLeader();
+  // A PROPOSE that came before its regency is timed from here: its leader could else keep the bodies back without blame.
+  if (core.instance.find(core.regency)?.proposal !== undefined)
+    core.instance.proposalSeenAtMs = core.monotonicMs;
   core.promises.regencySequence = core.disk.append({ type: "regency", authority }, true);
   core.effects.push({
     type: "trace",

@@ -326,6 +326,15 @@ function isProposed({ instance, regency }: Core): boolean {
   return ballot !== undefined && (ballot.proposal !== undefined || ballot.vouchedAtMs > 0);
 }
 
+/** How long the proposal has lacked bodies that no correct member is known to have. That would count at its decision, which need never come. */
+function bodiesOwedMs(core: Core): number {
+  const ballot = core.instance.find(core.regency);
+  const value = ballot?.bodiesVouchedAtMs === 0 ? ballot.proposal?.value : undefined;
+  if (value === undefined || core.bodiesOf(value) !== undefined) return 0;
+  if (core.installed.sync?.bindings.has(core.instance.cid)) return 0;
+  return core.monotonicMs - Math.max(core.instance.proposalSeenAtMs, core.installed.readyAtMs);
+}
+
 /** Whether the leader has held requests back for more than half as long as it may. */
 export function isDragging(core: Core): boolean {
   const { watch, monotonicMs: now } = core;
@@ -363,7 +372,8 @@ export function complaint(core: Core): string | undefined {
   const limitMs = options.heldBackLimitMs * timeoutFactor;
   watch.heldBackMs = Math.min(watch.heldBackMs, HELD_BACK_MAX * limitMs);
   const heldBackMs =
-    watch.heldBackMs + (isProposed(core) ? 0 : Math.max(0, owed - watch.usualMs(core.monotonicMs)));
+    watch.heldBackMs +
+    (isProposed(core) ? bodiesOwedMs(core) : Math.max(0, owed - watch.usualMs(core.monotonicMs)));
   // One that was too slow has to make up for all of it, or this member goes on asking for another one.
   if (heldBackMs <= (watch.wasTooSlow ? 0 : limitMs)) {
     watch.wasTooSlow = false;

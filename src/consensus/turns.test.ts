@@ -160,3 +160,12 @@ test("members that all stood still for a while go on with their leader", () => {
     assert.ok(!cluster.traces.some(({ event }) => event.kind === "stop"), `${offsetMs}`);
   }
 });
+
+test("the turns that a leader has had passed over are none that failed, and lift no bar", () => {
+  const cluster = started(7);
+  cluster.drop = (from, _, bytes) => from === 0 && decodeMessage(bytes).type === "propose";
+  write(cluster);
+  assert.deepEqual(barredAt(cluster.nodes[2]!), [0]);
+  move(cluster, 1, 0);
+  assert.equal(leaderOf(cluster), 1);
+});

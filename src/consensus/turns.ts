@@ -61,7 +61,8 @@ export function barred({ turns, monotonicMs, membership }: Core): number[] {
 /** The regency is about to give way to regency `next`. */
 export function endTurn(core: Core, next: number): void {
   const { turns, leader, regency, monotonicMs: now } = core;
-  if (core.installed.hasDecided) turns.workedIn = regency;
+  // Turns that a leader has had passed over are none that failed: it could else lift all bars by naming a far successor.
+  if (core.installed.hasDecided || isMoving(core)) turns.workedIn = regency;
   const { failing } = turns;
   // What others say bars nobody, nor does a disturbance that was over.
   const wasAccused = failing.regency === regency && now - failing.atMs < core.options.leaderTimeoutMs;
