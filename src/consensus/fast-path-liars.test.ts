@@ -44,6 +44,20 @@ test("a leader that has once seen slow rounds does not wait longer than its foll
   assert.ok(heldBackMs < 50, `${heldBackMs} ms`);
 });
 
+test("nor does one that is a little farther away than the others, for which a round of WRITEs is there and back", () => {
+  const { cluster, agenda, cores, writes } = start();
+  cluster.alter = (from, to, bytes) => {
+    if (from !== LEADER && to !== LEADER) return undefined;
+    const message = decodeMessage(bytes);
+    const isLate = from === LIAR && message.type === "write" && message.cid % 6 === 0;
+    agenda.after(isLate ? LATE_MS : 1, () => cluster.send(from, to, bytes));
+    return [];
+  };
+  writes(3_000);
+  const { heldBackMs } = cores[WRITER]!.watch;
+  assert.ok(heldBackMs < 100, `${heldBackMs} ms`);
+});
+
 test("a follower does not wait for the WRITEs of all while the others wait for it in the next instance", () => {
   const { cluster, agenda, cores, writes } = start();
   const calm = writes(500);

@@ -133,8 +133,11 @@ export function noteOutcome(core: Core): void {
   const offered = core.instance.find(core.regency);
   if (offered === undefined || !isFast(core, offered)) return;
   // A round of ACCEPTs would have taken as long as that of WRITEs. Else a liar could have a few slow ones remembered for good.
-  if (accepted === undefined && proposalSeenAtMs > 0)
-    core.fastPolicy.noteRound((offered.quorumSeenAtMs || now) - proposalSeenAtMs);
+  if (accepted === undefined && proposalSeenAtMs > 0) {
+    const tookMs = (offered.quorumSeenAtMs || now) - proposalSeenAtMs;
+    // For the leader that is the way there and back.
+    core.fastPolicy.noteRound(core.isLeader ? tookMs / 2 : tookMs);
+  }
   // An ACCEPT says that somebody did not wait any longer: it costs another sync everywhere.
   const gaveUp = core.isLeader && offered.accepts.votes.some((vote) => vote !== undefined);
   const waitedMs = offered.quorumSeenAtMs === 0 ? 0 : now - offered.quorumSeenAtMs;
