@@ -86,10 +86,7 @@ test("a member whose votes reach the leader alone slows the others down for a wh
     decisions.find((decision) => decision.cid === cid && decision.member === member)!.afterMs;
   const lastDecided = Math.max(...decisions.filter(({ member }) => member === 1).map(({ cid }) => cid));
   const behindMs = Array.from({ length: lastDecided }, (_, i) => at(i + 1, 1) - at(i + 1, 0));
-  assert.ok(
-    Math.max(...behindMs.slice(0, 3)) >= fastWaitMs,
-    "the others wait for the missing WRITE at first",
-  );
+  assert.ok(behindMs[0]! >= fastWaitMs, "the others wait for the missing WRITE at first");
   const slow = behindMs.filter((ms) => ms > 5).length;
   assert.ok(slow < lastDecided / 2, `${slow} of ${lastDecided} instances were slow`);
 });

@@ -9,7 +9,6 @@ import type { Bundle } from "./bundle.ts";
 import type { Core } from "./core.ts";
 import { RECENT_DECISIONS } from "./decision-history.ts";
 import type { Ballot, KeptValue, OwnLogged } from "./instance.ts";
-import { decidedByOthers } from "./lateness.ts";
 import { appendVote, broadcastDecided, executionFor, sendOnceDurable, signDecided } from "./votes.ts";
 
 /**
@@ -101,9 +100,17 @@ export function waitsForAll(core: Core, ballot: Ballot, digestKey: string): bool
   // Members kept this one waiting of late, and a leader that lies may offer it all the same.
   if (!core.fastPolicy.allows(now)) return false;
   if (ballot.quorumSeenAtMs === 0) ballot.quorumSeenAtMs = now;
-  // Others are in the next instance, where they may wait for this member. Nobody measures that, and a liar could do it to each in turn.
-  if (decidedByOthers(core) >= instance.cid) return false;
+  if (isAwaitedAhead(core)) return false;
   return ballot.accepts.count(digestKey) === 0 && now - ballot.quorumSeenAtMs < core.options.fastWaitMs;
+}
+
+/**
+ * Whether more than f vote in the next instance, where they may wait for this member. Nobody measures that wait, and a liar could
+ * bring it about with each follower in turn. Not by heartbeats: on busy machines those often overtake a WRITE.
+ */
+function isAwaitedAhead({ future, instance, membership }: Core): boolean {
+  const early = future.get(instance.cid + 1);
+  return early !== undefined && new Set(early.map(({ from }) => from)).size > membership.f;
 }
 
 function isCutOff(core: Core, member: number): boolean {
