@@ -1,5 +1,6 @@
 /** One pass over the log at a start: what its records say, by instance. What follows from that is in recovery.ts. */
 import { toByteString } from "../base/bytes.ts";
+import { unshared } from "../base/slab.ts";
 import type { Core } from "./core.ts";
 import { RECENT_DECISIONS } from "./decision-history.ts";
 import { setRegency } from "./leader-change.ts";
@@ -110,7 +111,7 @@ export function readLog(core: Core, records: LogRecords, executedCid: number): L
 function loggedBody({ value, bundles }: InstanceBody, sequence: number, isOld: boolean): LoggedBody {
   const bundlesSizeBytes = bundles.reduce((sum, bundle) => sum + bundle.length, 0);
   // A view would keep the whole batch of the log in memory.
-  return { value: new Uint8Array(value), bundles: isOld ? undefined : bundles, bundlesSizeBytes, sequence };
+  return { value: unshared(value), bundles: isOld ? undefined : bundles, bundlesSizeBytes, sequence };
 }
 
 /** Adds to the list of an instance. */
