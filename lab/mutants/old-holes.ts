@@ -262,4 +262,16 @@ export const OLD_HOLES: readonly OldHole[] = [
     "makes it suspect",
     patch("node/member-state.ts", "return error instanceof KeyOrderError;", "return true;"),
   ),
+  hole(
+    "L929, a start forgets the certificates of older checkpoints",
+    "replica/restarted-certificates.test.ts",
+    "far behind their newest checkpoint",
+    patch("consensus/recovery.ts", "content.certificates.get(cid)", "undefined"),
+  ),
+  hole(
+    "L929, who cannot prove old decisions offers nothing",
+    "replica/restarted-certificates.test.ts",
+    "offer their checkpoint",
+    patch("consensus/giving-decisions.ts", "core.lastDecided - last >= MAX_CLAIMS", "false"),
+  ),
 ];

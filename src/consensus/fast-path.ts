@@ -105,7 +105,7 @@ export function waitsForAll(core: Core, ballot: Ballot, digestKey: string): bool
 }
 
 /**
- * Whether more than f vote in the next instance, where they may wait for this member. Nobody measures that wait, and a liar could
+ * Whether more than f have sent something for the next instance, where they may wait for this member. Nobody measures that wait, and a liar could
  * bring it about with each follower in turn. Not by heartbeats: on busy machines those often overtake a WRITE.
  */
 function isAwaitedAhead({ future, instance, membership }: Core): boolean {

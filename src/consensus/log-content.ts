@@ -5,6 +5,7 @@ import type { Core } from "./core.ts";
 import { RECENT_DECISIONS } from "./decision-history.ts";
 import { setRegency } from "./leader-change.ts";
 import { decodeLogEntry, type InstanceBody, type LogEntry } from "./log-records.ts";
+import type { DecisionCertificate } from "./messages.ts";
 
 type Without<Type extends LogEntry["type"]> = Omit<Extract<LogEntry, { type: Type }>, "body">;
 export type WriteEntry = Without<"write">;
@@ -27,6 +28,8 @@ export interface LogContent {
   /** Own ACCEPTs by instance, newest regency last. */
   readonly accepts: Map<number, AcceptEntry[]>;
   readonly decisions: Map<number, Without<"decision">>;
+  /** Of the instances of stable checkpoints. No other certificate is logged soon after one of these (certifying.ts). */
+  readonly certificates: Map<number, DecisionCertificate>;
   /** By `bodyKey`. */
   readonly bodies: Map<string, LoggedBody>;
   /** The records of each instance. */
@@ -50,6 +53,7 @@ export function readLog(core: Core, records: LogRecords, executedCid: number): L
     writes: new Map(),
     accepts: new Map(),
     decisions: new Map(),
+    certificates: new Map(),
     bodies: new Map(),
     sequences: new Map(),
     proofs: [],
@@ -101,6 +105,7 @@ export function readLog(core: Core, records: LogRecords, executedCid: number): L
       case "state":
         if (entry.authority !== undefined) enter(entry.authority);
         core.change.stopTarget = Math.max(core.change.stopTarget, entry.stopped);
+        if (entry.decision !== undefined) content.certificates.set(entry.decision.cid, entry.decision);
         content.state = entry;
         break;
     }

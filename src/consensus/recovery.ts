@@ -171,9 +171,10 @@ function entryOf(
 ): LoggedDecision | undefined {
   const body = content.bodies.get(bodyKey(cid, digest));
   if (body === undefined) return undefined;
-  const stable = core.checkpointDecision;
+  const stable =
+    core.checkpointDecision?.cid === cid ? core.checkpointDecision : content.certificates.get(cid);
   // The checkpoint's decision was kept beside the state: the log may have lost its own record of it since.
-  const certificate = stable?.cid === cid && equalBytes(stable.digest, digest) ? stable : undefined;
+  const certificate = stable !== undefined && equalBytes(stable.digest, digest) ? stable : undefined;
   const decision = certificate ?? content.decisions.get(cid)?.certificate;
   const accepts: (AcceptSignature | undefined)[] = new Array(core.membership.n).fill(undefined);
   for (const accept of decision?.accepts ?? []) accepts[accept.member] = accept;

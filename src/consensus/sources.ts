@@ -17,6 +17,8 @@ const STRETCHED_MAX_MS = 16_000;
 const STRETCH_FACTOR = 4;
 /** A turn counts for so long at least: after a quick answer the next question may have to wait for a tick. */
 const TURN_MIN_MS = 10;
+/** A learner's questions wait at one member until that has had so much more time than another one. */
+const STANDING_MS = 500;
 
 export interface Question {
   readonly member: number;
@@ -132,6 +134,19 @@ export class Sources {
   endTurn(tookMs: number): void {
     for (const source of this.#all) source.hasMissed = false;
     this.#charge(tookMs);
+  }
+
+  /** Its answer has come. Of a standing question's wait only the beginning counts: nothing may have been decided. */
+  endAnswered(tookMs: number): void {
+    if (this.question!.isStanding) this.#charge(Math.min(tookMs, this.#waitMinMs));
+    else this.endTurn(tookMs);
+  }
+
+  /** Where a learner's next question waits. It cannot tell an answer that was held back, so no member gets more time than others. */
+  nextStanding(last: number, heard: readonly number[]): number {
+    if (heard.length === 0) return last;
+    this.level(heard);
+    return this.#all[last]!.spentMs < STANDING_MS ? last : this.next(heard);
   }
 
   #charge(tookMs: number): void {

@@ -1,8 +1,8 @@
 /** A checkpoint's certificates as they are kept beside its state, and shown. */
 import { equalBytes } from "../base/bytes.ts";
 import { readIf } from "../base/codec.ts";
-import { offerCheckpoint } from "../consensus/catch-up.ts";
 import type { Core } from "../consensus/core.ts";
+import { offerCheckpoint } from "../consensus/giving-decisions.ts";
 import { type CertifiedCheckpoint, decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import type { Store } from "../store/store.ts";
 

@@ -2,6 +2,7 @@
  * What a member holds because others sent it or wait for it. All of it can grow, and has its bound where it is kept; here it
  * is counted from the things themselves, and not from the sums that those bounds go by.
  */
+import { proveDecision } from "../consensus/certificates.ts";
 import type { Core } from "../consensus/core.ts";
 
 export interface Holding {
@@ -12,6 +13,8 @@ export interface Holding {
 export interface Holdings {
   /** Decisions for members that are late; the size is what they take in the log, about. */
   readonly decisions: Holding;
+  /** The most of those in a row, before one that has it, without a certificate or the votes for one. */
+  readonly unproven: number;
   /** While a state is put in place only the size of those has a bound. */
   readonly isInstalling?: boolean;
   /** Bundles that wait for their decision, by origin. */
@@ -39,10 +42,27 @@ export function holdingsOf(core: Core, isInstalling: boolean): Holdings {
   for (const messages of core.future.values()) messagesAhead += messages.length;
   return {
     decisions: { count: history.last - history.first + 1, sizeBytes: history.sizeBytes },
+    unproven: longestUnproven(core),
     isInstalling,
     pooled,
     outbox: { count: own.length, sizeBytes: outbox.sizeBytes },
     leftOver,
     messagesAhead,
   };
+}
+
+function longestUnproven({ history, membership, viewStart }: Core): number {
+  let [longest, inRow] = [0, 0];
+  for (let cid = Math.max(history.first, viewStart + 1); cid <= history.last; cid++) {
+    const kept = history.get(cid)!;
+    const isProven =
+      kept.certificate !== undefined ||
+      proveDecision(
+        membership,
+        kept.accepts.filter((accept) => accept !== undefined),
+      );
+    if (isProven) longest = Math.max(longest, inRow);
+    inRow = isProven ? 0 : inRow + 1;
+  }
+  return longest;
 }

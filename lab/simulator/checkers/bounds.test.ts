@@ -9,6 +9,7 @@ const BUSY: Held = {
   decisions: { count: 20_000, sizeBytes: 100 * MIB },
   pooled: [0, 1, 2, 3].map(() => ({ count: 16, sizeBytes: 4 * MIB })),
   outbox: { count: 16, sizeBytes: 4 * MIB },
+  unproven: 40,
   leftOver: 0,
   messagesAhead: 64,
   logSizeBytes: 110 * MIB,
@@ -31,6 +32,7 @@ test("a busy member is within its bounds, and each kind of excess is named with 
     beyond({ outbox: { count: 1025, sizeBytes: MIB } }),
     /^own bundles that wait: 1025, at most 1024$/,
   );
+  assert.match(beyond({ unproven: 65 }), /^decisions in a row without a proof: 65, at most 64$/);
   assert.match(beyond({ leftOver: 1 }), /^bundles that nobody waits for: 1, at most 0$/);
   assert.match(beyond({ messagesAhead: 5_000 }), /^messages for instances to come/);
   assert.match(beyond({ queuedSizeBytes: { vote: 5 * MIB, bulk: 0 } }), /^votes for one member/);

@@ -53,6 +53,8 @@ export function beyondBounds(held: Held, options: ConsensusOptions): Map<string,
   const pooledSizeBytes = pooled.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   const rows: readonly (readonly [what: string, unit: string, is: number, most: number])[] = [
     ["decisions", "", decisions.count, kept + Math.min(held.missed ?? 0, kept) + held.recovered],
+    // What it has caught up with came in runs, each with one certificate.
+    ["decisions in a row without a proof", "", held.unproven, MAX_CLAIMS + (held.missed ?? 0)],
     ["the history", " bytes", decisions.sizeBytes, HISTORY_SIZE_BYTES_MAX],
     [
       "the log",
