@@ -24,9 +24,13 @@ function endOf(name: string): Uint8Array {
   return new Writer(64).raw(numberedMetaKey(name, Number.MAX_SAFE_INTEGER)).u8(0).finish();
 }
 
-/** The keys of all values under a name, ascending; for values so large that these are few. */
-export function numberedMetaKeys(engine: Engine, name: string): Uint8Array[] {
-  return engine.keys(Table.meta, numberedMetaKey(name, 0), endOf(name), Number.POSITIVE_INFINITY);
+/** The keys of all values under a name, ascending, or the first so many: all only where they are few. */
+export function numberedMetaKeys(
+  engine: Engine,
+  name: string,
+  limit: number = Number.POSITIVE_INFINITY,
+): Uint8Array[] {
+  return engine.keys(Table.meta, numberedMetaKey(name, 0), endOf(name), limit);
 }
 
 /** All values under a name, ascending. They may be changed meanwhile. */

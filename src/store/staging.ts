@@ -11,7 +11,7 @@
  */
 import { MAX_MEMBERS } from "../base/limits.ts";
 import { type Engine, Table } from "./engine.ts";
-import { metaKey, numberedMeta, numberedMetaKey } from "./meta-keys.ts";
+import { metaKey, numberedMeta, numberedMetaKey, numberedMetaKeys } from "./meta-keys.ts";
 import { keyOfRecord, spanOf } from "./record-chunks.ts";
 import { isRowChunk, rowKey } from "./rows.ts";
 import { CHUNK_ROWS, rowsOfChunk } from "./state-tree.ts";
@@ -27,6 +27,8 @@ const REMOVED_AT_ONCE = 1024;
 const CHUNK_COST_BYTES = 4096;
 /** To read is quicker than to move. */
 const READ_AT_ONCE_BYTES = 8 * UNIT_SIZE_BYTES;
+/** Chunks of a transfer that was given up, removed in one step: each may be large. */
+const LEFTOVERS_AT_ONCE = 16;
 
 function shelfName(shelf: number): string {
   return shelf === 0 ? "store/stage/" : `store/stage/${shelf}/`;
@@ -44,6 +46,51 @@ export function stagedChunk(engine: Engine, chunk: number, shelf = 0): Uint8Arra
 /** The staged chunks, one at a time: each may be large. */
 function stagedRows(engine: Engine, shelf = 0) {
   return numberedMeta(engine, shelfName(shelf), 1);
+}
+
+/**
+ * The chunks of transfers that were given up. The next one goes on from them, so they stay until the member has come to a checkpoint
+ * by itself. No quota counts them, and they hold values that clients have deleted since.
+ */
+export class Leftovers {
+  readonly #engine: Engine;
+  #isTransferring = false;
+  #isDue = false;
+
+  constructor(engine: Engine) {
+    this.#engine = engine;
+  }
+
+  get isDue(): boolean {
+    return this.#isDue;
+  }
+
+  /** A transfer begins, and counts on all that is staged; or it has ended. */
+  noteTransfer(isUnderWay: boolean): void {
+    this.#isTransferring = isUnderWay;
+    this.#isDue = false;
+  }
+
+  noteOwnCheckpoint(): void {
+    this.#isDue = !this.#isTransferring && this.#someKeys().length > 0;
+  }
+
+  /** Removes some that are due, in a unit of their own. */
+  work(): void {
+    if (!this.#isDue) return;
+    const keys = this.#someKeys();
+    for (const key of keys) this.#engine.delete(Table.meta, key);
+    this.#engine.commit();
+    this.#isDue = keys.length > 0;
+  }
+
+  #someKeys(): Uint8Array[] {
+    for (let shelf = 0; shelf < MAX_MEMBERS; shelf++) {
+      const keys = numberedMetaKeys(this.#engine, shelfName(shelf), LEFTOVERS_AT_ONCE);
+      if (keys.length > 0) return keys;
+    }
+    return [];
+  }
 }
 
 /**

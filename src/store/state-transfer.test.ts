@@ -331,3 +331,22 @@ test("a transfer that is given up in the middle of a checkpoint leaves no garbag
     assertSameState(disturbed, calm);
   }
 });
+
+test("a transfer keeps what an earlier one has left, also where that was about to go", () => {
+  const source = grownStore(17, 900);
+  const { root } = checkpointOf(source, 5);
+  for (const isKeptMeanwhile of [false, true]) {
+    const store = grownStore(18, 50);
+    fetchAll(new StateInstaller(store, root), source);
+    store.giveUpInstall();
+    store.captureCheckpoint(1, NO_EXTRA);
+    while (store.work(1000));
+    if (!isKeptMeanwhile) store.keepCheckpoint(1, PROOF);
+    const installer = new StateInstaller(store, root);
+    assert.equal(fetchAll(installer, source), 0);
+    if (isKeptMeanwhile) store.keepCheckpoint(1, PROOF);
+    while (store.work(1000));
+    finishAll(installer, 5, PROOF);
+    assertSameState(source, store);
+  }
+});

@@ -39,7 +39,7 @@ import { checkDeleteRange, checkPut, checkRange, checkTxn, partsOf } from "./req
 import { type RestoredChange, UnfitStateError } from "./restored-state.ts";
 import { onlyRowOf, Rows, RowTable, rowKey } from "./rows.ts";
 import { LEASE_COST_BYTES, LONG_KEYS_RULES } from "./size-book.ts";
-import { installStaged } from "./staging.ts";
+import { installStaged, Leftovers } from "./staging.ts";
 import { type CheckProgress, type Damage, StateCheck } from "./state-check.ts";
 import { StateDigest } from "./state-digest.ts";
 import { encodeMisc, type StateMisc } from "./state-tree.ts";
@@ -125,6 +125,7 @@ export class Store {
   /** Operations that were refused for their work since the start, by the budget that they went over. No part of the state. */
   readonly overBudget = { operation: 0, share: 0 };
   readonly #hasher: Hasher;
+  readonly #leftovers: Leftovers;
   readonly #digest: StateDigest;
   readonly #check: StateCheck;
   #hasUncertifiedLoad: boolean;
@@ -148,6 +149,7 @@ export class Store {
     this.#terms = new LeaseTerms(this.#leases, this.#space, this.#rows);
     this.auth = new AuthBook(this.#rows);
     const groupSizeMaxBytes = options.groupSizeMaxBytes ?? GROUP_SIZE_MAX_BYTES;
+    this.#leftovers = new Leftovers(this.#engine);
     this.#digest = new StateDigest(
       this.#space,
       this.#rows,
@@ -718,6 +720,7 @@ export class Store {
   work(budgetRecords: number, againRecordsMax: number = Number.POSITIVE_INFINITY): boolean {
     assert(!this.#inBatch, "work is done between batches");
     this.#digest.work(budgetRecords, againRecordsMax);
+    this.#leftovers.work();
     // After a start it is here that garbage is found.
     this.#keepStartable();
     return this.hasWork;
@@ -730,7 +733,7 @@ export class Store {
 
   /** Whether `work` has something to do. */
   get hasWork(): boolean {
-    return this.#digest.hasWork;
+    return this.#digest.hasWork || this.#leftovers.isDue;
   }
 
   /** A checkpoint whose digest is done: the kept one, or one of the newest few after it. */
@@ -746,7 +749,10 @@ export class Store {
   keepCheckpoint(cid: number, proof: Uint8Array): boolean {
     assert(!this.#inBatch, "checkpoints lie between batches");
     const isKept = this.#digest.keep(cid, proof);
-    if (isKept) this.#hasUncertifiedLoad = false;
+    if (isKept) {
+      this.#hasUncertifiedLoad = false;
+      this.#leftovers.noteOwnCheckpoint();
+    }
     this.#keepStartable();
     return isKept;
   }
@@ -784,12 +790,14 @@ export class Store {
   /** A transfer is given up before anything was put in place: work goes on. */
   giveUpInstall(): void {
     this.#digest.pause(false);
+    this.#leftovers.noteTransfer(false);
   }
 
   /** For StateInstaller alone. Until the transfer is done or given up, work rests: it would remove records. */
   installTarget(): InstallTarget {
     assert(!this.#inBatch, "a state is replaced between batches");
     this.#digest.pause();
+    this.#leftovers.noteTransfer(true);
     return {
       engine: this.#engine,
       hasher: this.#hasher,
@@ -956,6 +964,7 @@ export class Store {
       yield;
     }
     this.#engine.commit();
+    this.#leftovers.noteTransfer(false);
   }
 
   *#loadLeases(): Generator<void, void> {
