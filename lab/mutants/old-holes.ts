@@ -274,4 +274,22 @@ export const OLD_HOLES: readonly OldHole[] = [
     "offer their checkpoint",
     patch("consensus/giving-decisions.ts", "core.lastDecided - last >= MAX_CLAIMS", "false"),
   ),
+  hole(
+    "L931, the view before has no certificates of checkpoints",
+    "replica/past-certificates.test.ts",
+    "hands out the view before",
+    patch("replica/past-decisions.ts", "this.#stable.get(cid) ?? ", ""),
+  ),
+  hole(
+    "L932, a proof is dropped that a far one covers",
+    "replica/shown-certificate.test.ts",
+    "stays in the view",
+    patch("consensus/catch-up.ts", ": kept.certificate === undefined", ": cid > core.history.covered"),
+  ),
+  hole(
+    "L932, a proof for the view before is dropped",
+    "replica/shown-certificate.test.ts",
+    "leaves the view and restarts",
+    patch("replica/succession.ts", "!isProof && !ANSWERED", "!ANSWERED"),
+  ),
 ];

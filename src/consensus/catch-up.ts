@@ -185,7 +185,13 @@ export function onDecisions(
  * others have left, nor hand those decisions out.
  */
 function takeProof(core: Core, certificate: DecisionCertificate): void {
-  const isLacking = certificate.cid > core.history.covered && certificate.cid <= core.instance.cid;
+  const { cid } = certificate;
+  const kept = core.history.get(cid);
+  // One that covers it may be too far on for a run to lead there: a liar's runs are as long as it likes.
+  const isLacking =
+    kept === undefined
+      ? cid > core.history.covered && cid <= core.instance.cid
+      : kept.certificate === undefined;
   if (!isLacking || !core.checker.decision(certificate)) return;
   core.history.prove(certificate);
   core.learnDecision(certificate);

@@ -14,12 +14,16 @@ export class PastDecisions {
   readonly #bodies = new Map<string, InstanceBody>();
   /** As the newest record of each decision has it: unchecked, and most prove nothing. */
   readonly #certificates = new Map<number, DecisionCertificate>();
+  /** Of the instances of stable checkpoints. No other certificate is logged soon after one of these, and a crash may have taken the state. */
+  readonly #stable = new Map<number, DecisionCertificate>();
   readonly #checked = new Map<number, DecisionCertificate | undefined>();
   #decided: ReadonlyMap<number, InstanceBody> | undefined;
 
   /** Takes the next record of that view. */
   take(record: Uint8Array): void {
     const entry = decodeLogEntry(record);
+    if (entry.type === "state" && entry.decision !== undefined)
+      this.#stable.set(entry.decision.cid, entry.decision);
     if (entry.type !== "accept" && entry.type !== "write" && entry.type !== "decision") return;
     const { cid, digest } = entry.type === "decision" ? entry.certificate : entry;
     if (entry.type === "decision") this.#certificates.set(cid, entry.certificate);
@@ -75,6 +79,13 @@ export class PastDecisions {
     return undefined;
   }
 
+  /** Takes the certificate that a late member shows, for a decision that has none. */
+  prove(certificate: DecisionCertificate, checker: CertificateChecker): void {
+    const { cid } = certificate;
+    const isLacking = this.#certificates.has(cid) && this.#certify(cid, checker) === undefined;
+    if (isLacking && checker.decision(certificate)) this.#checked.set(cid, certificate);
+  }
+
   /** Each value names the one before: a crash may have taken the record that it was decided. */
   #chainTo(last: number): Map<number, InstanceBody> {
     const decided = new Map<number, InstanceBody>();
@@ -88,7 +99,7 @@ export class PastDecisions {
   }
 
   #certify(cid: number, checker: CertificateChecker): DecisionCertificate | undefined {
-    const certificate = this.#certificates.get(cid);
+    const certificate = this.#stable.get(cid) ?? this.#certificates.get(cid);
     if (!this.#checked.has(cid)) this.#checked.set(cid, certificate && checker.valid(certificate));
     return this.#checked.get(cid);
   }

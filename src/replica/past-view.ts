@@ -49,6 +49,12 @@ export class PastView {
     this.#budget.charge(seat, 1);
     if (question.type === "stateRequest")
       return this.#checkpoint !== undefined && this.stateServer.take(seat, question) ? [] : undefined;
+    if (question.type === "decisions") {
+      const { checked } = this.#checker;
+      this.#options.decisions.prove(question.certificate, this.#checker);
+      this.#budget.charge(seat, this.#checker.checked - checked);
+      return [];
+    }
     let answers: Uint8Array[] = [];
     if (question.type === "decisionsRequest") answers = this.#decisions(question.from);
     else if (question.type === "acceptRequest") answers = this.#decisions(question.cid);

@@ -315,7 +315,9 @@ export class Succession {
   /** A member in an earlier view: its questions are answered as far as that is at hand, and else it is told of this view. */
   #onEarlier(from: MemberIndex, { viewId, bytes }: OfView, now: Now, out: ReplicaOutput[]): void {
     const message = decodeMessage(bytes);
-    if (!ANSWERED.has(message.type)) return;
+    // It comes before a question that may have no answer without it (consensus/catch-up.ts).
+    const isProof = message.type === "decisions" && message.instances.length === 0;
+    if (!isProof && !ANSWERED.has(message.type)) return;
     const first = message.type === "decisionsRequest" ? message.from : undefined;
     const asked = message.type === "acceptRequest" ? message.cid : first;
     const past = this.#past?.membership.viewId === viewId ? this.#past : undefined;
@@ -338,7 +340,7 @@ export class Succession {
     const isLogged = isServed && !isLast && this.#log.past?.membership.viewId === viewId;
     const answers = isLogged ? this.#log.past?.answer(from, message, now.monotonicMs) : undefined;
     for (const answer of answers ?? []) send(answer);
-    if (answers !== undefined || !this.#mayTell(from, now)) return;
+    if (answers !== undefined || isProof || !this.#mayTell(from, now)) return;
     const ending = isServed && isLast ? this.#log.ending!.message : undefined;
     if (ending === undefined) this.#announce(from, viewId, out);
     else if (this.#endingPauses.take(from, viewId, ending.length, now)) send(ending);
