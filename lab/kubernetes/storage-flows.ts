@@ -59,8 +59,12 @@ async function pagesOfOneMoment(
 ): Promise<void> {
   const resource = `${kind.toLowerCase()}s`;
   const collection = path(resource);
-  const fromCache = () =>
-    b.metric("apiserver_storage_list_total", 'storage="watchcache"', `resource="${resource}"`);
+  // Kubernetes 1.34 has only the second of these counters.
+  const fromCache = async () =>
+    Math.max(
+      await b.metric("apiserver_storage_list_total", 'storage="watchcache"', `resource="${resource}"`),
+      await b.metric("apiserver_cache_list_total", `resource="${resource}"`),
+    );
   const names = ["a", "b", "c", "d", "e"];
   for (const name of names) await a.apply(collection, core(kind, name));
   const before = await fromCache();
