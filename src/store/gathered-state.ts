@@ -6,12 +6,13 @@
 
 import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
+import { DIGEST_SIZE_BYTES } from "../base/crypto.ts";
 import { STATE_PART_SIZE_BYTES } from "../base/limits.ts";
 import { ChunkVersions, type Versions } from "./chunk-versions.ts";
 import { LargeMap } from "./large-map.ts";
 import type { PackedNode } from "./packed-node.ts";
 import { isRowChunk, onlyRowOf, RowTable } from "./rows.ts";
-import { stageChunk, stagedChunk } from "./staging.ts";
+import { stageChunk, stagedChunk, stagedNumbers, unstageChunk } from "./staging.ts";
 import { CHUNK_ROWS, type Child, leafOf, rowsOfChunk, TOP_LEVEL } from "./state-tree.ts";
 import type { InstallTarget, OneRowTable, Store } from "./store.ts";
 
@@ -20,6 +21,8 @@ const WANTED_SIZE_MAX_BYTES = 32 * 1024 * 1024;
 /** And as far as one part of each comes to no more than this. */
 const ASKED_SIZE_MAX_BYTES = 8 * STATE_PART_SIZE_BYTES;
 const FIRST_RACE_SIZE_BYTES = 64 * 1024;
+/** In place of the hash of a version that was dropped. */
+const NO_HASH = new Uint8Array(DIGEST_SIZE_BYTES);
 
 /** A chunk that one supplier is asked for. */
 export interface Wanted {
@@ -43,6 +46,8 @@ interface Supply {
    * comes, from whomever: a liar is overtaken in a few round trips, and suppliers that share one link do not fill it with the same bytes.
    */
   raceSizeBytes: number;
+  /** The staged chunks that `nextStaged` has still to give in this round. */
+  staged: Generator<number, void> | undefined;
 }
 
 export class GatheredState {
@@ -70,6 +75,7 @@ export class GatheredState {
       wanted: new Map(),
       begun: begun.length > 0 ? begun : (before?.begun ?? []),
       raceSizeBytes: FIRST_RACE_SIZE_BYTES,
+      staged: before?.staged,
     };
     this.#supplies.set(supplier, supply);
     return supply.wanted;
@@ -149,6 +155,28 @@ export class GatheredState {
     this.#chunks.set(leaf.number, versions);
   }
 
+  /** Goes round all staged chunks, for each supplier apart; undefined at the end of a round. */
+  nextStaged(supplier: number): number | undefined {
+    const supply = this.#supplies.get(supplier)!;
+    const { done, value } = (supply.staged ??= stagedNumbers(this.target.engine)).next();
+    if (done !== true) return value;
+    supply.staged = undefined;
+    return undefined;
+  }
+
+  /** A supplier's state has this leaf for a chunk, or none: drops the other versions, but for those that another supplier needs. */
+  dropOthers(supplier: number, chunk: number, leaf: Child | undefined): void {
+    const versions = this.#versionsOf({ number: chunk });
+    for (const [shelf, version] of versions.staged.entries()) {
+      if (leaf !== undefined && equalBytes(version.hash, leaf.hash)) continue;
+      version.neededBy &= ~(1 << supplier);
+      if (version.neededBy !== 0) continue;
+      unstageChunk(this.target.engine, chunk, shelf);
+      versions.staged[shelf] = { hash: NO_HASH, neededBy: 0 };
+    }
+    this.#chunks.set(chunk, versions);
+  }
+
   /** Where a chunk lies that was claimed or staged for a supplier; undefined where it is that of the local state. */
   shelfOf(supplier: number, chunk: number): number | undefined {
     const shelf = this.#chunks.get(chunk)!.staged.findIndex(({ neededBy }) => neededBy & (1 << supplier));
@@ -163,7 +191,7 @@ export class GatheredState {
     return bytes && rowsOfChunk(bytes)[0]?.slice(8);
   }
 
-  #versionsOf({ number: chunk }: Child): Versions {
+  #versionsOf({ number: chunk }: Pick<Child, "number">): Versions {
     const known = this.#chunks.get(chunk);
     if (known !== undefined) return known;
     const { engine, hasher } = this.target;

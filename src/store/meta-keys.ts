@@ -24,13 +24,21 @@ function endOf(name: string): Uint8Array {
   return new Writer(64).raw(numberedMetaKey(name, Number.MAX_SAFE_INTEGER)).u8(0).finish();
 }
 
-/** The keys of all values under a name, ascending, or the first so many: all only where they are few. */
-export function numberedMetaKeys(
-  engine: Engine,
-  name: string,
-  limit: number = Number.POSITIVE_INFINITY,
-): Uint8Array[] {
-  return engine.keys(Table.meta, numberedMetaKey(name, 0), endOf(name), limit);
+/** The keys of all values under a name, ascending; for values so large that these are few. */
+export function numberedMetaKeys(engine: Engine, name: string): Uint8Array[] {
+  return engine.keys(Table.meta, numberedMetaKey(name, 0), endOf(name), Number.POSITIVE_INFINITY);
+}
+
+/** The numbers of all values under a name, ascending. They may be changed meanwhile. */
+export function* metaNumbers(engine: Engine, name: string): Generator<number, void> {
+  for (let number = -1; ;) {
+    const keys = engine.keys(Table.meta, numberedMetaKey(name, number + 1), endOf(name), PAGE_COUNT);
+    for (const key of keys) {
+      number = new Reader(key, key.length - 8).u53();
+      yield number;
+    }
+    if (keys.length < PAGE_COUNT) return;
+  }
 }
 
 /** All values under a name, ascending. They may be changed meanwhile. */

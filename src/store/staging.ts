@@ -11,7 +11,7 @@
  */
 import { MAX_MEMBERS } from "../base/limits.ts";
 import { type Engine, Table } from "./engine.ts";
-import { metaKey, numberedMeta, numberedMetaKey, numberedMetaKeys } from "./meta-keys.ts";
+import { metaKey, metaNumbers, numberedMeta, numberedMetaKey } from "./meta-keys.ts";
 import { keyOfRecord, spanOf } from "./record-chunks.ts";
 import { isRowChunk, rowKey } from "./rows.ts";
 import { CHUNK_ROWS, rowsOfChunk } from "./state-tree.ts";
@@ -43,6 +43,15 @@ export function stagedChunk(engine: Engine, chunk: number, shelf = 0): Uint8Arra
   return engine.get(Table.meta, numberedMetaKey(shelfName(shelf), chunk));
 }
 
+export function unstageChunk(engine: Engine, chunk: number, shelf: number): void {
+  engine.delete(Table.meta, numberedMetaKey(shelfName(shelf), chunk));
+}
+
+/** Each as often as it has versions. */
+export function* stagedNumbers(engine: Engine): Generator<number, void> {
+  for (let shelf = 0; shelf < MAX_MEMBERS; shelf++) yield* metaNumbers(engine, shelfName(shelf));
+}
+
 /** The staged chunks, one at a time: each may be large. */
 function stagedRows(engine: Engine, shelf = 0) {
   return numberedMeta(engine, shelfName(shelf), 1);
@@ -55,41 +64,43 @@ function stagedRows(engine: Engine, shelf = 0) {
 export class Leftovers {
   readonly #engine: Engine;
   #isTransferring = false;
-  #isDue = false;
+  /** Always on from the last one: an engine that keeps deletions in memory would go over all of them every time. */
+  #removal: Generator<void, void> | undefined;
 
   constructor(engine: Engine) {
     this.#engine = engine;
   }
 
   get isDue(): boolean {
-    return this.#isDue;
+    return this.#removal !== undefined;
   }
 
   /** A transfer begins, and counts on all that is staged; or it has ended. */
   noteTransfer(isUnderWay: boolean): void {
     this.#isTransferring = isUnderWay;
-    this.#isDue = false;
+    this.#removal = undefined;
   }
 
   noteOwnCheckpoint(): void {
-    this.#isDue = !this.#isTransferring && this.#someKeys().length > 0;
+    if (this.#isTransferring || this.isDue) return;
+    if (stagedNumbers(this.#engine).next().done !== true) this.#removal = this.#remove();
   }
 
   /** Removes some that are due, in a unit of their own. */
   work(): void {
-    if (!this.#isDue) return;
-    const keys = this.#someKeys();
-    for (const key of keys) this.#engine.delete(Table.meta, key);
+    if (this.#removal === undefined) return;
+    if (this.#removal.next().done === true) this.#removal = undefined;
     this.#engine.commit();
-    this.#isDue = keys.length > 0;
   }
 
-  #someKeys(): Uint8Array[] {
+  *#remove(): Generator<void, void> {
+    let count = 0;
     for (let shelf = 0; shelf < MAX_MEMBERS; shelf++) {
-      const keys = numberedMetaKeys(this.#engine, shelfName(shelf), LEFTOVERS_AT_ONCE);
-      if (keys.length > 0) return keys;
+      for (const chunk of metaNumbers(this.#engine, shelfName(shelf))) {
+        unstageChunk(this.#engine, chunk, shelf);
+        if (++count % LEFTOVERS_AT_ONCE === 0) yield;
+      }
     }
-    return [];
   }
 }
 

@@ -12,17 +12,16 @@ import { equalBytes } from "../base/bytes.ts";
 import { DecodeError } from "../base/codec.ts";
 import type { Hasher } from "../base/crypto.ts";
 import { inSlices } from "../base/steps.ts";
-import { type FoundChunk, storedChunks, storedParts } from "./chunk-reader.ts";
+import { putParts, stageRemovals } from "./before-switch.ts";
 import type { Difference } from "./differences.ts";
-import { type Engine, Table } from "./engine.ts";
+import type { Engine } from "./engine.ts";
 import { GatheredState, type Wanted } from "./gathered-state.ts";
-import { changeNodes, findIn, type HashTree, leavesBelow, rowLeaves, treeOf } from "./hash-tree.ts";
-import { putKeptRows, putNodes } from "./kept-parts.ts";
+import { changeNodes, findIn, treeOf } from "./hash-tree.ts";
 import { LargeMap } from "./large-map.ts";
 import { PackedNode } from "./packed-node.ts";
-import { firstRevisionOf, nodesOfParts, revisionsOf } from "./record-chunks.ts";
+import { firstRevisionOf } from "./record-chunks.ts";
 import { isRowChunk } from "./rows.ts";
-import { installStaged, sortStaged, stageChunk, stagedChunk, switchOver } from "./staging.ts";
+import { installStaged, sortStaged, switchOver } from "./staging.ts";
 import {
   type Child,
   decodeManifest,
@@ -31,6 +30,7 @@ import {
   encodeManifest,
   leafOf,
   type Manifest,
+  NODE_CHILDREN,
   rootHash,
   type StateMisc,
   TOP_LEVEL,
@@ -54,13 +54,11 @@ const COMPARED_MAX = 64;
 const COMPARED_SIZE_BYTES = 256 * 1024;
 /** Or behind so many that need not be read. */
 const EXAMINED_MAX = 4096;
+/** Staged chunks that one call of `requests` holds against the state: many more than come meanwhile. */
+const SWEPT_MAX = 16;
 
-/** Chunks of the local state that are held against the list of the new one's in one step. */
-const CHUNKS_AT_ONCE = 1024;
 /** Work, in records, that one step does on the hashes of the new state. */
 const RECORDS_AT_ONCE = 4096;
-/** For so many bytes that are read to find it, a chunk counts once more. */
-const BYTES_PER_CHUNK = 4096;
 
 export class StateInstaller {
   readonly #store: Store;
@@ -136,6 +134,7 @@ export class StateInstaller {
   requests(countMax: number): TransferRequest[] {
     if (this.#manifest === undefined) return [{ type: "manifest" }];
     this.#takeFromOthers(countMax);
+    this.#dropCompacted();
     this.#isComparing = !this.#examine(countMax);
     if (this.#hasTree && this.#unexamined.length === 0) this.#race(countMax);
     const requests: TransferRequest[] = [];
@@ -182,6 +181,25 @@ export class StateInstaller {
       if (level === 0) this.#unexamined.push(child);
       else this.#nodes[level]!.set(child.number, child);
     }
+  }
+
+  /** Where one checkpoint follows the other for long, what came for the earlier ones would fill the disk. */
+  #dropCompacted(): void {
+    const { top } = this.#manifest!;
+    const endBytes = this.#gathered.read.sizeBytes + COMPARED_SIZE_BYTES;
+    for (let i = 0; i < SWEPT_MAX && this.#gathered.read.sizeBytes <= endBytes; i++) {
+      const chunk = this.#gathered.nextStaged(this.#supplier);
+      if (chunk === undefined) break;
+      if (isRowChunk(chunk) || firstRevisionOf(chunk) > this.#misc!.compactRevision) continue;
+      // Nothing is known of it before its nodes have come.
+      if (this.#nodes.some((nodes, level) => nodes.has(Math.floor(chunk / NODE_CHILDREN ** level)))) continue;
+      const leaf =
+        top.level === 0
+          ? top.nodes.find(({ number }) => number === chunk)
+          : this.#found.get(Math.floor(chunk / NODE_CHILDREN))?.child(chunk);
+      this.#gathered.dropOthers(this.#supplier, chunk, leaf);
+    }
+    this.#engine.commit();
   }
 
   /** Wants no more what has come meanwhile, or for an earlier state; of nodes as far as they would be asked for. */
@@ -321,9 +339,9 @@ export class StateInstaller {
       findIn(tree, 0, chunk) && this.#gathered.shelfOf(this.#supplier, chunk);
     for (const _ of sortStaged(this.#engine, shelfOf)) yield* this.#letWrite();
     this.#engine.commit();
-    for (const _ of inSlices(this.#putParts(tree), RECORDS_AT_ONCE)) yield* this.#letWrite();
+    for (const _ of inSlices(putParts(this.#engine, tree), RECORDS_AT_ONCE)) yield* this.#letWrite();
     yield* this.#letWrite();
-    for (const _ of this.#stageRemovals(tree)) yield false;
+    for (const _ of stageRemovals(this.#engine, tree)) yield false;
     this.#engine.commit();
     this.#engine.dropDamaged();
     switchOver(this.#engine);
@@ -342,44 +360,6 @@ export class StateInstaller {
     this.#engine.commit();
     do yield this.#engine.isBehind;
     while (this.#engine.isBehind);
-  }
-
-  /** Writes what the kept checkpoint needs beside the state, which changes nothing yet. Yields its work, in records. */
-  *#putParts(tree: HashTree): Generator<number, void> {
-    yield* putNodes(this.#engine, tree, []);
-    for (const leaf of rowLeaves(tree)) {
-      const bytes = stagedChunk(this.#engine, leaf.number);
-      if (bytes !== undefined) yield putKeptRows(this.#engine, leaf, bytes);
-    }
-  }
-
-  /** Chunks that the local state has and the new one has not become empty. */
-  *#stageRemovals(tree: HashTree): Generator<void, void> {
-    let looked = 0;
-    for (const { chunk, readBytes } of this.#storedChunks(tree)) {
-      looked += 1 + Math.floor(readBytes / BYTES_PER_CHUNK);
-      if (looked >= CHUNKS_AT_ONCE) {
-        looked = 0;
-        this.#engine.commit();
-        yield;
-      }
-      if (findIn(tree, 0, chunk) === undefined) stageChunk(this.#engine, chunk, new Uint8Array(0));
-    }
-  }
-
-  /** Chunks of the local state, with groups in parts where the new one has them so. */
-  *#storedChunks(tree: HashTree): Generator<FoundChunk, void> {
-    yield* storedChunks(this.#engine, Table.row);
-    for (const group of storedChunks(this.#engine, Table.record)) {
-      const isSplit =
-        !findIn(tree, 0, group.chunk) && leavesBelow(tree, ...nodesOfParts(group.chunk)).length > 0;
-      const chunks = isSplit ? storedParts(this.#engine, ...revisionsOf(group.chunk)) : [group.chunk];
-      let { readBytes } = group;
-      for (const chunk of chunks) {
-        yield { chunk, readBytes };
-        readBytes = 0;
-      }
-    }
   }
 }
 
