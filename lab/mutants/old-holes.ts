@@ -292,4 +292,10 @@ export const OLD_HOLES: readonly OldHole[] = [
     "leaves the view and restarts",
     patch("replica/succession.ts", "!isProof && !ANSWERED", "!ANSWERED"),
   ),
+  hole(
+    "L934, records of the next view count for the one that has ended",
+    "replica/succession-last-report.test.ts",
+    "is not convicted",
+    patch("replica/succession.ts", "Math.min(input.sequence, this.#past.lastSequence)", "input.sequence"),
+  ),
 ];

@@ -15,11 +15,12 @@ import { laneFor } from "../consensus/outbox.ts";
 import { Store } from "../store/store.ts";
 import { Announcements } from "./announcements.ts";
 import type { LogRecovery, MemberIndex, Now, ReplicaInput, ReplicaOutput } from "./contract.ts";
-import { ANSWERED, type EndedView, farewell, KEPT_MS, serveState, TELL_ENDING_MS } from "./ended-views.ts";
+import { ANSWERED, farewell, KEPT_MS, serveState, TELL_ENDING_MS } from "./ended-views.ts";
 import { EndingPauses } from "./ending-pauses.ts";
 import { type Envelope, isPlain, unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
 import { fitsEndedView, outward } from "./outward.ts";
 import { type Ending, Replica } from "./replica.ts";
+import type { PastSeat, Seat } from "./seats.ts";
 import type { Operators, SignedChange } from "./signed-change.ts";
 import type { SuccessionConfig } from "./succession-config.ts";
 import { decodeViewChange, type MemberCard, membershipOf } from "./view-change.ts";
@@ -29,23 +30,13 @@ import { Views } from "./views.ts";
 /** A member that is late is told so this often. */
 const ANNOUNCE_INTERVAL_MS = 100;
 
-/** A view in which this master takes part, or took. */
-interface Seat {
-  readonly membership: Membership;
-  readonly replica: Replica;
-  /** What made the view; undefined for the first one. */
-  readonly signed: SignedChange | undefined;
-  readonly members: readonly MemberCard[] | undefined;
-}
-
 type OfView = Extract<Envelope, { type: "ofView" }>;
 
 export class Succession {
   readonly store: Store;
   readonly #config: SuccessionConfig;
   #seat: Seat;
-  /** The view before, and until when it is kept. */
-  #past: (Seat & EndedView & { readonly untilMs: number }) | undefined;
+  #past: PastSeat | undefined;
   readonly #log: ViewLog;
   /** Whether this master is no member any more: it votes no more, and tells those that are late how its view ended. */
   #isRemoved: boolean;
@@ -130,7 +121,9 @@ export class Succession {
     const { membership, signed, members, startCid: first } = nextView;
     const before = this.#seat;
     const { viewId } = membership;
-    this.#past = { ...before, stateServer: before.replica.stateServer, untilMs: now.monotonicMs + KEPT_MS };
+    const { stateServer, nextSequence } = before.replica;
+    const untilMs = now.monotonicMs + KEPT_MS;
+    this.#past = { ...before, stateServer, untilMs, lastSequence: nextSequence - 1 };
     this.#announcements.forget(viewId);
     const decisions = { type: "decisions", first, instances: [instance], links: [], certificate } as const;
     const message = encodeMessage(decisions).slice();
@@ -207,8 +200,11 @@ export class Succession {
     else if (input.type === "submit" || input.type === "fence") {
       out.push({ type: "failed", id: input.id, reason: "stopped" });
     }
-    // Votes of the last instance may have waited for the disk.
-    if (input.type === "durable" && this.#past !== undefined) this.#runPast(this.#past, input, now, out);
+    // Votes of the last instance may have waited for the disk. What it appends after its end never comes there.
+    if (input.type === "durable" && this.#past !== undefined) {
+      const sequence = Math.min(input.sequence, this.#past.lastSequence);
+      this.#runPast(this.#past, { ...input, sequence }, now, out);
+    }
     if (input.type === "work" || input.type === "tick") {
       serveState(this.#past, this.replica, now, out);
       serveState(this.#log.past, this.replica, now, out);
