@@ -157,7 +157,7 @@ sendAccept(core, cid, accepted);`,
       },
       {
         file: "src/consensus/leader-change.ts",
-        find: "if (core.disk.durableSequence < core.promises.regencySequence) return;",
+        find: "if (core.disk.durableSequence < Math.max(core.promises.regencySequence, own.sequence)) return;",
         replace: "",
       },
     ],

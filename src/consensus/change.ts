@@ -21,6 +21,14 @@ export interface Neglect {
   witnessedUntilMs: number;
 }
 
+interface OwnStopData {
+  readonly regency: number;
+  readonly body: Uint8Array;
+  readonly signature: Uint8Array;
+  /** Log sequence of its record; it leaves when that is on disk. */
+  readonly sequence: number;
+}
+
 export class LeaderChange {
   /** Why this member wants the leader replaced; acted on at the end of the step. */
   accusation = "";
@@ -37,9 +45,7 @@ export class LeaderChange {
   readonly neglects = new Map<number, Neglect>();
   /** By member: until when no leader change is made on its word alone, and how many were (stops.ts). */
   readonly heardAlone: { readonly untilMs: number; readonly times: number }[] = [];
-  ownStopData:
-    | { readonly regency: number; readonly body: Uint8Array; readonly signature: Uint8Array }
-    | undefined;
+  ownStopData: OwnStopData | undefined;
   /** How often this member has asked for the SYNC of the regency. */
   syncTurn = 0;
   /** At the leader of a regency: valid STOPDATAs by member, with what they report. */

@@ -138,7 +138,7 @@ function reportStopData(core: Core): void {
   const signature = core.pen.stopData(regency, body);
   if (signature === undefined) return;
   const sequence = core.disk.append({ type: "stopData", regency, body, signature }, true);
-  core.change.ownStopData = { regency, body, signature };
+  core.change.ownStopData = { regency, body, signature, sequence };
   // On disk before it leaves: what it says nothing of can never be claimed later.
   core.disk.whenDurable(sequence, () => sendStopData(core));
 }
@@ -148,7 +148,7 @@ export function sendStopData(core: Core): void {
   const own = core.change.ownStopData;
   // Nor while it does not know whether that is all that it has promised.
   if (own === undefined || own.regency !== core.regency || core.promises.probation !== undefined) return;
-  if (core.disk.durableSequence < core.promises.regencySequence) return;
+  if (core.disk.durableSequence < Math.max(core.promises.regencySequence, own.sequence)) return;
   const { body, signature } = own;
   if (!core.isLeader) {
     core.send(core.leader, { type: "stopData", body, signature });

@@ -137,7 +137,7 @@ export function recover(
   core.promises.loggedCertificate = Math.max(core.history.certified, core.knownDecision?.cid ?? 0);
   if (content.stopData?.regency === core.regency) {
     const { regency, body, signature } = content.stopData;
-    core.change.ownStopData = { regency, body, signature };
+    core.change.ownStopData = { regency, body, signature, sequence: 0 };
     core.pen.restoreStopData(regency, body);
   }
   if (log.state === "fresh") return content.proofs;

@@ -14,6 +14,7 @@ function twoViews() {
   const world = {
     viewOf: (viewId: number) => testMembership(viewId === 1 ? 4 : 7),
     byzantine: new Set<number>(),
+    hosts: [],
   };
   const wire = new Wire(world, new Set(), ({ checker }) => found.push(checker));
   const accept = (viewId: number, member: number, cid: number, value: number) => {

@@ -9,9 +9,12 @@ import type { Report } from "../history.ts";
 import { ofView } from "../message-kinds.ts";
 import { DecidedLog } from "./decided-log.ts";
 import { EvidenceChecker } from "./evidence.ts";
+import { type DurableLog, OnDiskChecker } from "./on-disk.ts";
 import { PromiseChecker } from "./promises.ts";
 
-type World = Pick<Cluster, "viewOf" | "byzantine">;
+type World = Pick<Cluster, "viewOf" | "byzantine"> & {
+  readonly hosts: readonly { readonly log: DurableLog }[];
+};
 
 interface Checkers {
   readonly view: Membership;
@@ -28,6 +31,7 @@ export class Wire {
   readonly #views = new Map<number, Checkers>();
   /** Those of the view in which each member is. */
   readonly #present = new Map<MemberIndex, Checkers>();
+  readonly #onDisk: readonly (OnDiskChecker | undefined)[];
   #last: Uint8Array | undefined;
 
   /** @param forgetful who need not keep promises */
@@ -35,6 +39,9 @@ export class Wire {
     this.#world = world;
     this.#forgetful = forgetful;
     this.#report = report;
+    this.#onDisk = world.hosts.map(({ log }, member) =>
+      forgetful.has(member) ? undefined : new OnDiskChecker(member, log, report),
+    );
   }
 
   #of(viewId: number): Checkers | undefined {
@@ -64,6 +71,7 @@ export class Wire {
     const checkers = message && this.#of(message.viewId);
     if (message === undefined || checkers === undefined) return;
     checkers.promises.sent(member, message.bytes);
+    this.#onDisk[member]?.sent(message.viewId, message.bytes);
     if (checkers.view.placeOf(member) >= 0) checkers.evidence.sent(member, message.bytes);
     this.log.sent(checkers.view, message.bytes);
   }
