@@ -152,7 +152,12 @@ function isDirectory(path: string): boolean {
 
 /** Makes the entries of a directory (files made, renamed, removed) durable. */
 export function syncDirectory(directory: string): void {
-  const fd = openSync(directory, "r");
+  syncFile(directory);
+}
+
+/** Makes all that was written to a file durable, by whichever process. */
+export function syncFile(path: string): void {
+  const fd = openSync(path, "r");
   try {
     fsyncSync(fd);
   } finally {

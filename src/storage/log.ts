@@ -25,6 +25,8 @@ import {
   makeDirectory,
   newSegmentHeader,
   removeUnfinished,
+  syncDirectory,
+  syncFile,
   writeAgain,
   zeroTail,
 } from "./log-segment.ts";
@@ -68,6 +70,7 @@ export function openLog(directory: string, options: LogOptions): OpenedLog {
   removeUnfinished(directory);
   cutTail(recovered, marks);
   confirmLast(recovered);
+  confirmSeen(directory, recovered);
   for (const { path } of recovered.leftovers) rmSync(path, { force: true });
   const segments = recovered.segments.length > 0 ? recovered.segments : [firstSegment(directory, options)];
   // A crash may have left segments that were cut. They go with the next write, and could not be read again.
@@ -96,6 +99,12 @@ function firstSegment(directory: string, options: LogOptions): RecoveredSegment 
 function confirmLast({ segments, activeIndex, lastOffset }: RecoveredLog): void {
   const active = segments[activeIndex];
   if (active !== undefined) writeAgain(active.path, lastOffset, active.endOffset);
+}
+
+/** A process that was killed may have left names, and the zeros behind a cut, that are seen and are not on the disk. */
+function confirmSeen(directory: string, { segments, activeIndex }: RecoveredLog): void {
+  for (const { path } of segments.slice(activeIndex)) syncFile(path);
+  syncDirectory(directory);
 }
 
 /** Overwrites the remains behind the last whole batch; doubt about them outlives a crash in between. */
