@@ -106,6 +106,13 @@ export class Transfer {
     return (lively[newer] ?? all.at(-1))?.offer.certificate.cid ?? 0;
   }
 
+  /** Whether a correct member offers a checkpoint that is no older, and one a checkpoint that is no newer. */
+  #isAmongCorrect({ offer: { certificate } }: Source): boolean {
+    const { f } = this.#host.core.membership;
+    const ahead = [...this.#sources.values()].map(({ offer }) => offer.certificate.cid - certificate.cid);
+    return ahead.filter((by) => by >= 0).length > f && ahead.filter((by) => by <= 0).length > f;
+  }
+
   /** Liars can certify the root of a member that has executed wrongly. It gives way to one with more signatures, or else with more offers. */
   #isOutvoted(source: Source): boolean {
     const { cid } = source.offer.certificate;
@@ -264,7 +271,7 @@ export class Transfer {
       }
       if (!this.#hasMovedOn(source)) continue;
       const { installer } = source.fetched;
-      const requests = installer.requests(REQUESTS_MAX);
+      const requests = installer.requests(REQUESTS_MAX, this.#isAmongCorrect(source));
       if (installer.isComplete) return source.fetched;
       this.#ask(source, requests);
       if (requests.length > 0 && !installer.isComparing) continue;

@@ -164,14 +164,18 @@ export class GatheredState {
     return undefined;
   }
 
-  /** A supplier's state has this leaf for a chunk, or none: drops the other versions, but for those that another supplier needs. */
-  dropOthers(supplier: number, chunk: number, leaf: Child | undefined): void {
+  /** A supplier's state has this leaf for a chunk, or none: it needs no other version. Those that nobody needs go if it `mayDrop`. */
+  dropOthers(supplier: number, chunk: number, leaf: Child | undefined, mayDrop: boolean): void {
     const versions = this.#versionsOf({ number: chunk });
-    for (const [shelf, version] of versions.staged.entries()) {
+    const { engine } = this.target;
+    for (const [shelf, version] of [...versions.staged.entries()].reverse()) {
       if (leaf !== undefined && equalBytes(version.hash, leaf.hash)) continue;
       version.neededBy &= ~(1 << supplier);
-      if (version.neededBy !== 0) continue;
-      unstageChunk(this.target.engine, chunk, shelf);
+      if (version.neededBy !== 0 || !mayDrop) continue;
+      // The next transfer looks no further than to the first shelf without a row.
+      const isLast = versions.staged.slice(shelf + 1).every(({ hash }) => equalBytes(hash, NO_HASH));
+      if (isLast) unstageChunk(engine, chunk, shelf);
+      else if (!equalBytes(version.hash, NO_HASH)) stageChunk(engine, chunk, new Uint8Array(0), shelf);
       versions.staged[shelf] = { hash: NO_HASH, neededBy: 0 };
     }
     this.#chunks.set(chunk, versions);

@@ -82,6 +82,8 @@ export class StateInstaller {
   /** Chunks to fetch, with what there is of them. */
   readonly #wanted: Map<number, Wanted>;
   #isComparing = false;
+  /** How often the round of the staged chunks has ended since all of them could be judged: the second time it was a whole one. */
+  #sweeps = 0;
 
   /**
    * Prepares to replace the state of `store` by the one with this certified root. Until `finish` (or until the
@@ -130,11 +132,15 @@ export class StateInstaller {
     return this.#manifest !== undefined && this.#nodes.every((level) => level.size === 0);
   }
 
-  /** What to ask for now, at most `countMax`; the same again until it has come. May be empty while it `isComparing`. */
-  requests(countMax: number): TransferRequest[] {
+  /**
+   * What to ask for now, at most `countMax`; the same again until it has come. May be empty while it `isComparing`.
+   *
+   * @param mayDrop whether staged chunks may go for not being of this state: not on a liar's word
+   */
+  requests(countMax: number, mayDrop = true): TransferRequest[] {
     if (this.#manifest === undefined) return [{ type: "manifest" }];
     this.#takeFromOthers(countMax);
-    this.#dropCompacted();
+    this.#dropCompacted(mayDrop);
     this.#isComparing = !this.#examine(countMax);
     if (this.#hasTree && this.#unexamined.length === 0) this.#race(countMax);
     const requests: TransferRequest[] = [];
@@ -184,12 +190,16 @@ export class StateInstaller {
   }
 
   /** Where one checkpoint follows the other for long, what came for the earlier ones would fill the disk. */
-  #dropCompacted(): void {
+  #dropCompacted(mayDrop: boolean): void {
+    if (this.#sweeps >= 2) return;
     const { top } = this.#manifest!;
     const endBytes = this.#gathered.read.sizeBytes + COMPARED_SIZE_BYTES;
     for (let i = 0; i < SWEPT_MAX && this.#gathered.read.sizeBytes <= endBytes; i++) {
       const chunk = this.#gathered.nextStaged(this.#supplier);
-      if (chunk === undefined) break;
+      if (chunk === undefined) {
+        this.#sweeps = mayDrop && this.#hasTree ? this.#sweeps + 1 : 0;
+        break;
+      }
       if (isRowChunk(chunk) || firstRevisionOf(chunk) > this.#misc!.compactRevision) continue;
       // Nothing is known of it before its nodes have come.
       if (this.#nodes.some((nodes, level) => nodes.has(Math.floor(chunk / NODE_CHILDREN ** level)))) continue;
@@ -197,7 +207,7 @@ export class StateInstaller {
         top.level === 0
           ? top.nodes.find(({ number }) => number === chunk)
           : this.#found.get(Math.floor(chunk / NODE_CHILDREN))?.child(chunk);
-      this.#gathered.dropOthers(this.#supplier, chunk, leaf);
+      this.#gathered.dropOthers(this.#supplier, chunk, leaf, mayDrop);
     }
     this.#engine.commit();
   }
