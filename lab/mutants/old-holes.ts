@@ -298,4 +298,16 @@ export const OLD_HOLES: readonly OldHole[] = [
     "is not convicted",
     patch("replica/succession.ts", "Math.min(input.sequence, this.#past.lastSequence)", "input.sequence"),
   ),
+  hole(
+    "L937, the checkpoint goes back behind the cut of the log",
+    "replica/mended-report.test.ts",
+    "is not convicted",
+    patch("replica/state-sync.ts", "certificate.cid >= core.history.first - 1", "true"),
+  ),
+  hole(
+    "L940, a start takes the names of segments for durable",
+    "storage/log-kill-power.test.ts",
+    "does not take durable records",
+    patch("storage/log.ts", "  confirmSeen(directory, recovered);\n", ""),
+  ),
 ];

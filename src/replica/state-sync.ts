@@ -204,8 +204,9 @@ export class StateSync {
   #decideOnFrom({ certificate, decision, installer }: Fetched): void {
     const { core } = this.#host;
     const { position } = readStanding(installer, installer.extra);
-    // The log may be cut behind a newer one, which alone stands for the votes that went with it.
-    if ((core.checkpoint?.cid ?? 0) <= Math.max(certificate.cid, core.lastDecided)) {
+    // The log may be cut behind a newer one, which alone stands for the votes that went with it: also since this state was asked for.
+    const reachesBack = certificate.cid >= core.history.first - 1;
+    if ((core.checkpoint?.cid ?? 0) <= Math.max(certificate.cid, reachesBack ? core.lastDecided : 0)) {
       core.checkpoint = certificate;
       core.checkpointDecision = decision;
     }
