@@ -106,7 +106,8 @@ export function useFirstStartMark({ configFolder, dataDir, logFolder, cluster }:
   const isFirst = isNewIn(cluster, configFolder, dataDir);
   if (isFirst) markFresh(logFolder);
   try {
-    writeFileSync(record, `${cluster}\n`, { mode: 0o600, flush: true });
+    replaceFile(record, `${cluster}\n`);
+    syncDirectory(configFolder);
     rmSync(mark);
     if (isFile(join(configFolder, RESTORED_FILE))) rmSync(join(configFolder, RESTORED_FILE));
   } catch (error) {

@@ -18,6 +18,7 @@ import {
 } from "./first-start.ts";
 import { fileProblem, makeFolder } from "./folder.ts";
 import { beginningOf } from "./genesis.ts";
+import { hasIncarnation } from "./incarnation.ts";
 import type { Logger } from "./logger.ts";
 import { checkFiles, makeDataDir } from "./member-files.ts";
 import { STATE_FOLDER } from "./member-state.ts";
@@ -148,6 +149,8 @@ export async function lockMaster(
     try {
       const lock = await lockFolder(dataDir, `master ${name}`, LOCK_WAIT_MS);
       if (!(wasMade || isMade()) || existsSync(join(dataDir, STATE_FOLDER))) return lock;
+      // One that has run here has not given up its data for that state yet.
+      if (hasIncarnation(dataDir)) return lock;
       const path = join(dataDir, BUILDING_FOLDER);
       // Also for its next start, such as that of the host: masters without a state would begin an empty cluster.
       makeFolder(path);

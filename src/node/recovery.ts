@@ -188,8 +188,10 @@ async function load(files: OpenRecovery, { configFile, progress }: LoadOptions):
     setAside(dataDir, present.clusterId);
     if (!isAgain) {
       replaceFile(keptFile, readFileSync(genesisFile, "utf8"));
+      syncDirectory(configFolder);
       replaceFile(genesisFile, files.genesis);
     }
+    syncDirectory(dirname(genesisFile));
     if (config.viewFile !== undefined) {
       const document = parseDocument(readFileSync(configFile, "utf8"));
       document.delete("viewFile");

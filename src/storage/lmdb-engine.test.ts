@@ -36,6 +36,20 @@ test("lmdb engine: a sync is done when all is written, and waits for no timer", 
   await engine.close();
 });
 
+test("lmdb engine: a flush between open units leaves nothing in memory that was committed before", async () => {
+  const engine = new LmdbEngine({ path: join(base, "between"), writeIntervalMs: 600_000 });
+  engine.put(Table.record, Uint8Array.of(1), new Uint8Array(10_000));
+  engine.commit();
+  engine.put(Table.record, Uint8Array.of(2), Uint8Array.of(0));
+  const flushed = engine.flushed();
+  engine.commit();
+  engine.put(Table.record, Uint8Array.of(3), Uint8Array.of(0));
+  await flushed;
+  const { bufferedSizeBytes } = engine;
+  await engine.close();
+  assert.ok(bufferedSizeBytes < 10_000, `${bufferedSizeBytes} bytes`);
+});
+
 test("lmdb engine: a damaged value is recognised, counted and not served", async () => {
   const path = join(base, "damaged");
   const engine = new LmdbEngine({ path });

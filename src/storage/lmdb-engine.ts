@@ -367,11 +367,13 @@ export class LmdbEngine implements Engine {
     }
   }
 
-  /**
-   * Resolves when everything committed before the call is on disk for good. Rejects when LMDB could not write.
-   */
+  /** Resolves when everything committed before the call is on disk for good. Rejects when LMDB could not write. */
   async flushed(): Promise<void> {
-    if (this.#uncommitted) await new Promise<void>((resolve) => this.#commitWaiters.push(resolve));
+    if (this.#uncommitted) {
+      // With that commit: the next unit may be open before this goes on.
+      this.#writeDue = true;
+      await new Promise<void>((resolve) => this.#commitWaiters.push(resolve));
+    }
     this.#write();
     await this.#lastWrite;
     if (this.#failure !== undefined) throw this.#failure.error;
