@@ -310,4 +310,20 @@ export const OLD_HOLES: readonly OldHole[] = [
     "does not take durable records",
     patch("storage/log.ts", "  confirmSeen(directory, recovered);\n", ""),
   ),
+  hole(
+    "L942, all damage counts as mended by a new state",
+    "replica/staged-damaged.test.ts",
+    "that is late",
+    patch(
+      "store/store.ts",
+      "this.#replacedCount = mendedCount;",
+      "this.#replacedCount = this.#damagedCount;",
+    ),
+  ),
+  hole(
+    "L942, a restart forgets the damage of a new state",
+    "replica/staged-damaged.test.ts",
+    "that restarts at once",
+    patch("replica/divergence.ts", "if (store.isDamaged) store.setMeta(", "if (false) store.setMeta("),
+  ),
 ];

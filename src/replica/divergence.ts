@@ -266,7 +266,7 @@ export class Divergence {
     if (store.isDamaged && !stateSync.isTransferring) this.damaged(UNREADABLE);
     // The one of a restored state, too, which can be had of nobody before.
     const isUncertified = checkpoint === undefined && this.#isConfirmed && beginningOf(store) !== undefined;
-    const needsNewer = stateSync.active && (this.#redoneTo > 0 || this.#host.isTooOld());
+    const needsNewer = stateSync.active && (this.#redoneTo > 0 || this.#lacksDecisions);
     if (isUncertified || needsNewer) this.#askCheckpoint(monotonicMs);
     this.markAgain();
     if (stateSync.active) return;
@@ -301,13 +301,19 @@ export class Divergence {
       store.setMetaNow(LOST_MARK_NAME, new Uint8Array(length));
   }
 
+  /** Whether the log does not lead on from the own state or, where that is wrong, from the checkpoint: a crash may have left a gap. */
+  get #lacksDecisions(): boolean {
+    const { checkpoint, history } = this.#host.core;
+    return this.#host.isTooOld() || (this.#wrongAt > 0 && (checkpoint?.cid ?? 0) < history.first - 1);
+  }
+
   /** Where nobody writes none would come: each of these questions is an instance, too. */
   #askCheckpoint(monotonicMs: number): void {
     const intervalMs = this.#askedCount < ASKED_OFTEN ? ASK_INTERVAL_MS : ASK_LATER_INTERVAL_MS;
     if (monotonicMs - this.#askedAtMs < intervalMs) return;
     this.#askedAtMs = monotonicMs;
     // The first questions may all have come too soon after another checkpoint, and single ones take half an hour to the next.
-    if (this.#askedCount >= ASKED_OFTEN && this.#host.isTooOld()) this.#askedCount = 0;
+    if (this.#askedCount >= ASKED_OFTEN && this.#lacksDecisions) this.#askedCount = 0;
     this.#askedCount += 1;
     this.#host.askCheckpoint();
   }
@@ -327,7 +333,10 @@ export class Divergence {
 
   /** Into the open unit, which puts another state in place. */
   unmark(): void {
-    for (const name of [MARK_NAME, LOST_MARK_NAME]) this.#host.store.setMeta(name, new Uint8Array(0));
+    const { store } = this.#host;
+    for (const name of [MARK_NAME, LOST_MARK_NAME]) store.setMeta(name, new Uint8Array(0));
+    // That one has met damage on its way, of which a restart would find no trace.
+    if (store.isDamaged) store.setMeta(MARK_NAME, new Writer(8).u53(1).finish());
   }
 
   /** The state is the one after instance `cid` now, as the store had it at start, or as it came from others. */

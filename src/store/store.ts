@@ -798,14 +798,21 @@ export class Store {
     assert(!this.#inBatch, "a state is replaced between batches");
     this.#digest.pause();
     this.#leftovers.noteTransfer(true);
+    // What is met by comparing is fetched. Other damage may be in a chunk that counts as here already, staged or local.
+    let mendedCount = this.#damagedCount;
     return {
       engine: this.#engine,
       hasher: this.#hasher,
       revision: () => this.revision,
-      chunkNow: (chunk) => this.#digest.chunkNow(chunk),
+      chunkNow: (chunk) => {
+        const before = this.#damagedCount;
+        const bytes = this.#digest.chunkNow(chunk);
+        mendedCount += this.#damagedCount - before;
+        return bytes;
+      },
       differences: new Differences(this.#space, this.#hasher),
       putState: (misc, checkpoint, tree) => {
-        this.#replacedCount = this.#damagedCount;
+        this.#replacedCount = mendedCount;
         putStateRow(this.#engine, misc);
         putKept(this.#engine, this.#hasher, checkpoint, tree);
         putCleanRevision(this.#engine, this.#hasher, misc.compactRevision);
