@@ -1,6 +1,6 @@
 /** Tells what a message is by its first bytes, for faults and checkers that look at everything that is sent. */
 import { DecodeError } from "../../src/base/codec.ts";
-import { encodeMessage, type Message } from "../../src/consensus/messages.ts";
+import { decodeMessage, encodeMessage, type Message } from "../../src/consensus/messages.ts";
 import { type Envelope, isPlain, unwrap } from "../../src/replica/envelope.ts";
 
 const AIMED_KINDS = [
@@ -70,6 +70,21 @@ function plain(bytes: Uint8Array): Uint8Array {
 /** The kind of an encoded message of any view, when it is one of those. */
 export function kindOf(bytes: Uint8Array): AimedKind | undefined {
   return KINDS.get(plain(bytes)[0] ?? 0xff);
+}
+
+const NO_RUN = { first: 1, instances: [], links: [], certificate: { ...VOTE, accepts: [] } };
+const RUN_CODE = encodeMessage({ type: "decisions", ...NO_RUN })[0];
+
+/** How many decisions a message of any view brings in a run; 0 for all others. */
+export function runLengthOf(sent: Uint8Array): number {
+  const bytes = plain(sent);
+  try {
+    const message = bytes[0] === RUN_CODE ? decodeMessage(bytes) : undefined;
+    return message?.type === "decisions" ? message.instances.length : 0;
+  } catch (error) {
+    if (error instanceof DecodeError) return 0;
+    throw error;
+  }
 }
 
 /** The regency of an encoded PROPOSE, WRITE, ACCEPT or STOP: the number that follows the kind. */

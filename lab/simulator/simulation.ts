@@ -86,9 +86,9 @@ export class Simulation implements HostObserver {
     this.#cluster = new Cluster(options, prng, this, (to, from, bytes) => {
       this.#fingerprint.delivered(this.#cluster.scheduler.nowMs, to, from, bytes);
       if (this.#isTrusted(to)) this.#court.delivered(to, from, bytes);
+      this.#bounds.delivered(to, bytes);
     });
-    // A member whose clock is beyond every bound may propose times that no correct member proposes, and one with an
-    // older disk may vote against its own votes.
+    // A member whose clock is beyond every bound may propose wrong times, and one with an older disk may vote against its own votes.
     const liars = options.faulty.filter(mayBeBlamed).map(({ member }) => member);
     this.#readUpTo = new Array<number>(this.#cluster.hosts.length).fill(1);
     this.#blame = new BlameChecker(new Set(liars), this.#report);

@@ -28,7 +28,7 @@ export class Lag {
   #goal = { cid: 0, sinceMs: 0 };
   /** An answer has come, and the next question waits until that is on disk. */
   awaitsDisk = false;
-  /** From a state transfer until this member decides by itself. Meanwhile it asks for decisions at once: others may cut their logs sooner than it would wait. */
+  /** From a state transfer until this member decides by itself, which a learner may never do. Meanwhile it asks for decisions at once: others may cut their logs sooner than it would wait. */
   isRejoining = false;
   certificateAskedAtMs = 0;
   /** The last certifying instance whose DECIDED went to all. That one is signed says nothing of it: a liar may have asked for it. */

@@ -138,6 +138,7 @@ test("what a load that was killed has left does not stop a master that sets its 
   await startMember(own);
   mkdirSync(join(dataDir, "state-restoring"));
   await startMember(own);
+  assert.ok(!fs.existsSync(join(dataDir, "state-restoring")));
   markSuspect(dataDir);
   beforeSync = () => fs.existsSync(join(dataDir, "state")) || kill();
   const options = { dataDir, onError: assert.ifError, logger: createLogger("error") };

@@ -148,10 +148,11 @@ export async function lockMaster(
     const isAwaited = isMade();
     try {
       const lock = await lockFolder(dataDir, `master ${name}`, LOCK_WAIT_MS);
-      if (!(wasMade || isMade()) || existsSync(join(dataDir, STATE_FOLDER))) return lock;
-      // One that has run here has not given up its data for that state yet.
-      if (hasIncarnation(dataDir)) return lock;
       const path = join(dataDir, BUILDING_FOLDER);
+      // A load of a recovery has left it, which was killed before this master had given up its data.
+      const hasRun = hasIncarnation(dataDir);
+      if (hasRun) rmSync(path, { recursive: true, force: true });
+      if (hasRun || !(wasMade || isMade()) || existsSync(join(dataDir, STATE_FOLDER))) return lock;
       // Also for its next start, such as that of the host: masters without a state would begin an empty cluster.
       makeFolder(path);
       lock.release();

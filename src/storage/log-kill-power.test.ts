@@ -65,13 +65,15 @@ test("a spare segment whose name was not synced before a kill does not take dura
   markFresh(directory);
   const { log } = openLog(directory, options);
   await write(log, 600_000);
-  await new Promise<void>((resolve) => {
+  await new Promise<void>((resolve, reject) => {
+    // The log's own timers keep no process alive.
+    const timer = setTimeout(() => reject(new Error("no spare segment was made")), 60_000);
     beforeSync = (inode) => {
       if (inode !== inodeOf(directory) || !fs.existsSync(segmentPath(directory, 2))) return;
       fs.cpSync(directory, killed, { recursive: true });
+      clearTimeout(timer);
       resolve();
     };
-    setTimeout(resolve, 2000);
   });
   await log.close();
   const unname = (copy: string) => fs.renameSync(segmentPath(copy, 2), `${segmentPath(copy, 2)}.preparing`);

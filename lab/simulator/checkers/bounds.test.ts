@@ -33,6 +33,7 @@ test("a busy member is within its bounds, and each kind of excess is named with 
     /^own bundles that wait: 1025, at most 1024$/,
   );
   assert.match(beyond({ unproven: 65 }), /^decisions in a row without a proof: 65, at most 64$/);
+  assert.equal(beyond({ unproven: 150, longestRun: 100 }), "");
   assert.match(beyond({ leftOver: 1 }), /^bundles that nobody waits for: 1, at most 0$/);
   assert.match(beyond({ messagesAhead: 5_000 }), /^messages for instances to come/);
   assert.match(beyond({ queuedSizeBytes: { vote: 5 * MIB, bulk: 0 } }), /^votes for one member/);

@@ -15,6 +15,7 @@ import type { MemberIndex } from "../../../src/replica/contract.ts";
 import type { Holdings } from "../../../src/replica/holdings.ts";
 import type { Report } from "../history.ts";
 import type { Host } from "../host.ts";
+import { runLengthOf } from "../message-kinds.ts";
 import type { Network } from "../network.ts";
 import type { Scheduler } from "../scheduler.ts";
 
@@ -39,6 +40,8 @@ export interface Held extends Holdings {
   readonly recovered: number;
   /** The most instances that it was behind. While it catches up it skips checkpoints, and holds what another one kept beside its own. */
   readonly missed?: number;
+  /** The most decisions that it was given at once: these have one certificate. */
+  readonly longestRun?: number;
   /** Whether somebody lies: while a member is away he can have only every third checkpoint become stable (replica/checkpoints.ts). */
   readonly isAmongLiars?: boolean;
   readonly queuedSizeBytes: { readonly vote: number; readonly bulk: number };
@@ -53,8 +56,7 @@ export function beyondBounds(held: Held, options: ConsensusOptions): Map<string,
   const pooledSizeBytes = pooled.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   const rows: readonly (readonly [what: string, unit: string, is: number, most: number])[] = [
     ["decisions", "", decisions.count, kept + Math.min(held.missed ?? 0, kept) + held.recovered],
-    // What it has caught up with came in runs, each with one certificate.
-    ["decisions in a row without a proof", "", held.unproven, MAX_CLAIMS + (held.missed ?? 0)],
+    ["decisions in a row without a proof", "", held.unproven, MAX_CLAIMS + (held.longestRun ?? 0)],
     ["the history", " bytes", decisions.sizeBytes, HISTORY_SIZE_BYTES_MAX],
     [
       "the log",
@@ -92,6 +94,7 @@ export class BoundsChecker {
   /** By member: its last start that was looked at. */
   readonly #incarnations = new Map<MemberIndex, number>();
   readonly #missed = new Map<MemberIndex, number>();
+  readonly #longestRuns: number[] = [];
   #recovered = 0;
   /** Of all correct members: the longest log when logs were measured, and the most in memory at any look. */
   readonly most = { logSizeBytes: 0, heldSizeBytes: 0 };
@@ -107,6 +110,10 @@ export class BoundsChecker {
     for (const host of this.#cluster.hosts) this.#noteRestart(host);
     for (const host of this.#correct()) this.#look(host);
     this.#cluster.scheduler.after(EVERY_MS, () => this.watch());
+  }
+
+  delivered(to: MemberIndex, bytes: Uint8Array): void {
+    this.#longestRuns[to] = Math.max(this.#longestRuns[to] ?? 0, runLengthOf(bytes));
   }
 
   measureLogs(): void {
@@ -134,6 +141,7 @@ export class BoundsChecker {
     this.#missed.set(member, missed);
     const held = {
       missed,
+      longestRun: this.#longestRuns[member] ?? 0,
       isAmongLiars: this.#cluster.byzantine.size > 0,
       ...holdings,
       recovered: this.#recovered,
