@@ -519,7 +519,8 @@ export class Replica {
 
   /** Whether the state is whole, if old: what was found at start or was right since, and not found wrong. */
   get isWhole(): boolean {
-    return this.#hasState && this.#divergence.at === undefined && !this.#stateSync.active;
+    const isRight = this.#divergence.at === undefined && !this.store.isDamaged;
+    return this.#hasState && isRight && !this.#stateSync.active;
   }
 
   /** Whether it has forgotten, with its disk, what it had promised: it may not vote until the others are past that. */

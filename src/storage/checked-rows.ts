@@ -25,6 +25,10 @@ function checksumOfKey(key: Uint8Array): number {
   return crc32(shortKey.subarray(0, key.length));
 }
 
+function nameOf(table: Table, key: Uint8Array): string {
+  return `${table} ${toByteString(key)}`;
+}
+
 export class CheckedRows {
   /** Those that were found damaged, by table and key. */
   readonly #damaged = new Map<string, { readonly table: Table; readonly key: Uint8Array }>();
@@ -38,7 +42,7 @@ export class CheckedRows {
       const value = new Uint8Array(stored.buffer, stored.byteOffset, end);
       if (crc32(value, checksumOfKey(key)) === readU32(stored, end)) return value;
     }
-    const name = `${table} ${toByteString(key)}`;
+    const name = nameOf(table, key);
     if (this.#damaged.has(name)) return undefined;
     if (this.#damaged.size === DAMAGED_MAX) {
       throw new EngineCorruptError(
@@ -49,6 +53,11 @@ export class CheckedRows {
     this.#damaged.set(name, { table, key: key.slice() });
     this.damagedCount++;
     return undefined;
+  }
+
+  /** A row is put anew: damage of that counts again. */
+  renewed(table: Table, key: Uint8Array): void {
+    if (this.#damaged.size > 0) this.#damaged.delete(nameOf(table, key));
   }
 
   /** Deletes them, in the open unit of their engine; not those that were put anew since. */

@@ -249,6 +249,7 @@ export class LmdbEngine implements Engine {
   put(table: Table, key: Uint8Array, value: Uint8Array): void {
     this.#uncommitted = true;
     this.#open.set(table, key, value);
+    this.#rows.renewed(table, key);
   }
 
   delete(table: Table, key: Uint8Array): void {
@@ -369,12 +370,9 @@ export class LmdbEngine implements Engine {
 
   /** Resolves when everything committed before the call is on disk for good. Rejects when LMDB could not write. */
   async flushed(): Promise<void> {
-    if (this.#uncommitted) {
-      // With that commit: the next unit may be open before this goes on.
-      this.#writeDue = true;
-      await new Promise<void>((resolve) => this.#commitWaiters.push(resolve));
-    }
+    // Where a unit is open this writes with its commit: the next one may be open before the wait ends.
     this.#write();
+    if (this.#uncommitted) await new Promise<void>((resolve) => this.#commitWaiters.push(resolve));
     await this.#lastWrite;
     if (this.#failure !== undefined) throw this.#failure.error;
     await this.#root.flushed;

@@ -200,7 +200,7 @@ export class GatheredState {
     if (known !== undefined) return known;
     const { engine, hasher } = this.target;
     const hashOf = (bytes: Uint8Array) => leafOf(hasher, chunk, bytes).hash;
-    const local = this.#readLocal(chunk);
+    const local = this.#readLocal(chunk, true);
     const versions: Versions = { localHash: local.length === 0 ? undefined : hashOf(local), staged: [] };
     // What a transfer has left that was broken off.
     for (
@@ -215,8 +215,8 @@ export class GatheredState {
     return versions;
   }
 
-  #readLocal(chunk: number): Uint8Array {
-    const bytes = this.target.chunkNow(chunk);
+  #readLocal(chunk: number, isFirstLook = false): Uint8Array {
+    const bytes = this.target.chunkNow(chunk, isFirstLook);
     this.read.chunks += 1;
     this.read.sizeBytes += bytes.length;
     return bytes;

@@ -17,6 +17,8 @@ import { isRowChunk, rowKey } from "./rows.ts";
 import { CHUNK_ROWS, rowsOfChunk } from "./state-tree.ts";
 
 const SWITCH_KEY: Uint8Array = metaKey("store/install");
+/** Stands beside a state of which a staged chunk could not be read: nothing else would show that to the next start. */
+const LACKING_KEY: Uint8Array = metaKey("store/lacking");
 const SWITCHED = new Uint8Array(0);
 /** Bytes of chunks moved in one unit, about. */
 const UNIT_SIZE_BYTES = 4 * 1024 * 1024;
@@ -135,6 +137,12 @@ export function* sortStaged(
  */
 export function switchOver(engine: Engine): void {
   engine.put(Table.meta, SWITCH_KEY, SWITCHED);
+  engine.delete(Table.meta, LACKING_KEY);
+}
+
+/** Whether the state was put in place without a chunk, which was damaged. */
+export function lacksChunk(engine: Engine): boolean {
+  return engine.get(Table.meta, LACKING_KEY) !== undefined;
 }
 
 /** Moves staged chunks into place when a switch was made, a unit at each step; does nothing else. */
@@ -161,6 +169,8 @@ export function* installStaged(engine: Engine): Generator<void, void> {
     sizeBytes = 0;
     yield;
   }
+  // What is left does not fit its checksum.
+  if (metaNumbers(engine, shelfName(0)).next().done !== true) engine.put(Table.meta, LACKING_KEY, SWITCHED);
   engine.delete(Table.meta, SWITCH_KEY);
   engine.commit();
 }

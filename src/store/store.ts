@@ -39,7 +39,7 @@ import { checkDeleteRange, checkPut, checkRange, checkTxn, partsOf } from "./req
 import { type RestoredChange, UnfitStateError } from "./restored-state.ts";
 import { onlyRowOf, Rows, RowTable, rowKey } from "./rows.ts";
 import { LEASE_COST_BYTES, LONG_KEYS_RULES } from "./size-book.ts";
-import { installStaged, Leftovers } from "./staging.ts";
+import { installStaged, Leftovers, lacksChunk } from "./staging.ts";
 import { type CheckProgress, type Damage, StateCheck } from "./state-check.ts";
 import { StateDigest } from "./state-digest.ts";
 import { encodeMisc, type StateMisc } from "./state-tree.ts";
@@ -799,15 +799,16 @@ export class Store {
     this.#digest.pause();
     this.#leftovers.noteTransfer(true);
     // What is met by comparing is fetched. Other damage may be in a chunk that counts as here already, staged or local.
+    // Where it was in one that the new state lacks, that costs a second comparison for nothing.
     let mendedCount = this.#damagedCount;
     return {
       engine: this.#engine,
       hasher: this.#hasher,
       revision: () => this.revision,
-      chunkNow: (chunk) => {
+      chunkNow: (chunk, isFirstLook = false) => {
         const before = this.#damagedCount;
         const bytes = this.#digest.chunkNow(chunk);
-        mendedCount += this.#damagedCount - before;
+        if (isFirstLook) mendedCount += this.#damagedCount - before;
         return bytes;
       },
       differences: new Differences(this.#space, this.#hasher),
@@ -946,6 +947,7 @@ export class Store {
     let revision = 1;
     let compactRevision = -1;
     this.#rows.count = 0;
+    if (lacksChunk(this.#engine)) this.noteDamage();
     const state = this.getMeta(STATE_NAME);
     try {
       if (state !== undefined) {
@@ -991,8 +993,8 @@ export interface InstallTarget {
   readonly engine: Engine;
   readonly hasher: Hasher;
   revision(): number;
-  /** Bytes of a chunk as it is now; none when it has no rows. */
-  chunkNow(chunk: number): Uint8Array;
+  /** Bytes of a chunk as it is now; none when it has no rows. Behind the first look a state may count on what it has shown. */
+  chunkNow(chunk: number, isFirstLook?: boolean): Uint8Array;
   /** What was wrong in the state that is replaced, as far as it is compared. */
   readonly differences: Differences;
   /** Puts the store's own rows for the state that is installed, which is the kept checkpoint from then on. */

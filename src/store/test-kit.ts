@@ -140,9 +140,9 @@ export function noteCompared(store: Store): number[] {
   const installTarget = store.installTarget.bind(store);
   store.installTarget = () => {
     const target = installTarget();
-    const chunkNow = (chunk: number) => {
+    const chunkNow = (chunk: number, isFirstLook?: boolean) => {
       compared.push(chunk);
-      return target.chunkNow(chunk);
+      return target.chunkNow(chunk, isFirstLook);
     };
     return { ...target, chunkNow };
   };
