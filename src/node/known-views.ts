@@ -17,7 +17,9 @@ async function viewsInState(path: string): Promise<SignedChange[]> {
   let engine: LmdbEngine | undefined;
   try {
     engine = new LmdbEngine({ path });
-    return storedRows(engine, RowTable.view).map((row) => decodeViewRow(row).signed);
+    const rows = storedRows(engine, RowTable.view);
+    if (engine.damagedCount > 0) throw new EngineCorruptError("a view does not fit its checksum");
+    return rows.map((row) => decodeViewRow(row).signed);
   } catch (error) {
     if (!(error instanceof EngineCorruptError)) throw error;
     throw new RestoreError(

@@ -11,7 +11,7 @@ import { LmdbEngine } from "../storage/lmdb-engine.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Table } from "../store/engine.ts";
 import { GatheredState } from "../store/gathered-state.ts";
-import { metaKey } from "../store/meta-keys.ts";
+import { metaKey, numberedMetaKeys } from "../store/meta-keys.ts";
 import { StateInstaller } from "../store/state-transfer.ts";
 import { Store } from "../store/store.ts";
 import { fetchAll, finishAll, op, rangeOf, weakHasher } from "../store/test-kit.ts";
@@ -35,13 +35,14 @@ class Disk {
     });
   }
 
-  /** Changes a byte wherever the file has this text. */
-  async flip(text: string): Promise<void> {
+  /** Flips the lowest bit of one byte of these, wherever the file has them. */
+  async flip(what: string | Uint8Array, place = 0): Promise<void> {
     await this.engine.flushed();
     const file = openSync(join(this.#path, "data.mdb"), "r+");
-    const bytes = readFileSync(file);
-    assert.ok(bytes.includes(text), "it is on the disk");
-    for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + 1)) writeSync(file, "X", at);
+    const [bytes, found] = [readFileSync(file), Buffer.from(what)];
+    assert.ok(bytes.includes(found), "it is on the disk");
+    for (let at = bytes.indexOf(found); at >= 0; at = bytes.indexOf(found, at + 1))
+      writeSync(file, Uint8Array.of(found[place]! ^ 1), 0, 1, at + place);
     closeSync(file);
   }
 
@@ -82,16 +83,37 @@ async function written(disk: Disk): Promise<TestCluster> {
   return cluster;
 }
 
-/** The victim is late, has switched over to a new state, and has then met a damaged chunk of it. */
-async function switchedWithDamage(disk: Disk): Promise<TestCluster> {
+const SWITCH_KEY = metaKey("store/install");
+
+/** The victim is late, and has just switched over to a new state. */
+async function switched(disk: Disk): Promise<TestCluster> {
   const cluster = await written(disk);
   cluster.drop = (from, to) => from === VICTIM || to === VICTIM;
   write(cluster, "new");
   cluster.drop = () => false;
-  const isSwitched = () => disk.engine.get(Table.meta, metaKey("store/install")) !== undefined;
-  runUntil(cluster, isSwitched);
+  runUntil(cluster, () => disk.engine.get(Table.meta, SWITCH_KEY) !== undefined);
+  return cluster;
+}
+
+/** For how long linearizable reads of this key give something else than its newest value. */
+function staleMs(cluster: TestCluster, key: number): number {
+  const { replica } = cluster.nodes[VICTIM]!;
+  let total = 0;
+  for (let ms = 0; ms < 5_000; ms += 5) {
+    const id = replica.serving ? cluster.fence(VICTIM) : undefined;
+    cluster.run(5);
+    if (id === undefined || cluster.results.get(id) !== "fenced" || !replica.serving) continue;
+    if (readKey(cluster, VICTIM, `key${key}.`)[0]?.[0] !== textOf("new", key)) total += 5;
+  }
+  assert.ok(replica.serving);
+  return total;
+}
+
+/** The victim has switched over, and has then met a damaged chunk. */
+async function switchedWithDamage(disk: Disk): Promise<TestCluster> {
+  const cluster = await switched(disk);
   await disk.flip("new 900!");
-  runUntil(cluster, () => !isSwitched());
+  runUntil(cluster, () => disk.engine.get(Table.meta, SWITCH_KEY) === undefined);
   assert.ok(cluster.nodes[VICTIM]!.replica.store.isDamaged, "the checksum has shown it");
   return cluster;
 }
@@ -101,17 +123,24 @@ test("a damaged chunk that is met while a state is put in place is not forgotten
   const cluster = await switchedWithDamage(disk);
   assert.equal(transfers(cluster, "done", VICTIM), 0, "it still reads its new state");
   await disk.restart(cluster);
-  const { replica } = cluster.nodes[VICTIM]!;
-  let staleCount = 0;
-  for (let ms = 0; ms < 5_000; ms += 5) {
-    const id = replica.serving ? cluster.fence(VICTIM) : undefined;
-    cluster.run(5);
-    if (id === undefined || cluster.results.get(id) !== "fenced" || !replica.serving) continue;
-    if (readKey(cluster, VICTIM, "key900.")[0]?.[0] !== textOf("new", 900)) staleCount++;
-  }
-  assert.equal(staleCount, 0);
-  assert.ok(replica.serving);
+  assert.equal(staleMs(cluster, 900), 0);
   assertGoesOn(cluster, VICTIM);
+});
+
+test("a staged chunk whose key is damaged is not left out of the state", async (context) => {
+  const disk = new Disk(context);
+  const cluster = await switched(disk);
+  // "rtore/stage/"
+  await disk.flip(numberedMetaKeys(disk.engine, "store/stage/")[0]!, 4);
+  assert.equal(staleMs(cluster, 0), 0);
+});
+
+test("a state that is half in place is not taken for whole where the key of that mark is damaged", async (context) => {
+  const disk = new Disk(context);
+  const cluster = await switched(disk);
+  await disk.flip(SWITCH_KEY, 4);
+  await disk.restart(cluster);
+  assert.equal(staleMs(cluster, 900), 0);
 });
 
 test("a new state that has met damage gives no serializable reads until the next tick", async (context) => {

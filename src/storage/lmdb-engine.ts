@@ -17,7 +17,7 @@ import { type Engine, EngineCorruptError, type EngineEntry, Table } from "../sto
 import { CheckedRows } from "./checked-rows.ts";
 import { causeOf, named } from "./lmdb-errors.ts";
 import { type BufferedRows, bufferedRows, Generation, TABLE_NAMES } from "./lmdb-generation.ts";
-import { orderedRows, UNREAD } from "./lmdb-order.ts";
+import { checkAbsent, orderedRows, UNREAD } from "./lmdb-order.ts";
 import { sizeOf } from "./lmdb-size.ts";
 import { makeDirectory, syncDirectory } from "./log-segment.ts";
 import { MappedPages } from "./mapped-pages.ts";
@@ -146,8 +146,9 @@ export class LmdbEngine implements Engine {
       if (generation.cleared) return undefined;
     }
     const stored = this.#databases[table]!.getBinaryFast(key);
-    if (stored === undefined) return undefined;
-    return this.#rows.value(table, key, isLent ? stored : this.#copyOfLent(stored));
+    if (stored !== undefined) return this.#rows.value(table, key, isLent ? stored : this.#copyOfLent(stored));
+    checkAbsent(this.#databases[table]!, key);
+    return undefined;
   }
 
   /** LMDB reads into a buffer of its own that the next read overwrites; its `length` is made to be that of the value. */

@@ -49,6 +49,14 @@ export function* orderedRows(
   edgeKeys(database, last ?? from, false);
 }
 
+/** Of a key that a search has not found. Throws KeyOrderError where its row is there, beside the page that the search was led to. */
+export function checkAbsent(database: Database<Buffer, Uint8Array>, key: Uint8Array): void {
+  for (const reverse of [false, true]) {
+    const [nearest] = edgeKeys(database, key, reverse);
+    if (nearest !== undefined && equalBytes(nearest, key)) throw new KeyOrderError();
+  }
+}
+
 /** The next few, checked: a range may begin too late, or end too soon, for a key just outside of it. */
 function edgeKeys(database: Database<Buffer, Uint8Array>, start: Uint8Array, reverse: boolean): Uint8Array[] {
   const keys = [...database.getKeys({ start, reverse, limit: EDGE_COUNT })];

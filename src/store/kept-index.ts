@@ -10,7 +10,8 @@ import type { Keyspace } from "./keyspace.ts";
 import { metaKey, numberedMetaKey, numberedMetaKeys } from "./meta-keys.ts";
 
 const HEAD_KEY: Uint8Array = metaKey("store/index");
-const ROWS_PREFIX = "store/index/";
+/** Of the rows in the meta table. */
+export const INDEX_ROWS_NAME = "store/index/";
 /** What is written and read in one step. */
 const ROW_SIZE_BYTES = 1 << 20;
 /**
@@ -37,7 +38,7 @@ export function* putIndex(
 ): Generator<void, void> {
   const writer = new Writer(2 * ROW_SIZE_BYTES);
   let count = 0;
-  const putRow = () => engine.put(Table.meta, numberedMetaKey(ROWS_PREFIX, count++), writer.finish());
+  const putRow = () => engine.put(Table.meta, numberedMetaKey(INDEX_ROWS_NAME, count++), writer.finish());
   for (const _ of index.writeBlocks(writer)) {
     if (writer.length > rowSizeMaxBytes) return;
     if (writer.length < ROW_SIZE_BYTES) continue;
@@ -73,11 +74,11 @@ export function* takeIndex(
   // First, for rows go unit by unit.
   if (head !== undefined) engine.delete(Table.meta, HEAD_KEY);
   let number = 0;
-  for (const key of numberedMetaKeys(engine, ROWS_PREFIX)) {
+  for (const key of numberedMetaKeys(engine, INDEX_ROWS_NAME)) {
     const row = engine.take(Table.meta, key);
     // A stop or a start that was cut short may have left more.
     if (number < count) {
-      isSound &&= row !== undefined && equalBytes(key, numberedMetaKey(ROWS_PREFIX, number));
+      isSound &&= row !== undefined && equalBytes(key, numberedMetaKey(INDEX_ROWS_NAME, number));
       isSound &&= decodes(row!, (reader) => {
         while (reader.remaining > 0) index.readBlock(reader, revision);
       });

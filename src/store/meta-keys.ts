@@ -20,7 +20,8 @@ export function numberedMetaKey(name: string, number: number): Uint8Array {
     .finish();
 }
 
-function endOf(name: string): Uint8Array {
+/** The key behind all values under a name. */
+export function endOf(name: string): Uint8Array {
   return new Writer(64).raw(numberedMetaKey(name, Number.MAX_SAFE_INTEGER)).u8(0).finish();
 }
 

@@ -10,8 +10,9 @@
  * Several states are fetched side by side, so each version of a chunk has a shelf of its own. Only the first shelf is put in place.
  */
 import { MAX_MEMBERS } from "../base/limits.ts";
+import { storedEntries } from "./chunk-reader.ts";
 import { type Engine, Table } from "./engine.ts";
-import { metaKey, metaNumbers, numberedMeta, numberedMetaKey } from "./meta-keys.ts";
+import { endOf, metaKey, metaNumbers, numberedMeta, numberedMetaKey } from "./meta-keys.ts";
 import { keyOfRecord, spanOf } from "./record-chunks.ts";
 import { isRowChunk, rowKey } from "./rows.ts";
 import { CHUNK_ROWS, rowsOfChunk } from "./state-tree.ts";
@@ -143,6 +144,21 @@ export function switchOver(engine: Engine): void {
 /** Whether the state was put in place without a chunk, which was damaged. */
 export function lacksChunk(engine: Engine): boolean {
   return engine.get(Table.meta, LACKING_KEY) !== undefined;
+}
+
+/**
+ * Reads what lies around the shelves, some at each step, so that the engine counts a mark or a staged chunk whose key is damaged:
+ * nobody else would look for it there.
+ *
+ * @param skipped a name before the shelves, whose values are many
+ */
+export function* readAroundShelves(engine: Engine, skipped: string): Generator<void, void> {
+  let from: Uint8Array = new Uint8Array(0);
+  for (const name of [skipped, ...Array.from({ length: MAX_MEMBERS + 1 }, (_, shelf) => shelfName(shelf))]) {
+    const to = numberedMetaKey(name, 0);
+    for (const entries of storedEntries(engine, Table.meta, from, to)) if (entries.length > 0) yield;
+    from = endOf(name);
+  }
 }
 
 /** Moves staged chunks into place when a switch was made, a unit at each step; does nothing else. */

@@ -22,7 +22,7 @@ import { type EventBounds, NO_BOUNDS, readEvents } from "./event-reader.ts";
 import type { HashTree } from "./hash-tree.ts";
 import { FixedHistory, hashedHistory } from "./history.ts";
 import { type Checkpoint, type KeptCheckpoint, putCleanRevision, putKept } from "./kept-checkpoint.ts";
-import { putIndex } from "./kept-index.ts";
+import { INDEX_ROWS_NAME, putIndex } from "./kept-index.ts";
 import { versionsOf } from "./key-versions.ts";
 import { Keyspace } from "./keyspace.ts";
 import { LeaseBook, readLease } from "./lease-book.ts";
@@ -39,7 +39,7 @@ import { checkDeleteRange, checkPut, checkRange, checkTxn, partsOf } from "./req
 import { type RestoredChange, UnfitStateError } from "./restored-state.ts";
 import { onlyRowOf, Rows, RowTable, rowKey } from "./rows.ts";
 import { LEASE_COST_BYTES, LONG_KEYS_RULES } from "./size-book.ts";
-import { installStaged, Leftovers, lacksChunk } from "./staging.ts";
+import { installStaged, Leftovers, lacksChunk, readAroundShelves } from "./staging.ts";
 import { type CheckProgress, type Damage, StateCheck } from "./state-check.ts";
 import { StateDigest } from "./state-digest.ts";
 import { encodeMisc, type StateMisc } from "./state-tree.ts";
@@ -967,6 +967,7 @@ export class Store {
       throw new EngineCorruptError(`the store's own rows are damaged (${error.message}); repair from peers`);
     }
     yield* this.#space.load(revision, compactRevision, state);
+    yield* readAroundShelves(this.#engine, INDEX_ROWS_NAME);
     this.permits.load();
     for (const _ of inSlices(this.#digest.load(), LOAD_COUNT)) {
       this.#engine.commit();
