@@ -326,4 +326,22 @@ export const OLD_HOLES: readonly OldHole[] = [
     "that restarts at once",
     patch("replica/divergence.ts", "if (store.isDamaged) store.setMeta(", "if (false) store.setMeta("),
   ),
+  hole(
+    "L956, a STOP that may be forgotten is not told",
+    "replica/probation-in-turn.test.ts",
+    "nor does it lead to two decisions",
+    patch("consensus/core.ts", "if (this.membership.f > 1) this.change", "if (false) this.change"),
+  ),
+  hole(
+    "L957, the regency of a probation is not burned",
+    "replica/probation-in-turn.test.ts",
+    "makes no second SYNC",
+    patch("consensus/core.ts", "this.pen.burn(newestRegency, 0);", "{}"),
+  ),
+  hole(
+    "L958, fences are answered on probation",
+    "replica/probation-in-turn.test.ts",
+    "makes no read stale",
+    patch("replica/reads.ts", "if (core.mayHaveForgotten) return;", ""),
+  ),
 ];

@@ -430,12 +430,22 @@ export class Core {
   get onProbation(): boolean {
     if (this.promises.probation === undefined) return this.isLearner;
     if (this.mayHaveForgotten) return true;
+    this.#endProbation(this.promises.probation.limit!.regency);
+    return this.isLearner;
+  }
+
+  /** @param newestRegency that may have begun before the loss */
+  #endProbation(newestRegency: number): void {
     this.promises.probation = undefined;
+    // It may have asked for the next one, and a liar may have kept that STOP: who loses its disk next has to be told so (probe.ts).
+    // Where one fault is tolerated, that member is the one, and no liar is beside it.
+    if (this.membership.f > 1) this.change.stopTarget = Math.max(this.change.stopTarget, newestRegency + 1);
+    // Its start has burned the regency that the log knew. It may have led this one, and made a SYNC.
+    if (this.regency === newestRegency && !this.pen.isBurned(newestRegency)) this.pen.burn(newestRegency, 0);
     // Said in the log too, or it would be on probation again after its next restart; and by what certificate, for
     // that must not be forgotten either.
     logCertificate(this);
     this.appendState();
-    return this.isLearner;
   }
 
   /** Who is new or late needs the first state of a view, which could not be hashed again after a restart: nothing follows it until it is signed. */

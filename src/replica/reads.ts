@@ -144,6 +144,8 @@ export class Reads {
 
   #reply(to: number, nonce: number): void {
     const { core } = this.#host;
+    // Its answer may be too low, and would still count when its probation is over and another member may fail.
+    if (core.mayHaveForgotten) return;
     const regency = Math.max(core.regency, core.change.stopTarget);
     core.send(to, { type: "fenceReply", nonce, accepted: this.#accepted(), regency });
   }
