@@ -313,7 +313,7 @@ export const OLD_HOLES: readonly OldHole[] = [
   hole(
     "L942, all damage counts as mended by a new state",
     "replica/staged-damaged.test.ts",
-    "that is late",
+    "is not left out of the state",
     patch(
       "store/store.ts",
       "this.#replacedCount = mendedCount;",
@@ -323,14 +323,14 @@ export const OLD_HOLES: readonly OldHole[] = [
   hole(
     "L942, a restart forgets the damage of a new state",
     "replica/staged-damaged.test.ts",
-    "that restarts at once",
+    "a chunk that is damaged on its shelf",
     patch("replica/divergence.ts", "if (store.isDamaged) store.setMeta(", "if (false) store.setMeta("),
   ),
   hole(
     "L956, a STOP that may be forgotten is not told",
     "replica/probation-in-turn.test.ts",
     "nor does it lead to two decisions",
-    patch("consensus/core.ts", "if (this.membership.f > 1) this.change", "if (false) this.change"),
+    patch("consensus/core.ts", "this.membership.n > 4 &&", "false &&"),
   ),
   hole(
     "L957, the regency of a probation is not burned",
@@ -343,5 +343,11 @@ export const OLD_HOLES: readonly OldHole[] = [
     "replica/probation-in-turn.test.ts",
     "makes no read stale",
     patch("replica/reads.ts", "if (core.mayHaveForgotten) return;", ""),
+  ),
+  hole(
+    "L959, a STOP is kept behind the probe of its member",
+    "replica/probation-stops.test.ts",
+    "nor does a liar that begins after both",
+    patch("replica/reads.ts", "if (isProbe(nonce))", "if (false)"),
   ),
 ];

@@ -437,11 +437,17 @@ export class Core {
   /** @param newestRegency that may have begun before the loss */
   #endProbation(newestRegency: number): void {
     this.promises.probation = undefined;
-    // It may have asked for the next one, and a liar may have kept that STOP: who loses its disk next has to be told so (probe.ts).
-    // Where one fault is tolerated, that member is the one, and no liar is beside it.
-    if (this.membership.f > 1) this.change.stopTarget = Math.max(this.change.stopTarget, newestRegency + 1);
+    // It may have asked for the next one, and that STOP may still count: who loses its disk next has to be told so (probe.ts).
+    // Not of four: all others have dropped it before they answered (reads.ts), and have decided since, each in the same regency.
+    if (this.membership.n > 4 && this.change.stopTarget <= newestRegency) {
+      this.change.stopTarget = newestRegency + 1;
+      // Its last reason was one against an earlier leader.
+      this.change.stopWantedAtMs = 0;
+    }
     // Its start has burned the regency that the log knew. It may have led this one, and made a SYNC.
     if (this.regency === newestRegency && !this.pen.isBurned(newestRegency)) this.pen.burn(newestRegency, 0);
+    if (this.isLeader && this.installed.isSyncing && this.pen.isBurned(this.regency))
+      this.accuse("this leader may have made a SYNC already, and hands over");
     // Said in the log too, or it would be on probation again after its next restart; and by what certificate, for
     // that must not be forgotten either.
     logCertificate(this);

@@ -11,6 +11,7 @@ import {
 import { acceptStatement, stopStatement, writeStatement } from "../consensus/statements.ts";
 import { FIRST_RULES } from "../node/genesis.ts";
 import { put, readKey, TestCluster, testSigner } from "./testing/cluster.ts";
+import { convictions } from "./testing/convictions.ts";
 import { assertGoesOn } from "./testing/going-on.ts";
 
 /** The liar leads regency 2. */
@@ -75,13 +76,6 @@ function beginWithOldReport(cluster: TestCluster, authority: AuthorityCertificat
   cluster.alter = (from, _, bytes) =>
     from === SECOND && decodeMessage(bytes).type === "stopData" ? [encodeMessage(report).slice()] : undefined;
   cluster.send(LATE_LIAR, LIAR, { type: "authority", authority });
-}
-
-function convictions({ traces }: TestCluster): string[] {
-  const all = traces.flatMap(({ event }) =>
-    event.kind === "convicted" ? `m${event.member} ${event.what}` : [],
-  );
-  return [...new Set(all)];
 }
 
 test("a STOP that one master has forgotten does not get the next one convicted that loses its disk", () => {
@@ -220,14 +214,16 @@ test("of four masters all followers lose their disks in turn, and vote again und
   assert.equal(cluster.nodes[LEADER]!.replica.regency, 1);
 });
 
-test("of seven the fourth does so once the leader has handed over", () => {
-  const cluster = sevenMasters();
-  assertGoesOn(cluster, LEADER);
-  for (const member of [FIRST, SECOND, C, D]) {
-    cluster.kill(member);
-    assert.equal(loseDisk(cluster, member), member !== D);
-  }
-  cluster.handOver(LEADER);
-  assertGoesOn(cluster, LEADER);
-  assert.ok(!cluster.nodes[D]!.replica.hasLostPromises);
-});
+for (const n of [6, 7]) {
+  test(`of ${n} the fourth does so once the leader has handed over`, () => {
+    const cluster = new TestCluster(n, {}, [], undefined, FIRST_RULES);
+    assertGoesOn(cluster, LEADER);
+    for (const member of [2, 3, 4, 5]) {
+      cluster.kill(member);
+      assert.equal(loseDisk(cluster, member), member !== 5);
+    }
+    cluster.handOver(LEADER);
+    assertGoesOn(cluster, LEADER);
+    assert.ok(!cluster.nodes[5]!.replica.hasLostPromises);
+  });
+}
