@@ -4,7 +4,7 @@ import fs, { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 
 import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { afterEach, type TestContext, test } from "node:test";
 import { openLog } from "../storage/log.ts";
 import { loadConfig } from "./config.ts";
 import { useFirstStartMark, writeFirstStartMark } from "./first-start.ts";
@@ -38,8 +38,14 @@ syncBuiltinESMExports();
 
 const inodeOf = (path: string) => fs.statSync(path).ino;
 
-function kill(): never {
+function unhook(): void {
   [beforeSync, afterOpen] = [() => {}, () => {}];
+}
+// The next test's files may get the same inodes.
+afterEach(unhook);
+
+function kill(): never {
+  unhook();
   throw new Error("killed");
 }
 
@@ -47,7 +53,6 @@ function kill(): never {
 function newMaster(context: TestContext) {
   const configFolder = mkdtempSync(join(tmpdir(), "kmmr-files-"));
   context.after(() => rmSync(configFolder, { recursive: true }));
-  beforeSync = () => {};
   const dataDir = join(configFolder, "data");
   const logFolder = join(dataDir, "log");
   writeFirstStartMark(configFolder);

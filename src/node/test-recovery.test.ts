@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { freePorts } from "../cli/free-ports.ts";
 import { SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
 import { withSignature } from "../replica/signed-change.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
@@ -21,9 +22,10 @@ import { followViews, signatoriesFor } from "./view-chain.ts";
 export async function prepare(context: TestContext, alter = (next: Genesis) => next, quotaBytes = 2 ** 31) {
   const folder = mkdtempSync(join(tmpdir(), "kmmr-recovery-"));
   context.after(() => rmSync(folder, { recursive: true }));
+  const ports = await freePorts(8);
   const masters = [1, 2, 3, 4].map((i) => ({
     ...{ name: `m${i}`, host: "127.0.0.1", listenHost: "127.0.0.1", clientListenHost: "127.0.0.1" },
-    ...{ peerPort: 10_000 + i, clientPort: 11_000 + i, dataDir: "data" },
+    ...{ peerPort: ports[i - 1]!, clientPort: ports[i + 3]!, dataDir: "data" },
   }));
   const genesis = await writeDeployment(folder, { masters, clientTls: false });
   const store = new Store({ engine: new MemoryEngine(), hasher: new NodeHasher() });
