@@ -2,9 +2,9 @@
  * Writes the state with which new masters begin, that have not been started yet. It is made beside its place, and looked at as a
  * master does that opens it: it is there whole or not at all.
  */
-import { closeSync, copyFileSync, existsSync, fsyncSync, openSync, renameSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, renameSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { syncDirectory } from "../storage/log-segment.ts";
+import { syncDirectory, syncFile } from "../storage/log-segment.ts";
 import { UnfitStateError } from "../store/restored-state.ts";
 import type { Store } from "../store/store.ts";
 import { type Config, ConfigError, loadConfig } from "./config.ts";
@@ -202,9 +202,7 @@ function readNewMaster(configFile: string): NewMaster {
 function copyDurably(from: string, to: string): void {
   makeFolder(to);
   copyFileSync(join(from, DATA_FILE), join(to, DATA_FILE));
-  const descriptor = openSync(join(to, DATA_FILE), "r+");
-  fsyncSync(descriptor);
-  closeSync(descriptor);
+  syncFile(join(to, DATA_FILE));
   syncDirectory(to);
 }
 

@@ -15,22 +15,15 @@ import {
 import { join } from "node:path";
 import { test } from "node:test";
 import { EXECUTION_RULES } from "../replica/cluster-state.ts";
-import { withSignature } from "../replica/signed-change.ts";
-import { encodeViewChange } from "../replica/view-change.ts";
-import { Views } from "../replica/views.ts";
-import { LmdbEngine } from "../storage/lmdb-engine.ts";
-import { Store } from "../store/store.ts";
 import { formatChange } from "./change-file.ts";
 import { loadConfig } from "./config.ts";
-import { NodeHasher, NodeVerifier } from "./crypto.ts";
 import { clusterLineOf, useFirstStartMark } from "./first-start.ts";
 import type { Genesis } from "./genesis.ts";
 import { nextIncarnation } from "./incarnation.ts";
 import { createLogger } from "./logger.ts";
 import { Member } from "./member.ts";
 import { genesisAfter, loadRecovery } from "./recovery.ts";
-import { prepare } from "./test-recovery.test.ts";
-import { signatoriesFor } from "./view-chain.ts";
+import { prepare, storeSecondView } from "./test-recovery.test.ts";
 
 test("a recovery is loaded again after a master was started in between", async (context) => {
   const { genesis, own, dataDir, load } = await prepare(context);
@@ -63,22 +56,9 @@ test("a recovery is not loaded again where the data was removed after a start wi
 });
 
 test("no recovery is loaded that leaves out a view which the master knows, also after its state was set aside", async (context) => {
-  const { view, operator, signed, recovered, dataDir, load } = await prepare(context);
-  const { clusterId, digest: previous } = view.membership;
-  const change = encodeViewChange({ ...view, clusterId, viewId: 2, previous });
-  const second = withSignature(
-    signatoriesFor(view, change),
-    { change, signature: new Uint8Array(0) },
-    0,
-    operator.sign(change),
-  );
-  const [engine, hasher] = [new LmdbEngine({ path: join(dataDir, "state") }), new NodeHasher()];
-  const store = new Store({ engine, hasher });
-  const views = new Views({ genesis: view.membership, store, hasher, verifier: new NodeVerifier() });
-  store.beginBatch(1);
-  views.add({ ...views.current, signed: second }, 1);
-  store.endBatch();
-  await engine.close();
+  const prepared = await prepare(context);
+  const { signed, recovered, dataDir, load } = prepared;
+  const second = await storeSecondView(prepared);
 
   await assert.rejects(load(), /leaves out a change/);
   assert.ok(readdirSync(dataDir).includes("state"));

@@ -6,11 +6,14 @@ import type { TestContext } from "node:test";
 import { freePorts } from "../cli/free-ports.ts";
 import { SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
 import { withSignature } from "../replica/signed-change.ts";
+import { encodeViewChange } from "../replica/view-change.ts";
+import { Views } from "../replica/views.ts";
+import { LmdbEngine } from "../storage/lmdb-engine.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Store } from "../store/store.ts";
 import { putOf } from "../store/test-kit.ts";
 import { formatChange } from "./change-file.ts";
-import { NodeHasher, NodeSigner } from "./crypto.ts";
+import { NodeHasher, NodeSigner, NodeVerifier } from "./crypto.ts";
 import { writeDeployment } from "./deployment.ts";
 import { hashOfFile } from "./file-hash.ts";
 import { formatGenesis, type Genesis } from "./genesis.ts";
@@ -59,4 +62,24 @@ export async function prepare(context: TestContext, alter = (next: Genesis) => n
   const dataDir = join(own, "data");
   const load = () => loadRecovery({ folder: recovered, configFile: join(own, "kmmr.yaml") });
   return { genesis, view, operator, signed, recovered, own, dataDir, load };
+}
+
+/** Gives the master a state that knows a second view, which the recovery leaves out. Returns that change. */
+export async function storeSecondView({ view, operator, dataDir }: Awaited<ReturnType<typeof prepare>>) {
+  const { clusterId, digest: previous } = view.membership;
+  const change = encodeViewChange({ ...view, clusterId, viewId: 2, previous });
+  const second = withSignature(
+    signatoriesFor(view, change),
+    { change, signature: new Uint8Array(0) },
+    0,
+    operator.sign(change),
+  );
+  const [engine, hasher] = [new LmdbEngine({ path: join(dataDir, "state") }), new NodeHasher()];
+  const store = new Store({ engine, hasher });
+  const views = new Views({ genesis: view.membership, store, hasher, verifier: new NodeVerifier() });
+  store.beginBatch(1);
+  views.add({ ...views.current, signed: second }, 1);
+  store.endBatch();
+  await engine.close();
+  return second;
 }

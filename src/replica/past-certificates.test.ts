@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import { DEFAULT_OPTIONS } from "../consensus/options.ts";
-import { decidedStatement } from "../consensus/statements.ts";
 import { FIRST_RULES } from "../node/genesis.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { isPlain } from "./envelope.ts";
-import { put, TestCluster, testSigner } from "./testing/cluster.ts";
+import { put, TestCluster } from "./testing/cluster.ts";
 import { assertGoesOn } from "./testing/going-on.ts";
 import { changeTo } from "./testing/operator.ts";
+import { sayDecided } from "./testing/say-decided.ts";
 
 const HELPER = 1;
 const LIAR = 2;
@@ -32,14 +32,7 @@ function spoilLogs(cluster: TestCluster): void {
     if (message.type !== "accept" || message.cid > 70) return undefined;
     return [encodeMessage({ ...message, signature: new Uint8Array(64) })];
   };
-  cluster.observe = (member, output) => {
-    if (member === LIAR || output.type !== "trace" || output.event.kind !== "decided") return;
-    const { cid, digest } = output.event;
-    const report = { executedCid: 0, executionHash: new Uint8Array(32) };
-    const statement = decidedStatement(cluster.membership.digest, cid, digest, 0, report.executionHash);
-    const signature = testSigner(LIAR).sign(statement);
-    cluster.send(LIAR, member, { type: "decided", cid, digest, ...report, signature });
-  };
+  sayDecided(cluster, LIAR);
 }
 
 function writeUpTo(cluster: TestCluster, cid: number, value: string): void {

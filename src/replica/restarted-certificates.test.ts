@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { decodeLogEntry, encodeLogEntry } from "../consensus/log-records.ts";
 import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import { DEFAULT_OPTIONS } from "../consensus/options.ts";
-import { decidedStatement } from "../consensus/statements.ts";
-import { put, TestCluster, testSigner } from "./testing/cluster.ts";
+import { put, TestCluster } from "./testing/cluster.ts";
 import { assertGoesOn } from "./testing/going-on.ts";
+import { sayDecided } from "./testing/say-decided.ts";
 
 const LIAR = 2;
 const LATE = 3;
@@ -20,14 +20,7 @@ function spoilLogs(cluster: TestCluster): void {
     if (message?.type !== "accept") return undefined;
     return [encodeMessage({ ...message, signature: new Uint8Array(64) })];
   };
-  cluster.observe = (member, output) => {
-    if (member === LIAR || output.type !== "trace" || output.event.kind !== "decided") return;
-    const { cid, digest } = output.event;
-    const report = { executedCid: 0, executionHash: new Uint8Array(32) };
-    const statement = decidedStatement(cluster.membership.digest, cid, digest, 0, report.executionHash);
-    const signature = testSigner(LIAR).sign(statement);
-    cluster.send(LIAR, member, { type: "decided", cid, digest, ...report, signature });
-  };
+  sayDecided(cluster, LIAR);
 }
 
 /** Gives how many states the late master has taken. */

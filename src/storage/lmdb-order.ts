@@ -33,8 +33,7 @@ export function* orderedRows(
   // LMDB takes an empty key for no bound, and leaves its cursor open behind one that is too long.
   assert(Math.max(from.length, to.length) <= BOUND_SIZE_MAX_BYTES, "the bounds of a range are keys");
   if (compareBytes(from, to) >= 0) return;
-  const [nearest] = from.length > 0 ? edgeKeys(database, from, true) : [];
-  const isFromThere = nearest !== undefined && equalBytes(nearest, from);
+  const isFromThere = from.length > 0 && isMet(database, from, true);
   const span = { start: from, end: to };
   let last: Uint8Array | undefined;
   for (const found of hasValues ? database.getRange(span) : database.getKeys(span)) {
@@ -51,10 +50,13 @@ export function* orderedRows(
 
 /** Of a key that a search has not found. Throws KeyOrderError where its row is there, beside the page that the search was led to. */
 export function checkAbsent(database: Database<Buffer, Uint8Array>, key: Uint8Array): void {
-  for (const reverse of [false, true]) {
-    const [nearest] = edgeKeys(database, key, reverse);
-    if (nearest !== undefined && equalBytes(nearest, key)) throw new KeyOrderError();
-  }
+  if (isMet(database, key, false) || isMet(database, key, true)) throw new KeyOrderError();
+}
+
+/** Whether a walk from this key in one direction begins with a row that has it. */
+function isMet(database: Database<Buffer, Uint8Array>, key: Uint8Array, reverse: boolean): boolean {
+  const [nearest] = edgeKeys(database, key, reverse);
+  return nearest !== undefined && equalBytes(nearest, key);
 }
 
 /** The next few, checked: a range may begin too late, or end too soon, for a key just outside of it. */
