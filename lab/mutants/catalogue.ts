@@ -40,6 +40,8 @@ export interface Focus {
   readonly transfer?: boolean;
   /** A disk that changes what it holds. */
   readonly rot?: boolean;
+  /** Disks that are lost in turn. */
+  readonly losses?: boolean;
   /** Members that change. */
   readonly views?: boolean;
   /** Rules on who may change what. */

@@ -348,6 +348,9 @@ export class Cluster {
       get lastExecuted() {
         return succession.replica.lastExecuted;
       },
+      get hasLostPromises() {
+        return succession.replica.hasLostPromises;
+      },
       get serving() {
         return !succession.isRemoved && succession.replica.serving;
       },

@@ -5,6 +5,7 @@ import type { SimulatedClock } from "./clock.ts";
 import type { CrashPoint } from "./crash-point.ts";
 import type { DiskDamage } from "./disk.ts";
 import type { Host } from "./host.ts";
+import { Losses } from "./losses.ts";
 import type { Network } from "./network.ts";
 import { DOWN_MS, TURN_MS } from "./occasions.ts";
 import { NOBODY } from "./operator.ts";
@@ -23,6 +24,8 @@ export interface FaultParts {
   /** The leader as far as anyone can tell. */
   readonly leader: () => number;
   readonly regency: () => number;
+  /** A member that is not among the faulty ones has lost its disk (losses.ts). */
+  readonly lost: (member: number) => void;
 }
 
 export class Faults {
@@ -54,6 +57,9 @@ export class Faults {
       this.#ambushes.lay(kind);
     });
     if (this.#parts.options.faults.absenceMs > 0) this.#absences(this.#parts.options.faults.absenceMs);
+    const count = (kind: string) => this.#count(kind);
+    const losses = new Losses(this.#parts, () => this.#over, count);
+    this.#repeat("loss", faults.losses?.meanMs ?? 0, () => losses.strike());
     this.#giveOccasion();
     this.#repeat("clockStep", 1_000, () => {
       for (const clock of this.#parts.clocks) clock.maybeStep();

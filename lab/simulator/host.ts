@@ -117,6 +117,10 @@ export class Host {
     return this.#replica?.serving ?? false;
   }
 
+  get isOnProbation(): boolean {
+    return this.#replica?.hasLostPromises ?? false;
+  }
+
   /** The number of the rules of execution; 0 where it is not known. */
   get rules(): number {
     return this.#replica?.cluster?.rules ?? 0;

@@ -28,6 +28,7 @@ const USAGE = `usage: npm run simulate -- [options]
   --schemes            rushing liars with a common plan in every seed; with --views they rush without a plan
   --views              members change in every seed
   --rules              rules say who may change what, in every seed
+  --losses             members lose their disks in turn, in every seed
   --doublecheck        run each seed twice and compare the runs
   --keep-going         go on after a failing seed
   --workers N          threads (one for each core)
@@ -85,6 +86,7 @@ function readArguments(argv: readonly string[]): Arguments {
       schemes: { type: "boolean" },
       views: { type: "boolean" },
       rules: { type: "boolean" },
+      losses: { type: "boolean" },
       members: { type: "string" },
       doublecheck: { type: "boolean" },
       "keep-going": { type: "boolean" },
@@ -106,6 +108,8 @@ function readArguments(argv: readonly string[]): Arguments {
   if (values.schemes && (byzantine === "off" || mutant !== "" || values.mutants || values.twins)) {
     throw new UsageError("--schemes does not go with --byzantine off, --twins or mutants");
   }
+  if (values.losses && (values.schemes || values.views || values.rules || values.twins))
+    throw new UsageError("--losses does not go with --schemes, --views, --rules or --twins");
   const members = wholeNumber(values.members, "members");
   if (members !== undefined && members < 4) throw new UsageError("--members is 4 or more");
   if (members !== undefined && values.siege === undefined && values.twins !== true)
@@ -129,6 +133,7 @@ function readArguments(argv: readonly string[]): Arguments {
       schemes: values.schemes ?? false,
       views: values.views ?? false,
       rules: values.rules ?? false,
+      losses: values.losses ?? false,
     },
     mutants: values.mutants ?? false,
     count: values.count ?? false,
@@ -148,8 +153,8 @@ function replayCommand(seed: number, limits: OptionLimits): string {
   const mutant = limits.mutant === "" ? "" : ` --mutant ${limits.mutant}`;
   const twins = ` --twins --members ${limits.twins}`;
   const kind = limits.twins ? twins : limits.views ? " --views" : limits.rules ? " --rules" : "";
-  const schemes = limits.schemes ? " --schemes" : "";
-  return `npm run simulate -- --seed ${seed}${kind}${schemes}${byzantine}${mutant} --trace`;
+  const more = limits.schemes ? " --schemes" : limits.losses ? " --losses" : "";
+  return `npm run simulate -- --seed ${seed}${kind}${more}${byzantine}${mutant} --trace`;
 }
 
 /** The command that runs all the seeds of these arguments again. */
@@ -164,6 +169,7 @@ function repeatCommand(args: Arguments): string {
     ...(limits.schemes ? ["--schemes"] : []),
     ...(limits.views ? ["--views"] : []),
     ...(limits.rules ? ["--rules"] : []),
+    ...(limits.losses ? ["--losses"] : []),
     ...(limits.byzantine === "mixed" ? [] : ["--byzantine", limits.byzantine]),
     ...(limits.mutant === "" ? [] : ["--mutant", limits.mutant]),
     ...(trace ? ["--trace"] : []),

@@ -13,6 +13,7 @@ import type { ClockOptions } from "./clock.ts";
 import { drawConsensus } from "./consensus-options.ts";
 import { type DiskDamage, type DiskOptions, drawDisk } from "./disk.ts";
 import { logarithmic } from "./logarithmic.ts";
+import type { LossOptions } from "./losses.ts";
 import { CALM_NETWORK, type NetworkOptions } from "./network.ts";
 import type { SiegePlan } from "./occasions.ts";
 import { drawScheme, type SchemeName } from "./schemes/catalogue.ts";
@@ -80,6 +81,8 @@ export interface FaultOptions {
   readonly ambushes: readonly AmbushKind[];
   /** A correct member, again and again the same, is away for this long, and the others go on; 0: none is. */
   readonly absenceMs: number;
+  /** Disks are lost in turn. */
+  readonly losses?: LossOptions;
 }
 
 /** A member that is faulty beyond crashes; at most f in a run. */
@@ -134,6 +137,8 @@ export interface OptionLimits {
   /** Members change in every seed. */
   readonly views?: boolean;
   readonly rules?: boolean;
+  /** Disks are lost in turn in every seed. */
+  readonly losses?: boolean;
   /** Every seed has f liars that follow a scheme; with views they only rush. */
   readonly schemes?: boolean;
   readonly byzantine: "on" | "off" | "mixed";
@@ -171,7 +176,7 @@ export function optionsOfSeed(seed: number, limits: OptionLimits): SimulationOpt
     () => prng.fork(),
   ) as [Prng, Prng, Prng, Prng, Prng, Prng, Prng, Prng, Prng, Prng];
   const focus = focusOf(limits.mutant);
-  const n = drawSize(shape, focus);
+  const n = drawSize(shape, focus, limits);
   const transfer = focus === undefined ? shape.chance(TRANSFER_SHARE) : focus.transfer === true;
   const faultyMembers = withOlderDisk(prng.fork(), drawFaulty(faulty, n, seed, limits, focus, transfer));
   const members = Array.from({ length: n }, (_, member) => member);
@@ -218,8 +223,9 @@ function drawSafetyMs(prng: Prng, focus: Focus | undefined, transfer: boolean): 
   return Math.round(logarithmic(prng, transfer ? 2_500 : 1_500, transfer ? 5_000 : 7_000));
 }
 
-function drawSize(prng: Prng, focus: Focus | undefined): number {
-  const n = prng.below(1000);
+function drawSize(prng: Prng, focus: Focus | undefined, { losses }: OptionLimits): number {
+  // A liar beside a lost disk takes seven.
+  const n = prng.between(losses ? 600 : 0, 999);
   if (focus !== undefined || n < 800) return focus?.members ?? 4;
   return n < 870 ? 5 : n < 920 ? 6 : n < 985 ? 7 : 10;
 }

@@ -21,6 +21,7 @@ export interface SimulatedReplica {
   readonly serving: boolean;
   /** Of a Byzantine member nobody asks. */
   readonly cluster?: { readonly rules: number };
+  readonly hasLostPromises?: boolean;
   readonly holdings?: () => Holdings;
   readonly ballotView?: () => BallotView;
   readonly inspection?: Pick<Inspection, "ask">;

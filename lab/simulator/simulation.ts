@@ -18,7 +18,14 @@ import { checkLateWrites } from "./checkers/late-writes.ts";
 import { LeaseNotes } from "./checkers/lease-notes.ts";
 import { checkLeases } from "./checkers/leases.ts";
 import { checkLinearizability } from "./checkers/linearizability.ts";
-import { awaitExpiry, checkLiveness, keepsLeaders, Leaders, READ_BOUND_MS } from "./checkers/liveness.ts";
+import {
+  awaitExpiry,
+  awaitVotes,
+  checkLiveness,
+  keepsLeaders,
+  Leaders,
+  READ_BOUND_MS,
+} from "./checkers/liveness.ts";
 import { StoreModel } from "./checkers/model.ts";
 import { checkActed, checkPace, measurePace, type Pace } from "./checkers/pace.ts";
 import { checkRefusals } from "./checkers/refusals.ts";
@@ -111,6 +118,10 @@ export class Simulation implements HostObserver {
       options,
       leader: () => this.#leader,
       regency: () => this.#regency,
+      lost: (member) => {
+        this.#wire.lost(member);
+        this.#court.lost(member);
+      },
     });
   }
 
@@ -157,6 +168,7 @@ export class Simulation implements HostObserver {
     const served = () => clients.every((client) => client.served || !this.#isCore(client.host));
     scheduler.run(startMs + this.#options.livenessMs, () => this.#stop() || served());
     this.#healedMs = scheduler.nowMs - startMs;
+    if (!this.#stop()) awaitVotes(() => this.#core(), scheduler, this.#options, this.#report);
     // Who asked for another leader while the links were down, or slow, may be heard only now.
     const { delayTailChance, delayTailMs } = this.#options.network;
     if (delayTailChance > 0) scheduler.run(startMs + delayTailMs, this.#stop);

@@ -4,6 +4,7 @@ import { focusOf } from "../mutants/catalogue.ts";
 import { planted } from "../mutants/plant.ts";
 import type { Pace } from "./checkers/pace.ts";
 import type { Violation } from "./history.ts";
+import { withLosses } from "./losses.ts";
 import { type OptionLimits, optionsOfSeed, type SimulationOptions } from "./options.ts";
 import { withRules } from "./parties.ts";
 import { optionsOfSiege, type Siege } from "./siege.ts";
@@ -37,6 +38,7 @@ export function optionsOf({
   const focus = focusOf(limits.mutant);
   const isNew = focus?.cuts || (limits.schemes && seed % 4 !== 3);
   const options = isNew ? { ...drawn, firstExecutionRules: EXECUTION_RULES } : drawn;
+  if (limits.losses || focus?.losses) return withLosses(options);
   if (limits.rules || focus?.rules) return withRules(options);
   if (limits.views || focus?.views) return withViews(options);
   // A planted bug is looked for where its focus says.

@@ -221,6 +221,11 @@ export class Court {
     this.#witnesses.delete(member);
   }
 
+  /** Nor is what its disk had. */
+  lost(member: MemberIndex): void {
+    this.#logged.delete(member);
+  }
+
   /** The proofs of this member against those that are not convicted. */
   #unpunished(by: MemberIndex): Violation[] {
     const open = <T>(proofs: ReadonlyMap<MemberIndex, T> | undefined) =>

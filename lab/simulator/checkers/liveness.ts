@@ -52,6 +52,20 @@ export function checkLiveness(findings: LivenessFindings, report: Report): void 
   }
 }
 
+/** Whoever has lost its disk votes again, without an operator. */
+export function awaitVotes(
+  core: () => readonly Host[],
+  scheduler: Scheduler,
+  { livenessMs }: SimulationOptions,
+  report: Report,
+): void {
+  const waiting = () => core().filter((host) => host.isOnProbation);
+  if (waiting().length === 0) return;
+  scheduler.run(scheduler.nowMs + livenessMs, () => waiting().length === 0);
+  for (const { member } of waiting())
+    report({ checker: "liveness", message: `member ${member} stays on probation in the healed cluster` });
+}
+
 /** Where nobody lies and clocks agree well enough, a leader that serves everyone stays one. */
 export function keepsLeaders(options: SimulationOptions): boolean {
   return options.faulty.every(({ kind }) => kind === "disk") && clocksAgree(options);

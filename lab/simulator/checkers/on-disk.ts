@@ -57,6 +57,11 @@ export class OnDiskChecker {
     this.#report({ checker: "onDisk", message });
   }
 
+  /** It has lost its disk after all: what that held is promised still, and records are numbered anew. */
+  lost(): void {
+    this.#readUpTo = 0;
+  }
+
   #read(): void {
     const log = this.#log;
     const first = Math.max(this.#readUpTo + 1, log.firstSequence);

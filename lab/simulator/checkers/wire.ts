@@ -62,6 +62,11 @@ export class Wire {
     this.#present.set(member, this.#of(viewId)!);
   }
 
+  /** A member that keeps its promises all the same has lost its disk. */
+  lost(member: MemberIndex): void {
+    this.#onDisk[member]?.lost();
+  }
+
   /** Anybody sends this. */
   sent(member: MemberIndex, bytes: Uint8Array): void {
     // A broadcast is sent to each member in turn.
