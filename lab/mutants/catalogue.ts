@@ -100,6 +100,32 @@ sendAccept(core, cid, accepted);`,
     focus: { behaviours: NONE, ambushes: ["forget", "crashAfterDecision"] },
   },
   {
+    name: "forgottenStopUntold",
+    rule: "a member that has lost its disk tells the next such one that it may have asked for another leader",
+    patches: [
+      {
+        file: "src/consensus/core.ts",
+        find: "this.promises.forgottenStop = newestRegency + 1;",
+        replace: "",
+      },
+    ],
+    focus: { behaviours: NONE, ambushes: [], losses: true },
+  },
+  {
+    name: "probationIgnoresRegency",
+    rule: "a member that has lost its disk votes in no regency that it may have left",
+    patches: [{ file: "src/consensus/core.ts", find: " || this.regency < limit.regency;", replace: ";" }],
+    focus: { behaviours: NONE, ambushes: [], losses: true },
+  },
+  {
+    name: "probationForGood",
+    rule: "a probation gets the leader change that it needs",
+    patches: [
+      { file: "src/consensus/turns.ts", find: "if (asks) core.accuse(PROBATION_WAITS);", replace: "" },
+    ],
+    focus: { behaviours: NONE, ambushes: [], losses: true },
+  },
+  {
     name: "ballotNotBurned",
     rule: "a restarted member does not vote in its last ballot again",
     patches: [

@@ -330,7 +330,7 @@ export const OLD_HOLES: readonly OldHole[] = [
     "L956, a STOP that may be forgotten is not told",
     "replica/probation-in-turn.test.ts",
     "nor does it lead to two decisions",
-    patch("consensus/core.ts", "this.membership.n > 4 &&", "false &&"),
+    patch("consensus/core.ts", "this.promises.forgottenStop = newestRegency + 1;", ""),
   ),
   hole(
     "L957, the regency of a probation is not burned",
@@ -342,12 +342,30 @@ export const OLD_HOLES: readonly OldHole[] = [
     "L958, fences are answered on probation",
     "replica/probation-in-turn.test.ts",
     "makes no read stale",
-    patch("replica/reads.ts", "if (core.mayHaveForgotten) return;", ""),
+    patch("replica/reads.ts", "if (core.promises.probation !== undefined) return;", ""),
   ),
   hole(
-    "L959, a STOP is kept behind the probe of its member",
+    "L959, of four a STOP that may be forgotten is not told",
     "replica/probation-stops.test.ts",
     "nor does a liar that begins after both",
-    patch("replica/reads.ts", "if (isProbe(nonce))", "if (false)"),
+    patch("consensus/core.ts", "this.promises.forgottenStop = newestRegency + 1;", ""),
+  ),
+  hole(
+    "L961, nor is it where a forgotten ACCEPT ends the probation",
+    "replica/probation-late.test.ts",
+    "nor does a liar that begins after both",
+    patch("consensus/core.ts", "this.promises.forgottenStop = newestRegency + 1;", ""),
+  ),
+  hole(
+    "L962, a fence is answered before the forgotten STOP is told",
+    "replica/probation-late.test.ts",
+    "an answer just behind the end of a probation",
+    patch("replica/reads.ts", "core.promises.probation !== undefined", "core.mayHaveForgotten"),
+  ),
+  hole(
+    "L963, a probation waits for a leader change that nobody asks for",
+    "replica/probation-waits.test.ts",
+    "behind two old disturbances",
+    patch("consensus/turns.ts", "if (asks) core.accuse(PROBATION_WAITS);", ""),
   ),
 ];

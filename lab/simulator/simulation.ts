@@ -22,9 +22,9 @@ import {
   awaitExpiry,
   awaitVotes,
   checkLiveness,
+  findingsOf,
   keepsLeaders,
   Leaders,
-  READ_BOUND_MS,
 } from "./checkers/liveness.ts";
 import { StoreModel } from "./checkers/model.ts";
 import { checkActed, checkPace, measurePace, type Pace } from "./checkers/pace.ts";
@@ -183,24 +183,7 @@ export class Simulation implements HostObserver {
     };
     scheduler.run(scheduler.nowMs + CONVERGENCE_MS, () => this.#stop() || (together() && this.#isQuiet()));
     this.#court.close(this.#core());
-    checkLiveness(
-      {
-        boundMs: this.#options.livenessMs,
-        unserved: waiting
-          .filter((client) => !client.served)
-          .map(({ id, host }) => ({ client: id, member: host.member })),
-        hangingReads: waiting
-          .filter(({ readWaitedMs }) => readWaitedMs > READ_BOUND_MS)
-          .map(({ id, host }) => ({ client: id, member: host.member })),
-        positions: core.map(({ member, running, lastExecuted }) => ({
-          member,
-          running,
-          position: lastExecuted,
-        })),
-        highest: this.#execution.highest,
-      },
-      this.#report,
-    );
+    checkLiveness(findingsOf(waiting, core, this.#execution.highest, this.#options), this.#report);
     if (!this.#stop()) awaitExpiry(core, scheduler, this.#options, () => this.#leaders.cutAtMs, this.#report);
     if (keepsLeaders(this.#options)) this.#leaders.checkCalm(this.#regency, this.#report);
     else this.#leaders.check(this.#regency, this.#report);

@@ -47,7 +47,7 @@ import { Sources } from "./sources.ts";
 import { bundleStatement } from "./statements.ts";
 import { Stranded } from "./stranded.ts";
 import { Lag, Timers } from "./timers.ts";
-import { Turns } from "./turns.ts";
+import { HANDING_OVER, Turns } from "./turns.ts";
 import type { Value } from "./value.ts";
 import { VoteArchive } from "./vote-archive.ts";
 import { CAPACITY_UNITS, MALFORMED_UNITS, UNITS_PER_SECOND, WorkBudget } from "./work-budget.ts";
@@ -240,6 +240,11 @@ export class Core {
     return this.installed.number;
   }
 
+  /** The newest regency that this member has asked for, or may have; 0 for none. */
+  get askedRegency(): number {
+    return Math.max(this.change.stopTarget, this.promises.forgottenStop);
+  }
+
   get leader(): number {
     return this.membership.leaderOf(this.regency);
   }
@@ -291,7 +296,7 @@ export class Core {
   appendState(): number {
     const { checkpoint, checkpointDecision: decision } = this;
     const { authority } = this.installed;
-    const { stopTarget: stopped } = this.change;
+    const { askedRegency: stopped } = this;
     // What an earlier log knew of and this one does not hold must not be forgotten at the restart after next.
     const lastDecided = Math.max(this.lastDecided, this.promises.knownAtStart);
     const onProbation = this.promises.probation !== undefined;
@@ -426,6 +431,12 @@ export class Core {
     return limit === undefined || this.history.covered < limit.cid || this.regency < limit.regency;
   }
 
+  /** Whether a probation has its instances decided, and lacks a regency that others have asked for. */
+  get waitsForRegency(): boolean {
+    const limit = this.promises.probation?.limit;
+    return limit !== undefined && this.lastDecided >= limit.cid && this.regency < limit.regency;
+  }
+
   /** Whether forgotten promises still forbid votes at this instance. A learner gives none, but its probation ends as any does. */
   get onProbation(): boolean {
     if (this.promises.probation === undefined) return this.isLearner;
@@ -438,16 +449,11 @@ export class Core {
   #endProbation(newestRegency: number): void {
     this.promises.probation = undefined;
     // It may have asked for the next one, and that STOP may still count: who loses its disk next has to be told so (probe.ts).
-    // Not of four: all others have dropped it before they answered (reads.ts), and have decided since, each in the same regency.
-    if (this.membership.n > 4 && this.change.stopTarget <= newestRegency) {
-      this.change.stopTarget = newestRegency + 1;
-      // Its last reason was one against an earlier leader.
-      this.change.stopWantedAtMs = 0;
-    }
+    this.promises.forgottenStop = newestRegency + 1;
     // Its start has burned the regency that the log knew. It may have led this one, and made a SYNC.
     if (this.regency === newestRegency && !this.pen.isBurned(newestRegency)) this.pen.burn(newestRegency, 0);
     if (this.isLeader && this.installed.isSyncing && this.pen.isBurned(this.regency))
-      this.accuse("this leader may have made a SYNC already, and hands over");
+      this.accuse(HANDING_OVER.forgetful);
     // Said in the log too, or it would be on probation again after its next restart; and by what certificate, for
     // that must not be forgotten either.
     logCertificate(this);

@@ -17,6 +17,8 @@ export class Promises {
    */
   previousSequence = 0;
   probation: Probation | undefined;
+  /** The regency that it may have asked for before its last probation. */
+  forgottenStop = 0;
   /**
    * Highest instance that the log at start knew of, decided or accepted. The executed state may begin below it:
    * one that came by transfer is not in the log.

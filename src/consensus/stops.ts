@@ -9,7 +9,7 @@ import { askAuthority, installRegency, sendAuthority } from "./leader-change.ts"
 import type { Message, StopSignature } from "./messages.ts";
 import { transferMs } from "./outbox.ts";
 import { stopStatement } from "./statements.ts";
-import { BARRED } from "./turns.ts";
+import { BARRED, PROBATION_WAITS } from "./turns.ts";
 
 /** A STOP counts for as long as five sendings of it take: whoever still wants the change has sent it again by then. */
 const STOP_FRESH_RESENDS = 5;
@@ -24,8 +24,9 @@ const STUCK_MS = 250;
 const HEARD_OFTEN_MS = 5_000;
 const HEARD_OFTEN_TIMES = 4;
 const HEARD_SELDOM_MS = 300_000;
-/** The one reason of a follower that is not the leader's doing. */
 const OWN_VOTE_MISSING = "the vote that this member may not give after its restart is missing";
+/** Reasons of a follower that are not the leader's doing. */
+const BLAMELESS: ReadonlySet<string> = new Set([OWN_VOTE_MISSING, BARRED, PROBATION_WAITS]);
 
 /** Acts on an accusation made during the step: asks for the next regency, once. */
 export function settleAccusation(core: Core): void {
@@ -33,7 +34,7 @@ export function settleAccusation(core: Core): void {
   if (reason === "") return;
   core.change.accusation = "";
   const isFirst = core.change.stopTarget <= core.regency;
-  if (!core.isLeader && reason !== OWN_VOTE_MISSING && reason !== BARRED) {
+  if (!core.isLeader && !BLAMELESS.has(reason)) {
     core.turns.failing = { regency: core.regency, atMs: core.monotonicMs };
     if (isFirst) core.complain(core.leader, "leading", reason);
   }

@@ -68,11 +68,6 @@ export function nonceBase(incarnation: number): number {
   return (incarnation % 2 ** 20) * 2 ** 32;
 }
 
-/** Whether a fence is the question of a member on probation (probe.ts). */
-export function isProbe(nonce: number): boolean {
-  return nonce < 2 ** 52 && nonce % 2 ** 32 === 0;
-}
-
 export class Fences {
   readonly #host: FenceHost;
   #next: number[] = [];

@@ -32,6 +32,8 @@ export class OwnOperations {
   #rulesToldAtMs = 0;
   #sync: "unasked" | "asked" | "done" = "unasked";
   #checkpointAskedAtMs = 0;
+  /** When this member will say that it waits for a leader change, while it does. */
+  #askChangeAtMs: number | undefined;
   /** The newest checkpoint made here, and until when it is waited for. */
   #captured = { cid: 0, untilMs: 0, isNextAsked: false };
   /** The last instance for which this member asked for something because its vote was left waiting. */
@@ -57,6 +59,7 @@ export class OwnOperations {
     this.#hurryVote();
     this.#witness();
     this.#askLackingCheckpoint();
+    this.#askLeaderChange();
     this.proofs.order();
   }
 
@@ -120,6 +123,22 @@ export class OwnOperations {
     if (core.monotonicMs - this.#checkpointAskedAtMs < ASK_CHECKPOINT_INTERVAL_MS) return;
     this.#checkpointAskedAtMs = core.monotonicMs;
     this.askCheckpoint();
+  }
+
+  /** Not at once: the last answers to its probe may yet show that its probation needs none. */
+  #askLeaderChange(): void {
+    const { core } = this.#host;
+    if (!core.waitsForRegency) {
+      this.#askChangeAtMs = undefined;
+      return;
+    }
+    this.#askChangeAtMs ??= core.monotonicMs + TELL_INTERVAL_MS;
+    // Questions do not pile up while nothing is decided.
+    const stands =
+      core.outbox.sizeBytes > 0 && core.monotonicMs - core.timers.lastDecidedAtMs > TELL_INTERVAL_MS;
+    if (core.monotonicMs < this.#askChangeAtMs || stands) return;
+    this.#askChangeAtMs = undefined;
+    this.#order({ type: "moveLeader", regency: core.regency, target: core.self });
   }
 
   /**

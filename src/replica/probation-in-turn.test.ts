@@ -8,26 +8,17 @@ import {
   type Message,
   type StopSignature,
 } from "../consensus/messages.ts";
-import { acceptStatement, stopStatement, writeStatement } from "../consensus/statements.ts";
+import { stopStatement } from "../consensus/statements.ts";
 import { FIRST_RULES } from "../node/genesis.ts";
 import { put, readKey, TestCluster, testSigner } from "./testing/cluster.ts";
 import { convictions } from "./testing/convictions.ts";
 import { assertGoesOn } from "./testing/going-on.ts";
+import { assertOneDecision, decideUnseen, disturb, loseDisks, voteSoon } from "./testing/lost-disks.ts";
 
 /** The liar leads regency 2. */
 const [LEADER, LIAR, LATE_LIAR, FIRST, SECOND, C, D] = [0, 1, 2, 3, 4, 5, 6];
 
 const sevenMasters = () => new TestCluster(7, {}, [], undefined, FIRST_RULES);
-
-/** Returns whether it votes again within five seconds. */
-function loseDisk(cluster: TestCluster, member: number): boolean {
-  cluster.start(member, "lost");
-  for (let ms = 0; ms < 5_000 && cluster.nodes[member]!.replica.hasLostPromises; ms += 100) {
-    cluster.submit(LEADER, put("k", "v"));
-    cluster.run(100);
-  }
-  return !cluster.nodes[member]!.replica.hasLostPromises;
-}
 
 /** Two masters lose their disks in turn. The liar is left with a report of the second, which nobody else knows of. */
 function forgetStopThenReport() {
@@ -42,18 +33,10 @@ function forgetStopThenReport() {
     if (message.type === "stopData") reports.push(message);
     return ["stop", "stopData", "authority"].includes(message.type) ? [] : undefined;
   };
-  const disturb = (member: number) => {
-    cluster.drop = (_, to) => to === member;
-    cluster.run(1_200);
-    cluster.drop = () => false;
-    assertGoesOn(cluster, LEADER);
-    cluster.run(1_500);
-  };
   assertGoesOn(cluster, LEADER);
-  disturb(FIRST);
-  cluster.kill(FIRST);
-  assert.ok(loseDisk(cluster, FIRST));
-  for (const member of [C, D, SECOND]) disturb(member);
+  disturb(cluster, FIRST);
+  assert.ok(loseDisks(cluster, FIRST));
+  for (const member of [C, D, SECOND]) disturb(cluster, member);
 
   const { decided } = stops.get(SECOND)!;
   const signature = testSigner(LIAR).sign(stopStatement(cluster.membership.digest, 2, decided));
@@ -66,7 +49,7 @@ function forgetStopThenReport() {
   cluster.kill(SECOND);
   cluster.run(2);
   cluster.drop = () => false;
-  const votesAgain = loseDisk(cluster, SECOND);
+  const votesAgain = loseDisks(cluster, SECOND);
   cluster.alter = () => undefined;
   return { cluster, authority, report: reports[0]!, votesAgain };
 }
@@ -91,40 +74,10 @@ test("nor does it lead to two decisions, where a second liar begins after both p
   // Else it still counts towards f, and nobody else may lie. What follows shows the harm of a probation that ends here.
   if (!votesAgain) return;
   cluster.run(500);
-  const { digest: view } = cluster.membership;
-  const liars = [LIAR, LATE_LIAR];
-  const near = [LEADER, FIRST, SECOND];
-  // Both liars vote with these three, and only the leader sees the decision.
-  cluster.drop = (from, to) => !near.includes(to) && near.includes(from);
-  cluster.alter = (from, to, bytes) => {
-    const message = decodeMessage(bytes.slice());
-    for (const liar of from === SECOND ? liars : []) {
-      const { sign } = testSigner(liar);
-      if (message.type === "write" && near.includes(to)) {
-        const { regency, cid, digest } = message;
-        const signature = sign(writeStatement(view, regency, cid, digest));
-        for (const each of near) cluster.send(liar, each, { ...message, signature });
-      } else if (message.type === "accept" && to === LEADER) {
-        const { regency, cid, digest, executedCid, executionHash } = message;
-        const signature = sign(acceptStatement(view, regency, cid, digest, executedCid, executionHash));
-        cluster.send(liar, to, { ...message, signature });
-      }
-    }
-    return undefined;
-  };
-  const first = cluster.submit(LEADER, put("lock", "first"));
-  for (let ms = 0; ms < 100 && !cluster.results.has(first); ms++) cluster.run(1);
-  assert.equal(typeof cluster.results.get(first), "object");
-
+  const first = decideUnseen(cluster, [LIAR, LATE_LIAR], [LEADER, FIRST, SECOND], SECOND);
   cluster.drop = (from, to) => [from, to].some((member) => member === LEADER || member === FIRST);
   beginWithOldReport(cluster, authority, report);
-  const second = cluster.submit(C, put("lock", "second"));
-  cluster.run(1_000);
-  const [one, other] = [first, second].map((id) => {
-    const result = cluster.results.get(id);
-    return typeof result === "object" && result.type === "put" ? result.put.revision : undefined;
-  });
-  assert.notEqual(one, other, `two writes are acknowledged with revision ${one}`);
+  assertOneDecision(cluster, first, C);
 });
 
 test("an answer from a probation that is over makes no read stale", () => {
@@ -153,7 +106,8 @@ test("an answer from a probation that is over makes no read stale", () => {
   cluster.observe = (member, output) => {
     if (output.type === "fenced" && output.id === read) seen = readKey(cluster, member, "lock");
   };
-  assert.ok(loseDisk(cluster, FIRST));
+  cluster.start(FIRST, "lost");
+  assert.ok(voteSoon(cluster, FIRST));
   cluster.kill(SECOND);
   cluster.run(2);
   heard.add(SECOND);
@@ -203,27 +157,3 @@ test("a leader that lost its disk makes no second SYNC when its probation is ove
   assert.deepEqual(convictions(cluster), []);
   assertGoesOn(cluster, C);
 });
-
-test("of four masters all followers lose their disks in turn, and vote again under the same leader", () => {
-  const cluster = new TestCluster(4, {}, [], undefined, FIRST_RULES);
-  assertGoesOn(cluster, LEADER);
-  for (const member of [1, 2, 3]) {
-    cluster.kill(member);
-    assert.ok(loseDisk(cluster, member));
-  }
-  assert.equal(cluster.nodes[LEADER]!.replica.regency, 1);
-});
-
-for (const n of [6, 7]) {
-  test(`of ${n} the fourth does so once the leader has handed over`, () => {
-    const cluster = new TestCluster(n, {}, [], undefined, FIRST_RULES);
-    assertGoesOn(cluster, LEADER);
-    for (const member of [2, 3, 4, 5]) {
-      cluster.kill(member);
-      assert.equal(loseDisk(cluster, member), member !== 5);
-    }
-    cluster.handOver(LEADER);
-    assertGoesOn(cluster, LEADER);
-    assert.ok(!cluster.nodes[5]!.replica.hasLostPromises);
-  });
-}

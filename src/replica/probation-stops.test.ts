@@ -2,38 +2,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage, encodeMessage, type Message, type StopSignature } from "../consensus/messages.ts";
-import { acceptStatement, stopStatement, writeStatement } from "../consensus/statements.ts";
+import { stopStatement } from "../consensus/statements.ts";
 import { FIRST_RULES } from "../node/genesis.ts";
 import { put, TestCluster, testSigner } from "./testing/cluster.ts";
 import { convictions } from "./testing/convictions.ts";
 import { assertGoesOn } from "./testing/going-on.ts";
+import { assertOneDecision, decideUnseen, disturb, loseDisks } from "./testing/lost-disks.ts";
 
 /** The next one leads regency 2. */
 const [LEADER, NEXT, SECOND, FIRST, C, D] = [0, 1, 2, 3, 4, 5];
 
 const masters = (n: number) => new TestCluster(n, {}, [], undefined, FIRST_RULES);
 const typeOf = (bytes: Uint8Array) => decodeMessage(bytes).type;
-
-/** Returns whether all of them vote again within five seconds. */
-function loseDisks(cluster: TestCluster, ...members: number[]): boolean {
-  for (const member of members) cluster.kill(member);
-  cluster.run(2);
-  for (const member of members) cluster.start(member, "lost");
-  const waits = () => members.some((member) => cluster.nodes[member]!.replica.hasLostPromises);
-  for (let ms = 0; ms < 5_000 && waits(); ms += 50) {
-    cluster.submit(LEADER, put("k", "v"));
-    cluster.run(50);
-  }
-  return !waits();
-}
-
-function disturb(cluster: TestCluster, member: number): void {
-  cluster.drop = (_, to) => to === member;
-  cluster.run(1_200);
-  cluster.drop = () => false;
-  assertGoesOn(cluster, LEADER);
-  cluster.run(1_500);
-}
 
 test("of six, two disks that are lost in turn convict nobody, where nobody lies", () => {
   const cluster = masters(6);
@@ -125,40 +105,14 @@ test("nor does a liar that begins after both get two decisions", () => {
   cluster.run(500);
   assert.equal(cluster.nodes[LEADER]!.replica.regency, 1);
 
-  // Only now anybody lies. The liar votes with two, and only the leader sees the decision.
-  const { digest: view } = cluster.membership;
-  const near = [LEADER, SECOND];
-  cluster.drop = (from, to) => !near.includes(to) && near.includes(from);
-  cluster.alter = (from, to, bytes) => {
-    const message = decodeMessage(bytes.slice());
-    const { sign } = testSigner(NEXT);
-    if (from !== SECOND || to !== LEADER) return undefined;
-    if (message.type === "write") {
-      const signature = sign(writeStatement(view, message.regency, message.cid, message.digest));
-      for (const each of near) cluster.send(NEXT, each, { ...message, signature });
-    } else if (message.type === "accept") {
-      const { regency, cid, digest, executedCid, executionHash } = message;
-      const signature = sign(acceptStatement(view, regency, cid, digest, executedCid, executionHash));
-      cluster.send(NEXT, to, { ...message, signature });
-    }
-    return undefined;
-  };
-  const first = cluster.submit(LEADER, put("lock", "first"));
-  for (let ms = 0; ms < 100 && !cluster.results.has(first); ms++) cluster.run(1);
-  assert.equal(typeof cluster.results.get(first), "object");
-
+  // Only now anybody lies.
+  const first = decideUnseen(cluster, [NEXT], [LEADER, SECOND], SECOND);
   cluster.drop = (from, to) => from === LEADER || to === LEADER;
   cluster.alter = (from, _, bytes) =>
     from === SECOND && typeOf(bytes) === "stopData" ? [encodeMessage(report).slice()] : undefined;
   const authority = { regency: 2, stops: [...stops.values()].sort((a, b) => a.member - b.member) };
   cluster.send(FIRST, NEXT, { type: "authority", authority });
-  const second = cluster.submit(FIRST, put("lock", "second"));
-  cluster.run(1_000);
-  const [one, other] = [first, second].map((id) => {
-    const result = cluster.results.get(id);
-    return typeof result === "object" && result.type === "put" ? result.put.revision : undefined;
-  });
-  assert.notEqual(one, other, `two writes are acknowledged with revision ${one}`);
+  assertOneDecision(cluster, first, FIRST);
   assert.deepEqual(convictions(cluster), []);
 });
 
@@ -168,7 +122,6 @@ function waitingForChange(...members: number[]): TestCluster {
   assertGoesOn(cluster, LEADER);
   for (const member of [4, 5, 6]) assert.ok(loseDisks(cluster, member));
   assert.ok(!loseDisks(cluster, ...members));
-  cluster.run(2_000);
   return cluster;
 }
 

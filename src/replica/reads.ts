@@ -7,7 +7,7 @@ import type { Core } from "../consensus/core.ts";
 import { decidedByOthers } from "../consensus/lateness.ts";
 import type { Message } from "../consensus/messages.ts";
 import type { BackendErrorCode } from "../store/types.ts";
-import { FENCES_MAX, Fences, isProbe, type NamedInstances } from "./fences.ts";
+import { FENCES_MAX, Fences, type NamedInstances } from "./fences.ts";
 import type { Outputs } from "./outputs.ts";
 
 /** Instances that this member may be behind before it stops answering. */
@@ -134,8 +134,6 @@ export class Reads {
    * socket takes longer than all else about a fence.
    */
   onFence(from: number, nonce: number): void {
-    // It may have forgotten its STOP: no regency must begin on that behind this answer.
-    if (isProbe(nonce)) this.#host.core.change.stops.delete(from);
     if (this.#fences.size === 0 || this.#unanswered.has(from)) {
       this.#reply(from, nonce);
       return;
@@ -147,8 +145,8 @@ export class Reads {
   #reply(to: number, nonce: number): void {
     const { core } = this.#host;
     // Its answer may be too low, and would still count when its probation is over and another member may fail.
-    if (core.mayHaveForgotten) return;
-    const regency = Math.max(core.regency, core.change.stopTarget);
+    if (core.promises.probation !== undefined) return;
+    const regency = Math.max(core.regency, core.askedRegency);
     core.send(to, { type: "fenceReply", nonce, accepted: this.#accepted(), regency });
   }
 

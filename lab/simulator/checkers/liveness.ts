@@ -5,13 +5,14 @@
 import { faultsTolerated } from "../../../src/consensus/membership.ts";
 import { BARRED, HANDING_OVER } from "../../../src/consensus/turns.ts";
 import type { MemberIndex } from "../../../src/replica/contract.ts";
+import type { Client } from "../client.ts";
 import type { Report } from "../history.ts";
 import type { Host } from "../host.ts";
 import type { SimulationOptions } from "../options.ts";
 import type { Scheduler } from "../scheduler.ts";
 
 /** A fenced read at a member that works has its answer within this, whatever the others name. */
-export const READ_BOUND_MS = 20_000;
+const READ_BOUND_MS = 20_000;
 
 export interface LivenessFindings {
   readonly boundMs: number;
@@ -26,6 +27,23 @@ export interface LivenessFindings {
   }[];
   /** Last instance that any correct member executed. */
   readonly highest: number;
+}
+
+/** Where the clients that have to be served stand at the end, and the members that have to work. */
+export function findingsOf(
+  clients: readonly Client[],
+  core: readonly Host[],
+  highest: number,
+  { livenessMs }: SimulationOptions,
+): LivenessFindings {
+  const named = ({ id, host }: Client) => ({ client: id, member: host.member });
+  return {
+    boundMs: livenessMs,
+    unserved: clients.filter(({ served }) => !served).map(named),
+    hangingReads: clients.filter(({ readWaitedMs }) => readWaitedMs > READ_BOUND_MS).map(named),
+    positions: core.map(({ member, running, lastExecuted }) => ({ member, running, position: lastExecuted })),
+    highest,
+  };
 }
 
 export function checkLiveness(findings: LivenessFindings, report: Report): void {
@@ -85,7 +103,7 @@ export class Leaders {
   readonly #worked = new Set<number>();
   /** Turns that a correct member wanted passed over from their beginning: a value may be decided before the others join it. */
   readonly #passedOver = new Set<number>();
-  /** Regencies that the leader before has asked for because an operator moved the lead. */
+  /** Regencies that the leader before has asked for because an operator moved the lead, or it had lost its disk. */
   readonly #moved = new Set<number>();
   #healed = Number.POSITIVE_INFINITY;
   #mishaps = 0;
@@ -140,6 +158,8 @@ export class Leaders {
       this.#mishaps++;
       this.#moved.add(regency);
     }
+    // Its probation has ended with its own turn.
+    if (reason === HANDING_OVER.forgetful) this.#moved.add(regency);
     if (reason === HANDING_OVER.deceived) this.#deceived.add(member);
   }
 
