@@ -118,6 +118,7 @@ async function copyRows(from: string, to: string | undefined): Promise<CopyExit>
     source = new LmdbEngine({ path: from });
     const target = to === undefined ? undefined : new LmdbEngine({ path: to });
     for (const table of Object.values(Table)) await copyTable(table, source, target);
+    for (const table of Object.values(Table)) source.checkCount(table);
     if (source.damagedCount > 0) throw new EngineCorruptError(`${source.damagedCount} rows are damaged`);
     await target?.close();
     return CopyExit.whole;

@@ -146,7 +146,8 @@ export class Checkpoints {
   /** Signs the own root once it is known. */
   #announce(): void {
     const { core, store } = this.#host;
-    if (this.#computing.length === 0) return;
+    // The engine has left out what is damaged.
+    if (this.#computing.length === 0 || store.isDamaged) return;
     const computed = this.#computing
       .map((cid) => store.computedCheckpoint(cid))
       .find((one) => one !== undefined);

@@ -169,6 +169,28 @@ test("the hash of the history does not leave out a damaged record", async (conte
   }
 });
 
+test("no root is signed that was computed without a damaged row", async (context) => {
+  const disk = new Disk(context);
+  const cluster = await written(disk);
+  const addRole = (name: string) => cluster.submit(0, { type: "auth", change: { type: "addRole", name } });
+  addRole("the first role");
+  cluster.run(100);
+  await disk.flip("the first role");
+  // Its chunk is hashed again for the next checkpoint.
+  addRole("another");
+  for (let i = 0; i < 40; i++) {
+    cluster.submit(0, put("key", "v"));
+    cluster.run(10);
+  }
+  assertGoesOn(cluster, 0);
+  cluster.run(3_000);
+  const named = cluster.traces.filter(
+    ({ event }) => event.kind === "dissented" || event.kind === "convicted",
+  );
+  assert.deepEqual(named, []);
+  assert.ok(cluster.nodes[VICTIM]!.replica.serving);
+});
+
 function open(engine: MemoryEngine | LmdbEngine): Store {
   return new Store({ engine, hasher: weakHasher, recentSizeBytes: 3000 });
 }

@@ -13,11 +13,11 @@ import { join } from "node:path";
 import { type Database, open, type RootDatabase } from "lmdb";
 import { toByteString } from "../base/bytes.ts";
 import { Slab } from "../base/slab.ts";
-import { type Engine, EngineCorruptError, type EngineEntry, Table } from "../store/engine.ts";
+import { type Engine, EngineCorruptError, type EngineEntry, type Table } from "../store/engine.ts";
 import { CheckedRows } from "./checked-rows.ts";
 import { causeOf, named } from "./lmdb-errors.ts";
-import { type BufferedRows, bufferedRows, Generation, TABLE_NAMES } from "./lmdb-generation.ts";
-import { checkAbsent, orderedRows, UNREAD } from "./lmdb-order.ts";
+import { type BufferedRows, bufferedRows, enqueue, Generation, TABLE_NAMES } from "./lmdb-generation.ts";
+import { checkAbsent, checkCount, orderedRows, UNREAD } from "./lmdb-order.ts";
 import { sizeOf } from "./lmdb-size.ts";
 import { makeDirectory, syncDirectory } from "./log-segment.ts";
 import { MappedPages } from "./mapped-pages.ts";
@@ -174,6 +174,17 @@ export class LmdbEngine implements Engine {
     this.#rows.drop(this);
   }
 
+  checkCount(table: Table): void {
+    try {
+      checkCount(this.#databases[table]!, (sizeBytes) => {
+        this.#pages.passed(sizeBytes);
+        this.#releasePages();
+      });
+    } catch (error) {
+      throw this.#found(error);
+    }
+  }
+
   range(
     table: Table,
     from: Uint8Array,
@@ -328,7 +339,7 @@ export class LmdbEngine implements Engine {
       if (this.#failure !== undefined) throw this.#failure.error;
       startedMs = performance.now();
       this.#isInTransaction = true;
-      return this.#root.batch(() => this.#enqueue(generation));
+      return this.#root.batch(() => enqueue(generation, this.#databases));
     });
     this.#lastWrite = written.then(
       () => {
@@ -357,16 +368,6 @@ export class LmdbEngine implements Engine {
     const found = named(error);
     if (found instanceof EngineCorruptError) this.#fail(found);
     return found;
-  }
-
-  #enqueue(generation: Generation): void {
-    if (generation.cleared) for (const database of this.#databases) void database.clearAsync();
-    for (const table of Object.values(Table)) {
-      const database = this.#databases[table]!;
-      generation.seal(table, (key, value) => {
-        void (value === undefined ? database.remove(key) : database.put(key, value as Buffer));
-      });
-    }
   }
 
   /** Resolves when everything committed before the call is on disk for good. Rejects when LMDB could not write. */

@@ -2,8 +2,9 @@
  * Changes that wait in memory until LMDB has them. They lie in one buffer, as LMDB is to get them, and are no objects: those
  * would live just long enough for V8 to copy each of them twice.
  */
+import type { Database } from "lmdb";
 import { readU32, toByteString, writeU32 } from "../base/bytes.ts";
-import type { Table } from "../store/engine.ts";
+import { Table } from "../store/engine.ts";
 import { type OrderedMap, orderedMap } from "../store/ordered-map.ts";
 import { CRC_SIZE_BYTES, putChecksum } from "./checked-rows.ts";
 
@@ -161,4 +162,15 @@ export function bufferedRows(
   const rows = [...newest.values()].filter(({ name }) => name < end);
   rows.sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
   return { rows, until, cleared };
+}
+
+/** Puts all of a generation into the transaction that LMDB has open. Databases are by table. */
+export function enqueue(generation: Generation, databases: readonly Database<Buffer, Uint8Array>[]): void {
+  if (generation.cleared) for (const database of databases) void database.clearAsync();
+  for (const table of Object.values(Table)) {
+    const database = databases[table]!;
+    generation.seal(table, (key, value) => {
+      void (value === undefined ? database.remove(key) : database.put(key, value as Buffer));
+    });
+  }
 }

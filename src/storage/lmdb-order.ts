@@ -7,6 +7,11 @@ import { assert } from "../base/assert.ts";
 import { compareBytes, equalBytes } from "../base/bytes.ts";
 import { EngineCorruptError, type EngineEntry } from "../store/engine.ts";
 
+/** So many are counted at a time. */
+const COUNTED_ROWS = 2048;
+/** Larger values have pages of their own, which a count does not read. */
+const ROW_IN_PAGE_SIZE_BYTES_MAX = 2048;
+
 /** Stands for a value that was not asked for. */
 export const UNREAD: Uint8Array = new Uint8Array(0);
 /** The key at an end of a range, the one beyond that a search has stopped at, and one to hold that against. */
@@ -51,6 +56,29 @@ export function* orderedRows(
 /** Of a key that a search has not found. Throws KeyOrderError where its row is there, beside the page that the search was led to. */
 export function checkAbsent(database: Database<Buffer, Uint8Array>, key: Uint8Array): void {
   if (isMet(database, key, false) || isMet(database, key, true)) throw new KeyOrderError();
+}
+
+/**
+ * Throws EngineCorruptError where the pages have other rows than LMDB has counted: one bit cuts off the end of a page.
+ *
+ * @param passed is told now and then how much of the file may have been read
+ */
+export function checkCount(
+  database: Database<Buffer, Uint8Array>,
+  passed: (sizeBytes: number) => void,
+): void {
+  const { entryCount } = database.getStats() as { readonly entryCount: number };
+  let start: Uint8Array = UNREAD;
+  let found = 0;
+  // Keys that are out of order could lead round and round.
+  for (; found <= entryCount; found += COUNTED_ROWS) {
+    const [next] = database.getKeys({ start, offset: COUNTED_ROWS, limit: 1 });
+    if (next === undefined) break;
+    start = Uint8Array.from(next);
+    passed(COUNTED_ROWS * ROW_IN_PAGE_SIZE_BYTES_MAX);
+  }
+  found += database.getKeysCount({ start });
+  if (found !== entryCount) throw new EngineCorruptError(`a table has ${found} of its ${entryCount} rows`);
 }
 
 /** Whether a walk from this key in one direction begins with a row that has it. */

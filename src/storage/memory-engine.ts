@@ -121,6 +121,8 @@ export class MemoryEngine implements Engine {
 
   dropDamaged(): void {}
 
+  checkCount(): void {}
+
   clear(): void {
     for (const table of this.#tables) table.clear();
     this.#sizeBytes = 0;

@@ -51,6 +51,8 @@ export interface Engine {
   readonly damagedCount: number;
   /** Removes them, in the open unit. */
   dropDamaged(): void;
+  /** Throws EngineCorruptError where a table has lost rows, which no checksum shows. Goes through all of its keys at once. */
+  checkCount(table: Table): void;
   /** Bytes on disk, and bytes of it in use. */
   sizeBytes(): { readonly total: number; readonly inUse: number };
 }

@@ -43,16 +43,27 @@ export function readEvents(
   const firstRecent = space.recent.firstRevision;
   if (from < firstRecent) {
     const damagedBefore = engine.damagedCount;
-    const end = recordKey(Math.min(to + 1, firstRecent), 0);
+    const endRevision = Math.min(to + 1, firstRecent);
+    const end = recordKey(endRevision, 0);
+    // Only compactions and restored states, whose time is 0, have gaps.
+    const checkNext = (revision: number, sub: number) => {
+      const last = events.at(-1);
+      const before = last?.modRevision ?? from - 1;
+      const isNext = revision === before ? sub === last!.sub + 1 : revision === before + 1 && sub === 0;
+      if (!isNext && before > space.compactRevision && space.timeOf(before) > 0)
+        throw new EngineCorruptError("changes are missing");
+    };
     // One more than wanted shows whether the last revision goes on.
     for (const entries of storedRecords(engine, recordKey(from, 0), end, countMax + 1)) {
       if (engine.damagedCount !== damagedBefore) throw new EngineCorruptError("changes are missing");
       for (const { value } of entries) {
         const event = decodeRecord(value, space);
+        checkNext(event.modRevision, event.sub);
         if (isFull() && events.at(-1)!.modRevision !== event.modRevision) return events;
         add(event);
       }
     }
+    checkNext(endRevision, 0);
   }
   for (let revision = Math.max(from, firstRecent); revision <= to && !isFull(); revision++) {
     const records = space.recent.eventsOf(revision, space);

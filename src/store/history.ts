@@ -75,6 +75,7 @@ export class FixedHistory {
   readonly #engine: Engine;
   readonly #collected: Collected;
   readonly #loadCount: number;
+  readonly #keyCount: number;
   readonly #hold: Hold;
   /** For each record at or below the compaction that the engine has, in order, whether it is garbage: eight a byte. */
   readonly #garbage: number[] = [];
@@ -88,6 +89,7 @@ export class FixedHistory {
     this.revision = space.revision;
     this.compactRevision = space.compactRevision;
     this.#loadCount = space.loadCount;
+    this.#keyCount = space.index.liveCount;
   }
 
   /** Another state has taken the place of this one, or too much was compacted since. */
@@ -95,8 +97,28 @@ export class FixedHistory {
     return this.#space.loadCount !== this.#loadCount || this.#hold.isBroken();
   }
 
-  /** The first time; throws StoreError `compacted` when a compaction and a checkpoint come between: then another one has to be begun. */
-  first(): Parts {
+  /**
+   * The first time; throws StoreError `compacted` when a compaction and a checkpoint come between: then another one has to be begun.
+   * Notes damage where the records do not come to the keys of the index: no checksum shows one that is gone.
+   */
+  *first(): Parts {
+    let newestCount = 0;
+    let liveCount = 0;
+    for (const records of this.#left()) {
+      for (const record of records) {
+        const isNew = record.modRevision > this.compactRevision;
+        if (record.type === "delete") liveCount -= Number(isNew && record.prevRevision > 0);
+        else {
+          liveCount += Number(!isNew || record.prevRevision === 0);
+          newestCount += Number(isNewestAt(this.#space.index, record, this.revision));
+        }
+      }
+      yield records;
+    }
+    if (newestCount !== this.#keyCount || liveCount !== this.#keyCount) this.#space.damagedCount++;
+  }
+
+  #left(): Parts {
     const { index } = this.#space;
     let seen = 0;
     return select(

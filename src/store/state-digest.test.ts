@@ -310,7 +310,7 @@ function counting(engine: MemoryEngine): { engine: Engine; records: () => number
     return entries;
   };
   const keys: Engine["keys"] = (...of) => range(...of).map(({ key }) => key);
-  const methods = ["get", "put", "delete", "commit", "clear", "sizeBytes"] as const;
+  const methods = ["get", "put", "delete", "commit", "clear", "sizeBytes", "checkCount"] as const;
   const bound = Object.fromEntries(methods.map((name) => [name, engine[name].bind(engine)]));
   return { engine: { ...bound, range, keys } as Engine, records: () => records };
 }

@@ -171,6 +171,10 @@ export class Store {
     // Where the engine writes behind, whoever opens it has done this already, and given it time to write.
     atOnce(installStaged(this.#engine));
     atOnce(this.#load());
+    this.#engine.checkCount(Table.meta);
+    this.#engine.checkCount(Table.row);
+    // An index that was kept misses a lost record by itself.
+    if (this.#space.keptIndexRevision === 0) this.#engine.checkCount(Table.record);
     this.#hasUncertifiedLoad = this.getMeta(STATE_NAME) !== undefined;
   }
 
