@@ -115,7 +115,8 @@ export class FixedHistory {
       }
       yield records;
     }
-    if (newestCount !== this.#keyCount || liveCount !== this.#keyCount) this.#space.damagedCount++;
+    const isMissing = newestCount !== this.#keyCount || liveCount !== this.#keyCount;
+    if (isMissing && !this.isGone) this.#space.damagedCount++;
   }
 
   #left(): Parts {

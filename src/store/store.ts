@@ -818,6 +818,8 @@ export class Store {
       differences: new Differences(this.#space, this.#hasher),
       putState: (misc, checkpoint, tree) => {
         this.#replacedCount = mendedCount;
+        // The records are exchanged from here on, long before the new state is opened.
+        this.#space.loadCount++;
         putStateRow(this.#engine, misc);
         putKept(this.#engine, this.#hasher, checkpoint, tree);
         putCleanRevision(this.#engine, this.#hasher, misc.compactRevision);
