@@ -368,4 +368,16 @@ export const OLD_HOLES: readonly OldHole[] = [
     "behind two old disturbances",
     patch("consensus/turns.ts", "if (asks) core.accuse(PROBATION_WAITS);", ""),
   ),
+  hole(
+    "L969, a reminder begins a probation that is over again",
+    "replica/probation-again.test.ts",
+    "nor can a liar that begins later",
+    patch("consensus/reminder.ts", ", core.promises.loggedCertificate);", ");"),
+  ),
+  hole(
+    "L970, the own answer from a probation counts behind it",
+    "replica/probation-own-answer.test.ts",
+    "its own answer from a probation",
+    patch("replica/fences.ts", "if (isOwnLow)", "if (false)"),
+  ),
 ];

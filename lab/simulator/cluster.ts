@@ -9,6 +9,7 @@ import { soleOperator } from "../../src/replica/signed-change.ts";
 import { Succession } from "../../src/replica/succession.ts";
 import type { SuccessionConfig } from "../../src/replica/succession-config.ts";
 import { timedAs } from "../../src/replica/testing/timed.ts";
+import { decodeViewChange } from "../../src/replica/view-change.ts";
 import { MemoryEngine } from "../../src/storage/memory-engine.ts";
 import { Broadcaster } from "./broadcaster.ts";
 import { ByzantineMind } from "./byzantine/behaviour.ts";
@@ -58,6 +59,8 @@ export class Cluster {
   readonly broadcasters: readonly Broadcaster[];
   readonly records: ClientRecord[] = [];
   readonly doubts = new Doubts();
+  /** Who has lost its disk, and is not known to be sound again (losses.ts). */
+  readonly lostDisks = new Set<MemberIndex>();
   /** Writes that each member has answered since it was last seen to have executed an instance. */
   readonly answered: readonly ClientRecord[][];
   readonly byzantine: ReadonlySet<MemberIndex>;
@@ -125,11 +128,12 @@ export class Cluster {
 
   #makeOperator(prng: Prng): Operator | undefined {
     const { views } = this.#options;
-    const faulty = new Set(this.#options.faulty.map(({ member }) => member));
+    const isFaulty = (one: MemberIndex) =>
+      this.lostDisks.has(one) || this.#options.faulty.some(({ member }) => member === one);
     if (views === undefined) return undefined;
     const { scheduler, hosts } = this;
     const newest = () => this.newest;
-    const parts = { scheduler, hosts, newest, signers: this.#signers, meanMs: views.meanMs, faulty };
+    const parts = { scheduler, hosts, newest, signers: this.#signers, meanMs: views.meanMs, isFaulty };
     return new Operator({ ...parts, prng: prng.fork() });
   }
 
@@ -141,6 +145,19 @@ export class Cluster {
       if (!this.byzantine.has(member) && membership.viewId > newest.viewId) newest = membership;
     }
     return newest;
+  }
+
+  /** Those with a vote in the newest view. */
+  members(): Host[] {
+    const view = this.newest;
+    return view.members.map((_, place) => this.hosts[view.numberOf(place)]!);
+  }
+
+  /** The members that one knows without its data. */
+  namedInFilesOf(member: MemberIndex): MemberIndex[] {
+    const told = this.operator?.told.get(member);
+    if (told === undefined) return this.membership.members.map((_, place) => place);
+    return decodeViewChange(told.change).members.map(({ number }) => number);
   }
 
   /** Those that follow the newest view without a vote. */

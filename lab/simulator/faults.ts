@@ -2,6 +2,7 @@
 import type { Prng } from "../../src/base/prng.ts";
 import { Ambushes } from "./ambush.ts";
 import type { SimulatedClock } from "./clock.ts";
+import type { Cluster } from "./cluster.ts";
 import type { CrashPoint } from "./crash-point.ts";
 import type { DiskDamage } from "./disk.ts";
 import type { Host } from "./host.ts";
@@ -24,6 +25,7 @@ export interface FaultParts {
   /** The leader as far as anyone can tell. */
   readonly leader: () => number;
   readonly regency: () => number;
+  readonly cluster: Pick<Cluster, "members" | "lostDisks" | "namedInFilesOf">;
   /** A member that is not among the faulty ones has lost its disk (losses.ts). */
   readonly lost: (member: number) => void;
 }

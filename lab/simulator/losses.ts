@@ -52,12 +52,12 @@ export class Losses {
   readonly #parts: FaultParts;
   readonly #over: () => boolean;
   readonly #count: (kind: string) => void;
-  /** Who has lost its disk, and is not known to be sound again. */
-  readonly #faulty = new Set<Host>();
+  readonly #faulty: Set<MemberIndex>;
   #isAiming = false;
 
   constructor(parts: FaultParts, over: () => boolean, count: (kind: string) => void) {
     this.#parts = parts;
+    this.#faulty = parts.cluster.lostDisks;
     this.#over = over;
     this.#count = count;
   }
@@ -71,20 +71,29 @@ export class Losses {
   }
 
   #sound(): Host[] {
-    const { hosts, options } = this.#parts;
-    return hosts.filter(({ member }) => !options.faulty.some((faulty) => faulty.member === member));
+    const { cluster, options } = this.#parts;
+    return cluster
+      .members()
+      .filter(({ member }) => !options.faulty.some((faulty) => faulty.member === member));
   }
 
   #hasRoom(): boolean {
-    const { n, faulty } = this.#parts.options;
-    return faulty.length + this.#faulty.size < faultsTolerated(n);
+    const { cluster, options } = this.#parts;
+    // A new member counts as faulty, too, until it has its state.
+    const isWhole = ({ member, serving }: Host) =>
+      !this.#faulty.has(member) && (member < options.n || serving);
+    const { length: n } = cluster.members();
+    return n - this.#sound().filter(isWhole).length < faultsTolerated(n);
   }
 
   #lose(host: Host): void {
-    const { prng, scheduler, lost } = this.#parts;
-    if (!this.#hasRoom() || this.#faulty.has(host)) return;
+    const { prng, scheduler, cluster, lost } = this.#parts;
+    // Who knows none that is left has to be replaced (docs/known-holes.md), and one may be leaving just now.
+    const known = cluster.namedInFilesOf(host.member).filter((member) => member !== host.member);
+    if (this.#sound().filter(({ member }) => known.includes(member)).length < 2) return;
+    if (!this.#hasRoom() || this.#faulty.has(host.member)) return;
     this.#count("lost disk");
-    this.#faulty.add(host);
+    this.#faulty.add(host.member);
     host.crash();
     host.damage(prng.pick(["wiped", "wiped", "tail"] as const));
     lost(host.member);
@@ -111,8 +120,9 @@ export class Losses {
 
   /** Sound is who serves and votes, and would after a crash, too. */
   *#awaitSound(host: Host): Generator<() => boolean> {
-    for (let isSound = false; !isSound;) {
-      yield () => host.serving && !host.isOnProbation;
+    const hasLeft = () => !this.#parts.cluster.members().includes(host);
+    for (let isSound = false; !isSound && !hasLeft();) {
+      yield () => (host.serving && !host.isOnProbation) || hasLeft();
       const { incarnation, log } = host;
       const { wantedSequence } = log;
       const isSameLife = () => host.running && host.incarnation === incarnation;
@@ -120,7 +130,7 @@ export class Losses {
       isSound = isSameLife();
     }
     host.state().flush();
-    this.#faulty.delete(host);
+    this.#faulty.delete(host.member);
   }
 
   /**
@@ -140,7 +150,7 @@ export class Losses {
       const kind = kindOf(bytes);
       if (kind === "stop" && deaf.delete(from)) held.set(from, bytes.slice());
       if (kind === "stop") return !isReleasing;
-      if (kind === "fence" && to === chosen.member && isUnasked && options.n > 4) return true;
+      if (kind === "fence" && to === chosen.member && isUnasked && askers.length > 2) return true;
       return kind === "authority" || deaf.has(to);
     };
     this.#isAiming = true;

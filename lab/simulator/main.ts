@@ -108,8 +108,8 @@ function readArguments(argv: readonly string[]): Arguments {
   if (values.schemes && (byzantine === "off" || mutant !== "" || values.mutants || values.twins)) {
     throw new UsageError("--schemes does not go with --byzantine off, --twins or mutants");
   }
-  if (values.losses && (values.schemes || values.views || values.rules || values.twins))
-    throw new UsageError("--losses does not go with --schemes, --views, --rules or --twins");
+  if (values.losses && (values.schemes || values.rules || values.twins))
+    throw new UsageError("--losses does not go with --schemes, --rules or --twins");
   const members = wholeNumber(values.members, "members");
   if (members !== undefined && members < 4) throw new UsageError("--members is 4 or more");
   if (members !== undefined && values.siege === undefined && values.twins !== true)

@@ -46,8 +46,8 @@ export interface OperatorParts {
   /** The newest view that a correct member is in. */
   readonly newest: () => Membership;
   readonly meanMs: number;
-  /** Members that are faulty beyond crashes. */
-  readonly faulty: ReadonlySet<MemberIndex>;
+  /** Beyond crashes. */
+  readonly isFaulty: (member: MemberIndex) => boolean;
 }
 
 export class Operator {
@@ -108,7 +108,7 @@ export class Operator {
   }
 
   #change(): void {
-    const { prng, hosts, newest, signers, faulty } = this.#parts;
+    const { prng, hosts, newest, signers, isFaulty } = this.#parts;
     const view = newest();
     const members = view.members.map((_, place) => view.numberOf(place));
     const next = Math.max(...members, ...view.learners, ...this.told.keys()) + 1;
@@ -142,7 +142,7 @@ export class Operator {
     const n = staying.length + (removes ? 0 : 1);
     const coming = removes ? staying : [...staying, next];
     // Fewer members bear fewer that are faulty.
-    if (staying.filter((member) => faulty.has(member)).length > faultsTolerated(n)) this.#draft(view, coming);
+    if (staying.filter(isFaulty).length > faultsTolerated(n)) this.#draft(view, coming);
     else this.#order(this.#sign(view, coming), members);
   }
 

@@ -118,6 +118,7 @@ export class Simulation implements HostObserver {
       options,
       leader: () => this.#leader,
       regency: () => this.#regency,
+      cluster: this.#cluster,
       lost: (member) => {
         this.#wire.lost(member);
         this.#court.lost(member);

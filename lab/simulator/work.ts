@@ -38,7 +38,9 @@ export function optionsOf({
   const focus = focusOf(limits.mutant);
   const isNew = focus?.cuts || (limits.schemes && seed % 4 !== 3);
   const options = isNew ? { ...drawn, firstExecutionRules: EXECUTION_RULES } : drawn;
-  if (limits.losses || focus?.losses) return withLosses(options);
+  if (limits.losses || focus?.losses) {
+    return limits.views ? withViews(withLosses(options)) : withLosses(options);
+  }
   if (limits.rules || focus?.rules) return withRules(options);
   if (limits.views || focus?.views) return withViews(options);
   // A planted bug is looked for where its focus says.

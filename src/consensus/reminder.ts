@@ -66,7 +66,8 @@ function recall(core: Core, message: Extract<Message, { type: "write" }>): void 
 /** Whether it is a promise that this member should know of, and does not. */
 function isNews(core: Core, message: Message): boolean {
   // A member whose state was set aside begins at 0, and its log has rightly lost what lies before the checkpoint.
-  const decided = Math.max(core.lastDecided, core.checkpoint?.cid ?? 0);
+  // Nor is it news what a probation has settled, though a crash took the state since: the log has that certificate.
+  const decided = Math.max(core.lastDecided, core.checkpoint?.cid ?? 0, core.promises.loggedCertificate);
   switch (message.type) {
     case "write":
       if (message.logged === undefined) return false;

@@ -103,10 +103,10 @@ export function takeMove(
   { regency, target }: { readonly regency: number; readonly target: number },
 ): boolean {
   const { n } = core.membership;
-  if (regency !== core.regency || target >= n) return false;
-  if (target === origin) return askAgain(core, origin);
+  if (target === origin) return regency === core.regency && askAgain(core, origin);
   // A leader gives away its own lead, and never that of another one.
-  if (origin !== core.leader) return false;
+  if (origin !== core.leader || regency !== core.regency) return false;
+  if (target >= n) return false;
   const steps = (target - origin + n) % n;
   if (steps > 1 && !core.mayAnswer("move", origin, MOVE_INTERVAL_MS)) return false;
   core.turns.move = { from: regency, to: regency + steps, cid, atMs: core.monotonicMs };
@@ -114,8 +114,9 @@ export function takeMove(
 }
 
 /**
- * A probation waits for the next regency where others have asked for that at some time (replica/probe.ts). Just those ask again, and
- * with the one that waits they are enough. So a liar gets no more by this than one leader change that a correct member has asked for.
+ * A probation waits for the next regency where others have asked for that at some time (replica/probe.ts). Just those ask again, so that
+ * a liar gets no more by this than one leader change that a correct member has asked for. With the one that waits they are more than f,
+ * unless two others fail, too.
  */
 function askAgain(core: Core, waiting: number): boolean {
   const asks = waiting === core.self ? core.waitsForRegency : core.askedRegency > core.regency;

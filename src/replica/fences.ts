@@ -31,6 +31,8 @@ interface Round {
   askedAtMs: number;
   /** What was named far ahead before this round began. */
   readonly earlier: NamedInstances | undefined;
+  /** Whether it began on probation. */
+  readonly isOwnLow: boolean;
 }
 
 /** A round that a quorum has answered; further answers may show that a lower instance will do. */
@@ -46,6 +48,8 @@ export interface FenceHost {
   readonly self: number;
   /** Highest instance that this member has sent ACCEPT for. */
   accepted(): number;
+  /** Whether that may be too low, because this member has lost its disk. */
+  mayHaveForgotten(): boolean;
   executed(): number;
   ask(nonce: number, members: readonly number[]): void;
   /** A member took so long to answer. */
@@ -111,7 +115,9 @@ export class Fences {
     const { n, self } = this.#host;
     this.#nonce += 1;
     const answers = new Map(self < n ? [[self, this.#host.accepted()]] : []);
-    this.#round = { nonce: this.#nonce, ids: this.#next, askedAtMs: nowMs, answers, earlier: this.#ahead };
+    const isOwnLow = self < n && this.#host.mayHaveForgotten();
+    const earlier = this.#ahead;
+    this.#round = { nonce: this.#nonce, ids: this.#next, askedAtMs: nowMs, answers, earlier, isOwnLow };
     this.#ahead = undefined;
     this.#next = [];
     const others: number[] = [];
@@ -137,7 +143,7 @@ export class Fences {
     if (!round.answers.has(member)) round.answers.set(member, accepted);
     if (round.answers.size < this.#host.quorum) return;
     this.#round = undefined;
-    const cid = this.#neededFor(round.answers);
+    const cid = this.#neededFor(round);
     if (round.earlier !== undefined) this.#host.bounded(round.earlier, cid + 1);
     if (cid <= this.#host.executed()) this.#host.fenced(round.ids);
     else {
@@ -151,13 +157,15 @@ export class Fences {
     const waiting = this.#waiting.find((candidate) => candidate.nonce === nonce);
     if (waiting === undefined || waiting.answers.has(member)) return;
     waiting.answers.set(member, accepted);
-    waiting.cid = this.#neededFor(waiting.answers);
+    waiting.cid = this.#neededFor(waiting);
     if (waiting.earlier !== undefined) this.#host.bounded(waiting.earlier, waiting.cid + 1);
     this.#release(({ cid }) => cid <= this.#host.executed());
   }
 
   /** The instance up to which to execute: the highest that the quorum with the lowest answers has named. */
-  #neededFor(answers: NamedInstances): number {
+  #neededFor({ answers, isOwnLow }: Round): number {
+    // The probation may be over by now, and another member may lie.
+    if (isOwnLow) answers.set(this.#host.self, this.#host.accepted());
     return [...answers.values()].sort((a, b) => a - b)[this.#host.quorum - 1]!;
   }
 

@@ -56,6 +56,7 @@ export class Reads {
         quorum: core.membership.quorum,
         self: core.self,
         accepted: () => this.#accepted(),
+        mayHaveForgotten: () => core.mayHaveForgotten,
         executed: () => host.lastExecuted(),
         ask: (nonce, members) => {
           core.done.fences += 1;

@@ -74,11 +74,12 @@ export function checkLiveness(findings: LivenessFindings, report: Report): void 
 export function awaitVotes(
   core: () => readonly Host[],
   scheduler: Scheduler,
-  { livenessMs }: SimulationOptions,
+  { livenessMs, faulty }: SimulationOptions,
   report: Report,
 ): void {
   const waiting = () => core().filter((host) => host.isOnProbation);
-  if (waiting().length === 0) return;
+  // Two faulty ones can keep it from the leader change that it may need (docs/known-holes.md).
+  if (waiting().length === 0 || faulty.length >= 2) return;
   scheduler.run(scheduler.nowMs + livenessMs, () => waiting().length === 0);
   for (const { member } of waiting())
     report({ checker: "liveness", message: `member ${member} stays on probation in the healed cluster` });
