@@ -91,7 +91,7 @@ export class Losses {
     // Who knows none that is left has to be replaced (docs/known-holes.md), and one may be leaving just now.
     const known = cluster.namedInFilesOf(host.member).filter((member) => member !== host.member);
     if (this.#sound().filter(({ member }) => known.includes(member)).length < 2) return;
-    if (!this.#hasRoom() || this.#faulty.has(host.member)) return;
+    if (!this.#hasRoom() || this.#faulty.has(host.member) || host.incarnation === 0) return;
     this.#count("lost disk");
     this.#faulty.add(host.member);
     host.crash();
