@@ -121,7 +121,7 @@ sendAccept(core, cid, accepted);`,
     name: "probationForGood",
     rule: "a probation gets the leader change that it needs",
     patches: [
-      { file: "src/consensus/turns.ts", find: "if (asks) core.accuse(PROBATION_WAITS);", replace: "" },
+      { file: "src/consensus/needed-change.ts", find: "core.accuse(PROBATION_WAITS);", replace: "{}" },
     ],
     focus: { behaviours: NONE, ambushes: [], losses: true },
   },

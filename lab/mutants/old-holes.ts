@@ -366,7 +366,13 @@ export const OLD_HOLES: readonly OldHole[] = [
     "L963, a probation waits for a leader change that nobody asks for",
     "replica/probation-waits.test.ts",
     "behind two old disturbances",
-    patch("consensus/turns.ts", "if (asks) core.accuse(PROBATION_WAITS);", ""),
+    patch("consensus/needed-change.ts", "core.accuse(PROBATION_WAITS);", "{}"),
+  ),
+  hole(
+    "L963, a liar that says it waits needs only one old STOP",
+    "replica/probation-waits.test.ts",
+    "a liar that says it waits",
+    patch("consensus/needed-change.ts", "quorum - 2 * f + 2", "1"),
   ),
   hole(
     "L969, a reminder begins a probation that is over again",

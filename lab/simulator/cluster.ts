@@ -1,6 +1,5 @@
 /** A whole simulated cluster, put together from its options: members, links, disks, clocks and clients. */
 
-import { fromByteString } from "../../src/base/bytes.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import { Membership } from "../../src/consensus/membership.ts";
 import type { LogRecovery, MemberIndex } from "../../src/replica/contract.ts";
@@ -17,7 +16,6 @@ import { BentReplica } from "./byzantine/bent-replica.ts";
 import { ByzantineReplica } from "./byzantine/byzantine-replica.ts";
 import { lyingAboutViews } from "./byzantine/view-liar.ts";
 import { type Guilty, Judge } from "./checkers/judge.ts";
-import { byzantineMark } from "./checkers/validity.ts";
 import { type Position, Witness } from "./checkers/witness.ts";
 import { Client } from "./client.ts";
 import { SimulatedClock } from "./clock.ts";
@@ -32,6 +30,7 @@ import { voteForRules } from "./parties.ts";
 import { Doubts } from "./rot.ts";
 import { Scheduler } from "./scheduler.ts";
 import { SCHEMES, type SchemeName } from "./schemes/catalogue.ts";
+import { fill } from "./schemes/fill.ts";
 import { SimulatedRing } from "./schemes/ring.ts";
 import type { SimulatedReplica } from "./simulated-replica.ts";
 import { TwinStage } from "./twin-stage.ts";
@@ -220,26 +219,8 @@ export class Cluster {
       for (const liar of this.byzantine) this.scheduler.at(rushFromMs, () => this.network.swift.add(liar));
     }
     if (scheme === undefined) return;
-    this.scheduler.at(FILL_AT_MS, () => this.#fill(scheme.filledKeys));
+    this.scheduler.at(FILL_AT_MS, () => fill(this, scheme.filledKeys));
     this.scheduler.at(scheme.fromMs, () => this.ring?.begin());
-  }
-
-  /** Puts so many keys at once, by a Byzantine member, whose values need nobody to have asked for them. */
-  #fill(count: number): void {
-    const [member] = this.byzantine;
-    if (member === undefined) return;
-    for (let i = 0; i < count; i++) {
-      const value = fromByteString(`${byzantineMark(member)}${i}|`);
-      const put = {
-        key: `fill/${i}`,
-        value,
-        lease: 0n,
-        prevKv: false,
-        ignoreValue: false,
-        ignoreLease: false,
-      };
-      this.hosts[member]!.submit({ type: "put", put }, () => {});
-    }
   }
 
   #makeRing(name: SchemeName | undefined): SimulatedRing | undefined {

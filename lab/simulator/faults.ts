@@ -177,8 +177,7 @@ export class Faults {
     const { prng, hosts, leader, regency } = this.#parts;
     const host = (prng.chance(0.8) ? hosts[leader()] : undefined) ?? prng.pick(hosts);
     const operation = { type: "moveLeader", regency: regency(), target: prng.below(hosts.length) } as const;
-    // That is what a member on probation says, and no operator.
-    if (operation.target !== host.member) host.input({ type: "submit", id: NOBODY, operation });
+    host.input({ type: "submit", id: NOBODY, operation });
   }
 
   #giveOccasion(): void {

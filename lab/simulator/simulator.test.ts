@@ -27,6 +27,18 @@ test(`${SEEDS} seeds, half of them with f Byzantine members, break no rule`, asy
   assert.ok(decided > 10 * SEEDS, `${decided} instances decided`);
 });
 
+test("members that lose their disks in turn break no rule, also while members change", async () => {
+  for (const views of [false, true]) {
+    const { violations, counts } = await runTask({
+      seed: 5,
+      limits: { ...ORDINARY, losses: true, views },
+      twice: false,
+    });
+    assert.deepEqual(violations, []);
+    assert.ok(counts!.faults["lost disk"]! >= 3, JSON.stringify(counts!.faults));
+  }
+});
+
 test("a member that hears one other has checkpoints become stable, though a newer one comes before each answer", () => {
   const limits: OptionLimits = { byzantine: "on", mutant: "", rules: true };
   // The liar that this seed had when it found that.

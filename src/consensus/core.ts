@@ -33,6 +33,7 @@ import {
   encodeMessage,
   type Message,
 } from "./messages.ts";
+import { NeededChange } from "./needed-change.ts";
 import type { ConsensusOptions } from "./options.ts";
 import { OriginTable } from "./origin-table.ts";
 import { Outbox } from "./outbox.ts";
@@ -129,6 +130,7 @@ export class Core {
   readonly installed: Regency;
   readonly change = new LeaderChange();
   readonly turns = new Turns();
+  readonly neededChange = new NeededChange();
 
   // Durability.
   readonly disk = new Disk(

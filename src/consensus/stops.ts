@@ -7,9 +7,10 @@ import type { Core } from "./core.ts";
 import { decidedByOthers } from "./lateness.ts";
 import { askAuthority, installRegency, sendAuthority } from "./leader-change.ts";
 import type { Message, StopSignature } from "./messages.ts";
+import { PROBATION_WAITS } from "./needed-change.ts";
 import { transferMs } from "./outbox.ts";
 import { stopStatement } from "./statements.ts";
-import { BARRED, PROBATION_WAITS } from "./turns.ts";
+import { BARRED } from "./turns.ts";
 
 /** A STOP counts for as long as five sendings of it take: whoever still wants the change has sent it again by then. */
 const STOP_FRESH_RESENDS = 5;

@@ -4,6 +4,7 @@
  */
 import type { Core } from "./core.ts";
 import { isDragging } from "./leader-watch.ts";
+import { WAITS } from "./needed-change.ts";
 
 /** A leader that fell is barred for so long, and twice as long each time that it falls again. */
 const BARRED_MIN_MS = 60_000;
@@ -18,8 +19,6 @@ const MOVE_KNOWN_MS = 500;
 
 /** No new failure of that leader. */
 export const BARRED = "this leader failed a short while ago";
-/** Nor is this. */
-export const PROBATION_WAITS = "a member that has lost its data may vote only under the next leader";
 /** Why a correct leader gives up its turn. */
 export const HANDING_OVER = {
   asked: "this leader was asked to hand over",
@@ -92,10 +91,7 @@ export function isMoving({ turns: { move }, regency, monotonicMs }: Core): boole
   return move !== undefined && regency < move.to && monotonicMs - move.atMs < MOVE_MS;
 }
 
-/**
- * Instance `cid` has the wish of `origin` that `target` lead after it; one that names itself waits for a leader change. Returns
- * whether this member goes by it.
- */
+/** Instance `cid` has the wish of `origin` that `target` lead after it. Returns whether this member goes by it. */
 export function takeMove(
   core: Core,
   origin: number,
@@ -103,25 +99,14 @@ export function takeMove(
   { regency, target }: { readonly regency: number; readonly target: number },
 ): boolean {
   const { n } = core.membership;
-  if (target === origin) return regency === core.regency && askAgain(core, origin);
+  if (target >= WAITS) core.neededChange.take(core, origin, { regency, target });
   // A leader gives away its own lead, and never that of another one.
   if (origin !== core.leader || regency !== core.regency) return false;
-  if (target >= n) return false;
+  if (target >= n || target === origin) return false;
   const steps = (target - origin + n) % n;
   if (steps > 1 && !core.mayAnswer("move", origin, MOVE_INTERVAL_MS)) return false;
   core.turns.move = { from: regency, to: regency + steps, cid, atMs: core.monotonicMs };
   return true;
-}
-
-/**
- * A probation waits for the next regency where others have asked for that at some time (replica/probe.ts). Just those ask again, so that
- * a liar gets no more by this than one leader change that a correct member has asked for. With the one that waits they are more than f,
- * unless two others fail, too.
- */
-function askAgain(core: Core, waiting: number): boolean {
-  const asks = waiting === core.self ? core.waitsForRegency : core.askedRegency > core.regency;
-  if (asks) core.accuse(PROBATION_WAITS);
-  return asks;
 }
 
 /** On ticks: a leader that has named its successor hands over once the others know, for later they would not go by it. */

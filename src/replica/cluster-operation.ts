@@ -24,7 +24,7 @@ export type ClusterOperation =
   | ({ readonly type: "chooseExecution" } & SignedChange)
   /** A member says that the view with this id came after one in which it had a vote. */
   | { readonly type: "witness"; readonly viewId: number; readonly ownSignature: Uint8Array }
-  /** The leader of this regency wants the member in this place to lead after it. Or a member names itself: it may vote only in the next. */
+  /** The leader of this regency wants the member in this place to lead after it. Two other targets are in consensus/needed-change.ts. */
   | { readonly type: "moveLeader"; readonly regency: number; readonly target: number }
   /** A member shows what convicts another one. */
   | { readonly type: "convict"; readonly evidence: Evidence };

@@ -32,8 +32,6 @@ export class OwnOperations {
   #rulesToldAtMs = 0;
   #sync: "unasked" | "asked" | "done" = "unasked";
   #checkpointAskedAtMs = 0;
-  /** When this member will say that it waits for a leader change, while it does. */
-  #askChangeAtMs: number | undefined;
   /** The newest checkpoint made here, and until when it is waited for. */
   #captured = { cid: 0, untilMs: 0, isNextAsked: false };
   /** The last instance for which this member asked for something because its vote was left waiting. */
@@ -125,20 +123,10 @@ export class OwnOperations {
     this.askCheckpoint();
   }
 
-  /** Not at once: the last answers to its probe may yet show that its probation needs none. */
   #askLeaderChange(): void {
     const { core } = this.#host;
-    if (!core.waitsForRegency) {
-      this.#askChangeAtMs = undefined;
-      return;
-    }
-    this.#askChangeAtMs ??= core.monotonicMs + TELL_INTERVAL_MS;
-    // Questions do not pile up while nothing is decided.
-    const stands =
-      core.outbox.sizeBytes > 0 && core.monotonicMs - core.timers.lastDecidedAtMs > TELL_INTERVAL_MS;
-    if (core.monotonicMs < this.#askChangeAtMs || stands) return;
-    this.#askChangeAtMs = undefined;
-    this.#order({ type: "moveLeader", regency: core.regency, target: core.self });
+    const target = core.neededChange.due(core);
+    if (target !== undefined) this.#order({ type: "moveLeader", regency: core.regency, target });
   }
 
   /**

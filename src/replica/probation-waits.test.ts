@@ -1,6 +1,8 @@
 /** A probation that needs a leader change gets one, and a liar gets little by saying that it does. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { decodeMessage } from "../consensus/messages.ts";
+import { HAS_ASKED, WAITS } from "../consensus/needed-change.ts";
 import { stopStatement } from "../consensus/statements.ts";
 import { FIRST_RULES } from "../node/genesis.ts";
 import { put, TestCluster, testSigner } from "./testing/cluster.ts";
@@ -66,7 +68,7 @@ test("writes hardly wait for that change", () => {
 function claimToWait(cluster: TestCluster): void {
   for (let ms = 0; ms < 5_000; ms += 100) {
     const { regency, lastDecided: decided } = cluster.nodes[LIAR]!.replica;
-    cluster.submit(LIAR, { type: "moveLeader", regency, target: LIAR });
+    cluster.submit(LIAR, { type: "moveLeader", regency, target: ms % 200 === 0 ? WAITS : HAS_ASKED });
     const signature = testSigner(LIAR).sign(stopStatement(cluster.membership.digest, regency + 1, decided));
     const stop = { type: "stop", regency: regency + 1, decided, mayNotVote: false, signature } as const;
     for (const to of [0, 1, 2]) cluster.send(LIAR, to, stop);
@@ -74,13 +76,24 @@ function claimToWait(cluster: TestCluster): void {
   }
 }
 
-test("a liar that says it waits gets only a leader change that a correct master has asked for", () => {
+test("a liar that says it waits gets one leader change, and only where it would have to wait", () => {
   const cluster = masters(4);
   claimToWait(cluster);
-  assert.equal(regencyOf(cluster), 1);
-  cluster.run(1_500);
-  disturb(cluster, 2);
-  assert.equal(regencyOf(cluster), 1);
-  claimToWait(cluster);
+  for (const member of [1, 2]) {
+    cluster.run(1_500);
+    disturb(cluster, member);
+    assert.equal(regencyOf(cluster), 1);
+    claimToWait(cluster);
+  }
   assert.equal(regencyOf(cluster), 2);
+});
+
+test("of seven, a liar that answers no probe and joins no STOP keeps nobody on probation", () => {
+  const cluster = masters(7);
+  for (const member of [1, 2]) disturb(cluster, member);
+  cluster.drop = (from, _, bytes) =>
+    from === LIAR && ["fenceReply", "stop"].includes(decodeMessage(bytes).type);
+  assert.ok(!loseDisks(cluster, 4));
+  cluster.run(1_000);
+  assert.ok(doAllVote(cluster));
 });
