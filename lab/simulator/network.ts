@@ -71,7 +71,7 @@ export interface NetworkCounts {
 }
 
 export class Network {
-  /** When all STOPs that were sent so far have arrived. */
+  /** When all STOPs that were sent so far have arrived, or were lost. */
   lastStopArrivesMs = 0;
   readonly #scheduler: Scheduler;
   readonly #prng: Prng;
@@ -125,6 +125,9 @@ export class Network {
     const refused = link.cut || !this.#up[to] || link.inFlight >= options.inFlightMax || !fits;
     if (refused || this.#isFiltered(from, to, bytes) || this.#prng.chance(options.lossChance)) {
       this.counts.lost++;
+      // Its sender says it again.
+      if (kindOf(bytes) === "stop")
+        this.lastStopArrivesMs = Math.max(this.lastStopArrivesMs, this.#scheduler.nowMs);
       return;
     }
     this.#carry(link, from, to, lane, bytes);

@@ -159,7 +159,8 @@ export class Simulation implements HostObserver {
   #heal(): void {
     const { scheduler, clients } = this.#cluster;
     this.#write(() => "the liveness phase begins");
-    const stopsHeardMs = this.#cluster.network.lastStopArrivesMs + this.#options.consensus.resendIntervalMs;
+    const againMs = this.#options.consensus.resendIntervalMs + 2 * this.#options.tickMs;
+    const stopsHeardMs = this.#cluster.network.lastStopArrivesMs + againMs;
     this.#faults.stop();
     this.#cluster.heal();
     for (const client of clients) client.probe();

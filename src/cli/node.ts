@@ -12,6 +12,7 @@ import { ConfigError, configKeys, loadConfig } from "../node/config.ts";
 import { endAtOnce, keepMemoryOutOfCoreFiles } from "../node/end-at-once.ts";
 import { createLogger, type LogFields, type Logger } from "../node/logger.ts";
 import type { Member } from "../node/member.ts";
+import { MIRROR_FOLDER } from "../node/mirror-files.ts";
 import { setV8Flags } from "../node/v8-flags.ts";
 import { LogDamagedError } from "../storage/log-errors.ts";
 import { onPulse } from "../transport/pulse.ts";
@@ -159,7 +160,7 @@ async function runNode(options: NodeOptions): Promise<void> {
     const { Mirror } = await import("../mirror/mirror.ts");
     mirror = new Mirror({
       program: config.storage.etcd,
-      folder: join(config.dataDir, "etcd"),
+      folder: join(config.dataDir, MIRROR_FOLDER),
       store: () => opened.store,
       logger: logger.component("etcd"),
     });

@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { EtcdClient } from "../client/etcd-client.ts";
+import { NEW_DATA_FOLDER } from "../node/mirror-files.ts";
 
 const NAME = "mirror";
 /** There are no others, so that nobody ever connects there. */
@@ -72,7 +73,7 @@ export class EtcdProcess {
 
   /** Puts a snapshot in the place of its data, while it does not run. Throws EtcdProcessError. */
   async restore(file: string): Promise<void> {
-    const fresh = `${this.#data}.new`;
+    const fresh = join(this.#folder, NEW_DATA_FOLDER);
     // Elsewhere than in the master's own turn: to remove large files takes time.
     await rm(fresh, { recursive: true, force: true });
     const members = ["--name", NAME, "--initial-cluster", `${NAME}=${PEER_URL}`];
@@ -87,6 +88,7 @@ export class EtcdProcess {
       this.#child = restoring.child;
       await restoring;
     } catch (error) {
+      await rm(fresh, { recursive: true, force: true });
       throw new EtcdProcessError(`${program}: ${(error as Error).message}`);
     }
     await rm(this.#data, { recursive: true, force: true });

@@ -3,6 +3,7 @@
  * the way back. It follows by itself. What somebody else changes in it is found, named, and undone by making it anew.
  */
 import { createHash } from "node:crypto";
+import { statfsSync } from "node:fs";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
@@ -11,6 +12,8 @@ import { rpcs } from "../gateway/messages/etcd-api.ts";
 import type { ComputedMetric } from "../gateway/metrics.ts";
 import { type HistoryHash, historyHash } from "../gateway/snapshot/history-hash.ts";
 import { FILE_VERSION, LONGEST_TTL_SECONDS, SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
+import { SNAPSHOT_FILE } from "../node/mirror-files.ts";
+import { EngineCorruptError } from "../store/engine.ts";
 import type { StoredRecord } from "../store/record.ts";
 import type { Store } from "../store/store.ts";
 import { StoreError } from "../store/types.ts";
@@ -31,6 +34,8 @@ const CHECK_MS = 10 * 60_000;
 const PAUSE_FACTOR = 20;
 const LEASES_AT_ONCE = 1024;
 const AHEAD_MAX_MS = 30_000;
+/** Stays free while it is made anew: for its log, and for the master, which ends on a full disk. */
+const SPARE_BYTES = 256 * 2 ** 20;
 /** Each may have a value of 1.5 MiB. */
 const EVENTS_AT_ONCE = { countMax: 16, sizeMaxBytes: Number.POSITIVE_INFINITY };
 
@@ -127,7 +132,7 @@ export class Mirror {
 
   /** Makes its data of a snapshot of the state. */
   async #make(store: Store): Promise<void> {
-    const file = join(this.#options.folder, "snapshot.db");
+    const file = join(this.#options.folder, SNAPSHOT_FILE);
     const startMs = performance.now();
     try {
       await this.#writeSnapshot(store, file);
@@ -154,6 +159,7 @@ export class Mirror {
     try {
       to = await open(path, "w", 0o600);
       for (const _ of file.plan()) await pause();
+      checkRoom(this.#options.folder, file.sizeBytes);
       const hash = createHash("sha256");
       for (const piece of file.pieces()) {
         if (piece !== undefined) {
@@ -175,6 +181,8 @@ export class Mirror {
     this.#etcd.prepare();
     if (this.#isUseless || !this.#etcd.hasData) await this.#make(first);
     const client = await this.#etcd.start();
+    const { loadCount } = first;
+    const current = () => (first.loadCount === loadCount ? this.#options.store() : undefined);
     try {
       this.#revision = (await client.status()).revision;
       this.#compacted = 0;
@@ -190,7 +198,7 @@ export class Mirror {
       const patienceMs = performance.now() + AHEAD_MAX_MS;
       let [tendAtMs, leasesAtMs, checkAtMs] = [0, 0, 0];
       let tending: AsyncGenerator<void, number, void> | undefined;
-      for (let store: Store | undefined = first; store !== undefined; store = this.#options.store()) {
+      for (let store = current(); store !== undefined; store = current()) {
         if (this.#isStopped) return;
         if (this.#revision > store.revision) {
           if (performance.now() > patienceMs)
@@ -219,6 +227,11 @@ export class Mirror {
         } else if (isLevel) await sleep(IDLE_MS);
         else await this.#copy(client, store);
       }
+    } catch (error) {
+      // What was read while another state was put in place says nothing. It is compared again.
+      if (current() === undefined) return;
+      if (error instanceof EngineCorruptError) first.noteDamage();
+      throw error;
     } finally {
       client.close();
       await this.#etcd.stop();
@@ -354,6 +367,16 @@ export class Mirror {
 function changesOf(store: Store, from: number, to: number): readonly StoredRecord[] | undefined {
   const recent = store.recentEvents(from, to, EVENTS_AT_ONCE);
   return recent ?? (from < store.compactRevision ? undefined : store.events(from, to, EVENTS_AT_ONCE));
+}
+
+/** For a snapshot, and the data that is made of it. */
+function checkRoom(folder: string, sizeBytes: number): void {
+  const { bavail, bsize } = statfsSync(folder);
+  const neededBytes = 2 * sizeBytes + SPARE_BYTES;
+  if (bavail * bsize < neededBytes)
+    throw new EtcdProcessError(
+      `too little room on the disk: ${Math.ceil(neededBytes / 2 ** 20)} MiB have to be free`,
+    );
 }
 
 /** When work that began then, and is done now, may be done again. */

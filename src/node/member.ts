@@ -39,6 +39,7 @@ import { type MemberReport, reportOf } from "./member-report.ts";
 import { type OpenedState, openState } from "./member-state.ts";
 import { Metrics } from "./metrics.ts";
 import { metricsListener } from "./metrics-listener.ts";
+import { removeUnfinishedMirror } from "./mirror-files.ts";
 import { checkBeforeStart, lockMaster } from "./new-state.ts";
 import { PeerLinks } from "./peer-links.ts";
 import type { ProcessLock } from "./process-lock.ts";
@@ -98,6 +99,7 @@ export class Member {
     // While it waited, kmmr recover load may have brought another genesis.
     const files = checkFiles(config);
     claimDataFormat(config.dataDir);
+    removeUnfinishedMirror(config.dataDir);
     let member: Member | undefined;
     // What fails before there is a member makes its first write fail.
     const fatal = (error: unknown) => (member === undefined ? undefined : member.#fatal(error));

@@ -1,0 +1,133 @@
+/** The mirror beside a disk that is nearly full, a state that is replaced, and one that has lost a row. Its etcd is a stand-in. */
+import assert from "node:assert/strict";
+import fs, { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { toByteString } from "../base/bytes.ts";
+import { atOnce } from "../base/steps.ts";
+import { rpcs } from "../gateway/messages/etcd-api.ts";
+import { historyHash } from "../gateway/snapshot/history-hash.ts";
+import { loadConfig } from "../node/config.ts";
+import { createLogger } from "../node/logger.ts";
+import { Member } from "../node/member.ts";
+import { prepare } from "../node/test-recovery.test.ts";
+import { MemoryEngine } from "../storage/memory-engine.ts";
+import { Table } from "../store/engine.ts";
+import { recordKey } from "../store/record.ts";
+import { StateInstaller } from "../store/state-transfer.ts";
+import type { Store } from "../store/store.ts";
+import { fetchAll, op, rangeOf } from "../store/test-kit.ts";
+import { checkpointOf, execute, open, PROOF } from "../store/test-states.test.ts";
+import { EtcdProcess } from "./etcd-process.ts";
+import { Mirror } from "./mirror.ts";
+import { until } from "./mirrored.fixture.ts";
+
+function started(context: TestContext, store: () => Store | undefined, hasData = false) {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-mirror-"));
+  if (hasData) mkdirSync(join(folder, "data"));
+  const reasons: string[] = [];
+  const logger = { info: () => {}, warn: (_: string, fields = {}) => reasons.push(JSON.stringify(fields)) };
+  const mirror = new Mirror({ program: join(folder, "etcd"), folder, store, logger });
+  context.after(async () => {
+    await mirror.stop();
+    rmSync(folder, { recursive: true });
+  });
+  // It writes a part, and fails.
+  writeFileSync(join(folder, "etcdutl"), '#!/bin/sh\nmkdir "$5" && cp "$3" "$5/db"\nexit 1', { mode: 0o700 });
+  mirror.start();
+  return { folder, mirror, reasons };
+}
+
+/** An etcd that has what this store has, and takes no writes. */
+function standIn(context: TestContext, copy: Store, beforeRange = async () => {}): void {
+  const call = async (rpc: unknown, { key = "", range_end = "", limit = 0, revision = 0 }) => {
+    if (rpc === rpcs.hashKv) return { hash: atOnce(historyHash(copy, copy.revision)).hash };
+    if (rpc !== rpcs.range) return {};
+    await beforeRange();
+    const { kvs, more } = copy.range(rangeOf(key, range_end, { limit, revision }));
+    const told = kvs.map((kv) => ({
+      ...{ key: kv.key, value: toByteString(kv.value), version: kv.version },
+      ...{ mod_revision: kv.modRevision, create_revision: kv.createRevision },
+    }));
+    return { kvs: told, more };
+  };
+  const client = { call, status: async () => ({ revision: copy.revision }), close: () => {} };
+  context.mock.method(EtcdProcess.prototype, "start", async () => client);
+}
+
+function written(keys: number, engine = new MemoryEngine(), recentSizeBytes?: number): Store {
+  const store = open(engine, recentSizeBytes);
+  const puts = Array.from({ length: keys }, (_, i) => op.put(`key${i}`, "v"));
+  execute(store, 1, puts);
+  return store;
+}
+
+test("the mirror does not take the room that its master needs", async (context) => {
+  const statfs = context.mock.method(fs, "statfsSync", () => ({ bavail: 2_000, bsize: 4096 }));
+  syncBuiltinESMExports();
+  context.after(() => {
+    statfs.mock.restore();
+    syncBuiltinESMExports();
+  });
+  const store = written(1);
+  for (let i = 0; i < 5; i++) execute(store, 1, [op.put("large", "v".repeat(2 ** 20))]);
+  const { reasons } = started(context, () => store);
+  await until(() => reasons.length > 0, "it says nothing");
+  assert.match(reasons[0]!, /too little room/);
+});
+
+test("a restore that fails leaves nothing on the master's disk", async (context) => {
+  const store = written(1);
+  const { folder, reasons } = started(context, () => store);
+  await until(() => reasons.length > 0, "it says nothing");
+  assert.ok(!existsSync(join(folder, "data.new")));
+});
+
+test("what the mirror of a master that died has left is gone before that one needs room to start", async (context) => {
+  const { own, dataDir } = await prepare(context);
+  const left = ["snapshot.db", "data.new"].map((name) => join(dataDir, "etcd", name));
+  mkdirSync(left[1]!, { recursive: true });
+  writeFileSync(left[0]!, "all that was free");
+  const file = join(own, "kmmr.yaml");
+  await (await Member.open(loadConfig(file), file, createLogger("error"))).stop();
+  assert.deepEqual(left.filter(existsSync), []);
+});
+
+test("a state that is put in place while the copy is compared has nobody blamed", async (context) => {
+  const [late, copy, other] = [written(10_000), written(10_000), written(10_001)];
+  const { root } = checkpointOf(other, 1);
+  let isWhole = true;
+  let finishing: Generator<boolean> | undefined;
+  let isRead = false;
+  standIn(context, copy, async () => {
+    isRead = finishing !== undefined;
+    if (isRead) return;
+    isWhole = false;
+    const installer = new StateInstaller(late, root);
+    fetchAll(installer, other);
+    finishing = installer.finish(1, PROOF);
+    // Up to a step at which the new state is partly opened.
+    while (late.keyCount >= 10_000) assert.ok(!finishing.next().done);
+  });
+  const stop = context.mock.method(EtcdProcess.prototype, "stop");
+  const { reasons } = started(context, () => (isWhole ? late : undefined), true);
+  await until(() => stop.mock.callCount() > 0, "it goes on");
+  await nextTurn();
+  assert.deepEqual(reasons, []);
+});
+
+test("a change that the mirror finds missing is damage, and not left out of a copy that is made anew", async (context) => {
+  const engine = new MemoryEngine();
+  const store = written(1, engine, 0);
+  for (let i = 0; i < 50; i++) execute(store, 1, [op.put("key0", `v${i}`)]);
+  engine.delete(Table.record, recordKey(4, 0));
+  engine.commit();
+  standIn(context, written(1));
+  const restore = context.mock.method(EtcdProcess.prototype, "restore", async () => {});
+  const { reasons } = started(context, () => (store.isDamaged ? undefined : store), true);
+  await until(() => store.isDamaged || restore.mock.callCount() > 0, "it is not met");
+  assert.ok(store.isDamaged, `made anew without that change: ${reasons}`);
+});
