@@ -459,7 +459,7 @@ export class Core {
     // Said in the log too, or it would be on probation again after its next restart; and by what certificate, for
     // that must not be forgotten either.
     logCertificate(this);
-    this.appendState();
+    this.promises.probationEndSequence = this.appendState();
   }
 
   /** Who is new or late needs the first state of a view, which could not be hashed again after a restart: nothing follows it until it is signed. */

@@ -129,7 +129,9 @@ export function adopt(core: Core, entry: DecidedEntry, fast = false): void {
     promised === undefined,
   );
   core.disk.noteRecord(entry.cid, sequence);
-  if (entry.certificate !== undefined) core.promises.loggedCertificate = entry.cid;
+  // The log has a later one where a crash has taken the state.
+  if (entry.certificate !== undefined && entry.cid > core.promises.loggedCertificate)
+    core.promises.loggedCertificate = entry.cid;
   core.promises.previousSequence = promised ?? sequence;
   keepOtherVotes(core, digestKey);
   core.lateBodies.orderedCount += entry.bundles.length;

@@ -17,6 +17,8 @@ export class Promises {
    */
   previousSequence = 0;
   probation: Probation | undefined;
+  /** Record of the end of the last one: a crash before that is on disk begins it again. */
+  probationEndSequence = 0;
   /** The regency that it may have asked for before its last probation. */
   forgottenStop = 0;
   /**

@@ -1,7 +1,8 @@
 /** A probation that is over stays so, also where a loss of power takes the state that came by transfer. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeMessage } from "../consensus/messages.ts";
+import type { Core } from "../consensus/core.ts";
+import { decodeMessage, encodeMessage } from "../consensus/messages.ts";
 import { FIRST_RULES } from "../node/genesis.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import type { LogRecord } from "./contract.ts";
@@ -22,7 +23,15 @@ function endProbation() {
     FIRST_RULES,
   );
   cluster.run(1_300);
-  writeKeys(cluster, 96);
+  writeKeys(cluster, 8);
+  // Any master can keep a run of the first instances.
+  const { history, pastBodies } = cluster.nodes[SECOND]!.replica.seat as Core;
+  const instances = [1, 2, 3, 4]
+    .map((cid) => history.get(cid)!)
+    .map((kept) => ({ value: kept.encodedValue, bundles: pastBodies.of(kept)! }));
+  const certificate = history.certify(4)!;
+  const oldRun = encodeMessage({ type: "decisions", first: 1, instances, links: [], certificate }).slice();
+  writeKeys(cluster, 88);
   let reminder: Uint8Array | undefined;
   // A process cuts its log only when the state is written.
   const log: LogRecord[] = [];
@@ -46,7 +55,7 @@ function endProbation() {
     cluster.start(FIRST);
     assert.ok(!node.replica.hasLostPromises);
   };
-  return { cluster, reminder: reminder!, losePower };
+  return { cluster, reminder: reminder!, oldRun, losePower };
 }
 
 test("what a master forgot with its disk does not stop the cluster when the next one loses its disk, where nobody lies", () => {
@@ -63,5 +72,33 @@ test("nor can a liar that begins later put it on probation again", () => {
   losePower();
   cluster.drop = (from, _, bytes) => from === SECOND && bytes !== reminder;
   cluster.send(SECOND, FIRST, reminder);
+  assertGoesOn(cluster, LEADER, 60_000);
+});
+
+test("nor by an old run of decisions before that", () => {
+  const { cluster, reminder, oldRun, losePower } = endProbation();
+  losePower();
+  cluster.drop = (from, _, bytes) => from === SECOND && bytes !== reminder && bytes !== oldRun;
+  cluster.send(SECOND, FIRST, oldRun);
+  cluster.send(SECOND, FIRST, reminder);
+  assertGoesOn(cluster, LEADER, 60_000);
+});
+
+test("a master does not say that it has its vote again before the end of its probation is on its disk", () => {
+  const cluster = new TestCluster(4, {}, [], undefined, FIRST_RULES);
+  assertGoesOn(cluster, LEADER);
+  cluster.kill(FIRST);
+  cluster.start(FIRST, "uncertain");
+  const node = cluster.nodes[FIRST]!;
+  cluster.run(1);
+  cluster.stallDisk(FIRST, true);
+  const isHealthy = () => node.replica.serving && !node.replica.hasLostPromises;
+  for (let ms = 0; ms < 1_000 && !isHealthy(); ms++) cluster.run(1);
+  if (!isHealthy()) cluster.stallDisk(FIRST, false);
+  assert.ok(isHealthy());
+  cluster.crash(FIRST);
+  Object.assign(node, { asked: node.durable, diskStalls: false });
+  cluster.start(FIRST);
+  cluster.drop = (from) => from === SECOND;
   assertGoesOn(cluster, LEADER, 60_000);
 });

@@ -144,10 +144,10 @@ test("of seven, an answer just behind the end of a probation tells of the forgot
   const { drop } = cluster;
   cluster.drop = (from, to, bytes) => {
     if (to !== FIRST || from === SECOND) return drop(from, to, bytes);
-    return !replicaOf(FIRST).hasLostPromises;
+    return !replicaOf(FIRST).mayHaveForgotten;
   };
-  for (let ms = 0; ms < 5_000 && replicaOf(FIRST).hasLostPromises; ms++) cluster.run(1);
-  assert.ok(!replicaOf(FIRST).hasLostPromises);
+  for (let ms = 0; ms < 5_000 && replicaOf(FIRST).mayHaveForgotten; ms++) cluster.run(1);
+  assert.ok(!replicaOf(FIRST).mayHaveForgotten);
   cluster.drop = () => false;
   cluster.send(SECOND, FIRST, probe!);
   cluster.run(1);

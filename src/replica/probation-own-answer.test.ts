@@ -31,7 +31,7 @@ test("its own answer from a probation that is over makes no read stale", () => {
   cluster.send(LOST, LEADER, { type: "decisionsRequest", from: 1 });
   const node = cluster.nodes[LOST]!;
   for (let ms = 0; ms < 400 && !node.replica.serving; ms++) cluster.run(1);
-  assert.ok(node.replica.serving && node.replica.hasLostPromises);
+  assert.ok(node.replica.serving && node.replica.mayHaveForgotten);
   assert.ok(!cluster.results.has(write));
 
   // The write is acknowledged with the forgotten ACCEPT. The read begins after that, and one that is behind answers it.
@@ -58,12 +58,12 @@ test("its own answer from a probation that is over makes no read stale", () => {
   for (let ms = 0; ms < 1_000 && decisions === undefined; ms++) cluster.run(1);
   cluster.drop = (from, to, bytes) => {
     if (to !== LOST || bytes === decisions) return false;
-    return from !== LIAR || node.replica.hasLostPromises;
+    return from !== LIAR || node.replica.mayHaveForgotten;
   };
   cluster.send(LEADER, LOST, decisions!);
   cluster.send(LIAR, LOST, { type: "fenceReply", nonce: question!.nonce, accepted: 0, regency: 1 });
   cluster.run(1);
-  assert.ok(node.replica.serving && !node.replica.hasLostPromises);
+  assert.ok(node.replica.serving && !node.replica.mayHaveForgotten);
   cluster.drop = () => false;
   cluster.run(1_000);
   assert.deepEqual(seen, [["taken", 1]]);

@@ -525,7 +525,9 @@ export class Replica {
 
   /** Whether it has forgotten, with its disk, what it had promised: it may not vote until the others are past that. */
   get hasLostPromises(): boolean {
-    return !this.#core.isLearner && this.#core.mayHaveForgotten;
+    const { isLearner, promises, disk } = this.#core;
+    const isOver = promises.probation === undefined && disk.durableSequence >= promises.probationEndSequence;
+    return !isLearner && !isOver;
   }
 
   get divergence(): StateTrouble {
