@@ -7,14 +7,14 @@ import { FIRST_RULES } from "../node/genesis.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import type { LogRecord } from "./contract.ts";
 import { TestCluster } from "./testing/cluster.ts";
-import { assertGoesOn } from "./testing/going-on.ts";
+import { assertGoesOn, change } from "./testing/going-on.ts";
 import { transfers } from "./testing/transfers.ts";
 import { writeKeys } from "./testing/writes.ts";
 
 const [LEADER, SECOND, FIRST] = [0, 2, 3];
 
 /** The first loses its disk, and its probation ends on a state that its engine has not written yet. */
-function endProbation() {
+function endProbation(isInLaterView = false) {
   const cluster = new TestCluster(
     4,
     { certifyInstances: 4, checkpointInstances: 32 },
@@ -31,6 +31,7 @@ function endProbation() {
     .map((kept) => ({ value: kept.encodedValue, bundles: pastBodies.of(kept)! }));
   const certificate = history.certify(4)!;
   const oldRun = encodeMessage({ type: "decisions", first: 1, instances, links: [], certificate }).slice();
+  if (isInLaterView) change(cluster, LEADER, [0, 1, 2, 3]);
   writeKeys(cluster, 88);
   let reminder: Uint8Array | undefined;
   // A process cuts its log only when the state is written.
@@ -38,7 +39,7 @@ function endProbation() {
   cluster.observe = (member, output) => {
     if (member === FIRST && output.type === "append") log.push(output);
     if (member !== SECOND || output.type !== "send" || output.to !== FIRST) return;
-    if (decodeMessage(output.bytes).type === "reminder") reminder ??= output.bytes.slice();
+    if (!isInLaterView && decodeMessage(output.bytes).type === "reminder") reminder ??= output.bytes.slice();
   };
   cluster.kill(FIRST);
   const node = cluster.nodes[FIRST]!;
@@ -53,7 +54,7 @@ function endProbation() {
     cluster.crash(FIRST);
     node.engine = node.engine.crash();
     cluster.start(FIRST);
-    assert.ok(!node.replica.hasLostPromises);
+    assert.ok(isInLaterView || !node.replica.hasLostPromises);
   };
   return { cluster, reminder: reminder!, oldRun, losePower };
 }
@@ -81,6 +82,16 @@ test("nor by an old run of decisions before that", () => {
   cluster.drop = (from, _, bytes) => from === SECOND && bytes !== reminder && bytes !== oldRun;
   cluster.send(SECOND, FIRST, oldRun);
   cluster.send(SECOND, FIRST, reminder);
+  assertGoesOn(cluster, LEADER, 60_000);
+});
+
+test("nor do two losses of power in a later view", () => {
+  const { cluster, losePower } = endProbation(true);
+  losePower();
+  cluster.run(1);
+  losePower();
+  cluster.kill(SECOND);
+  cluster.start(SECOND, "lost");
   assertGoesOn(cluster, LEADER, 60_000);
 });
 

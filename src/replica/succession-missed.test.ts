@@ -38,6 +38,12 @@ test("a master whose state was set aside has its vote where it finds the view at
   assertGoesOn(cluster, 1);
 });
 
+test("and where it finds it at the third", () => {
+  const cluster = open();
+  setAside(cluster, ["clean", "clean", "clean"]);
+  assertGoesOn(cluster, 1);
+});
+
 test("it stays on probation where its log was uncertain at any of these starts", () => {
   for (const at of [0, 1, 2]) {
     const cluster = open();

@@ -18,7 +18,7 @@ import type { LogRecovery, MemberIndex, Now, ReplicaInput, ReplicaOutput } from 
 import { ANSWERED, farewell, KEPT_MS, serveState, TELL_ENDING_MS } from "./ended-views.ts";
 import { EndingPauses } from "./ending-pauses.ts";
 import { type Envelope, isPlain, unwrap, wrap, wrapAnnouncement } from "./envelope.ts";
-import { fitsEndedView, outward } from "./outward.ts";
+import { outward } from "./outward.ts";
 import { type Ending, Replica } from "./replica.ts";
 import type { PastSeat, Seat } from "./seats.ts";
 import type { Operators, SignedChange } from "./signed-change.ts";
@@ -263,8 +263,8 @@ export class Succession {
   #runIn({ membership, replica }: Seat, input: ReplicaInput, now: Now, out: ReplicaOutput[]): void {
     const inner = this.#inner;
     replica.step(input, now, inner);
-    const isBack = membership.viewId < this.#log.newestView;
-    outward(isBack ? inner.filter(fitsEndedView) : inner, membership, out);
+    if (membership.viewId < this.#log.newestView) this.#log.outOfEndedView(inner, membership, out);
+    else outward(inner, membership, out);
     inner.length = 0;
   }
 

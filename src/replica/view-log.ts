@@ -2,15 +2,20 @@
 import { assert } from "../base/assert.ts";
 import { readIf } from "../base/codec.ts";
 import { probationIn } from "../consensus/log-records.ts";
+import type { Membership } from "../consensus/membership.ts";
 import type { LogReader } from "../consensus/past-bodies.ts";
 import type { Store } from "../store/store.ts";
-import type { LogRecord, LogRecovery, ReplicaConfig } from "./contract.ts";
-import { certifiedEnd, unsignedEnd, unwrap, wrapEnding } from "./envelope.ts";
+import type { LogRecord, LogRecovery, ReplicaConfig, ReplicaOutput } from "./contract.ts";
+import { certifiedEnd, unsignedEnd, unwrap, wrapAnnouncement, wrapEnding } from "./envelope.ts";
+import { fitsEndedView, outward } from "./outward.ts";
 import { PastDecisions } from "./past-decisions.ts";
 import { PastView } from "./past-view.ts";
 import { ROW_NAME } from "./position-row.ts";
 import type { Replica } from "./replica.ts";
 import type { Views } from "./views.ts";
+
+/** A record that keeps its number in the log, and that no start reads. */
+const PASSED_OVER = wrapAnnouncement([]);
 
 type LogConfig = Pick<ReplicaConfig, "hasher" | "verifier" | "recovery">;
 
@@ -94,11 +99,16 @@ export class ViewLog {
     });
   }
 
-  /** Whether the state is lost, and the log was cut and has later views than this one: what was promised in this one may be gone. */
+  /**
+   * Whether the log was cut and has later views than this one, so that what was promised in this one may be gone. That is so where the
+   * state was lost, also where one of this view has come since.
+   */
   isCutBehind(viewId: number): boolean {
-    if (this.#store.getMeta(ROW_NAME) !== undefined) return false;
     const [first] = this.#config.recovery.records;
-    if ((first?.sequence ?? 1) <= 1) return false;
+    if (first === undefined || first.sequence <= 1) return false;
+    const envelope = unwrap(first.record);
+    const beginsLater = envelope.type === "announcement" || envelope.viewId > viewId;
+    if (!beginsLater && this.#store.getMeta(ROW_NAME) !== undefined) return false;
     for (const _ of this.recordsOf(viewId));
     return this.newestView > viewId;
   }
@@ -106,6 +116,17 @@ export class ViewLog {
   /** Whether the log has a later view, and all that was promised from its newest one on. */
   #isWholeAfter(viewId: number): boolean {
     return viewId < this.newestView && this.#config.recovery.state === "clean" && !this.endsOnProbation;
+  }
+
+  /** As `outward`, for a view that the log shows to have ended. */
+  outOfEndedView(inner: readonly ReplicaOutput[], membership: Membership, out: ReplicaOutput[]): void {
+    const isWhole = this.#isWholeAfter(membership.viewId);
+    for (const output of inner.filter(fitsEndedView)) {
+      // Each start finds such a probation anew (`isCutBehind`). As the last word of the log it would go on in the newest view.
+      if (isWhole && output.type === "append" && probationIn(output.record) === true)
+        out.push({ ...output, record: PASSED_OVER });
+      else outward([output], membership, out);
+    }
   }
 
   /**
