@@ -62,13 +62,17 @@ test("a master that is told to end refuses no write that is done, also if that t
       assert.deepEqual(kvs, [], `${key} was refused, and is there`);
     }
     other.close();
-    const leads = await Promise.all(
-      endpoints.slice(0, 3).map(async (endpoint) => {
-        const asked = new EtcdClient(endpoint, tls, 8_000);
-        const { leaderId, memberId } = await asked.status().finally(() => asked.close());
-        return leaderId === memberId;
-      }),
-    );
+    const leadsAt = async (endpoint: string): Promise<boolean> => {
+      const asked = new EtcdClient(endpoint, tls, 8_000);
+      const { leaderId, memberId } = await asked.status().finally(() => asked.close());
+      return leaderId === memberId;
+    };
+    let leads: boolean[] = [];
+    // On a slow machine the leader may be changing just now.
+    for (let tries = 0; tries < 100 && !leads.includes(true); tries++) {
+      if (tries > 0) await delay(100);
+      leads = await Promise.all(endpoints.slice(0, 3).map(leadsAt));
+    }
     const leader = masters[leads.indexOf(true)]!;
     process.kill(leader.pid, "SIGTERM");
     await logs(leader, /stopping.*hands over","msg":"wants another leader"/s);
