@@ -69,11 +69,18 @@ export type LogEntry =
       readonly authority: AuthorityCertificate | undefined;
       /** Highest regency that this member signed a STOP for; 0 for none. */
       readonly stopped: number;
-      /** Whether this member may have forgotten promises (probe.ts): true again after every restart until then. */
-      readonly onProbation: boolean;
+      /**
+       * Whether this member may have forgotten promises (probe.ts): true again after every restart until then. `inEndedViews`: the log
+       * has all those of the newest view.
+       */
+      readonly onProbation: LoggedProbation;
       readonly checkpoint: CheckpointCertificate | undefined;
       readonly decision: DecisionCertificate | undefined;
     };
+
+/** By their codes. */
+const PROBATIONS = [false, true, "inEndedViews"] as const;
+export type LoggedProbation = (typeof PROBATIONS)[number];
 
 const CODES = {
   accept: 1,
@@ -130,7 +137,7 @@ export function encodeLogEntry(entry: LogEntry): Uint8Array {
       w.u53(entry.lastDecided).boolean(entry.authority !== undefined);
       if (entry.authority !== undefined) writeAuthority(entry.authority, w);
       w.u53(entry.stopped)
-        .boolean(entry.onProbation)
+        .u8(PROBATIONS.indexOf(entry.onProbation))
         .boolean(entry.checkpoint !== undefined);
       if (entry.checkpoint !== undefined) writeCheckpointCertificate(entry.checkpoint, w);
       w.boolean(entry.decision !== undefined);
@@ -149,9 +156,22 @@ export function decodeLogEntry(bytes: Uint8Array): LogEntry {
 }
 
 /** What a record says of probation; undefined for the kinds that say nothing, which are not decoded. */
-export function probationIn(record: Uint8Array): boolean | undefined {
+export function probationIn(record: Uint8Array): LoggedProbation | undefined {
   const entry = record[0] === CODES.state ? decodeLogEntry(record) : undefined;
   return entry?.type === "state" ? entry.onProbation : undefined;
+}
+
+/** The same record, with a probation in it confined to the views that have ended. */
+export function confineProbation(record: Uint8Array): Uint8Array {
+  const entry = probationIn(record) === true ? decodeLogEntry(record) : undefined;
+  return entry?.type === "state" ? encodeLogEntry({ ...entry, onProbation: "inEndedViews" }) : record;
+}
+
+function readProbation(r: Reader): LoggedProbation {
+  const probation = PROBATIONS[r.u8()];
+  if (probation === undefined)
+    throw new DecodeError("unknown kind of probation: written by another version of kmmr?");
+  return probation;
 }
 
 function readEntry(r: Reader): LogEntry {
@@ -195,7 +215,7 @@ function readEntry(r: Reader): LogEntry {
         lastDecided: r.u53(),
         authority: r.boolean() ? readAuthority(r) : undefined,
         stopped: r.u53(),
-        onProbation: r.boolean(),
+        onProbation: readProbation(r),
         checkpoint: r.boolean() ? readCheckpointCertificate(r) : undefined,
         decision: r.boolean() ? readCertificate(r) : undefined,
       };

@@ -176,7 +176,7 @@ const LOG_ENTRIES: ByType<LogEntry> = {
     lastDecided: number53,
     authority: fc.option(authority, { nil: undefined }),
     stopped: number53,
-    onProbation: fc.boolean(),
+    onProbation: fc.constantFrom(false, true, "inEndedViews" as const),
     checkpoint: fc.option(checkpointCertificate, { nil: undefined }),
     decision: fc.option(certificate, { nil: undefined }),
   }),

@@ -376,6 +376,8 @@ export class Replica {
   /** Before the first step, of the replica of any earlier view. */
   takeProofs(before: Replica): void {
     this.#own.proofs.takeOver(before.#own.proofs);
+    // The end of a probation may not be on disk before the first record of this replica is.
+    if (before.hasLostPromises) this.#core.promises.probationEndSequence = this.nextSequence;
   }
 
   /** Whether a state is half in place: no other replica may take the store over now. */

@@ -68,7 +68,7 @@ export class Succession {
     const records = this.#log.recordsOf(membership.viewId);
     const state = this.#log.isCutBehind(membership.viewId) ? "uncertain" : recovery.state;
     this.#seat = this.#take(membership, signed, members, { ...recovery, records, state });
-    if (this.#log.endsOnProbation) this.replica.keepProbation();
+    if (this.#log.endsOnProbation(membership.viewId)) this.replica.keepProbation();
     // Others may have to learn from it how the view ended in which it was the last time.
     if (this.#isRemoved) this.#log.readLast(membership.viewId);
   }
@@ -263,8 +263,8 @@ export class Succession {
   #runIn({ membership, replica }: Seat, input: ReplicaInput, now: Now, out: ReplicaOutput[]): void {
     const inner = this.#inner;
     replica.step(input, now, inner);
-    if (membership.viewId < this.#log.newestView) this.#log.outOfEndedView(inner, membership, out);
-    else outward(inner, membership, out);
+    const isBack = membership.viewId < this.#log.newestView;
+    outward(isBack ? this.#log.ofEndedView(inner, membership.viewId) : inner, membership, out);
     inner.length = 0;
   }
 

@@ -1,21 +1,17 @@
 /** The log of one master through all its views: what each of them wrote, and how the view before the newest one ended. */
 import { assert } from "../base/assert.ts";
 import { readIf } from "../base/codec.ts";
-import { probationIn } from "../consensus/log-records.ts";
-import type { Membership } from "../consensus/membership.ts";
+import { confineProbation, type LoggedProbation, probationIn } from "../consensus/log-records.ts";
 import type { LogReader } from "../consensus/past-bodies.ts";
 import type { Store } from "../store/store.ts";
 import type { LogRecord, LogRecovery, ReplicaConfig, ReplicaOutput } from "./contract.ts";
-import { certifiedEnd, unsignedEnd, unwrap, wrapAnnouncement, wrapEnding } from "./envelope.ts";
-import { fitsEndedView, outward } from "./outward.ts";
+import { certifiedEnd, unsignedEnd, unwrap, wrapEnding } from "./envelope.ts";
+import { fitsEndedView } from "./outward.ts";
 import { PastDecisions } from "./past-decisions.ts";
 import { PastView } from "./past-view.ts";
 import { ROW_NAME } from "./position-row.ts";
 import type { Replica } from "./replica.ts";
 import type { Views } from "./views.ts";
-
-/** A record that keeps its number in the log, and that no start reads. */
-const PASSED_OVER = wrapAnnouncement([]);
 
 type LogConfig = Pick<ReplicaConfig, "hasher" | "verifier" | "recovery">;
 
@@ -41,7 +37,7 @@ export class ViewLog {
   /** Newest view of which there are records from before this start. */
   newestView = 1;
   /** The last word of those records, in whichever view: after a crash the state may be in another one. */
-  endsOnProbation = false;
+  #probation: LoggedProbation = false;
   /** How a view ended, as a message of it. */
   #ending: { readonly viewId: number; readonly cid: number; readonly message: Uint8Array } | undefined;
   /** That view, where this master has restarted since. */
@@ -67,7 +63,7 @@ export class ViewLog {
       if (envelope.type === "announcement") continue;
       this.newestView = Math.max(this.newestView, envelope.viewId);
       const onProbation = envelope.type === "ofView" ? probationIn(envelope.bytes) : undefined;
-      this.endsOnProbation = onProbation ?? this.endsOnProbation;
+      this.#probation = onProbation ?? this.#probation;
       if (envelope.type === "ending" && envelope.viewId === viewId + 1) {
         // A crash took the end of the state: this member has to leave the view once more, and may be alone in it.
         yield { sequence, record: certifiedEnd(envelope.bytes) };
@@ -99,34 +95,33 @@ export class ViewLog {
     });
   }
 
-  /**
-   * Whether the log was cut and has later views than this one, so that what was promised in this one may be gone. That is so where the
-   * state was lost, also where one of this view has come since.
-   */
+  /** Whether the state is lost, and the log was cut and has later views than this one: what was promised in this one may be gone. */
   isCutBehind(viewId: number): boolean {
+    if (this.#store.getMeta(ROW_NAME) !== undefined) return false;
     const [first] = this.#config.recovery.records;
-    if (first === undefined || first.sequence <= 1) return false;
-    const envelope = unwrap(first.record);
-    const beginsLater = envelope.type === "announcement" || envelope.viewId > viewId;
-    if (!beginsLater && this.#store.getMeta(ROW_NAME) !== undefined) return false;
+    if ((first?.sequence ?? 1) <= 1) return false;
     for (const _ of this.recordsOf(viewId));
     return this.newestView > viewId;
   }
 
-  /** Whether the log has a later view, and all that was promised from its newest one on. */
-  #isWholeAfter(viewId: number): boolean {
-    return viewId < this.newestView && this.#config.recovery.state === "clean" && !this.endsOnProbation;
+  /** Whether the log ends on a probation that holds in this view. */
+  endsOnProbation(viewId: number): boolean {
+    return this.#probation === "inEndedViews" ? viewId < this.newestView : this.#probation;
   }
 
-  /** As `outward`, for a view that the log shows to have ended. */
-  outOfEndedView(inner: readonly ReplicaOutput[], membership: Membership, out: ReplicaOutput[]): void {
-    const isWhole = this.#isWholeAfter(membership.viewId);
-    for (const output of inner.filter(fitsEndedView)) {
-      // Each start finds such a probation anew (`isCutBehind`). As the last word of the log it would go on in the newest view.
-      if (isWhole && output.type === "append" && probationIn(output.record) === true)
-        out.push({ ...output, record: PASSED_OVER });
-      else outward([output], membership, out);
-    }
+  /** Whether the log has a later view, and all that was promised from its newest one on. */
+  #isWholeAfter(viewId: number): boolean {
+    return viewId < this.newestView && this.#config.recovery.state === "clean" && this.#probation !== true;
+  }
+
+  /** What may leave a view that the log shows to have ended. */
+  ofEndedView(outputs: readonly ReplicaOutput[], viewId: number): ReplicaOutput[] {
+    const fitting = outputs.filter(fitsEndedView);
+    if (!this.#isWholeAfter(viewId)) return fitting;
+    // As the last word of the log a probation here would go on in the newest view.
+    return fitting.map((output) =>
+      output.type === "append" ? { ...output, record: confineProbation(output.record) } : output,
+    );
   }
 
   /**
