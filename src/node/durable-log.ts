@@ -68,7 +68,7 @@ export class DurableLog implements HostLog {
 
   /**
    * Resolves once the records of all steps so far are on disk, also of the step in progress. A state that came there first would
-   * leave a gap in the log at a loss of power, and the decisions before a gap are not handed out.
+   * leave a gap in the log at a loss of power, and the decisions before a gap are not handed out. Or a start would not know that it is on probation.
    */
   async caughtUp(): Promise<void> {
     // The loop appends when the step is over.
