@@ -29,9 +29,16 @@ function problemOf({ name, file, test }: OldHole): string | undefined {
 }
 
 function main(asked: readonly string[]): void {
+  const isNamed = (attack: OldHole, name: string) => `${attack.name},`.startsWith(`${name},`);
+  const unknown = asked.find((name) => !ALL.some((attack) => isNamed(attack, name)));
+  if (unknown !== undefined) {
+    console.error(`nothing is named "${unknown}": give a name up to its first comma, or none for all`);
+    process.exitCode = 2;
+    return;
+  }
   let failures = 0;
   for (const attack of ALL) {
-    if (asked.length > 0 && !asked.some((name) => `${attack.name},`.startsWith(`${name},`))) continue;
+    if (asked.length > 0 && !asked.some((name) => isNamed(attack, name))) continue;
     const problem = problemOf(attack);
     if (problem !== undefined) failures += 1;
     console.log(problem === undefined ? `ok      ${attack.name}` : `FAILED  ${attack.name}: ${problem}`);
