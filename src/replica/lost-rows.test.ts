@@ -1,57 +1,25 @@
 /** Rows that no checksum misses: with one bit that is really flipped, in the number of rows that a page of LMDB says it has. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { readU53 } from "../base/bytes.ts";
 import { atOnce } from "../base/steps.ts";
 import { FILE_VERSION, SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
-import { FIRST_RULES } from "../node/genesis.ts";
-import type { Logger } from "../node/logger.ts";
-import { type OpenedState, openState } from "../node/member-state.ts";
-import type { MemoryEngine } from "../storage/memory-engine.ts";
 import { EngineCorruptError } from "../store/engine.ts";
 import { RECORD_KEY_SIZE_BYTES } from "../store/record.ts";
 import { op } from "../store/test-kit.ts";
 import type { Operation } from "../store/types.ts";
-import { put, readKey, TestCluster } from "./testing/cluster.ts";
+import { LEAF, MasterOnDisk, PAGE_SIZE_BYTES, VICTIM } from "./test-on-disk.test.ts";
+import { put, readKey } from "./testing/cluster.ts";
 import { writeKeys } from "./testing/writes.ts";
 
-const VICTIM = 2;
 const KEYS = 1_000;
 const ROW_KEY_SIZE_BYTES = 8;
-/** LMDB takes that of the system. */
-const PAGE_SIZE_BYTES = Number(execFileSync("getconf", ["PAGESIZE"], { encoding: "utf8" }));
-const LEAF = 2;
-const quiet = () => {};
-const logger: Logger = { debug: quiet, info: quiet, warn: quiet, error: quiet, component: () => logger };
 
-class Master {
-  readonly cluster = new TestCluster(4, { checkpointInstances: 16 }, [], undefined, FIRST_RULES);
-  readonly #dataDir = mkdtempSync(join(tmpdir(), "kmmr-lost-rows-"));
-  #state: OpenedState<void> | undefined;
-
-  constructor(context: TestContext) {
-    context.after(async () => {
-      await this.#state?.close();
-      rmSync(this.#dataDir, { recursive: true, force: true });
-    });
-  }
-
+class Master extends MasterOnDisk {
   get replica() {
     return this.cluster.nodes[VICTIM]!.replica;
-  }
-
-  async restart(meanwhile = quiet, keepsIndex = false): Promise<void> {
-    this.cluster.kill(VICTIM);
-    await this.#state?.close(keepsIndex ? this.replica.store.keepIndex() : []);
-    meanwhile();
-    this.#state = await openState({ dataDir: this.#dataDir, logger, onError: quiet }, (engine) => {
-      this.cluster.nodes[VICTIM]!.engine = engine as unknown as MemoryEngine;
-      this.cluster.start(VICTIM);
-    });
   }
 
   write(count: number, operationOf: (i: number) => Operation): void {
@@ -64,7 +32,7 @@ class Master {
 
   /** Has a page, in all its copies, end before its last row, whose key begins with a number that fits. Gives that number. */
   loseRow(keySizeBytes: number, isFit: (number: number) => boolean): number {
-    const file = openSync(join(this.#dataDir, "state", "data.mdb"), "r+");
+    const file = openSync(join(this.dataDir, "state", "data.mdb"), "r+");
     const bytes = readFileSync(file);
     let chosen = 0;
     for (let page = bytes.length - PAGE_SIZE_BYTES; page > PAGE_SIZE_BYTES; page -= PAGE_SIZE_BYTES) {

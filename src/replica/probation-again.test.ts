@@ -8,6 +8,7 @@ import { MemoryEngine } from "../storage/memory-engine.ts";
 import type { LogRecord } from "./contract.ts";
 import { TestCluster } from "./testing/cluster.ts";
 import { assertGoesOn, change } from "./testing/going-on.ts";
+import { losePowerOnceHealthy } from "./testing/lost-disks.ts";
 import { transfers } from "./testing/transfers.ts";
 import { writeKeys } from "./testing/writes.ts";
 
@@ -100,15 +101,9 @@ test("a master does not say that it has its vote again before the end of its pro
   assertGoesOn(cluster, LEADER);
   cluster.kill(FIRST);
   cluster.start(FIRST, "uncertain");
-  const node = cluster.nodes[FIRST]!;
   cluster.run(1);
   cluster.stallDisk(FIRST, true);
-  const isHealthy = () => node.replica.serving && !node.replica.hasLostPromises;
-  for (let ms = 0; ms < 1_000 && !isHealthy(); ms++) cluster.run(1);
-  if (!isHealthy()) cluster.stallDisk(FIRST, false);
-  assert.ok(isHealthy());
-  cluster.crash(FIRST);
-  Object.assign(node, { asked: node.durable, diskStalls: false });
+  losePowerOnceHealthy(cluster, FIRST);
   cluster.start(FIRST);
   cluster.drop = (from) => from === SECOND;
   assertGoesOn(cluster, LEADER, 60_000);

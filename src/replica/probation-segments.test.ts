@@ -8,6 +8,7 @@ import type { LogRecord } from "./contract.ts";
 import { isPlain } from "./envelope.ts";
 import { put, TestCluster } from "./testing/cluster.ts";
 import { assertGoesOn, change } from "./testing/going-on.ts";
+import { losePowerOnceHealthy } from "./testing/lost-disks.ts";
 import { writeKeys } from "./testing/writes.ts";
 
 const [LEADER, VICTIM] = [0, 2];
@@ -79,13 +80,8 @@ test("a change of members does not make a master say that its probation is over 
   cluster.run(500);
   assert.ok(node.replica.hasLostPromises);
   change(cluster, 1, [0, 1, 2, 3]);
-  const isHealthy = () => node.replica.serving && !node.replica.hasLostPromises;
-  for (let ms = 0; ms < 1_000 && !isHealthy(); ms++) cluster.run(1);
+  losePowerOnceHealthy(cluster, VICTIM);
   assert.equal(node.succession.membership.viewId, 2);
-  if (!isHealthy()) cluster.stallDisk(VICTIM, false);
-  assert.ok(isHealthy());
-  cluster.crash(VICTIM);
-  Object.assign(node, { asked: node.durable, diskStalls: false });
   cluster.start(VICTIM);
   cluster.drop = (from) => from === 3;
   assertGoesOn(cluster, LEADER, 30_000);

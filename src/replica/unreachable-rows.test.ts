@@ -1,70 +1,34 @@
 /** A damaged key that is still in order, but that LMDB's search does not lead to. With one bit that is really flipped. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { readU53 } from "../base/bytes.ts";
-import { FIRST_RULES } from "../node/genesis.ts";
-import type { Logger } from "../node/logger.ts";
-import { type OpenedState, openState } from "../node/member-state.ts";
-import type { MemoryEngine } from "../storage/memory-engine.ts";
 import { EngineCorruptError } from "../store/engine.ts";
 import { RECORD_KEY_SIZE_BYTES } from "../store/record.ts";
 import { op } from "../store/test-kit.ts";
-import { put, readKey, TestCluster } from "./testing/cluster.ts";
+import { BRANCH, LEAF, MasterOnDisk, PAGE_SIZE_BYTES, VICTIM } from "./test-on-disk.test.ts";
+import { put, readKey } from "./testing/cluster.ts";
 import { writeKeys } from "./testing/writes.ts";
 
-const VICTIM = 2;
-/** LMDB takes that of the system. */
-const PAGE_SIZE_BYTES = Number(execFileSync("getconf", ["PAGESIZE"], { encoding: "utf8" }));
-const [BRANCH, LEAF] = [1, 2];
-const quiet = () => {};
-const logger: Logger = { debug: quiet, info: quiet, warn: quiet, error: quiet, component: () => logger };
-
-/** The victim, on a disk, and started again where its process would end. */
-class Master {
-  readonly cluster = new TestCluster(4, { checkpointInstances: 16 }, [], undefined, FIRST_RULES);
-  readonly #dataDir = mkdtempSync(join(tmpdir(), "kmmr-unreachable-"));
-  #state: OpenedState<void> | undefined;
-  #hasFailed = false;
-
-  constructor(context: TestContext) {
-    context.after(async () => {
-      await this.#state?.close();
-      rmSync(this.#dataDir, { recursive: true, force: true });
-    });
-  }
-
-  async restart(meanwhile = quiet): Promise<void> {
-    this.cluster.kill(VICTIM);
-    await this.#state?.close();
-    meanwhile();
-    const onError = () => (this.#hasFailed = true);
-    this.#state = await openState({ dataDir: this.#dataDir, logger, onError }, (engine) => {
-      this.#hasFailed = false;
-      this.cluster.nodes[VICTIM]!.engine = engine as unknown as MemoryEngine;
-      this.cluster.start(VICTIM);
-    });
-  }
-
-  async run(seconds: number, eachSecond = quiet): Promise<void> {
+/** The victim, started again where its process would end. */
+class Master extends MasterOnDisk {
+  async run(seconds: number, eachSecond = () => {}): Promise<void> {
     for (let i = 0; i < seconds; i++) {
       try {
         this.cluster.run(1_000);
         eachSecond();
-        await this.#state!.engine.flushed();
+        await this.state!.engine.flushed();
       } catch (error) {
-        if (!this.#hasFailed) throw error;
+        if (!this.hasFailed) throw error;
       }
-      if (this.#hasFailed) await this.restart();
+      if (this.hasFailed) await this.restart();
     }
   }
 
   /** Flips a bit of the revision in a key of such a page, in all copies of that page. Gives the revision that it had. */
   flip(kind: number, place: number, bit: number, isFit: (revision: number) => boolean): number {
-    const file = openSync(join(this.#dataDir, "state", "data.mdb"), "r+");
+    const file = openSync(join(this.dataDir, "state", "data.mdb"), "r+");
     const bytes = readFileSync(file);
     let chosen = 0;
     for (let page = bytes.length - PAGE_SIZE_BYTES; page > PAGE_SIZE_BYTES; page -= PAGE_SIZE_BYTES) {

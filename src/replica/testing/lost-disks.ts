@@ -76,3 +76,14 @@ export function assertOneDecision(cluster: TestCluster, first: number, member: n
   });
   assert(one !== other, `no two writes are acknowledged with revision ${one}`);
 }
+
+/** A master whose disk stalls loses power as soon as it says that it is healthy. If it does not say so within a second, its disk goes on first. */
+export function losePowerOnceHealthy(cluster: TestCluster, member: number): void {
+  const node = cluster.nodes[member]!;
+  const isHealthy = () => node.replica.serving && !node.replica.hasLostPromises;
+  for (let ms = 0; ms < 1_000 && !isHealthy(); ms++) cluster.run(1);
+  if (!isHealthy()) cluster.stallDisk(member, false);
+  assert(isHealthy(), "it says that it is healthy");
+  cluster.crash(member);
+  Object.assign(node, { asked: node.durable, diskStalls: false });
+}
