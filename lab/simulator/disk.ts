@@ -107,11 +107,6 @@ export class SimulatedLog implements LogReader {
     return this.#durableSequence;
   }
 
-  /** The last record that has asked for a sync. */
-  get wantedSequence(): number {
-    return this.#wantedSequence;
-  }
-
   get firstSequence(): number {
     return this.#records[0]?.sequence ?? this.#nextSequence;
   }

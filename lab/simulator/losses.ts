@@ -118,17 +118,9 @@ export class Losses {
     return () => isDone() || scheduler.nowMs >= untilMs;
   }
 
-  /** Sound is who serves and votes, and would after a crash, too. */
+  /** Sound is who serves and says that it votes: that holds after a crash, too. */
   *#awaitSound(host: Host): Generator<() => boolean> {
-    const hasLeft = () => !this.#parts.cluster.members().includes(host);
-    for (let isSound = false; !isSound && !hasLeft();) {
-      yield () => (host.serving && !host.isOnProbation) || hasLeft();
-      const { incarnation, log } = host;
-      const { wantedSequence } = log;
-      const isSameLife = () => host.running && host.incarnation === incarnation;
-      yield () => !isSameLife() || log.durableSequence >= wantedSequence;
-      isSound = isSameLife();
-    }
+    yield () => (host.serving && !host.isOnProbation) || !this.#parts.cluster.members().includes(host);
     host.state().flush();
     this.#faulty.delete(host.member);
   }
