@@ -4,7 +4,7 @@
  */
 import type { Sodium } from "sodium-native";
 
-/** Null where its binary does not load (it has none for musl): OpenSSL does the same there. */
+/** Null where its binary does not load, as beside an older C library: OpenSSL does the same there. */
 export const sodium: Sodium | null = await load();
 
 async function load(): Promise<Sodium | null> {

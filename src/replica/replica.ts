@@ -368,13 +368,13 @@ export class Replica {
     this.#broadcasts.takeOver(before.#broadcasts);
     this.#reads.takeOver(before.#reads);
     this.#divergence.takeOver(before.#divergence);
-    this.takeProofs(before);
+    this.takeOverFromEarlierView(before);
     this.#hasState = before.#hasState;
     this.#outputs.workLater();
   }
 
   /** Before the first step, of the replica of any earlier view. */
-  takeProofs(before: Replica): void {
+  takeOverFromEarlierView(before: Replica): void {
     this.#own.proofs.takeOver(before.#own.proofs);
     // The end of a probation may not be on disk before the first record of this replica is.
     if (before.hasLostPromises) this.#core.promises.probationEndSequence = this.nextSequence;

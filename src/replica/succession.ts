@@ -163,7 +163,7 @@ export class Succession {
       change.members,
       this.#log.recoveryOf(membership.viewId, before),
     );
-    this.replica.takeProofs(before);
+    this.replica.takeOverFromEarlierView(before);
     this.#begin(now, out);
   }
 
