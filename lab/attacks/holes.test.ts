@@ -23,7 +23,10 @@ test("each hole of the first list names its attacks on a real cluster, or why th
 });
 
 test("each guard that docs/holes.md names exists", () => {
-  assert.ok(page.includes(`these ${rows.length} holes`), `there are ${rows.length} rows`);
+  assert.ok(
+    page.includes(`these ${rows.length.toLocaleString("en")} holes`),
+    `there are ${rows.length} rows`,
+  );
   // One whose harm is excused fails nothing, and so guards nothing.
   const runs = new Set([
     ...BORNE_SCHEMES.map((name) => `siege \`${name}\``),

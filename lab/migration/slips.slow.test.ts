@@ -1,7 +1,7 @@
 /** An old etcd, and what operators do while masters follow it. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { closeSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -188,9 +188,9 @@ test("etcd's snapshot is not written through a link that waits for it", WITH_ETC
   const [file, victim] = [join(folder, "state.db"), join(folder, "victim")];
   writeFileSync(victim, "root's");
   symlinkSync(victim, file);
-  await old.saveSnapshot(file, () => {});
+  closeSync(await old.saveSnapshot(file, () => {}));
   // As after a member that broke off.
-  await old.saveSnapshot(file, () => {});
+  closeSync(await old.saveSnapshot(file, () => {}));
   assert.ok(readFileSync(victim, "utf8") === "root's");
 });
 

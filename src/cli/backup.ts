@@ -167,6 +167,9 @@ async function saveState(
   // A schedule is ended by a signal, whenever that comes.
   const giveUp = () => writer?.giveUp();
   process.once("exit", giveUp);
+  // Without a listener a signal ends the process with no such event.
+  const end = () => process.exit(ExitCode.failure);
+  process.once("SIGINT", end).once("SIGTERM", end);
   try {
     const membership = signersOf(genesis, views);
     const into = (writer = new BackupWriter(file, recipients));
@@ -188,7 +191,7 @@ async function saveState(
     throw error;
   } finally {
     bar.end();
-    process.off("exit", giveUp);
+    process.off("exit", giveUp).off("SIGINT", end).off("SIGTERM", end);
     if (!isDone) giveUp();
   }
 }

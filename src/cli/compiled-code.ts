@@ -1,6 +1,6 @@
 /** Node writes its cache of compiled code at an orderly exit only, and it is the start after a crash that has to be quick. */
-import { statfsSync } from "node:fs";
 import { flushCompileCache, getCompileCacheDir } from "node:module";
+import { freeBytes } from "../node/free-room.ts";
 
 /** Ten times what a master's takes. On a full disk Node leaves a descriptor open for each file that it could not write. */
 const FREE_MIN_BYTES = 64 << 20;
@@ -10,8 +10,7 @@ export function keepCompiledCode(): void {
   const folder = getCompileCacheDir();
   if (folder === undefined) return;
   try {
-    const { bavail, bsize } = statfsSync(folder);
-    if (bavail * bsize >= FREE_MIN_BYTES) flushCompileCache();
+    if (freeBytes(folder) >= FREE_MIN_BYTES) flushCompileCache();
   } catch {
     // Somebody has cleared the cache meanwhile.
   }

@@ -3,7 +3,7 @@
  * master: etcd cannot change the time of a lease, and to grant it anew would delete its keys.
  */
 import { execFile } from "node:child_process";
-import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { Command } from "commander";
@@ -12,6 +12,9 @@ import { rpcs } from "../gateway/messages/etcd-api.ts";
 import { kmmrRpcs } from "../gateway/messages/kmmr-api.ts";
 import { isLoopback, parseEndpoint } from "../node/address.ts";
 import { type Config, ConfigError, loadConfig } from "../node/config.ts";
+import { errorCode } from "../node/folder.ts";
+import { freeBytes, SPARE_BYTES } from "../node/free-room.ts";
+import { syncDirectory, syncFile } from "../storage/log-segment.ts";
 import { callAny } from "./call-any.ts";
 import { etcdBinaries } from "./etcd-binaries.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
@@ -33,17 +36,34 @@ async function revisionOf(client: EtcdClient): Promise<number> {
   return (await client.call(rpcs.range, { key: "\0", count_only: true })).header?.revision ?? 0;
 }
 
+/** Where the folder is made. Always the same name, so that what a killed run has left is found. Throws CommandError. */
+function makePart(folder: string): string {
+  const part = `${folder}.part`;
+  try {
+    mkdirSync(part, { mode: 0o700 });
+  } catch (error) {
+    if (errorCode(error) !== "EEXIST") throw error;
+    throw new CommandError(
+      `${part} may hold every Secret: unless another kmmr leave is at work, remove it and do it again`,
+    );
+  }
+  return part;
+}
+
 /** Makes `data` in the folder; gives its revision. */
 async function makeData(client: EtcdClient, etcd: string, folder: string): Promise<number> {
   const revision = await revisionOf(client);
   const file = join(folder, "snapshot.db");
   try {
-    await saveSnapshot(client, file);
+    // etcdutl copies it, and the master may run on this disk.
+    await saveSnapshot(client, file, Math.max(freeBytes(folder) - SPARE_BYTES, 0) / 2);
     const etcdutl = join(dirname(etcd), "etcdutl");
     await promisify(execFile)(etcdutl, ["snapshot", "restore", file, "--data-dir", join(folder, "data")]);
   } finally {
     rmSync(file, { force: true });
   }
+  for (const name of [".", ...readdirSync(folder, { recursive: true, encoding: "utf8" })])
+    syncFile(join(folder, name));
   if ((await revisionOf(client)) === revision) return revision;
   throw new CommandError(
     "something was written meanwhile, and would be lost: stop all kube-apiservers, wait 15 s for their leases, and do it again",
@@ -103,10 +123,11 @@ async function leave(target: string, options: LeaveOptions): Promise<void> {
   const setting = (wanted: string) => settings.find(({ name }) => name === wanted)?.value ?? 0;
   const revision = await callAny(patient, "read", async (client) => {
     checkIsOwn(client, config);
-    const building = mkdtempSync(`${folder}-new-`);
+    const building = makePart(folder);
     try {
       const made = await makeData(client, etcd, building);
       renameSync(building, folder);
+      syncDirectory(dirname(folder));
       return made;
     } finally {
       rmSync(building, { recursive: true, force: true });

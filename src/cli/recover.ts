@@ -103,7 +103,7 @@ async function plan(clients: readonly EtcdClient[], genesis: Genesis, options: R
 /** Who owns the folder above can put another folder in the place of the new one, with links in it. */
 function writeNew(file: string, text: string): void {
   try {
-    writeFileSync(file, text, { flag: "wx" });
+    writeFileSync(file, text, { flag: "wx", flush: true });
   } catch (error) {
     throw new CommandError(
       `${file}: ${errorCode(error) === "EEXIST" ? "is there already" : fileProblem(error)}`,

@@ -1,7 +1,8 @@
 /** What one master says that it holds, as a file. */
-import { closeSync, fsyncSync, openSync, statfsSync, writeSync } from "node:fs";
+import { closeSync, fsyncSync, openSync, writeSync } from "node:fs";
 import { CallError, type EtcdClient } from "../client/etcd-client.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
+import { freeBytes } from "../node/free-room.ts";
 import { CommandError } from "./exit-code.ts";
 import { progressBar } from "./progress-bar.ts";
 import { formatSize } from "./table.ts";
@@ -49,8 +50,7 @@ export async function saveSnapshot(client: EtcdClient, file: string, maxBytes = 
   const bar = progressBar(1);
   let savedBytes = 0;
   try {
-    const { bavail, bsize } = statfsSync(file);
-    await readSnapshot(client, Math.min(maxBytes, bavail * bsize * FREE_SPACE_PART), (bytes, left) => {
+    await readSnapshot(client, Math.min(maxBytes, freeBytes(file) * FREE_SPACE_PART), (bytes, left) => {
       for (let at = 0; at < bytes.length;) at += writeSync(descriptor, bytes, at);
       savedBytes += bytes.length;
       bar.note(0, savedBytes / (savedBytes + left));

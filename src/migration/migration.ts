@@ -6,7 +6,7 @@
  * They have the same only if their history begins at the same revision, whenever the snapshot of each was taken and whatever etcd
  * compacted meanwhile: that is `since`.
  */
-import { rm } from "node:fs/promises";
+import { closeSync } from "node:fs";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { toHex } from "../base/bytes.ts";
 import { CallError, type TlsMaterial } from "../client/etcd-client.ts";
@@ -125,34 +125,36 @@ async function begin(options: Move, engine: LmdbEngine, file: string): Promise<n
   const { progress } = options;
   // What is wrong from the start does not become right.
   await withEtcd(options, (etcd) => etcd.state(), 0);
+  const { since, descriptor } = await withEtcd(options, async (etcd) => {
+    const { version, revision, isCorrupt } = await etcd.state();
+    checkEtcd(version, isCorrupt);
+    const first = options.since ?? revision;
+    if (revision < first) throw new CallError(`has revision ${revision}, and --since says ${first}`);
+    return { since: first, descriptor: await etcd.saveSnapshot(file, (part) => progress(0, part)) };
+  });
   try {
-    const since = await withEtcd(options, async (etcd) => {
-      const { version, revision, isCorrupt } = await etcd.state();
-      checkEtcd(version, isCorrupt);
-      const first = options.since ?? revision;
-      if (revision < first) throw new CallError(`has revision ${revision}, and --since says ${first}`);
-      await etcd.saveSnapshot(file, (part) => progress(0, part));
-      return first;
-    });
-    await readState({ file, progress: (step, part) => progress(step + 1, part) }, async (reader) => {
-      if (reader.compactRevision > since) {
-        throw new MigrationError(
-          `etcd has compacted its history up to revision ${reader.compactRevision}, and --since says ${since}: ` +
-            "begin anew on all hosts, one soon after the other",
-        );
-      }
-      const writer = new StateWriter({ engine, hasher: new NodeHasher(), compactRevision: since });
-      // Leases come and go without a revision: they are taken at the end.
-      const content = {
-        changes: () => reader.changes(),
-        leases: () => [],
-        users: () => reader.users(),
-      };
-      await writeState(content, engine, writer);
-    });
+    await readState(
+      { file, descriptor, progress: (step, part) => progress(step + 1, part) },
+      async (reader) => {
+        if (reader.compactRevision > since) {
+          throw new MigrationError(
+            `etcd has compacted its history up to revision ${reader.compactRevision}, and --since says ${since}: ` +
+              "begin anew on all hosts, one soon after the other",
+          );
+        }
+        const writer = new StateWriter({ engine, hasher: new NodeHasher(), compactRevision: since });
+        // Leases come and go without a revision: they are taken at the end.
+        const content = {
+          changes: () => reader.changes(),
+          leases: () => [],
+          users: () => reader.users(),
+        };
+        await writeState(content, engine, writer);
+      },
+    );
     return since;
   } finally {
-    await rm(file, { force: true });
+    closeSync(descriptor);
   }
 }
 

@@ -109,19 +109,25 @@ export class OldEtcd {
     await this.#client.call(rpcs.alarm, { action, memberID: HOLDER, alarm: CORRUPT });
   }
 
-  /** Saves a snapshot, as `etcdctl snapshot save` does. Throws CallError, or what the system says. */
-  async saveSnapshot(file: string, progress: (part: number) => void): Promise<void> {
+  /**
+   * Saves a snapshot, as `etcdctl snapshot save` does, and gives its descriptor. The file loses its name at once, so that it goes with
+   * this process: it holds every Secret. Throws CallError, or what the system says.
+   */
+  async saveSnapshot(file: string, progress: (part: number) => void): Promise<number> {
     // What is there is of a try before, or a link that the master's user has laid.
     rmSync(file, { force: true });
-    const descriptor = openSync(file, "wx", 0o600);
+    const descriptor = openSync(file, "wx+", 0o600);
     try {
+      rmSync(file);
       let savedBytes = 0;
       await this.#client.stream(rpcs.snapshot, {}, ({ blob = "", remaining_bytes: left = 0 }) => {
         savedBytes += writeSync(descriptor, fromByteString(blob));
         progress(savedBytes / (savedBytes + left));
       });
-    } finally {
+      return descriptor;
+    } catch (error) {
       closeSync(descriptor);
+      throw error;
     }
   }
 

@@ -65,18 +65,37 @@ function written(keys: number, engine = new MemoryEngine(), recentSizeBytes?: nu
   return store;
 }
 
-test("the mirror does not take the room that its master needs", async (context) => {
-  const statfs = context.mock.method(fs, "statfsSync", () => ({ bavail: 2_000, bsize: 4096 }));
+function withFreeMib(context: TestContext, freeMib: () => number): void {
+  const statfs = context.mock.method(fs, "statfsSync", () => ({ bavail: freeMib(), bsize: 2 ** 20 }));
   syncBuiltinESMExports();
   context.after(() => {
     statfs.mock.restore();
     syncBuiltinESMExports();
   });
+}
+
+test("the mirror does not take the room that its master needs", async (context) => {
+  withFreeMib(context, () => 8);
   const store = written(1);
   for (let i = 0; i < 5; i++) execute(store, 1, [op.put("large", "v".repeat(2 ** 20))]);
   const { reasons } = started(context, () => store);
   await until(() => reasons.length > 0, "it says nothing");
   assert.match(reasons[0]!, /too little room/);
+});
+
+test("nor as it grows; and it goes on with what it has once there is room", async (context) => {
+  let freeMib = 1000;
+  withFreeMib(context, () => freeMib);
+  const store = written(1);
+  standIn(context, store);
+  const { mirror, reasons } = started(context, () => store, true);
+  await until(() => mirror.revision > 0, "it does not follow");
+  freeMib = 100;
+  await until(() => reasons.length > 1, "it goes on", 10_000);
+  assert.equal(mirror.revision, 0);
+  freeMib = 300;
+  await until(() => mirror.revision > 0, "it does not follow again", 10_000);
+  for (const reason of reasons) assert.match(reason, /too little room/);
 });
 
 test("a restore that fails leaves nothing on the master's disk", async (context) => {

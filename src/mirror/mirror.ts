@@ -3,7 +3,6 @@
  * the way back. It follows by itself. What somebody else changes in it is found, named, and undone by making it anew.
  */
 import { createHash } from "node:crypto";
-import { statfsSync } from "node:fs";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
@@ -12,6 +11,7 @@ import { rpcs } from "../gateway/messages/etcd-api.ts";
 import type { ComputedMetric } from "../gateway/metrics.ts";
 import { type HistoryHash, historyHash } from "../gateway/snapshot/history-hash.ts";
 import { FILE_VERSION, LONGEST_TTL_SECONDS, SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
+import { checkRoom, NoRoomError } from "../node/free-room.ts";
 import { SNAPSHOT_FILE } from "../node/mirror-files.ts";
 import { EngineCorruptError } from "../store/engine.ts";
 import type { StoredRecord } from "../store/record.ts";
@@ -34,8 +34,6 @@ const CHECK_MS = 10 * 60_000;
 const PAUSE_FACTOR = 20;
 const LEASES_AT_ONCE = 1024;
 const AHEAD_MAX_MS = 30_000;
-/** Stays free while it is made anew: for its log, and for the master, which ends on a full disk. */
-const SPARE_BYTES = 256 * 2 ** 20;
 /** Each may have a value of 1.5 MiB. */
 const EVENTS_AT_ONCE = { countMax: 16, sizeMaxBytes: Number.POSITIVE_INFINITY };
 
@@ -123,7 +121,7 @@ export class Mirror {
     if (isOther) logger.warn("the etcd beside this master is made anew", { why });
     else logger.warn("the etcd beside this master does not follow", { why });
     // What fails twice may be what a loss of power has left.
-    this.#isUseless ||= isOther || this.#failures > 0;
+    this.#isUseless ||= isOther || (this.#failures > 0 && !(error instanceof NoRoomError));
     const waitMs =
       isOther && this.#failures === 0 ? 0 : Math.min(RETRY_MS * 2 ** this.#failures, RETRY_MAX_MS);
     this.#failures++;
@@ -159,7 +157,8 @@ export class Mirror {
     try {
       to = await open(path, "w", 0o600);
       for (const _ of file.plan()) await pause();
-      checkRoom(this.#options.folder, file.sizeBytes);
+      // For the snapshot, and the data that is made of it.
+      checkRoom(this.#options.folder, 2 * file.sizeBytes);
       const hash = createHash("sha256");
       for (const piece of file.pieces()) {
         if (piece !== undefined) {
@@ -180,6 +179,7 @@ export class Mirror {
   async #follow(first: Store): Promise<void> {
     this.#etcd.prepare();
     if (this.#isUseless || !this.#etcd.hasData) await this.#make(first);
+    checkRoom(this.#options.folder);
     const client = await this.#etcd.start();
     const { loadCount } = first;
     const current = () => (first.loadCount === loadCount ? this.#options.store() : undefined);
@@ -211,6 +211,7 @@ export class Mirror {
         if (isLevel && checkAtMs > 0) this.#failures = 0;
         // Also while it is behind: under load it may never have all.
         if (nowMs >= tendAtMs) {
+          checkRoom(this.#options.folder);
           await this.#compact(client, store);
           await this.#checkRevision(client, store);
           if (nowMs >= checkAtMs && this.#compacted >= store.compactRevision) {
@@ -367,16 +368,6 @@ export class Mirror {
 function changesOf(store: Store, from: number, to: number): readonly StoredRecord[] | undefined {
   const recent = store.recentEvents(from, to, EVENTS_AT_ONCE);
   return recent ?? (from < store.compactRevision ? undefined : store.events(from, to, EVENTS_AT_ONCE));
-}
-
-/** For a snapshot, and the data that is made of it. */
-function checkRoom(folder: string, sizeBytes: number): void {
-  const { bavail, bsize } = statfsSync(folder);
-  const neededBytes = 2 * sizeBytes + SPARE_BYTES;
-  if (bavail * bsize < neededBytes)
-    throw new EtcdProcessError(
-      `too little room on the disk: ${Math.ceil(neededBytes / 2 ** 20)} MiB have to be free`,
-    );
 }
 
 /** When work that began then, and is done now, may be done again. */

@@ -8,7 +8,7 @@ import { afterEach, type TestContext, test } from "node:test";
 import { openLog } from "../storage/log.ts";
 import { loadConfig } from "./config.ts";
 import { useFirstStartMark, writeFirstStartMark } from "./first-start.ts";
-import { makeFolder } from "./folder.ts";
+import { makeFolder, replaceFile } from "./folder.ts";
 import { nextIncarnation } from "./incarnation.ts";
 import { createLogger } from "./logger.ts";
 import { Member } from "./member.ts";
@@ -103,6 +103,19 @@ async function startMember(own: string): Promise<void> {
   const file = join(own, "kmmr.yaml");
   await (await Member.open(loadConfig(file), file, createLogger("error"))).stop();
 }
+
+test("a file that was replaced, such as a key under a new passphrase, is the new one after a loss of power", (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "kmmr-replace-"));
+  context.after(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, "ca.key");
+  let onDisk = "old";
+  writeFileSync(file, onDisk);
+  beforeSync = (synced) => {
+    if (synced === inodeOf(folder)) onDisk = readFileSync(file, "utf8");
+  };
+  replaceFile(file, "new");
+  assert.equal(onDisk, "new");
+});
 
 test("a recovery that was loaded outlasts a loss of power, also where the genesis has a folder of its own", async (context) => {
   const { own, load } = await prepare(context);

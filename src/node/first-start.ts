@@ -39,7 +39,6 @@ export function writeFirstStartMark(folder: string): string {
 export function writeRestoredMark(cluster: string, configFolder: string): string {
   const path = join(configFolder, RESTORED_FILE);
   replaceFile(path, `${cluster}\n`);
-  syncDirectory(configFolder);
   return path;
 }
 
@@ -107,7 +106,6 @@ export function useFirstStartMark({ configFolder, dataDir, logFolder, cluster }:
   if (isFirst) markFresh(logFolder);
   try {
     replaceFile(record, `${cluster}\n`);
-    syncDirectory(configFolder);
     rmSync(mark);
     if (isFile(join(configFolder, RESTORED_FILE))) rmSync(join(configFolder, RESTORED_FILE));
   } catch (error) {

@@ -2,7 +2,8 @@
  * Making folders and replacing files, and what the system's refusals mean in words.
  */
 import { renameSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { makeDirectory } from "../storage/log-segment.ts";
+import { dirname } from "node:path";
+import { makeDirectory, syncDirectory } from "../storage/log-segment.ts";
 
 /** A folder that is not there and cannot be made; the message names it and says why. */
 export class FolderError extends Error {
@@ -48,11 +49,12 @@ export function makeFolder(path: string): void {
 }
 
 /**
- * Puts a text in the place of a file: whoever reads it, also after a loss of power, sees the old one or the new one. It never
- * writes through a link.
+ * Puts a text in the place of a file: whoever reads it, also after a loss of power, sees the old one or the new one, and the new one
+ * once this has returned. It never writes through a link.
  */
 export function replaceFile(path: string, text: string, mode = 0o600): void {
   rmSync(`${path}.new`, { force: true });
   writeFileSync(`${path}.new`, text, { mode, flag: "wx", flush: true });
   renameSync(`${path}.new`, path);
+  syncDirectory(dirname(path));
 }

@@ -5,7 +5,6 @@
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { INCARNATION_AHEAD_MAX_MS } from "../consensus/origin-table.ts";
-import { syncDirectory } from "../storage/log-segment.ts";
 import { errorCode, replaceFile } from "./folder.ts";
 
 const FILE_NAME = "incarnation";
@@ -56,7 +55,6 @@ function storeIncarnation(dataDir: string, text: string): void {
       `${dataDir}: no space left: make room on that disk, but delete nothing in this folder; then start again`,
     );
   }
-  syncDirectory(dataDir);
 }
 
 /** The last incarnation, or one above which the others have to see the next: what was decided counts, whatever the clock says. */

@@ -55,6 +55,21 @@ test("a recovery is not loaded again where the data was removed after a start wi
   assert.match(String(await load().then(votesAtOnce, String)), /has been started with it already/);
 });
 
+test("nor where the old genesis came back after a start with it: all that was written since would be set aside", async (context) => {
+  const { recovered, own, dataDir, load } = await prepare(context);
+  const [file, genesisFile] = [join(own, "kmmr.yaml"), join(own, "genesis.json")];
+  const start = async () => (await Member.open(loadConfig(file), file, createLogger("error"))).stop();
+  const before = readFileSync(genesisFile);
+  await load();
+  await start();
+  // From the operator's folder, which has the old one until step 4.
+  writeFileSync(genesisFile, before);
+  await assert.rejects(load(), /has been started with it already: copy .*genesis.json to /);
+  assert.ok(readdirSync(dataDir).includes("log"));
+  writeFileSync(genesisFile, readFileSync(join(recovered, "genesis.json")));
+  await start();
+});
+
 test("no recovery is loaded that leaves out a view which the master knows, also after its state was set aside", async (context) => {
   const prepared = await prepare(context);
   const { signed, recovered, dataDir, load } = prepared;

@@ -158,8 +158,13 @@ async function load(files: OpenRecovery, { configFile, progress }: LoadOptions):
         `it was loaded into another volume than is at ${dataDir} now: mount that one, or put ${KEPT_GENESIS} back as the genesis and load it again`,
       );
     }
-    if (isAgain && (hasIncarnation(dataDir) || wasStartedIn(clusterLineOf(next.clusterId), configFolder)))
-      throw new RestoreError(`${name} has been started with it already`);
+    // Whatever its genesis says: the old one comes back with a copy of its folder.
+    if (wasStartedIn(clusterLineOf(next.clusterId), configFolder) || (isAgain && hasIncarnation(dataDir))) {
+      const advice = isAgain
+        ? ""
+        : `: copy ${join(folder, RECOVERY_FILES.genesis)} to ${genesisFile}, and start it`;
+      throw new RestoreError(`${name} has been started with it already${advice}`);
+    }
     const before = isAgain ? parseGenesis(readFileSync(keptFile, "utf8")) : present;
     const aside = readdirSync(dataDir).filter((entry) => entry.startsWith(asideName(before.clusterId)));
     const dataDirs = [dataDir, ...aside.map((entry) => join(dataDir, entry))];
@@ -188,9 +193,9 @@ async function load(files: OpenRecovery, { configFile, progress }: LoadOptions):
     setAside(dataDir, present.clusterId);
     if (!isAgain) {
       replaceFile(keptFile, readFileSync(genesisFile, "utf8"));
-      syncDirectory(configFolder);
       replaceFile(genesisFile, files.genesis);
     }
+    // The try before may have been killed just behind its rename.
     syncDirectory(dirname(genesisFile));
     if (config.viewFile !== undefined) {
       const document = parseDocument(readFileSync(configFile, "utf8"));
@@ -226,5 +231,6 @@ function setAside(dataDir: string, clusterId: bigint): void {
   for (let i = 2; existsSync(aside); i++) aside = `${path}-${i}`;
   mkdirSync(aside, { mode: 0o700 });
   for (const entry of entries) renameSync(join(dataDir, entry), join(aside, entry));
+  syncDirectory(aside);
   syncDirectory(dataDir);
 }

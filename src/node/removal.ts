@@ -5,7 +5,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Succession } from "../replica/succession.ts";
-import { syncDirectory } from "../storage/log-segment.ts";
 import { clusterLineOf } from "./first-start.ts";
 import { fileProblem, isFile, replaceFile } from "./folder.ts";
 import type { LogFields, Logger } from "./logger.ts";
@@ -33,10 +32,7 @@ export function noteRemoval(
 ): void {
   try {
     // Else no mark: where a crash takes the end of its view it has to come there again, for others may need its word on that.
-    if (replica.ending === undefined) {
-      replaceFile(join(dataDir, FILE_NAME), textOf(files));
-      syncDirectory(dataDir);
-    }
+    if (replica.ending === undefined) replaceFile(join(dataDir, FILE_NAME), textOf(files));
     sayRemoved(logger);
   } catch (error) {
     // To end here would make it forget at once.
