@@ -18,6 +18,7 @@ import {
 import { type ConvictionRecord, Convictions } from "./convictions.ts";
 import { decodeExecutionChoice, type ExecutionChoice } from "./execution-choice.ts";
 import { DISSENT_RULES, isLong, rulesFor } from "./proof-rules.ts";
+import { checkRules } from "./rules-error.ts";
 import {
   decodeSettingsChange,
   INITIAL_SETTINGS,
@@ -51,11 +52,6 @@ export const LEASE_GRACE_RULES = 4;
 /** Least agreed time between two checkpoints out of turn. */
 export const CHECKPOINT_ASKED_MS = 10_000;
 
-/** The masters execute by rules that this program does not know: an older version was put in place of a newer one. */
-export class RulesError extends Error {
-  override name = "RulesError";
-}
-
 /** What a cluster begins with, from its genesis. */
 export interface Beginning {
   readonly operators: Operators;
@@ -84,6 +80,8 @@ export class ClusterState {
   readonly witnesses: Witnesses;
   readonly #options: ClusterStateOptions;
   #nextView: View | undefined;
+  /** While the instance that has added that view is being executed. */
+  #takeViewBack: (() => void) | undefined;
   #settings: Settings;
   #version = 0;
   #operators: Operators;
@@ -106,7 +104,7 @@ export class ClusterState {
     this.#operators = beginning.operators;
     this.#rules = beginning.rules ?? 1;
     this.#rulesBefore = this.#rules;
-    this.#checkRules();
+    checkRules(this.#rules, this.knownRules);
     this.#known = new Array(membership.n).fill(1);
     this.#knownBefore = this.#known;
     this.#encoded = this.#changed();
@@ -216,24 +214,28 @@ export class ClusterState {
     this.#settings = Object.fromEntries(SETTING_NAMES.map((name, i) => [name, values[i]])) as Settings;
     this.#encoded = this.#changed();
     // First: newer rules may have left rows that cannot be read here, which is no damage.
-    this.#checkRules();
+    checkRules(this.#rules, this.knownRules);
     this.convictions.load();
     this.witnesses.load();
-  }
-
-  #checkRules(): void {
-    const { rules } = this.#options;
-    if (this.#rules <= rules) return;
-    throw new RulesError(
-      `the masters execute by rules ${this.#rules}, and this version of kmmr knows those up to ${rules}: ` +
-        "start the version again that ran here before, or a newer one, without executionRulesMax in its config",
-    );
   }
 
   /** An instance is about to be executed. */
   beginBatch(): void {
     this.#rulesBefore = this.#rules;
     this.#knownBefore = this.#known;
+  }
+
+  /** The position behind that instance is in the state. */
+  endBatch(): void {
+    this.#takeViewBack = undefined;
+  }
+
+  /** An instance that damage has kept from its end ends no view: the next one would begin with the origins of this one. */
+  abandonBatch(): void {
+    if (this.#takeViewBack === undefined) return;
+    this.#takeViewBack();
+    this.#nextView = undefined;
+    this.endBatch();
   }
 
   /** A member says which rules it knows. Those that all know are in force from the next operation on: then true. */
@@ -251,7 +253,7 @@ export class ClusterState {
     const known = this.#known.filter((_, member) => !shutOut.has(member));
     this.#rules = Math.max(this.#rules, Math.min(...known));
     this.#encoded = this.#changed();
-    this.#checkRules();
+    checkRules(this.#rules, this.knownRules);
   }
 
   /** Whether a proof is too long to be read by the rules in force. */
@@ -306,7 +308,7 @@ export class ClusterState {
   changeMembers(signed: SignedChange, cid: number): ClusterRefusal | undefined {
     const view = this.readMembers(signed, this.#options.store.timeMs, this.#rulesBefore, this.#knownBefore);
     if (typeof view === "string") return view;
-    this.#options.views.add(view, cid);
+    this.#takeViewBack = this.#options.views.add(view, cid);
     this.#nextView = this.#options.views.current;
     this.#operators = view.operators!;
     // All members know those in force, and say again what they know: that shows who has come to the view.

@@ -205,7 +205,6 @@ export class Execution {
       if (!shutOut.has(bundle.origin)) this.#executeBundle(cid, count, bundle);
       count += countOperations(bundle.operations);
     }
-    this.#last = cid;
     const { nextView } = cluster;
     if (cid === core.lastDecided) core.isEnding = nextView !== undefined;
     sizeBytes = Math.max(sizeBytes, store.changedSizeBytes);
@@ -214,6 +213,7 @@ export class Execution {
     const { encoded: settings, rules } = cluster;
     const due = checkpoints.count(cid, sizeBytes);
     if (due || nextView !== undefined) putTables(store, origins, settings, rules);
+    this.#last = cid;
     const executionHash = hasher.hash(this.#hash, digest, store.takeBatchDigest(), settings);
     this.#hash = executionHash;
     // The members of the next view sign this state first of all (captureStart), and another one soon.
@@ -221,6 +221,7 @@ export class Execution {
     const position = { cid, digest, timestampMs: value.timestampMs, table: origins, executionHash };
     const standing = { position, since: checkpoints.since, settings };
     store.setMeta(ROW_NAME, encodeStanding(standing));
+    cluster.endBatch();
     store.endBatch();
     if (due && nextView === undefined) checkpoints.capture(cid, encodeForManifest(standing, rules));
     outputs.trace({ kind: "executed", cid, revision: store.revision, executionHash });

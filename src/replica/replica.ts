@@ -553,6 +553,7 @@ export class Replica {
     } catch (error) {
       // What is wrong already, and stays so while it is mended, is nothing that this process can put right.
       if (!(error instanceof EngineCorruptError) || this.#divergence.isMarked) throw error;
+      this.cluster.abandonBatch();
       this.#divergence.damaged({ what: error.message, differences: [] });
     }
     if (input.type === "submit" || input.type === "fence") return;

@@ -190,11 +190,17 @@ export class Views {
     });
   }
 
-  /** Puts the next view into the state: it begins behind this instance. */
-  add(view: View, cid: number): void {
+  /** Puts the next view into the state: it begins behind this instance. Gives what takes it out again while that is executed. */
+  add(view: View, cid: number): () => void {
+    const { store } = this.#options;
+    const before = this.#views;
     const w = new Writer(1024).u53(cid);
     writeSigned(view.signed!, w);
-    this.#options.store.addRow("view", w.finish());
-    this.#views = [...this.#views, { ...view, startCid: cid }];
+    const row = store.addRow("view", w.finish());
+    this.#views = [...before, { ...view, startCid: cid }];
+    return () => {
+      store.removeRow(row);
+      this.#views = before;
+    };
   }
 }
