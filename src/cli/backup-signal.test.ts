@@ -7,7 +7,7 @@ import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { cluster, folder, master, withState } from "./testing/lying-masters.ts";
 
-for (const signal of ["SIGINT", "SIGTERM"] as const) {
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
   test(`a single backup that is ended by ${signal} leaves no part, with its Secrets`, async (context) => {
     const into = mkdtempSync(join(folder, "out"));
     let written: string[] = [];

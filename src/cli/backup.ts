@@ -21,6 +21,7 @@ import { formatGenesis, type Genesis, parseGenesis } from "../node/genesis.ts";
 import { expectManyBuffers } from "../node/v8-flags.ts";
 import { syncDirectory } from "../storage/log-segment.ts";
 import { decodeMisc } from "../store/state-tree.ts";
+import { clearAtEnd } from "./at-signal.ts";
 import { HURRY_MAX } from "./backup-pace.ts";
 import { findRunningDemo } from "./demo-state.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
@@ -166,10 +167,7 @@ async function saveState(
   let isDone = false;
   // A schedule is ended by a signal, whenever that comes.
   const giveUp = () => writer?.giveUp();
-  process.once("exit", giveUp);
-  // Without a listener a signal ends the process with no such event.
-  const end = () => process.exit(ExitCode.failure);
-  process.once("SIGINT", end).once("SIGTERM", end);
+  using _ = clearAtEnd(giveUp);
   try {
     const membership = signersOf(genesis, views);
     const into = (writer = new BackupWriter(file, recipients));
@@ -191,7 +189,6 @@ async function saveState(
     throw error;
   } finally {
     bar.end();
-    process.off("exit", giveUp).off("SIGINT", end).off("SIGTERM", end);
     if (!isDone) giveUp();
   }
 }

@@ -1,5 +1,7 @@
 /** `kmmr leave` where it is killed, loses power, or has little room. Master and etcdutl are stand-ins. */
 import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import fs, { existsSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
@@ -10,7 +12,7 @@ import { cluster, folder, master } from "./testing/lying-masters.ts";
 const ETCDUTL = '#!/bin/sh\nmkdir -p "$5/member/snap" && cp "$3" "$5/member/snap/db"';
 
 /** `meanwhile` is called when the snapshot is asked for. */
-async function prepare(context: TestContext, meanwhile = () => {}) {
+async function prepare(context: TestContext, meanwhile: () => unknown = () => {}) {
   const [programs, above] = [mkdtempSync(join(folder, "bin")), mkdtempSync(join(folder, "out"))];
   for (const name of ["etcd", "etcdutl"]) writeFileSync(join(programs, name), ETCDUTL, { mode: 0o700 });
   process.env.ETCD_BIN = join(programs, "etcd");
@@ -28,11 +30,12 @@ async function prepare(context: TestContext, meanwhile = () => {}) {
     syncBuiltinESMExports();
   });
   const target = join(above, "etcd");
+  const words = [target, "-c", config, "-e", url];
   const leave = () => {
     syncBuiltinESMExports();
-    return leaveCommand().parseAsync([target, "-c", config, "-e", url], { from: "user" });
+    return leaveCommand().parseAsync(words, { from: "user" });
   };
-  return { above, target, leave };
+  return { above, target, words, leave };
 }
 
 test("the data for etcd outlasts a loss of power once the operator is told to stop the masters", async (context) => {
@@ -65,6 +68,30 @@ test("what a killed run has left, with all Secrets, is named by the next one", a
 test("it does not fill the disk of a master that still runs: etcdutl copies the snapshot", async (context) => {
   const { above, leave } = await prepare(context);
   context.mock.method(fs, "statfsSync", () => ({ bavail: 1.5, bsize: 2 ** 20 }));
-  await assert.rejects(leave(), /free space/);
+  await assert.rejects(leave(), /256 MiB.*name a folder on another disk/);
   assert.deepEqual(readdirSync(above), []);
 });
+
+test("it does not fail after the folder is made, where the one above can be written and not read", async (context) => {
+  const { above, leave } = await prepare(context);
+  const { openSync } = fs;
+  context.mock.method(fs, "openSync", (...given: Parameters<typeof openSync>) => {
+    if (given[0] === above) throw Object.assign(new Error("EACCES"), { code: "EACCES" });
+    return openSync(...given);
+  });
+  await assert.rejects(leave(), /EACCES/);
+  assert.deepEqual(readdirSync(above), []);
+});
+
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
+  test(`one that is ended by ${signal} leaves no part, with its Secrets`, async (context) => {
+    const { above, words } = await prepare(context, () => child.kill(signal));
+    const child: ChildProcess = spawn(process.execPath, [
+      join(import.meta.dirname, "main.ts"),
+      "leave",
+      ...words,
+    ]);
+    assert.deepEqual(await once(child, "exit"), [1, null]);
+    assert.deepEqual(readdirSync(above), []);
+  });
+}

@@ -15,6 +15,7 @@ import { type Config, ConfigError, loadConfig } from "../node/config.ts";
 import { errorCode } from "../node/folder.ts";
 import { freeBytes, SPARE_BYTES } from "../node/free-room.ts";
 import { syncDirectory, syncFile } from "../storage/log-segment.ts";
+import { clearAtEnd } from "./at-signal.ts";
 import { callAny } from "./call-any.ts";
 import { etcdBinaries } from "./etcd-binaries.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
@@ -39,6 +40,8 @@ async function revisionOf(client: EtcdClient): Promise<number> {
 /** Where the folder is made. Always the same name, so that what a killed run has left is found. Throws CommandError. */
 function makePart(folder: string): string {
   const part = `${folder}.part`;
+  // Where that is refused, then now: later the folder would be there, and the command have failed.
+  syncDirectory(dirname(folder));
   try {
     mkdirSync(part, { mode: 0o700 });
   } catch (error) {
@@ -56,7 +59,13 @@ async function makeData(client: EtcdClient, etcd: string, folder: string): Promi
   const file = join(folder, "snapshot.db");
   try {
     // etcdutl copies it, and the master may run on this disk.
-    await saveSnapshot(client, file, Math.max(freeBytes(folder) - SPARE_BYTES, 0) / 2);
+    const maxBytes = Math.max(freeBytes(folder) - SPARE_BYTES, 0) / 2;
+    await saveSnapshot(client, file, maxBytes).catch((error: unknown) => {
+      if (!(error instanceof CommandError) || !error.message.includes("free space")) throw error;
+      throw new CommandError(
+        `${error.message}\ntwice its size and ${SPARE_BYTES / 2 ** 20} MiB have to be free: make room, or name a folder on another disk`,
+      );
+    });
     const etcdutl = join(dirname(etcd), "etcdutl");
     await promisify(execFile)(etcdutl, ["snapshot", "restore", file, "--data-dir", join(folder, "data")]);
   } finally {
@@ -124,13 +133,15 @@ async function leave(target: string, options: LeaveOptions): Promise<void> {
   const revision = await callAny(patient, "read", async (client) => {
     checkIsOwn(client, config);
     const building = makePart(folder);
+    const clear = () => rmSync(building, { recursive: true, force: true });
+    using _ = clearAtEnd(clear);
     try {
       const made = await makeData(client, etcd, building);
       renameSync(building, folder);
       syncDirectory(dirname(folder));
       return made;
     } finally {
-      rmSync(building, { recursive: true, force: true });
+      clear();
     }
   });
   const flags = [

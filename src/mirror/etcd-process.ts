@@ -29,6 +29,9 @@ const QUOTA_BYTES = 2 ** 40;
  */
 const SNAPSHOT_COUNT = 100;
 
+/** It takes the next file of its log ahead when it starts, and gives that back at its end. */
+export const LOG_FILE_BYTES: number = 64 * 2 ** 20;
+
 /** An etcd that does not start, or a program that is none; the message has what it said. */
 export class EtcdProcessError extends Error {
   override name = "EtcdProcessError";

@@ -5,7 +5,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { toByteString } from "../base/bytes.ts";
 import { atOnce } from "../base/steps.ts";
 import { rpcs } from "../gateway/messages/etcd-api.ts";
@@ -93,9 +93,25 @@ test("nor as it grows; and it goes on with what it has once there is room", asyn
   freeMib = 100;
   await until(() => reasons.length > 1, "it goes on", 10_000);
   assert.equal(mirror.revision, 0);
-  freeMib = 300;
+  freeMib = 320;
   await until(() => mirror.revision > 0, "it does not follow again", 10_000);
   for (const reason of reasons) assert.match(reason, /too little room/);
+});
+
+test("it names the room that is enough, with what etcd takes ahead for its log, and goes on as soon as that is there", async (context) => {
+  let freeMib = 300;
+  const store = written(1);
+  standIn(context, store);
+  const stop = context.mock.method(EtcdProcess.prototype, "stop");
+  const start = context.mock.method(EtcdProcess.prototype, "start");
+  // As a real one: 64,000,000 bytes, which it gives back at its end.
+  withFreeMib(context, () => freeMib - (start.mock.callCount() > stop.mock.callCount() ? 61 : 0));
+  const { mirror, reasons } = started(context, () => store, true);
+  await until(() => reasons.length > 0, "it says nothing");
+  await delay(3_100);
+  freeMib = Math.max(freeMib, Number(/(\d+) MiB/.exec(reasons.at(-1)!)![1]));
+  await until(() => mirror.revision > 0, "it does not follow", 3_000);
+  assert.equal(reasons.length, 1);
 });
 
 test("a restore that fails leaves nothing on the master's disk", async (context) => {

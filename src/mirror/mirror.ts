@@ -11,14 +11,14 @@ import { rpcs } from "../gateway/messages/etcd-api.ts";
 import type { ComputedMetric } from "../gateway/metrics.ts";
 import { type HistoryHash, historyHash } from "../gateway/snapshot/history-hash.ts";
 import { FILE_VERSION, LONGEST_TTL_SECONDS, SnapshotFile } from "../gateway/snapshot/snapshot-file.ts";
-import { checkRoom, NoRoomError } from "../node/free-room.ts";
+import { checkRoom, lackOfRoom, NoRoomError } from "../node/free-room.ts";
 import { SNAPSHOT_FILE } from "../node/mirror-files.ts";
 import { EngineCorruptError } from "../store/engine.ts";
 import type { StoredRecord } from "../store/record.ts";
 import type { Store } from "../store/store.ts";
 import { StoreError } from "../store/types.ts";
 import { differingKeys, keysChangedIn, namesOf } from "./differing-keys.ts";
-import { EtcdProcess, EtcdProcessError } from "./etcd-process.ts";
+import { EtcdProcess, EtcdProcessError, LOG_FILE_BYTES } from "./etcd-process.ts";
 import { lagMetric, logLag, type MirrorLogger } from "./lag.ts";
 import { hasPutAfterDeletion, requestsOf } from "./revision-requests.ts";
 
@@ -158,7 +158,7 @@ export class Mirror {
       to = await open(path, "w", 0o600);
       for (const _ of file.plan()) await pause();
       // For the snapshot, and the data that is made of it.
-      checkRoom(this.#options.folder, 2 * file.sizeBytes);
+      checkRoom(this.#options.folder, 2 * (file.sizeBytes + LOG_FILE_BYTES));
       const hash = createHash("sha256");
       for (const piece of file.pieces()) {
         if (piece !== undefined) {
@@ -175,11 +175,19 @@ export class Mirror {
     }
   }
 
+  /** Without the pauses of failures: the masters soon compact what it lacks. */
+  async #awaitRoom(why: string): Promise<void> {
+    const { folder, logger } = this.#options;
+    logger.warn("the etcd beside this master does not follow", { why });
+    while (!this.#isStopped && lackOfRoom(folder, LOG_FILE_BYTES) !== undefined) await sleep(RETRY_MS / 4);
+  }
+
   /** Goes on until it is stopped, or something is wrong: then it throws. */
   async #follow(first: Store): Promise<void> {
     this.#etcd.prepare();
     if (this.#isUseless || !this.#etcd.hasData) await this.#make(first);
-    checkRoom(this.#options.folder);
+    const lack = lackOfRoom(this.#options.folder, LOG_FILE_BYTES);
+    if (lack !== undefined) return await this.#awaitRoom(lack);
     const client = await this.#etcd.start();
     const { loadCount } = first;
     const current = () => (first.loadCount === loadCount ? this.#options.store() : undefined);

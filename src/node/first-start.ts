@@ -50,9 +50,14 @@ export function beginsWithState(cluster: string, configFolder: string, dataDir: 
 /** Whether it was given a state for its first start, and this data directory is one of another cluster. Throws ConfigError. */
 export function hasOtherVolume(cluster: string, configFolder: string, dataDir: string): boolean {
   if (!existsSync(join(configFolder, MARK_FILE)) || !wasRestoredFor(cluster, configFolder)) return false;
+  return isLogOf(cluster, join(dataDir, "log")) === false;
+}
+
+/** Undefined where there is no log, or it does not say. Throws what the system says. */
+export function isLogOf(cluster: string, logFolder: string): boolean | undefined {
+  const owner = ownerOfLog(logFolder);
   // The cluster's id comes first, then the member's.
-  const owner = ownerOfLog(join(dataDir, "log"));
-  return owner !== undefined && !toHex(owner).startsWith(cluster);
+  return owner && toHex(owner).startsWith(cluster);
 }
 
 function wasRestoredFor(cluster: string, configFolder: string): boolean {
@@ -104,8 +109,11 @@ export function useFirstStartMark({ configFolder, dataDir, logFolder, cluster }:
   const record = join(configFolder, RECORD_FILE);
   const isFirst = isNewIn(cluster, configFolder, dataDir);
   if (isFirst) markFresh(logFolder);
+  // With the log of another cluster this start fails, and must not have it forget that one.
+  const isElsewhere =
+    !isFirst && !wasStartedIn(cluster, configFolder) && isLogOf(cluster, logFolder) === false;
   try {
-    replaceFile(record, `${cluster}\n`);
+    if (!isElsewhere) replaceFile(record, `${cluster}\n`);
     rmSync(mark);
     if (isFile(join(configFolder, RESTORED_FILE))) rmSync(join(configFolder, RESTORED_FILE));
   } catch (error) {

@@ -1,9 +1,9 @@
 /**
  * Making folders and replacing files, and what the system's refusals mean in words.
  */
-import { renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { closeSync, fsyncSync, openSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { makeDirectory, syncDirectory } from "../storage/log-segment.ts";
+import { makeDirectory } from "../storage/log-segment.ts";
 
 /** A folder that is not there and cannot be made; the message names it and says why. */
 export class FolderError extends Error {
@@ -53,8 +53,14 @@ export function makeFolder(path: string): void {
  * once this has returned. It never writes through a link.
  */
 export function replaceFile(path: string, text: string, mode = 0o600): void {
-  rmSync(`${path}.new`, { force: true });
-  writeFileSync(`${path}.new`, text, { mode, flag: "wx", flush: true });
-  renameSync(`${path}.new`, path);
-  syncDirectory(dirname(path));
+  // First: where that is refused, nothing has changed.
+  const folder = openSync(dirname(path), "r");
+  try {
+    rmSync(`${path}.new`, { force: true });
+    writeFileSync(`${path}.new`, text, { mode, flag: "wx", flush: true });
+    renameSync(`${path}.new`, path);
+    fsyncSync(folder);
+  } finally {
+    closeSync(folder);
+  }
 }

@@ -15,11 +15,15 @@ export function freeBytes(path: string): number {
   return bavail * bsize;
 }
 
-/** Throws NoRoomError unless so much can be written there, and the spare room stays. */
-export function checkRoom(path: string, sizeBytes = 0): void {
+/** In words; undefined where so much can be written there, and the spare room stays. Throws what the system says. */
+export function lackOfRoom(path: string, sizeBytes: number): string | undefined {
   const neededBytes = sizeBytes + SPARE_BYTES;
-  if (freeBytes(path) >= neededBytes) return;
-  throw new NoRoomError(
-    `too little room on the disk: ${Math.ceil(neededBytes / 2 ** 20)} MiB have to be free`,
-  );
+  if (freeBytes(path) >= neededBytes) return undefined;
+  return `too little room on the disk: ${Math.ceil(neededBytes / 2 ** 20)} MiB have to be free`;
+}
+
+/** Throws NoRoomError where there is a lack. */
+export function checkRoom(path: string, sizeBytes = 0): void {
+  const lack = lackOfRoom(path, sizeBytes);
+  if (lack !== undefined) throw new NoRoomError(lack);
 }

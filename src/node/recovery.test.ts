@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import {
   chmodSync,
   chownSync,
+  cpSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -69,6 +70,28 @@ test("nor where the old genesis came back after a start with it: all that was wr
   writeFileSync(genesisFile, readFileSync(join(recovered, "genesis.json")));
   await start();
 });
+
+for (const gone of ["nothing", "started", "data"]) {
+  test(`nor after all of the old folder came back, and a start with that has failed; ${gone} is gone`, async (context) => {
+    const { own, dataDir, load } = await prepare(context);
+    const file = join(own, "kmmr.yaml");
+    const start = async () => (await Member.open(loadConfig(file), file, createLogger("error"))).stop();
+    cpSync(own, `${own}-of-operator`, { recursive: true });
+    await load();
+    await start();
+    if (gone === "started") rmSync(join(own, gone));
+    cpSync(`${own}-of-operator`, own, { recursive: true });
+    const { stderr } = spawnSync(process.execPath, [
+      join(import.meta.dirname, "../cli/main.ts"),
+      "node",
+      "-c",
+      file,
+    ]);
+    assert.match(String(stderr), /belongs to another member or cluster/);
+    if (gone === "data") rmSync(dataDir, { recursive: true });
+    await assert.rejects(load(), /has been started with it already: copy /);
+  });
+}
 
 test("no recovery is loaded that leaves out a view which the master knows, also after its state was set aside", async (context) => {
   const prepared = await prepare(context);

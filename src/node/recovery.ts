@@ -25,6 +25,7 @@ import { hashOfOpenFile } from "./file-hash.ts";
 import {
   clusterLineOf,
   hasOtherVolume,
+  isLogOf,
   wasStartedIn,
   writeFirstStartMark,
   writeRestoredMark,
@@ -153,13 +154,17 @@ async function load(files: OpenRecovery, { configFile, progress }: LoadOptions):
     const keptFile = join(configFolder, KEPT_GENESIS);
     const next = parseGenesis(files.genesis);
     const isAgain = present.clusterId === next.clusterId;
-    if (isAgain && hasOtherVolume(clusterLineOf(next.clusterId), configFolder, dataDir)) {
+    const cluster = clusterLineOf(next.clusterId);
+    if (isAgain && hasOtherVolume(cluster, configFolder, dataDir)) {
       throw new RestoreError(
         `it was loaded into another volume than is at ${dataDir} now: mount that one, or put ${KEPT_GENESIS} back as the genesis and load it again`,
       );
     }
     // Whatever its genesis says: the old one comes back with a copy of its folder.
-    if (wasStartedIn(clusterLineOf(next.clusterId), configFolder) || (isAgain && hasIncarnation(dataDir))) {
+    if (
+      wasStartedIn(cluster, configFolder) ||
+      (isAgain ? hasIncarnation(dataDir) : isLogOf(cluster, join(dataDir, "log")))
+    ) {
       const advice = isAgain
         ? ""
         : `: copy ${join(folder, RECOVERY_FILES.genesis)} to ${genesisFile}, and start it`;
@@ -202,7 +207,7 @@ async function load(files: OpenRecovery, { configFile, progress }: LoadOptions):
       document.delete("viewFile");
       replaceFile(configFile, String(document));
     }
-    writeRestoredMark(clusterLineOf(next.clusterId), configFolder);
+    writeRestoredMark(cluster, configFolder);
     writeFirstStartMark(configFolder);
     syncDirectory(configFolder);
     renameSync(building, join(dataDir, STATE_FOLDER));

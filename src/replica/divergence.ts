@@ -254,7 +254,7 @@ export class Divergence {
   #giveUp(cid: number): void {
     this.#isChosen = false;
     this.#wrongAt = cid;
-    this.#host.store.abandon(MARK_NAME, new Writer(8).u53(cid).finish());
+    this.#host.store.abandon(MARK_NAME, markOf(cid, this.#isDamage));
     this.#host.stopAnswering();
   }
 
@@ -287,10 +287,7 @@ export class Divergence {
     const isWrongAgain = this.#redoneTo > 0 && (this.#stillDiffers || stateSync.active);
     if (isWrongAgain === this.#isMarkedAgain || this.#wrongAt > 0 || stateSync.isTransferring) return;
     this.#isMarkedAgain = isWrongAgain;
-    store.setMetaNow(
-      MARK_NAME,
-      isWrongAgain ? new Writer(8).u53(this.#redoneTo).finish() : new Uint8Array(0),
-    );
+    store.setMetaNow(MARK_NAME, isWrongAgain ? markOf(this.#redoneTo, false) : new Uint8Array(0));
   }
 
   #markLost(): void {
@@ -320,9 +317,12 @@ export class Divergence {
 
   /** At start: whether the state was found to be wrong before, or is still to be proven. */
   load(): void {
-    const mark = this.#host.store.getMeta(MARK_NAME);
-    if (mark !== undefined && mark.length > 0) this.#wrongAt = new Reader(mark).u53();
-    this.#isOfLostDisk = (this.#host.store.getMeta(LOST_MARK_NAME)?.length ?? 0) > 0;
+    const { store } = this.#host;
+    const mark = new Reader(store.getMeta(MARK_NAME) ?? new Uint8Array(0));
+    if (mark.remaining > 0) this.#wrongAt = mark.u53();
+    // What was damaged is gone, and half of an instance may stand behind the position: no root of this is to be signed.
+    if (mark.remaining > 0) store.noteDamage();
+    this.#isOfLostDisk = (store.getMeta(LOST_MARK_NAME)?.length ?? 0) > 0;
   }
 
   /** At start, once the log is read: an empty state beside a log that is lost, or is not empty, may have been lost, too. */
@@ -336,7 +336,7 @@ export class Divergence {
     const { store } = this.#host;
     for (const name of [MARK_NAME, LOST_MARK_NAME]) store.setMeta(name, new Uint8Array(0));
     // That one has met damage on its way, of which a restart would find no trace.
-    if (store.isDamaged) store.setMeta(MARK_NAME, new Writer(8).u53(1).finish());
+    if (store.isDamaged) store.setMeta(MARK_NAME, markOf(1, true));
   }
 
   /** The state is the one after instance `cid` now, as the store had it at start, or as it came from others. */
@@ -366,4 +366,10 @@ export class Divergence {
     this.#isMarkedAgain = false;
     this.#askedCount = 0;
   }
+}
+
+/** The instance, and a byte where damage was the cause. Earlier versions do not read that. */
+function markOf(cid: number, isDamage: boolean): Uint8Array {
+  const mark = new Writer(16).u53(cid);
+  return (isDamage ? mark.u8(1) : mark).finish();
 }
