@@ -19,7 +19,10 @@ import type { Outputs } from "./outputs.ts";
 import type { StateSync } from "./state-sync.ts";
 import type { WriteTrail } from "./write-trail.ts";
 
-/** Stands in the store, with the instance, while the state in it is known to be wrong; empty when it is not. */
+/**
+ * Stands in the store while the state in it is known to be wrong; empty when it is not. It has the instance, and may go on to say
+ * whether half of the next one is executed.
+ */
 const MARK_NAME = "replica/diverged";
 /** The same while the state comes of an empty disk, and is not proven. */
 const LOST_MARK_NAME = "replica/unproven";
@@ -254,7 +257,8 @@ export class Divergence {
   #giveUp(cid: number): void {
     this.#isChosen = false;
     this.#wrongAt = cid;
-    this.#host.store.abandon(MARK_NAME, markOf(cid, this.#isDamage));
+    const { store } = this.#host;
+    store.abandon(MARK_NAME, new Writer(16).u53(cid).boolean(store.isInBatch).finish());
     this.#host.stopAnswering();
   }
 
@@ -287,7 +291,10 @@ export class Divergence {
     const isWrongAgain = this.#redoneTo > 0 && (this.#stillDiffers || stateSync.active);
     if (isWrongAgain === this.#isMarkedAgain || this.#wrongAt > 0 || stateSync.isTransferring) return;
     this.#isMarkedAgain = isWrongAgain;
-    store.setMetaNow(MARK_NAME, isWrongAgain ? markOf(this.#redoneTo, false) : new Uint8Array(0));
+    store.setMetaNow(
+      MARK_NAME,
+      isWrongAgain ? new Writer(8).u53(this.#redoneTo).finish() : new Uint8Array(0),
+    );
   }
 
   #markLost(): void {
@@ -320,8 +327,8 @@ export class Divergence {
     const { store } = this.#host;
     const mark = new Reader(store.getMeta(MARK_NAME) ?? new Uint8Array(0));
     if (mark.remaining > 0) this.#wrongAt = mark.u53();
-    // What was damaged is gone, and half of an instance may stand behind the position: no root of this is to be signed.
-    if (mark.remaining > 0) store.noteDamage();
+    // No root of such a state is to be signed. That of any other may be right, and a new view may not begin without it.
+    if (mark.remaining > 0 && mark.boolean()) store.noteDamage();
     this.#isOfLostDisk = (store.getMeta(LOST_MARK_NAME)?.length ?? 0) > 0;
   }
 
@@ -336,7 +343,7 @@ export class Divergence {
     const { store } = this.#host;
     for (const name of [MARK_NAME, LOST_MARK_NAME]) store.setMeta(name, new Uint8Array(0));
     // That one has met damage on its way, of which a restart would find no trace.
-    if (store.isDamaged) store.setMeta(MARK_NAME, markOf(1, true));
+    if (store.isDamaged) store.setMeta(MARK_NAME, new Writer(8).u53(1).finish());
   }
 
   /** The state is the one after instance `cid` now, as the store had it at start, or as it came from others. */
@@ -366,10 +373,4 @@ export class Divergence {
     this.#isMarkedAgain = false;
     this.#askedCount = 0;
   }
-}
-
-/** The instance, and a byte where damage was the cause. Earlier versions do not read that. */
-function markOf(cid: number, isDamage: boolean): Uint8Array {
-  const mark = new Writer(16).u53(cid);
-  return (isDamage ? mark.u8(1) : mark).finish();
 }

@@ -860,6 +860,11 @@ export class Store {
     this.#space.damagedCount++;
   }
 
+  /** Whether a batch was begun, and not ended. */
+  get isInBatch(): boolean {
+    return this.#inBatch;
+  }
+
   /** Ends a batch in the middle, if there is one, and keeps a named value beside a state that only another one mends. */
   abandon(name: string, value: Uint8Array): void {
     this.#inBatch = false;
