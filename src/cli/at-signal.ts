@@ -2,7 +2,7 @@
 import { ExitCode } from "./exit-code.ts";
 
 /** The last one comes when a connection by ssh breaks. */
-const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+export const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** Until it is disposed of, `clear` is called when the process ends, also by a signal. */
 export function clearAtEnd(clear: () => void): Disposable {

@@ -25,3 +25,12 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     assert.deepEqual(readdirSync(into), []);
   });
 }
+
+test("a schedule that is ended by SIGHUP ends with 0, as its help says", async (context) => {
+  const into = mkdtempSync(join(folder, "out"));
+  const url = await master(context, withState());
+  const flags = ["--every", "1h", "--genesis", join(cluster, "m1", "genesis.json"), "-e", url];
+  const child = spawn(process.execPath, [join(import.meta.dirname, "main.ts"), "backup", into, ...flags]);
+  child.stdout.once("data", () => child.kill("SIGHUP"));
+  assert.deepEqual(await once(child, "exit"), [0, null]);
+});

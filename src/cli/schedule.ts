@@ -1,6 +1,7 @@
 /** A command's work, again and again: for hosts and containers without cron. */
 import { setTimeout as delay } from "node:timers/promises";
 import { InvalidArgumentError } from "commander";
+import { SIGNALS } from "./at-signal.ts";
 import { CommandError, ExitCode } from "./exit-code.ts";
 
 const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
@@ -22,7 +23,7 @@ export function intervalOption(text: string): number {
  */
 export async function repeat(intervalMs: number, work: () => Promise<void>): Promise<never> {
   // Process 1 of a container is ended by no signal that it does not listen to.
-  for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(ExitCode.ok));
+  for (const signal of SIGNALS) process.once(signal, () => process.exit(ExitCode.ok));
   for (let isFirst = true; ; isFirst = false) {
     const startMs = performance.now();
     let waitMs: number;

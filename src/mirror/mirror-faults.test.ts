@@ -114,6 +114,21 @@ test("it names the room that is enough, with what etcd takes ahead for its log, 
   assert.equal(reasons.length, 1);
 });
 
+test("while it waits for room it has no revision, also behind a state that was replaced; and it can be stopped", async (context) => {
+  let [freeMib, isWhole] = [1000, true];
+  withFreeMib(context, () => freeMib);
+  const store = written(1);
+  standIn(context, store);
+  const { mirror, reasons } = started(context, () => (isWhole ? store : undefined), true);
+  await until(() => mirror.revision > 0, "it does not follow");
+  isWhole = false;
+  await delay(200);
+  [freeMib, isWhole] = [300, true];
+  await until(() => reasons.length > 0, "it says nothing");
+  assert.equal(mirror.revision, 0);
+  await mirror.stop();
+});
+
 test("a restore that fails leaves nothing on the master's disk", async (context) => {
   const store = written(1);
   const { folder, reasons } = started(context, () => store);

@@ -178,6 +178,7 @@ export class Mirror {
   /** Without the pauses of failures: the masters soon compact what it lacks. */
   async #awaitRoom(why: string): Promise<void> {
     const { folder, logger } = this.#options;
+    this.#revision = 0;
     logger.warn("the etcd beside this master does not follow", { why });
     while (!this.#isStopped && lackOfRoom(folder, LOG_FILE_BYTES) !== undefined) await sleep(RETRY_MS / 4);
   }

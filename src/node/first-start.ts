@@ -18,7 +18,7 @@ import { errorCode, fileProblem, isFile, replaceFile } from "./folder.ts";
 import { hasIncarnation } from "./incarnation.ts";
 
 const MARK_FILE = "first-start";
-/** Holds the cluster in which the master of this config file has been started; a copy of the folder does not touch it. */
+/** Holds each cluster in which the master of this config file has been started, a line each; a copy of the folder does not touch it. */
 const RECORD_FILE = "started";
 /** Holds the cluster for which this master was given a state. Not in the data directory: that is what may be missing. */
 export const RESTORED_FILE = "restored";
@@ -62,7 +62,7 @@ export function isLogOf(cluster: string, logFolder: string): boolean | undefined
 
 function wasRestoredFor(cluster: string, configFolder: string): boolean {
   const path = join(configFolder, RESTORED_FILE);
-  return isFile(path) && clusterIn(path) === cluster;
+  return isFile(path) && clustersIn(path).includes(cluster);
 }
 
 /** Whether the master of this config file is new: no start has used up the mark, and nothing says that there was one. */
@@ -85,9 +85,9 @@ export function isNewIn(cluster: string, configFolder: string, dataDir: string):
   return isBeforeFirstStart(configFolder, dataDir) && !wasStartedIn(cluster, configFolder);
 }
 
-/** Whether the master of this config file was last started in this cluster, whatever became of its data. Throws ConfigError. */
+/** Whether the master of this config file was ever started in this cluster, whatever became of its data. Throws ConfigError. */
 export function wasStartedIn(cluster: string, configFolder: string): boolean {
-  return clusterIn(join(configFolder, RECORD_FILE)) === cluster;
+  return clustersIn(join(configFolder, RECORD_FILE)).includes(cluster);
 }
 
 export interface FirstStartOptions {
@@ -109,11 +109,10 @@ export function useFirstStartMark({ configFolder, dataDir, logFolder, cluster }:
   const record = join(configFolder, RECORD_FILE);
   const isFirst = isNewIn(cluster, configFolder, dataDir);
   if (isFirst) markFresh(logFolder);
-  // With the log of another cluster this start fails, and must not have it forget that one.
-  const isElsewhere =
-    !isFirst && !wasStartedIn(cluster, configFolder) && isLogOf(cluster, logFolder) === false;
+  // A start with the folder of the cluster before must not have it forget the one that runs.
+  const clusters = new Set([...clustersIn(record), cluster]);
   try {
-    if (!isElsewhere) replaceFile(record, `${cluster}\n`);
+    replaceFile(record, `${[...clusters].join("\n")}\n`);
     rmSync(mark);
     if (isFile(join(configFolder, RESTORED_FILE))) rmSync(join(configFolder, RESTORED_FILE));
   } catch (error) {
@@ -126,11 +125,11 @@ export function useFirstStartMark({ configFolder, dataDir, logFolder, cluster }:
   return isFirst;
 }
 
-function clusterIn(record: string): string | undefined {
+function clustersIn(record: string): string[] {
   try {
-    return readFileSync(record, "utf8").trim();
+    return readFileSync(record, "utf8").match(/\S+/g) ?? [];
   } catch (error) {
-    if (errorCode(error) === "ENOENT") return undefined;
+    if (errorCode(error) === "ENOENT") return [];
     throw new ConfigError([`${record}: ${fileProblem(error)}`]);
   }
 }

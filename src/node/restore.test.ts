@@ -236,12 +236,13 @@ test("a master whose folder was copied again gets no state: it would never vote 
   const beginAnewAfterStartIn = (clusterId: bigint) => {
     const cluster = clusterId.toString(16).padStart(16, "0");
     useFirstStartMark({ configFolder, dataDir, logFolder: join(dataDir, "log"), cluster });
-    rmSync(dataDir, { recursive: true });
+    rmSync(dataDir, { recursive: true, force: true });
     writeFirstStartMark(configFolder);
     return restore({ file, configFiles: configFiles.slice(0, 1) });
   };
-  await assert.rejects(beginAnewAfterStartIn(genesis.clusterId), failsWith(/m1 has been started before/));
   assert.equal((await beginAnewAfterStartIn(7n)).keys, 100);
+  for (const clusterId of [genesis.clusterId, 7n])
+    await assert.rejects(beginAnewAfterStartIn(clusterId), failsWith(/m1 has been started before/));
 });
 
 test("a second run does not tell the operator to remove the state of a master that has served", async (context) => {

@@ -1,0 +1,43 @@
+/** `started` where one config folder sees two clusters. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { cpSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { loadConfig } from "./config.ts";
+import { clusterLineOf, isNewIn } from "./first-start.ts";
+import { createLogger } from "./logger.ts";
+import { Member } from "./member.ts";
+import { prepare } from "./test-recovery.test.ts";
+
+async function start(own: string): Promise<void> {
+  const file = join(own, "kmmr.yaml");
+  await (await Member.open(loadConfig(file), file, createLogger("error"))).stop();
+}
+
+test("one whose first start met the data of the cluster before is not new again once it has run", async (context) => {
+  const [{ own, dataDir }, next] = [await prepare(context), await prepare(context)];
+  await start(own);
+  // kmmr init anew, and the data was forgotten.
+  cpSync(next.own, own, { recursive: true });
+  const words = [join(import.meta.dirname, "../cli/main.ts"), "node", "-c", join(own, "kmmr.yaml")];
+  assert.match(String(spawnSync(process.execPath, words).stderr), /belongs to another member or cluster/);
+  rmSync(dataDir, { recursive: true });
+  await start(own);
+  // It loses its disk, and its folder is copied again.
+  rmSync(dataDir, { recursive: true });
+  cpSync(next.own, own, { recursive: true });
+  assert.equal(isNewIn(clusterLineOf(next.genesis.clusterId), own, dataDir), false);
+});
+
+test("a recovery is not loaded again after the disk was lost, and it was started with the old folder", async (context) => {
+  const { own, dataDir, load } = await prepare(context);
+  cpSync(own, `${own}-of-operator`, { recursive: true });
+  await start(own);
+  await load();
+  await start(own);
+  rmSync(dataDir, { recursive: true });
+  cpSync(`${own}-of-operator`, own, { recursive: true });
+  await start(own);
+  await assert.rejects(load(), /has been started with it already: copy /);
+});
