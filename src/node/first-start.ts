@@ -105,14 +105,21 @@ export interface FirstStartOptions {
  */
 export function useFirstStartMark({ configFolder, dataDir, logFolder, cluster }: FirstStartOptions): boolean {
   const mark = join(configFolder, MARK_FILE);
-  if (!existsSync(mark)) return true;
   const record = join(configFolder, RECORD_FILE);
+  if (!existsSync(mark)) {
+    try {
+      // One that was set up without the mark votes, too, once it has caught up. Beside another cluster's log it does not start.
+      if (!wasStartedIn(cluster, configFolder) && isLogOf(cluster, logFolder) !== false)
+        addCluster(record, cluster);
+    } catch {
+      // No reason not to start: the folder may be one that cannot be written.
+    }
+    return true;
+  }
   const isFirst = isNewIn(cluster, configFolder, dataDir);
   if (isFirst) markFresh(logFolder);
-  // A start with the folder of the cluster before must not have it forget the one that runs.
-  const clusters = new Set([...clustersIn(record), cluster]);
   try {
-    replaceFile(record, `${[...clusters].join("\n")}\n`);
+    addCluster(record, cluster);
     rmSync(mark);
     if (isFile(join(configFolder, RESTORED_FILE))) rmSync(join(configFolder, RESTORED_FILE));
   } catch (error) {
@@ -123,6 +130,11 @@ export function useFirstStartMark({ configFolder, dataDir, logFolder, cluster }:
   }
   syncDirectory(configFolder);
   return isFirst;
+}
+
+/** A start with the folder of the cluster before must not have it forget the one that runs. */
+function addCluster(record: string, cluster: string): void {
+  replaceFile(record, `${[...new Set([...clustersIn(record), cluster])].join("\n")}\n`);
 }
 
 function clustersIn(record: string): string[] {

@@ -1,7 +1,7 @@
 /** `started` where one config folder sees two clusters. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, rmSync } from "node:fs";
+import { copyFileSync, cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { loadConfig } from "./config.ts";
@@ -15,13 +15,18 @@ async function start(own: string): Promise<void> {
   await (await Member.open(loadConfig(file), file, createLogger("error"))).stop();
 }
 
+/** In a process of its own, for it keeps the lock. */
+function assertStartFails(own: string): void {
+  const words = [join(import.meta.dirname, "../cli/main.ts"), "node", "-c", join(own, "kmmr.yaml")];
+  assert.match(String(spawnSync(process.execPath, words).stderr), /belongs to another member or cluster/);
+}
+
 test("one whose first start met the data of the cluster before is not new again once it has run", async (context) => {
   const [{ own, dataDir }, next] = [await prepare(context), await prepare(context)];
   await start(own);
   // kmmr init anew, and the data was forgotten.
   cpSync(next.own, own, { recursive: true });
-  const words = [join(import.meta.dirname, "../cli/main.ts"), "node", "-c", join(own, "kmmr.yaml")];
-  assert.match(String(spawnSync(process.execPath, words).stderr), /belongs to another member or cluster/);
+  assertStartFails(own);
   rmSync(dataDir, { recursive: true });
   await start(own);
   // It loses its disk, and its folder is copied again.
@@ -40,4 +45,38 @@ test("a recovery is not loaded again after the disk was lost, and it was started
   cpSync(`${own}-of-operator`, own, { recursive: true });
   await start(own);
   await assert.rejects(load(), /has been started with it already: copy /);
+});
+
+test("one that was set up anew without first-start, as documented, and has run is not new", async (context) => {
+  const { own, dataDir, genesis } = await prepare(context);
+  cpSync(own, `${own}-of-operator`, { recursive: true });
+  rmSync(join(own, "first-start"));
+  await start(own);
+  rmSync(dataDir, { recursive: true });
+  cpSync(`${own}-of-operator`, own, { recursive: true });
+  assert.equal(isNewIn(clusterLineOf(genesis.clusterId), own, dataDir), false);
+});
+
+test("one that came into a recovered cluster by its genesis alone is not made new by a load", async (context) => {
+  const { own, dataDir, recovered, load } = await prepare(context);
+  cpSync(own, `${own}-of-operator`, { recursive: true });
+  await start(own);
+  rmSync(dataDir, { recursive: true });
+  copyFileSync(join(recovered, "genesis.json"), join(own, "genesis.json"));
+  await start(own);
+  rmSync(dataDir, { recursive: true });
+  cpSync(`${own}-of-operator`, own, { recursive: true });
+  await start(own);
+  await assert.rejects(load(), /has been started with it already/);
+});
+
+test("but a start that has failed, with the new genesis beside the old data, keeps no recovery out", async (context) => {
+  const { own, recovered, load } = await prepare(context);
+  const genesisFile = join(own, "genesis.json");
+  const before = readFileSync(genesisFile);
+  await start(own);
+  copyFileSync(join(recovered, "genesis.json"), genesisFile);
+  assertStartFails(own);
+  writeFileSync(genesisFile, before);
+  await load();
 });
