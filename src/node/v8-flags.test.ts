@@ -24,11 +24,6 @@ test("a machine of 4 GiB gives the heap that the default quota needs, and a smal
   assert.equal(heapLimitMib(2 * gib, 0), 1536);
 });
 
-test("the collector leaves a processor to the thread that votes, and has one thread at least: 0 would be all", () => {
-  const threads = [1, 2, 4, 64].map((count) => /worker-num=(\d+)/.exec(memberNodeFlags(count).join())?.[1]);
-  assert.deepEqual(threads, ["1", "1", "3", "4"]);
-});
-
 test("V8 knows each flag that it is given", () => {
   const program = `import { paceCompiler, setV8Flags } from "${new URL("./v8-flags.ts", import.meta.url)}";
     setV8Flags();

@@ -1,5 +1,5 @@
 /** What V8 does by itself is made for pages in a browser. These settings are for a master. */
-import { availableParallelism, totalmem } from "node:os";
+import { totalmem } from "node:os";
 import { setFlagsFromString } from "node:v8";
 import { containerMemoryBytes } from "./container-memory.ts";
 
@@ -71,9 +71,6 @@ export function expectManyBuffers(): void {
  */
 const YOUNG_GENERATION_FLAGS = ["--min-semi-space-size=16", "--max-semi-space-size=16"] as const;
 
-/** As many as Node gives it. */
-const V8_THREADS = 4;
-
 const MIB = 2 ** 20;
 /** What V8's heap may take of a container's memory. */
 export const CONTAINER_HEAP_SHARE = 0.75;
@@ -93,16 +90,10 @@ export function heapLimitMib(machineBytes: number, containerBytes: number): numb
 }
 
 /** What Node has to be told when a master's process starts. */
-export function memberNodeFlags(processors: number = availableParallelism()): string[] {
+export function memberNodeFlags(): string[] {
   const limitMib = heapLimitMib(totalmem(), containerMemoryBytes());
-  return [
-    ...YOUNG_GENERATION_FLAGS,
-    // The threads that look through the whole heap leave a processor to the one that votes: else it falls behind by a tenth of a second.
-    `--concurrent-marking-max-worker-num=${Math.min(Math.max(processors - 1, 1), V8_THREADS)}`,
-    // Nothing here uses AsyncLocalStorage, for which Node would do some work at each callback.
-    "--no-async-context-frame",
-    `--max-old-space-size=${limitMib}`,
-  ];
+  // Nothing here uses AsyncLocalStorage, for which Node would do some work at each callback.
+  return [...YOUNG_GENERATION_FLAGS, "--no-async-context-frame", `--max-old-space-size=${limitMib}`];
 }
 
 /**
