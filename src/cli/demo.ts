@@ -2,6 +2,7 @@
  * `kmmr demo`: a whole cluster on this machine, each master a process of its own, and the commands that kill
  * and start single masters of it from another terminal.
  */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -9,6 +10,7 @@ import { Command, Option } from "commander";
 import { MIN_MEMBERS } from "../consensus/membership.ts";
 import { FolderError, makeFolder } from "../node/folder.ts";
 import { LockedError, lockFolder, type ProcessLock } from "../node/process-lock.ts";
+import { SIGNALS } from "./at-signal.ts";
 import { askDemo, type ControlRequest, DEMO_COMMANDS, type DemoCommandName, waysOf } from "./demo-control.ts";
 import { type DemoLayout, isUnused, prepareDemo, removeDemo } from "./demo-layout.ts";
 import { DemoPage } from "./demo-page.ts";
@@ -90,7 +92,7 @@ const INPUT_CLOSED = "standard input is closed";
 /** Resolves with why the demo is to end. */
 function endOfDemo(options: DemoOptions): Promise<string> {
   return new Promise((resolve) => {
-    for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => resolve(signal));
+    for (const signal of SIGNALS) process.on(signal, () => resolve(signal));
     onNpmEnded(() => resolve("npm ended"));
     if (options.output === "json") {
       // A program started this demo: when it goes away, in whatever way, its end of the pipe closes.

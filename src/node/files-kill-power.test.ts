@@ -6,14 +6,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, type TestContext, test } from "node:test";
 import { openLog } from "../storage/log.ts";
-import { loadConfig } from "./config.ts";
 import { useFirstStartMark, writeFirstStartMark } from "./first-start.ts";
 import { makeFolder, replaceFile } from "./folder.ts";
 import { nextIncarnation } from "./incarnation.ts";
 import { createLogger } from "./logger.ts";
-import { Member } from "./member.ts";
 import { markSuspect, openState } from "./member-state.ts";
-import { prepare } from "./test-recovery.test.ts";
+import { prepare, startMember } from "./test-recovery.test.ts";
 
 /** Told the inode of each file and directory before it is synced, and each file that is opened to be written. */
 let beforeSync: (inode: number) => void = () => {};
@@ -98,11 +96,6 @@ test("nor is one whose first two starts were killed before a sync, and whose thi
   assert.equal(await start(), "clean");
   assert.ok(fs.existsSync(dataDir));
 });
-
-async function startMember(own: string): Promise<void> {
-  const file = join(own, "kmmr.yaml");
-  await (await Member.open(loadConfig(file), file, createLogger("error"))).stop();
-}
 
 test("a file that was replaced, such as a key under a new passphrase, is the new one after a loss of power", (context) => {
   const folder = mkdtempSync(join(tmpdir(), "kmmr-replace-"));

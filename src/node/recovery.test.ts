@@ -24,7 +24,7 @@ import { nextIncarnation } from "./incarnation.ts";
 import { createLogger } from "./logger.ts";
 import { Member } from "./member.ts";
 import { genesisAfter, loadRecovery } from "./recovery.ts";
-import { prepare, storeSecondView } from "./test-recovery.test.ts";
+import { assertStartFails, prepare, startMember, storeSecondView } from "./test-recovery.test.ts";
 
 test("a recovery is loaded again after a master was started in between", async (context) => {
   const { genesis, own, dataDir, load } = await prepare(context);
@@ -58,36 +58,27 @@ test("a recovery is not loaded again where the data was removed after a start wi
 
 test("nor where the old genesis came back after a start with it: all that was written since would be set aside", async (context) => {
   const { recovered, own, dataDir, load } = await prepare(context);
-  const [file, genesisFile] = [join(own, "kmmr.yaml"), join(own, "genesis.json")];
-  const start = async () => (await Member.open(loadConfig(file), file, createLogger("error"))).stop();
+  const genesisFile = join(own, "genesis.json");
   const before = readFileSync(genesisFile);
   await load();
-  await start();
+  await startMember(own);
   // From the operator's folder, which has the old one until step 4.
   writeFileSync(genesisFile, before);
   await assert.rejects(load(), /has been started with it already: copy .*genesis.json to /);
   assert.ok(readdirSync(dataDir).includes("log"));
   writeFileSync(genesisFile, readFileSync(join(recovered, "genesis.json")));
-  await start();
+  await startMember(own);
 });
 
 for (const gone of ["nothing", "started", "data"]) {
   test(`nor after all of the old folder came back, and a start with that has failed; ${gone} is gone`, async (context) => {
     const { own, dataDir, load } = await prepare(context);
-    const file = join(own, "kmmr.yaml");
-    const start = async () => (await Member.open(loadConfig(file), file, createLogger("error"))).stop();
     cpSync(own, `${own}-of-operator`, { recursive: true });
     await load();
-    await start();
+    await startMember(own);
     if (gone === "started") rmSync(join(own, gone));
     cpSync(`${own}-of-operator`, own, { recursive: true });
-    const { stderr } = spawnSync(process.execPath, [
-      join(import.meta.dirname, "../cli/main.ts"),
-      "node",
-      "-c",
-      file,
-    ]);
-    assert.match(String(stderr), /belongs to another member or cluster/);
+    assertStartFails(own);
     if (gone === "data") rmSync(dataDir, { recursive: true });
     await assert.rejects(load(), /has been started with it already: copy /);
   });
@@ -156,19 +147,18 @@ test("a recovered master does not begin before its volume is mounted", async (co
 
 test("nor on a volume with the data of the cluster that was, and it can be loaded there as it is told", async (context) => {
   const { own, dataDir, load } = await prepare(context);
-  const [file, volume] = [join(own, "kmmr.yaml"), join(own, "volume")];
-  const start = async () => (await Member.open(loadConfig(file), file, createLogger("error"))).stop();
-  await start();
+  const volume = join(own, "volume");
+  await startMember(own);
   // Loaded before its volume was mounted.
   renameSync(dataDir, volume);
   await load();
   rmSync(dataDir, { recursive: true });
   renameSync(volume, dataDir);
-  await assert.rejects(start(), /has not the state/);
+  await assert.rejects(startMember(own), /has not the state/);
   await assert.rejects(load(), /put genesis.before-recovery.json back/);
   renameSync(join(own, "genesis.before-recovery.json"), join(own, "genesis.json"));
   await load();
-  await start();
+  await startMember(own);
   assert.ok(readdirSync(join(dataDir, "log")).includes("fresh"), "it votes at once");
 });
 

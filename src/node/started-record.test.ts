@@ -1,34 +1,19 @@
 /** `started` where one config folder sees two clusters. */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { copyFileSync, cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { loadConfig } from "./config.ts";
 import { clusterLineOf, isNewIn } from "./first-start.ts";
-import { createLogger } from "./logger.ts";
-import { Member } from "./member.ts";
-import { prepare } from "./test-recovery.test.ts";
-
-async function start(own: string): Promise<void> {
-  const file = join(own, "kmmr.yaml");
-  await (await Member.open(loadConfig(file), file, createLogger("error"))).stop();
-}
-
-/** In a process of its own, for it keeps the lock. */
-function assertStartFails(own: string): void {
-  const words = [join(import.meta.dirname, "../cli/main.ts"), "node", "-c", join(own, "kmmr.yaml")];
-  assert.match(String(spawnSync(process.execPath, words).stderr), /belongs to another member or cluster/);
-}
+import { assertStartFails, prepare, startMember } from "./test-recovery.test.ts";
 
 test("one whose first start met the data of the cluster before is not new again once it has run", async (context) => {
   const [{ own, dataDir }, next] = [await prepare(context), await prepare(context)];
-  await start(own);
+  await startMember(own);
   // kmmr init anew, and the data was forgotten.
   cpSync(next.own, own, { recursive: true });
   assertStartFails(own);
   rmSync(dataDir, { recursive: true });
-  await start(own);
+  await startMember(own);
   // It loses its disk, and its folder is copied again.
   rmSync(dataDir, { recursive: true });
   cpSync(next.own, own, { recursive: true });
@@ -38,12 +23,12 @@ test("one whose first start met the data of the cluster before is not new again 
 test("a recovery is not loaded again after the disk was lost, and it was started with the old folder", async (context) => {
   const { own, dataDir, load } = await prepare(context);
   cpSync(own, `${own}-of-operator`, { recursive: true });
-  await start(own);
+  await startMember(own);
   await load();
-  await start(own);
+  await startMember(own);
   rmSync(dataDir, { recursive: true });
   cpSync(`${own}-of-operator`, own, { recursive: true });
-  await start(own);
+  await startMember(own);
   await assert.rejects(load(), /has been started with it already: copy /);
 });
 
@@ -51,7 +36,7 @@ test("one that was set up anew without first-start, as documented, and has run i
   const { own, dataDir, genesis } = await prepare(context);
   cpSync(own, `${own}-of-operator`, { recursive: true });
   rmSync(join(own, "first-start"));
-  await start(own);
+  await startMember(own);
   rmSync(dataDir, { recursive: true });
   cpSync(`${own}-of-operator`, own, { recursive: true });
   assert.equal(isNewIn(clusterLineOf(genesis.clusterId), own, dataDir), false);
@@ -60,13 +45,13 @@ test("one that was set up anew without first-start, as documented, and has run i
 test("one that came into a recovered cluster by its genesis alone is not made new by a load", async (context) => {
   const { own, dataDir, recovered, load } = await prepare(context);
   cpSync(own, `${own}-of-operator`, { recursive: true });
-  await start(own);
+  await startMember(own);
   rmSync(dataDir, { recursive: true });
   copyFileSync(join(recovered, "genesis.json"), join(own, "genesis.json"));
-  await start(own);
+  await startMember(own);
   rmSync(dataDir, { recursive: true });
   cpSync(`${own}-of-operator`, own, { recursive: true });
-  await start(own);
+  await startMember(own);
   await assert.rejects(load(), /has been started with it already/);
 });
 
@@ -74,7 +59,7 @@ test("but a start that has failed, with the new genesis beside the old data, kee
   const { own, recovered, load } = await prepare(context);
   const genesisFile = join(own, "genesis.json");
   const before = readFileSync(genesisFile);
-  await start(own);
+  await startMember(own);
   copyFileSync(join(recovered, "genesis.json"), genesisFile);
   assertStartFails(own);
   writeFileSync(genesisFile, before);

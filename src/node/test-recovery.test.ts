@@ -1,3 +1,5 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,10 +15,13 @@ import { MemoryEngine } from "../storage/memory-engine.ts";
 import { Store } from "../store/store.ts";
 import { putOf } from "../store/test-kit.ts";
 import { formatChange } from "./change-file.ts";
+import { loadConfig } from "./config.ts";
 import { NodeHasher, NodeSigner, NodeVerifier } from "./crypto.ts";
 import { writeDeployment } from "./deployment.ts";
 import { hashOfFile } from "./file-hash.ts";
 import { formatGenesis, type Genesis } from "./genesis.ts";
+import { createLogger } from "./logger.ts";
+import { Member } from "./member.ts";
 import { genesisAfter, loadRecovery } from "./recovery.ts";
 import { encodeRecovery } from "./recovery-order.ts";
 import { followViews, signatoriesFor } from "./view-chain.ts";
@@ -82,4 +87,16 @@ export async function storeSecondView({ view, operator, dataDir }: Awaited<Retur
   store.endBatch();
   await engine.close();
   return second;
+}
+
+/** Opens the master of this folder, and stops it. */
+export async function startMember(own: string): Promise<void> {
+  const file = join(own, "kmmr.yaml");
+  await (await Member.open(loadConfig(file), file, createLogger("error"))).stop();
+}
+
+/** Its start meets the data of another cluster. In a process of its own, for it keeps the lock. */
+export function assertStartFails(own: string): void {
+  const words = [join(import.meta.dirname, "../cli/main.ts"), "node", "-c", join(own, "kmmr.yaml")];
+  assert.match(String(spawnSync(process.execPath, words).stderr), /belongs to another member or cluster/);
 }
